@@ -1,7 +1,7 @@
 //! Decisions that are logged as differences come back exactly, whatever happened between them, and whatever has expired since.
 
 use crate::fixture::{ExplainExactly, Subject, at, id, map};
-use crate::replays::{Dice, ask, playbook};
+use crate::replays::{ReplayRng, playbook, random_request};
 use crate::timers::Bench;
 use crate::turns::unavailable;
 use ::playbook::base::decision_request::DecisionRequest;
@@ -21,14 +21,14 @@ use storage::{CustomerKey, DueRow, Fence, Memory, Page, RetentionCutoffs, Save, 
 
 const ALL: Page = Page { from_ms: i64::MIN, to_ms: i64::MAX, after: None, rows_max: 1_000 };
 
-fn change(rng: &mut Dice) -> Command {
+fn change(rng: &mut ReplayRng) -> Command {
     let (tag, value) = match rng.below(5) {
         0 => ("a", Value::Number(rng.below(1_000) as f64 / 10.0)),
         1 => ("b", Value::Int(rng.below(3) as i64 * 40)),
-        2 => ("plan", Value::Text(rng.one(&["x", "y"]).into())),
-        3 => ("language", Value::Text(rng.one(&["de", "en"]).into())),
+        2 => ("plan", Value::Text(rng.pick(&["x", "y"]).into())),
+        3 => ("language", Value::Text(rng.pick(&["de", "en"]).into())),
         _ => {
-            let data = map(&[("what", Value::Text(rng.one(&["o1", "o2", "o5"]).into()))]);
+            let data = map(&[("what", Value::Text(rng.pick(&["o1", "o2", "o5"]).into()))]);
             let id = format!("e{}", rng.below(1 << 40));
             let event = Event {
                 id: id.as_str().into(),
@@ -42,12 +42,12 @@ fn change(rng: &mut Dice) -> Command {
     };
     let (set, unset) =
         if rng.below(5) == 0 { (vec![], vec![tag.into()]) } else { (vec![(tag.into(), value)], vec![]) };
-    Command::PatchTags(TagPatch { source: rng.one(&["crm", "dwh"]).into(), as_of: None, set, unset })
+    Command::PatchTags(TagPatch { source: rng.pick(&["crm", "dwh"]).into(), as_of: None, set, unset })
 }
 
 #[test]
 fn a_chain_of_frames_decodes_to_the_decisions_that_were_taken() {
-    let (mut rng, mut continued) = (Dice(0x5eed_c4a1), 0);
+    let (mut rng, mut continued) = (ReplayRng(0x5eed_c4a1), 0);
     for _ in 0..12 {
         let mut ann = Subject::consenting(playbook(&mut rng));
         let (mut chain, mut results) = (Vec::new(), Vec::new());
@@ -57,7 +57,7 @@ fn a_chain_of_frames_decodes_to_the_decisions_that_were_taken() {
             let request_id = (rng.below(3) == 0).then(|| format!("r{step}"));
             let command = match rng.below(2) {
                 0 => change(&mut rng),
-                _ => Command::Decide(Box::new(DecisionRequest { request_id, ..ask(&mut rng) })),
+                _ => Command::Decide(Box::new(DecisionRequest { request_id, ..random_request(&mut rng) })),
             };
             let mut customer = ann.customer();
             let turn = engine::command::outcome::Turn {
@@ -107,7 +107,7 @@ fn a_chain_of_frames_decodes_to_the_decisions_that_were_taken() {
 
 #[actix::test]
 async fn decisions_replay_after_failed_saves_retention_and_a_transfer() {
-    let mut rng = Dice(0x5eed_7e7e);
+    let mut rng = ReplayRng(0x5eed_7e7e);
     let (playbook, start) = (playbook(&mut rng), at("2026-11-10T12:00:00Z"));
     let (ann, stored) = (id("ann"), Arc::new(Memory::default()) as Arc<dyn Store>);
     let key = CustomerKey { hash: ann.hash64(), id: ann.to_arc() };
@@ -119,7 +119,7 @@ async fn decisions_replay_after_failed_saves_retention_and_a_transfer() {
     for day in 0..60 {
         bench.wait(DAY_MS);
         bench.call("ann", change(&mut rng)).await.expect("applied");
-        let request = DecisionRequest { request_id: Some(format!("r{day}")), ..ask(&mut rng) };
+        let request = DecisionRequest { request_id: Some(format!("r{day}")), ..random_request(&mut rng) };
         let decide = || bench.call("ann", Command::Decide(Box::new(request.clone())));
         if day % 2 == 0 {
             let faults = [unavailable(), Fault::ApplyThenUnknown, Fault::SkipThenUnknown];

@@ -385,7 +385,7 @@ fn run(steps: &[Step]) -> Result<(), TestCaseError> {
         prop_assert!(customer.journeys.is_idle(), "{:?}", customer.journeys);
         prop_assert_eq!(customer.outbox.waiting().count(), 0, "every message has an end");
         world.check_texts().await.map_err(TestCaseError::fail)?;
-        world.bench.leaves(&[]).await;
+        world.bench.assert_rows(&[]).await;
         Ok(())
     })
 }

@@ -21,12 +21,12 @@
 //! | classes: service has its own caps, notices none, ghosts never count | `caps::a_service_message_goes_out_when_the_marketing_cap_is_full`, `caps_against_model`, `caps::a_contact_that_expired_gives_its_slot_back_and_the_group_without_contacts_takes_none` |
 //! | a contact that a cap may count is never dropped; their number is bounded | `many_contacts`, `caps_against_model::small_history_keeps_every_contact_that_counts` |
 //! | global caps are never exceeded | `totals`, `totals_shards` (with a unit given back and used on purpose) |
-//! | suppression: each answer at its count, within its time, its scope, its channels, for its time | `responses::each_answer_suppresses_at_its_count_its_scope_and_for_its_time`, `responses::what_was_said_longer_ago_than_the_rule_counts_back_does_not_add_up` |
-//! | permanent refusals: no time, channel, merge or export loses them, a journey goes another way | `refusals_for_ever`, `merges`, `responses::a_refusal_is_in_what_is_exported_of_a_customer`, `journeys::refusal_suppresses_the_offer_and_changes_the_path` |
-//! | a response is about what was shown to this customer | `responses::a_decision_is_believed_when_it_is_remembered_or_found` |
+//! | suppression: each answer at its count, within its time, its scope, its channels, for its time | `responses::each_answer_suppresses_at_its_count_its_scope_and_for_its_time`, `responses::responses_outside_the_rules_window_do_not_count` |
+//! | permanent refusals: no time, channel, merge or export loses them, a journey goes another way | `refusals_for_ever`, `merges`, `responses::export_includes_refusals`, `journeys::refusal_suppresses_the_offer_and_changes_the_path` |
+//! | a response is about what was shown to this customer | `responses::response_is_accepted_for_a_remembered_or_logged_decision` |
 //! | calendar: one campaign has a segment to itself, at decision and at dispatch | `calendar`, `clearance::another_campaign_that_has_the_customer_to_itself_stops_a_contact_until_it_ends` |
 //! | off limits after another tool's contact, late files with their own time, the reverse as a feed | `off_limits` |
-//! | quiet hours: the customer's zone, then the tenant's; days, holidays; at decision and at dispatch | `caps::quiet_hours_block_sending_and_report_their_end`, `caps::the_customers_own_zone_counts_before_the_tenants`, `telesales::one_may_call_on_working_days_from_nine_to_eight_and_on_saturdays_until_four`, `clearance::quiet_hours_refusal_and_expiry_stop_a_contact` |
+//! | quiet hours: the customer's zone, then the tenant's; days, holidays; at decision and at dispatch | `caps::quiet_hours_block_sending_and_report_their_end`, `caps::the_customers_own_zone_counts_before_the_tenants`, `telesales::calls_are_allowed_on_weekdays_from_nine_to_eight_and_saturdays_until_four`, `clearance::quiet_hours_refusal_and_expiry_stop_a_contact` |
 //! | quiet hours: clocks go back, an hour comes twice; clocks go forward, an hour is missing | `clocks::the_night_in_which_clocks_go_back_is_quiet_to_its_end_at_decision_and_at_dispatch`, `clocks::the_night_in_which_clocks_go_forward_ends_where_its_last_hour_is_missing`, unit tests of `decision/windows` |
 //! | quiet hours: defer, drop, switch the channel; a deferred contact is decided again, never sent blind | `delivery::a_deferred_contact_is_decided_again_on_waking`, `delivery::quiet_hours_of_one_channel_switch_to_the_next_permitted_one`, `delivery::deferred_contact_expires_during_long_quiet_hours` |
 //! | messages of a customer leave in order in each channel, service first, and what is pointless is dropped | `sending_order` |
@@ -38,7 +38,7 @@
 //! | P x C x V x L, KPIs, contributions | `decisions::priority_is_p_times_c_times_v_times_l_as_computed_by_hand`, `decisions::another_kpi_gives_another_order_and_no_offer_was_edited`, `decisions::contributions_add_up_to_the_log_odds` |
 //! | holdouts, arms, exploring | `experiments`, `decisions::a_control_group_gets_service_only_and_its_ghost_is_logged`, `decisions::exploring_decisions_are_the_stated_share_and_log_their_probability` |
 //! | missed deadline: the last recommendation or service only, nothing reserved | `fallback` |
-//! | a dry run previews the next decision and reserves nothing | `looks`, `totals_shards::a_look_sees_what_is_left_of_a_total_and_takes_no_unit` |
+//! | a dry run previews the next decision and reserves nothing | `looks`, `totals_shards::dry_run_reads_the_remaining_units_and_takes_none` |
 //! | one top recommendation everywhere | `same_everywhere`, `decisions::every_channel_gets_the_same_number_one_until_something_that_matters_changes` |
 
 mod fixture;

@@ -64,14 +64,14 @@ fn shown(ann: &mut Subject) -> String {
     ann.decide_with(asked).decision_id
 }
 
-fn yes(ann: &Subject, decision_id: &str) -> Command {
+fn acceptance(ann: &Subject, decision_id: &str) -> Command {
     let (decision_id, offer) = (Some(decision_id.to_owned()), Some("pass-7".to_owned()));
     Command::Respond(Response { decision_id, offer, at: Some(ann.now), ..response(ResponseKind::Accepted) })
 }
 
 fn accept(ann: &mut Subject) -> Outcome {
     let decision_id = shown(ann);
-    let yes = yes(ann, &decision_id);
+    let yes = acceptance(ann, &decision_id);
     ann.apply(&yes)
 }
 
@@ -118,17 +118,17 @@ fn begin(ann: &mut Subject, ticket: &str) -> Order {
 
 fn outcome_of(outcome: &Outcome) -> &ResponseOutcome {
     match &outcome.reply {
-        Reply::Response(told) => told,
+        Reply::Response(response_outcome) => response_outcome,
         other => panic!("{other:?}"),
     }
 }
 
 #[test]
-fn a_yes_orders_what_the_offer_promises_and_a_second_yes_orders_nothing() {
+fn acceptance_places_the_order_once() {
     let mut ann = ann();
     let decision_id = shown(&mut ann);
-    let said = yes(&ann, &decision_id);
-    let accepted = ann.apply(&said);
+    let command = acceptance(&ann, &decision_id);
+    let accepted = ann.apply(&command);
     let dispatch = only(&accepted).clone();
     let order = dispatch.order.as_deref().expect("an order");
     assert_eq!((&*dispatch.channel, dispatch.attempt, &*order.order), ("crm", 1, "pass"));
@@ -147,13 +147,13 @@ fn a_yes_orders_what_the_offer_promises_and_a_second_yes_orders_nothing() {
     assert_eq!((&*receipt.order_id, receipt.state), (&*order.key, OrderState::Waiting));
 
     ann.wait(1_000);
-    let later = yes(&ann, &decision_id);
-    for again in [&said, &later] {
+    let later = acceptance(&ann, &decision_id);
+    for again in [&command, &later] {
         let repeated = ann.apply(again);
         assert!(repeated.dispatches.is_empty() && repeated.orders.is_empty());
-        let told = outcome_of(&repeated);
+        let response_outcome = outcome_of(&repeated);
         assert_eq!(
-            (told.applied, told.order.as_ref()),
+            (response_outcome.applied, response_outcome.order.as_ref()),
             (false, Some(&receipt)),
             "it tells what became of the first"
         );
@@ -163,7 +163,7 @@ fn a_yes_orders_what_the_offer_promises_and_a_second_yes_orders_nothing() {
 }
 
 #[test]
-fn an_order_is_handed_out_under_one_key_until_it_is_taken() {
+fn order_is_dispatched_under_one_key_until_acknowledged() {
     let mut ann = ann();
     let mut dispatch = only(&accept(&mut ann)).clone();
     let results = [
@@ -187,7 +187,7 @@ fn an_order_is_handed_out_under_one_key_until_it_is_taken() {
 }
 
 #[test]
-fn what_is_refused_or_never_taken_or_never_reported_has_failed_for_all_to_see() {
+fn rejected_unacknowledged_or_unreported_order_fails_visibly() {
     let mut ann = ann();
     let refused = only(&accept(&mut ann)).clone();
     dispatched(&mut ann, &refused, DispatchResult::Refused { reason: "the gateway answered 422".into() });
@@ -208,7 +208,7 @@ fn what_is_refused_or_never_taken_or_never_reported_has_failed_for_all_to_see() 
         (2 * 60 * MINUTE_MS..3 * 60 * MINUTE_MS).contains(&late_ms) && attempts > 5,
         "{late_ms} {attempts}"
     );
-    assert!(last(&ann).reason.is_some_and(|why| why.starts_with("it was not accepted in time")));
+    assert!(last(&ann).reason.is_some_and(|reason| reason.starts_with("it was not accepted in time")));
 
     let taken = only(&accept(&mut ann)).clone();
     dispatched(&mut ann, &taken, DispatchResult::Sent);
@@ -221,7 +221,7 @@ fn what_is_refused_or_never_taken_or_never_reported_has_failed_for_all_to_see() 
 }
 
 #[test]
-fn of_several_reports_the_latest_counts_in_whichever_order_they_come() {
+fn latest_report_wins_in_any_arrival_order() {
     let reports = [(true, 10), (false, 11), (true, 12), (true, 10)];
     for first in 0..reports.len() {
         let mut ann = ann();
@@ -243,7 +243,7 @@ fn of_several_reports_the_latest_counts_in_whichever_order_they_come() {
 }
 
 #[test]
-fn a_journey_goes_on_by_what_became_of_its_order() {
+fn journey_branches_on_the_order_result() {
     let mut ann = ann();
     let order = begin(&mut ann, "t-1");
     assert_eq!(order.data, [("ticket".into(), Value::Text("t-1".into()))]);
@@ -268,7 +268,7 @@ fn a_journey_goes_on_by_what_became_of_its_order() {
 
 /// The offer's own order and the step that waits for it are one.
 #[test]
-fn a_step_waits_for_the_order_that_left_with_the_yes() {
+fn step_waits_for_the_order_placed_by_the_acceptance() {
     let journey = "
   - id: sell
     purpose: service
@@ -294,7 +294,7 @@ fn a_step_waits_for_the_order_that_left_with_the_yes() {
 }
 
 #[test]
-fn what_waits_is_bounded_and_one_too_many_fails_at_once() {
+fn order_beyond_the_queue_limit_fails_immediately() {
     let mut ann = ann();
     for number in 0..=OPEN_MAX {
         ann.wait(1_000);
@@ -325,9 +325,10 @@ fn order_errors_and_offers_without_fulfilment_are_reported() {
         let files = [("p.yaml".to_owned(), PLAYBOOK.replace(from, to))];
         let found = match compile(&files, &Dictionary::default()) {
             Ok(compiled) => compiled.warnings,
-            Err(mistakes) => mistakes,
+            Err(diagnostics) => diagnostics,
         };
-        let found: Vec<String> = found.iter().map(|one| one.to_string().replace(" warning:", "")).collect();
+        let found: Vec<String> =
+            found.iter().map(|diagnostic| diagnostic.to_string().replace(" warning:", "")).collect();
         assert_eq!(found, expected, "{to}");
     };
     check("order: pass}", "order: pass}", &[]);
@@ -390,14 +391,14 @@ fn a_code_is_ordered_from_its_pool_and_sent() {
     let ordered = last(&ann);
     assert_eq!((&*ordered.channel, ordered.attempts), ("voucher:cinema", 1), "it has left");
     let code = Some("C-1".to_owned());
-    let told = ann.apply(&Command::ReportOrder(OrderReport {
+    let reported = ann.apply(&Command::ReportOrder(OrderReport {
         order_id: ordered.key.to_string(),
         is_done: true,
         reason: None,
         at: None,
         code,
     }));
-    assert_eq!(only(&told).content.at("text").and_then(Value::as_text), Some("Your code: C-1"));
+    assert_eq!(only(&reported).content.at("text").and_then(Value::as_text), Some("Your code: C-1"));
     assert_eq!(last(&ann).code.as_deref(), Some("C-1"));
 }
 
@@ -407,11 +408,11 @@ fn an_order_for_a_code_names_a_pool_and_nothing_else() {
         let text = format!(
             "tags: [{{id: age, type: int}}]\noffers: [{{id: o, title: O, kind: info, value: {{clv: 1}}}}]\nchannels: {{crm: {{kind: file, path: c}}}}\nvouchers: [{{id: cinema}}]\norders: [{orders}]\n"
         );
-        let told: Vec<String> = match compile(&[("p.yaml".into(), text)], &Dictionary::default()) {
-            Ok(compiled) => compiled.warnings.iter().map(|one| one.message.clone()).collect(),
-            Err(mistakes) => mistakes.iter().map(|one| one.message.clone()).collect(),
+        let messages: Vec<String> = match compile(&[("p.yaml".into(), text)], &Dictionary::default()) {
+            Ok(compiled) => compiled.warnings.iter().map(|diagnostic| diagnostic.message.clone()).collect(),
+            Err(diagnostics) => diagnostics.iter().map(|diagnostic| diagnostic.message.clone()).collect(),
         };
-        assert_eq!(told, expected, "{orders}");
+        assert_eq!(messages, expected, "{orders}");
     };
     check("{id: a, voucher: cinema}", &[]);
     check("{id: a, to: crm}", &["pool cinema: no order issues its codes"]);
@@ -432,14 +433,14 @@ fn an_offer_that_is_removed_with_its_order_is_still_ordered_and_paid_for() {
         node.switch(PlaybookState::new(playbook_of(&next), ann.now));
     }
     ann.active = node.current();
-    let said = yes(&ann, &decision_id);
-    let accepted = ann.apply(&said);
+    let command = acceptance(&ann, &decision_id);
+    let accepted = ann.apply(&command);
     let order = only(&accepted).order.as_ref().expect("an order");
     assert!(order.data.contains(&("price".into(), Value::Number(4.9))), "{order:?}");
     let fact = accepted.facts.iter().find(|fact| fact.body.flag("applied")).expect("a response");
     let money = FactFields::new().with_fields_from(fact.body.clone(), &["cost", "partner", "partner_pays"]);
     assert_eq!(money, FactFields::new().with("cost", 1.0).with("partner", "cafe").with("partner_pays", 2.0));
-    assert!(ann.apply(&said).orders.is_empty());
+    assert!(ann.apply(&command).orders.is_empty());
     node.switch(PlaybookState::new(playbook_of(PLAYBOOK), ann.now));
     assert!(node.current().definitions.offer("pass-7").is_none(), "it is back");
 }

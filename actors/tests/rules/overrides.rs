@@ -21,7 +21,7 @@ fn customer(playbook: Arc<Playbook>) -> Subject {
     subject
 }
 
-fn by_hand(subject: &Subject, offer: &str, action: OverrideAction, lasts_ms: i64) -> Override {
+fn manual_override(subject: &Subject, offer: &str, action: OverrideAction, lasts_ms: i64) -> Override {
     Override {
         offer: offer.into(),
         action,
@@ -33,7 +33,7 @@ fn by_hand(subject: &Subject, offer: &str, action: OverrideAction, lasts_ms: i64
 }
 
 fn put(subject: &mut Subject, offer: &str, action: OverrideAction, lasts_ms: i64) -> Reply {
-    let wanted = by_hand(subject, offer, action, lasts_ms);
+    let wanted = manual_override(subject, offer, action, lasts_ms);
     subject.apply(&Command::PutOverride(wanted)).reply
 }
 
@@ -43,8 +43,9 @@ fn first(decision: &Decision) -> &str {
 
 fn replays(subject: &Subject) {
     for logged in &subject.logged {
-        let told = logged.explain_exactly(&subject.id, &subject.active.playbook, &subject.active.priors);
-        assert!(told.expect("explained").replay_matches);
+        let explanation =
+            logged.explain_exactly(&subject.id, &subject.active.playbook, &subject.active.priors);
+        assert!(explanation.expect("explained").replay_matches);
     }
 }
 
@@ -72,7 +73,7 @@ fn a_pinned_offer_leads_everywhere_until_its_time_is_over() {
 }
 
 #[test]
-fn a_pin_skips_nothing_that_protects() {
+fn pin_bypasses_no_protection() {
     let pinned = |subject: &mut Subject, offer: &str| {
         assert_eq!(put(subject, offer, OverrideAction::Pin, DAY_MS), APPLIED);
     };
@@ -134,15 +135,16 @@ fn a_blocked_offer_is_shown_nowhere_and_the_explanation_says_who_and_why() {
     for channel in ["sms", "desk", "app"] {
         let decision = subject.decide(channel, Direction::Inbound);
         assert!(decision.items.iter().all(|item| &*item.offer != "data-xl"), "{channel}");
-        let told = decision.withheld.iter().find(|one| &*one.code == "blocked").expect("told");
-        assert_eq!((told.offers, told.next_free_at), (1, Some(until)));
+        let blocked = decision.withheld.iter().find(|withheld| &*withheld.code == "blocked").expect("told");
+        assert_eq!((blocked.offers, blocked.next_free_at), (1, Some(until)));
     }
     let logged = subject.logged.last().expect("logged");
-    let told =
+    let explanation =
         logged.explain_exactly(&subject.id, &subject.active.playbook, &subject.active.priors).expect("told");
-    let fate = told.offer_results.iter().find(|fate| &*fate.offer == "data-xl").expect("its fate");
-    assert_eq!((fate.code, fate.next_free_at), ("blocked", Some(until)));
-    let actual = fate.actual.as_deref().unwrap_or_default();
+    let candidate =
+        explanation.offer_results.iter().find(|candidate| &*candidate.offer == "data-xl").expect("its fate");
+    assert_eq!((candidate.code, candidate.next_free_at), ("blocked", Some(until)));
+    let actual = candidate.actual.as_deref().unwrap_or_default();
     assert!(actual.contains("desk-7: asked for it on the phone"), "{actual}");
     replays(&subject);
     // The other word about the same offer takes its place; removed, nothing is left.
@@ -155,7 +157,7 @@ fn a_blocked_offer_is_shown_nowhere_and_the_explanation_says_who_and_why() {
 }
 
 #[test]
-fn overrides_are_few_name_an_offer_and_last_a_while() {
+fn overrides_are_limited_in_number_and_duration_and_need_an_offer() {
     let offers: String =
         (0..20).map(|n| format!("  - {{id: x{n}, purpose: service, value: {{clv: 1}}}}\n")).collect();
     let mut subject = customer(playbook_with(&[("offers:\n", &format!("offers:\n{offers}"))]));
@@ -177,34 +179,34 @@ fn overrides_are_few_name_an_offer_and_last_a_while() {
 }
 
 #[test]
-fn of_two_customers_made_one_the_newer_word_counts() {
+fn newer_override_wins_in_a_merge() {
     let subject = customer(playbook_with(&[]));
     let word = |offer: &str, action, hours: i64| Override {
         at: subject.now.plus_ms(hours * HOUR_MS),
-        ..by_hand(&subject, offer, action, DAY_MS)
+        ..manual_override(&subject, offer, action, DAY_MS)
     };
-    let (mut one, mut other) = (Overrides::default(), Overrides::default());
-    one.put(word("a", OverrideAction::Pin, 2));
-    one.put(word("b", OverrideAction::Pin, 0));
-    other.put(word("a", OverrideAction::Block, 1));
-    other.put(word("b", OverrideAction::Block, 0));
-    other.put(word("c", OverrideAction::Block, 0));
-    let (mut first, mut second) = (one.clone(), other.clone());
-    first.absorb(&other);
-    second.absorb(&one);
+    let (mut left, mut right) = (Overrides::default(), Overrides::default());
+    left.put(word("a", OverrideAction::Pin, 2));
+    left.put(word("b", OverrideAction::Pin, 0));
+    right.put(word("a", OverrideAction::Block, 1));
+    right.put(word("b", OverrideAction::Block, 0));
+    right.put(word("c", OverrideAction::Block, 0));
+    let (mut first, mut second) = (left.clone(), right.clone());
+    first.absorb(&right);
+    second.absorb(&left);
     assert_eq!(first, second);
-    let actions: Vec<_> = first.all().iter().map(|one| one.action).collect();
+    let actions: Vec<_> = first.all().iter().map(|offer_override| offer_override.action).collect();
     assert_eq!(actions, [OverrideAction::Pin, OverrideAction::Block, OverrideAction::Block]);
 }
 
 #[test]
-fn what_was_reserved_before_it_was_blocked_does_not_leave() {
+fn contact_reserved_before_a_block_is_not_sent() {
     let mut subject = customer(playbook_with(&[]));
     let decision = subject.decide("sms", Direction::Outbound);
     let (offer, contact) =
         (first(&decision).to_owned(), decision.items[0].contact_id.clone().expect("reserved"));
     let codes = |subject: &mut Subject| match subject.apply(&Command::Clearance(contact.clone())).reply {
-        Reply::Clearance(objections) => objections.iter().map(|one| one.code).collect::<Vec<_>>(),
+        Reply::Clearance(objections) => objections.iter().map(|objection| objection.code).collect::<Vec<_>>(),
         other => panic!("{other:?}"),
     };
     assert!(codes(&mut subject).is_empty());

@@ -130,7 +130,7 @@ fn a_holdout_excludes_only_from_experiments_whose_treatment_it_can_withhold() {
 fn a_decision_that_any_holdout_kept_out_of_experiments_replays_unchanged() {
     let playbook = with_holdouts("other", "");
     let is_in_baseline = |subject: &Subject| {
-        subject.logged[0].decision.experiment.as_ref().is_some_and(|one| &*one.arm == "a")
+        subject.logged[0].decision.experiment.as_ref().is_some_and(|assignment| &*assignment.arm == "a")
     };
     let mut subjects = (0..40).map(|n| decided(n, &playbook));
     let (subject, _) =

@@ -120,7 +120,7 @@ impl Ledger {
         let outcome = subject.apply(&Command::Respond(accepted(decision_id, when)));
         self.0.extend(outcome.plans);
         match outcome.reply {
-            Reply::Response(told) => told.plan.map(|plan| (plan.issued, plan.reason)),
+            Reply::Response(response_outcome) => response_outcome.plan.map(|plan| (plan.issued, plan.reason)),
             other => panic!("{other:?}"),
         }
     }
@@ -151,7 +151,7 @@ fn rated(plans: &[IssuedPlan], when: Timestamp) -> Option<Result<String, NoPlan>
 /// A month without events is not a month of zero usage.
 #[test]
 fn without_the_usage_of_one_month_there_is_no_plan() {
-    let heard = |months: &[(i64, f64)]| {
+    let with_usage = |months: &[(i64, f64)]| {
         let mut subject = with_months(playbook(), &[]);
         let today = subject.now;
         for (back, gb) in months {
@@ -161,14 +161,16 @@ fn without_the_usage_of_one_month_there_is_no_plan() {
         subject.now = today;
         subject
     };
-    let mut gap = heard(&[(3, 2.4), (1, 2.4)]);
+    let mut gap = with_usage(&[(3, 2.4), (1, 2.4)]);
     assert!(why_not(&mut gap).contains(&"missing_tag".to_owned()));
     let logged = gap.logged.last().expect("logged").clone();
-    let told = logged.explain_exactly(&gap.id, &gap.active.playbook, &gap.active.priors).expect("explained");
-    let fate = told.offer_results.iter().find(|fate| &*fate.offer == "own-size").expect("an offer");
-    assert!(fate.actual.as_ref().is_some_and(|text| text.contains("a month of it")), "{fate:?}");
-    assert!(told.replay_matches);
-    let mut none = heard(&[(3, 2.4), (2, 0.0), (1, 2.4)]);
+    let explanation =
+        logged.explain_exactly(&gap.id, &gap.active.playbook, &gap.active.priors).expect("explained");
+    let candidate =
+        explanation.offer_results.iter().find(|candidate| &*candidate.offer == "own-size").expect("an offer");
+    assert!(candidate.actual.as_ref().is_some_and(|text| text.contains("a month of it")), "{candidate:?}");
+    assert!(explanation.replay_matches);
+    let mut none = with_usage(&[(3, 2.4), (2, 0.0), (1, 2.4)]);
     assert_eq!(self::present(&mut none, "app").1.volume, 1.6, "told to be nothing");
 }
 
@@ -187,12 +189,12 @@ fn three_months_of_about_2_3_gb_become_a_plan_of_2_3_gb() {
     assert_eq!(plan.playbook, subject.active.playbook.id);
     assert_eq!(item.content.at("title"), Some(&Value::Text("2.3 GB for 8.80 EUR until 2026-12-10".into())));
     let desk = subject.decide("desk", Direction::Inbound);
-    let said = &plan_item(&desk).expect("at the desk, too").script;
-    assert!(said.starts_with("You used 2.4 GB last month. 2.3 GB cost 8.80."), "{said}");
+    let script = &plan_item(&desk).expect("at the desk, too").script;
+    assert!(script.starts_with("You used 2.4 GB last month. 2.3 GB cost 8.80."), "{script}");
 }
 
 #[test]
-fn what_an_offer_is_worth_may_depend_on_its_plan() {
+fn offer_value_may_depend_on_its_plan() {
     let by_plan = playbook_with("value: {clv: 100}", "value: {clv: \"c.price * 10 + c.volume\"}");
     let mut subject = with_months(by_plan, &[2.2, 2.3, 2.4]);
     let decision = subject.decide("app", Direction::Inbound);
@@ -225,20 +227,24 @@ fn a_volume_that_is_not_used_is_not_offered_while_the_fit_rule_is_on() {
 }
 
 #[test]
-fn no_plan_is_made_of_what_is_not_known_or_out_of_bounds() {
+fn unknown_or_out_of_range_inputs_give_no_plan() {
     let check = |playbook: Arc<Playbook>, months: &[f64], code: &str| {
         let mut subject = with_months(playbook, months);
         let codes = why_not(&mut subject);
         assert!(codes.contains(&code.to_owned()), "{months:?}: {codes:?}, not {code}");
         // And the explanation says so.
         let logged = subject.logged.last().expect("logged");
-        let told = logged
+        let explanation = logged
             .explain_exactly(&subject.id, &subject.active.playbook, &subject.active.priors)
             .expect("explained");
-        assert!(told.replay_matches);
-        let fate = told.offer_results.iter().find(|fate| &*fate.offer == "own-size").expect("its fate");
-        assert_eq!(fate.code, code);
-        assert!(fate.needed.is_some() && fate.actual.is_some(), "{fate:?}");
+        assert!(explanation.replay_matches);
+        let candidate = explanation
+            .offer_results
+            .iter()
+            .find(|candidate| &*candidate.offer == "own-size")
+            .expect("its fate");
+        assert_eq!(candidate.code, code);
+        assert!(candidate.needed.is_some() && candidate.actual.is_some(), "{candidate:?}");
     };
     check(playbook(), &[2.3, 2.4], "missing_tag");
     check(playbook(), &[], "missing_tag");
@@ -275,8 +281,9 @@ fn every_channel_presents_the_same_terms_while_the_decision_stands() {
     let outbound = subject.decide("sms", Direction::Outbound);
     assert_eq!(plan_item(&outbound).and_then(|item| item.plan.clone()), Some(terms.clone()));
     for logged in &subject.logged {
-        let told = logged.explain_exactly(&subject.id, &subject.active.playbook, &subject.active.priors);
-        assert!(told.expect("explained").replay_matches);
+        let explanation =
+            logged.explain_exactly(&subject.id, &subject.active.playbook, &subject.active.priors);
+        assert!(explanation.expect("explained").replay_matches);
     }
     // Something that matters changed: what stood stands no longer, and the terms are new ones.
     subject.tag("base", Value::Number(5.0));
@@ -325,7 +332,7 @@ fn with_many_plans() -> Subject {
 }
 
 #[test]
-fn what_stands_can_be_accepted_however_often_it_was_repeated() {
+fn current_plan_offer_can_be_accepted_after_any_number_of_repeats() {
     for by_first in [true, false] {
         let mut subject = with_many_plans();
         let (first, terms) = present(&mut subject, "app");
@@ -345,7 +352,7 @@ fn what_stands_can_be_accepted_however_often_it_was_repeated() {
 }
 
 #[test]
-fn what_was_sent_can_be_accepted_whatever_was_shown_since() {
+fn sent_plan_can_be_accepted_after_later_impressions() {
     let mut subject = with_many_plans();
     let sent = subject.decide("sms", Direction::Outbound);
     let contact_id = sent.items[0].contact_id.clone().expect("a contact");
@@ -376,14 +383,17 @@ fn unpresented_and_expired_plans_are_not_issued() {
     let mut ledger = Ledger::default();
     let (decision_id, terms) = present(&mut subject, "app");
     let forgotten = Response { shown: Some(vec!["own-size".into()]), ..accepted("d-old", subject.now) };
-    let Reply::Response(heard) = subject.apply(&Command::Respond(forgotten)).reply else {
+    let Reply::Response(late_outcome) = subject.apply(&Command::Respond(forgotten)).reply else {
         panic!("not heard")
     };
-    assert_eq!(heard.plan.map(|plan| (plan.issued, plan.reason)), Some((false, Some("not_told"))));
+    assert_eq!(late_outcome.plan.map(|plan| (plan.issued, plan.reason)), Some((false, Some("not_told"))));
     let plain = Response { offer: Some("plain".into()), ..accepted(&decision_id, subject.now) };
     let outcome = subject.apply(&Command::Respond(plain));
     assert!(outcome.plans.is_empty());
-    assert!(matches!(outcome.reply, Reply::Response(told) if told.plan.is_none()), "no plan, no word of one");
+    assert!(
+        matches!(outcome.reply, Reply::Response(response_outcome) if response_outcome.plan.is_none()),
+        "no plan, no word of one"
+    );
     // An acceptance is judged by when it happened, not by when it arrives.
     subject.now = terms.accept_until.plus_ms(2 * DAY_MS);
     let late = terms.accept_until;
@@ -461,7 +471,7 @@ fn lines_and_units_are_rated_apart() {
 
 /// Many plans, and few that are kept: the kept ones answer exactly for the time they say they are complete for.
 #[test]
-fn what_is_let_go_is_in_the_ledger_and_the_customer_says_since_when() {
+fn evicted_plans_stay_in_the_ledger_and_the_cutoff_is_recorded() {
     let by_base = playbook_of(&PLAYBOOK.replace("(t.gb_1 + t.gb_2 + t.gb_3) / 3", "t.base"));
     let mut subject = with_months(by_base, &[]);
     let mut ledger = Ledger::default();
@@ -560,9 +570,9 @@ proptest! {
             .collect();
         let turns = entries.len().max(1);
         entries.rotate_left((order % turns as u64) as usize);
-        let told = issued_from_ledger(entries);
+        let from_ledger = issued_from_ledger(entries);
         let rated: Vec<Option<String>> = (0..60)
-            .map(|day| rated(&told, Timestamp::from_ms(day * DAY_MS)).and_then(Result::ok))
+            .map(|day| rated(&from_ledger, Timestamp::from_ms(day * DAY_MS)).and_then(Result::ok))
             .collect();
         prop_assert_eq!(rated, account(&plans, 60));
     }
@@ -616,7 +626,7 @@ fn a_plan_refused_with_one_offer_is_refused_with_all_that_make_it() {
 }
 
 #[test]
-fn who_says_yes_to_two_answers_that_showed_the_same_plan_has_one() {
+fn accepting_the_same_plan_in_two_decisions_issues_it_once() {
     let mut subject = light_user();
     let (earlier, _) = present(&mut subject, "app");
     subject.tag("base", Value::Number(9.0));

@@ -20,7 +20,7 @@ partners: [{id: cafe, tags: [age], audience_min: 50}]
 ";
 
 /// Looks at so many customers of 20 to 29 years.
-fn look(customers: i64, extent: Extent) -> Report {
+fn run_preflight(customers: i64, extent: Extent) -> Report {
     let mut subject = Subject::consenting(playbook_of(PLAYBOOK));
     let mut preflight = Preflight::new(subject.active.clone());
     for n in 0..customers {
@@ -32,24 +32,24 @@ fn look(customers: i64, extent: Extent) -> Report {
     preflight.report(extent)
 }
 
-fn found(report: &Report, severity: FindingSeverity) -> Vec<(&str, &str)> {
+fn findings_with(report: &Report, severity: FindingSeverity) -> Vec<(&str, &str)> {
     let of = report.findings.iter().filter(|finding| finding.severity == severity);
     of.map(|finding| (finding.code, finding.offer.as_deref().unwrap_or("-"))).collect()
 }
 
 #[test]
-fn what_fits_none_of_some_customers_may_fit_others() {
+fn offer_that_fits_nobody_in_a_sample_may_fit_others() {
     let doubts = [("audience_below_min", "few"), ("unreachable", "rare")];
-    let all = look(200, Extent::All);
-    assert_eq!(found(&all, FindingSeverity::Fail), doubts);
+    let all = run_preflight(200, Extent::All);
+    assert_eq!(findings_with(&all, FindingSeverity::Fail), doubts);
     assert!(!all.passed());
     for (customers, extent, rests_on) in [
         (200, Extent::Sample, "of 200 customers evaluated, not all"),
         (5, Extent::All, "only 5 customers yet"),
     ] {
-        let report = look(customers, extent);
+        let report = run_preflight(customers, extent);
         assert!(report.passed(), "{:?}", report.findings);
-        let warned = found(&report, FindingSeverity::Warn);
+        let warned = findings_with(&report, FindingSeverity::Warn);
         assert!(doubts.iter().all(|doubt| warned.contains(doubt)), "{warned:?}");
         let unreachable = report.findings.iter().find(|finding| finding.code == "unreachable");
         assert!(unreachable.is_some_and(|it| it.text.contains(rests_on)), "{unreachable:?}");
@@ -58,10 +58,10 @@ fn what_fits_none_of_some_customers_may_fit_others() {
 
 #[test]
 fn a_score_that_is_not_a_number_is_counted_and_reported() {
-    let report = look(200, Extent::Sample);
+    let report = run_preflight(200, Extent::Sample);
     let by_zero = report.offers.iter().find(|(offer, _)| &**offer == "by-zero").expect("counted").1;
     assert_eq!((by_zero.eligible, by_zero.not_finite), (200, 20));
-    assert!(found(&report, FindingSeverity::Warn).contains(&("not_finite", "by-zero")));
+    assert!(findings_with(&report, FindingSeverity::Warn).contains(&("not_finite", "by-zero")));
 }
 
 /// Two entries have some customers to themselves, a third excludes nobody, and a fourth is over.
@@ -80,7 +80,7 @@ channels: {sms: {kind: file, path: s}}
 ";
 
 #[test]
-fn what_the_calendar_takes_from_whom_is_counted_by_people() {
+fn calendar_suppressions_are_counted_by_customer() {
     let mut subject = Subject::consenting(playbook_of(CALENDAR));
     let limits = PreflightLimits { reach_min: Some(50), starved_max: Some(0) };
     let mut preflight = Preflight::new(subject.active.clone()).with_limits(limits);
@@ -93,12 +93,12 @@ fn what_the_calendar_takes_from_whom_is_counted_by_people() {
     }
     let report = preflight.report(Extent::All);
     let calendar = &subject.active.playbook.calendar;
-    let told: Vec<(&str, &str, u64)> = report
+    let overlaps: Vec<(&str, &str, u64)> = report
         .calendar_overlaps
         .iter()
-        .map(|one| {
-            let other = one.other.map_or("business as usual", |other| &*calendar[other].id);
-            (&*calendar[one.entry].id, other, one.customers)
+        .map(|overlap| {
+            let other = overlap.other.map_or("business as usual", |other| &*calendar[other].id);
+            (&*calendar[overlap.entry].id, other, overlap.customers)
         })
         .collect();
     let expected = [
@@ -108,11 +108,11 @@ fn what_the_calendar_takes_from_whom_is_counted_by_people() {
         ("tv", "xmas", 20),
         ("xmas", "fair", 100),
     ];
-    assert_eq!(told, expected);
+    assert_eq!(overlaps, expected);
     let reach =
         |id: &str| report.offers.iter().find(|(offer, _)| &**offer == id).expect("counted").1.gets_now;
     assert_eq!((reach("usual"), reach("gift"), reach("rare")), (160, 200, 20));
-    let failed = found(&report, FindingSeverity::Fail);
+    let failed = findings_with(&report, FindingSeverity::Fail);
     assert!(failed.contains(&("reach_below_min", "rare")), "{failed:?}");
 }
 
@@ -130,7 +130,7 @@ fn a_changed_rule_gains_some_customers_and_loses_others() {
             impact.count(&subject.customer(), subject.now);
         }
         assert_eq!(impact.customers, 10);
-        impact.offers.iter().map(|one| (one.gains, one.losses)).collect::<Vec<_>>()
+        impact.offers.iter().map(|offer| (offer.gains, offer.losses)).collect::<Vec<_>>()
     };
     assert_eq!(count(&mut subject, [&before, &after]), [(2, 0), (0, 0), (0, 0)]);
     assert_eq!(count(&mut subject, [&after, &before]), [(0, 2), (0, 0), (0, 0)]);

@@ -49,21 +49,21 @@ fn offered(subject: &mut Subject, channel: &str, direction: Direction) -> Vec<St
 
 /// What was refused, with which scope, and what the customer says of other offers after each wait.
 #[derive(Clone, Debug)]
-struct Life {
+struct Scenario {
     refused: usize,
     scope: SuppressScope,
     waits: Vec<i64>,
     answers: Vec<(usize, ResponseKind)>,
 }
 
-fn any_life() -> impl Strategy<Value = Life> {
+fn any_scenario() -> impl Strategy<Value = Scenario> {
     use ResponseKind::{Accepted, Clicked, Ignored, Seen};
     use SuppressScope::{All, Family, Group, Offer, Partner};
     let scope = proptest::sample::select(vec![Offer, Family, Group, Partner, All]);
     let kind = proptest::sample::select(vec![Clicked, Accepted, Ignored, Seen]);
     let waits = proptest::collection::vec(1..900 * DAY_MS, 1..7);
     let answers = proptest::collection::vec((0..OFFERS.len(), kind), 1..7);
-    (0..OFFERS.len(), scope, waits, answers).prop_map(|(refused, scope, waits, answers)| Life {
+    (0..OFFERS.len(), scope, waits, answers).prop_map(|(refused, scope, waits, answers)| Scenario {
         refused,
         scope,
         waits,
@@ -72,8 +72,8 @@ fn any_life() -> impl Strategy<Value = Life> {
 }
 
 /// Whatever the customer is asked and answers, what was refused is not there, and all else is.
-fn live(life: Life, then: &str) -> Result<(), TestCaseError> {
-    let Life { refused, scope, waits, answers } = life;
+fn run_scenario(scenario: Scenario, then: &str) -> Result<(), TestCaseError> {
+    let Scenario { refused, scope, waits, answers } = scenario;
     let mut ann = refusing(scope, then);
     let no = ann.decide("app", Direction::Inbound).decision_id;
     let about = |decision_id: &str, offer: usize, kind| Response {
@@ -92,9 +92,9 @@ fn live(life: Life, then: &str) -> Result<(), TestCaseError> {
             }
         }
         for (ix, (id, ..)) in OFFERS.iter().enumerate() {
-            let there = seen.iter().any(|one| one == id);
+            let is_offered = seen.iter().any(|offer| offer == id);
             prop_assert_eq!(
-                there,
+                is_offered,
                 !covers(scope, refused, ix),
                 "{} with {:?} of {:?}",
                 id,
@@ -111,20 +111,20 @@ fn live(life: Life, then: &str) -> Result<(), TestCaseError> {
 proptest! {
     #![proptest_config(ProptestConfig::with_cases(96))]
     #[test]
-    fn a_refusal_for_ever_holds_for_years_in_every_channel_at_its_scope(life in any_life()) {
-        live(life, "then: forever")?;
+    fn a_refusal_for_ever_holds_for_years_in_every_channel_at_its_scope(life in any_scenario()) {
+        run_scenario(life, "then: forever")?;
     }
 }
 
 #[test]
-fn a_refusal_that_ends_or_leaves_a_channel_out_is_seen() {
+fn check_detects_a_refusal_that_expires_or_misses_a_channel() {
     for then in ["then: 1500d", "channels: [app, sms, web, desk], then: forever"] {
-        assert!(detects_failure(&any_life(), |life| live(life, then)), "{then} went unseen");
+        assert!(detects_failure(&any_scenario(), |life| run_scenario(life, then)), "{then} went unseen");
     }
 }
 
 #[test]
-fn a_refusal_of_a_channel_is_one_of_that_channel_for_ever() {
+fn channel_refusal_is_permanent_for_that_channel() {
     let mut ann = refusing(SuppressScope::All, "channels: [sms], then: forever");
     let decision_id = Some(ann.decide("app", Direction::Inbound).decision_id);
     let no = Response { decision_id, offer: Some("coupon".into()), ..response(ResponseKind::Rejected) };

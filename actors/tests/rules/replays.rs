@@ -20,9 +20,9 @@ use std::fmt::Write;
 use std::sync::Arc;
 
 /// Dice that always fall the same way (xorshift).
-pub struct Dice(pub u64);
+pub struct ReplayRng(pub u64);
 
-impl Dice {
+impl ReplayRng {
     pub fn below(&mut self, end: u64) -> u64 {
         self.0 ^= self.0 << 13;
         self.0 ^= self.0 >> 7;
@@ -30,15 +30,15 @@ impl Dice {
         self.0 % end
     }
 
-    pub fn one<'a>(&mut self, of: &[&'a str]) -> &'a str {
-        of[self.below(of.len() as u64) as usize]
+    pub fn pick<'a>(&mut self, choices: &[&'a str]) -> &'a str {
+        choices[self.below(choices.len() as u64) as usize]
     }
 }
 
 const CHANNELS: [&str; 4] = ["app", "sms", "desk", "web"];
 
 /// A playbook with something of everything, and offers that differ from roll to roll.
-pub fn playbook(dice: &mut Dice) -> Arc<Playbook> {
+pub fn playbook(rng: &mut ReplayRng) -> Arc<Playbook> {
     let mut text = String::from(
         "tags:
   - {id: a, type: number, reason: \"about {{ value }}\"}
@@ -61,19 +61,19 @@ quiet_hours: [{match: \"c.purpose == 'marketing'\", local: [\"22:00-07:00\"]}]
 context_weights: [{when: \"c.channel == 'desk'\", family: f1, weight: 40}, {when: \"t.b > 50\", family: f2, weight: 90}]
 ",
     );
-    let reserve = dice.below(8);
+    let reserve = rng.below(8);
     writeln!(
         text,
         "caps: [{{id: m, match: \"c.purpose == 'marketing'\", limit: {}, window: {{rolling: 2d}}, reserve: {reserve}}}, \
          {{id: total, match: \"c.family == 'f3'\", subject: offer_total, limit: 50, counts: shown}}]",
-        1 + dice.below(3)
+        1 + rng.below(3)
     )
     .expect("text");
     text.push_str("offers:\n");
     for n in 0..9 {
-        let rule = dice.one(&["true", "t.a > 30", "t.b < 70 || t.plan == 'x'", "has(t.b)", "!owns('o1')"]);
-        let value = dice.one(&["40", "t.a", "t.a / t.b", "60 - t.b", "1e308 * t.a"]);
-        let extras = dice.one(&[
+        let rule = rng.pick(&["true", "t.a > 30", "t.b < 70 || t.plan == 'x'", "has(t.b)", "!owns('o1')"]);
+        let value = rng.pick(&["40", "t.a", "t.a / t.b", "60 - t.b", "1e308 * t.a"]);
+        let extras = rng.pick(&[
             "",
             "excludes: [o0, o1]",
             "requires: [o2]",
@@ -92,10 +92,10 @@ context_weights: [{when: \"c.channel == 'desk'\", family: f1, weight: 40}, {when
             "  - {{id: o{n}, family: f{}, purpose: {}, prior: {{default: 0.{}}}, value: {{clv: \"{value}\"}}, \
              rules: {{eligible: \"{rule}\"}}, affinity: [{{tag: a, weight: 0.{}, center: 50, scale: 20}}, \
              {{tag: b, weight: 0.4, center: 40, scale: 30}}, {{tag: plan, equals: x, weight: -0.7}}], {extras}}}",
-            if n < 4 { n } else { dice.below(4) },
-            dice.one(&["marketing", "marketing", "service"]),
-            1 + dice.below(8),
-            dice.below(10),
+            if n < 4 { n } else { rng.below(4) },
+            rng.pick(&["marketing", "marketing", "service"]),
+            1 + rng.below(8),
+            rng.below(10),
         )
         .expect("text");
     }
@@ -103,31 +103,31 @@ context_weights: [{when: \"c.channel == 'desk'\", family: f1, weight: 40}, {when
 }
 
 /// Something happens to the customer.
-fn live(subject: &mut Subject, dice: &mut Dice) {
-    subject.wait((dice.below(9 * 60) as i64) * MINUTE_MS);
-    match dice.below(8) {
-        0 => drop(subject.tag("a", Value::Number(dice.below(1_000) as f64 / 10.0))),
-        1 => drop(subject.tag("b", Value::Int(dice.below(100) as i64))),
-        2 => drop(subject.tag("plan", Value::Text(dice.one(&["x", "y"]).into()))),
-        3 => drop(subject.tag("language", Value::Text(dice.one(&["de", "en"]).into()))),
-        5 => put_by_hand(subject, dice),
-        4 => drop(subject.event("bought", &[("what", Value::Text(dice.one(&["o1", "o2", "o5"]).into()))])),
+fn advance_history(subject: &mut Subject, rng: &mut ReplayRng) {
+    subject.wait((rng.below(9 * 60) as i64) * MINUTE_MS);
+    match rng.below(8) {
+        0 => drop(subject.tag("a", Value::Number(rng.below(1_000) as f64 / 10.0))),
+        1 => drop(subject.tag("b", Value::Int(rng.below(100) as i64))),
+        2 => drop(subject.tag("plan", Value::Text(rng.pick(&["x", "y"]).into()))),
+        3 => drop(subject.tag("language", Value::Text(rng.pick(&["de", "en"]).into()))),
+        5 => add_override(subject, rng),
+        4 => drop(subject.event("bought", &[("what", Value::Text(rng.pick(&["o1", "o2", "o5"]).into()))])),
         _ => {}
     }
 }
 
 /// Somebody puts an offer first, or keeps it away, for some hours.
-fn put_by_hand(subject: &mut Subject, dice: &mut Dice) {
-    let action = if dice.below(2) == 0 { OverrideAction::Pin } else { OverrideAction::Block };
-    let expires_at = subject.now.plus_ms((1 + dice.below(30) as i64) * HOUR_MS);
-    let offer = format!("o{}", dice.below(9)).into();
+fn add_override(subject: &mut Subject, rng: &mut ReplayRng) {
+    let action = if rng.below(2) == 0 { OverrideAction::Pin } else { OverrideAction::Block };
+    let expires_at = subject.now.plus_ms((1 + rng.below(30) as i64) * HOUR_MS);
+    let offer = format!("o{}", rng.below(9)).into();
     let (reason, by) = ("because".into(), "desk".into());
     subject.apply(&Command::PutOverride(Override { offer, action, reason, by, at: subject.now, expires_at }));
 }
 
-pub fn ask(dice: &mut Dice) -> DecisionRequest {
-    let direction = if dice.below(3) == 0 { Direction::Outbound } else { Direction::Inbound };
-    DecisionRequest { limit: 1 + dice.below(13) as usize, ..request(dice.one(&CHANNELS), direction) }
+pub fn random_request(rng: &mut ReplayRng) -> DecisionRequest {
+    let direction = if rng.below(3) == 0 { Direction::Outbound } else { Direction::Inbound };
+    DecisionRequest { limit: 1 + rng.below(13) as usize, ..request(rng.pick(&CHANNELS), direction) }
 }
 
 fn check(logged: &LoggedDecision, subject: &Subject) -> usize {
@@ -137,7 +137,7 @@ fn check(logged: &LoggedDecision, subject: &Subject) -> usize {
         logged.explain_exactly(&subject.id, &active.playbook, &active.priors).expect("readable");
     assert!(explanation.replay_matches, "{:?}", logged.decision);
     assert_eq!(explanation.offer_results.len(), active.playbook.offers.len(), "every offer has one fate");
-    for score in explanation.offer_results.iter().filter_map(|fate| fate.score.as_ref()) {
+    for score in explanation.offer_results.iter().filter_map(|candidate| candidate.score.as_ref()) {
         let sum = score.prior_logit + score.contributions.iter().map(|(_, part)| part).sum::<f64>();
         let logit = (score.propensity / (1.0 - score.propensity)).ln();
         assert!((sum - logit).abs() < 1e-6, "{score:?}");
@@ -154,33 +154,33 @@ fn check(logged: &LoggedDecision, subject: &Subject) -> usize {
 
 #[test]
 fn thousands_of_logged_decisions_replay_to_the_byte() {
-    let mut dice = Dice(0x5eed_0fa1_1d1c);
+    let mut rng = ReplayRng(0x5eed_0fa1_1d1c);
     let (mut decisions, mut items) = (0, 0);
     let (mut pins, mut plans, mut dealt) = (0, 0, 0);
     for _ in 0..17 * crate::fixture::effort() {
-        let playbook = playbook(&mut dice);
+        let playbook = playbook(&mut rng);
         for name in 0..20 {
             let mut subject = Subject::named(&format!("c{name}"), Arc::clone(&playbook));
             subject.consent_all();
             if name % 4 == 0 {
                 // More than a row keeps: it says what the decision found in them.
-                contacted(&mut subject, 20, &format!("o{}", dice.below(9)), 3 * HOUR_MS);
+                contacted(&mut subject, 20, &format!("o{}", rng.below(9)), 3 * HOUR_MS);
             }
             subject.wait(HOUR_MS);
             for _ in 0..10 {
-                live(&mut subject, &mut dice);
-                let few = UnitsLeft { name: "total@".into(), units: dice.below(3) as u32 };
-                subject.left = if dice.below(3) == 0 { vec![few] } else { Vec::new() };
-                let decision = subject.decide_with(ask(&mut dice));
+                advance_history(&mut subject, &mut rng);
+                let few = UnitsLeft { name: "total@".into(), units: rng.below(3) as u32 };
+                subject.left = if rng.below(3) == 0 { vec![few] } else { Vec::new() };
+                let decision = subject.decide_with(random_request(&mut rng));
                 let contact = decision.items.iter().find_map(|item| item.contact_id.clone());
-                if let Some(contact) = contact.filter(|_| dice.below(3) == 0) {
+                if let Some(contact) = contact.filter(|_| rng.below(3) == 0) {
                     let kinds = [
                         ResponseKind::Sent,
                         ResponseKind::Accepted,
                         ResponseKind::Rejected,
                         ResponseKind::Failed,
                     ];
-                    subject.receipt(&contact, kinds[dice.below(4) as usize]);
+                    subject.receipt(&contact, kinds[rng.below(4) as usize]);
                 }
             }
             for logged in &subject.logged {
@@ -201,7 +201,7 @@ fn thousands_of_logged_decisions_replay_to_the_byte() {
 }
 
 #[test]
-fn a_row_names_its_time_zones_where_programs_that_do_not_know_of_them_never_look() {
+fn tzdata_version_is_stored_where_older_readers_ignore_it() {
     let mut ann = Subject::consenting(crate::fixture::playbook());
     ann.decide("app", Direction::Inbound);
     let logged = &ann.logged[0];

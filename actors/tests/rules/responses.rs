@@ -31,7 +31,7 @@ fn adult() -> Subject {
 }
 
 #[test]
-fn after_a_rejection_the_next_answer_is_another_offer() {
+fn next_decision_after_a_rejection_has_another_offer() {
     let mut ann = adult();
     let first = ann.top_offer("app");
     reject(&mut ann, &first);
@@ -41,7 +41,7 @@ fn after_a_rejection_the_next_answer_is_another_offer() {
 }
 
 #[test]
-fn two_rejections_in_a_family_rest_the_family_for_its_time() {
+fn two_rejections_suppress_the_family_temporarily() {
     let mut ann = adult();
     reject(&mut ann, "data-xl");
     assert!(offered(&mut ann, "app", Direction::Inbound).contains(&"data-s".into()));
@@ -51,8 +51,11 @@ fn two_rejections_in_a_family_rest_the_family_for_its_time() {
         Reply::View(view) => view,
         other => panic!("{other:?}"),
     };
-    let mut refusals: Vec<_> =
-        view.refusals.iter().map(|one| (one.scope.as_str(), &*one.id, one.until.is_none())).collect();
+    let mut refusals: Vec<_> = view
+        .refusals
+        .iter()
+        .map(|refusal| (refusal.scope.as_str(), &*refusal.id, refusal.until.is_none()))
+        .collect();
     refusals.sort_unstable();
     assert_eq!(refusals, [("family", "data", false), ("offer", "data-s", true), ("offer", "data-xl", true)]);
     ann.wait(61 * DAY_MS);
@@ -62,7 +65,7 @@ fn two_rejections_in_a_family_rest_the_family_for_its_time() {
 /// An offer that is refused, how long is waited each time, and who asks then.
 type Asked = (usize, Vec<i64>, &'static str, bool);
 
-fn any_asked() -> impl Strategy<Value = Asked> {
+fn any_scenario() -> impl Strategy<Value = Asked> {
     let channel = proptest::sample::select(vec!["app", "sms", "web", "desk"]);
     (0..3usize, proptest::collection::vec(0..400 * DAY_MS, 1..6), channel, any::<bool>())
 }
@@ -81,15 +84,15 @@ fn stays_refused(mut ann: Subject, (refused, waits, channel, outbound): Asked) -
 proptest! {
     #![proptest_config(ProptestConfig::with_cases(48))]
     #[test]
-    fn a_refused_offer_never_returns(asked in any_asked()) {
+    fn a_refused_offer_never_returns(asked in any_scenario()) {
         stays_refused(adult(), asked)?;
     }
 }
 
 #[test]
-fn a_refused_offer_that_returns_is_seen() {
-    let forgetful = || under("{on: rejected, count: 1, scope: offer, then: 365d}");
-    assert!(detects_failure(&any_asked(), |asked| stays_refused(forgetful(), asked)));
+fn check_detects_a_refused_offer_that_returns() {
+    let forgetful = || with_rule("{on: rejected, count: 1, scope: offer, then: 365d}");
+    assert!(detects_failure(&any_scenario(), |asked| stays_refused(forgetful(), asked)));
 }
 
 #[test]
@@ -111,7 +114,7 @@ fn a_receipt_is_recorded_once() {
 }
 
 #[test]
-fn a_response_about_nothing_known_is_refused_by_name() {
+fn response_with_an_unknown_reference_is_rejected() {
     let mut ann = adult();
     let decision_id = Some(ann.decide("app", Direction::Inbound).decision_id);
     let mut check = |about: Response, expected: &str| match ann.apply(&Command::Respond(about)).reply {
@@ -136,7 +139,7 @@ fn a_response_about_nothing_known_is_refused_by_name() {
 
 /// A customer believes no decision that it does not remember until somebody has looked into the log.
 #[test]
-fn a_decision_is_believed_when_it_is_remembered_or_found() {
+fn response_is_accepted_for_a_remembered_or_logged_decision() {
     let mut ann = adult();
     let other = Subject::named("bob", playbook()).decide("app", Direction::Inbound).decision_id;
     let first = ann.decide("app", Direction::Inbound);
@@ -164,17 +167,21 @@ fn a_decision_is_believed_when_it_is_remembered_or_found() {
         offer: offer.map(str::to_owned),
         ..response(ResponseKind::Seen)
     };
-    let (one, two) = (Some(&*first.items[0].offer), Some(&*first.items[1].offer));
-    assert_eq!(says(about(&first.decision_id, one)), "applied", "the top recommendation that stands");
+    let (first_offer, second_offer) = (Some(&*first.items[0].offer), Some(&*first.items[1].offer));
+    assert_eq!(says(about(&first.decision_id, first_offer)), "applied", "the top recommendation that stands");
     assert_eq!(says(about(&first.decision_id, None)), "applied", "the top recommendation that stands");
-    assert_eq!(says(about(&first.decision_id, two)), "look", "what stood further down is in the log");
+    assert_eq!(
+        says(about(&first.decision_id, second_offer)),
+        "look",
+        "what stood further down is in the log"
+    );
     assert_eq!(says(about(&sent.decision_id, Some(&*sent.items[0].offer))), "applied", "it has a contact");
     for stranger in [&*other, "d-made-up", ""] {
-        assert_eq!(says(about(stranger, one)), "look", "{stranger}");
+        assert_eq!(says(about(stranger, first_offer)), "look", "{stranger}");
         assert_eq!(says(about(stranger, None)), "look", "{stranger}");
     }
     let shown = first.items.iter().map(|item| item.offer.clone()).collect();
-    assert_eq!(says(Response { shown: Some(shown), ..about(&first.decision_id, two) }), "applied");
+    assert_eq!(says(Response { shown: Some(shown), ..about(&first.decision_id, second_offer) }), "applied");
     let of_contact = |decision: &str| Response { contact_id: contact_id.clone(), ..about(decision, None) };
     assert_eq!(says(of_contact(&first.decision_id)), "wrong_decision");
     assert_eq!(says(of_contact(&other)), "wrong_decision");
@@ -182,7 +189,7 @@ fn a_decision_is_believed_when_it_is_remembered_or_found() {
 }
 
 #[test]
-fn the_same_word_about_the_same_offer_of_a_decision_counts_once() {
+fn repeated_response_to_an_offer_of_a_decision_counts_once() {
     let mut ann = adult();
     let decision = ann.decide("app", Direction::Inbound);
     let ignored = Response {
@@ -197,7 +204,7 @@ fn the_same_word_about_the_same_offer_of_a_decision_counts_once() {
 }
 
 #[test]
-fn an_agents_word_is_kept_apart_and_suppresses_by_its_own_rules() {
+fn agent_feedback_is_stored_separately_with_its_own_suppression_rules() {
     let mut ann = Subject::consenting(playbook_with(&[(
         "  - {on: rejected, count: 1, scope: offer, then: forever}\n",
         "  - {on: rejected, by: customer, count: 1, scope: offer, then: forever}
@@ -223,15 +230,16 @@ fn an_agents_word_is_kept_apart_and_suppresses_by_its_own_rules() {
         (&*word.offer, word.kind, word.reason.as_deref()),
         ("coupon", ResponseKind::Rejected, Some("not_relevant"))
     );
-    let kept: Vec<(&str, bool)> = view.refusals.iter().map(|one| (&*one.id, one.until.is_none())).collect();
-    assert_eq!(kept, [("coupon", false), ("phone", true)]);
+    let stored: Vec<(&str, bool)> =
+        view.refusals.iter().map(|refusal| (&*refusal.id, refusal.until.is_none())).collect();
+    assert_eq!(stored, [("coupon", false), ("phone", true)]);
     ann.wait(31 * DAY_MS);
     let back = offered(&mut ann, "desk", Direction::Inbound);
     assert!(back.contains(&"coupon".to_owned()) && !back.contains(&"phone".to_owned()), "{back:?}");
 }
 
 /// A customer whose playbook has only this suppression rule.
-fn under(rule: &str) -> Subject {
+fn with_rule(rule: &str) -> Subject {
     let mut ann = Subject::consenting(playbook_with(&[
         ("\n  - {on: rejected, count: 1, scope: offer, then: forever}", ""),
         ("\n  - {on: rejected, count: 2, within: 90d, scope: family, then: 60d}", ""),
@@ -242,7 +250,7 @@ fn under(rule: &str) -> Subject {
     ann
 }
 
-fn say(subject: &mut Subject, offer: &str, kind: ResponseKind) {
+fn respond_to(subject: &mut Subject, offer: &str, kind: ResponseKind) {
     let decision_id = Some(subject.decide("app", Direction::Inbound).decision_id);
     let shown = Some(vec![offer.into()]);
     subject.respond(Response { decision_id, offer: Some(offer.into()), shown, ..response(kind) });
@@ -251,10 +259,10 @@ fn say(subject: &mut Subject, offer: &str, kind: ResponseKind) {
 #[test]
 fn each_answer_suppresses_at_its_count_its_scope_and_for_its_time() {
     use ResponseKind::{Accepted, Clicked, Ignored, Rejected};
-    let check = |rule: &str, said: &[(&str, ResponseKind)], days: i64, gone: &[&str]| {
-        let mut ann = under(rule);
-        for (offer, kind) in said {
-            say(&mut ann, offer, *kind);
+    let check = |rule: &str, reported: &[(&str, ResponseKind)], days: i64, gone: &[&str]| {
+        let mut ann = with_rule(rule);
+        for (offer, kind) in reported {
+            respond_to(&mut ann, offer, *kind);
         }
         for (wait, expected) in [(0, gone), (days * DAY_MS - 1, gone), (1, &[])] {
             ann.wait(wait);
@@ -264,7 +272,7 @@ fn each_answer_suppresses_at_its_count_its_scope_and_for_its_time() {
                 .into_iter()
                 .filter(|offer| !there.contains(&(*offer).to_owned()))
                 .collect();
-            assert_eq!(missing, expected, "{rule} {said:?} after {wait}");
+            assert_eq!(missing, expected, "{rule} {reported:?} after {wait}");
         }
     };
     check("{on: rejected, count: 1, scope: offer, then: 30d}", &[("coupon", Rejected)], 30, &["coupon"]);
@@ -295,12 +303,12 @@ fn each_answer_suppresses_at_its_count_its_scope_and_for_its_time() {
 }
 
 #[test]
-fn what_was_said_longer_ago_than_the_rule_counts_back_does_not_add_up() {
+fn responses_outside_the_rules_window_do_not_count() {
     let check = |days: i64, expected: bool| {
-        let mut ann = under("{on: ignored, count: 2, within: 10d, scope: offer, then: 30d}");
-        say(&mut ann, "coupon", ResponseKind::Ignored);
+        let mut ann = with_rule("{on: ignored, count: 2, within: 10d, scope: offer, then: 30d}");
+        respond_to(&mut ann, "coupon", ResponseKind::Ignored);
         ann.wait(days * DAY_MS);
-        say(&mut ann, "coupon", ResponseKind::Ignored);
+        respond_to(&mut ann, "coupon", ResponseKind::Ignored);
         let there = offered(&mut ann, "app", Direction::Inbound).contains(&"coupon".to_owned());
         assert_eq!(there, !expected, "{days} days apart");
     };
@@ -310,20 +318,24 @@ fn what_was_said_longer_ago_than_the_rule_counts_back_does_not_add_up() {
 }
 
 #[test]
-fn a_refusal_is_in_what_is_exported_of_a_customer() {
+fn export_includes_refusals() {
     let mut ann = adult();
     reject(&mut ann, "data-xl");
     let Reply::Export(export) = ann.apply(&Command::Export).reply else { panic!("no export") };
-    let told: Vec<_> =
-        export.view.refusals.iter().map(|one| (one.scope.as_str(), &*one.id, one.until)).collect();
-    assert_eq!(told, [("offer", "data-xl", None)]);
+    let exported: Vec<_> = export
+        .view
+        .refusals
+        .iter()
+        .map(|refusal| (refusal.scope.as_str(), &*refusal.id, refusal.until))
+        .collect();
+    assert_eq!(exported, [("offer", "data-xl", None)]);
 }
 
 proptest! {
     #![proptest_config(ProptestConfig::with_cases(128))]
     #[test]
     fn receipts_repeated_and_in_any_order_leave_the_same_contact(
-        heard in proptest::collection::vec((proptest::sample::select(vec![
+        reported in proptest::collection::vec((proptest::sample::select(vec![
             ResponseKind::Sent, ResponseKind::Delivered, ResponseKind::Seen, ResponseKind::Clicked, ResponseKind::Failed,
             ResponseKind::Expired, ResponseKind::Cancelled,
         ]), 0..90i64), 1..7),
@@ -342,8 +354,8 @@ proptest! {
             let contact = customer.contacts.get(&contact).expect("a contact");
             (contact.state(ann.now), contact.holds_slot(), contact.span())
         };
-        let mut shuffled: Vec<_> = heard.iter().chain(&heard).copied().collect();
+        let mut shuffled: Vec<_> = reported.iter().chain(&reported).copied().collect();
         shuffled.sort_by_key(|(kind, minutes)| (*minutes as u64 + 97 * *kind as u64).wrapping_mul(seed | 1).rotate_left(17));
-        prop_assert_eq!(outcome(&heard), outcome(&shuffled));
+        prop_assert_eq!(outcome(&reported), outcome(&shuffled));
     }
 }

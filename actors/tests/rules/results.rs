@@ -56,12 +56,12 @@ fn count_entries(facts: &[Fact]) -> Vec<CountEntry> {
 
 /// Each count as `kind id group what`, a `+` behind the customer's first.
 fn counts(facts: &[Fact]) -> Vec<String> {
-    let told = count_entries(facts);
-    let words = |one: &Count| {
-        let first = if one.first { "+" } else { "" };
-        format!("{} {} {} {}{first}", one.kind, one.id, one.group, one.what)
+    let entries = count_entries(facts);
+    let describe = |count: &Count| {
+        let first = if count.first { "+" } else { "" };
+        format!("{} {} {} {}{first}", count.kind, count.id, count.group, count.what)
     };
-    told.iter().flat_map(|fact| &fact.counts).map(words).collect()
+    entries.iter().flat_map(|fact| &fact.counts).map(describe).collect()
 }
 
 fn playbook(more: &str) -> Arc<Playbook> {
@@ -94,17 +94,17 @@ fn buy(subject: &mut Subject, id: &str, amount: f64) -> Vec<Fact> {
     subject.apply(&Command::Events(vec![event])).facts
 }
 
-fn ask(subject: &mut Subject, channel: &str) -> Vec<Fact> {
-    let question = crate::fixture::request(channel, Direction::Inbound);
-    subject.apply(&Command::Decide(Box::new(question))).facts
+fn decide(subject: &mut Subject, channel: &str) -> Vec<Fact> {
+    let decision_request = crate::fixture::request(channel, Direction::Inbound);
+    subject.apply(&Command::Decide(Box::new(decision_request))).facts
 }
 
 #[test]
 fn a_customer_counts_once_and_outcomes_are_credited_to_its_first_day() {
     let mut ann = subject("ann", &playbook("holdouts: []"));
     assert_eq!(counts(&buy(&mut ann, "before", 9.0)), Vec::<String>::new(), "nothing was decided yet");
-    assert_eq!(counts(&ask(&mut ann, "sms")), ["offer data-xl optimised customers+"]);
-    assert_eq!(counts(&ask(&mut ann, "sms")), Vec::<String>::new());
+    assert_eq!(counts(&decide(&mut ann, "sms")), ["offer data-xl optimised customers+"]);
+    assert_eq!(counts(&decide(&mut ann, "sms")), Vec::<String>::new());
     ann.wait(DAY_MS);
     let facts = buy(&mut ann, "p-1", 20.0);
     assert_eq!(counts(&facts), ["offer data-xl optimised outcome:purchase+"]);
@@ -124,7 +124,7 @@ fn a_customer_counts_once_and_outcomes_are_credited_to_its_first_day() {
 }
 
 #[test]
-fn what_is_accepted_is_credited_to_its_offer_wherever_it_stood_in_the_list() {
+fn acceptance_is_credited_to_its_offer_at_any_rank() {
     let mut ann = subject("ann", &playbook("holdouts: []"));
     let decision = ann.decide("app", Direction::Inbound);
     let mut accept = |offer: &str| {
@@ -146,12 +146,12 @@ fn what_is_accepted_is_credited_to_its_offer_wherever_it_stood_in_the_list() {
 }
 
 #[test]
-fn who_is_held_out_counts_for_what_it_would_have_got() {
+fn held_out_customer_counts_for_the_withheld_offer() {
     let playbook = playbook("holdouts: [{id: universal, share: 0.5, salt: u}]");
     let (mut held, mut shown) = (0, 0);
     for n in 0..40 {
         let mut subject = subject(&format!("customer {n}"), &playbook);
-        let facts = ask(&mut subject, "sms");
+        let facts = decide(&mut subject, "sms");
         let counts = counts(&facts);
         let chances: Vec<f64> = count_entries(&facts)
             .iter()
@@ -172,11 +172,12 @@ fn who_is_held_out_counts_for_what_it_would_have_got() {
 }
 
 #[test]
-fn what_a_run_of_a_campaign_led_to_is_credited_to_the_run() {
+fn outcomes_are_credited_to_the_campaign_run() {
     let mut ann = subject("ann", &playbook("holdouts: []"));
-    let question = crate::fixture::request("sms", Direction::Outbound);
-    let question = DecisionRequest { request_id: Some("campaign:spring:2:ann".into()), ..question };
-    let asked = ann.apply(&Command::Decide(Box::new(question)));
+    let decision_request = crate::fixture::request("sms", Direction::Outbound);
+    let decision_request =
+        DecisionRequest { request_id: Some("campaign:spring:2:ann".into()), ..decision_request };
+    let asked = ann.apply(&Command::Decide(Box::new(decision_request)));
     let of = |id: &str, what: &str| format!("{id} optimised {what}");
     assert_eq!(counts(&asked.facts), ["campaign spring", "offer data-xl"].map(|id| of(id, "customers+")));
     let contact = asked.contacts[0].id.clone();
@@ -189,8 +190,8 @@ fn what_a_run_of_a_campaign_led_to_is_credited_to_the_run() {
 fn without_outcomes_a_customer_keeps_its_bytes() {
     let (with, without) = (playbook("holdouts: []"), playbook_with(&[]));
     let (mut ann, mut bob) = (subject("ann", &with), subject("ann", &without));
-    ask(&mut ann, "sms");
-    assert_eq!(counts(&ask(&mut bob, "sms")), Vec::<String>::new());
+    decide(&mut ann, "sms");
+    assert_eq!(counts(&decide(&mut bob, "sms")), Vec::<String>::new());
     assert!(bob.customer().experiments.results.is_empty() && !ann.customer().experiments.results.is_empty());
     assert!(ann.snapshot.len() > bob.snapshot.len());
 }
@@ -280,26 +281,26 @@ fn facts_carry_report_dimensions_and_amounts_owed() {
         shown: Some(shown),
         ..response(ResponseKind::Accepted)
     };
-    let told = count_entries(&ann.apply(&Command::Respond(yes.clone())).facts);
+    let entries = count_entries(&ann.apply(&Command::Respond(yes.clone())).facts);
     let arm = decision.experiment.map(|treatment| treatment.arm.to_string());
-    assert_eq!((&told[0].segments[..], &told[0].experiment_arm), (&["grown".to_owned()][..], &arm));
+    assert_eq!((&entries[0].segments[..], &entries[0].experiment_arm), (&["grown".to_owned()][..], &arm));
     assert_eq!(
-        (told[0].partner.as_deref(), told[0].partner_pays, told[0].cost),
+        (entries[0].partner.as_deref(), entries[0].partner_pays, entries[0].cost),
         (Some("cafe"), Some(0.4), Some(0.1))
     );
     assert!(ann.apply(&Command::Respond(yes)).facts.is_empty(), "a lead is owed once");
 }
 
 #[test]
-fn an_experiment_that_can_not_be_is_refused_with_its_fix() {
+fn invalid_experiment_is_rejected_with_a_fix() {
     let check = |from: &str, to: &str, expected: &str| {
         let text = crate::fixture::PLAYBOOK.to_owned() + &EXPERIMENT.replace(from, to) + "\n" + OUTCOMES;
         let text = text.replace("data: {offer: string}", "data: {offer: string, amount: number}");
         let dictionary = playbook::Dictionary::default();
         let compiled = compiler::compile::compile(&[("p.yaml".to_owned(), text)], &dictionary);
-        let mistakes = compiled.err().unwrap_or_default();
-        let told: Vec<String> = mistakes.iter().map(ToString::to_string).collect();
-        assert!(told.iter().any(|mistake| mistake.contains(expected)), "{expected}: {told:?}");
+        let diagnostics = compiled.err().unwrap_or_default();
+        let messages: Vec<String> = diagnostics.iter().map(ToString::to_string).collect();
+        assert!(messages.iter().any(|diagnostic| diagnostic.contains(expected)), "{expected}: {messages:?}");
     };
     check("salt: push-1", "salt: push-1\n    share: 0.5\n    ramp: 50", "keep one");
     check("salt: push-1", "salt: push-1\n    share: 5", "from 0 to 1");
@@ -312,15 +313,15 @@ fn an_experiment_that_can_not_be_is_refused_with_its_fix() {
 }
 
 #[test]
-fn a_budget_is_spent_in_parts_of_the_dearest_contact() {
+fn budget_is_spent_in_parts_of_the_most_expensive_contact() {
     let costs = "channels: {sms: {kind: file, path: s, cost: 0.1}, email: {kind: file, path: e, cost: 0.004}, \
                  push: {kind: inbound}, app: {kind: inbound}, web: {kind: inbound}, desk: {kind: inbound}}";
     let experiment = EXPERIMENT.replace("contacts_max: 2", "budget: 1");
     let playbook = playbook(&format!("holdouts: []\n{costs}\n{experiment}"));
     let mut ann = subject("ann", &playbook);
     let mut parts = |channel: &str| {
-        let question = crate::fixture::request(channel, Direction::Outbound);
-        let taken = ann.apply(&Command::Decide(Box::new(question))).units.taken;
+        let decision_request = crate::fixture::request(channel, Direction::Outbound);
+        let taken = ann.apply(&Command::Decide(Box::new(decision_request))).units.taken;
         (taken.len(), taken.first().map(|taken| taken.limit))
     };
     assert_eq!(parts("sms"), (20, Some(200)), "ten messages of 0.1 make 1");
@@ -344,7 +345,8 @@ channels: {{{name}: {{{keys}, to: t.phone, cost: 0.25}}}}",
         let decided = ann.apply(&Command::Decide(Box::new(request)));
         let (contact, cost) = (&decided.contacts[0], 0.25 * f64::from(parts));
         assert_eq!(contact.charge, Some(Charge { parts, cost, offer_cost: None }), "{keys}");
-        let taken = |cap: &str| decided.units.taken.iter().filter(|one| *one.unit.cap == *cap).count() as u32;
+        let taken =
+            |cap: &str| decided.units.taken.iter().filter(|claim| *claim.unit.cap == *cap).count() as u32;
         assert_eq!([taken("run:r"), taken("budget of experiment e")], [parts, 20 * parts], "{keys}");
         let sent =
             ann.apply(&Command::Respond(Response::to_contact(&contact.id, ResponseKind::Sent, ann.now)));

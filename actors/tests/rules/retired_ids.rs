@@ -47,7 +47,7 @@ async fn a_number_that_was_a_customer_of_its_own_before_a_merge_is_retired_as_we
 }
 
 #[actix::test]
-async fn what_can_not_be_parted_from_the_number_is_refused_by_name() {
+async fn retiring_an_inseparable_number_is_rejected() {
     let world = World::new();
     world.record("ann").await.expect("heard");
     world.record(NUMBER).await.expect("heard");
@@ -77,8 +77,8 @@ fn step(subject: &mut Subject, step: IdentityStep) -> Outcome {
     subject.apply(&Command::Identity(Box::new(step)))
 }
 
-fn retire(subject: &mut Subject, given_on_at: Timestamp) -> Outcome {
-    step(subject, IdentityStep::RetireAlias { alias: id(NUMBER), reassigned_at: Some(given_on_at) })
+fn retire(subject: &mut Subject, reassigned_at: Timestamp) -> Outcome {
+    step(subject, IdentityStep::RetireAlias { alias: id(NUMBER), reassigned_at: Some(reassigned_at) })
 }
 
 #[test]
@@ -86,17 +86,17 @@ fn messages_that_could_reach_the_next_owner_are_cancelled_and_give_their_slots_b
     let check = |line: Option<&str>, is_cancelled: bool| {
         let mut ann = ann();
         ann.now = at("2026-11-10T22:00:00Z");
-        let question = DecisionRequest { line: line.map(Into::into), ..to_deliver("sms") };
-        ann.apply(&Command::Decide(Box::new(question.clone())));
+        let decision_request = DecisionRequest { line: line.map(Into::into), ..to_deliver("sms") };
+        ann.apply(&Command::Decide(Box::new(decision_request.clone())));
         ann.now = at("2026-11-11T08:00:00Z");
-        let held_by_caller = DecisionRequest { delivery: Default::default(), ..question };
+        let held_by_caller = DecisionRequest { delivery: Default::default(), ..decision_request };
         let contact = ann.decide_with(held_by_caller).items[0].contact_id.clone().expect("reserved");
         let now = ann.now;
         retire(&mut ann, now);
         let customer = ann.customer();
         assert_eq!(customer.outbox.deferred().count() == 0, is_cancelled, "{line:?}");
         assert_eq!(customer.contacts.get(&contact).expect("kept").holds_slot(), !is_cancelled, "{line:?}");
-        let given_up = customer.outbox.unsent().iter().filter(|one| &*one.code == "id_retired").count();
+        let given_up = customer.outbox.unsent().iter().filter(|unsent| &*unsent.code == "id_retired").count();
         assert_eq!(given_up, usize::from(is_cancelled), "{line:?}");
     };
     check(Some("mobile"), true);
@@ -105,7 +105,7 @@ fn messages_that_could_reach_the_next_owner_are_cancelled_and_give_their_slots_b
 }
 
 #[test]
-fn a_late_word_does_not_take_the_number_from_its_next_owner() {
+fn late_retirement_does_not_take_the_number_from_its_next_owner() {
     let mut ann = ann();
     let before = ann.now.plus_ms(-DAY_MS);
     let late = retire(&mut ann, before);

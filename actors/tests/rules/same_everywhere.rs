@@ -25,7 +25,7 @@ fn adult(playbook: std::sync::Arc<::playbook::Playbook>, name: &str) -> Subject 
 
 /// What gateways report of a message, and a click on it, leave the top recommendation where it is. What the customer answers does not.
 #[test]
-fn receipts_end_nothing_and_an_answer_does() {
+fn response_ends_the_top_recommendation_but_receipts_do_not() {
     use ResponseKind::{Accepted, Clicked, Delivered, Ignored, Rejected, Seen, Sent};
     for answer in [Accepted, Rejected, Ignored] {
         let mut ann = adult(playbook(), "ann");
@@ -53,7 +53,7 @@ fn receipts_end_nothing_and_an_answer_does() {
 
 /// Where clicks suppress what was clicked, it must not be top recommendation any more.
 #[test]
-fn a_click_that_suppresses_ends_what_stands() {
+fn suppressing_click_ends_the_top_recommendation() {
     let rule = ("suppress:", "suppress:\n  - {on: clicked, count: 1, scope: offer, then: 7d}");
     let mut ann = adult(playbook_with(&[rule]), "ann");
     let first = ann.decide("sms", Direction::Outbound);
@@ -64,7 +64,7 @@ fn a_click_that_suppresses_ends_what_stands() {
 
 /// The phone offer is not for messages. Every decision explores, so resampling would show another offer.
 #[test]
-fn a_channel_that_may_not_have_the_number_one_keeps_one_of_its_own() {
+fn ineligible_channel_keeps_its_own_top_recommendation() {
     let playbook = playbook_with(&[("explore: {start: 0, steady: 0", "explore: {start: 1, steady: 1")]);
     let mut seen = std::collections::BTreeSet::new();
     let mut stood = 0;
@@ -88,14 +88,14 @@ fn a_channel_that_may_not_have_the_number_one_keeps_one_of_its_own() {
 
 /// Exploration samples from all candidates, however many offers are requested.
 #[test]
-fn who_asks_for_one_gets_the_first_of_all() {
+fn limit_of_one_returns_the_overall_top_offer() {
     let playbook = playbook_with(&[("explore: {start: 0, steady: 0", "explore: {start: 0.5, steady: 0.5")]);
     let mut first_ones = std::collections::BTreeSet::new();
     for n in 0..40 {
         let name = format!("customer {n}");
         let of_all = adult(playbook.clone(), &name).decide("app", Direction::Inbound);
-        let one = DecisionRequest { limit: 1, ..request("app", Direction::Inbound) };
-        let only = adult(playbook.clone(), &name).decide_with(one);
+        let single = DecisionRequest { limit: 1, ..request("app", Direction::Inbound) };
+        let only = adult(playbook.clone(), &name).decide_with(single);
         assert_eq!((only.items.len(), only.arm), (1, of_all.arm));
         assert_eq!(only.items[0], of_all.items[0]);
         assert!(only.items[0].shown_probability < 1.0, "five could have been first");
@@ -119,7 +119,7 @@ proptest! {
         let direction = if outbound_first { Direction::Outbound } else { Direction::Inbound };
         let first = ann.decide(order[0], direction);
         prop_assert_eq!(&first.lineage, &None);
-        let told = outbound_first.then(|| (order[0].into(), first.at));
+        let presented = outbound_first.then(|| (order[0].into(), first.at));
         for (channel, wait) in order[1..].iter().zip(waits) {
             ann.wait(wait * MINUTE_MS);
             if indifferent {
@@ -133,7 +133,7 @@ proptest! {
             let lineage = decision.lineage.expect("it says where it comes from");
             prop_assert_eq!(&lineage.decision_id, &first.decision_id);
             prop_assert_eq!((lineage.at, &*lineage.channel), (first.at, order[0]));
-            prop_assert_eq!(&lineage.last_presented, &told);
+            prop_assert_eq!(&lineage.last_presented, &presented);
             prop_assert_eq!(decision.expires_at, first.expires_at, "what is repeated stands no longer than before");
         }
         // It is too late to be a child, and no longer what it was before.
@@ -147,10 +147,10 @@ proptest! {
 /// A customer who was sent Data XL in a message, and the decision.
 fn presented_by_sms(playbook: std::sync::Arc<Playbook>) -> (Subject, Decision) {
     let mut ann = adult(playbook, "ann");
-    let told = ann.decide("sms", Direction::Outbound);
-    assert_eq!(&*told.items[0].offer, "data-xl");
-    ann.receipt(told.items[0].contact_id.as_deref().expect("a contact"), ResponseKind::Sent);
-    (ann, told)
+    let presented = ann.decide("sms", Direction::Outbound);
+    assert_eq!(&*presented.items[0].offer, "data-xl");
+    ann.receipt(presented.items[0].contact_id.as_deref().expect("a contact"), ResponseKind::Sent);
+    (ann, presented)
 }
 
 fn activate(subject: &mut Subject, changes: &[(&str, &str)]) {
@@ -158,9 +158,9 @@ fn activate(subject: &mut Subject, changes: &[(&str, &str)]) {
 }
 
 /// Whether the decision ranks the presented offer first.
-fn repeats(decision: &Decision, told: &Decision) -> bool {
-    decision.lineage.as_ref().is_some_and(|lineage| lineage.decision_id == told.decision_id)
-        && decision.items.first().is_some_and(|first| first.offer == told.items[0].offer)
+fn repeats(decision: &Decision, presented: &Decision) -> bool {
+    decision.lineage.as_ref().is_some_and(|lineage| lineage.decision_id == presented.decision_id)
+        && decision.items.first().is_some_and(|first| first.offer == presented.items[0].offer)
 }
 
 /// How a presented offer ends.
@@ -176,7 +176,7 @@ enum End {
 
 /// What happens in a day and ends nothing.
 #[derive(Clone, Copy, Debug)]
-enum Happening {
+enum Activity {
     Usage(i64),
     Complaints(i64),
     Question { channel: usize, names_purpose: bool },
@@ -185,15 +185,15 @@ enum Happening {
     Hours(i64),
 }
 
-fn happening() -> impl Strategy<Value = Happening> {
+fn activity() -> impl Strategy<Value = Activity> {
     prop_oneof![
-        (1..9_000i64).prop_map(Happening::Usage),
-        (0..3i64).prop_map(Happening::Complaints),
+        (1..9_000i64).prop_map(Activity::Usage),
+        (0..3i64).prop_map(Activity::Complaints),
         (0..5usize, any::<bool>())
-            .prop_map(|(channel, names_purpose)| Happening::Question { channel, names_purpose }),
-        (0..5usize, any::<bool>()).prop_map(|(channel, is_sent)| Happening::Message { channel, is_sent }),
-        any::<bool>().prop_map(Happening::Playbook),
-        (0..30i64).prop_map(Happening::Hours),
+            .prop_map(|(channel, names_purpose)| Activity::Question { channel, names_purpose }),
+        (0..5usize, any::<bool>()).prop_map(|(channel, is_sent)| Activity::Message { channel, is_sent }),
+        any::<bool>().prop_map(Activity::Playbook),
+        (0..30i64).prop_map(Activity::Hours),
     ]
 }
 
@@ -209,39 +209,39 @@ proptest! {
     #![proptest_config(ProptestConfig::with_cases(150))]
     #[test]
     fn a_presented_offer_is_the_same_in_every_channel_until_it_ends(
-        days in proptest::collection::vec(happening(), 1..14),
+        days in proptest::collection::vec(activity(), 1..14),
         end in end(),
     ) {
-        let (mut ann, told) = presented_by_sms(playbook());
+        let (mut ann, presented) = presented_by_sms(playbook());
         let mut over_at = ann.now.plus_ms(14 * DAY_MS);
         let others = [("price: 29.9", "price: 39.9"), ("clv: \"240\"", "clv: \"1\"")];
         for happening in days {
             match happening {
-                Happening::Usage(mb) => {
+                Activity::Usage(mb) => {
                     ann.event("usage", &[("mb", Value::Int(mb))]);
                 }
-                Happening::Complaints(count) => {
+                Activity::Complaints(count) => {
                     ann.tag("open_complaints", Value::Int(count));
                 }
-                Happening::Playbook(changes) => activate(&mut ann, if changes { &others } else { &[] }),
-                Happening::Hours(hours) if ann.now.plus_ms(hours * HOUR_MS) < over_at => ann.wait(hours * HOUR_MS),
-                Happening::Hours(_) => {}
-                Happening::Message { channel, is_sent } => {
+                Activity::Playbook(changes) => activate(&mut ann, if changes { &others } else { &[] }),
+                Activity::Hours(hours) if ann.now.plus_ms(hours * HOUR_MS) < over_at => ann.wait(hours * HOUR_MS),
+                Activity::Hours(_) => {}
+                Activity::Message { channel, is_sent } => {
                     let purpose = Some("marketing".into());
                     let message = DecisionRequest { purpose, ..request(CHANNELS[channel], Direction::Outbound) };
                     let message = ann.decide_with(message);
                     let Some(first) = message.items.first() else { continue };
-                    prop_assert!(repeats(&message, &told), "{:?} {:#?}", happening, message);
+                    prop_assert!(repeats(&message, &presented), "{:?} {:#?}", happening, message);
                     if is_sent {
                         ann.receipt(first.contact_id.as_deref().expect("a contact"), ResponseKind::Sent);
                         over_at = ann.now.plus_ms(14 * DAY_MS);
                     }
                 }
-                Happening::Question { channel, names_purpose } => {
+                Activity::Question { channel, names_purpose } => {
                     let purpose = names_purpose.then(|| "marketing".into());
                     let asked = DecisionRequest { purpose, ..request(CHANNELS[channel], Direction::Inbound) };
                     let decision = ann.decide_with(asked);
-                    prop_assert!(repeats(&decision, &told), "{:?} {:#?}", happening, decision);
+                    prop_assert!(repeats(&decision, &presented), "{:?} {:#?}", happening, decision);
                     prop_assert_eq!(decision.items[0].price, Some(29.9));
                     prop_assert!(decision.lineage.is_some_and(|lineage| lineage.last_presented.is_some()));
                     prop_assert!(decision.expires_at > ann.now && decision.expires_at <= over_at);
@@ -249,14 +249,14 @@ proptest! {
                     let explained = logged.explain_exactly(&ann.id, &ann.active.playbook, &ann.active.priors);
                     let explained = explained.expect("readable");
                     prop_assert!(explained.replay_matches);
-                    let fates = explained.offer_results.iter().filter(|fate| *fate.offer == *"data-xl");
-                    prop_assert_eq!(fates.map(|fate| fate.code).collect::<Vec<_>>(), ["shown"]);
+                    let fates = explained.offer_results.iter().filter(|candidate| *candidate.offer == *"data-xl");
+                    prop_assert_eq!(fates.map(|candidate| candidate.code).collect::<Vec<_>>(), ["shown"]);
                 }
             }
         }
         match end {
             End::Answer(kind) => {
-                let (decision_id, offer) = (Some(told.decision_id.clone()), Some("data-xl".into()));
+                let (decision_id, offer) = (Some(presented.decision_id.clone()), Some("data-xl".into()));
                 let answered = ann.respond(Response { decision_id, offer, ..response(kind) });
                 prop_assert!(answered.applied);
             }
@@ -272,18 +272,18 @@ proptest! {
         }
         for channel in CHANNELS {
             let decision = ann.decide(channel, Direction::Inbound);
-            prop_assert!(!repeats(&decision, &told), "{:?} {:#?}", end, decision);
+            prop_assert!(!repeats(&decision, &presented), "{:?} {:#?}", end, decision);
         }
     }
 }
 
 #[test]
 fn a_repeated_message_presents_the_same_offer_and_counts_as_a_contact() {
-    let (mut ann, told) = presented_by_sms(playbook());
+    let (mut ann, presented) = presented_by_sms(playbook());
     ann.wait(2 * DAY_MS);
     for channel in ["sms", "email"] {
         let again = ann.decide(channel, Direction::Outbound);
-        assert!(repeats(&again, &told) && again.items[0].contact_id.is_some(), "{again:#?}");
+        assert!(repeats(&again, &presented) && again.items[0].contact_id.is_some(), "{again:#?}");
     }
 }
 
@@ -296,7 +296,7 @@ fn the_script_says_when_and_where_the_offer_was_presented() {
 }
 
 #[test]
-fn what_was_read_out_at_the_desk_stands_and_what_was_only_shown_does_not() {
+fn offer_presented_at_the_desk_stays_current_unlike_one_only_listed() {
     let check = |channel: &str, stands: bool| {
         let mut ann = adult(playbook(), "ann");
         let shown = ann.decide(channel, Direction::Inbound);
@@ -311,7 +311,7 @@ fn what_was_read_out_at_the_desk_stands_and_what_was_only_shown_does_not() {
         let next = ann.decide("app", Direction::Inbound);
         assert_eq!(*next.items[0].offer == *second, stands, "{channel}");
         assert_eq!(
-            next.lineage.and_then(|one| one.last_presented).is_some_and(|(by, _)| *by == *channel),
+            next.lineage.and_then(|lineage| lineage.last_presented).is_some_and(|(by, _)| *by == *channel),
             stands
         );
     };
@@ -322,28 +322,28 @@ fn what_was_read_out_at_the_desk_stands_and_what_was_only_shown_does_not() {
 
 #[test]
 fn an_undelivered_message_is_not_a_presentation() {
-    let (mut ann, told) = presented_by_sms(playbook());
-    ann.receipt(told.items[0].contact_id.as_deref().expect("a contact"), ResponseKind::Failed);
+    let (mut ann, presented) = presented_by_sms(playbook());
+    ann.receipt(presented.items[0].contact_id.as_deref().expect("a contact"), ResponseKind::Failed);
     ann.event("usage", &[("mb", Value::Int(1))]);
     assert_eq!(ann.decide("app", Direction::Inbound).lineage, None);
 }
 
 #[test]
-fn only_what_protects_keeps_it_away_and_it_comes_back() {
+fn only_protections_suspend_a_presented_offer() {
     let pause =
         ("family_max: 3", "family_max: 3\npauses: [{id: complaint, when: \"t.open_complaints > 0\"}]");
-    let (mut ann, told) = presented_by_sms(playbook_with(&[pause]));
+    let (mut ann, presented) = presented_by_sms(playbook_with(&[pause]));
     ann.tag("open_complaints", Value::Int(1));
     assert_eq!(ann.top_offer("desk"), "bill-help");
     ann.tag("open_complaints", Value::Int(0));
-    assert!(repeats(&ann.decide("desk", Direction::Inbound), &told));
+    assert!(repeats(&ann.decide("desk", Direction::Inbound), &presented));
 }
 
 #[test]
-fn an_offer_that_is_gone_is_shown_no_more_and_can_still_be_taken() {
-    let (mut ann, told) = presented_by_sms(playbook());
+fn removed_offer_is_not_shown_but_can_be_accepted() {
+    let (mut ann, presented) = presented_by_sms(playbook());
     activate(&mut ann, &[("id: data-xl", "id: data-xxl")]);
-    assert!(!repeats(&ann.decide("desk", Direction::Inbound), &told));
-    let contact_id = told.items[0].contact_id.as_deref().expect("a contact");
+    assert!(!repeats(&ann.decide("desk", Direction::Inbound), &presented));
+    let contact_id = presented.items[0].contact_id.as_deref().expect("a contact");
     assert!(ann.receipt(contact_id, ResponseKind::Accepted).applied);
 }

@@ -42,7 +42,7 @@ fn may_get(ann: &Subject, is_meant: impl Fn(&Offer) -> bool) -> Vec<String> {
 }
 
 #[test]
-fn who_has_unlimited_data_is_sold_no_data() {
+fn unlimited_customer_gets_no_data_offer() {
     let sells_data = |offer: &Offer| {
         let has_volume = offer.extras.as_ref().is_some_and(|extras| extras.volume_fit.is_some());
         has_volume || matches!(&*offer.family, "data-boost" | "top-up" | "next-size")
@@ -69,7 +69,7 @@ fn who_has_unlimited_data_is_sold_no_data() {
 }
 
 #[test]
-fn a_pass_is_as_long_as_journeys_usually_are_and_nobody_needs_two() {
+fn roaming_pass_matches_the_usual_trip_length_and_is_sold_once() {
     let is_pass = |offer: &Offer| &*offer.family == "roaming-pass" && offer.id.starts_with("roam-europe");
     for (days, expected) in [(1, "roam-europe-day"), (7, "roam-europe-week"), (20, "roam-europe-month")] {
         let mut ann = ann();
@@ -105,7 +105,7 @@ fn no_plan_holds_less_than_is_used_or_more_than_twice_that() {
 }
 
 #[test]
-fn who_has_left_is_sold_nothing() {
+fn churned_customer_gets_no_sales_offer() {
     let mut ann = ann();
     ann.tag("tenure_months", Value::Int(30));
     let sells = |ann: &mut Subject| {

@@ -31,8 +31,8 @@ fn telco_with(change: impl Fn(String) -> String) -> CompiledPlaybook {
     files.sort();
     match compile(&files, &Dictionary::default()) {
         Ok(compiled) => compiled,
-        Err(mistakes) => {
-            panic!("{}", mistakes.iter().map(|mistake| format!("{mistake}\n")).collect::<String>())
+        Err(diagnostics) => {
+            panic!("{}", diagnostics.iter().map(|diagnostic| format!("{diagnostic}\n")).collect::<String>())
         }
     }
 }
@@ -56,7 +56,7 @@ fn a_stored_playbook_is_the_same_playbook() {
 }
 
 #[test]
-fn the_sample_has_an_offer_for_a_customer_nothing_is_known_of() {
+fn sample_has_an_offer_for_a_customer_without_data() {
     let playbook = Arc::new(telco().playbook);
     let mut known = Subject::consenting(Arc::clone(&playbook));
     let mut unknown = Subject::new(playbook);

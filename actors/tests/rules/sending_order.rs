@@ -72,7 +72,7 @@ fn rest(ann: &mut Subject, mut left: Outcome) -> Vec<String> {
 }
 
 #[test]
-fn what_was_decided_first_leaves_first_however_slow_or_unwilling_the_gateway_is() {
+fn messages_keep_decision_order_with_a_slow_or_failing_gateway() {
     let check = |results: &[DispatchResult]| {
         let mut ann = ann();
         let mut left = send_text(&mut ann, "packed", "service");
@@ -81,8 +81,8 @@ fn what_was_decided_first_leaves_first_however_slow_or_unwilling_the_gateway_is(
         for result in results {
             let sent = left.dispatches.first().expect("packed").clone();
             assert_eq!(text(&sent), "packed");
-            let heard = report(&mut ann, &sent, result.clone());
-            assert!(heard.dispatches.is_empty(), "{result:?}");
+            let reported = report(&mut ann, &sent, result.clone());
+            assert!(reported.dispatches.is_empty(), "{result:?}");
             let due = ann.customer().next_due().expect("tried again");
             ann.now = ann.now.max(due);
             left = ann.apply(&Command::Timer(due));
@@ -95,7 +95,7 @@ fn what_was_decided_first_leaves_first_however_slow_or_unwilling_the_gateway_is(
 }
 
 #[test]
-fn the_next_one_leaves_as_soon_as_the_first_has_ended() {
+fn next_message_is_sent_as_soon_as_the_first_ends() {
     let check = |result: DispatchResult| {
         let mut ann = ann();
         let first = send_text(&mut ann, "first", "service").dispatches.remove(0);
@@ -121,7 +121,7 @@ fn service_leaves_before_marketing_and_other_channels_wait_for_nobody() {
 }
 
 #[test]
-fn what_rested_together_leaves_in_the_order_decided_service_first() {
+fn deferred_messages_are_sent_in_decision_order_service_first() {
     let quiet = "quiet_hours: [{match: \"true\", local: [\"21:00-08:00\"], on_hit: defer}]";
     let from =
         "quiet_hours: [{match: \"c.purpose == 'marketing'\", local: [\"21:00-08:00\"], on_hit: defer}]";
@@ -140,7 +140,7 @@ fn what_rested_together_leaves_in_the_order_decided_service_first() {
 }
 
 #[test]
-fn what_somebody_holds_lets_the_others_pass() {
+fn held_message_does_not_block_others() {
     let mut ann = ann();
     let first = send_text(&mut ann, "first", "service").dispatches.remove(0);
     report(&mut ann, &first, not_sent());
@@ -161,7 +161,7 @@ fn what_somebody_holds_lets_the_others_pass() {
 }
 
 #[test]
-fn one_message_that_its_gateway_chokes_on_does_not_silence_the_channel() {
+fn poison_message_does_not_block_the_channel() {
     let mut ann = ann();
     let mut left = send_text(&mut ann, "odd", "service");
     send_text(&mut ann, "next", "service");
@@ -185,7 +185,7 @@ fn the_wait_reason_shows_that_another_message_comes_first() {
     ann.wait(1);
     send_text(&mut ann, "second", "service");
     let waiting = ann.customer().pending_dispatches(&ann.active.playbook, ann.now);
-    let reasons: Vec<_> = waiting.iter().map(|one| one.reason).collect();
+    let reasons: Vec<_> = waiting.iter().map(|pending| pending.reason).collect();
     assert_eq!(reasons, [WaitReason::InFlight, WaitReason::InOrder]);
     assert_eq!(waiting[1].next_at, waiting[0].next_at, "it looks again when the first one does");
 }
@@ -222,7 +222,7 @@ fn a_message_that_became_pointless_is_dropped_by_its_rule() {
         let left = ann.apply(&Command::Timer(due));
         assert_eq!(rest(&mut ann, left), expected, "{times:?}");
         let customer = ann.customer();
-        let codes: Vec<&str> = customer.outbox.unsent().iter().map(|one| &*one.code).collect();
+        let codes: Vec<&str> = customer.outbox.unsent().iter().map(|unsent| &*unsent.code).collect();
         assert_eq!(codes, code.into_iter().collect::<Vec<_>>(), "{times:?}");
     };
     check(&[8], &["before", "80"], None);
@@ -272,7 +272,7 @@ proptest! {
                     if draw == 3 || ann.now >= sent.begin_by {
                         Some(report(&mut ann, &sent, not_sent()))
                     } else {
-                        let decided_at = ann.customer().contacts.get(&sent.contact_id).map(|one| one.reserved_at);
+                        let decided_at = ann.customer().contacts.get(&sent.contact_id).map(|contact| contact.reserved_at);
                         taken.take(&sent, decided_at.expect("a contact of ours"));
                         // Sometimes the gateway's acknowledgement is lost.
                         (action == 2).then(|| report(&mut ann, &sent, DispatchResult::Sent))

@@ -41,14 +41,14 @@ fn units(home: Option<&str>, window: &str) -> Vec<String> {
     if let Some(home) = home {
         ann.tag("home", Value::Text(home.into()));
     }
-    let mut question = request("sms", Direction::Outbound);
-    question.purpose = Some("marketing".into());
-    let outcome = ann.apply(&Command::Decide(Box::new(question)));
+    let mut decision_request = request("sms", Direction::Outbound);
+    decision_request.purpose = Some("marketing".into());
+    let outcome = ann.apply(&Command::Decide(Box::new(decision_request)));
     outcome.units.taken.iter().map(|taking| taking.unit.name().to_string()).collect()
 }
 
 #[test]
-fn who_shares_an_address_shares_the_units_however_it_is_spelt() {
+fn customers_at_one_address_share_units_in_any_spelling() {
     let month = "calendar: month";
     let of = |home: &str| units(Some(home), month);
     assert_eq!(of("Main Street 7").len(), 1);
@@ -69,7 +69,10 @@ fn a_wrong_subject_is_refused_with_the_fix() {
         let files = [("p.yaml".to_owned(), text)];
         let dictionary = playbook::Dictionary::default();
         let found = compiler::compile::compile(&files, &dictionary).expect_err("refused");
-        assert!(found.iter().any(|one| one.to_string().contains(expected)), "{expected}: {found:?}");
+        assert!(
+            found.iter().any(|diagnostic| diagnostic.to_string().contains(expected)),
+            "{expected}: {found:?}"
+        );
     };
     check("{tag: t.hom}", "calendar: month", "did you mean home?");
     check("{tags: t.home}", "calendar: month", "did you mean tag?");
@@ -128,9 +131,9 @@ impl Town {
     }
 
     async fn contact(&self, customer: usize) -> Option<String> {
-        let question =
+        let decision_request =
             DecisionRequest { purpose: Some("marketing".into()), ..request("sms", Direction::Outbound) };
-        match self.call(customer, Command::Decide(Box::new(question))).await {
+        match self.call(customer, Command::Decide(Box::new(decision_request))).await {
             Reply::Decision(decision) => decision.items.first()?.contact_id.clone(),
             other => panic!("{other:?}"),
         }

@@ -53,22 +53,22 @@ async fn send_all(bench: &Bench, calls: Vec<CustomerCall>) -> Vec<SenderResult> 
 #[actix::test]
 async fn bodies_that_wait_share_a_turn_in_their_order() {
     let bench = bench();
-    let heard = send_all(&bench, vec![body("a"), body("b a"), body("b c d"), body("d")]).await;
+    let results = send_all(&bench, vec![body("a"), body("b a"), body("b c d"), body("d")]).await;
     let expected = [
         Ok((1, vec![Accepted])),
         Ok((2, vec![Accepted, Duplicate])),
         Ok((2, vec![Duplicate, Accepted, Accepted])),
         Ok((2, vec![Duplicate])),
     ];
-    assert_eq!(heard, expected);
+    assert_eq!(results, expected);
     assert_eq!((bench.count("ann").await, bench.store.calls(Operation::Save)), (Value::Int(4), 2));
 }
 
 #[actix::test]
 async fn a_shared_turn_ends_before_an_awaited_call_and_at_its_bound() {
     let check = async |calls: Vec<CustomerCall>, expected: &[u64]| {
-        let heard = send_all(&bench(), calls).await;
-        assert_eq!(heard.into_iter().map(|one| one.expect("served").0).collect::<Vec<_>>(), expected);
+        let results = send_all(&bench(), calls).await;
+        assert_eq!(results.into_iter().map(|result| result.expect("served").0).collect::<Vec<_>>(), expected);
     };
     let awaited = CustomerCall { priority: CallPriority::Interactive, ..body("d") };
     check(vec![body("a"), body("b"), body("c"), awaited, body("e"), body("f")], &[1, 2, 2, 3, 4, 4]).await;
@@ -77,12 +77,12 @@ async fn a_shared_turn_ends_before_an_awaited_call_and_at_its_bound() {
 }
 
 #[actix::test]
-async fn a_sender_who_has_gone_takes_nobody_along() {
+async fn departed_sender_does_not_affect_the_others() {
     let bench = bench();
     let late = CustomerCall { deadline: Instant::now(), ..body("c") };
-    let heard = send_all(&bench, vec![body("a"), body("b"), late, body("d"), body("e")]).await;
+    let results = send_all(&bench, vec![body("a"), body("b"), late, body("d"), body("e")]).await;
     let taken = |revision| Ok((revision, vec![Accepted]));
-    assert_eq!(heard, [taken(1), taken(2), Err(TurnError::DeadlinePassed), taken(3), taken(3)]);
+    assert_eq!(results, [taken(1), taken(2), Err(TurnError::DeadlinePassed), taken(3), taken(3)]);
     assert_eq!(bench.count("ann").await, Value::Int(4));
 }
 
@@ -92,8 +92,8 @@ async fn every_sender_in_a_failed_turn_gets_an_accurate_result() {
         let bench = bench();
         bench.store.queue(Operation::Save, Fault::Pass);
         bench.store.queue(Operation::Save, fault);
-        let heard = send_all(&bench, vec![body("a"), body("b"), body("c")]).await;
-        assert!(heard[1..].iter().all(|one| one.as_ref().is_err_and(is_told)), "{heard:?}");
+        let results = send_all(&bench, vec![body("a"), body("b"), body("c")]).await;
+        assert!(results[1..].iter().all(|result| result.as_ref().is_err_and(is_told)), "{results:?}");
         for event in ["b", "c"] {
             assert_eq!(bench.record("ann", event).await, Ok(again.clone()));
         }

@@ -63,7 +63,7 @@ fn check_past(snapshot: Vec<u8>) {
     let [contact] = &seen.contacts[..] else { panic!("{:?}", seen.contacts) };
     assert_eq!((&*contact.offer, contact.state), ("data-s", "seen"));
     assert_eq!((seen.caps[0].used, seen.caps[0].limit), (1, 4));
-    assert!(seen.refusals.iter().any(|one| &*one.id == "data-s" && one.until.is_none()));
+    assert!(seen.refusals.iter().any(|refusal| &*refusal.id == "data-s" && refusal.until.is_none()));
     assert_eq!(seen.open_decisions.len(), 1);
     let again = Event {
         id: "e1".into(),
@@ -77,7 +77,7 @@ fn check_past(snapshot: Vec<u8>) {
 }
 
 /// What version 1 did not have.
-fn check_what_is_new(snapshot: &[u8]) {
+fn check_newer_sections(snapshot: &[u8]) {
     let customer = Customer::decode(&id("ann"), snapshot).expect("readable");
     let links: Vec<_> =
         customer.identity.links(&id("ann")).map(|link| (link.alias, link.pointer.line)).collect();
@@ -89,7 +89,7 @@ fn check_what_is_new(snapshot: &[u8]) {
     let [plan] = customer.plans.issued() else { panic!("{:?}", customer.plans) };
     assert_eq!((&*plan.terms.instance, plan.terms.volume, plan.terms.price()), ("p-1", 2.3, 8.8));
     assert_eq!(plan.cancelled_at, Some(plan.accepted_at.plus_ms(DAY_MS)));
-    assert_eq!(customer.plans.acceptance("d-2", "own").map(|told| told.issued), Some(false));
+    assert_eq!(customer.plans.acceptance("d-2", "own").map(|acceptance| acceptance.issued), Some(false));
     assert_eq!(customer.plans.ledger_entry_count(), 2);
     let waiting: Vec<u32> = customer.outbox.waiting().map(|message| message.attempts).collect();
     assert_eq!(waiting, [1]);
@@ -98,7 +98,8 @@ fn check_what_is_new(snapshot: &[u8]) {
     assert_eq!(customer.addresses.0.first().map(|used| &*used.address), Some("+491701234567"));
     assert_eq!(customer.targets.0.first().map(|target| (target.sum(), target.at_least)), Some((5.0, 15.0)));
     assert_eq!(customer.hours.by_engagement(1).first(), Some(&18));
-    let journeys: Vec<_> = customer.journeys.running().map(|one| (&*one.journey, &*one.step)).collect();
+    let journeys: Vec<_> =
+        customer.journeys.running().map(|instance| (&*instance.journey, &*instance.step)).collect();
     assert_eq!(journeys, [("after-call", "rest")]);
     let [instruction] = customer.billing.waiting() else { panic!("{:?}", customer.billing) };
     assert_eq!(instruction.instruction.entry.id(), "p-1/cancelled");
@@ -109,13 +110,13 @@ fn check_what_is_new(snapshot: &[u8]) {
 }
 
 /// A section that no golden file holds would be one that a later change makes unreadable without anybody seeing it.
-fn check_holds_every_section(what: &str, snapshot: Vec<u8>) {
+fn check_holds_every_section(description: &str, snapshot: Vec<u8>) {
     let sections = Snapshot::check(snapshot.into()).expect("readable").sections();
     let missing: Vec<_> =
         SECTIONS.iter().filter(|name| !sections.contains(name) && **name != "test_release").collect();
     assert!(
         missing.is_empty(),
-        "{what} has nothing in {missing:?}. Let the customer of `with_a_past` in actors/tests/rules/golden_sample.rs do \
+        "{description} has nothing in {missing:?}. Let the customer of `with_a_past` in actors/tests/rules/golden_sample.rs do \
          something that fills it, check in `check_what_is_new` that it is read, then write the file of the version anew: \
          cargo test -p actors --test rules -- --ignored write_the_golden"
     );
@@ -129,7 +130,7 @@ fn the_newest_golden_file_holds_every_section_there_is() {
 
 #[test]
 #[should_panic(expected = "has nothing in [\"feedback\"]")]
-fn a_section_that_no_golden_file_holds_is_seen() {
+fn check_detects_a_section_missing_from_the_golden_files() {
     let mut without = Customer::decode(&id("ann"), &with_history().snapshot).expect("readable");
     *without.feedback = engine::customer::feedback::Feedback::default();
     check_holds_every_section("a customer", without.encode());
@@ -142,15 +143,15 @@ fn snapshots_of_every_version_are_readable() {
     for version in 1..=VERSION {
         let snapshot = std::fs::read(golden(version)).expect("a golden file");
         if version > 1 {
-            check_what_is_new(&snapshot);
+            check_newer_sections(&snapshot);
         }
         check_past(snapshot);
     }
 }
 
 #[test]
-fn what_is_written_today_is_read_the_same() {
-    check_what_is_new(&with_history().snapshot);
+fn current_format_round_trips() {
+    check_newer_sections(&with_history().snapshot);
     check_past(with_history().snapshot);
 }
 
@@ -165,7 +166,7 @@ fn sections_left_alone_are_copied_as_they_were() {
 }
 
 #[test]
-fn a_snapshot_of_version_1_is_saved_as_one_of_today() {
+fn version_1_snapshot_is_saved_in_the_current_format() {
     let old = std::fs::read(golden(1)).expect("a golden file");
     let new = Customer::decode(&id("ann"), &old).expect("readable").encode();
     assert_eq!(new[0], VERSION);
@@ -207,7 +208,7 @@ fn damage_anywhere_is_found_before_anything_is_used() {
 
 /// The same with a checksum that is right: what the checksum guards is not trusted either.
 #[test]
-fn a_snapshot_that_is_wrong_inside_never_panics() {
+fn corrupt_snapshot_never_panics() {
     let ann: CustomerId = id("ann");
     let whole = with_history().snapshot;
     for cut in 2..whole.len() {
@@ -225,7 +226,7 @@ fn a_snapshot_that_is_wrong_inside_never_panics() {
 
 proptest! {
     #[test]
-    fn bytes_that_are_no_snapshot_never_panic(
+    fn arbitrary_bytes_never_panic(
         version in 0..4u8, bytes in proptest::collection::vec(any::<u8>(), 0..300)
     ) {
         let mut snapshot = vec![version];

@@ -23,7 +23,7 @@ fn ann_with(changes: &[(&str, &str)]) -> Subject {
     ann
 }
 
-fn asked(purpose: &str, channel: &str) -> DecisionRequest {
+fn request_for(purpose: &str, channel: &str) -> DecisionRequest {
     DecisionRequest { purpose: Some(purpose.into()), ..request(channel, Direction::Outbound) }
 }
 
@@ -89,14 +89,17 @@ fn month([purpose, channel, owner]: [&str; 3]) -> Vec<Decision> {
     let mut ann = ann_with(&[(MONTH4, &caps), ("owner: partner:cafe", &partner)]);
     let mut decisions = Vec::new();
     for _ in 0..4 {
-        decisions.push(ann.decide_with(asked(purpose, channel)));
+        decisions.push(ann.decide_with(request_for(purpose, channel)));
         ann.wait(HOUR_MS);
     }
     ann.consent(purpose, "push", ConsentState::Withdrawn);
     ann.apply(&contact("k1", purpose, channel, &ann));
     for channel in ["push", channel, "app"] {
         decisions.push(
-            ann.decide_with(DecisionRequest { direction: Direction::Inbound, ..asked(purpose, channel) }),
+            ann.decide_with(DecisionRequest {
+                direction: Direction::Inbound,
+                ..request_for(purpose, channel)
+            }),
         );
     }
     // The playbook's own text differs, and with it its id.
@@ -111,16 +114,16 @@ proptest! {
         purpose in any_spelling("marketing"), channel in any_spelling("sms"), owner in any_spelling("partner:cafe")
     ) {
         let right = month(["marketing", "sms", "partner:cafe"]);
-        prop_assert!(right[..2].iter().all(|one| !one.items.is_empty()), "the caps have room for two");
+        prop_assert!(right[..2].iter().all(|decision| !decision.items.is_empty()), "the caps have room for two");
         prop_assert!(right[2].items.is_empty(), "and for no third");
         prop_assert_eq!(month([&purpose, &channel, &owner]), right);
     }
 }
 
 #[test]
-fn a_question_for_what_there_is_not_is_refused_by_name() {
+fn request_with_an_unknown_term_is_rejected_by_name() {
     let mut ann = ann_with(&[]);
-    let ask = |purpose: &str, channel: &str| Command::Decide(Box::new(asked(purpose, channel)));
+    let ask = |purpose: &str, channel: &str| Command::Decide(Box::new(request_for(purpose, channel)));
     let (code, detail) = refusal(&mut ann, &ask("marketing", "fax"));
     assert!(
         code == "unknown_channel" && detail.contains("fax") && detail.contains("sms"),
@@ -130,40 +133,43 @@ fn a_question_for_what_there_is_not_is_refused_by_name() {
     assert!(code == "unknown_purpose" && detail.contains("did you mean marketing?"), "{code}: {detail}");
     // Where no channels are declared, none is refused; yet none is called all.
     let mut bob = Subject::consenting(playbook_with(&[]));
-    assert!(!bob.decide_with(asked("marketing", "fax")).items.is_empty());
+    assert!(!bob.decide_with(request_for("marketing", "fax")).items.is_empty());
     bob.wait(HOUR_MS);
-    let said = consent("marketing", "All", ConsentState::Denied, &bob);
-    bob.apply(&Command::PutConsents(vec![said]));
-    assert!(bob.decide_with(asked("marketing", "fax")).items.is_empty());
+    let submitted = consent("marketing", "All", ConsentState::Denied, &bob);
+    bob.apply(&Command::PutConsents(vec![submitted]));
+    assert!(bob.decide_with(request_for("marketing", "fax")).items.is_empty());
 }
 
 #[test]
-fn a_yes_to_nothing_is_refused_and_a_no_in_the_same_request_is_noted() {
+fn grant_for_an_unknown_term_is_rejected_but_a_denial_beside_it_is_recorded() {
     let mut ann = ann_with(&[]);
-    let said = vec![
+    let submitted = vec![
         consent("marketing", "sms", ConsentState::Denied, &ann),
         consent("marketing", "push", ConsentState::Granted, &ann),
         consent("marketing", "fax", ConsentState::Granted, &ann),
     ];
     let before = ann.customer().consents.history().len();
-    let (code, detail) = refusal(&mut ann, &Command::PutConsents(said));
+    let (code, detail) = refusal(&mut ann, &Command::PutConsents(submitted));
     assert!(code == "unknown_channel" && detail.starts_with("[2]: ") && detail.contains("fax"), "{detail}");
     assert_eq!(ann.customer().consents.history().len(), before + 1, "the no, and neither yes");
     assert!(!permits(&ann, "marketing", "sms") && permits(&ann, "marketing", "push"));
 }
 
 #[test]
-fn a_no_counts_for_all_that_it_could_have_meant() {
+fn ambiguous_denial_applies_to_every_reading() {
     let check = |purpose: &str, channel: &str, still_permitted: &[&str]| {
         let mut ann = ann_with(&[]);
-        let said = consent(purpose, channel, ConsentState::Denied, &ann);
-        ann.apply(&Command::PutConsents(vec![said.clone()]));
+        let submitted = consent(purpose, channel, ConsentState::Denied, &ann);
+        ann.apply(&Command::PutConsents(vec![submitted.clone()]));
         for channel in ["sms", "push", "app"] {
             let expected = still_permitted.contains(&channel);
             assert_eq!(permits(&ann, "marketing", channel), expected, "{purpose} by {channel}");
         }
         let history = ann.customer().consents.history().to_vec();
-        assert!(history.iter().any(|one| one.at == said.at && one.source == said.source), "with its proof");
+        assert!(
+            history.iter().any(|record| record.at == submitted.at && record.source == submitted.source),
+            "with its proof"
+        );
     };
     check("marketing", "SMS", &["push", "app"]);
     check("marketing ", "sms", &["push", "app"]);
@@ -177,7 +183,7 @@ fn a_no_counts_for_all_that_it_could_have_meant() {
 }
 
 #[test]
-fn a_no_to_one_purpose_is_none_to_another_that_is_granted_beside_it() {
+fn denial_of_one_purpose_leaves_another_granted() {
     let mut ann = ann_with(&[]);
     let yes = consent("marketing", "any", ConsentState::Granted, &ann);
     let no = consent("cookies", "any", ConsentState::Denied, &ann);
@@ -186,7 +192,7 @@ fn a_no_to_one_purpose_is_none_to_another_that_is_granted_beside_it() {
 }
 
 #[test]
-fn a_no_that_was_stored_before_for_an_unknown_channel_counts_from_now_on() {
+fn stored_denial_for_an_unknown_channel_applies() {
     // No channels are declared when it is said, so that it is stored as it is.
     let mut ann = Subject::consenting(playbook_with(&[]));
     ann.tag("age", Value::Int(34));
@@ -195,7 +201,7 @@ fn a_no_that_was_stored_before_for_an_unknown_channel_counts_from_now_on() {
     assert!(permits(&ann, "marketing", "sms"));
     ann.active.playbook = with_channels(&[]);
     assert!(!permits(&ann, "marketing", "sms"));
-    assert!(ann.decide_with(asked("marketing", "sms")).items.is_empty());
+    assert!(ann.decide_with(request_for("marketing", "sms")).items.is_empty());
 }
 
 #[test]
@@ -210,7 +216,7 @@ fn a_contact_counts_in_every_cap_that_could_mean_it() {
         let used = ann.customer().view(&ann.active.playbook, ann.now).caps[0].used;
         assert_eq!(used == 1, is_full, "{purpose} by {channel}");
         assert_eq!(
-            ann.decide_with(asked("marketing", "sms")).items.is_empty(),
+            ann.decide_with(request_for("marketing", "sms")).items.is_empty(),
             is_full,
             "{purpose} by {channel}"
         );
@@ -233,8 +239,8 @@ fn a_contact_that_was_stored_in_another_spelling_counts() {
     assert_eq!(&*ann.customer().contacts.iter().next().expect("the contact").channel, "SMS");
     ann.active.playbook =
         with_channels(&[(MONTH4, "match: \"c.channel == 'sms'\", subject: customer, limit: 1")]);
-    assert!(ann.decide_with(asked("marketing", "sms")).items.is_empty());
-    assert!(!ann.decide_with(asked("marketing", "push")).items.is_empty());
+    assert!(ann.decide_with(request_for("marketing", "sms")).items.is_empty());
+    assert!(!ann.decide_with(request_for("marketing", "push")).items.is_empty());
 }
 
 #[test]
@@ -244,24 +250,26 @@ fn a_refusal_for_one_channel_holds_in_every_spelling_of_it() {
         "  - {on: rejected, count: 1, scope: all, channels: [' SMS'], then: forever}",
     );
     let mut ann = ann_with(&[rule]);
-    let contact = ann.decide_with(asked("marketing", "Sms")).items[0].contact_id.clone().expect("a contact");
+    let contact =
+        ann.decide_with(request_for("marketing", "Sms")).items[0].contact_id.clone().expect("a contact");
     ann.receipt(&contact, ResponseKind::Rejected);
     ann.wait(2 * DAY_MS);
     for channel in ["sms", "SMS", "sMs "] {
-        assert!(ann.decide_with(asked("marketing", channel)).items.is_empty(), "{channel}");
+        assert!(ann.decide_with(request_for("marketing", channel)).items.is_empty(), "{channel}");
     }
-    assert!(!ann.decide_with(asked("marketing", "push")).items.is_empty());
+    assert!(!ann.decide_with(request_for("marketing", "push")).items.is_empty());
 }
 
 #[test]
-fn a_yes_without_a_time_undoes_no_withdrawal() {
+fn undated_grant_does_not_undo_a_withdrawal() {
     let undated = |purpose: &str, channel: &str, source: &str, ann: &Subject| ConsentRecord {
         at: ConsentRecord::undated(),
         source: Some(source.into()),
         ..consent(purpose, channel, ConsentState::Granted, ann)
     };
     let outweighed =
-        |ann: &mut Subject, said: ConsentRecord| match ann.apply(&Command::PutConsents(vec![said])).reply {
+        |ann: &mut Subject, record: ConsentRecord| match ann.apply(&Command::PutConsents(vec![record])).reply
+        {
             Reply::Consents { prevailing_opt_outs, .. } => prevailing_opt_outs.len(),
             other => panic!("{other:?}"),
         };
@@ -275,8 +283,8 @@ fn a_yes_without_a_time_undoes_no_withdrawal() {
     for night in 0..3 {
         ann.wait(DAY_MS);
         for channel in ["sms", "any"] {
-            let said = undated("marketing", channel, "crm", &ann);
-            assert_eq!(outweighed(&mut ann, said), 1, "night {night}");
+            let submitted = undated("marketing", channel, "crm", &ann);
+            assert_eq!(outweighed(&mut ann, submitted), 1, "night {night}");
         }
         assert!(!permits(&ann, "marketing", "sms") && permits(&ann, "marketing", "push"), "night {night}");
     }

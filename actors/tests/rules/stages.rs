@@ -39,14 +39,18 @@ fn owner_of(playbook: &Arc<Playbook>, products: &[&str]) -> Subject {
     ann
 }
 
-fn fate(subject: &mut Subject, ask: DecisionRequest, offer: &str) -> OfferExplanation {
-    subject.decide_with(ask);
+fn explain_offer(subject: &mut Subject, decision_request: DecisionRequest, offer: &str) -> OfferExplanation {
+    subject.decide_with(decision_request);
     let logged = subject.logged.last().expect("logged");
     let explanation = logged
         .explain_exactly(&subject.id, &subject.active.playbook, &subject.active.priors)
         .expect("readable");
     assert!(explanation.replay_matches);
-    explanation.offer_results.into_iter().find(|fate| &*fate.offer == offer).expect("every offer has one")
+    explanation
+        .offer_results
+        .into_iter()
+        .find(|candidate| &*candidate.offer == offer)
+        .expect("every offer has one")
 }
 
 fn inbound() -> DecisionRequest {
@@ -54,7 +58,7 @@ fn inbound() -> DecisionRequest {
 }
 
 #[test]
-fn an_offer_stands_to_what_is_owned_as_its_relations_say() {
+fn offer_relations_apply_to_owned_products() {
     let offers = [
         offer("tv", 10, "requires: [line, box], excludes: [cable]"),
         offer("insurance", 10, "follows: [phone-a, phone-b]"),
@@ -65,9 +69,13 @@ fn an_offer_stands_to_what_is_owned_as_its_relations_say() {
     ];
     let playbook = playbook(&offers.concat());
     let check = |owned: &[&str], offer: &str, code: &str, actual: Option<&str>| {
-        let fate = fate(&mut owner_of(&playbook, owned), inbound(), offer);
-        assert_eq!((fate.code, fate.actual.as_deref()), (code, actual), "{offer} for an owner of {owned:?}");
-        assert!(code == "shown" || fate.stage == DecisionStage::Applicable, "{fate:?}");
+        let candidate = explain_offer(&mut owner_of(&playbook, owned), inbound(), offer);
+        assert_eq!(
+            (candidate.code, candidate.actual.as_deref()),
+            (code, actual),
+            "{offer} for an owner of {owned:?}"
+        );
+        assert!(code == "shown" || candidate.stage == DecisionStage::Applicable, "{candidate:?}");
     };
     check(&[], "tv", "requires", Some("line is not owned"));
     check(&["line"], "tv", "requires", Some("box is not owned"));
@@ -89,13 +97,13 @@ fn an_accepted_contact_counts_as_taken() {
     let mut ann = Subject::consenting(playbook);
     let sent = ann.decide("sms", Direction::Outbound);
     assert_eq!(&*sent.items[0].offer, "phone");
-    assert_eq!(fate(&mut ann, inbound(), "insurance").code, "follows");
+    assert_eq!(explain_offer(&mut ann, inbound(), "insurance").code, "follows");
     ann.receipt(sent.items[0].contact_id.as_deref().expect("a contact"), ResponseKind::Accepted);
-    assert_eq!(fate(&mut ann, inbound(), "insurance").rank, Some(1));
+    assert_eq!(explain_offer(&mut ann, inbound(), "insurance").rank, Some(1));
 }
 
 #[test]
-fn rivals_and_a_bundle_with_its_parts_never_stand_in_one_list() {
+fn rivals_and_a_bundle_with_its_parts_never_share_a_list() {
     let offers = [
         offer("home", 90, "components: [line, tv]"),
         offer("line", 80, ""),
@@ -114,9 +122,9 @@ fn rivals_and_a_bundle_with_its_parts_never_stand_in_one_list() {
     // Without the bundle its parts come forward; without solo its rivals.
     check(&["line"], &["line", "tv", "solo"]);
     check(&["duo"], &["home", "duo", "trio"]);
-    let fate = fate(&mut owner_of(&playbook, &[]), inbound(), "tv");
-    assert_eq!((fate.stage, fate.code), (DecisionStage::Diversity, "rival_in_list"));
-    assert_eq!(fate.actual.as_deref(), Some("home is in the list"));
+    let candidate = explain_offer(&mut owner_of(&playbook, &[]), inbound(), "tv");
+    assert_eq!((candidate.stage, candidate.code), (DecisionStage::Diversity, "rival_in_list"));
+    assert_eq!(candidate.actual.as_deref(), Some("home is in the list"));
 }
 
 #[test]
@@ -128,9 +136,9 @@ fn a_volume_fits_the_usage_or_is_not_offered() {
         if let Some(usage_mb) = usage_mb {
             ann.tag("usage_mb", Value::Number(usage_mb));
         }
-        let fate = fate(&mut ann, inbound(), "plan-4gb");
-        assert_eq!(fate.code, code, "{usage_mb:?}");
-        assert!(code == "shown" || fate.stage == DecisionStage::Suitable);
+        let candidate = explain_offer(&mut ann, inbound(), "plan-4gb");
+        assert_eq!(candidate.code, code, "{usage_mb:?}");
+        assert!(code == "shown" || candidate.stage == DecisionStage::Suitable);
     };
     let on = format!("{plans}{rule}");
     // 2.3 GB a month never gets 4 GB while the rule is on, however much it is worth.
@@ -155,8 +163,8 @@ fn a_shop_is_in_reach_and_open_or_not_offered() {
     let check = |now: &str, ask: DecisionRequest, code: &str, free_at: Option<&str>| {
         let mut ann = Subject::consenting(Arc::clone(&playbook));
         ann.now = at(now);
-        let fate = fate(&mut ann, ask, "shop");
-        assert_eq!((fate.code, fate.next_free_at), (code, free_at.map(at)), "{now}");
+        let candidate = explain_offer(&mut ann, ask, "shop");
+        assert_eq!((candidate.code, candidate.next_free_at), (code, free_at.map(at)), "{now}");
     };
     let (tuesday_noon, tuesday_night) = ("2026-11-10T13:00:00Z", "2026-11-10T19:00:00Z");
     check(tuesday_noon, at_place(52.53, 13.405), "shown", None);
@@ -167,7 +175,7 @@ fn a_shop_is_in_reach_and_open_or_not_offered() {
 }
 
 #[test]
-fn the_place_changes_the_ranking_and_what_stands() {
+fn location_changes_the_ranking_and_the_top_recommendation() {
     let shops = offer("mitte", 50, "place: {lat: 52.52, lon: 13.405, within_m: 2000}")
         + &offer("potsdam", 60, "place: {lat: 52.39, lon: 13.065, within_m: 2000}")
         + &offer("online", 10, "");
@@ -186,12 +194,12 @@ fn a_late_trigger_is_dropped() {
     let playbook = playbook(&format!("{roaming}{cart}{}", offer("news", 1, "")));
     let check = |waited_ms: i64, code: &str| {
         let mut ann = Subject::consenting(Arc::clone(&playbook));
-        assert_eq!(fate(&mut ann, inbound(), "roaming").code, "no_trigger");
+        assert_eq!(explain_offer(&mut ann, inbound(), "roaming").code, "no_trigger");
         ann.event("landed", &[]);
         ann.wait(waited_ms);
-        let fate = fate(&mut ann, inbound(), "roaming");
-        assert_eq!(fate.code, code, "after {waited_ms} ms");
-        assert!(code == "shown" || fate.stage == DecisionStage::Validity);
+        let candidate = explain_offer(&mut ann, inbound(), "roaming");
+        assert_eq!(candidate.code, code, "after {waited_ms} ms");
+        assert!(code == "shown" || candidate.stage == DecisionStage::Validity);
     };
     check(0, "shown");
     check(30 * MINUTE_MS - 1, "shown");
@@ -200,7 +208,7 @@ fn a_late_trigger_is_dropped() {
         let cart = map(&[("left_at", Value::Text(left_at.into()))]);
         let ask = DecisionRequest { context: map(&[("cart", cart)]), ..inbound() };
         let mut ann = Subject::consenting(Arc::clone(&playbook));
-        assert_eq!(fate(&mut ann, ask, "cart").code, code, "{left_at}");
+        assert_eq!(explain_offer(&mut ann, ask, "cart").code, code, "{left_at}");
     };
     check("2026-11-10T11:00:00.001Z", "shown");
     check("2026-11-10T11:00:00Z", "expired");
@@ -209,7 +217,7 @@ fn a_late_trigger_is_dropped() {
 }
 
 #[test]
-fn what_answers_to_a_trigger_is_sent_before_its_time_ends() {
+fn triggered_offer_is_sent_before_the_trigger_expires() {
     let roaming = offer("roaming", 90, "trigger: {at: t.landed_at, lives: 30m}");
     let mut ann = Subject::consenting(playbook(&(roaming + &offer("news", 1, ""))));
     ann.event("landed", &[]);
@@ -240,10 +248,10 @@ fn nothing_that_was_decided_outlives_the_validity_of_its_offer() {
 }
 
 #[test]
-fn what_is_not_valid_yet_says_from_when_it_is() {
+fn future_offer_reports_when_it_becomes_valid() {
     let soon = offer("soon", 90, "valid: {from: \"2026-11-10T13:00:00Z\"}") + &offer("news", 50, "");
-    let fate = fate(&mut Subject::consenting(playbook(&soon)), inbound(), "soon");
-    assert_eq!((fate.code, fate.next_free_at), ("not_yet_valid", Some(at("2026-11-10T13:00:00Z"))));
+    let candidate = explain_offer(&mut Subject::consenting(playbook(&soon)), inbound(), "soon");
+    assert_eq!((candidate.code, candidate.next_free_at), ("not_yet_valid", Some(at("2026-11-10T13:00:00Z"))));
 }
 
 /// Everything that an explanation says in words is read by agents.
@@ -279,11 +287,11 @@ price_plans:
     ann.tag("secret", Value::Number(7411.0));
     ann.consent("retention", "any", ConsentState::Granted);
     let check = |subject: &mut Subject, offer: &str, code: &str| {
-        let fate = fate(subject, inbound(), offer);
-        assert_eq!(fate.code, code, "{offer}");
-        let said = format!("{:?} {:?}", fate.needed, fate.actual);
-        assert!(said.contains("private tag"), "{offer}: {said}");
-        assert!(!said.contains("secret") && !said.contains("7411"), "{offer}: {said}");
+        let candidate = explain_offer(subject, inbound(), offer);
+        assert_eq!(candidate.code, code, "{offer}");
+        let details = format!("{:?} {:?}", candidate.needed, candidate.actual);
+        assert!(details.contains("private tag"), "{offer}: {details}");
+        assert!(!details.contains("secret") && !details.contains("7411"), "{offer}: {details}");
     };
     check(&mut ann, "worthless", "no_value");
     check(&mut ann, "by-zero", "not_finite");
@@ -304,8 +312,8 @@ fn weights_push_an_offer_to_the_end_and_no_further() {
     let offers = offer("a", 90, "") + &offer("b", 1, "");
     let mut ann = Subject::consenting(playbook(&format!("{offers}{weights}")));
     let decision = ann.decide_with(inbound());
-    let told: Vec<_> = decision.items.iter().map(|item| (&*item.offer, item.context_weight)).collect();
-    assert_eq!(told, [("b", 1.0), ("a", 0.0)]);
+    let weights: Vec<_> = decision.items.iter().map(|item| (&*item.offer, item.context_weight)).collect();
+    assert_eq!(weights, [("b", 1.0), ("a", 0.0)]);
     assert_eq!(decision.items[1].priority, 0.0);
 }
 
@@ -325,8 +333,8 @@ fn the_last_slot_is_kept_for_something_worth_it() {
     ann.tag("age", Value::Int(61));
     let decision = ann.decide("sms", Direction::Outbound);
     assert_eq!((&*decision.items[0].offer, decision.items.len()), ("dear", 1));
-    let fate = fate(&mut ann, inbound(), "cheap");
-    assert_eq!(fate.code, "shown", "where the customer came to us no slot is taken");
+    let candidate = explain_offer(&mut ann, inbound(), "cheap");
+    assert_eq!(candidate.code, "shown", "where the customer came to us no slot is taken");
 }
 
 /// A probability is never beyond its bounds, whatever its parts come to.
@@ -335,14 +343,14 @@ fn the_parts_of_a_probability_at_its_bound_add_up_to_it() {
     let sure = offer("sure", 1, "affinity: [{tag: age, weight: 50, center: 0, scale: 1}]");
     let mut ann = Subject::consenting(playbook(&sure));
     ann.tag("age", Value::Int(30));
-    let score = fate(&mut ann, inbound(), "sure").score.expect("it is shown");
+    let score = explain_offer(&mut ann, inbound(), "sure").score.expect("it is shown");
     let sum = score.prior_logit + score.contributions.iter().map(|(_, part)| part).sum::<f64>();
     let logit = (score.propensity / (1.0 - score.propensity)).ln();
     assert!((sum - logit).abs() < 1e-6 && score.propensity > 0.999_998, "{score:?}");
 }
 
 #[test]
-fn to_say_nothing_wins_over_what_is_worth_less() {
+fn silence_outranks_lower_value_offers() {
     let silence = offer("silence", 50, "kind: nothing, purpose: service");
     let offers = offer("dear", 90, "rules: {eligible: \"t.age > 60\"}") + &silence + &offer("cheap", 20, "");
     let mut ann = Subject::consenting(playbook(&offers));
@@ -350,15 +358,15 @@ fn to_say_nothing_wins_over_what_is_worth_less() {
     assert!(decision.items.is_empty());
     assert_eq!(decision.withheld.iter().filter(|it| &*it.code == "silence").count(), 1);
     assert_eq!(ann.customer().contacts.iter().count(), 0);
-    assert_eq!(fate(&mut ann, inbound(), "silence").code, "silence");
-    assert_eq!(fate(&mut ann, inbound(), "cheap").code, "outranked");
+    assert_eq!(explain_offer(&mut ann, inbound(), "silence").code, "silence");
+    assert_eq!(explain_offer(&mut ann, inbound(), "cheap").code, "outranked");
     ann.tag("age", Value::Int(61));
     let shown = ann.decide_with(inbound()).items;
     assert_eq!(shown.iter().map(|item| &*item.offer).collect::<Vec<_>>(), ["dear"]);
 }
 
 #[test]
-fn the_last_place_on_show_is_kept_as_well() {
+fn last_impression_slot_is_reserved_too() {
     let offers = offer("cheap", 20, "") + &offer("dear", 90, "") + &offer("middle", 60, "");
     let cap = "caps: [{id: shown, match: \"true\", limit: 2, window: {calendar: day}, counts: shown, reserve: 7}]\n";
     let mut ann = Subject::consenting(playbook(&format!("{offers}{cap}")));
@@ -377,7 +385,7 @@ fn a_partners_payment_is_reported_with_its_offer() {
 }
 
 #[test]
-fn a_score_that_is_no_number_drops_its_offer_and_not_the_decision() {
+fn nan_score_drops_its_offer_but_not_the_decision() {
     let playbook = playbook(
         "  - {id: by-zero, value: {clv: 1 / t.age}, prior: {default: 0.1}}
   - {id: beyond, value: {clv: 1e308 * t.usage_mb}, prior: {default: 0.1}}
@@ -392,9 +400,9 @@ fn a_score_that_is_no_number_drops_its_offer_and_not_the_decision() {
     let shown: Vec<&str> = decision.items.iter().map(|item| &*item.offer).collect();
     assert_eq!(shown, ["sound"]);
     for offer in ["by-zero", "beyond", "heavy"] {
-        let fate = fate(&mut ann, inbound(), offer);
-        assert_eq!((fate.stage, fate.code), (DecisionStage::Score, "not_finite"), "{offer}");
-        assert!(fate.actual.is_some());
+        let candidate = explain_offer(&mut ann, inbound(), offer);
+        assert_eq!((candidate.stage, candidate.code), (DecisionStage::Score, "not_finite"), "{offer}");
+        assert!(candidate.actual.is_some());
     }
     let withheld = decision.withheld.iter().find(|it| &*it.code == "not_finite").expect("told");
     assert_eq!(withheld.offers, 3);
@@ -409,12 +417,12 @@ fn a_use_case_reaches_nobody_then_few_then_all() {
     let reached = |use_case: &str| -> Vec<usize> {
         let playbook = with(use_case);
         let gets = |n: &usize| {
-            let mut one = Subject::named(&format!("customer {n}"), Arc::clone(&playbook));
-            one.consent_all();
-            let fate = fate(&mut one, inbound(), "sports");
-            assert!(matches!(fate.code, "shown" | "not_rolled_out"), "{fate:?}");
-            assert_eq!(fate.code == "not_rolled_out", fate.needed.is_some(), "{fate:?}");
-            fate.code == "shown"
+            let mut subject = Subject::named(&format!("customer {n}"), Arc::clone(&playbook));
+            subject.consent_all();
+            let candidate = explain_offer(&mut subject, inbound(), "sports");
+            assert!(matches!(candidate.code, "shown" | "not_rolled_out"), "{candidate:?}");
+            assert_eq!(candidate.code == "not_rolled_out", candidate.needed.is_some(), "{candidate:?}");
+            candidate.code == "shown"
         };
         (0..200).filter(gets).collect()
     };

@@ -16,7 +16,7 @@ type Word = (i64, ResponseKind, ResponseBy, usize);
 
 /// What may be wrong with the count on purpose, to show that the comparison sees it.
 #[derive(Clone, Copy, Debug, PartialEq)]
-enum Flaw {
+enum Defect {
     None,
     CountsForward,
     CountsBackForEver,
@@ -74,34 +74,34 @@ fn record(refusals: &mut Refusals, (at, kind, by, offer): Word, rule: &Suppressi
 /// Since when and until when each id is suppressed.
 type Suppressed = BTreeMap<String, (Timestamp, Option<Timestamp>)>;
 
-fn after_responses(words: &[Word], rule: &SuppressionRule) -> Suppressed {
+fn after_responses(responses: &[Word], rule: &SuppressionRule) -> Suppressed {
     let mut refusals = Refusals::default();
-    for word in words {
+    for word in responses {
         record(&mut refusals, *word, rule);
     }
-    refusals.iter().map(|one| (one.id.to_string(), (one.at, one.until))).collect()
+    refusals.iter().map(|refusal| (refusal.id.to_string(), (refusal.at, refusal.until))).collect()
 }
 
-fn counted(words: &[Word], rule: &SuppressionRule, flaw: Flaw) -> Suppressed {
+fn counted(responses: &[Word], rule: &SuppressionRule, defect: Defect) -> Suppressed {
     let id = |offer: usize| match rule.scope {
-        SuppressScope::Family if flaw != Flaw::CountsEachOfferApart => OFFERS[offer].1,
+        SuppressScope::Family if defect != Defect::CountsEachOfferApart => OFFERS[offer].1,
         SuppressScope::All => "*",
         _ => OFFERS[offer].0,
     };
     let counts = |(_, kind, by, _): &Word| {
-        (*kind == rule.on || flaw == Flaw::CountsEveryAnswer)
-            && (rule.by.is_none_or(|one| one == *by) || flaw == Flaw::CountsAnybodysWord)
+        (*kind == rule.on || defect == Defect::CountsEveryAnswer)
+            && (rule.by.is_none_or(|required| required == *by) || defect == Defect::CountsAnybodysWord)
     };
-    let needed = rule.count as usize + usize::from(flaw == Flaw::OneTooMany);
+    let needed = rule.count as usize + usize::from(defect == Defect::OneTooMany);
     let mut suppressed = Suppressed::new();
-    let mut sorted: Vec<&Word> = words.iter().filter(|word| counts(word)).collect();
+    let mut sorted: Vec<&Word> = responses.iter().filter(|word| counts(word)).collect();
     sorted.sort_by_key(|(at, ..)| *at);
     for (at, _, _, offer) in &sorted {
         let near = |other: i64| {
             let back_ms = (at - other) * DAY_MS;
             let within =
-                |ms: i64| flaw == Flaw::CountsBackForEver || rule.within_ms.is_none_or(|max| ms <= max);
-            within(back_ms.abs()) && (back_ms >= 0 || flaw == Flaw::CountsForward)
+                |ms: i64| defect == Defect::CountsBackForEver || rule.within_ms.is_none_or(|max| ms <= max);
+            within(back_ms.abs()) && (back_ms >= 0 || defect == Defect::CountsForward)
         };
         let there = sorted.iter().filter(|(other, _, _, about)| id(*about) == id(*offer) && near(*other));
         if there.count() < needed {
@@ -109,21 +109,21 @@ fn counted(words: &[Word], rule: &SuppressionRule, flaw: Flaw) -> Suppressed {
         }
         let until = rule.duration_ms.map(|for_ms| day(*at).plus_ms(for_ms));
         let span = suppressed.entry(id(*offer).to_owned()).or_insert((day(*at), until));
-        if flaw != Flaw::EndsAfterTheFirst {
+        if defect != Defect::EndsAfterTheFirst {
             span.1 = until;
         }
     }
     suppressed
 }
 
-fn agree(words: &[Word], flaw: Flaw) -> Result<(), TestCaseError> {
+fn agree(responses: &[Word], defect: Defect) -> Result<(), TestCaseError> {
     for rule in rules() {
-        prop_assert_eq!(after_responses(words, &rule), counted(words, &rule, flaw), "{:?}", rule);
+        prop_assert_eq!(after_responses(responses, &rule), counted(responses, &rule, defect), "{:?}", rule);
     }
     Ok(())
 }
 
-fn any_words() -> impl Strategy<Value = Vec<Word>> {
+fn any_responses() -> impl Strategy<Value = Vec<Word>> {
     use ResponseKind::{Clicked, Ignored, Rejected, Seen};
     let kind = proptest::sample::select(vec![Rejected, Rejected, Ignored, Ignored, Clicked, Seen]);
     let by = proptest::sample::select(vec![ResponseBy::Customer, ResponseBy::Agent]);
@@ -133,24 +133,24 @@ fn any_words() -> impl Strategy<Value = Vec<Word>> {
 proptest! {
     #![proptest_config(ProptestConfig::with_cases(512))]
     #[test]
-    fn suppression_depends_on_event_time_not_arrival_order(words in any_words()) {
-        agree(&words, Flaw::None)?;
+    fn suppression_depends_on_event_time_not_arrival_order(words in any_responses()) {
+        agree(&words, Defect::None)?;
     }
 }
 
 #[test]
-fn the_comparison_sees_every_wrong_count() {
+fn comparison_detects_every_wrong_count() {
     let flaws = [
-        Flaw::CountsForward,
-        Flaw::CountsBackForEver,
-        Flaw::CountsEveryAnswer,
-        Flaw::CountsAnybodysWord,
-        Flaw::CountsEachOfferApart,
-        Flaw::EndsAfterTheFirst,
-        Flaw::OneTooMany,
+        Defect::CountsForward,
+        Defect::CountsBackForEver,
+        Defect::CountsEveryAnswer,
+        Defect::CountsAnybodysWord,
+        Defect::CountsEachOfferApart,
+        Defect::EndsAfterTheFirst,
+        Defect::OneTooMany,
     ];
-    for flaw in flaws {
-        assert!(detects_failure(&any_words(), |words| agree(&words, flaw)), "{flaw:?} went unseen");
+    for defect in flaws {
+        assert!(detects_failure(&any_responses(), |words| agree(&words, defect)), "{defect:?} went unseen");
     }
 }
 
@@ -158,8 +158,9 @@ fn the_comparison_sees_every_wrong_count() {
 fn a_late_response_counts_among_those_around_it() {
     let three_in_two_weeks = &rules()[0];
     let check = |days: [i64; 3], ends_on: Option<i64>| {
-        let said = days.map(|at| (at, ResponseKind::Rejected, ResponseBy::Customer, 0));
-        let until = after_responses(&said, three_in_two_weeks).get("data-s").and_then(|(_, until)| *until);
+        let responses = days.map(|at| (at, ResponseKind::Rejected, ResponseBy::Customer, 0));
+        let until =
+            after_responses(&responses, three_in_two_weeks).get("data-s").and_then(|(_, until)| *until);
         assert_eq!(until, ends_on.map(day), "{days:?}");
     };
     check([0, 5, 13], Some(20));

@@ -31,7 +31,7 @@ fn large() -> Dictionary {
 fn compiled(text: &str, dictionary: &Dictionary) -> Arc<Playbook> {
     match compile(&[("playbook.yaml".to_owned(), text.to_owned())], dictionary) {
         Ok(compiled) => Arc::new(compiled.playbook),
-        Err(mistakes) => panic!("{}", mistakes[0]),
+        Err(diagnostics) => panic!("{}", diagnostics[0]),
     }
 }
 
@@ -39,19 +39,21 @@ fn with_tag(line: &str) -> String {
     PLAYBOOK.replace("  - {id: zone, type: string}", &format!("  - {{id: zone, type: string}}\n{line}"))
 }
 
-fn goes_on_with(subject: &mut Subject, playbook: Arc<Playbook>) {
+fn switch_playbook(subject: &mut Subject, playbook: Arc<Playbook>) {
     subject.active = PlaybookState { playbook, ..subject.active.clone() };
 }
 
 fn shown(subject: &mut Subject, tag: &str) -> Option<Value> {
     match subject.apply(&Command::View).reply {
-        Reply::View(view) => view.tags.iter().find(|one| &*one.id == tag).map(|one| one.value.clone()),
+        Reply::View(view) => {
+            view.tags.iter().find(|entry| &*entry.id == tag).map(|entry| entry.value.clone())
+        }
         other => panic!("{other:?}"),
     }
 }
 
 #[test]
-fn a_zone_that_nobody_knows_is_refused_by_its_tag() {
+fn unknown_time_zone_is_rejected_with_its_tag() {
     let mut ann = Subject::new(playbook());
     let Reply::Refused(refusal) = ann.tag("zone", Value::Text("Moon/Base".into())) else { panic!("refused") };
     assert!(refusal.code == "bad_tag_value" && refusal.detail.contains("tag zone"), "{refusal:?}");
@@ -86,7 +88,8 @@ fn a_value_outside_its_range_is_refused_from_outside_and_kept_from_an_event() {
     ann.wait(31 * DAY_MS);
     let found = |is: fn(&TagQuality) -> bool| {
         let all = ann.customer().tag_quality(&playbook, ann.now);
-        let found = all.iter().filter(|one| is(one)).map(|one| playbook.tags[&one.number].id.to_string());
+        let found =
+            all.iter().filter(|entry| is(entry)).map(|entry| playbook.tags[&entry.number].id.to_string());
         found.collect::<Vec<_>>()
     };
     assert_eq!(found(|tag| tag.is_out_of_range), ["largest_mb"]);
@@ -132,7 +135,7 @@ fn tags_come_and_go_while_customers_stay_as_they_are() {
     let before = ann.snapshot.clone();
 
     let second = compiled(&with_tag("  - {id: new_score, type: number}"), &first.dictionary);
-    goes_on_with(&mut ann, Arc::clone(&second));
+    switch_playbook(&mut ann, Arc::clone(&second));
     assert_eq!(shown(&mut ann, "old_score"), None);
     assert_eq!(shown(&mut ann, "age"), Some(Value::Int(34)));
     assert_eq!(ann.snapshot, before, "a new playbook rewrites nobody");
@@ -141,7 +144,7 @@ fn tags_come_and_go_while_customers_stay_as_they_are() {
     assert_eq!(ann.customer().tags.len(), 3, "what is retired is kept");
 
     let third = compiled(&with_tag("  - {id: old_score, type: number}"), &second.dictionary);
-    goes_on_with(&mut ann, third);
+    switch_playbook(&mut ann, third);
     assert_eq!(shown(&mut ann, "old_score"), Some(Value::Number(0.75)));
     assert_eq!(shown(&mut ann, "new_score"), None);
 }

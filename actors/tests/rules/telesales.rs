@@ -39,15 +39,15 @@ fn opted_in() -> Subject {
     ann
 }
 
-fn question() -> DecisionRequest {
-    let mut question = request("desk", Direction::Outbound);
-    question.purpose = Some("telesales".into());
-    question
+fn call_request() -> DecisionRequest {
+    let mut decision_request = request("desk", Direction::Outbound);
+    decision_request.purpose = Some("telesales".into());
+    decision_request
 }
 
 /// The call that was decided, or the codes of what held it back.
 fn call(subject: &mut Subject) -> Result<String, Vec<String>> {
-    outcome(&subject.decide_with(question()))
+    outcome(&subject.decide_with(call_request()))
 }
 
 fn outcome(decision: &Decision) -> Result<String, Vec<String>> {
@@ -56,14 +56,14 @@ fn outcome(decision: &Decision) -> Result<String, Vec<String>> {
         None => Err(decision
             .withheld
             .iter()
-            .map(|one| one.code.to_string())
+            .map(|withheld| withheld.code.to_string())
             .filter(|code| code != "purpose")
             .collect()),
     }
 }
 
 fn called(subject: &mut Subject) -> Result<String, Vec<String>> {
-    let decision = subject.decide_with(question());
+    let decision = subject.decide_with(call_request());
     if let Some(contact) = decision.items.first().and_then(|item| item.contact_id.clone()) {
         subject.receipt(&contact, ResponseKind::Sent);
     }
@@ -96,9 +96,9 @@ fn a_third_call_of_a_week_waits_for_monday_and_a_second_about_phones_for_two_wee
     ann.now = at("2026-11-10T12:00:00Z");
     assert_eq!(called(&mut ann), Ok("call-phone".to_owned()));
     assert_eq!(called(&mut ann), Ok("call-plan".to_owned()));
-    let refused = ann.decide_with(question());
+    let refused = ann.decide_with(call_request());
     let mut full: Vec<&str> =
-        refused.withheld.iter().filter_map(|one| one.cap.as_ref()).map(|cap| &*cap.id).collect();
+        refused.withheld.iter().filter_map(|withheld| withheld.cap.as_ref()).map(|cap| &*cap.id).collect();
     full.sort_unstable();
     full.dedup();
     assert_eq!((outcome(&refused).is_err(), full), (true, vec!["calls2", "phone-calls"]));
@@ -116,11 +116,11 @@ fn a_third_call_of_a_week_waits_for_monday_and_a_second_about_phones_for_two_wee
 }
 
 #[test]
-fn one_may_call_on_working_days_from_nine_to_eight_and_on_saturdays_until_four() {
+fn calls_are_allowed_on_weekdays_from_nine_to_eight_and_saturdays_until_four() {
     let check = |now: &str, expected: Option<&str>| {
         let mut ann = opted_in();
         ann.now = at(now);
-        let decision = ann.decide_with(question());
+        let decision = ann.decide_with(call_request());
         assert_eq!(outcome(&decision).is_err(), expected.is_some(), "{now}");
         assert_eq!(decision.next_free_at, expected.map(at), "{now}");
     };
@@ -138,7 +138,7 @@ fn one_may_call_on_working_days_from_nine_to_eight_and_on_saturdays_until_four()
 fn a_call_decided_in_time_is_not_made_at_night_nor_without_the_consent() {
     let mut ann = opted_in();
     ann.now = at("2026-11-10T18:30:00Z");
-    let contact = ann.decide_with(question()).items[0].contact_id.clone().expect("reserved");
+    let contact = ann.decide_with(call_request()).items[0].contact_id.clone().expect("reserved");
     assert_eq!(objections(&mut ann, &contact), []);
     ann.now = at("2026-11-10T19:30:00Z");
     let found = objections(&mut ann, &contact);
@@ -152,14 +152,14 @@ proptest! {
     #![proptest_config(ProptestConfig::with_cases(48))]
     #[test]
     fn a_call_requires_a_valid_opt_in_to_calls(
-        said in proptest::collection::vec(
+        reported in proptest::collection::vec(
             (0..20i64, select(vec!["telesales", "marketing", "profiling"]), select(vec!["any", "desk", "sms"]),
              select(vec![ConsentState::Granted, ConsentState::Granted, ConsentState::Denied, ConsentState::Withdrawn, ConsentState::Unknown])),
             0..10),
     ) {
         let mut ann = ann();
         let began = at("2026-11-02T12:00:00Z");
-        for (day, purpose, channel, state) in &said {
+        for (day, purpose, channel, state) in &reported {
             ann.apply(&Command::PutConsents(vec![ConsentRecord {
                 purpose: (*purpose).into(), channel: (*channel).into(), state: *state, basis: None, source: None,
                 text_version: None, at: began.plus_ms(day * DAY_MS - 40 * DAY_MS), expires_at: None,
@@ -167,10 +167,10 @@ zone_shift_ms: 0,
             }]));
         }
         ann.now = began;
-        let about = |one: &&(i64, &str, &str, ConsentState)| one.1 == "telesales" && one.2 != "sms";
-        let latest = said.iter().filter(about).map(|one| one.0).max();
-        let at_last: Vec<_> = said.iter().filter(about).filter(|one| Some(one.0) == latest).collect();
-        let expected = !at_last.is_empty() && at_last.iter().all(|one| one.3 == ConsentState::Granted);
+        let is_relevant = |record: &&(i64, &str, &str, ConsentState)| record.1 == "telesales" && record.2 != "sms";
+        let latest = reported.iter().filter(is_relevant).map(|record| record.0).max();
+        let at_last: Vec<_> = reported.iter().filter(is_relevant).filter(|record| Some(record.0) == latest).collect();
+        let expected = !at_last.is_empty() && at_last.iter().all(|record| record.3 == ConsentState::Granted);
         prop_assert_eq!(call(&mut ann).is_ok(), expected);
     }
 }

@@ -146,7 +146,10 @@ fn invalid_templates_and_mails_are_reported() {
     let check = |source: String, expected: &str| {
         let compiled = compile(&[("p.yaml".to_owned(), source)], &Dictionary::default());
         let found = compiled.map_or_else(|errors| errors, |compiled| compiled.warnings);
-        assert!(found.iter().any(|one| one.message.contains(expected)), "{expected}: {found:?}");
+        assert!(
+            found.iter().any(|diagnostic| diagnostic.message.contains(expected)),
+            "{expected}: {found:?}"
+        );
     };
     for (template, expected) in [
         ("{% if t.debt %}a{% endif %}", "tag debt is private"),

@@ -39,9 +39,9 @@ fn sent(ann: &mut Subject, channel: &str) -> String {
     dispatch.contact_id
 }
 
-fn writes(ann: &mut Subject, text: TextReply) -> Result<TextOutcome, CommandError> {
+fn receive_text(ann: &mut Subject, text: TextReply) -> Result<TextOutcome, CommandError> {
     match ann.apply(&Command::ReceiveText(Box::new(text))).reply {
-        Reply::TextReceived(heard) => Ok(heard),
+        Reply::TextReceived(text_outcome) => Ok(text_outcome),
         Reply::Refused(refusal) => Err(refusal),
         other => panic!("{other:?}"),
     }
@@ -64,39 +64,39 @@ fn text(id: &str, text: &str) -> TextReply {
 fn yes_and_no_answer_the_last_offer_in_the_customers_language() {
     let mut ann = ann();
     let contact = sent(&mut ann, "sms");
-    let unclear = writes(&mut ann, text("t0", "Ja")).expect("heard");
+    let unclear = receive_text(&mut ann, text("t0", "Ja")).expect("heard");
     assert_eq!(
         (unclear.meaning, unclear.applied),
         (ReplyIntent::Unknown, false),
         "two languages differ about it"
     );
     ann.tag("lang", Value::Text("de".into()));
-    let yes = writes(&mut ann, text("t1", " Ja! ")).expect("heard");
+    let yes = receive_text(&mut ann, text("t1", " Ja! ")).expect("heard");
     assert_eq!(
         (yes.meaning, yes.applied, yes.contact_id.as_deref()),
         (ReplyIntent::Yes, true, Some(&*contact))
     );
     assert_eq!(ann.customer().contacts.get(&contact).map(|contact| contact.state(ann.now)), Some("clicked"));
-    let again = writes(&mut ann, text("t1", " Ja! ")).expect("heard");
+    let again = receive_text(&mut ann, text("t1", " Ja! ")).expect("heard");
     assert_eq!((again.applied, again.detail.as_deref()), (false, Some("received before")));
     let spoken = TextReply { language: Some("xx-YY".into()), ..text("t2", "ja") };
     assert_eq!(
-        writes(&mut ann, spoken).expect("heard").meaning,
+        receive_text(&mut ann, spoken).expect("heard").meaning,
         ReplyIntent::No,
         "the text's own language goes first"
     );
-    assert!(ann.customer().refusals.iter().any(|one| one.until.is_none()), "and no is no");
+    assert!(ann.customer().refusals.iter().any(|refusal| refusal.until.is_none()), "and no is no");
 }
 
 #[test]
-fn stop_withdraws_consent_for_the_channel_with_the_words_as_proof_and_holds_back_what_waits() {
+fn stop_withdraws_channel_consent_with_proof_and_cancels_queued_messages() {
     let mut ann = ann();
     let contact = sent(&mut ann, "sms");
     ann.wait(1_000);
     let waits = ann.apply(&Command::Decide(Box::new(to_deliver("sms")))).dispatches[0].clone();
-    let heard = writes(&mut ann, text("t1", "„STOPP!“")).expect("heard");
-    assert!(heard.applied && heard.is_event_applied);
-    assert_eq!(heard.withdrawn, Some(("marketing".into(), "sms".into())));
+    let text_outcome = receive_text(&mut ann, text("t1", "„STOPP!“")).expect("heard");
+    assert!(text_outcome.applied && text_outcome.is_event_applied);
+    assert_eq!(text_outcome.withdrawn, Some(("marketing".into(), "sms".into())));
     let customer = ann.customer();
     let proof = customer.consents.history().last().expect("a record").clone();
     assert_eq!(
@@ -114,7 +114,7 @@ fn stop_withdraws_consent_for_the_channel_with_the_words_as_proof_and_holds_back
     assert_eq!(ann.apply(&Command::Timer(due)).dispatches, [], "what waited does not leave");
     let unsent = ann.customer().outbox.unsent().to_vec();
     assert_eq!(
-        unsent.last().map(|one| (one.contact_id.clone(), &*one.code.clone() == "consent")),
+        unsent.last().map(|message| (message.contact_id.clone(), &*message.code.clone() == "consent")),
         Some((Some(waits.contact_id), true))
     );
 }
@@ -133,29 +133,29 @@ fn a_service_message_can_be_stopped_too_and_ends_marketing() {
     let outcome = ann.send(&message).expect("sent");
     let id = outcome.dispatches[0].contact_id.clone();
     let named = TextReply { contact_id: Some(id.clone()), ..text("t1", "stop") };
-    let heard = writes(&mut ann, named).expect("heard");
-    assert_eq!(heard.withdrawn, Some(("marketing".into(), "sms".into())));
+    let text_outcome = receive_text(&mut ann, named).expect("heard");
+    assert_eq!(text_outcome.withdrawn, Some(("marketing".into(), "sms".into())));
     let yes = TextReply { contact_id: Some(id), ..text("t2", "ok") };
-    assert!(!writes(&mut ann, yes).expect("heard").applied, "there was no offer to say yes to");
+    assert!(!receive_text(&mut ann, yes).expect("heard").applied, "there was no offer to say yes to");
 }
 
 #[test]
-fn what_answers_nothing_is_kept_and_changes_nothing_else() {
+fn unrecognised_reply_is_stored_without_other_effects() {
     let mut ann = ann();
-    let early = writes(&mut ann, text("t1", "ok")).expect("heard");
+    let early = receive_text(&mut ann, text("t1", "ok")).expect("heard");
     assert_eq!((early.meaning, early.applied, early.is_event_applied), (ReplyIntent::Yes, false, true));
     assert!(early.detail.expect("why").contains("no offer"));
     sent(&mut ann, "sms");
     let elsewhere = TextReply { channel: "push".into(), ..text("t2", "ok") };
-    assert!(!writes(&mut ann, elsewhere).expect("heard").applied, "another channel");
+    assert!(!receive_text(&mut ann, elsewhere).expect("heard").applied, "another channel");
     ann.wait(15 * DAY_MS);
-    assert!(!writes(&mut ann, text("t3", "ok")).expect("heard").applied, "too long ago");
+    assert!(!receive_text(&mut ann, text("t3", "ok")).expect("heard").applied, "too long ago");
     let unknown = TextReply { contact_id: Some("c-nobody".into()), ..text("t4", "ok") };
-    assert_eq!(writes(&mut ann, unknown).expect_err("refused").code, "unknown_contact");
+    assert_eq!(receive_text(&mut ann, unknown).expect_err("refused").code, "unknown_contact");
     let mut silent = Subject::consenting(playbook_with(&[]));
-    let heard = writes(&mut silent, text("t5", "please stop texting me")).expect("heard");
+    let text_outcome = receive_text(&mut silent, text("t5", "please stop texting me")).expect("heard");
     assert_eq!(
-        (heard.meaning, heard.applied, heard.is_event_applied),
+        (text_outcome.meaning, text_outcome.applied, text_outcome.is_event_applied),
         (ReplyIntent::Stop, true, false),
         "nothing is declared"
     );
@@ -166,7 +166,8 @@ fn what_answers_nothing_is_kept_and_changes_nothing_else() {
 fn a_stop_by_a_channel_that_nobody_declared_stops_all() {
     let mut ann = ann();
     ann.wait(1_000);
-    writes(&mut ann, TextReply { channel: "rcs".into(), ..text("t1", "abmelden bitte") }).expect("heard");
+    receive_text(&mut ann, TextReply { channel: "rcs".into(), ..text("t1", "abmelden bitte") })
+        .expect("heard");
     for channel in ["sms", "push"] {
         assert!(
             !ann.customer().consents.permits("marketing", channel, &DefaultBases::default(), ann.now),
@@ -176,12 +177,12 @@ fn a_stop_by_a_channel_that_nobody_declared_stops_all() {
 }
 
 #[test]
-fn start_gives_back_what_stop_took_and_nothing_else() {
+fn start_restores_only_the_consents_withdrawn_by_stop() {
     let given_back = |ann: &mut Subject, id: &str| {
         ann.wait(1_000);
-        let heard = writes(ann, text(id, "START")).expect("heard");
-        assert_eq!(heard.meaning, ReplyIntent::Start);
-        heard.restored.expect("it is a START").len()
+        let text_outcome = receive_text(ann, text(id, "START")).expect("heard");
+        assert_eq!(text_outcome.meaning, ReplyIntent::Start);
+        text_outcome.restored.expect("it is a START").len()
     };
     let permits = |ann: &Subject| {
         ann.customer().consents.permits("marketing", "sms", &DefaultBases::default(), ann.now)
@@ -190,7 +191,8 @@ fn start_gives_back_what_stop_took_and_nothing_else() {
     assert_eq!(given_back(&mut ann, "t1"), 0, "nothing was taken");
     for id in ["t2", "t3"] {
         ann.wait(1_000);
-        writes(&mut ann, TextReply { channel: "SMS".into(), ..text(id, "Stop. Danke") }).expect("heard");
+        receive_text(&mut ann, TextReply { channel: "SMS".into(), ..text(id, "Stop. Danke") })
+            .expect("heard");
         assert!(!permits(&ann));
     }
     assert_eq!(given_back(&mut ann, "t4"), 1);
@@ -201,7 +203,7 @@ fn start_gives_back_what_stop_took_and_nothing_else() {
     assert_eq!(given_back(&mut ann, "t5"), 0);
     assert!(!permits(&ann));
     let mut bob = Subject::new(playbook_with(&[]));
-    writes(&mut bob, text("t1", "stop")).expect("heard");
+    receive_text(&mut bob, text("t1", "stop")).expect("heard");
     assert_eq!(given_back(&mut bob, "t2"), 0);
     assert!(!permits(&bob));
 }

@@ -24,7 +24,7 @@ fn sent(content: &str, tags: &[(&str, Value)]) -> Result<Value, Vec<String>> {
     let Reply::Decision(decision) = reply else { panic!("{reply:?}") };
     match dispatches.pop() {
         Some(message) => Ok(message.content),
-        None => Err(decision.withheld.iter().map(|one| one.code.to_string()).collect()),
+        None => Err(decision.withheld.iter().map(|withheld| withheld.code.to_string()).collect()),
     }
 }
 
@@ -49,7 +49,7 @@ fn a_message_is_fully_rendered_or_not_sent() {
 }
 
 #[test]
-fn what_is_shown_leaves_out_what_is_not_known_as_long_as_something_is_left() {
+fn inbound_content_omits_unrenderable_fields_while_any_remain() {
     let offers = "tags: [{id: mb, type: int}]\nexplore: {start: 0, steady: 0, ramp: 1d}\noffers:\n  \
          - {id: a, value: {clv: 1}, content: {app: {title: Data, body: \"For {{ t.mb }} MB.\"}}}\n  \
          - {id: b, value: {clv: 1}, content: {app: {title: \"{{ t.mb }} MB\"}}}\n  \
@@ -60,7 +60,7 @@ fn what_is_shown_leaves_out_what_is_not_known_as_long_as_something_is_left() {
     shown.sort_by_key(|(offer, _)| *offer);
     assert_eq!(shown, [("a", map(&[("title", text("Data"))])), ("c", map(&[("title", text("c"))]))]);
     assert_eq!(
-        decision.withheld.iter().map(|one| (&*one.code, one.offers)).collect::<Vec<_>>(),
+        decision.withheld.iter().map(|withheld| (&*withheld.code, withheld.offers)).collect::<Vec<_>>(),
         [("no_text", 1)]
     );
     ann.tag("mb", Value::Int(5));
@@ -79,9 +79,9 @@ fn shown(offer: &str, placement: Option<&str>, language: Option<&str>) -> Value 
     if let Some(language) = language {
         ann.tag("language", text(language));
     }
-    let question =
+    let decision_request =
         DecisionRequest { placement: placement.map(Into::into), ..request("web", Direction::Inbound) };
-    ann.decide_with(question).items.remove(0).content
+    ann.decide_with(decision_request).items.remove(0).content
 }
 
 #[test]
@@ -97,7 +97,7 @@ fn a_placement_has_a_content_of_its_own() {
 }
 
 #[test]
-fn a_text_is_written_once_and_named_by_many() {
+fn shared_text_can_be_referenced_many_times() {
     let check = |content: &str, expected: &[(&str, Value)]| {
         assert_eq!(shown(&format!("title: A, content: {content}"), None, None), map(expected), "{content}");
     };
@@ -132,9 +132,16 @@ fn a_journeys_message_includes_its_event_fields_or_is_not_sent() {
         ann.event("ordered", &data);
         advance_time(&mut ann, HOUR_MS);
         let customer = ann.customer();
-        let told: Vec<_> = customer.outbox.waiting().map(|message| message.content.clone()).collect();
-        assert_eq!(told, expected.map(|told| map(&[("text", text(told))])).into_iter().collect::<Vec<_>>());
-        let unsent: Vec<_> = customer.outbox.unsent().iter().map(|one| (&*one.code, &*one.detail)).collect();
+        let contents: Vec<_> = customer.outbox.waiting().map(|message| message.content.clone()).collect();
+        assert_eq!(
+            contents,
+            expected
+                .map(|expected_text| map(&[("text", text(expected_text))]))
+                .into_iter()
+                .collect::<Vec<_>>()
+        );
+        let unsent: Vec<_> =
+            customer.outbox.unsent().iter().map(|message| (&*message.code, &*message.detail)).collect();
         match expected {
             Some(_) => assert_eq!(unsent, []),
             None => {

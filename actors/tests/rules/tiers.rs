@@ -39,12 +39,12 @@ fn world(offers: usize, learning: &str, explore: f64) -> Arc<Playbook> {
 }
 
 /// In [0, 1), the same for the same words.
-pub fn draw(what: &str, n: usize) -> f64 {
-    (tie_break(what, &n.to_string()) >> 11) as f64 / (1_u64 << 53) as f64
+pub fn draw(stream: &str, n: usize) -> f64 {
+    (tie_break(stream, &n.to_string()) >> 11) as f64 / (1_u64 << 53) as f64
 }
 
 /// Somebody, with what is known of them.
-fn somebody(playbook: &Arc<Playbook>, n: usize) -> (Subject, [f64; 3]) {
+fn new_subject(playbook: &Arc<Playbook>, n: usize) -> (Subject, [f64; 3]) {
     let known = [(draw("plan", n) * 3.0).floor(), draw("usage", n), draw("young", n).round()];
     let mut subject = Subject::consenting(Arc::clone(playbook));
     subject.tag("plan", Value::Int(known[0] as i64));
@@ -111,18 +111,22 @@ fn predictions_are_calibrated_after_twenty_thousand_outcomes() {
         [("interactions", Scorer::Interactions), ("touchpoint", Scorer::Touchpoint), ("trees", Scorer::Trees)]
     {
         let playbook = world(OFFERS, &format!("model: {model}"), 0.1);
-        let (mut off, mut told) = (0.0, 0.0);
+        let (mut calibration_error, mut predicted_sum) = (0.0, 0.0);
         for n in 30_000..30_200 {
-            let (mut subject, known) = somebody(&playbook, n);
+            let (mut subject, known) = new_subject(&playbook, n);
             subject.active = subject.active.clone().with_models(Arc::clone(&table));
             assert_eq!(subject.active.priors.model().map(|model| model.scorer()), Some(scorer));
             for item in &subject.decide("app", Direction::Inbound).items {
                 let offer = playbook.offer_ix(&item.offer).expect("an offer");
-                off += (item.propensity - truth(offer, known)).abs();
-                told += 1.0;
+                calibration_error += (item.propensity - truth(offer, known)).abs();
+                predicted_sum += 1.0;
             }
         }
-        assert!(off / told <= 0.03, "{model}: told and true are {} apart", off / told);
+        assert!(
+            calibration_error / predicted_sum <= 0.03,
+            "{model}: told and true are {} apart",
+            calibration_error / predicted_sum
+        );
     }
 }
 
@@ -136,7 +140,7 @@ fn a_table_with_hundreds_of_tags_scores_like_a_small_one() {
         let rows = body.offers.values_mut().map(|own| &mut own.1).chain([&mut body.shared]);
         rows.for_each(|weights| weights.resize(body.features.len(), 0));
         upper.touchpoints.values_mut().for_each(|own| own.weights = vec![20; body.features.len()]);
-        let (mut subject, _) = somebody(&playbook, n);
+        let (mut subject, _) = new_subject(&playbook, n);
         subject.active = subject.active.clone().with_models(Arc::new(InteractionTable::freeze(body, upper)));
         assert_eq!(subject.active.priors.model().map(|model| model.scorer()), Some(Scorer::Touchpoint));
         subject.decide("app", Direction::Inbound).items.iter().map(|item| item.propensity).collect::<Vec<_>>()
@@ -153,15 +157,15 @@ fn every_offer_is_shown_with_its_logged_probability() {
     const DECISIONS: usize = 6_000;
     let playbook = world(30, "model: touchpoint", 1.0);
     let table = learned(&playbook, 2_000, ChallengerResult::default(), UpperTiers::default());
-    let (mut subject, _) = somebody(&playbook, 1);
+    let (mut subject, _) = new_subject(&playbook, 1);
     subject.active = subject.active.clone().with_models(table);
-    let (mut customer, question) = (subject.customer(), request("app", Direction::Inbound));
+    let (mut customer, decision_request) = (subject.customer(), request("app", Direction::Inbound));
     customer.refresh(&playbook, subject.now);
     let mut stands_for = vec![0.0; playbook.offers.len()];
     let mut spread = vec![0.0; playbook.offers.len()];
     for n in 0..DECISIONS {
         let moment = moment(&subject.active, subject.now, format!("d-{n}"));
-        let decision = decide(&customer, &playbook, &question, &moment).decision;
+        let decision = decide(&customer, &playbook, &decision_request, &moment).decision;
         let first = &decision.items[0];
         let offer = playbook.offer_ix(&first.offer).expect("an offer");
         stands_for[offer] += 1.0 / first.shown_probability;
@@ -181,14 +185,14 @@ fn an_offer_with_few_outcomes_is_drawn_more_often_and_an_earlier_table_draws_as_
     assert_eq!(table.upper.outcomes_by_offer.iter().sum::<u32>(), 20_000);
     let of_others = |outcomes_of: Vec<u32>| {
         let upper = UpperTiers { outcomes_by_offer: outcomes_of, ..UpperTiers::default() };
-        let (mut subject, _) = somebody(&playbook, 1);
+        let (mut subject, _) = new_subject(&playbook, 1);
         subject.active =
             subject.active.clone().with_models(Arc::new(InteractionTable::freeze(table.body.clone(), upper)));
-        let (mut customer, question) = (subject.customer(), request("app", Direction::Inbound));
+        let (mut customer, decision_request) = (subject.customer(), request("app", Direction::Inbound));
         customer.refresh(&playbook, subject.now);
         let first = |n| {
             let moment = moment(&subject.active, subject.now, format!("d-{n}"));
-            let items = decide(&customer, &playbook, &question, &moment).decision.items;
+            let items = decide(&customer, &playbook, &decision_request, &moment).decision.items;
             (items[1..].iter().any(|item| item.priority > items[0].priority), items[0].shown_probability)
         };
         let firsts: Vec<(bool, f64)> = (0..500).map(first).collect();
@@ -240,8 +244,8 @@ fn a_failing_tier_is_replaced_and_recovers() {
     let check = |scorer: Scorer, fault: Option<TierFault>| {
         let now = active.current();
         let decides = now.priors.model().map_or(Scorer::Bayes, |model| model.scorer());
-        assert_eq!((decides, now.priors.fallback().map(|one| one.fault)), (scorer, fault));
-        let (mut subject, _) = somebody(&playbook, 7);
+        assert_eq!((decides, now.priors.fallback().map(|fallback| fallback.fault)), (scorer, fault));
+        let (mut subject, _) = new_subject(&playbook, 7);
         subject.active = now;
         subject.decide("app", Direction::Inbound);
         let logged = LoggedDecision::decode(&subject.logged[0].encode()).expect("readable");
@@ -280,7 +284,7 @@ fn the_playbook_can_pin_a_tier() {
             PlaybookState::new(world(OFFERS, &format!("model: {model}"), 0.1), Timestamp::from_ms(0));
         let priors = active.with_models(Arc::new(table.clone())).priors;
         let decides = priors.model().map_or(Scorer::Bayes, |model| model.scorer());
-        assert_eq!((decides, priors.fallback().map(|one| one.fault)), (scorer, fault), "{model}");
+        assert_eq!((decides, priors.fallback().map(|fallback| fallback.fault)), (scorer, fault), "{model}");
     };
     check("bayes", &table, Scorer::Bayes, None);
     check("interactions", &table, Scorer::Interactions, None);
@@ -290,7 +294,7 @@ fn the_playbook_can_pin_a_tier() {
 }
 
 #[test]
-fn closed_tags_teach_nothing() {
+fn restricted_tags_are_not_used_for_training() {
     let playbook = crate::fixture::playbook_of(
         "
 tags: [{id: open, type: int}, {id: a, type: int, learn: false}, {id: b, type: int, private: true},
@@ -302,9 +306,9 @@ offers: [{id: o, value: {clv: 1}}]",
         subject.tag(tag, Value::Int(1));
     }
     subject.decide("app", Direction::Inbound);
-    let told = subject.logged[0]
+    let scored = subject.logged[0]
         .example(&subject.id, &subject.active, &[], true)
         .expect("readable")
         .expect("a lesson");
-    assert_eq!(told.example.tags, [(playbook.tag_numbers["open"], TagValue::Int(1))]);
+    assert_eq!(scored.example.tags, [(playbook.tag_numbers["open"], TagValue::Int(1))]);
 }

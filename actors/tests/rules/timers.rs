@@ -58,8 +58,8 @@ impl Bench {
         let ownership = Handle::new(node, placement, Lease::until(u64::MAX, 0));
         let active = ActivePlaybook::new(PlaybookState::new(playbook, now));
         let now_ms = Arc::new(AtomicI64::new(now.ms()));
-        let told = Arc::clone(&now_ms);
-        let clock = Arc::new(move || Timestamp::from_ms(told.load(Ordering::Relaxed)));
+        let clock_ms = Arc::clone(&now_ms);
+        let clock = Arc::new(move || Timestamp::from_ms(clock_ms.load(Ordering::Relaxed)));
         let region = Region::start(options, store.clone(), active, clock, ownership.clone());
         Bench { region, store, stored, ownership, now_ms }
     }
@@ -95,7 +95,7 @@ impl Bench {
     }
 
     /// Waits until exactly these rows are left. Rows are removed after the timer's turn has replied.
-    pub async fn leaves(&self, expected: &[DueRow]) {
+    pub async fn assert_rows(&self, expected: &[DueRow]) {
         let deadline = Instant::now() + Duration::from_secs(10);
         while self.rows().await != expected {
             assert!(Instant::now() < deadline, "left: {:?}, expected: {expected:?}", self.rows().await);
@@ -127,16 +127,16 @@ async fn a_timer_row_fires_when_due_and_is_deleted() {
     bench.put("ann", noon().plus_ms(-5)).await;
     bench.put("bob", noon().plus_ms(60_000)).await;
     assert_eq!(bench.region.fire_due_timers().await.fired, 1, "what was missed is woken");
-    bench.leaves(&[bench.row("bob", noon().plus_ms(60_000))]).await;
+    bench.assert_rows(&[bench.row("bob", noon().plus_ms(60_000))]).await;
     bench.wait(59_999);
     assert_eq!(bench.region.fire_due_timers().await, TimerRound::default());
     bench.wait(1);
     assert_eq!(bench.region.fire_due_timers().await.fired, 1);
-    bench.leaves(&[]).await;
+    bench.assert_rows(&[]).await;
 }
 
 #[actix::test]
-async fn being_woken_for_nothing_changes_nothing() {
+async fn spurious_timer_changes_nothing() {
     let bench = bench();
     let before = bench.call("ann", Command::View).await.expect("a view");
     bench.put("ann", noon()).await;
@@ -166,7 +166,7 @@ async fn a_failed_timer_fires_again() {
 
 /// Timers fire oldest first, under a rate limit and an in-flight limit that leave capacity for callers.
 #[actix::test]
-async fn a_storm_is_worked_off_at_the_pace_of_the_options() {
+async fn timer_backlog_fires_at_the_configured_rate() {
     let options = RegionOptions {
         timers_per_second_max: 40,
         timers_in_flight_max: 3,
@@ -207,9 +207,9 @@ async fn a_stuck_timer_blocks_no_other() {
     let others_are_woken = async {
         gate.wait_for_arrival().await;
         bench.wait(60_000);
-        bench.leaves(&[bench.row("ann", noon())]).await;
+        bench.assert_rows(&[bench.row("ann", noon())]).await;
         gate.open();
-        bench.leaves(&[]).await;
+        bench.assert_rows(&[]).await;
     };
     tokio::select! {
         () = bench.region.run_timers(|| Alone(&bench)) => panic!("it goes on until the region stops"),
@@ -226,5 +226,5 @@ async fn no_timer_fires_without_a_lease_and_the_next_owner_fires_them() {
     assert_eq!(former.region.fire_due_timers().await, TimerRound::default());
     let next = Bench::over(stored, playbook(), noon(), Epoch(2));
     assert_eq!(next.region.fire_due_timers().await.fired, 1);
-    next.leaves(&[]).await;
+    next.assert_rows(&[]).await;
 }

@@ -19,9 +19,9 @@ fn with_total(window: &str, counts: &str) -> Subject {
 }
 
 fn outbound(subject: &mut Subject) -> (Decision, UnitChanges) {
-    let mut question = request("sms", Direction::Outbound);
-    question.purpose = Some("marketing".into());
-    let outcome = subject.apply(&Command::Decide(Box::new(question)));
+    let mut decision_request = request("sms", Direction::Outbound);
+    decision_request.purpose = Some("marketing".into());
+    let outcome = subject.apply(&Command::Decide(Box::new(decision_request)));
     ((*outcome.decisions[0].decision).clone(), outcome.units)
 }
 
@@ -117,7 +117,7 @@ fn a_list_takes_no_more_units_than_there_are() {
 }
 
 #[test]
-fn what_is_shown_takes_no_unit_unless_the_total_says_so() {
+fn impression_takes_no_unit_unless_the_cap_counts_impressions() {
     let mut ann = with_total("", "reserved");
     let outcome = ann.apply(&Command::Decide(Box::new(request("app", Direction::Inbound))));
     assert_eq!(outcome.units, UnitChanges::default());

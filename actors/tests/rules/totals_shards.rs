@@ -137,10 +137,10 @@ impl World {
             })
             .collect();
         let calls = asked.iter().map(|(customer, number)| {
-            let mut question = request("sms", Direction::Outbound);
-            question.purpose = Some("marketing".into());
-            question.request_id = Some(format!("r{number}"));
-            self.call(*customer, Command::Decide(Box::new(question)))
+            let mut decision_request = request("sms", Direction::Outbound);
+            decision_request.purpose = Some("marketing".into());
+            decision_request.request_id = Some(format!("r{number}"));
+            self.call(*customer, Command::Decide(Box::new(decision_request)))
         });
         let answers = futures_util::future::join_all(calls).await;
         for ((customer, _), answer) in asked.into_iter().zip(answers) {
@@ -222,7 +222,7 @@ async fn no_crash_takeover_or_lost_answer_leads_to_more_contacts_than_units() {
 }
 
 #[actix::test]
-async fn the_check_sees_a_unit_that_is_given_back_and_used() {
+async fn check_detects_a_unit_that_is_released_and_used() {
     let mut seen = false;
     for seed in 0..4 {
         seen |= overshot(seed, 0, true).await;
@@ -249,11 +249,11 @@ async fn without_crashes_every_unit_is_used_and_none_twice() {
 }
 
 #[actix::test]
-async fn a_look_sees_what_is_left_of_a_total_and_takes_no_unit() {
+async fn dry_run_reads_the_remaining_units_and_takes_none() {
     let world = World::new(1, 0).await;
-    let mut question = request("sms", Direction::Outbound);
-    question.purpose = Some("marketing".into());
-    let look = Command::DryRun(Box::new(question.clone()));
+    let mut decision_request = request("sms", Direction::Outbound);
+    decision_request.purpose = Some("marketing".into());
+    let look = Command::DryRun(Box::new(decision_request.clone()));
     let shows = async |customer: u64, command: &Command| match world.call(customer, command.clone()).await {
         Ok(CallResponse { reply: Reply::DryRun(looked), .. }) => !looked.decision.items.is_empty(),
         Ok(CallResponse { reply: Reply::Decision(decision), .. }) => !decision.items.is_empty(),
@@ -262,7 +262,7 @@ async fn a_look_sees_what_is_left_of_a_total_and_takes_no_unit() {
     for customer in 0..CUSTOMERS {
         assert!(shows(customer, &look).await, "customer {customer}");
     }
-    let decide = Command::Decide(Box::new(question));
+    let decide = Command::Decide(Box::new(decision_request));
     let mut reached = 0;
     for customer in 0..CUSTOMERS {
         reached += usize::from(shows(customer, &decide).await);

@@ -119,7 +119,7 @@ async fn threads_that_take_their_own_turns_share_a_customer_with_those_that_do_n
     let bench = Arc::new(bench());
     let threads: Vec<Arbiter> = (0..3).map(|_| Arbiter::new()).collect();
     let served = threads.iter().enumerate().map(|(number, thread)| {
-        let (bench, (told, served)) = (Arc::clone(&bench), oneshot::channel());
+        let (bench, (done_tx, served)) = (Arc::clone(&bench), oneshot::channel());
         thread.spawn(async move {
             if number > 0 {
                 run_turns_on_current_thread();
@@ -127,7 +127,7 @@ async fn threads_that_take_their_own_turns_share_a_customer_with_those_that_do_n
             let calls = (0..20).map(|n| bench.call("ann", usage(&format!("e{number}-{n}"))));
             let answers = join_all(calls).await.into_iter();
             let revisions: Vec<u64> = answers.map(|answer| answer.expect("served").revision).collect();
-            told.send(revisions).expect("somebody counts them");
+            done_tx.send(revisions).expect("somebody counts them");
         });
         served
     });
@@ -189,14 +189,14 @@ async fn without_a_lease_nothing_is_acknowledged() {
     bench.record("ann", "e0").await.expect("heard");
     let gate = storage::faulty::Gate::new();
     bench.store.queue(Operation::Save, Fault::HoldBefore(gate.clone()));
-    let heard = bench.record("ann", "e1");
+    let recorded = bench.record("ann", "e1");
     let lost = async {
         gate.wait_for_arrival().await;
         bench.ownership.lease().revoke();
         gate.release();
     };
-    let (heard, ()) = tokio::join!(heard, lost);
-    assert!(matches!(heard, Err(TurnError::MaybeApplied(_))), "{heard:?}");
+    let (recorded, ()) = tokio::join!(recorded, lost);
+    assert!(matches!(recorded, Err(TurnError::MaybeApplied(_))), "{recorded:?}");
     assert!(matches!(bench.record("ann", "e2").await, Err(TurnError::NotOwner { .. })));
 }
 
@@ -256,7 +256,7 @@ async fn passivated_customers_come_back_as_they_were() {
 
 /// The import runs past without anybody calling those in use in the meantime.
 #[actix::test]
-async fn a_mass_import_does_not_push_out_those_in_use() {
+async fn bulk_import_does_not_evict_the_working_set() {
     let bench = bench_with(RegionOptions { resident_bytes_max: 60_000, ..RegionOptions::default() });
     let record_all = async |kind: &str, count: usize, event: &str| -> u64 {
         let loads = bench.store.calls(Operation::Load);
@@ -285,8 +285,8 @@ async fn draining_finishes_in_flight_calls_and_accepts_no_more() {
         gate.release();
         bench.region.drain(5_000).await
     };
-    let (heard, left) = tokio::join!(bench.record("ann", "e1"), drain);
-    assert_eq!((heard, left), (Ok(EventOutcome::Accepted), 0));
+    let (recorded, left) = tokio::join!(bench.record("ann", "e1"), drain);
+    assert_eq!((recorded, left), (Ok(EventOutcome::Accepted), 0));
     assert!(matches!(bench.record("ann", "e2").await, Err(TurnError::Overloaded { .. })));
 }
 

@@ -37,15 +37,15 @@ fn a_journeys_message_is_kept_with_its_text_channel_and_time() {
     ann.wait(DAY_MS);
 
     let view = view(&mut ann);
-    let told = &view.contacts[0];
-    assert_eq!(told.text.as_deref(), Some("Thank you: Order A-1 is packed."));
+    let stored_contact = &view.contacts[0];
+    assert_eq!(stored_contact.text.as_deref(), Some("Thank you: Order A-1 is packed."));
     assert_eq!(
-        (&*told.channel, told.journey.as_deref(), told.title.as_deref()),
+        (&*stored_contact.channel, stored_contact.journey.as_deref(), stored_contact.title.as_deref()),
         ("sms", Some("thanks"), None)
     );
-    assert_eq!(told.sent_at, Some(ann.now.plus_ms(-DAY_MS)));
+    assert_eq!(stored_contact.sent_at, Some(ann.now.plus_ms(-DAY_MS)));
     let row = row_with_steps(&outcome.contacts[0], &outcome.traces[0].steps);
-    assert_eq!(view_from_row(&row, ann.now).as_ref(), Ok(told), "its row tells the same for years");
+    assert_eq!(view_from_row(&row, ann.now).as_ref(), Ok(stored_contact), "its row tells the same for years");
     let journey = &view.journeys[0];
     assert_eq!((&*journey.step, &journey.offer), ("later", &None));
     assert_eq!(journey.next_at, Some(journey.since.plus_ms(3 * DAY_MS)));
@@ -74,15 +74,18 @@ fn the_view_shows_responses_and_an_acceptance_is_not_a_refusal() {
     ann.receipt(&contact_id, ResponseKind::Rejected);
 
     let view = view(&mut ann);
-    let answers: Vec<_> =
-        view.responses.iter().map(|one| (&*one.offer, one.response, one.contact_id.as_deref())).collect();
+    let answers: Vec<_> = view
+        .responses
+        .iter()
+        .map(|response| (&*response.offer, response.response, response.contact_id.as_deref()))
+        .collect();
     assert_eq!(answers, [("coupon", "accepted", None), (&**offer, "rejected", Some(&*contact_id))]);
     assert_eq!(view.responses[0].title.as_deref(), Some("A coffee"));
     assert_eq!(
         (view.responses[0].channel.as_deref(), view.responses[1].channel.as_deref()),
         (Some("app"), Some("sms"))
     );
-    let refusals: Vec<_> = view.refusals.iter().map(|one| (&*one.id, one.cause)).collect();
+    let refusals: Vec<_> = view.refusals.iter().map(|refusal| (&*refusal.id, refusal.cause)).collect();
     assert_eq!(
         refusals,
         [("coupon", Some(ResponseKind::Accepted)), (&**offer, Some(ResponseKind::Rejected))]
@@ -110,9 +113,10 @@ fn an_offer_is_explained_by_its_reasons_then_by_its_rule_matches() {
         ann.tag("landed_at", landed);
         ann.decide("app", Direction::Inbound);
         let logged = ann.logged.last().expect("logged");
-        let told = logged.explain(&ann.id, &ann.active.playbook, &ann.active.priors).expect("readable");
+        let explanation =
+            logged.explain(&ann.id, &ann.active.playbook, &ann.active.priors).expect("readable");
         assert_eq!(
-            (&*told.offer_results[0].title, &*told.offer_results[0].reasons),
+            (&*explanation.offer_results[0].title, &*explanation.offer_results[0].reasons),
             ("More data", &expected.iter().map(|it| (*it).to_owned()).collect::<Vec<_>>()[..]),
             "{offer}"
         );

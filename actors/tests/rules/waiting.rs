@@ -19,12 +19,12 @@ fn pending(ann: &Subject) -> Vec<PendingDispatch> {
     ann.customer().pending_dispatches(&ann.active.playbook, ann.now)
 }
 
-fn not_sent(why: &str) -> DispatchResult {
-    DispatchResult::NotSent { reason: why.into(), not_before: None }
+fn not_sent(reason: &str) -> DispatchResult {
+    DispatchResult::NotSent { reason: reason.into(), not_before: None }
 }
 
 #[test]
-fn a_message_waits_for_what_became_of_its_last_attempt() {
+fn wait_reason_follows_the_last_attempts_result() {
     let check = |result: Option<DispatchResult>, expected: Option<WaitReason>| {
         let mut ann = ann();
         let decided_at = ann.now;
@@ -36,14 +36,14 @@ fn a_message_waits_for_what_became_of_its_last_attempt() {
             ann.apply(&Command::Dispatched(report));
         }
         let waiting = pending(&ann);
-        assert_eq!(waiting.first().map(|one| one.reason), expected, "{result:?}");
-        if let Some(one) = waiting.first() {
+        assert_eq!(waiting.first().map(|message| message.reason), expected, "{result:?}");
+        if let Some(message) = waiting.first() {
             assert_eq!(
-                (one.contact_id.as_ref(), one.offer.as_ref()),
+                (message.contact_id.as_ref(), message.offer.as_ref()),
                 (Some(&sent.contact_id), Some(&sent.offer))
             );
-            assert_eq!((&*one.channel, one.since, one.attempts), ("sms", decided_at, 1));
-            assert!(one.next_at > ann.now);
+            assert_eq!((&*message.channel, message.since, message.attempts), ("sms", decided_at, 1));
+            assert!(message.next_at > ann.now);
         }
     };
     check(None, Some(WaitReason::InFlight));
@@ -57,7 +57,7 @@ fn a_message_waits_for_what_became_of_its_last_attempt() {
 }
 
 #[test]
-fn what_rests_in_quiet_hours_is_listed_too() {
+fn messages_deferred_by_quiet_hours_are_listed() {
     let mut ann = ann();
     ann.now = at("2026-11-10T22:00:00Z");
     ann.apply(&Command::Decide(Box::new(to_deliver("sms"))));
@@ -72,16 +72,23 @@ fn what_rests_in_quiet_hours_is_listed_too() {
     ann.wait(HOUR_MS);
     assert!(ann.send(&welcome).expect("it waits").dispatches.is_empty());
     let waiting = pending(&ann);
-    let told: Vec<_> = waiting
+    let listed: Vec<_> = waiting
         .iter()
-        .map(|one| (one.reason, one.contact_id.is_some(), one.offer.is_some(), one.journey.as_deref()))
+        .map(|message| {
+            (
+                message.reason,
+                message.contact_id.is_some(),
+                message.offer.is_some(),
+                message.journey.as_deref(),
+            )
+        })
         .collect();
     assert_eq!(
-        told,
+        listed,
         [
             (WaitReason::QuietHours, false, false, None),
             (WaitReason::QuietHours, true, false, Some("welcome"))
         ]
     );
-    assert!(waiting.iter().all(|one| one.next_at == at("2026-11-11T07:00:00Z")));
+    assert!(waiting.iter().all(|message| message.next_at == at("2026-11-11T07:00:00Z")));
 }

@@ -60,7 +60,7 @@ fn text(text: &str) -> Value {
 }
 
 #[test]
-fn a_script_reads_as_written_down_here() {
+fn script_matches_the_expected_text() {
     let check = |tags: &[(&str, Value)], expected: &str| assert_eq!(item(tags, "desk").script, expected);
     let heavy = ("usage_mb", Value::Number(12_400.5));
     let pre_paid = ("contract", text("pre_paid"));
@@ -85,7 +85,7 @@ fn a_script_reads_as_written_down_here() {
 }
 
 #[test]
-fn the_variant_that_suits_best_speaks() {
+fn best_matching_variant_is_used() {
     let check = |language: Option<&str>, tone: Option<&str>, expected: &str| {
         let tags = [("language", language), ("tone", tone)];
         let tags: Vec<_> = tags.into_iter().filter_map(|(tag, value)| Some((tag, text(value?)))).collect();
@@ -103,7 +103,7 @@ fn the_variant_that_suits_best_speaks() {
 }
 
 #[test]
-fn the_language_of_the_moment_goes_before_the_customers() {
+fn request_language_overrides_the_customers() {
     let mut ann = subject(&[("language", text("fr")), ("usage_mb", Value::Int(12_400))]);
     let ask =
         DecisionRequest { context: map(&[("language", text("de"))]), ..request("desk", Direction::Inbound) };
@@ -123,10 +123,10 @@ fn every_reason_has_a_contribution_and_none_names_a_private_tag() {
         ],
         "desk",
     );
-    let told: Vec<_> =
+    let reasons: Vec<_> =
         item.reasons.iter().map(|reason| (reason.text.as_str(), reason.contribution)).collect();
     assert_eq!(
-        told,
+        reasons,
         [("years with us: 9", 0.4), ("sports fan: yes", 0.3), ("you use about 9,000 MB a month", 0.2)],
         "the strongest first; what speaks for nothing is no reason"
     );
