@@ -132,9 +132,9 @@ fn changes() -> Vec<Vec<u8>> {
 }
 
 /// Of whom nothing is known.
-struct Nobody;
+struct EmptyFacts;
 
-impl RuleInputs for Nobody {
+impl RuleInputs for EmptyFacts {
     fn tag(&self, _tag: TagNumber) -> Option<&TagValue> {
         None
     }
@@ -160,13 +160,13 @@ pub fn rule(bytes: &[u8]) {
     let dictionary = Dictionary::default().extended_by(declared).expect("three tags");
     let scope = tags.iter().fold(Scope::new(&dictionary), |scope, (id, kind)| scope.with_tag(id, *kind));
     if let Ok(rule) = Rule::compile(text, &scope) {
-        let _ = rule.check(&Nobody, &dictionary);
+        let _ = rule.check(&EmptyFacts, &dictionary);
     }
     if let Ok(formula) = Formula::number(text, &scope) {
-        let _ = formula.value(&Nobody);
+        let _ = formula.value(&EmptyFacts);
     }
     if let Ok(formula) = Formula::text_value(text, &scope) {
-        let _ = formula.scalar(&Nobody);
+        let _ = formula.scalar(&EmptyFacts);
     }
 }
 
@@ -188,7 +188,7 @@ pub fn playbook(bytes: &[u8]) {
             from_canonical(&compiled.canonical, &compiled.playbook.dictionary)
                 .expect("what we write we read");
         }
-        Err(mistakes) => assert!(!mistakes.is_empty(), "a playbook that is refused has a mistake"),
+        Err(diagnostics) => assert!(!diagnostics.is_empty(), "a playbook that is refused has a mistake"),
     }
 }
 
@@ -202,8 +202,8 @@ fn playbooks() -> Vec<Vec<u8>> {
 
 /// A playbook as it is stored.
 pub fn canonical(bytes: &[u8]) {
-    if let Err(mistakes) = from_canonical(bytes, &Dictionary::default()) {
-        assert!(!mistakes.is_empty(), "bytes that are refused have a mistake");
+    if let Err(diagnostics) = from_canonical(bytes, &Dictionary::default()) {
+        assert!(!diagnostics.is_empty(), "bytes that are refused have a mistake");
     }
 }
 

@@ -11,13 +11,9 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
 /// Runs `rapport` as somebody with a token.
-fn rapport_with(token: &str, words: &[&str]) -> Said {
-    let output = command()
-        .args(words)
-        .env("RAPPORT_TOKEN", token)
-        .stdin(Stdio::null())
-        .output()
-        .expect("rapport runs");
+fn rapport_with(token: &str, args: &[&str]) -> Said {
+    let output =
+        command().args(args).env("RAPPORT_TOKEN", token).stdin(Stdio::null()).output().expect("rapport runs");
     let text = |bytes: Vec<u8>| String::from_utf8(bytes).expect("text");
     Said {
         exit_code: output.status.code().expect("an end"),
@@ -27,33 +23,33 @@ fn rapport_with(token: &str, words: &[&str]) -> Said {
 }
 
 /// A token that `rapport access token create` prints.
-fn made(admin: &str, node: &Node, role: &str) -> String {
-    made_for("test", admin, node, role)
+fn create_token(admin: &str, node: &Node, role: &str) -> String {
+    create_named_token("test", admin, node, role)
 }
 
-fn made_for(name: &str, admin: &str, node: &Node, role: &str) -> String {
+fn create_named_token(name: &str, admin: &str, node: &Node, role: &str) -> String {
     let create = ["access", "token", "create", "--name", name, "--role", role, "--server", node.server()];
     rapport_with(admin, &create).done().stdout.trim().to_owned()
 }
 
 /// The audit, once a line has these words: an answer waits only a second for its entry to be stored.
-fn audit_with(words: &[&str], admin: &str, node: &Node) -> String {
-    until(&format!("the audit to have {words:?}"), || {
+fn audit_with(args: &[&str], admin: &str, node: &Node) -> String {
+    until(&format!("the audit to have {args:?}"), || {
         let audit = rapport_with(admin, &["audit", "--server", node.server()]).done().stdout;
-        let is_there = audit.lines().any(|line| words.iter().all(|word| line.contains(word)));
+        let is_there = audit.lines().any(|line| args.iter().all(|word| line.contains(word)));
         is_there.then_some(audit)
     })
 }
 
-fn closed(home: &Home) -> (Home, PathBuf) {
+fn with_auth(home: &Home) -> (Home, PathBuf) {
     let file = home.path().join("admin-token");
     let settings = [("RAPPORT_ACCESS", "tokens"), ("RAPPORT_ADMIN_TOKEN_FILE", file.to_str().expect("text"))];
     (home.with_settings(&settings), file)
 }
 
 #[test]
-fn an_operator_hands_out_tokens_and_no_secret_is_in_a_log() {
-    let (home, file) = closed(&Home::new());
+fn operator_issues_tokens_and_no_secret_is_logged() {
+    let (home, file) = with_auth(&Home::new());
     let node = home.start();
     let admin = fs::read_to_string(&file).unwrap().trim().to_owned();
     let status = ["cluster", "status", "--server", node.server()];
@@ -63,7 +59,7 @@ fn an_operator_hands_out_tokens_and_no_secret_is_in_a_log() {
     let by_file = [&status[..], &["--token-file", file.to_str().unwrap()]].concat();
     rapport_with("", &by_file).done();
 
-    let ingest = made(&admin, &node, "ingest");
+    let ingest = create_token(&admin, &node, "ingest");
     let lines = home.path().join("events.ndjson");
     fs::write(&lines, event("e1", "ann", 1).to_string()).unwrap();
     let import = ["import", "events", lines.to_str().unwrap(), "--server", node.server()];
@@ -100,7 +96,7 @@ fn an_operator_hands_out_tokens_and_no_secret_is_in_a_log() {
 }
 
 #[test]
-fn a_store_from_before_is_closed_by_who_can_still_get_in() {
+fn enabling_authentication_on_an_existing_store_locks_nobody_out() {
     let home = embedded(&versions().pop().expect("a release"));
     let node = home.start();
     let status = ["cluster", "status", "--server", node.server()];
@@ -109,7 +105,7 @@ fn a_store_from_before_is_closed_by_who_can_still_get_in() {
     let close = ["access", "close", "--server", node.server()];
     let refused = rapport_with("", &close);
     assert!(refused.exit_code == 1 && refused.stderr.contains("--role admin"), "{refused:?}");
-    let admin = made("", &node, "admin");
+    let admin = create_token("", &node, "admin");
     let proxied = |token: &str| {
         let bearer = format!("Bearer {token}");
         let headers = [("x-forwarded-for", "10.0.0.7"), ("authorization", &*bearer)];
@@ -152,7 +148,7 @@ fn a_token_that_is_revoked_at_one_node_ends_at_the_other() {
     let address = cluster["agreed"]["members"][0]["address"].as_str().expect("an address").to_owned();
     let second = home("n2", &address);
     let second = second.start();
-    let agent = made(&admin, &first, "agent");
+    let agent = create_token(&admin, &first, "agent");
     let bearer = format!("Bearer {agent}");
     let status = |node: &Node, customer: &str| {
         node.client()
@@ -216,7 +212,7 @@ fn callers_speak_tls_with_a_certificate_that_is_renewed_while_the_node_runs() {
 
 #[test]
 fn a_partner_proposes_its_own_offers_and_sees_nobody() {
-    let (home, file) = closed(&Home::new());
+    let (home, file) = with_auth(&Home::new());
     let dir = home.path().join("playbook");
     fs::create_dir_all(&dir).unwrap();
     let playbook = "tags: [{id: age, type: int}, {id: debt, type: int}]\npartners: [{id: beans, tags: [age]}, {id: leaves}]\n\
@@ -225,7 +221,8 @@ fn a_partner_proposes_its_own_offers_and_sees_nobody() {
     let home = home.playing(dir.clone());
     let node = home.start();
     let admin = fs::read_to_string(&file).unwrap().trim().to_owned();
-    let (beans, publisher) = (made(&admin, &node, "partner:beans"), made(&admin, &node, "publisher"));
+    let (beans, publisher) =
+        (create_token(&admin, &node, "partner:beans"), create_token(&admin, &node, "publisher"));
     let call = |token: &str, words: &[&str]| {
         rapport_with(token, &[&["partner"], words, &["--server", node.server()]].concat())
     };
@@ -233,9 +230,9 @@ fn a_partner_proposes_its_own_offers_and_sees_nobody() {
     let headers = [("authorization", &*bearer), ("content-type", "application/json")];
     for n in 0..250 {
         let send = |method: &str, what: &str, body: &str| {
-            let said =
+            let output =
                 node.client().send(method, &format!("/v1/customers/c{n}/{what}"), &headers, body.as_bytes());
-            assert_eq!(said.status, 200, "{}", String::from_utf8_lossy(&said.body));
+            assert_eq!(output.status, 200, "{}", String::from_utf8_lossy(&output.body));
         };
         send("PUT", "consents", r#"[{"purpose":"profiling","channel":"any","state":"granted"}]"#);
         send("PATCH", "tags", &format!(r#"{{"source":"lake","set":{{"age":{}}}}}"#, n % 50));
@@ -246,9 +243,9 @@ fn a_partner_proposes_its_own_offers_and_sees_nobody() {
 
     let proposed = call(&beans, &["propose", "beans", tea]).done();
     assert!(proposed.stdout.starts_with("1 offers are proposed"), "{proposed:?}");
-    let refused = |words: &[&str], why: &str| {
-        let said = call(&beans, words);
-        assert!(said.exit_code == 1 && said.stderr.contains(why), "{words:?}: {said:?}");
+    let refused = |words: &[&str], expected_error: &str| {
+        let output = call(&beans, words);
+        assert!(output.exit_code == 1 && output.stderr.contains(expected_error), "{words:?}: {output:?}");
     };
     refused(&["propose", "leaves", tea], "partner:beans, and not partner:leaves");
     refused(&["audience", "beans", "t.debt > 1"], "may not read tag debt");
@@ -268,11 +265,11 @@ fn a_partner_proposes_its_own_offers_and_sees_nobody() {
 }
 
 #[test]
-fn a_second_person_approves_what_follows_a_playbook_that_asks_for_it() {
-    let (home, file) = closed(&Home::new());
+fn active_playbook_can_require_a_second_approver() {
+    let (home, file) = with_auth(&Home::new());
     let node = home.start();
     let admin = fs::read_to_string(&file).unwrap().trim().to_owned();
-    let [ann, bob] = ["ann", "bob"].map(|name| made_for(name, &admin, &node, "publisher"));
+    let [ann, bob] = ["ann", "bob"].map(|name| create_named_token(name, &admin, &node, "publisher"));
     let playbook = |name: &str, price: &str, rule: &str| {
         let changes = [("value: {clv: \"60\"}", price), ("family_max: 3", rule)];
         variant(home.path(), name, &changes).to_str().unwrap().to_owned()
@@ -292,8 +289,9 @@ fn a_second_person_approves_what_follows_a_playbook_that_asks_for_it() {
     let refused = say(&ann, &node, &["apply", &next]);
     assert!(refused.exit_code == 1 && refused.stderr.contains("rapport playbook approve"), "{refused:?}");
     let listed = say(&ann, &node, &["list", "--json"]).done().json();
-    let waits = listed["playbooks"].as_array().unwrap().iter().find(|one| one["approvals_missing"] == 1);
-    let waits = waits.expect("one waits");
+    let pending =
+        listed["playbooks"].as_array().unwrap().iter().find(|playbook| playbook["approvals_missing"] == 1);
+    let waits = pending.expect("one waits");
     assert_eq!((&listed["approvals"], &waits["handed_in_by"]), (&1.into(), &"ann".into()), "{listed}");
     let id = waits["id"].as_str().unwrap().to_owned();
     let own = say(&ann, &node, &["approve", &id]);

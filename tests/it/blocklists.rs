@@ -48,25 +48,25 @@ fn a_blocklist_is_loaded_changed_and_replaced_from_files() {
     for (number, (text, flags, exit_code, says, blocked)) in cases.into_iter().enumerate() {
         fs::write(&file, text).unwrap();
         let import = ["import", "blocklist", "dnd", file.to_str().unwrap(), "--server", node.server()];
-        let said = rapport(&[&import, flags].concat());
+        let output = rapport(&[&import, flags].concat());
         assert!(
-            said.exit_code == exit_code && format!("{}{}", said.stdout, said.stderr).contains(says),
-            "{text}: {said:?}"
+            output.exit_code == exit_code && format!("{}{}", output.stdout, output.stderr).contains(says),
+            "{text}: {output:?}"
         );
         if number == 3 {
             node.kill();
             node = home.start();
         }
-        let question = json!({"channel": "sms", "direction": "outbound"});
+        let decision_request = json!({"channel": "sms", "direction": "outbound"});
         let is_blocked = |customer: &&str| {
-            node.client().decide(customer, &question).ok()["withheld"][0]["code"] == "blocklisted"
+            node.client().decide(customer, &decision_request).ok()["withheld"][0]["code"] == "blocklisted"
         };
         let found: Vec<&str> = customers.iter().map(|(customer, _)| *customer).filter(is_blocked).collect();
         assert_eq!(found.join(" "), blocked, "{text}");
     }
 
     fs::write(&file, "customer\nann\n+491702222222\n").unwrap();
-    let said =
+    let output =
         rapport(&["import", "consents", file.to_str().unwrap(), "--json", "--server", node.server()]).done();
-    assert!(said.json()["unmatched"] == 1 && said.stderr.contains("import blocklist"), "{said:?}");
+    assert!(output.json()["unmatched"] == 1 && output.stderr.contains("import blocklist"), "{output:?}");
 }

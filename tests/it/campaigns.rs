@@ -62,15 +62,15 @@ fn a_run_for_one_offer_touches_nobody_else_and_counts_why() {
     let (home, node) = start(&gateway, "in_flight: 8");
     let client = node.client();
     populate(client, 120);
-    let question = json!({"channel": "sms", "offers": ["young"]});
-    let reach = client.json("POST", "/v1/reach", &question).ok();
+    let decision_request = json!({"channel": "sms", "offers": ["young"]});
+    let reach = client.json("POST", "/v1/reach", &decision_request).ok();
     // Thirty are younger than 30, six of whom have consented to nothing.
     assert_eq!((&reach["customers"], &reach["could_get"]), (&json!(120), &json!(30)), "{reach}");
     assert_eq!((&reach["gets_now"], &reach["parts"]), (&json!(24), &json!(24)), "{reach}");
     let out: u64 = reach["out"].as_object().unwrap().values().map(|count| count.as_u64().unwrap()).sum();
     assert_eq!(out, 96, "{reach}");
 
-    let mut body = question;
+    let mut body = decision_request;
     (body["run"], body["rate"]) = (json!("spring"), json!(1_000));
     let begun = begin(client, &body);
     assert_eq!(begun["warnings"][0]["code"], "no_control_group", "{begun}");
@@ -118,9 +118,9 @@ fn the_same_query_gives_the_same_count_everywhere() {
             "--dry-run",
         ];
         let reach = say(&words).done().json()["reach"].clone();
-        let told = ["could_get", "would_get", "gets_now"].map(|key| reach[key].clone());
-        let foretold = ["audience", "would_get", "gets_now"].map(|key| offer[key].clone());
-        assert_eq!(told, foretold, "{id}: {reach} and {offer}");
+        let counted = ["could_get", "would_get", "gets_now"].map(|key| reach[key].clone());
+        let predicted = ["audience", "would_get", "gets_now"].map(|key| offer[key].clone());
+        assert_eq!(counted, predicted, "{id}: {reach} and {offer}");
     }
     let new = offers.iter().find(|offer| offer["offer"] == "new").unwrap();
     let [audience, would_get, gets_now] =
@@ -139,7 +139,7 @@ fn the_same_query_gives_the_same_count_everywhere() {
     assert_eq!(few.exit_code, 1);
     let findings = few.json()["report"]["findings"].clone();
     let codes: Vec<&str> =
-        findings.as_array().unwrap().iter().filter_map(|one| one["code"].as_str()).collect();
+        findings.as_array().unwrap().iter().filter_map(|finding| finding["code"].as_str()).collect();
     assert!(codes.contains(&"reach_below_min"), "{codes:?}");
     assert!(strict(&["--decision-us-max", "0"]).stdout.contains("slow_decisions"));
 }
@@ -203,7 +203,7 @@ fn a_notice_overtakes_every_text_of_a_campaign_that_waits() {
     until("the notice to stand in line", || {
         let waiting = client.get("/v1/messages/waiting?limit=1000").ok();
         let waiting = waiting["waiting"].as_array().unwrap().clone();
-        waiting.iter().any(|one| one["customer"] == "zoe").then_some(())
+        waiting.iter().any(|message| message["customer"] == "zoe").then_some(())
     });
     gateway.answers(Answer::Status(200));
     until("everything to arrive", || (gateway.received().len() == 241).then_some(()));
@@ -213,7 +213,7 @@ fn a_notice_overtakes_every_text_of_a_campaign_that_waits() {
 }
 
 #[test]
-fn who_was_asked_before_a_merge_is_not_asked_again_after_it() {
+fn customer_is_not_evaluated_again_after_a_merge() {
     let gateway = Gateway::new();
     let (_home, node) = start(&gateway, "in_flight: 8");
     let client = node.client();

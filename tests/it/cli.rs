@@ -60,11 +60,11 @@ fn commands_end_with_0_done_1_failed_2_wrong_usage() {
         (2, &["store", "migrate", "--scylla", "without-a-port"]),
         (2, &["node", "--config", missing]),
     ] {
-        let said = rapport(words);
-        assert_eq!(said.exit_code, exit_code, "{words:?}: {said:?}");
-        let told = if exit_code == 0 { &said.stdout } else { &said.stderr };
-        assert!(!told.is_empty(), "{words:?} says something");
-        assert!(exit_code == 0 || said.stdout.is_empty(), "{words:?}: talk goes to stderr: {said:?}");
+        let output = rapport(words);
+        assert_eq!(output.exit_code, exit_code, "{words:?}: {output:?}");
+        let printed = if exit_code == 0 { &output.stdout } else { &output.stderr };
+        assert!(!printed.is_empty(), "{words:?} says something");
+        assert!(exit_code == 0 || output.stdout.is_empty(), "{words:?}: talk goes to stderr: {output:?}");
     }
 }
 
@@ -125,11 +125,11 @@ fn the_load_generator_fills_a_node_and_reports_latencies() {
     let words =
         format!("bench run --mix {mix} --rate 60 --seconds 2 --warm-up 0 --bulk 20 --connections 1 --plot");
     let words: Vec<&str> = words.split(' ').chain([plot.to_str().unwrap()]).collect();
-    let told = rapport(&[&words[..], &small, &server].concat()).done().json();
-    let told = told["operations"].as_array().expect("a list");
+    let report = rapport(&[&words[..], &small, &server].concat()).done().json();
+    let operations = report["operations"].as_array().expect("a list");
     for operation in ["event", "bulk", "inbound", "outbound", "response", "view"] {
-        let row = told.iter().find(|row| row["operation"] == operation);
-        let row = row.unwrap_or_else(|| panic!("{operation} of a hundred calls: {told:?}"));
+        let row = operations.iter().find(|row| row["operation"] == operation);
+        let row = row.unwrap_or_else(|| panic!("{operation} of a hundred calls: {operations:?}"));
         assert!(row["count"].as_u64() > Some(0) && row["latency_us"]["p50"].as_f64() > Some(0.0), "{row}");
         assert_eq!(row["failed"], json!({}), "{row}");
     }
@@ -152,14 +152,17 @@ fn a_node_serves_and_stops_at_every_level_of_its_log() {
         until(&format!("a node with log: {level} to answer"), || {
             assert_eq!(node.try_wait().unwrap(), None, "{level}: it ended by itself");
             let reply = client.try_get("/readyz").ok()?;
-            reply.json()["detail"].as_str().is_some_and(|why| why.contains("playbook apply")).then_some(())
+            reply.json()["detail"]
+                .as_str()
+                .is_some_and(|reason| reason.contains("playbook apply"))
+                .then_some(())
         });
         assert_eq!(node.try_wait().unwrap(), None, "{level}: it ended by itself");
         Command::new("kill").args(["-TERM", &node.id().to_string()]).status().unwrap();
         let status = until("the node to stop", || node.try_wait().unwrap());
         assert_eq!(status.code(), Some(0), "{level}");
-        let told = fs::read_to_string(&log).unwrap().contains("stopping");
-        assert_eq!(told, ["info", "debug", "trace"].contains(&level), "{level}");
+        let logged_stop = fs::read_to_string(&log).unwrap().contains("stopping");
+        assert_eq!(logged_stop, ["info", "debug", "trace"].contains(&level), "{level}");
     }
 }
 
@@ -201,9 +204,9 @@ fn invalid_usage_is_refused_with_the_flag_that_fixes_it() {
 
 #[test]
 fn an_unreachable_node_is_reported_with_a_remedy() {
-    let said = rapport(&["customer", "show", "ann", "--server", "http://127.0.0.1:1"]);
-    assert!(said.stderr.contains("no node answers at http://127.0.0.1:1"), "{said:?}");
-    assert!(said.stderr.contains("rapport node") && said.stderr.contains("--server"), "{said:?}");
+    let output = rapport(&["customer", "show", "ann", "--server", "http://127.0.0.1:1"]);
+    assert!(output.stderr.contains("no node answers at http://127.0.0.1:1"), "{output:?}");
+    assert!(output.stderr.contains("rapport node") && output.stderr.contains("--server"), "{output:?}");
 }
 
 #[test]
@@ -211,13 +214,13 @@ fn a_second_node_on_the_same_data_is_refused_and_says_why() {
     let home = Home::new();
     let _node = home.start();
     let data = home.path().join("data");
-    let said = rapport(&["node", "--data-dir", data.to_str().unwrap(), "--http", "127.0.0.1:0"]);
-    assert_eq!(said.exit_code, 1, "{said:?}");
-    assert!(said.stderr.contains("rapport: the store in the data directory"), "{said:?}");
+    let output = rapport(&["node", "--data-dir", data.to_str().unwrap(), "--http", "127.0.0.1:0"]);
+    assert_eq!(output.exit_code, 1, "{output:?}");
+    assert!(output.stderr.contains("rapport: the store in the data directory"), "{output:?}");
 }
 
 #[test]
-fn json_of_every_command_is_what_the_node_said() {
+fn json_output_equals_the_nodes_response() {
     let home = Home::new();
     let node = home.start();
     let client = node.client();
@@ -256,7 +259,7 @@ fn json_of_every_command_is_what_the_node_said() {
 }
 
 #[test]
-fn text_for_people_says_the_same() {
+fn text_output_matches_the_json() {
     let home = Home::new();
     let node = home.start();
     node.client().grant("ann");
@@ -279,7 +282,7 @@ fn text_for_people_says_the_same() {
 }
 
 #[test]
-fn a_look_shows_what_would_be_decided_also_by_a_draft_and_leaves_nothing() {
+fn dry_run_previews_active_and_draft_playbooks_and_stores_nothing() {
     let home = Home::new();
     let node = home.start();
     node.client().grant("ann");
@@ -295,11 +298,11 @@ fn a_look_shows_what_would_be_decided_also_by_a_draft_and_leaves_nothing() {
         (&["--playbook", draft], &["decision look-", "senior"]),
         (&["--playbook", draft, "--channel", "sms", "--direction", "outbound"], &["senior"]),
     ] {
-        let said = decide(words);
-        assert!(said.stderr.contains("dry run"), "{said:?}");
-        assert!(!said.stdout.contains("reserved contact"), "{said:?}");
+        let output = decide(words);
+        assert!(output.stderr.contains("dry run"), "{output:?}");
+        assert!(!output.stdout.contains("reserved contact"), "{output:?}");
         for part in parts {
-            assert!(said.stdout.contains(part), "{words:?} says {part}: {said:?}");
+            assert!(output.stdout.contains(part), "{words:?} says {part}: {output:?}");
         }
     }
     let looked = decide(&["--playbook", draft, "--json", "--why-not", "senior"]).json();
@@ -357,19 +360,19 @@ columns:
 fn a_table_is_imported_by_its_mapping_and_again_without_effect() {
     let home = Home::new();
     let node = home.start();
-    let file = written(home.path(), "churn.csv", TABLE);
-    let mapping = written(home.path(), "mapping.yaml", MAPPING);
+    let file = write_file(home.path(), "churn.csv", TABLE);
+    let mapping = write_file(home.path(), "mapping.yaml", MAPPING);
     let rejects = home.path().join("rejects.ndjson");
     let import = || {
         let words = ["import", "tags", &file, "--mapping", &mapping, "--as-of", "2026-10-01T00:00:00Z"];
-        let said = import_of(&node, &words, &rejects).done();
-        (numbers(&said), rejected(&rejects))
+        let output = import_of(&node, &words, &rejects).done();
+        (numbers(&output), rejected(&rejects))
     };
-    let (first, told) = import();
+    let (first, reported) = import();
     assert_eq!(first, counted(8, ("applied", 4), ("unchanged", 0), 4));
     let expected =
         [(5, "bad_tag_value"), (6, "unmapped_value"), (7, "bad_customer"), (8, "wrong_column_count")];
-    assert_eq!(told, expected.map(|(line, code)| (line, code.to_owned())));
+    assert_eq!(reported, expected.map(|(line, code)| (line, code.to_owned())));
     let client = node.client();
     assert_eq!(
         (client.value("c2", "city"), client.value("c2", "plan")),
@@ -385,18 +388,18 @@ fn a_table_is_imported_by_its_mapping_and_again_without_effect() {
     assert_eq!(import().0, counted(8, ("applied", 0), ("unchanged", 4), 4));
     assert_eq!(client.view("c1"), before);
 
-    let wrong = written(home.path(), "wrong.yaml", &MAPPING.replace("  churn: skip\n", ""));
-    let said = rapport(&["import", "tags", &file, "--mapping", &wrong, "--server", node.server()]);
-    assert_eq!(said.exit_code, 2);
-    assert!(said.stderr.contains("column churn is not in the mapping"), "{said:?}");
+    let wrong = write_file(home.path(), "wrong.yaml", &MAPPING.replace("  churn: skip\n", ""));
+    let output = rapport(&["import", "tags", &file, "--mapping", &wrong, "--server", node.server()]);
+    assert_eq!(output.exit_code, 2);
+    assert!(output.stderr.contains("column churn is not in the mapping"), "{output:?}");
 }
 
 #[test]
 fn several_files_are_imported_in_order_each_with_its_own_rejects() {
     let home = Home::new();
     let node = home.start();
-    let first = written(home.path(), "a.csv", "customer,age\nc1,31\nc2,old\n");
-    let second = written(home.path(), "b.csv", "customer;plan;age\nc3;gold;1\nc1;prepaid;32\n");
+    let first = write_file(home.path(), "a.csv", "customer,age\nc1,31\nc2,old\n");
+    let second = write_file(home.path(), "b.csv", "customer;plan;age\nc3;gold;1\nc1;prepaid;32\n");
     let [rejects, of_first, of_second] =
         ["r", "r.1", "r.2"].map(|name| home.path().join(format!("{name}.ndjson")));
     import_of(&node, &["import", "tags", &first, &second], &rejects).done();
@@ -411,13 +414,13 @@ fn several_files_are_imported_in_order_each_with_its_own_rejects() {
 fn a_table_without_times_is_as_old_as_its_file() {
     let home = Home::new();
     let node = home.start();
-    let file = written(home.path(), "old.csv", "customer,age\nc1,31\n");
+    let file = write_file(home.path(), "old.csv", "customer,age\nc1,31\n");
     let first_of_october = UNIX_EPOCH + Duration::from_secs(1_790_812_800);
     fs::File::options().write(true).open(&file).unwrap().set_modified(first_of_october).unwrap();
-    let said = rapport(&["import", "tags", &file, "--server", node.server()]).done();
-    assert!(said.stderr.contains("dated 2026-10-01T00:00:00Z"), "{said:?}");
+    let output = rapport(&["import", "tags", &file, "--server", node.server()]).done();
+    assert!(output.stderr.contains("dated 2026-10-01T00:00:00Z"), "{output:?}");
     assert_eq!(node.client().view("c1")["tags"]["age"]["as_of"], "2026-10-01T00:00:00Z");
-    let newer = written(home.path(), "newer.csv", "customer,age,as_of\nc1,32,2026-10-02T00:00:00Z\n");
+    let newer = write_file(home.path(), "newer.csv", "customer,age,as_of\nc1,32,2026-10-02T00:00:00Z\n");
     for file in [&newer, &file] {
         rapport(&["import", "tags", file, "--server", node.server()]).done();
         assert_eq!(node.client().value("c1", "age"), 32);
@@ -434,16 +437,16 @@ fn event_lines_are_imported_once_in_order_and_bad_ones_reported() {
     lines[99] = String::new();
     lines[999] = lines[999].replace("test.step", "test.stepp");
     lines[1999] = lines[1999].replace("\"subject\"", "\"object\"");
-    let file = written(home.path(), "events.ndjson", &lines.join("\n"));
+    let file = write_file(home.path(), "events.ndjson", &lines.join("\n"));
     let rejects = home.path().join("rejects.csv");
     for (accepted, duplicate) in [(2996, 0), (0, 2996)] {
-        let said = import_of(&node, &["import", "events", &file], &rejects).done();
-        assert_eq!(numbers(&said), counted(2999, ("accepted", accepted), ("duplicate", duplicate), 3));
-        let told = fs::read_to_string(&rejects).unwrap();
-        let lines: Vec<&str> = told.lines().map(|line| line.split(',').next().unwrap()).collect();
-        assert_eq!(lines.len(), 4, "{told}");
+        let output = import_of(&node, &["import", "events", &file], &rejects).done();
+        assert_eq!(numbers(&output), counted(2999, ("accepted", accepted), ("duplicate", duplicate), 3));
+        let reported = fs::read_to_string(&rejects).unwrap();
+        let lines: Vec<&str> = reported.lines().map(|line| line.split(',').next().unwrap()).collect();
+        assert_eq!(lines.len(), 4, "{reported}");
         for line in ["line", "10", "1000", "2000"] {
-            assert!(lines.contains(&line), "{line}: {told}");
+            assert!(lines.contains(&line), "{line}: {reported}");
         }
 
         for customer in [0, 7, 48] {
@@ -456,11 +459,11 @@ fn event_lines_are_imported_once_in_order_and_bad_ones_reported() {
 }
 
 #[test]
-fn a_file_of_events_that_may_be_forgotten_is_sent_again_only_when_asked_to() {
+fn resending_events_after_the_deduplication_window_needs_a_flag() {
     let home = Home::new();
     let node = home.start();
     let lines: Vec<String> = (0..2500).map(|n| event(&format!("e{n}"), "busy", n).to_string()).collect();
-    let file = written(home.path(), "events.ndjson", &lines.join("\n"));
+    let file = write_file(home.path(), "events.ndjson", &lines.join("\n"));
     let import =
         |more: &[&str]| rapport(&[&["import", "events", &file, "--server", node.server()], more].concat());
     assert_eq!(import(&[]).done().stdout.trim(), "2,500 in = 2,500 accepted + 0 duplicate + 0 rejected");
@@ -480,11 +483,11 @@ fn lines_of_tags_are_imported_and_again_without_effect() {
     let line = |n: u32| json!({"customer": format!("c{n}"), "source": "crm", "as_of": "2026-10-01T00:00:00Z", "set": {"age": 18 + n % 60}});
     let mut text: String = (0..1200).map(|n| format!("{}\n", line(n))).collect();
     text += "{\"customer\": \"c1\", \"set\": {\"agee\": 1}}\n";
-    let file = written(home.path(), "tags.ndjson", &text);
+    let file = write_file(home.path(), "tags.ndjson", &text);
     let rejects = home.path().join("rejects.ndjson");
     for (applied, unchanged) in [(1200, 0), (0, 1200)] {
-        let said = import_of(&node, &["import", "tags", &file], &rejects).done();
-        assert_eq!(numbers(&said), counted(1201, ("applied", applied), ("unchanged", unchanged), 1));
+        let output = import_of(&node, &["import", "tags", &file], &rejects).done();
+        assert_eq!(numbers(&output), counted(1201, ("applied", applied), ("unchanged", unchanged), 1));
         assert_eq!(rejected(&rejects), [(1201, "unknown_tag".to_owned())]);
     }
     assert_eq!(node.client().value("c61", "age"), 19);
@@ -493,19 +496,22 @@ fn lines_of_tags_are_imported_and_again_without_effect() {
 #[test]
 fn an_import_without_a_node_fails_and_says_what_to_do() {
     let home = Home::new();
-    let file = written(home.path(), "events.ndjson", &event("e1", "ann", 1).to_string());
-    let said = rapport(&["import", "events", &file, "--server", "http://127.0.0.1:1"]);
-    assert_eq!(said.exit_code, 1);
-    assert!(said.stderr.contains("no node answers") && said.stderr.contains("Run it again"), "{said:?}");
+    let file = write_file(home.path(), "events.ndjson", &event("e1", "ann", 1).to_string());
+    let output = rapport(&["import", "events", &file, "--server", "http://127.0.0.1:1"]);
+    assert_eq!(output.exit_code, 1);
+    assert!(
+        output.stderr.contains("no node answers") && output.stderr.contains("Run it again"),
+        "{output:?}"
+    );
 }
 
-fn import_of(node: &Node, words: &[&str], rejects: &Path) -> Said {
+fn import_of(node: &Node, args: &[&str], rejects: &Path) -> Said {
     let more = ["--rejects", rejects.to_str().expect("text"), "--server", node.server(), "--json"];
-    rapport(&[words, &more].concat())
+    rapport(&[args, &more].concat())
 }
 
-fn numbers(said: &Said) -> BTreeMap<String, u64> {
-    let json = said.json();
+fn numbers(output: &Said) -> BTreeMap<String, u64> {
+    let json = output.json();
     json.as_object()
         .expect("counts")
         .iter()
@@ -531,7 +537,7 @@ fn rejected(path: &Path) -> Vec<(u64, String)> {
     rows
 }
 
-fn written(dir: &Path, name: &str, text: &str) -> String {
+fn write_file(dir: &Path, name: &str, text: &str) -> String {
     let path = dir.join(name);
     fs::write(&path, text).expect("written");
     path.to_str().expect("text").to_owned()

@@ -153,6 +153,7 @@ fn run_client(language: &str, node: &Node, variables: &[(&str, &str)]) {
     let mut script = Command::new(tests.join("clients").join(language).join("run"));
     script.arg(node.client().server()).arg(&work).envs(variables.iter().copied());
     let ended = script.output().expect("the script runs");
-    let said = [ended.stdout, ended.stderr].map(|said| String::from_utf8_lossy(&said).into_owned()).concat();
-    assert!(ended.status.success(), "{language}: {}\n{said}", ended.status);
+    let output =
+        [ended.stdout, ended.stderr].map(|bytes| String::from_utf8_lossy(&bytes).into_owned()).concat();
+    assert!(ended.status.success(), "{language}: {}\n{output}", ended.status);
 }

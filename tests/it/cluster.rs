@@ -7,8 +7,8 @@
 //! Nothing depends on machine speed: tests wait for conditions, and print durations without asserting on them.
 
 mod fleet;
-mod wires;
-mod crowd;
+mod proxies;
+mod traffic;
 mod owners;
 mod timeline;
 mod together;

@@ -82,8 +82,8 @@ fn take_decisions(client: &Client, customer: &str, imported: usize, changed: usi
     assert_eq!(tags.len(), 600);
     let mut answers = Vec::new();
     for round in 0..DECISIONS {
-        let question = json!({"channel": "app", "direction": "inbound", "limit": 13});
-        answers.push(client.decide(customer, &question).ok());
+        let decision_request = json!({"channel": "app", "direction": "inbound", "limit": 13});
+        answers.push(client.decide(customer, &decision_request).ok());
         assert_eq!(answers[round]["items"].as_array().unwrap().len(), 13);
         let hash = |text: &str| xxhash_rust::xxh3::xxh3_64(format!("{customer} {round} {text}").as_bytes());
         let amount = |name: &str| hash(name) as f64 / u64::MAX as f64;

@@ -103,15 +103,19 @@ fn check_reports(client: &Client) {
     for run in runs.iter().filter(|run| run["counts"]["delivered"] != 0) {
         let id = run["run"].as_str().unwrap();
         let report = client.get(&format!("/v1/reports/campaign/{id}")).ok();
-        let origin =
-            origins.as_array().unwrap().iter().find(|one| one["id"] == format!("campaign:{id}")).expect(id);
+        let origin = origins
+            .as_array()
+            .unwrap()
+            .iter()
+            .find(|origin| origin["id"] == format!("campaign:{id}"))
+            .expect(id);
         for figure in ["sent", "delivered", "accepted", "cost"] {
             let pointer =
                 if figure == "cost" { "/cost".to_owned() } else { format!("/responses/{figure}/events") };
             let groups = report["groups"].as_array().unwrap().iter();
             let reported: f64 = groups.filter_map(|group| group.pointer(&pointer)).map(number).sum();
             let all = [number(&run["messages"][figure]), number(&origin[figure]), reported];
-            assert!(all.iter().all(|one| (one - reported).abs() < 1e-6), "{figure} of {id}: {all:?}");
+            assert!(all.iter().all(|count| (count - reported).abs() < 1e-6), "{figure} of {id}: {all:?}");
         }
         reports.push(report);
     }

@@ -25,29 +25,29 @@ fn text(file: &str) -> String {
 }
 
 /// The output of a tool, which has to succeed.
-fn run_tool(tool: &str, words: &[&str]) -> String {
-    let output = Command::new(tool).args(words).current_dir(deploy(".")).output();
+fn run_tool(tool: &str, args: &[&str]) -> String {
+    let output = Command::new(tool).args(args).current_dir(deploy(".")).output();
     let output = output.unwrap_or_else(|error| panic!("{tool}: {error}"));
-    let said = String::from_utf8_lossy(&output.stdout).into_owned();
-    assert!(output.status.success(), "{tool} {words:?}: {said}{}", String::from_utf8_lossy(&output.stderr));
-    said
+    let stdout = String::from_utf8_lossy(&output.stdout).into_owned();
+    assert!(output.status.success(), "{tool} {args:?}: {stdout}{}", String::from_utf8_lossy(&output.stderr));
+    stdout
 }
 
 /// Everything that stands under `key`, anywhere in the documents.
-fn under<'a>(node: &'a Yaml<'a>, key: &str, found: &mut Vec<&'a Yaml<'a>>) {
+fn collect_under<'a>(node: &'a Yaml<'a>, key: &str, found: &mut Vec<&'a Yaml<'a>>) {
     if let Some(map) = node.as_mapping() {
         for (name, value) in map {
             if name.as_str() == Some(key) {
                 found.push(value);
             }
-            under(value, key, found);
+            collect_under(value, key, found);
         }
     }
-    node.as_sequence().into_iter().flatten().for_each(|value| under(value, key, found));
+    node.as_sequence().into_iter().flatten().for_each(|value| collect_under(value, key, found));
 }
 
 /// A command line, written as one text or as a list.
-fn words(node: &Yaml) -> Vec<String> {
+fn arguments(node: &Yaml) -> Vec<String> {
     let text = |node: &Yaml| node.as_str().map(str::to_owned);
     match node.as_sequence() {
         Some(list) => list.iter().filter_map(text).collect(),
@@ -56,15 +56,15 @@ fn words(node: &Yaml) -> Vec<String> {
 }
 
 /// The words of everything that stands under `key` in a file.
-fn words_under(file: &str, key: &str) -> Vec<Vec<String>> {
-    words_in(&text(file), key)
+fn arguments_in_file(file: &str, key: &str) -> Vec<Vec<String>> {
+    arguments_in_text(&text(file), key)
 }
 
-fn words_in(text: &str, key: &str) -> Vec<Vec<String>> {
+fn arguments_in_text(text: &str, key: &str) -> Vec<Vec<String>> {
     let documents = Yaml::load_from_str(text).unwrap_or_else(|error| panic!("{error}: {text}"));
     let mut found = Vec::new();
-    documents.iter().for_each(|document| under(document, key, &mut found));
-    found.into_iter().map(words).collect()
+    documents.iter().for_each(|document| collect_under(document, key, &mut found));
+    found.into_iter().map(arguments).collect()
 }
 
 /// Makes certificates in `dir`: whether that was done, and what was said.
@@ -76,7 +76,7 @@ fn make_certificates(dir: &Path, nodes: &[&str]) -> (bool, String) {
 
 #[test]
 fn every_flag_exists() {
-    let mut lines = words_under("compose.yaml", "command");
+    let mut lines = arguments_in_file("compose.yaml", "command");
     let service = text("rapport.service");
     let started = service.lines().find_map(|line| line.strip_prefix("ExecStart=/usr/bin/rapport "));
     lines.push(started.expect("it starts rapport").split_whitespace().map(str::to_owned).collect());
@@ -119,8 +119,8 @@ fn check_variables(text: &str) {
 #[test]
 fn the_first_node_founds_the_cluster_and_has_others_to_join_when_it_lost_its_disk() {
     check_join("rapport.yaml", &NodeOptions::from_file(&deploy("rapport.yaml")).unwrap());
-    let lines = words_under("compose.yaml", "command");
-    let address = words_under("compose.yaml", "RAPPORT_PEER_ADDRESS").concat().swap_remove(0);
+    let lines = arguments_in_file("compose.yaml", "command");
+    let address = arguments_in_file("compose.yaml", "RAPPORT_PEER_ADDRESS").concat().swap_remove(0);
     check_join("compose.yaml", &first_node(&lines, address));
 }
 
@@ -151,7 +151,7 @@ fn the_service_has_copies_of_certificates_that_only_root_can_read() {
 
 #[test]
 fn no_container_of_a_node_sees_the_key_of_the_authority() {
-    let mounts = words_under("compose.yaml", "volumes");
+    let mounts = arguments_in_file("compose.yaml", "volumes");
     let with_authority: Vec<_> =
         mounts.iter().filter(|mounts| mounts.iter().any(|mount| mount.starts_with("authority:"))).collect();
     assert_eq!(with_authority, [&["authority:/authority", "certificates:/certificates"]]);
@@ -187,8 +187,8 @@ fn certificates_are_renewed_by_the_same_authority_or_not_at_all() {
     let before = fs::read(&authority).unwrap();
     assert!(renew().0);
     fs::remove_file(&key).unwrap();
-    let (made, said) = renew();
-    assert!(!made && said.contains("authority.key is missing"), "{said}");
+    let (succeeded, output) = renew();
+    assert!(!succeeded && output.contains("authority.key is missing"), "{output}");
     assert_eq!(fs::read(&authority).unwrap(), before);
 }
 
@@ -235,8 +235,8 @@ fn nodes_talk_with_the_certificates_that_are_made_for_them_and_with_no_others() 
     let dir = tempfile::tempdir().unwrap();
     let [old, new, strangers] = ["old", "new", "strangers"].map(|authority| {
         let dir = dir.path().join(authority);
-        let (made, said) = make_certificates(&dir, &["n1=127.0.0.1", "n2=127.0.0.1,localhost"]);
-        assert!(made, "{said}");
+        let (succeeded, output) = make_certificates(&dir, &["n1=127.0.0.1", "n2=127.0.0.1,localhost"]);
+        assert!(succeeded, "{output}");
         dir
     });
     let both = [&old, &new].map(|dir| fs::read_to_string(dir.join("authority.pem")).unwrap()).concat();
@@ -287,8 +287,8 @@ fn nodes_talk_with_the_certificates_that_are_made_for_them_and_with_no_others() 
         .spawn()
         .unwrap();
     until("the stranger to be refused", || {
-        let said = fs::read_to_string(stranger.path().join("log")).unwrap_or_default();
-        said.contains("could not be secured").then_some(())
+        let log = fs::read_to_string(stranger.path().join("log")).unwrap_or_default();
+        log.contains("could not be secured").then_some(())
     });
     refused.kill().and_then(|()| refused.wait()).unwrap();
     assert_eq!(agreed()["members"].as_array().map(Vec::len), Some(2), "nobody else was let in");

@@ -75,7 +75,7 @@ fn pages_in(dir: &Path) -> Vec<PathBuf> {
 fn missing_in(root: &Path, page: &Path) -> Vec<String> {
     let text = fs::read_to_string(page).expect("a page");
     let links = links(&text).into_iter().filter(|link| !link_resolves(page, link));
-    let files = source_files(&text).into_iter().filter(|file| !is_there(root, file));
+    let files = source_files(&text).into_iter().filter(|file| !file_exists(root, file));
     let name = page.strip_prefix(root).expect("below the workspace").display();
     links.chain(files).map(|what| format!("{name}: {what}")).collect()
 }
@@ -114,6 +114,6 @@ fn source_files(text: &str) -> BTreeSet<String> {
         .collect()
 }
 
-fn is_there(root: &Path, file: &str) -> bool {
+fn file_exists(root: &Path, file: &str) -> bool {
     ROOTS.iter().any(|dir| root.join(dir).join(file).exists())
 }

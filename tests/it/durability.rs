@@ -9,13 +9,13 @@ mod facts;
 #[cfg(target_os = "linux")]
 mod power;
 
-pub use channel::question;
+pub use channel::decision_body;
 
 use crate::harness::wait::Deadline;
 use crate::harness::{Client, Home, Node, event};
-use channel::{Desk, decisions_of, events_of};
+use channel::{TrafficTarget, decisions_of, events_of};
 pub use facts::{all_facts, assert_facts_equal_views};
-use ledger::{Found, Ledger, complaints};
+use ledger::{Found, Ledger, violations};
 use serde_json::{Value as Json, json};
 use std::collections::BTreeMap;
 use std::sync::atomic::Ordering;
@@ -41,12 +41,12 @@ pub fn kills_lose_nothing(home: &Home) {
 fn crashes_lose_nothing(home: &Home, after_kill: impl Fn()) {
     let kills = std::env::var("RAPPORT_TEST_KILLS").map_or(KILLS, |count| count.parse().expect("a number"));
     let mut chance = Rng::of_this_run("durability");
-    let desk = Desk::new();
-    let ledgers = talk_while(&desk, || {
+    let desk = TrafficTarget::new();
+    let ledgers = with_traffic(&desk, || {
         for _ in 0..kills {
             let node = home.start();
             desk.move_to(node.client());
-            answers(&desk, 1 + chance.below(ANSWERS_PER_LIFE_MAX));
+            wait_for_responses(&desk, 1 + chance.below(ANSWERS_PER_LIFE_MAX));
             node.kill();
             after_kill();
         }
@@ -60,12 +60,12 @@ fn crashes_lose_nothing(home: &Home, after_kill: impl Fn()) {
 #[test]
 fn a_stop_by_sigterm_ends_with_0_and_loses_nothing() {
     let home = Home::new();
-    let desk = Desk::new();
-    let ledgers = talk_while(&desk, || {
+    let desk = TrafficTarget::new();
+    let ledgers = with_traffic(&desk, || {
         for _ in 0..2 {
             let node = home.start();
             desk.move_to(node.client());
-            answers(&desk, 100);
+            wait_for_responses(&desk, 100);
             let log = home.path().join("stopped.log");
             std::fs::write(&log, node.log()).expect("a copy of the log");
             let status = node.terminate();
@@ -82,7 +82,7 @@ fn an_erasure_that_was_acknowledged_outlives_a_kill() {
     let client = node.client();
     client.grant("ann");
     assert_eq!(client.send_event(&event("e1", "ann", 1)).accepted, 1);
-    client.decide("ann", &channel::question("r1")).ok();
+    client.decide("ann", &channel::decision_body("r1")).ok();
     client.send("DELETE", "/v1/customers/ann", &[], b"").ok();
     node.kill();
     let node = home.start();
@@ -93,16 +93,19 @@ fn an_erasure_that_was_acknowledged_outlives_a_kill() {
 }
 
 /// Runs the channels on their own threads until `story` ends. Returns each customer's ledger.
-fn talk_while(desk: &Desk, story: impl FnOnce()) -> BTreeMap<String, Ledger> {
+fn with_traffic(target: &TrafficTarget, scenario: impl FnOnce()) -> BTreeMap<String, Ledger> {
     std::thread::scope(|scope| {
         let talks: Vec<_> = (0..PAIRS)
             .flat_map(|pair| {
-                [scope.spawn(move || events_of(pair, desk)), scope.spawn(move || decisions_of(pair, desk))]
+                [
+                    scope.spawn(move || events_of(pair, target)),
+                    scope.spawn(move || decisions_of(pair, target)),
+                ]
             })
             .collect();
         // A story that fails must not leave the channels talking for ever.
-        let closing = desk.closing();
-        story();
+        let closing = target.closing();
+        scenario();
         drop(closing);
         let mut ledgers: BTreeMap<String, Ledger> = BTreeMap::new();
         for talk in talks {
@@ -115,9 +118,9 @@ fn talk_while(desk: &Desk, story: impl FnOnce()) -> BTreeMap<String, Ledger> {
 }
 
 /// Waits for so many more answers.
-fn answers(desk: &Desk, count: u64) {
-    let (begin, deadline) = (desk.answers.load(Ordering::Acquire), Deadline::after_s(60));
-    while desk.answers.load(Ordering::Acquire) - begin < count {
+fn wait_for_responses(target: &TrafficTarget, count: u64) {
+    let (begin, deadline) = (target.answers.load(Ordering::Acquire), Deadline::after_s(60));
+    while target.answers.load(Ordering::Acquire) - begin < count {
         deadline.pause("answers");
     }
 }
@@ -148,16 +151,16 @@ fn audit(node: &Node, ledgers: &BTreeMap<String, Ledger>) -> Report {
     for (customer, ledger) in ledgers {
         report.acknowledged += ledger.acknowledged();
         report.unanswered += ledger.unanswered();
-        let before = complaints(customer, ledger, &find(client, customer, ledger));
+        let before = violations(customer, ledger, &find(client, customer, ledger));
         if !before.is_empty() {
             // A retry would mask a lost write, so this customer is not used again.
             all.extend(before);
             continue;
         }
-        let said_again = channel::say_again(client, customer, ledger);
+        let said_again = channel::resend_events(client, customer, ledger);
         let found = find(client, customer, &said_again);
         report.contacts += found.contacts.len();
-        all.extend(complaints(customer, &said_again, &found));
+        all.extend(violations(customer, &said_again, &found));
         assert_replayed(client, customer);
     }
     assert!(all.is_empty(), "{} complaints:\n{}", all.len(), all.join("\n"));
@@ -183,6 +186,6 @@ fn find(client: &Client, customer: &str, ledger: &Ledger) -> Found {
         received: number("heard"),
         applied: number("ledger"),
         contacts: client.contacts(customer).into_iter().map(contact).collect(),
-        repeated: channel::ask_again(client, customer, ledger),
+        repeated: channel::repeat_requests(client, customer, ledger),
     }
 }

@@ -19,10 +19,10 @@ fn an_event_leads_to_a_decision_that_can_be_inspected() {
     ann.is_shown_as_known(&decision);
     ann.is_explained(&decision);
     ann.refuses_data_xl(&decision);
-    let contact = ann.is_written_to();
-    ann.has_a_past(&decision, &contact);
+    let contact = ann.is_contacted();
+    ann.has_history(&decision, &contact);
     ann.is_exported(&contact);
-    ann.is_forgotten();
+    ann.is_erased();
 }
 
 struct Subject<'a> {
@@ -46,9 +46,9 @@ impl Subject<'_> {
     }
 
     fn is_offered_data_xl(&self) -> Json {
-        let question =
+        let decision_request =
             json!({"channel": "desk", "request_id": "r1", "context": {"session": {"page": "home"}}});
-        let reply = self.client.decide(self.id, &question);
+        let reply = self.client.decide(self.id, &decision_request);
         let decision = reply.ok();
         assert_eq!(decision["customer"], self.id);
         assert_eq!((&decision["channel"], &decision["direction"]), (&json!("desk"), &json!("inbound")));
@@ -104,8 +104,8 @@ impl Subject<'_> {
     }
 
     fn is_explained(&self, decision: &Json) {
-        let why = |query: &str| self.client.get(&self.explanation(decision, query));
-        let all = why("").ok();
+        let explain = |query: &str| self.client.get(&self.explanation(decision, query));
+        let all = explain("").ok();
         assert_eq!(all["replay_matches"], true);
         assert_eq!(all["items"], decision["items"]);
         assert_eq!(
@@ -115,14 +115,14 @@ impl Subject<'_> {
         );
         assert_eq!(all["context"]["session"]["page"], "home");
 
-        let why_not = why("?offer=senior").ok();
+        let why_not = explain("?offer=senior").ok();
         let senior = &why_not["candidates"][0];
         assert_eq!((&senior["stage"], &senior["code"]), (&json!("eligible"), &json!("not_eligible")));
         assert_eq!(senior["needed"], "t.age >= 65");
         assert!(senior["actual"].as_str().unwrap().contains("31"), "{senior}");
 
-        let why = why("?offer=data-xl").ok();
-        let score = &why["candidates"][0]["score"];
+        let explained = explain("?offer=data-xl").ok();
+        let score = &explained["candidates"][0]["score"];
         let parts = score["contributions"]
             .as_array()
             .unwrap()
@@ -151,10 +151,10 @@ impl Subject<'_> {
         }
     }
 
-    fn is_written_to(&self) -> String {
-        let question =
+    fn is_contacted(&self) -> String {
+        let decision_request =
             json!({"channel": "sms", "direction": "outbound", "purpose": "marketing", "request_id": "r2"});
-        let message = self.client.decide(self.id, &question).ok();
+        let message = self.client.decide(self.id, &decision_request).ok();
         let contact = message["items"][0]["contact_id"].as_str().expect("a reserved contact").to_owned();
         assert!(message["items"].as_array().unwrap()[1..].iter().all(|item| item["contact_id"].is_null()));
         let sent = json!({"contact_id": contact, "response": "sent", "response_id": "n2"});
@@ -162,7 +162,7 @@ impl Subject<'_> {
         contact
     }
 
-    fn has_a_past(&self, decision: &Json, contact: &str) {
+    fn has_history(&self, decision: &Json, contact: &str) {
         let contacts = self.client.contacts(self.id);
         assert_eq!(contacts.len(), 1);
         assert_eq!((&contacts[0]["contact_id"], &contacts[0]["state"]), (&json!(contact), &json!("sent")));
@@ -192,7 +192,7 @@ impl Subject<'_> {
     }
 
     /// I12.
-    fn is_forgotten(&self) {
+    fn is_erased(&self) {
         let receipt = self.client.send("DELETE", &self.path(""), &[], b"").ok();
         assert!(receipt["receipt_id"].is_string(), "{receipt}");
         assert_eq!(receipt["removed"], json!({"snapshots": 1, "contacts": 1, "decisions": 5, "plans": 0}));

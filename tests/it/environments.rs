@@ -64,8 +64,9 @@ fn a_pulled_playbook_has_the_same_id_elsewhere_and_each_node_uses_its_own_gatewa
     assert_eq!(active(&staging), active(&production));
     send(staging.client(), "tester", "sms");
     send(production.client(), "ann", "sms");
-    let recipients =
-        |gateway: &Gateway| Vec::from_iter(gateway.received().iter().map(|one| one.body["customer"].clone()));
+    let recipients = |gateway: &Gateway| {
+        Vec::from_iter(gateway.received().iter().map(|message| message.body["customer"].clone()))
+    };
     until("both messages", || (recipients(&test).len() + recipients(&real).len() >= 2).then_some(()));
     assert_eq!([recipients(&test), recipients(&real)], [[json!("tester")], [json!("ann")]]);
 }
@@ -135,7 +136,11 @@ fn a_copy_of_production_connects_only_to_its_endpoints() {
         [("/v1/cluster", "gateways", 5), ("/v1/cluster", "sources", 1), ("/v1/feeds", "feeds", 2)]
     {
         until(&format!("the errors of {list}"), || {
-            (client.get(path).ok()[list].as_array()?.iter().filter(|one| is_disconnected(one)).count()
+            (client.get(path).ok()[list]
+                .as_array()?
+                .iter()
+                .filter(|endpoint| is_disconnected(endpoint))
+                .count()
                 == expected)
                 .then_some(())
         });

@@ -39,9 +39,9 @@ journeys:
 }
 
 fn deliver(node: &Node, customer: &str, channel: &str) -> Json {
-    let question =
+    let decision_request =
         json!({"channel": channel, "direction": "outbound", "purpose": "marketing", "deliver": true});
-    let decision = node.client().decide(customer, &question).ok();
+    let decision = node.client().decide(customer, &decision_request).ok();
     assert!(decision["items"][0]["contact_id"].is_string(), "{decision}");
     decision
 }
@@ -50,8 +50,8 @@ fn explain(node: &Node, customer: &str, id: &str) -> Json {
     rapport(&["customer", "explain", customer, id, "--json", "--server", node.server()]).done().json()
 }
 
-fn events(told: &Json) -> Vec<&str> {
-    told["steps"].as_array().unwrap().iter().map(|step| step["event"].as_str().unwrap()).collect()
+fn events(trace: &Json) -> Vec<&str> {
+    trace["steps"].as_array().unwrap().iter().map(|step| step["event"].as_str().unwrap()).collect()
 }
 
 #[test]
@@ -64,8 +64,8 @@ fn a_message_is_explained_from_its_decision_to_its_answer_by_either_id() {
     let decision = deliver(&node, "ann", "sms");
     let contact = decision["items"][0]["contact_id"].as_str().unwrap();
     let waits = until("an attempt to fail at the gateway", || {
-        let told = explain(&node, "ann", contact);
-        (told["message"]["waiting"]["last_error"] == "the gateway answered 503").then_some(told)
+        let trace = explain(&node, "ann", contact);
+        (trace["message"]["waiting"]["last_error"] == "the gateway answered 503").then_some(trace)
     });
     assert_eq!(events(&waits), ["not_taken"], "{waits}");
     gateway.answers(Answer::Status(200));
@@ -73,8 +73,8 @@ fn a_message_is_explained_from_its_decision_to_its_answer_by_either_id() {
         (node.client().view("ann")["contacts"][0]["state"] == "sent").then_some(())
     });
     for response in ["delivered", "accepted"] {
-        let said = json!({"contact_id": contact, "response": response});
-        assert_eq!(node.client().respond("ann", &said).ok()["applied"], true);
+        let response_body = json!({"contact_id": contact, "response": response});
+        assert_eq!(node.client().respond("ann", &response_body).ok()["applied"], true);
     }
     let by_contact = explain(&node, "ann", contact);
     assert_eq!(events(&by_contact), ["not_taken", "sent", "delivered", "accepted"], "{by_contact}");
@@ -99,7 +99,7 @@ fn a_message_is_explained_from_its_decision_to_its_answer_by_either_id() {
 }
 
 #[test]
-fn what_a_journey_wrote_and_what_was_only_shown_are_explained_too() {
+fn journey_messages_and_impressions_are_explained() {
     let gateway = Gateway::new();
     let home = home(&gateway);
     let node = home.start();
@@ -110,27 +110,27 @@ fn what_a_journey_wrote_and_what_was_only_shown_are_explained_too() {
         let listed = node.client().view("bob")["contacts"][0].clone();
         (listed["state"] == "sent").then(|| listed["contact_id"].as_str().unwrap().to_owned())
     });
-    let told = explain(&node, "bob", &contact);
-    let message = &told["message"];
+    let trace = explain(&node, "bob", &contact);
+    let message = &trace["message"];
     assert_eq!(
         (&message["from"], &message["journey"], &message["step"], &message["offer"]),
         (&json!("journey"), &json!("welcome"), &json!("hello"), &Json::Null),
-        "{told}"
+        "{trace}"
     );
-    assert!(told["decision"].is_null() && told["unexplained"].is_string(), "{told}");
+    assert!(trace["decision"].is_null() && trace["unexplained"].is_string(), "{trace}");
 
     node.client().grant("bob");
     let shown = node.client().decide("bob", &json!({"channel": "app"})).ok();
     let id = shown["decision_id"].as_str().unwrap();
-    let said = json!({"decision_id": id, "offer": "more-data", "response": "rejected"});
-    assert_eq!(node.client().respond("bob", &said).ok()["applied"], true);
-    let told = explain(&node, "bob", id);
-    assert_eq!((&told["message"], events(&told)), (&Json::Null, vec!["rejected"]), "{told}");
-    assert_eq!(told["steps"][0]["detail"], "more-data");
+    let response_body = json!({"decision_id": id, "offer": "more-data", "response": "rejected"});
+    assert_eq!(node.client().respond("bob", &response_body).ok()["applied"], true);
+    let trace = explain(&node, "bob", id);
+    assert_eq!((&trace["message"], events(&trace)), (&Json::Null, vec!["rejected"]), "{trace}");
+    assert_eq!(trace["steps"][0]["detail"], "more-data");
 }
 
 #[test]
-fn an_erasure_reaches_what_a_channel_wrote_into_its_file() {
+fn erasure_covers_a_file_channels_output() {
     let gateway = Gateway::new();
     let home = home(&gateway);
     let node = home.start();

@@ -1,6 +1,6 @@
 //! What happened, as those read it who were not there: a warehouse, a report, an auditor.
 
-use crate::durability::{all_facts, question};
+use crate::durability::{all_facts, decision_body};
 use crate::harness::binary::rapport;
 use crate::harness::wait::until;
 use crate::harness::{Home, event};
@@ -26,7 +26,7 @@ fn facts_are_ordered_and_do_not_name_erased_customers() {
     let client = node.client();
     client.grant("ann");
     assert_eq!(client.send_event(&event("e1", "ann", 1)).accepted, 1);
-    let decision = client.decide("ann", &question("r1")).ok();
+    let decision = client.decide("ann", &decision_body("r1")).ok();
     let contact = decision["items"][0]["contact_id"].as_str().expect("a contact").to_owned();
     for response in ["delivered", "accepted", "accepted"] {
         client.respond("ann", &json!({"contact_id": contact, "response": response})).ok();
@@ -54,7 +54,7 @@ fn facts_are_ordered_and_do_not_name_erased_customers() {
 }
 
 #[test]
-fn a_reader_goes_on_where_it_was_and_a_wrong_position_is_refused() {
+fn reader_resumes_at_its_position_and_an_invalid_one_is_rejected() {
     let home = Home::new();
     let node = home.start();
     let client = node.client();

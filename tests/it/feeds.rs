@@ -1,6 +1,6 @@
 //! Feeds deliver each fact at least once and in order, despite crashes and hangs, and can be replayed.
 
-use crate::durability::{all_facts, question};
+use crate::durability::{all_facts, decision_body};
 use crate::harness::{Answer, Gateway, Home, Node, playbook_dir, rapport, until};
 use serde_json::{Value as Json, json};
 use std::collections::BTreeSet;
@@ -63,8 +63,8 @@ pub fn feed(node: &Node) -> Json {
     listed["feeds"][0].clone()
 }
 
-fn replay(node: &Node, words: &[&str]) {
-    rapport(&[&["feed", "replay", "dwh", "--server", node.server()], words].concat()).done();
+fn replay(node: &Node, args: &[&str]) {
+    rapport(&[&["feed", "replay", "dwh", "--server", node.server()], args].concat()).done();
 }
 
 #[test]
@@ -76,7 +76,7 @@ fn every_fact_arrives_in_order_though_the_node_is_killed_again_and_again() {
         for number in 0..20 {
             let customer = format!("c{round}-{number}");
             node.client().grant(&customer);
-            node.client().decide(&customer, &question(&customer)).ok();
+            node.client().decide(&customer, &decision_body(&customer)).ok();
         }
         if round % 2 == 0 {
             // The gateway receives some facts without acknowledging them.
@@ -106,11 +106,11 @@ fn a_receiver_that_hangs_or_is_away_holds_up_no_decision_and_gets_everything_onc
     gateway.answers(Answer::Hold);
     node.client().grant("ann");
     until("a post that hangs", || (gateway.held() > 0).then_some(()));
-    node.client().decide("ann", &question("r1")).ok();
+    node.client().decide("ann", &decision_body("r1")).ok();
     assert!(gateway.held() > 0, "answered while the receiver hangs");
     gateway.stop();
     for number in 0..40 {
-        node.client().decide("ann", &question(&format!("s{number}"))).ok();
+        node.client().decide("ann", &decision_body(&format!("s{number}"))).ok();
     }
     let waiting = until("the feed to say why it waits", || {
         let feed = feed(&node);
@@ -143,22 +143,22 @@ fn a_feed_replays_from_an_earlier_position_but_not_on_invalid_input() {
     let node = home.start();
     for customer in ["ann", "bob", "cat"] {
         node.client().grant(customer);
-        node.client().decide(customer, &question(customer)).ok();
+        node.client().decide(customer, &decision_body(customer)).ok();
     }
     let facts = until("all consents", || Some(received(&gateway)).filter(|received| received.len() == 6));
     assert!(facts.iter().all(|fact| fact["type"] == "rapport.consent"));
-    let told_last = || {
+    let last_received = || {
         let received = gateway.received().into_iter().flat_map(|post| post.body.as_array().unwrap().clone());
         received.collect::<Vec<Json>>()
     };
     let again = |count: usize, words: &[&str]| {
-        let before = told_last().len();
+        let before = last_received().len();
         replay(&node, words);
-        let told = until("them to come again", || {
-            let told = told_last();
-            (told.len() >= before + count).then_some(told)
+        let replayed = until("them to come again", || {
+            let replayed = last_received();
+            (replayed.len() >= before + count).then_some(replayed)
         });
-        assert_eq!(told[before..], facts[facts.len() - count..]);
+        assert_eq!(replayed[before..], facts[facts.len() - count..]);
     };
     again(4, &["--after", facts[1]["position"].as_str().unwrap()]);
     again(6, &["--from-start"]);
@@ -169,7 +169,7 @@ fn a_feed_replays_from_an_earlier_position_but_not_on_invalid_input() {
     assert_eq!(post("dhw", json!({"after": null})), (404, "unknown_feed".to_owned()));
     assert_eq!(post("dwh", json!({"after": "17"})), (400, "bad_position".to_owned()));
     assert_eq!(post("dwh", json!({})), (400, "bad_request".to_owned()));
-    assert_eq!(told_last().len(), 16);
+    assert_eq!(last_received().len(), 16);
 }
 
 #[test]

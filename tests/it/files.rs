@@ -21,19 +21,19 @@ vouchers: [{id: cinema}]
 ";
 
 /// A node, and a directory for files.
-struct Desk {
+struct ImportSetup {
     home: Home,
     node: Node,
 }
 
-impl Desk {
-    fn new(playbook: &str) -> Desk {
+impl ImportSetup {
+    fn new(playbook: &str) -> ImportSetup {
         let home = Home::new();
         let dir = home.path().join("playbook");
         fs::create_dir(&dir).unwrap();
         fs::write(dir.join("ALL.YAML"), playbook).unwrap();
         let home = home.playing(dir);
-        Desk { node: home.start(), home }
+        ImportSetup { node: home.start(), home }
     }
 
     fn file(&self, name: &str, bytes: impl AsRef<[u8]>) -> String {
@@ -42,8 +42,8 @@ impl Desk {
         path.to_str().unwrap().to_owned()
     }
 
-    fn run(&self, words: &[&str]) -> Said {
-        rapport(&[words, &["--server", self.node.server()]].concat())
+    fn run(&self, args: &[&str]) -> Said {
+        rapport(&[args, &["--server", self.node.server()]].concat())
     }
 
     fn import_consents(&self, text: &str, mapping: &str) -> Said {
@@ -73,17 +73,17 @@ fn utf16(text: &str) -> Vec<u8> {
 }
 
 #[track_caller]
-fn assert_says(said: &Said, exit_code: i32, words: &[&str]) {
-    let output = format!("{}{}", said.stdout, said.stderr);
+fn assert_output(result: &Said, exit_code: i32, expected: &[&str]) {
+    let output = format!("{}{}", result.stdout, result.stderr);
     assert!(
-        said.exit_code == exit_code && words.iter().all(|word| output.contains(word)),
-        "{words:?}: {said:?}"
+        result.exit_code == exit_code && expected.iter().all(|word| output.contains(word)),
+        "{expected:?}: {result:?}"
     );
 }
 
 #[test]
 fn every_row_of_an_opt_out_list_reaches_its_customer() {
-    let desk = Desk::new(PLAYBOOK);
+    let desk = ImportSetup::new(PLAYBOOK);
     let no_header = "header: false\nnames: [Nr, Stand]\ncustomer: Nr\ncolumns: {Stand: {field: state}}";
     for (text, mapping, customers) in [
         ("A-1\nA-2\n", "", &["A-1", "A-2"][..]),
@@ -109,7 +109,7 @@ fn every_row_of_an_opt_out_list_reaches_its_customer() {
         ),
     ] {
         let count = customers.len();
-        assert_says(&desk.import_consents(text, mapping), 0, &[&format!("{count} in = {count} applied")]);
+        assert_output(&desk.import_consents(text, mapping), 0, &[&format!("{count} in = {count} applied")]);
         for customer in customers {
             assert_eq!(desk.consent(customer)["state"], "withdrawn", "{customer} of {text}");
         }
@@ -119,7 +119,7 @@ fn every_row_of_an_opt_out_list_reaches_its_customer() {
         ("J-1\ncustomer\nJ-2\n", "line 1: `J-1` could be a row"),
         ("J-1,no\nJ-2,no\n", "`header: false` and `names: [..]`"),
     ] {
-        assert_says(&desk.import_consents(text, ""), 2, &[cause]);
+        assert_output(&desk.import_consents(text, ""), 2, &[cause]);
     }
     let post =
         |body: &str| desk.node.client().send("POST", "/v1/imports/consents", &[], body.as_bytes()).ok();
@@ -139,13 +139,13 @@ fn a_grant_without_an_offset_undoes_a_withdrawal_only_if_it_is_later_in_both_zon
         ("Europe/Berlin", [("09:30", false), ("10:30", false), ("11:30", true), ("10:30Z", true)]),
         ("America/New_York", [("04:30", false), ("09:30", false), ("10:30", true), ("09:30-01:00", true)]),
     ] {
-        let desk = Desk::new(&PLAYBOOK.replace("Europe/Berlin", zone));
+        let desk = ImportSetup::new(&PLAYBOOK.replace("Europe/Berlin", zone));
         let mut table = "customer;state;at\n".to_owned();
         for (number, (time, _)) in grants.iter().enumerate() {
             desk.put_consent(&format!("before{number}"), "withdrawn", "2026-03-02T10:00:00Z");
             table += &format!("before{number};yes;02.03.2026 {time}\nafter{number};yes;02.03.2026 {time}\n");
         }
-        assert_says(&desk.import_consents(&table, ""), 0, &["8 applied", "UTC is assumed"]);
+        assert_output(&desk.import_consents(&table, ""), 0, &["8 applied", "UTC is assumed"]);
         assert_eq!(desk.consent("after1")["at"], format!("2026-03-02T{}:00Z", grants[1].0));
         for (number, (time, undoes)) in grants.into_iter().enumerate() {
             desk.put_consent(&format!("after{number}"), "withdrawn", "2026-03-02T10:00:00Z");
@@ -168,16 +168,16 @@ fn a_grant_without_an_offset_undoes_a_withdrawal_only_if_it_is_later_in_both_zon
 
 #[test]
 fn a_header_or_a_title_never_becomes_a_voucher_code() {
-    let desk = Desk::new(PLAYBOOK);
+    let desk = ImportSetup::new(PLAYBOOK);
     let add = |bytes: &[u8]| desk.run(&["voucher", "add", "cinema", &desk.file("codes.csv", bytes)]);
-    assert_says(&add(b"XK-71\nXK-72\n"), 0, &["2 codes added"]);
+    assert_output(&add(b"XK-71\nXK-72\n"), 0, &["2 codes added"]);
     for bytes in [
         &b"Promotion Code\r\nXK-71\r\nXK-72\r\n"[..],
         b"Cinema tickets 2031\n\"\"\ncode\n\"XK-71\"\n=\"XK-72\"\n",
         b"Sent in May\n\nGutscheincode;\n'XK-71;\nXK-72;\n",
         &utf16("Voucher\nXK-71\nXK-72\n"),
     ] {
-        assert_says(&add(bytes), 0, &["0 codes added", "2 were duplicates"]);
+        assert_output(&add(bytes), 0, &["0 codes added", "2 were duplicates"]);
     }
     for (text, cause) in [
         ("code,shop\nXK-73,Ulm\n", "several columns"),
@@ -186,11 +186,11 @@ fn a_header_or_a_title_never_becomes_a_voucher_code() {
         ("4.91703E+11\n", "converted to a number"),
         ("code\n", "no code in it"),
     ] {
-        assert_says(&add(text.as_bytes()), 2, &[cause]);
+        assert_output(&add(text.as_bytes()), 2, &[cause]);
     }
     let book = format!("{TABLES}/two-lists.xlsx");
-    assert_says(&desk.run(&["voucher", "add", "cinema", &book]), 2, &["March, April", "--sheet"]);
-    assert_says(
+    assert_output(&desk.run(&["voucher", "add", "cinema", &book]), 2, &["March, April", "--sheet"]);
+    assert_output(
         &desk.run(&["voucher", "add", "cinema", &book, "--sheet", "april"]),
         0,
         &["2 codes added", "4 are available"],
@@ -199,9 +199,9 @@ fn a_header_or_a_title_never_becomes_a_voucher_code() {
 
 #[test]
 fn a_workbook_is_imported_as_a_person_sees_it_and_every_difference_is_named() {
-    let desk = Desk::new(PLAYBOOK);
+    let desk = ImportSetup::new(PLAYBOOK);
     let mapping = desk.file("mapping.yaml", "zone: Europe/Berlin");
-    let said = desk.run(&["import", "tags", &format!("{TABLES}/customers.xlsx"), "--mapping", &mapping]);
+    let output = desk.run(&["import", "tags", &format!("{TABLES}/customers.xlsx"), "--mapping", &mapping]);
     let notes = [
         "hidden sheets are not read: Old",
         "sheet Read me is not read",
@@ -211,7 +211,7 @@ fn a_workbook_is_imported_as_a_person_sees_it_and_every_difference_is_named() {
         "D5: formulas",
         "hidden or filtered rows",
     ];
-    assert_says(&said, 0, &[&["3 in = 3 applied", "the sheet Customers"][..], &notes].concat());
+    assert_output(&output, 0, &[&["3 in = 3 applied", "the sheet Customers"][..], &notes].concat());
     let values = |customer: &str| {
         json!(["city", "used_mb", "seen_at"].map(|tag| desk.node.client().value(customer, tag)))
     };
@@ -225,8 +225,12 @@ fn a_workbook_is_imported_as_a_person_sees_it_and_every_difference_is_named() {
 
 #[test]
 fn a_small_workbook_that_unpacks_to_too_much_is_refused() {
-    let desk = Desk::new(PLAYBOOK);
-    assert_says(&desk.run(&["import", "tags", &format!("{TABLES}/far-cell.xlsx")]), 2, &["cell XFD1048576"]);
+    let desk = ImportSetup::new(PLAYBOOK);
+    assert_output(
+        &desk.run(&["import", "tags", &format!("{TABLES}/far-cell.xlsx")]),
+        2,
+        &["cell XFD1048576"],
+    );
     let runs = "<r><t>x</t></r>".repeat(100_000);
     for (part, text, cause) in [
         (
@@ -247,7 +251,7 @@ fn a_small_workbook_that_unpacks_to_too_much_is_refused() {
             .unwrap();
         archive.write_all(text.as_bytes()).unwrap();
         let file = desk.file("large.xlsx", archive.finish().unwrap().into_inner());
-        assert_says(&desk.run(&["import", "tags", &file]), 2, &[cause]);
+        assert_output(&desk.run(&["import", "tags", &file]), 2, &[cause]);
     }
 }
 
@@ -289,9 +293,9 @@ fn every_file_of_a_playbook_is_read_or_named() {
     {
         assert_eq!(validate(&[all, file]).done().json()["id"], clean, "{}", file.0);
     }
-    let said = validate(&[all, ("caps.yaml.txt", caps.as_bytes()), (".caps.yaml", caps.as_bytes())]);
-    assert_says(&said, 0, &["not read: .caps.yaml, caps.yaml.txt"]);
-    assert_says(
+    let output = validate(&[all, ("caps.yaml.txt", caps.as_bytes()), (".caps.yaml", caps.as_bytes())]);
+    assert_output(&output, 0, &["not read: .caps.yaml, caps.yaml.txt"]);
+    assert_output(
         &validate(&[all, ("caps.yaml", b"\n# K\xf6ln\n")]),
         2,
         &["caps.yaml: line 2 is not text in UTF-8"],

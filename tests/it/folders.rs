@@ -81,11 +81,11 @@ fn a_file_of_customers_is_added_to_an_audience_replaces_it_or_is_removed() {
         node.client().grant(customer);
     }
     let file = home.path().join("vip.csv");
-    let check = |ids: &str, flags: &[&str], said: &str, expected: &[&str]| {
+    let check = |ids: &str, flags: &[&str], message: &str, expected: &[&str]| {
         fs::write(&file, format!("city,customer\nUlm,{}\n", ids.replace('\n', "\nUlm,"))).expect("written");
         let words = ["import", "audience", "vip", file.to_str().expect("text"), "--server", node.server()];
         let output = rapport(&[&words, flags].concat());
-        assert!(format!("{}{}", output.stdout, output.stderr).contains(said), "{output:?}");
+        assert!(format!("{}{}", output.stdout, output.stderr).contains(message), "{output:?}");
         let members = all.into_iter().filter(|id| node.client().view(id)["audiences"][0] == "vip");
         assert_eq!(members.collect::<Vec<_>>(), expected);
     };

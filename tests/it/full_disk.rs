@@ -13,7 +13,7 @@ fn limit_files(node: &Node, bytes: &str) -> bool {
 
 #[test]
 #[ignore = "needs prlimit"]
-fn a_node_without_room_applies_nothing_and_goes_on_by_itself() {
+fn node_with_a_full_disk_applies_nothing_and_recovers() {
     let home = Home::new();
     let node = home.start();
     let client = node.client();

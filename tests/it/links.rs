@@ -246,7 +246,7 @@ channels: {{sms: {{kind: webhook, url: "{0}"}}, email: {{kind: webhook, url: "{0
     };
     browser.open(link.expect("a journey's message has the link too"));
     assert_eq!(rows(), "Newsletter, E-Mail: yes, SMS: yes, Marketing, E-Mail: yes, SMS: yes");
-    browser.look_over("preferences");
+    browser.check_page("preferences");
     browser.press("Stop");
     browser.see("Your choice is saved");
     assert_eq!(rows(), "Newsletter, E-Mail: no, SMS: yes, Marketing, E-Mail: yes, SMS: yes");
@@ -254,7 +254,7 @@ channels: {{sms: {{kind: webhook, url: "{0}"}}, email: {{kind: webhook, url: "{0
     assert_eq!(rows(), "Newsletter, E-Mail: yes, SMS: yes, Marketing, E-Mail: yes, SMS: yes");
     browser.press("Stop all");
     assert_eq!(rows(), "Newsletter, E-Mail: no, SMS: no, Marketing, E-Mail: no, SMS: no");
-    browser.look_over("preferences-stopped");
+    browser.check_page("preferences-stopped");
     let decision =
         call("POST", "/v1/customers/ann/decisions", &json!({"channel": "sms", "direction": "outbound"}));
     assert_eq!((&decision["items"], &decision["withheld"][0]["code"]), (&json!([]), &json!("consent")));

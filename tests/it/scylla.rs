@@ -254,7 +254,7 @@ fn a_pilot_moves_to_a_cluster_and_back_without_loss() {
         let customer = format!("c{n}");
         node.client().grant(&customer);
         assert_eq!(node.client().send_event(&event("e1", &customer, n)).accepted, 1);
-        node.client().decide(&customer, &crate::durability::question("r1")).ok();
+        node.client().decide(&customer, &crate::durability::decision_body("r1")).ok();
     }
     let before = story(node.client());
     assert!(node.terminate().success());

@@ -127,7 +127,7 @@ fn people_sign_in_to_the_console_at_their_provider() {
     browser.click("[type=submit]");
     browser.click("[type=submit]");
     browser.see("Sign out");
-    assert_eq!(browser.place(), "/console/customers?from=mail");
+    assert_eq!(browser.current_path(), "/console/customers?from=mail");
     browser.go("Sign out");
     browser.see("Your token");
     browser.open("/console/customers/c-1");

@@ -87,7 +87,7 @@ fn one_trace_follows_a_request_across_two_nodes_to_the_gateway_without_personal_
     let load =
         until("the first load", || receiver.spans().into_iter().find(|span| span["name"] == "store load"));
     receiver.child(&json!({"trace": load["trace"], "id": ""}), "PATCH /v1/customers/{id}/tags");
-    let owner = fleet.place(load["service.instance.id"].as_str().unwrap());
+    let owner = fleet.index_of(load["service.instance.id"].as_str().unwrap());
     let (entry, trace) = (1 - owner, "5e".repeat(16));
     fleet.node(entry).client().grant(customer);
     let outbound = json!({"channel": "sms", "direction": "outbound", "deliver": true});

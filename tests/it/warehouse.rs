@@ -1,6 +1,6 @@
 //! Parquet feeds and the export of customers, read by DuckDB through the views that we ship.
 
-use crate::durability::{all_facts, question};
+use crate::durability::{all_facts, decision_body};
 use crate::feeds::{feed, playbook};
 use crate::harness::binary::command;
 use crate::harness::{Client, Home, Node, event, rapport, until};
@@ -65,13 +65,13 @@ pub fn story(client: &Client, number: i64) {
             &json!({"response": response, "offer": offer, "decision_id": shown["decision_id"]}),
         )
         .ok();
-    let sent = client.decide(&customer, &question("r1")).ok();
+    let sent = client.decide(&customer, &decision_body("r1")).ok();
     if let Some(contact) = sent["items"][0]["contact_id"].as_str() {
         let response = ["sent", "delivered", "seen", "accepted"][number as usize % 4];
         client.respond(&customer, &json!({"response": response, "contact_id": contact})).ok();
     }
     client.send_event(&event("e1", &customer, number));
-    client.decide(&format!("stranger{number}"), &question("r1")).ok();
+    client.decide(&format!("stranger{number}"), &decision_body("r1")).ok();
 }
 
 /// The Parquet files below `dir/lake`, in the order of their first facts.

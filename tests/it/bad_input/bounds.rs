@@ -1,6 +1,6 @@
 //! Whatever one client sends or leaves unread, others are served: items and bytes have bounds, and so has patience.
 
-use super::{ANN, BATCH, JSON, LINES, serves_on};
+use super::{ANN, BATCH, JSON, LINES, assert_still_serving};
 use crate::harness::raw::{answer, begin};
 use crate::harness::{Home, Reply, event, until};
 use serde_json::{Value as Json, json};
@@ -38,7 +38,7 @@ fn a_list_of_too_many_parts_is_refused_and_says_what_to_do() {
         let places = listed.iter().map(|event| event["index"].as_u64().expect("a place"));
         assert!(places.eq(0..1000), "{kind}");
     }
-    serves_on(client);
+    assert_still_serving(client);
 }
 
 #[test]
@@ -53,7 +53,7 @@ fn a_batch_in_many_parts_keeps_the_order_of_each_customer() {
 }
 
 #[test]
-fn an_answer_repeats_little_of_what_was_sent() {
+fn response_echoes_little_of_the_request() {
     let home = Home::new();
     let node = home.start();
     let book = "\u{1}".repeat(50_000);
@@ -70,7 +70,7 @@ fn an_answer_repeats_little_of_what_was_sent() {
 }
 
 #[test]
-fn a_body_that_comes_drop_by_drop_is_given_up() {
+fn trickled_body_times_out() {
     let home = Home::with(&[("RAPPORT_STALL_MS", "300")]);
     let node = home.start();
     for (kind, start) in [(JSON, "{"), (BATCH, "["), (LINES, "{")] {
@@ -80,20 +80,20 @@ fn a_body_that_comes_drop_by_drop_is_given_up() {
         until("the node to lose its patience", || (!drip(&mut stream)).then_some(()));
         assert_refused(&answer(&mut stream).expect("a reason"), 408, "body_timeout", "send it again");
     }
-    serves_on(node.client());
+    assert_still_serving(node.client());
 }
 
 #[test]
-fn a_body_that_is_read_whole_has_a_time_as_a_whole() {
+fn buffered_body_has_an_overall_timeout() {
     let home = Home::with(&[("RAPPORT_BODY_MS_MAX", "300")]);
     let node = home.start();
     let mut stream = begin(node.client().address(), ("POST", "/v1/events"), JSON, 9_000, b"{");
     assert_refused(&answer(&mut stream).expect("a reason"), 408, "body_timeout", "in parts or as a stream");
-    serves_on(node.client());
+    assert_still_serving(node.client());
 }
 
 #[test]
-fn bodies_that_wait_have_a_bound_together_and_small_ones_are_served_beyond_it() {
+fn pending_bodies_share_a_limit_that_exempts_small_ones() {
     // Room for 1.4 MB, three quarters of it for large bodies.
     let bounds = [("RAPPORT_BODY_BYTES_MAX", "1000000"), ("RAPPORT_PLAYBOOK_BYTES_MAX", "500000")];
     let home = Home::with(&[bounds[0], bounds[1], ("RAPPORT_WAITING_BYTES_MAX", "1")]);
@@ -110,7 +110,7 @@ fn bodies_that_wait_have_a_bound_together_and_small_ones_are_served_beyond_it() 
     });
     assert_refused(&refused, 429, "overloaded", "because of slow clients; try again in 1000 ms");
     assert_eq!(refused.header("retry-after"), "1");
-    serves_on(client);
+    assert_still_serving(client);
     let lines = format!("{}\n", event("line", ANN, 1)).repeat(2_000);
     assert_eq!(
         client.lines("/v1/events", &lines).ok()["rejected_count"],
@@ -123,7 +123,7 @@ fn bodies_that_wait_have_a_bound_together_and_small_ones_are_served_beyond_it() 
 }
 
 #[test]
-fn an_answer_that_nobody_takes_is_counted_and_given_up() {
+fn unread_response_is_counted_and_times_out() {
     let home = Home::with(&[
         ("RAPPORT_SHARD_COUNT", SHARDS),
         ("RAPPORT_BODY_BYTES_MAX", "1000"),
@@ -142,22 +142,25 @@ fn an_answer_that_nobody_takes_is_counted_and_given_up() {
         Some((unread, get())).filter(|(_, reply)| reply.status != 200)
     });
     assert_refused(&refused, 429, "overloaded", "slow clients");
-    serves_on(client);
+    assert_still_serving(client);
     until("the unread answer to be given up", || (get().status == 200).then_some(()));
 }
 
 /// Sends a byte, as long as the node says nothing.
 fn drip(stream: &mut TcpStream) -> bool {
     stream.set_read_timeout(Some(Duration::from_millis(1))).expect("a timeout");
-    let said = stream.peek(&mut [0]);
+    let peeked = stream.peek(&mut [0]);
     stream.set_read_timeout(Some(Duration::from_secs(60))).expect("a timeout");
     let is_silent =
-        said.is_err_and(|error| matches!(error.kind(), ErrorKind::WouldBlock | ErrorKind::TimedOut));
+        peeked.is_err_and(|error| matches!(error.kind(), ErrorKind::WouldBlock | ErrorKind::TimedOut));
     is_silent && stream.write_all(b" ").is_ok()
 }
 
-fn assert_refused(reply: &Reply, status: u16, code: &str, words: &str) {
+fn assert_refused(reply: &Reply, status: u16, code: &str, expected: &str) {
     let problem = reply.json();
     assert_eq!((reply.status, &problem["code"]), (status, &json!(code)), "{reply}");
-    assert!(problem["detail"].as_str().is_some_and(|detail| detail.contains(words)), "{words}: {reply}");
+    assert!(
+        problem["detail"].as_str().is_some_and(|detail| detail.contains(expected)),
+        "{expected}: {reply}"
+    );
 }

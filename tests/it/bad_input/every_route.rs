@@ -20,19 +20,23 @@ struct Body {
 }
 
 impl Body {
-    fn plain(what: &'static str, part: Vec<u8>, times: usize) -> Body {
-        Body { what, headers: format!("content-length: {}\r\n", part.len() * times), bytes: (part, times) }
+    fn plain(description: &'static str, part: Vec<u8>, times: usize) -> Body {
+        Body {
+            what: description,
+            headers: format!("content-length: {}\r\n", part.len() * times),
+            bytes: (part, times),
+        }
     }
 
     /// `begin`, and then `unit` for so many MiB. Members of gzip may follow each other.
-    fn gzip(what: &'static str, begin: &str, unit: &str, mib: usize) -> Body {
+    fn gzip(description: &'static str, begin: &str, unit: &str, mib: usize) -> Body {
         let member = |text: &str| {
             let mut encoder = GzEncoder::new(Vec::new(), Compression::default());
             encoder.write_all(text.as_bytes()).unwrap();
             encoder.finish().unwrap()
         };
         let body = Body::plain(
-            what,
+            description,
             [member(begin), member(&unit.repeat(MIB / unit.len())).repeat(mib)].concat(),
             1,
         );

@@ -17,7 +17,7 @@ pub struct Refused {
 }
 
 /// Something under `/v1/customers/ann`.
-fn of_ann(
+fn customer_case(
     what: &'static str,
     (method, rest): (&'static str, &str),
     body: impl Into<Vec<u8>>,
@@ -27,7 +27,7 @@ fn of_ann(
     Refused { what, method, path, kind: JSON, body: body.into(), status, code }
 }
 
-fn at(
+fn path_case(
     what: &'static str,
     (method, path): (&'static str, impl Into<String>),
     (status, code): (u16, &'static str),
@@ -73,15 +73,15 @@ pub fn bodies_of_events() -> Vec<Refused> {
 pub fn bodies_of_customers() -> Vec<Refused> {
     let (decide, respond) = (("POST", "/decisions"), ("POST", "/responses"));
     let (tags, consents) = (("PATCH", "/tags"), ("PUT", "/consents"));
-    let ask = |what, body: Json, refused| of_ann(what, decide, body.to_string(), refused);
-    let tell = |what, body: Json, refused| of_ann(what, respond, body.to_string(), refused);
-    let set = |what, body: Json, refused| of_ann(what, tags, body.to_string(), refused);
-    let consent = |what, body: Json, refused| of_ann(what, consents, body.to_string(), refused);
+    let ask = |what, body: Json, refused| customer_case(what, decide, body.to_string(), refused);
+    let tell = |what, body: Json, refused| customer_case(what, respond, body.to_string(), refused);
+    let set = |what, body: Json, refused| customer_case(what, tags, body.to_string(), refused);
+    let consent = |what, body: Json, refused| customer_case(what, consents, body.to_string(), refused);
     vec![
-        of_ann("no question", decide, "", (400, "bad_json")),
-        of_ann("half a question", decide, "{\"channel\":\"ap", (400, "bad_json")),
-        of_ann("a limit of 1e999", decide, "{\"channel\":\"app\",\"limit\":1e999}", (400, "bad_json")),
-        of_ann(
+        customer_case("no question", decide, "", (400, "bad_json")),
+        customer_case("half a question", decide, "{\"channel\":\"ap", (400, "bad_json")),
+        customer_case("a limit of 1e999", decide, "{\"channel\":\"app\",\"limit\":1e999}", (400, "bad_json")),
+        customer_case(
             "a deep context",
             decide,
             format!("{{\"channel\":\"app\",\"context\":{{\"a\":{}}}}}", deep(100_000)),
@@ -133,8 +133,13 @@ pub fn bodies_of_customers() -> Vec<Refused> {
             json!({"decision_id": "d", "offer": "coupon", "response": "rejected", "at": "2999-01-01T00:00:00Z"}),
             (422, "time_in_future"),
         ),
-        of_ann("a tag of NaN", tags, "{\"source\":\"x\",\"set\":{\"age\":NaN}}", (400, "bad_json")),
-        of_ann("a tag of 1e999", tags, "{\"source\":\"x\",\"set\":{\"age\":1e999}}", (400, "bad_json")),
+        customer_case("a tag of NaN", tags, "{\"source\":\"x\",\"set\":{\"age\":NaN}}", (400, "bad_json")),
+        customer_case(
+            "a tag of 1e999",
+            tags,
+            "{\"source\":\"x\",\"set\":{\"age\":1e999}}",
+            (400, "bad_json"),
+        ),
         set("no source", json!({"set": {"age": 1}}), (400, "bad_request")),
         set(
             "a source of 65 bytes",
@@ -184,34 +189,38 @@ pub fn bodies_of_customers() -> Vec<Refused> {
             json!([{"purpose": "p", "channel": "any", "state": "granted", "basis": "b".repeat(513)}]),
             (400, "bad_consents"),
         ),
-        of_ann("an unknown decision", ("GET", "/decisions/none"), "", (404, "unknown_decision")),
-        of_ann("a page of nothing", ("GET", "/contacts?limit=0"), "", (400, "bad_limit")),
-        of_ann("a page of everything", ("GET", "/contacts?limit=501"), "", (400, "bad_limit")),
-        of_ann("a page of many", ("GET", "/decisions?limit=many"), "", (400, "bad_query")),
-        of_ann("a page from yesterday", ("GET", "/decisions?from=yesterday"), "", (400, "bad_query")),
-        of_ann("a made-up cursor", ("GET", "/contacts?cursor=7a"), "", (400, "bad_cursor")),
+        customer_case("an unknown decision", ("GET", "/decisions/none"), "", (404, "unknown_decision")),
+        customer_case("a page of nothing", ("GET", "/contacts?limit=0"), "", (400, "bad_limit")),
+        customer_case("a page of everything", ("GET", "/contacts?limit=501"), "", (400, "bad_limit")),
+        customer_case("a page of many", ("GET", "/decisions?limit=many"), "", (400, "bad_query")),
+        customer_case("a page from yesterday", ("GET", "/decisions?from=yesterday"), "", (400, "bad_query")),
+        customer_case("a made-up cursor", ("GET", "/contacts?cursor=7a"), "", (400, "bad_cursor")),
     ]
 }
 
 /// Places that are not there, and customers that can't be.
-pub fn places() -> Vec<Refused> {
+pub fn invalid_paths() -> Vec<Refused> {
     let bad_id = (400, "bad_customer_id");
     vec![
-        at("no customer", ("GET", "/v1/customers/"), bad_id),
-        at("a zero byte for a customer", ("GET", "/v1/customers/%00"), bad_id),
-        at("a line end in a customer", ("POST", "/v1/customers/a%0Ab/decisions"), bad_id),
-        at("no UTF-8 for a customer", ("GET", "/v1/customers/%FF"), bad_id),
-        at("half an escape", ("GET", "/v1/customers/%4"), bad_id),
-        at("129 bytes for a customer", ("GET", format!("/v1/customers/{}", "x".repeat(129))), bad_id),
-        at("129 bytes to erase", ("DELETE", format!("/v1/customers/{}", "x".repeat(129))), bad_id),
-        at("129 bytes with umlauts", ("GET", format!("/v1/customers/x{}", "%C3%BC".repeat(64))), bad_id),
-        at("an unknown route", ("GET", "/v1/nothing"), (404, "not_found")),
-        at("an unknown version", ("POST", "/v2/events"), (404, "not_found")),
-        at("one segment too many", ("GET", "/v1/customers/ann/tags/age/now"), (404, "not_found")),
-        at("events to read", ("GET", "/v1/events"), (405, "method_not_allowed")),
-        at("a customer to post", ("POST", "/v1/customers/ann"), (405, "method_not_allowed")),
-        at("tags to put", ("PUT", "/v1/customers/ann/tags"), (405, "method_not_allowed")),
-        at("an unknown playbook", ("POST", "/v1/playbooks/none/activate"), (404, "unknown_playbook")),
-        at("a playbook of nothing", ("POST", "/v1/playbooks"), (422, "invalid_playbook")),
+        path_case("no customer", ("GET", "/v1/customers/"), bad_id),
+        path_case("a zero byte for a customer", ("GET", "/v1/customers/%00"), bad_id),
+        path_case("a line end in a customer", ("POST", "/v1/customers/a%0Ab/decisions"), bad_id),
+        path_case("no UTF-8 for a customer", ("GET", "/v1/customers/%FF"), bad_id),
+        path_case("half an escape", ("GET", "/v1/customers/%4"), bad_id),
+        path_case("129 bytes for a customer", ("GET", format!("/v1/customers/{}", "x".repeat(129))), bad_id),
+        path_case("129 bytes to erase", ("DELETE", format!("/v1/customers/{}", "x".repeat(129))), bad_id),
+        path_case(
+            "129 bytes with umlauts",
+            ("GET", format!("/v1/customers/x{}", "%C3%BC".repeat(64))),
+            bad_id,
+        ),
+        path_case("an unknown route", ("GET", "/v1/nothing"), (404, "not_found")),
+        path_case("an unknown version", ("POST", "/v2/events"), (404, "not_found")),
+        path_case("one segment too many", ("GET", "/v1/customers/ann/tags/age/now"), (404, "not_found")),
+        path_case("events to read", ("GET", "/v1/events"), (405, "method_not_allowed")),
+        path_case("a customer to post", ("POST", "/v1/customers/ann"), (405, "method_not_allowed")),
+        path_case("tags to put", ("PUT", "/v1/customers/ann/tags"), (405, "method_not_allowed")),
+        path_case("an unknown playbook", ("POST", "/v1/playbooks/none/activate"), (404, "unknown_playbook")),
+        path_case("a playbook of nothing", ("POST", "/v1/playbooks"), (422, "invalid_playbook")),
     ]
 }

@@ -1,6 +1,6 @@
 //! Sockets that misbehave: too large, too slow, gone too early.
 
-use crate::bad_input::serves_on;
+use crate::bad_input::assert_still_serving;
 use crate::harness::raw::{answer, connect, exchange};
 use crate::harness::{Home, event};
 use std::io::Write;
@@ -10,7 +10,7 @@ use std::net::Shutdown;
 const SLOW_CALLERS: usize = 64;
 
 #[test]
-fn what_is_no_http_is_refused_and_closed() {
+fn non_http_input_is_rejected_and_disconnected() {
     let home = Home::new();
     let node = home.start();
     let address = node.client().address();
@@ -46,7 +46,7 @@ fn what_is_no_http_is_refused_and_closed() {
             assert!((400..500).contains(&reply.status), "{what}: {reply}");
         }
     }
-    serves_on(node.client());
+    assert_still_serving(node.client());
 }
 
 #[test]
@@ -83,7 +83,7 @@ fn a_caller_who_hangs_up_in_the_middle_leaves_no_trace() {
     assert_eq!(again["rejected_count"], 0, "{again}");
     let received = node.client().value("ann", "heard");
     assert_eq!(received, 1, "a line of a broken stream may have been heard; sent again, it has one effect");
-    serves_on(node.client());
+    assert_still_serving(node.client());
 }
 
 #[test]
@@ -104,5 +104,5 @@ fn slow_callers_block_nobody_and_are_disconnected() {
         let status = answer(stream).map(|reply| reply.status);
         assert!(status.is_none_or(|status| status == 408), "closed in time: {status:?}");
     }
-    serves_on(node.client());
+    assert_still_serving(node.client());
 }

@@ -17,8 +17,8 @@ const RATE: u64 = 25;
 
 #[test]
 #[ignore = "needs cql, --long"]
-fn a_campaign_asks_contacts_and_counts_everybody_once_whichever_nodes_are_killed() {
-    let mut fleet = Fleet::of(&["n1", "n2", "n3"]);
+fn campaign_evaluates_contacts_and_counts_everybody_once_despite_node_kills() {
+    let mut fleet = Fleet::new(&["n1", "n2", "n3"]);
     let gateway = Gateway::new();
     let dir = fleet.home(0).path().join("campaign");
     fs::create_dir_all(&dir).unwrap();
@@ -46,7 +46,7 @@ fn playbook(sms: &str) -> String {
     )
 }
 
-fn play(fleet: &mut Fleet, gateway: &Gateway, chance: &mut Rng, round: u64) {
+fn play(fleet: &mut Fleet, gateway: &Gateway, rng: &mut Rng, round: u64) {
     let customers: BTreeSet<String> = (0..CUSTOMERS).map(|number| format!("r{round}-{number}")).collect();
     for customer in &customers {
         fleet.node(0).client().grant(customer);
@@ -57,10 +57,10 @@ fn play(fleet: &mut Fleet, gateway: &Gateway, chance: &mut Rng, round: u64) {
     fleet.node(0).client().json("POST", "/v1/campaigns", &body).ok();
     for kill in 0..2 {
         // Somewhere in the middle of a batch, and of the run.
-        let reached = CUSTOMERS as u64 * (1 + 2 * kill) / 5 + chance.below(CUSTOMERS as u64 / 5);
+        let reached = CUSTOMERS as u64 * (1 + 2 * kill) / 5 + rng.below(CUSTOMERS as u64 / 5);
         until("the run to come so far", || (keys(gateway, &customers).len() as u64 >= reached).then_some(()));
         let victim = match kill {
-            0 => fleet.place(show(fleet, &run)["node"].as_str().expect("a node")),
+            0 => fleet.index_of(show(fleet, &run)["node"].as_str().expect("a node")),
             _ => fleet.leader(),
         };
         println!("round {round}: {} is killed when {reached} were reached", fleet.name(victim));
@@ -75,8 +75,8 @@ fn play(fleet: &mut Fleet, gateway: &Gateway, chance: &mut Rng, round: u64) {
     }
     let run = until("the run to end", || Some(show(fleet, &run)).filter(|run| run["state"] == "ended"));
     let counts = &run["counts"];
-    let told = |key: &str| counts[key].as_u64().expect("a count");
-    assert_eq!((told("asked"), told("delivered"), told("parts")), (200, 200, 200), "{run}");
+    let count_of = |key: &str| counts[key].as_u64().expect("a count");
+    assert_eq!((count_of("asked"), count_of("delivered"), count_of("parts")), (200, 200, 200), "{run}");
     assert_eq!(run["ended_by"], "done");
     until("every message to arrive", || (keys(gateway, &customers).len() == CUSTOMERS).then_some(()));
     let node = fleet.running().next().expect("it runs");

@@ -1,7 +1,7 @@
 //! The fact log and its consumers in a cluster: through kills, and for an hour.
 
-use super::crowd::Crowd;
 use super::fleet::Fleet;
+use super::traffic::Traffic;
 use crate::durability::{all_facts, assert_facts_equal_views};
 use crate::feeds::{feed, playbook, webhook};
 use crate::harness::{Gateway, Node, rapport, until};
@@ -13,7 +13,7 @@ use tests::rng::Rng;
 const THREE: [&str; 3] = ["n1", "n2", "n3"];
 
 fn with_parallel_feed(feed: &str) -> Fleet {
-    let fleet = Fleet::of(&THREE);
+    let fleet = Fleet::new(&THREE);
     let dir = playbook(fleet.home(0).path(), &format!("{feed}, parallel: true"));
     rapport(&[
         "playbook",
@@ -94,23 +94,23 @@ fn every_node_sends_its_share_of_a_parallel_feed_and_a_stopped_node_hands_it_ove
 #[test]
 #[ignore = "needs cql, --long"]
 fn after_twenty_kills_facts_equal_the_customers_views_and_consumers_catch_up() {
-    let (gateway, mut dice) = (Gateway::new(), Rng::of_this_run("after_twenty_kills"));
+    let (gateway, mut rng) = (Gateway::new(), Rng::of_this_run("after_twenty_kills"));
     let mut fleet = with_parallel_feed(&webhook(&gateway));
-    let crowd = Crowd::begin(fleet.running());
+    let crowd = Traffic::begin(fleet.running());
     for _ in 0..setting("RAPPORT_TEST_KILLS", 20) {
-        crowd.answers(dice.within(20, 120));
-        let victim = dice.below(3) as usize;
-        crowd.avoids(victim);
+        crowd.wait_for_responses(rng.within(20, 120));
+        let victim = rng.below(3) as usize;
+        crowd.avoid_node(victim);
         fleet.take(victim).kill();
         // Half of them are back before their shards have moved.
-        if dice.percent(50) {
-            crowd.answers(60);
+        if rng.percent(50) {
+            crowd.wait_for_responses(60);
         }
-        crowd.asks(victim, fleet.start(victim));
+        crowd.use_node(victim, fleet.start(victim));
         fleet.settle();
     }
-    let told = crowd.end();
-    assert_facts_equal_views(fleet.node(0).client(), told.customers());
+    let observations = crowd.end();
+    assert_facts_equal_views(fleet.node(0).client(), observations.customers());
     assert_all_arrive(&gateway, fleet.node(1));
     until("all consumers to catch up", || fleet.running().all(|node| lag_ms(node) < 5_000).then_some(()));
     until("the feed to say so", || (feed(fleet.node(2))["behind_seconds"] == 0.0).then_some(()));
@@ -128,9 +128,9 @@ fn memory_and_lag_stay_flat_for_an_hour() {
         let line = status.lines().find_map(|line| line.strip_prefix("RssAnon:")).unwrap();
         line.trim().trim_end_matches(" kB").parse::<u64>().unwrap()
     };
-    let (crowd, mut samples) = (Crowd::begin(fleet.running()), Vec::new());
+    let (crowd, mut samples) = (Traffic::begin(fleet.running()), Vec::new());
     for _ in 0..SAMPLES {
-        crowd.answers(1);
+        crowd.wait_for_responses(1);
         std::thread::sleep(length / SAMPLES);
         samples.push([
             fleet.running().map(resident_kb).sum::<u64>(),

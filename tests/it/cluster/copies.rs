@@ -14,7 +14,7 @@ fn copy(fleet: &Fleet, dir: &Path) -> Said {
 #[test]
 #[ignore = "needs cql, --long"]
 fn a_clusters_keyspace_is_copied_when_all_of_its_nodes_are_stopped() {
-    let mut fleet = Fleet::of(&["n1"]);
+    let mut fleet = Fleet::new(&["n1"]);
     for n in 0..20 {
         assert_eq!(fleet.node(0).client().send_event(&event("e1", &format!("c{n}"), n)).accepted, 1);
     }

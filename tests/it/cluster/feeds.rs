@@ -1,6 +1,6 @@
 //! A feed is sent by one node, and goes on by another one when that node dies.
 
-use super::fleet::{Fleet, until_it_owns_nothing};
+use super::fleet::{Fleet, wait_until_drained};
 use crate::feeds::{all_arrive, feed, playbook, webhook};
 use crate::harness::{Answer, Gateway, Node, rapport, until};
 use crate::warehouse::{all_written, assert_views_equal_report, files, lake_playbook, story};
@@ -8,7 +8,7 @@ use crate::warehouse::{all_written, assert_views_equal_report, files, lake_playb
 #[test]
 #[ignore = "needs cql, --long"]
 fn every_fact_arrives_in_order_though_the_node_that_sends_dies_twice() {
-    let mut fleet = Fleet::of(&["n1", "n2", "n3"]);
+    let mut fleet = Fleet::new(&["n1", "n2", "n3"]);
     let gateway = Gateway::new();
     let dir = playbook(fleet.home(0).path(), &webhook(&gateway));
     let dir = dir.to_str().expect("a path");
@@ -20,7 +20,7 @@ fn every_fact_arrives_in_order_though_the_node_that_sends_dies_twice() {
                 .map(|node: &Node| feed(node)["node"].as_str().unwrap_or_default().to_owned())
                 .collect();
             let agree = !named[0].is_empty() && named.iter().all(|name| *name == named[0]);
-            agree.then(|| fleet.place(&named[0]))
+            agree.then(|| fleet.index_of(&named[0]))
         })
     };
     for round in 0..2 {
@@ -45,7 +45,7 @@ fn every_fact_arrives_in_order_though_the_node_that_sends_dies_twice() {
 #[test]
 #[ignore = "needs cql, duckdb, --long"]
 fn the_parquet_files_of_all_nodes_hold_each_fact_once_though_a_node_dies() {
-    let mut fleet = Fleet::of(&["n1", "n2", "n3"]);
+    let mut fleet = Fleet::new(&["n1", "n2", "n3"]);
     let dir = lake_playbook(fleet.home(0).path(), ", parallel: true");
     rapport(&[
         "playbook",
@@ -60,7 +60,7 @@ fn the_parquet_files_of_all_nodes_hold_each_fact_once_though_a_node_dies() {
     until("the node to write", || (!files(&fleet.home(2).path().join("data")).is_empty()).then_some(()));
     (12..16).for_each(|number| story(fleet.node(0).client(), number));
     fleet.take(2).kill();
-    until_it_owns_nothing(fleet.node(0), "n3");
+    wait_until_drained(fleet.node(0), "n3");
     fleet.settle();
     let ids = all_written(fleet.node(0));
     // Each node has a disk of its own, which is copied into one bucket.

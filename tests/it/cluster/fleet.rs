@@ -1,6 +1,6 @@
 //! The nodes of one cluster, each in a process of its own, reached by the others through a wire that can be cut.
 
-use super::wires::{Cuts, Wire};
+use super::proxies::{Cuts, PeerProxy};
 use crate::harness::node::free_port;
 use crate::harness::wait::until;
 use crate::harness::{Home, Node};
@@ -24,14 +24,14 @@ pub struct Fleet {
     settings: Vec<(&'static str, String)>,
     nodes: Vec<Option<Node>>,
     homes: Vec<Home>,
-    wires: Vec<Wire>,
+    wires: Vec<PeerProxy>,
     /// Which nodes don't reach each other.
     pub cuts: Arc<Cuts>,
 }
 
 impl Fleet {
     /// Founds a cluster over a keyspace of its own.
-    pub fn of(names: &[&'static str]) -> Fleet {
+    pub fn new(names: &[&'static str]) -> Fleet {
         Fleet::with(names, &[])
     }
 
@@ -67,7 +67,7 @@ impl Fleet {
     /// Starts one more node, which is let in by those that run; its place.
     pub fn add(&mut self, name: &'static str) -> usize {
         let peer = format!("127.0.0.1:{}", free_port());
-        let wire = Wire::to(name, &peer, &self.cuts);
+        let wire = PeerProxy::start(name, &peer, &self.cuts);
         let running = self.nodes.iter().zip(&self.wires).find(|(node, _)| node.is_some());
         let join = running.map(|(_, wire)| wire.address().to_owned()).unwrap_or_default();
         let settings = [
@@ -110,7 +110,7 @@ impl Fleet {
     }
 
     /// The place of a node.
-    pub fn place(&self, name: &str) -> usize {
+    pub fn index_of(&self, name: &str) -> usize {
         self.homes.iter().position(|home| home.name() == name).expect("a node of this name")
     }
 
@@ -148,10 +148,10 @@ impl Fleet {
     /// The place of the node that leads, as those that run agree.
     pub fn leader(&self) -> usize {
         until("all to know the same leader", || {
-            let known = self.running().map(|node| agreed(node)["leader"].as_str().map(str::to_owned));
+            let known = self.running().map(|node| cluster_state(node)["leader"].as_str().map(str::to_owned));
             let known: BTreeSet<Option<String>> = known.collect();
             match known.first() {
-                Some(Some(leader)) if known.len() == 1 => Some(self.place(leader)),
+                Some(Some(leader)) if known.len() == 1 => Some(self.index_of(leader)),
                 _ => None,
             }
         })
@@ -172,7 +172,7 @@ impl Fleet {
 }
 
 fn is_settled(node: &Node, names: &[&str]) -> bool {
-    let (agreed, plan) = (agreed(node), node.client().get("/v1/cluster/plan").ok());
+    let (agreed, plan) = (cluster_state(node), node.client().get("/v1/cluster/plan").ok());
     let is_empty = |list: &Json| list.as_array().is_some_and(Vec::is_empty);
     let members = agreed["members"].as_array().expect("a list");
     let votes = members.iter().filter(|member| member["votes"] == true && member["phase"] != "left").count();
@@ -195,19 +195,21 @@ fn is_settled(node: &Node, names: &[&str]) -> bool {
 }
 
 /// What all agreed on, in a node's view.
-pub fn agreed(node: &Node) -> Json {
+pub fn cluster_state(node: &Node) -> Json {
     node.client().get("/v1/cluster").ok()["agreed"].clone()
 }
 
 /// A member of what was agreed; null when there is none of this name.
-pub fn member<'a>(agreed: &'a Json, name: &str) -> &'a Json {
-    let members = agreed["members"].as_array().expect("a list");
+pub fn member<'a>(state: &'a Json, name: &str) -> &'a Json {
+    let members = state["members"].as_array().expect("a list");
     members.iter().find(|member| member["node"] == name).unwrap_or(&Json::Null)
 }
 
 /// Waits until a node sees that another owns nothing any more.
-pub fn until_it_owns_nothing(seen_by: &Node, name: &str) {
-    until("others to own its shards", || (member(&agreed(seen_by), name)["owned_count"] == 0).then_some(()));
+pub fn wait_until_drained(seen_by: &Node, name: &str) {
+    until("others to own its shards", || {
+        (member(&cluster_state(seen_by), name)["owned_count"] == 0).then_some(())
+    });
 }
 
 /// Sends a signal to a node's process.

@@ -1,6 +1,6 @@
 //! What operators (which nodes, since when, quorum, remedy) and clients see while nodes are down.
 
-use super::fleet::{Fleet, agreed, member, signal};
+use super::fleet::{Fleet, cluster_state, member, signal};
 use crate::harness::binary::Said;
 use crate::harness::rapport;
 use crate::harness::wait::until;
@@ -11,17 +11,17 @@ fn status(fleet: &Fleet, ix: usize) -> String {
 }
 
 /// Waits until a node's status contains all of `words`.
-fn until_status_contains(fleet: &Fleet, ix: usize, words: &[&str]) {
-    until(&format!("the status to say {words:?}"), || {
-        let told = status(fleet, ix);
-        words.iter().all(|words| told.contains(words)).then_some(())
+fn until_status_contains(fleet: &Fleet, ix: usize, expected: &[&str]) {
+    until(&format!("the status to say {expected:?}"), || {
+        let printed = status(fleet, ix);
+        expected.iter().all(|words| printed.contains(words)).then_some(())
     });
 }
 
 #[test]
 #[ignore = "needs cql, --long"]
 fn the_status_says_who_is_down_whether_there_is_a_majority_and_what_to_do() {
-    let mut fleet = Fleet::of(&["n1", "n2", "n3"]);
+    let mut fleet = Fleet::new(&["n1", "n2", "n3"]);
     until_status_contains(&fleet, 0, &["3 of 3 voters answer, a majority"]);
     assert!(!status(&fleet, 0).contains("down"), "{}", status(&fleet, 0));
 
@@ -44,7 +44,7 @@ fn the_status_says_who_is_down_whether_there_is_a_majority_and_what_to_do() {
         leader,
         &["1 of 3 voters answer, NO MAJORITY", "led by nobody", &down, "rapport cluster recover"],
     );
-    let seen = agreed(fleet.node(leader));
+    let seen = cluster_state(fleet.node(leader));
     assert_eq!((&seen["majority"], &seen["leader"]), (&false.into(), &serde_json::Value::Null), "{seen}");
     let silent = member(&seen, second);
     assert!(silent["phase"] == "active" && silent["down"] == true, "what was agreed stays: {silent}");
@@ -64,7 +64,7 @@ fn the_status_says_who_is_down_whether_there_is_a_majority_and_what_to_do() {
 #[test]
 #[ignore = "needs cql"]
 fn a_non_member_explains_how_to_join_and_each_change_is_logged_once() {
-    let fleet = Fleet::of(&["n1", "n2"]);
+    let fleet = Fleet::new(&["n1", "n2"]);
     let newcomer = fleet.node(1);
     let taken = || newcomer.log().matches("acquired shards").count();
     until("the newcomer to tell of its shards", || (taken() > 0).then_some(()));
@@ -84,22 +84,22 @@ fn a_non_member_explains_how_to_join_and_each_change_is_logged_once() {
 
 #[test]
 #[ignore = "needs cql"]
-fn a_channel_is_answered_while_the_owner_is_gone_and_nobody_can_take_its_place() {
-    let fleet = Fleet::of(&["n1", "n2"]);
+fn channel_gets_a_fallback_while_the_owner_is_down_without_failover() {
+    let fleet = Fleet::new(&["n1", "n2"]);
     let leader = fleet.leader();
     let client = fleet.node(1 - leader).client();
     let owned = client.get(&format!("/v1/cluster/shards?node={}", fleet.name(leader))).ok();
     let is_owned = |shard: &str| {
         let shard: u64 = shard.parse().expect("a number");
-        owned["shards"].as_array().expect("a list").iter().any(|one| one["shard"] == shard)
+        owned["shards"].as_array().expect("a list").iter().any(|assignment| assignment["shard"] == shard)
     };
-    let told = |n: u32| {
+    let try_customer = |n: u32| {
         let customer = format!("c{n}");
         client.grant(&customer);
-        let told = client.decide(&customer, &json!({"channel": "app"}));
-        is_owned(told.header("x-rapport-shard")).then(|| (customer, told.ok()))
+        let earlier_decision = client.decide(&customer, &json!({"channel": "app"}));
+        is_owned(earlier_decision.header("x-rapport-shard")).then(|| (customer, earlier_decision.ok()))
     };
-    let (customer, told) = (0..64).find_map(told).expect("a customer of the leader's");
+    let (customer, earlier_decision) = (0..64).find_map(try_customer).expect("a customer of the leader's");
 
     // With one voter, nobody is left to agree on another owner.
     signal(fleet.node(leader), "-STOP");
@@ -110,6 +110,6 @@ fn a_channel_is_answered_while_the_owner_is_gone_and_nobody_can_take_its_place()
         answer["lineage"].is_object().then_some(answer)
     });
     signal(fleet.node(leader), "-CONT");
-    assert_eq!(answer["items"][0]["offer"], told["items"][0]["offer"], "{answer}");
-    assert_eq!(answer["lineage"]["decision_id"], told["decision_id"], "{answer}");
+    assert_eq!(answer["items"][0]["offer"], earlier_decision["items"][0]["offer"], "{answer}");
+    assert_eq!(answer["lineage"]["decision_id"], earlier_decision["decision_id"], "{answer}");
 }

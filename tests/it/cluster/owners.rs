@@ -32,12 +32,12 @@ struct Seen {
 }
 
 impl Seen {
-    fn note(&mut self, by: &str, shard: u64, epoch: u64, owner: &str) {
+    fn record(&mut self, by: &str, shard: u64, epoch: u64, owner: &str) {
         let known = self.owners.entry((shard, epoch)).or_insert_with(|| owner.to_owned());
         if known != owner {
-            let told =
+            let conflict =
                 format!("shard {shard} under epoch {epoch}: {known}'s, and {owner}'s in the view of {by}");
-            self.contradictions.push(told);
+            self.contradictions.push(conflict);
         }
     }
 }
@@ -49,16 +49,16 @@ impl Owners {
         let owners = Owners {
             thread: spawn({
                 let shared = Arc::clone(&shared);
-                move || look(&shared)
+                move || poll_owners(&shared)
             }),
             shared,
         };
-        owners.also(fleet);
+        owners.watch_new_nodes(fleet);
         owners
     }
 
     /// Watches those that run by now; earlier ones as long as they answer.
-    pub fn also(&self, fleet: &Fleet) {
+    pub fn watch_new_nodes(&self, fleet: &Fleet) {
         let clients = fleet.running().map(|node| node.client().clone()).collect();
         *self.shared.clients.lock().unwrap() = clients;
     }
@@ -73,7 +73,7 @@ impl Owners {
     }
 }
 
-fn look(shared: &Shared) {
+fn poll_owners(shared: &Shared) {
     while !shared.stop.load(Ordering::Acquire) {
         let clients = shared.clients.lock().unwrap().clone();
         // A node that does not answer has said nothing. One that stands still must not hold the others up for long.
@@ -83,9 +83,14 @@ fn look(shared: &Shared) {
             let view = answer.json();
             let by = view["node"].as_str().unwrap_or_default().to_owned();
             let mut seen = shared.seen.lock().unwrap();
-            for one in view["shards"].as_array().into_iter().flatten() {
-                let number = |key: &str| one[key].as_u64().expect("a number");
-                seen.note(&by, number("shard"), number("epoch"), one["node"].as_str().expect("a name"));
+            for assignment in view["shards"].as_array().into_iter().flatten() {
+                let number = |key: &str| assignment[key].as_u64().expect("a number");
+                seen.record(
+                    &by,
+                    number("shard"),
+                    number("epoch"),
+                    assignment["node"].as_str().expect("a name"),
+                );
             }
         }
         sleep(LOOK_EVERY);
@@ -96,9 +101,9 @@ fn look(shared: &Shared) {
 fn two_owners_under_one_epoch_are_noticed() {
     let mut seen = Seen::default();
     for (epoch, owner) in [(1, "n1"), (2, "n2"), (1, "n1"), (3, "n1")] {
-        seen.note("n1", 7, epoch, owner);
+        seen.record("n1", 7, epoch, owner);
     }
     assert!(seen.contradictions.is_empty());
-    seen.note("n3", 7, 2, "n3");
+    seen.record("n3", 7, 2, "n3");
     assert_eq!(seen.contradictions, ["shard 7 under epoch 2: n2's, and n3's in the view of n3"]);
 }

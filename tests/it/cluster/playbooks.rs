@@ -1,6 +1,6 @@
 //! The cluster's choice of playbook survives nodes that rejoin, restart or are refused.
 
-use super::fleet::{Fleet, SHARDS, agreed};
+use super::fleet::{Fleet, SHARDS, cluster_state};
 use crate::harness::binary::Said;
 use crate::harness::node::free_port;
 use crate::harness::{Client, Home, Node, rapport, until};
@@ -11,8 +11,8 @@ use std::path::Path;
 
 #[test]
 #[ignore = "needs cql"]
-fn what_the_cluster_refused_never_comes_into_force() {
-    let mut fleet = Fleet::of(&["n1", "n2", "n3"]);
+fn rejected_playbook_never_becomes_active() {
+    let mut fleet = Fleet::new(&["n1", "n2", "n3"]);
     let first = active(fleet.node(0).client());
     let other = |name: &str, clv: &str| {
         let change = format!("value: {{clv: \"{clv}\"}}");
@@ -23,12 +23,12 @@ fn what_the_cluster_refused_never_comes_into_force() {
     fleet.take(1).kill();
     fleet.take(2).kill();
     until("the last voter to know that nobody leads", || {
-        agreed(fleet.node(0))["leader"].is_null().then_some(())
+        cluster_state(fleet.node(0))["leader"].is_null().then_some(())
     });
-    let said = apply(fleet.node(0).server(), &refused);
-    assert!(said.exit_code == 1 && said.stderr.contains("no_leader"), "{said:?}");
-    assert!(said.stderr.contains("the active playbook is unchanged"), "{said:?}");
-    assert!(said.stderr.contains("rapport cluster status"), "{said:?}");
+    let output = apply(fleet.node(0).server(), &refused);
+    assert!(output.exit_code == 1 && output.stderr.contains("no_leader"), "{output:?}");
+    assert!(output.stderr.contains("the active playbook is unchanged"), "{output:?}");
+    assert!(output.stderr.contains("rapport cluster status"), "{output:?}");
     assert_eq!(active(fleet.node(0).client()), first);
 
     // Nobody is left who could let this one in. It reaches the store all the same.
@@ -49,8 +49,8 @@ fn what_the_cluster_refused_never_comes_into_force() {
         let reply = client.try_get("/readyz").ok()?;
         reply.to_string().contains("has not joined the cluster").then_some(())
     });
-    let said = apply(client.server(), &refused);
-    assert!(said.exit_code == 1 && said.stderr.contains("has not joined the cluster"), "{said:?}");
+    let output = apply(client.server(), &refused);
+    assert!(output.exit_code == 1 && output.stderr.contains("has not joined the cluster"), "{output:?}");
     waiting.kill();
 
     // Neither the others, nor the one that was asked, nor a start of all of them at once brings it in.
@@ -101,8 +101,13 @@ fn apply(server: &str, dir: &Path) -> Said {
     rapport(&["playbook", "apply", dir.to_str().unwrap(), "--no-preflight", "--json", "--server", server])
 }
 
-fn ids(noted: &Json) -> Vec<&str> {
-    noted.as_array().expect("a list").iter().map(|one| one["id"].as_str().expect("an id")).collect()
+fn ids(playbooks: &Json) -> Vec<&str> {
+    playbooks
+        .as_array()
+        .expect("a list")
+        .iter()
+        .map(|playbook| playbook["id"].as_str().expect("an id"))
+        .collect()
 }
 
 /// Waits for nodes that follow, and looks that each names the same in every answer.
@@ -111,7 +116,7 @@ fn active_everywhere(fleet: &Fleet, id: &str) {
         let listed = node.client().get("/v1/playbooks").ok();
         active(node.client()) == id
             && listed["active"] == json!(id)
-            && agreed(node)["agreed_playbook"] == json!(id)
+            && cluster_state(node)["agreed_playbook"] == json!(id)
     };
     until("every node to have the playbook in force", || fleet.running().all(names_it).then_some(()));
 }

@@ -1,17 +1,17 @@
 //! A cluster that lost the disks of most voters can't agree on anything any more. Its customers go on in a new one.
 
-use super::crowd::Crowd;
 use super::fleet::Fleet;
+use super::traffic::Traffic;
 use crate::harness::{event, rapport};
 use std::fs::remove_dir_all;
 
 #[test]
 #[ignore = "needs cql, --long"]
 fn a_cluster_that_lost_most_voters_is_given_up_and_the_next_one_has_its_customers() {
-    let mut fleet = Fleet::of(&["n1", "n2", "n3"]);
-    let crowd = Crowd::begin(fleet.running());
-    crowd.answers(100);
-    let told = crowd.end();
+    let mut fleet = Fleet::new(&["n1", "n2", "n3"]);
+    let crowd = Traffic::begin(fleet.running());
+    crowd.wait_for_responses(100);
+    let observations = crowd.end();
     fleet.take(0).kill();
     fleet.take(1).kill();
 
@@ -32,14 +32,17 @@ fn a_cluster_that_lost_most_voters_is_given_up_and_the_next_one_has_its_customer
 
     let data = |fleet: &Fleet, ix: usize| fleet.home(ix).path().join("data");
     remove_dir_all(data(&fleet, 0).join("cluster")).unwrap();
-    let (code, said) = fleet.home(0).start_in_vain();
-    assert!(code != Some(0) && said.contains("empty --data-dir"), "members of before would know it: {said}");
+    let (code, output) = fleet.home(0).start_in_vain();
+    assert!(
+        code != Some(0) && output.contains("empty --data-dir"),
+        "members of before would know it: {output}"
+    );
     for ix in 0..3 {
         remove_dir_all(data(&fleet, ix)).unwrap();
         fleet.start(ix);
     }
     fleet.settle();
-    fleet.running().for_each(|node| told.audit(node.client()));
+    fleet.running().for_each(|node| observations.audit(node.client()));
     for n in 0..20 {
         let customer = format!("crowd{}", n % 4);
         let received = fleet.node(n % 3).client().send_event(&event(&format!("after {n}"), &customer, 1));

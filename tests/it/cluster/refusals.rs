@@ -1,6 +1,6 @@
 //! Who may not join, or may not begin, ends and says why and what to do.
 
-use super::fleet::{Fleet, SHARDS, agreed, member};
+use super::fleet::{Fleet, SHARDS, cluster_state, member};
 use crate::harness::wait::until;
 use crate::harness::{Home, rapport};
 use cluster::NodeId;
@@ -24,11 +24,11 @@ fn stranger(name: &'static str, fleet: &Fleet, keyspace: &str, join: &str) -> Ho
     )
 }
 
-fn ends_saying(home: &Home, why: &[&str]) {
-    let (code, said) = home.start_in_vain();
+fn assert_start_fails(home: &Home, expected: &[&str]) {
+    let (code, output) = home.start_in_vain();
     assert!(
-        code.is_some_and(|code| code != 0) && why.iter().all(|why| said.contains(why)),
-        "{why:?}: {code:?} {said}"
+        code.is_some_and(|code| code != 0) && expected.iter().all(|reason| output.contains(reason)),
+        "{expected:?}: {code:?} {output}"
     );
 }
 
@@ -58,12 +58,12 @@ fn a_newer_node() -> String {
 #[test]
 #[ignore = "needs cql, --long"]
 fn a_refused_join_reports_the_reason_and_remedy() {
-    let mut fleet = Fleet::of(&["n1"]);
-    let mut other = Fleet::of(&["m1"]);
+    let mut fleet = Fleet::new(&["n1"]);
+    let mut other = Fleet::new(&["m1"]);
     let server = fleet.node(0).server().to_owned();
-    let refused = |words: &[&str], why: &str| {
-        let said = rapport(&[words, &["--server", &server]].concat());
-        assert!(said.exit_code == 1 && said.stderr.contains(why), "{words:?}: {said:?}");
+    let refused = |words: &[&str], expected_error: &str| {
+        let output = rapport(&[words, &["--server", &server]].concat());
+        assert!(output.exit_code == 1 && output.stderr.contains(expected_error), "{words:?}: {output:?}");
     };
     refused(&["node", "remove", "n1"], "Start two more nodes with --join");
     refused(&["node", "drain", "n1"], "start another node with --join");
@@ -72,13 +72,20 @@ fn a_refused_join_reports_the_reason_and_remedy() {
     let founder = fleet.peer_address(0).to_owned();
     fleet.add("n2");
     fleet.settle();
-    ends_saying(&stranger("n2", &fleet, &keyspace, &founder), &["n2 is a running member", "--node-id"]);
-    ends_saying(
+    assert_start_fails(
+        &stranger("n2", &fleet, &keyspace, &founder),
+        &["n2 is a running member", "--node-id"],
+    );
+    assert_start_fails(
         &stranger("n3", &fleet, other.store().1, &founder),
         &["the nodes of --join belong to cluster", "give it the --keyspace"],
     );
-    assert_eq!(member(&agreed(fleet.node(0)), "n3"), &serde_json::Value::Null, "nobody counts on its vote");
-    ends_saying(
+    assert_eq!(
+        member(&cluster_state(fleet.node(0)), "n3"),
+        &serde_json::Value::Null,
+        "nobody counts on its vote"
+    );
+    assert_start_fails(
         &stranger("n3", &fleet, &keyspace, &a_newer_node()),
         &[
             &format!("speaks protocol {PROTOCOL}, the cluster {}", PROTOCOL + 1),
@@ -86,36 +93,39 @@ fn a_refused_join_reports_the_reason_and_remedy() {
         ],
     );
     let taken = stranger("n3", &fleet, &keyspace, &founder).with_settings(&[("RAPPORT_PEER", &founder)]);
-    ends_saying(&taken, &["can't listen on", "choose another address with --peer"]);
-    ends_saying(&stranger("n3", &fleet, &keyspace, ""), &["the keyspace belongs to a cluster", "--join"]);
+    assert_start_fails(&taken, &["can't listen on", "choose another address with --peer"]);
+    assert_start_fails(
+        &stranger("n3", &fleet, &keyspace, ""),
+        &["the keyspace belongs to a cluster", "--join"],
+    );
 
     // A member of another cluster, sent to this one's customers.
     other.take(0).kill();
     let strayed = other.home(0).with_settings(&[("RAPPORT_KEYSPACE", &keyspace), ("RAPPORT_JOIN", &founder)]);
-    ends_saying(&strayed, &["its data directory", "empty --data-dir"]);
+    assert_start_fails(&strayed, &["its data directory", "empty --data-dir"]);
 
     // A member that comes back without what it had promised.
     fleet.take(1).kill();
     until("the member to be lost", || {
-        (member(&agreed(fleet.node(0)), "n2")["phase"] == "lost").then_some(())
+        (member(&cluster_state(fleet.node(0)), "n2")["phase"] == "lost").then_some(())
     });
     let wiped = stranger("n2", &fleet, &keyspace, &founder);
-    ends_saying(&wiped, &["rapport node remove n2", "--join"]);
+    assert_start_fails(&wiped, &["rapport node remove n2", "--join"]);
     rapport(&["node", "remove", "n2", "--server", &server]).done();
-    ends_saying(fleet.home(1), &["n2 was removed", "empty its data directory"]);
+    assert_start_fails(fleet.home(1), &["n2 was removed", "empty its data directory"]);
     let node = wiped.start();
     until("it to have its share", || {
-        (agreed(&node)["members"][1]["owned_count"].as_u64() > Some(0)).then_some(())
+        (cluster_state(&node)["members"][1]["owned_count"].as_u64() > Some(0)).then_some(())
     });
 
     // A member that can't persist its Raft state exits, so that its supervisor notices. A joining node forces a write.
     std::fs::remove_dir_all(fleet.home(0).path().join("data/cluster")).unwrap();
     let home = stranger("n4", &fleet, &keyspace, &founder);
     let newcomer = home.spawn();
-    let (code, said) = fleet.take(0).ends();
-    assert!(code.is_some_and(|code| code != 0) && said.contains("check the disk"), "{code:?} {said}");
+    let (code, output) = fleet.take(0).ends();
+    assert!(code.is_some_and(|code| code != 0) && output.contains("check the disk"), "{code:?} {output}");
     newcomer.kill();
 
     // A founder that has forgotten its cluster must not found another one on the same customers.
-    ends_saying(fleet.home(0), &["was created from this data directory", "rapport node remove"]);
+    assert_start_fails(fleet.home(0), &["was created from this data directory", "rapport node remove"]);
 }

@@ -1,7 +1,7 @@
 //! What the Helm chart relies on: `cluster prepare-rollout` and `auto_rejoin`.
 
-use super::crowd::Crowd;
-use super::fleet::{Fleet, agreed, member, signal, until_it_owns_nothing};
+use super::fleet::{Fleet, cluster_state, member, signal, wait_until_drained};
+use super::traffic::Traffic;
 use crate::harness::binary::Said;
 use crate::harness::rapport;
 use crate::harness::wait::until;
@@ -22,26 +22,26 @@ fn no_call_fails_while_three_nodes_become_five_then_three_then_five() {
     let mut fleet = three_nodes();
     let removed =
         |fleet: &Fleet, replicas| prepare(fleet, &["--replicas", replicas]).done().json()["removed"].take();
-    let crowd = Crowd::begin(fleet.running());
-    crowd.answers(50);
+    let crowd = Traffic::begin(fleet.running());
+    crowd.wait_for_responses(50);
     assert_eq!(removed(&fleet, "5"), json!([]));
     for name in ["n3", "n4"] {
         let ix = fleet.add(name);
-        crowd.asks(ix, fleet.node(ix));
+        crowd.use_node(ix, fleet.node(ix));
     }
     fleet.settle();
-    crowd.answers(50);
+    crowd.wait_for_responses(50);
 
     assert_eq!(removed(&fleet, "3"), json!(["n3", "n4"]));
     // A load balancer takes a few seconds to notice, so the removed nodes still get calls.
-    crowd.answers(100);
+    crowd.wait_for_responses(100);
     assert_eq!(removed(&fleet, "3"), json!([]), "a running node does not rejoin");
     for ix in [3, 4] {
-        crowd.leaves(ix);
+        crowd.leave_node(ix);
         assert!(fleet.take(ix).terminate().success());
     }
     fleet.settle();
-    let three = agreed(fleet.node(0));
+    let three = cluster_state(fleet.node(0));
     assert!(
         three["voters"] == 3 && ["n3", "n4"].iter().all(|name| member(&three, name)["phase"] == "left"),
         "{three}"
@@ -51,10 +51,10 @@ fn no_call_fails_while_three_nodes_become_five_then_three_then_five() {
     assert_eq!(removed(&fleet, "5"), json!([]));
     std::fs::remove_dir_all(fleet.home(4).path().join("data")).unwrap();
     for ix in [3, 4] {
-        crowd.asks(ix, fleet.start(ix));
+        crowd.use_node(ix, fleet.start(ix));
     }
     fleet.settle();
-    crowd.answers(50);
+    crowd.wait_for_responses(50);
     let seen = crowd.end();
     println!("{} events, {} failed calls", seen.calls(), seen.failures.len());
     assert!(seen.failures_of_the_cluster().is_empty(), "{:?}", seen.failures);
@@ -65,11 +65,11 @@ fn no_call_fails_while_three_nodes_become_five_then_three_then_five() {
 #[ignore = "needs cql, --long"]
 fn a_rollout_is_refused_until_a_lost_member_has_been_replaced() {
     let mut fleet = three_nodes();
-    let crowd = Crowd::begin(fleet.running());
-    crowd.leaves(2);
+    let crowd = Traffic::begin(fleet.running());
+    crowd.leave_node(2);
     fleet.take(2).kill();
     std::fs::remove_dir_all(fleet.home(2).path().join("data")).unwrap();
-    until_it_owns_nothing(fleet.node(0), "n2");
+    wait_until_drained(fleet.node(0), "n2");
     let refused = prepare(&fleet, &["--replicas=3"]);
     assert!(refused.exit_code == 1 && refused.stderr.contains("Start or replace n2"), "{refused:?}");
     prepare(&fleet, &["--replicas=3", "--force"]).done();
@@ -87,8 +87,8 @@ fn a_rollout_is_refused_until_a_lost_member_has_been_replaced() {
         old.log().contains("was removed from the cluster").then_some(())
     });
     assert_eq!(old.client().get("/readyz").status, 503);
-    crowd.asks(2, fleet.node(new));
-    crowd.answers(100);
+    crowd.use_node(2, fleet.node(new));
+    crowd.wait_for_responses(100);
     let seen = crowd.end();
     fleet.running().for_each(|node| seen.audit(node.client()));
 }

@@ -1,9 +1,9 @@
 //! Rolling restarts, SIGKILL, and process pauses, which are the hardest case because the node is unaware of them.
 
-use super::crowd::Crowd;
-use super::fleet::{Fleet, signal, until_it_owns_nothing};
+use super::fleet::{Fleet, signal, wait_until_drained};
 use super::owners::Owners;
 use super::timeline::{now_ms, one_of_each_shard, report_failover};
+use super::traffic::Traffic;
 use crate::durability::assert_facts_equal_views;
 use crate::harness::client::counts;
 use crate::harness::raw::{answer, connect};
@@ -17,7 +17,7 @@ const THREE: [&str; 3] = ["n1", "n2", "n3"];
 #[test]
 #[ignore = "needs cql"]
 fn any_node_answers_for_any_customer() {
-    let fleet = Fleet::of(&THREE);
+    let fleet = Fleet::new(&THREE);
     forwarded_answers_are_the_owners(&fleet);
     lines_go_to_all_owners_and_count_once(&fleet);
 }
@@ -25,74 +25,82 @@ fn any_node_answers_for_any_customer() {
 #[test]
 #[ignore = "needs cql, --long"]
 fn a_planned_stop_fails_no_call() {
-    let mut fleet = Fleet::of(&THREE);
-    let crowd = Crowd::begin(fleet.running());
-    crowd.answers(200);
+    let mut fleet = Fleet::new(&THREE);
+    let crowd = Traffic::begin(fleet.running());
+    crowd.wait_for_responses(200);
     for ix in [1, 2, 0] {
-        crowd.leaves(ix);
+        crowd.leave_node(ix);
         let node = fleet.take(ix);
         let pauses = pauses(&node);
         assert_eq!(node.terminate().code(), Some(0), "a planned stop");
-        crowd.answers(100);
-        crowd.asks(ix, fleet.start(ix));
+        crowd.wait_for_responses(100);
+        crowd.use_node(ix, fleet.start(ix));
         fleet.settle();
-        crowd.answers(100);
+        crowd.wait_for_responses(100);
         println!("{}: pauses of handovers before its stop: {pauses}", fleet.name(ix));
     }
-    let told = crowd.end();
-    println!("rolling restart: {} calls, {} not answered at once", told.calls(), told.failures.len());
-    assert!(told.failures_of_the_cluster().is_empty(), "{:?}", told.failures);
-    fleet.running().for_each(|node| told.audit(node.client()));
+    let observations = crowd.end();
+    println!(
+        "rolling restart: {} calls, {} not answered at once",
+        observations.calls(),
+        observations.failures.len()
+    );
+    assert!(observations.failures_of_the_cluster().is_empty(), "{:?}", observations.failures);
+    fleet.running().for_each(|node| observations.audit(node.client()));
 }
 
 #[test]
 #[ignore = "needs cql, --long"]
-fn a_node_that_is_killed_or_stands_still_loses_its_shards_and_nothing_else() {
-    let mut fleet = Fleet::of(&THREE);
+fn killed_or_frozen_node_loses_only_its_shards() {
+    let mut fleet = Fleet::new(&THREE);
     let owners = Owners::watch(&fleet);
-    let crowd = Crowd::begin(fleet.running());
-    crowd.answers(100);
+    let crowd = Traffic::begin(fleet.running());
+    crowd.wait_for_responses(100);
 
     let customers = one_of_each_shard(&fleet, |_| true);
-    crowd.avoids(2);
+    crowd.avoid_node(2);
     let node = fleet.take(2);
-    owners.also(&fleet);
+    owners.watch_new_nodes(&fleet);
     let died_ms = now_ms();
     node.kill();
     report_failover(&fleet, "SIGKILL", died_ms, &customers);
-    crowd.answers(100);
-    crowd.asks(2, fleet.start(2));
-    owners.also(&fleet);
+    crowd.wait_for_responses(100);
+    crowd.use_node(2, fleet.start(2));
+    owners.watch_new_nodes(&fleet);
     fleet.settle();
 
     // Pause the leader and, in turn, an owner that never learns that it was replaced.
     for ix in [0, 1] {
-        crowd.avoids(ix);
-        stands_still(&fleet, ix, || crowd.answers(50));
-        crowd.asks(ix, fleet.node(ix));
+        crowd.avoid_node(ix);
+        while_frozen(&fleet, ix, || crowd.wait_for_responses(50));
+        crowd.use_node(ix, fleet.node(ix));
         fleet.settle();
-        crowd.answers(50);
+        crowd.wait_for_responses(50);
     }
-    let told = crowd.end();
-    println!("kills and pauses: {} calls, {} repeated", told.calls(), told.failures.len());
-    fleet.running().for_each(|node| told.audit(node.client()));
-    assert_facts_equal_views(fleet.node(0).client(), told.customers());
+    let observations = crowd.end();
+    println!("kills and pauses: {} calls, {} repeated", observations.calls(), observations.failures.len());
+    fleet.running().for_each(|node| observations.audit(node.client()));
+    assert_facts_equal_views(fleet.node(0).client(), observations.customers());
     owners.audit(100);
 }
 
 /// The node is paused with resident customers, which others then take over. It resumes with calls for them waiting on its
 /// sockets, before it can learn of the takeover. Every acknowledged call must count.
-fn stands_still(fleet: &Fleet, ix: usize, meanwhile: impl FnOnce()) {
+fn while_frozen(fleet: &Fleet, ix: usize, meanwhile: impl FnOnce()) {
     let (node, other) = (fleet.node(ix), fleet.node(2));
     let owned = node.client().get(&format!("/v1/cluster/shards?node={}", fleet.name(ix))).ok();
-    let owned: Vec<u64> =
-        owned["shards"].as_array().expect("a list").iter().filter_map(|one| one["shard"].as_u64()).collect();
+    let owned: Vec<u64> = owned["shards"]
+        .as_array()
+        .expect("a list")
+        .iter()
+        .filter_map(|assignment| assignment["shard"].as_u64())
+        .collect();
     let customers = one_of_each_shard(fleet, |shard| owned.contains(&shard));
     assert!(!customers.is_empty(), "{} owns shards", fleet.name(ix));
     let hears = |node: &Node, customer: &str, id: &str| {
-        let said = event(&format!("{ix} {id}"), customer, 1);
+        let event_body = event(&format!("{ix} {id}"), customer, 1);
         until("an event to be heard", || {
-            let reply = node.client().try_json("POST", "/v1/events", &said).ok()?;
+            let reply = node.client().try_json("POST", "/v1/events", &event_body).ok()?;
             let received = (reply.status == 200).then(|| counts(&reply.json()))?;
             (received.accepted + received.duplicate == 1).then_some(())
         });
@@ -102,7 +110,7 @@ fn stands_still(fleet: &Fleet, ix: usize, meanwhile: impl FnOnce()) {
     let before: Vec<i64> = customers.iter().map(|customer| received(node, customer)).collect();
     customers.iter().for_each(|customer| hears(node, customer, "before"));
     signal(node, "-STOP");
-    until_it_owns_nothing(other, fleet.name(ix));
+    wait_until_drained(other, fleet.name(ix));
     customers.iter().for_each(|customer| hears(other, customer, "meanwhile"));
     meanwhile();
     let waiting = customers.iter().map(|customer| {

@@ -15,14 +15,14 @@ pub fn now_ms() -> i64 {
 }
 
 /// One customer for each shard, found by asking.
-pub fn one_of_each_shard(fleet: &Fleet, of: impl Fn(u64) -> bool) -> Vec<String> {
+pub fn one_of_each_shard(fleet: &Fleet, includes_shard: impl Fn(u64) -> bool) -> Vec<String> {
     let client = fleet.running().next().expect("one runs").client();
     let mut found: std::collections::BTreeMap<u64, String> = Default::default();
     for n in 0..(super::fleet::SHARDS * 12) {
         let customer = format!("spread{n}");
         let reply = client.get(&format!("/v1/customers/{customer}"));
         let shard = reply.header("x-rapport-shard").parse().unwrap_or(u64::MAX);
-        if of(shard) {
+        if includes_shard(shard) {
             found.entry(shard).or_insert(customer);
         }
     }
@@ -30,7 +30,7 @@ pub fn one_of_each_shard(fleet: &Fleet, of: impl Fn(u64) -> bool) -> Vec<String>
 }
 
 /// Waits until all of them are served, asked side by side at a node that runs, and prints where the time went since `died_ms`.
-pub fn report_failover(fleet: &Fleet, what: &str, died_ms: i64, customers: &[String]) {
+pub fn report_failover(fleet: &Fleet, description: &str, died_ms: i64, customers: &[String]) {
     let server = fleet.running().next().expect("one runs").client();
     let asked = customers.len();
     std::thread::scope(|scope| {
@@ -48,13 +48,13 @@ pub fn report_failover(fleet: &Fleet, what: &str, died_ms: i64, customers: &[Str
     });
     let served_ms = now_ms();
     let stages = ["elected leader", "its lease has expired", "reassigning shards", "acquired shards"];
-    let told: Vec<String> = stages
+    let timings: Vec<String> = stages
         .iter()
         .filter_map(|stage| {
             last(fleet, stage, died_ms).map(|at_ms| format!("{stage} +{} ms", at_ms - died_ms))
         })
         .collect();
-    println!("{what}: {}, all {asked} shards served +{} ms", told.join(", "), served_ms - died_ms);
+    println!("{description}: {}, all {asked} shards served +{} ms", timings.join(", "), served_ms - died_ms);
 }
 
 /// When a line was last logged by a node that runs, after a moment.

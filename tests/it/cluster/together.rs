@@ -1,6 +1,6 @@
 //! All nodes of a cluster start together on a fresh keyspace, and stop together.
 
-use super::fleet::{DEADLINE_MS, SHARDS, agreed, signal};
+use super::fleet::{DEADLINE_MS, SHARDS, cluster_state, signal};
 use crate::harness::node::free_port;
 use crate::harness::wait::until;
 use crate::harness::{Home, Node, event};
@@ -37,7 +37,12 @@ fn until_all_own_shards(nodes: &[Node]) {
         let is_ready = node.client().get("/readyz").status == 200;
         let owns = |member: &Json| member["owned_count"].as_u64() > Some(0);
         is_ready
-            && agreed(node)["members"].as_array().expect("a list").iter().filter(|one| owns(one)).count()
+            && cluster_state(node)["members"]
+                .as_array()
+                .expect("a list")
+                .iter()
+                .filter(|member| owns(member))
+                .count()
                 == nodes.len()
     };
     until("all to own shards", || nodes.iter().all(sees_all).then_some(()));
@@ -58,7 +63,7 @@ fn nodes_that_start_together_found_one_cluster_and_stop_together_at_once() {
     let mut nodes = vec![homes[0].start()];
     nodes.extend(early);
     until_all_own_shards(&nodes);
-    let clusters: Vec<_> = nodes.iter().map(|node| agreed(node)["cluster"].clone()).collect();
+    let clusters: Vec<_> = nodes.iter().map(|node| cluster_state(node)["cluster"].clone()).collect();
     assert!(clusters.iter().all(|cluster| *cluster == clusters[0]), "{clusters:?}");
     for node in &nodes[1..] {
         let waits = node.log().matches("startup is waiting").count();

@@ -6,8 +6,8 @@
 mod features;
 
 use super::campaigns;
-use super::crowd::{Crowd, SHARED};
-use super::fleet::{Fleet, until_it_owns_nothing};
+use super::fleet::{Fleet, wait_until_drained};
+use super::traffic::{SHARED, Traffic};
 use crate::durability::assert_facts_equal_views;
 use crate::harness::binary::{self, Said};
 use crate::harness::node::playbook_dir;
@@ -201,7 +201,7 @@ impl Build {
     /// A busy server may time out.
     fn migrate(&self, server: &str, keyspace: &str) {
         until("the migration", || {
-            self.try_migrate(server, keyspace).inspect_err(|why| println!("{why}")).ok()
+            self.try_migrate(server, keyspace).inspect_err(|reason| println!("{reason}")).ok()
         });
     }
 
@@ -218,7 +218,7 @@ struct Drill {
     new: Build,
     fleet: Fleet,
     gateway: Gateway,
-    crowd: Crowd,
+    crowd: Traffic,
     import: JoinHandle<usize>,
     /// The audience of each campaign run.
     runs: Vec<BTreeSet<String>>,
@@ -241,7 +241,7 @@ impl Drill {
         }
         let gateway = Gateway::new();
         publish(&fleet, &gateway);
-        let crowd = Crowd::begin(fleet.running());
+        let crowd = Traffic::begin(fleet.running());
         let import = crowd.import_tags(|batch| {
             let line = |n| json!({"customer": format!("import{batch}-{n}"), "source": "crm", "set": {"step": batch}});
             (0..IMPORT_BATCH).map(|n| line(n).to_string() + "\n").collect()
@@ -270,7 +270,7 @@ impl Drill {
     }
 
     fn restart(&mut self, ix: usize, build: &Build) {
-        self.crowd.leaves(ix);
+        self.crowd.leave_node(ix);
         assert!(self.fleet.take(ix).terminate().success());
         self.start(ix, build);
     }
@@ -278,18 +278,18 @@ impl Drill {
     fn kill(&mut self, ix: usize, build: &Build) {
         let failed = self.crowd.tolerate(|| {
             self.fleet.take(ix).kill();
-            self.crowd.leaves(ix);
-            until_it_owns_nothing(self.fleet.node((ix + 1) % 3), self.fleet.name(ix));
-            self.crowd.answers(100);
+            self.crowd.leave_node(ix);
+            wait_until_drained(self.fleet.node((ix + 1) % 3), self.fleet.name(ix));
+            self.crowd.wait_for_responses(100);
         });
         println!("{} was killed: {failed} calls were repeated", self.fleet.name(ix));
         self.start(ix, build);
     }
 
     fn start(&mut self, ix: usize, build: &Build) {
-        self.crowd.asks(ix, self.fleet.start_with(ix, &build.settings()));
+        self.crowd.use_node(ix, self.fleet.start_with(ix, &build.settings()));
         self.fleet.settle();
-        self.crowd.answers(50);
+        self.crowd.wait_for_responses(50);
         println!("{}", version(self.fleet.node(ix)));
     }
 
@@ -339,7 +339,7 @@ impl Drill {
     fn use_new_features(&self) {
         features::assert_accepted(self.fleet.node(0).client(), self.new.version);
         wait_for_playbook(&self.fleet);
-        self.crowd.answers(50);
+        self.crowd.wait_for_responses(50);
     }
 
     fn read_as_old_release(&self, customer: &str) -> Result<(), String> {

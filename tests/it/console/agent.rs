@@ -41,7 +41,7 @@ pub fn start(playbook: &str) -> (Node, Client, Gateway) {
 }
 
 fn offers_of(list: &Json) -> Vec<&str> {
-    list.as_array().unwrap().iter().map(|one| one["offer"].as_str().unwrap()).collect()
+    list.as_array().unwrap().iter().map(|item| item["offer"].as_str().unwrap()).collect()
 }
 
 #[test]
@@ -62,14 +62,14 @@ fn an_agent_finds_a_caller_and_records_responses_an_opt_out_and_data_requests() 
     browser.open("/console/customers");
     search("0170 1234568");
     browser.see("No customer found");
-    browser.picture("customer-not-found");
+    browser.screenshot("customer-not-found");
     search("0170 1234567");
     for words in
         [name, "Smart M", "EUR 29.90", "1 Mar 2100", "Open complaints", "Fifty channels", "0 of 9 used"]
     {
         browser.see(words);
     }
-    browser.look_over("customer");
+    browser.check_page("customer");
 
     browser.fill("Offer that the customer asks for", "senior");
     browser.press("Explain");
@@ -79,14 +79,14 @@ fn an_agent_finds_a_caller_and_records_responses_an_opt_out_and_data_requests() 
     browser.press("Record rejection");
     browser.see("Choose a reason");
     browser.choose("Reason", "Too expensive");
-    browser.picture("customer-decline");
+    browser.screenshot("customer-decline");
     browser.press("Record rejection");
     browser.see("The rejection is recorded");
     assert_eq!(offers_of(&client.view("ann")["contacts"]), ["tv"], "the other offers use no cap");
 
     browser.press_in("Best offer", "Accept");
     browser.see("EUR 4.90");
-    browser.picture("customer-order");
+    browser.screenshot("customer-order");
     assert_eq!(client.view("ann")["orders"], json!([]), "nothing is ordered before the confirmation");
     let twice = "const form = document.querySelector('form.dialog'), body = new URLSearchParams(new FormData(form));
         return Promise.all([1, 2].map(() => fetch(form.action, {method: 'POST', body}).then(answer => answer.status)))";
@@ -118,10 +118,10 @@ fn an_agent_finds_a_caller_and_records_responses_an_opt_out_and_data_requests() 
     browser.press("Request erasure");
     browser.press("Request erasure");
     browser.see("Erasure requested");
-    browser.picture("customer-erasure");
+    browser.screenshot("customer-erasure");
     assert_eq!(client.get("/v1/erasure-requests").ok()["requests"][0]["customer"], "ann");
     browser.go("Customers");
-    browser.picture("customers");
+    browser.screenshot("customers");
     browser.press("ann");
     browser.press("Erase now");
     browser.press("Erase for good");

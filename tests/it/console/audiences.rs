@@ -52,7 +52,7 @@ fn a_named_audience_is_built_and_used_in_an_offer_a_campaign_and_a_report() {
         .ok();
     let browser = Browser::start(client.server());
     browser.open("/console/audiences");
-    browser.picture("audiences-empty");
+    browser.screenshot("audiences-empty");
     browser.press("New audience");
     browser.fill("Name", "Young <b>prepaid</b>");
     browser.choose("Attribute 1", "Contract");
@@ -74,11 +74,11 @@ fn a_named_audience_is_built_and_used_in_an_offer_a_campaign_and_a_report() {
     browser.fill("Value 4", "10.000");
     browser.press("Review");
     browser.see("“10.000” can mean 10000 or 10");
-    browser.picture("audience-error");
+    browser.screenshot("audience-error");
     browser.fill("Value 4", "27,90");
     browser.see("(age is between 21 and 25 or monthly bill is more than 27.90)");
     browser.see("Matching customers 3");
-    browser.look_over("audience-new");
+    browser.check_page("audience-new");
     browser.press("Review");
     browser.press("Publish");
     browser.see("Young <b>prepaid</b>");
@@ -88,7 +88,7 @@ fn a_named_audience_is_built_and_used_in_an_offer_a_campaign_and_a_report() {
     let listed = json!([{"id": id, "title": "Young <b>prepaid</b>", "list": false, "match": rule}]);
     assert_eq!(client.get("/v1/audiences").ok()["audiences"], listed);
     assert_eq!(members(&client, id), [1, 5, 19]);
-    let page = browser.place();
+    let page = browser.current_path();
 
     browser.press("Create offer");
     browser.see("Is in the audience “Young <b>prepaid</b>”");
@@ -128,13 +128,13 @@ fn a_named_audience_is_built_and_used_in_an_offer_a_campaign_and_a_report() {
     for words in ["Starter Offer", "Winter Campaign", "Matching customers 3"] {
         browser.see(words);
     }
-    browser.look_over("audience");
+    browser.check_page("audience");
     browser.press("View report");
     assert_eq!(browser.value("Audience"), id);
 
     browser.go("Audiences");
     browser.see("In use");
-    browser.look_over("audiences");
+    browser.check_page("audiences");
     browser.press_in("Young <b>prepaid</b>", "Archive");
     browser.press("Publish");
     assert_eq!(client.get("/v1/audiences").ok()["audiences"][0]["archived"], true);
@@ -153,7 +153,7 @@ fn a_named_audience_is_built_and_used_in_an_offer_a_campaign_and_a_report() {
     browser.see("Matching customers 2");
     browser.press("Edit as code");
     assert!(browser.value("Rule as code").ends_with("30) && t.age >= 37"));
-    browser.picture("audience-code");
+    browser.screenshot("audience-code");
     browser.press("Review");
     browser.press("Publish");
     assert_eq!(members(&client, &format!("{id}-copy")), [17, 19]);
@@ -181,7 +181,7 @@ fn an_uploaded_file_becomes_an_audience_with_its_unknown_ids_counted() {
     attach("Name;Kunde\nAnn;c-1\n");
     browser.see("Ann c-1");
     browser.choose("Column with the ids", "Kunde");
-    browser.look_over("audience-file");
+    browser.check_page("audience-file");
     browser.press("Import");
     browser.see("Matched 1");
 
@@ -194,7 +194,7 @@ fn an_uploaded_file_becomes_an_audience_with_its_unknown_ids_counted() {
     }
     browser.press("Show the rows without a match");
     browser.see("Line 6: 0170 9999999");
-    browser.look_over("audience-uploaded");
+    browser.check_page("audience-uploaded");
     assert_eq!(members(&client, "trade-fair"), [1, 2, 3, 4]);
     assert_eq!(client.get("/v1/customers").ok()["count"], 20, "an unknown id creates nobody");
 
@@ -216,7 +216,7 @@ fn an_uploaded_file_becomes_an_audience_with_its_unknown_ids_counted() {
     client.json("POST", "/v1/audiences/trade-fair", &json!({"add": ["=1"]})).ok();
     browser.press("View members");
     browser.see("=1 c-4 c-5");
-    browser.look_over("audience-members");
+    browser.check_page("audience-members");
     let file = browser.download("Download all as CSV");
     let mut lines = Vec::from_iter(file.lines());
     lines.sort_unstable();

@@ -88,30 +88,30 @@ impl Browser {
         browser
     }
 
-    fn ask(&self, method: &str, what: &str, body: &Json) -> Json {
-        let reply = self.client.json(method, &format!("{}{what}", self.session), body);
-        assert_eq!(reply.status, 200, "{method} {what} {body}: {reply}");
+    fn send_command(&self, method: &str, endpoint: &str, body: &Json) -> Json {
+        let reply = self.client.json(method, &format!("{}{endpoint}", self.session), body);
+        assert_eq!(reply.status, 200, "{method} {endpoint} {body}: {reply}");
         reply.json()["value"].take()
     }
 
     /// The same where it may fail, as everything does between two pages.
-    fn try_ask(&self, what: &str, body: &Json) -> Option<Json> {
-        let reply = self.client.json("POST", &format!("{}{what}", self.session), body);
+    fn try_command(&self, endpoint: &str, body: &Json) -> Option<Json> {
+        let reply = self.client.json("POST", &format!("{}{endpoint}", self.session), body);
         (reply.status == 200).then(|| reply.json()["value"].take())
     }
 
     fn devtools(&self, command: &str, parameters: &Json) {
-        self.ask("POST", "/goog/cdp/execute", &json!({"cmd": command, "params": parameters}));
+        self.send_command("POST", "/goog/cdp/execute", &json!({"cmd": command, "params": parameters}));
     }
 
     /// Opens a page of the node.
     pub fn open(&self, path: &str) {
-        self.ask("POST", "/url", &json!({"url": format!("{}{path}", self.server)}));
+        self.send_command("POST", "/url", &json!({"url": format!("{}{path}", self.server)}));
     }
 
     /// Uses the browser's `back`, `forward` or `refresh`.
     pub fn navigate(&self, button: &str) {
-        self.ask("POST", &format!("/{button}"), &json!({}));
+        self.send_command("POST", &format!("/{button}"), &json!({}));
     }
 
     /// WebDriver answers the question itself, so this asks the page whether it would raise it.
@@ -123,20 +123,20 @@ impl Browser {
     pub fn show_html(&self, html: &str) {
         let file = self.profile.path().join("shown.html");
         fs::write(&file, html).expect("a temporary file");
-        self.ask("POST", "/url", &json!({"url": format!("file://{}", file.display())}));
+        self.send_command("POST", "/url", &json!({"url": format!("file://{}", file.display())}));
     }
 
     /// Waits until the visible preview of a mail has these words.
-    pub fn see_in_preview(&self, words: &str) {
+    pub fn see_in_preview(&self, text: &str) {
         let frames = "all(document, 'iframe').filter(isShown)";
         self.until_value(&format!(
             "{frames}.some(one => one.contentDocument.body.innerText.includes({}))",
-            json!(words)
+            json!(text)
         ));
     }
 
     /// The path and query of the page.
-    pub fn place(&self) -> String {
+    pub fn current_path(&self) -> String {
         let url = self.run("return location.pathname + location.search");
         url.as_str().expect("text").to_owned()
     }
@@ -155,7 +155,7 @@ impl Browser {
 
     /// Runs a script in the page.
     pub fn run(&self, script: &str) -> Json {
-        self.ask("POST", "/execute/sync", &json!({"script": script, "args": []}))
+        self.send_command("POST", "/execute/sync", &json!({"script": script, "args": []}))
     }
 
     /// The text of the whole page, as people see it.
@@ -163,22 +163,26 @@ impl Browser {
         self.run("return document.body?.innerText ?? ''").as_str().expect("text").to_owned()
     }
 
-    fn wait<T>(&self, what: &str, look: &dyn Fn() -> Option<T>) -> T {
+    fn wait<T>(&self, description: &str, probe: &dyn Fn() -> Option<T>) -> T {
         let found = (1..=LOOKS_MAX).find_map(|count| {
-            look().or_else(|| {
+            probe().or_else(|| {
                 std::thread::sleep(Duration::from_millis(PAUSE_MS_MAX.min(10 * count)));
                 None
             })
         });
         found.unwrap_or_else(|| {
-            panic!("waited in vain for {what} at {}, which says:\n{}", self.place(), self.text())
+            panic!(
+                "waited in vain for {description} at {}, which says:\n{}",
+                self.current_path(),
+                self.text()
+            )
         })
     }
 
     /// The value of an expression that may use [`FIND`], unless it is null or false.
     fn evaluate(&self, expression: &str) -> Option<Json> {
         let script = json!({"script": format!("{FIND}\nreturn {expression}"), "args": []});
-        self.try_ask("/execute/sync", &script).filter(|value| !value.is_null() && *value != false)
+        self.try_command("/execute/sync", &script).filter(|value| !value.is_null() && *value != false)
     }
 
     fn until_value(&self, expression: &str) -> Json {
@@ -186,15 +190,15 @@ impl Browser {
     }
 
     /// Waits until the page says these words, in any case.
-    pub fn see(&self, words: &str) {
-        self.until_value(&format!("plain(document.body.innerText).includes(plain({}))", json!(words)));
+    pub fn see(&self, text: &str) {
+        self.until_value(&format!("plain(document.body.innerText).includes(plain({}))", json!(text)));
     }
 
     /// Does something with the element that an expression finds, as soon as there is one.
     fn act_on(&self, element: &str, action: &str, body: &Json) {
         self.wait(&format!("{action} on {element}"), &|| {
             let found = self.evaluate(element)?;
-            self.try_ask(&format!("/element/{}/{action}", found[ELEMENT].as_str()?), body)
+            self.try_command(&format!("/element/{}/{action}", found[ELEMENT].as_str()?), body)
         });
     }
 
@@ -232,13 +236,13 @@ impl Browser {
     }
 
     /// Clicks on a button, link or summary of the page's content.
-    pub fn press(&self, words: &str) {
-        self.press_in("", words);
+    pub fn press(&self, text: &str) {
+        self.press_in("", text);
     }
 
     /// The same in the smallest part of the page that has the words of `context`.
-    pub fn press_in(&self, context: &str, words: &str) {
-        self.click_on(&format!("find(pressable, {}, {})", json!(context), json!(words)));
+    pub fn press_in(&self, context: &str, text: &str) {
+        self.click_on(&format!("find(pressable, {}, {})", json!(context), json!(text)));
     }
 
     /// Replaces the text of the field with this label. Of several, the last is taken.
@@ -282,8 +286,8 @@ impl Browser {
     }
 
     /// The file behind a link.
-    pub fn download(&self, words: &str) -> String {
-        let link = format!("find(pressable, '', {})", json!(words));
+    pub fn download(&self, text: &str) -> String {
+        let link = format!("find(pressable, '', {})", json!(text));
         self.until_text(&format!("{link} && fetch({link}.href).then(answer => answer.text())"))
     }
 
@@ -292,20 +296,20 @@ impl Browser {
     }
 
     /// Asserts that the accessibility checker finds no serious violations.
-    fn is_accessible(&self) {
+    fn assert_accessible(&self) {
         let script = "const done = arguments[arguments.length - 1];
             axe.run({iframes: false, resultTypes: ['violations']}).then(found => done(found.violations
               .filter(one => ['serious', 'critical'].includes(one.impact))
               .map(one => one.id + ': ' + one.nodes.map(node => node.html).join(' | '))));";
         self.run(&self.checks);
-        let found = self.ask("POST", "/execute/async", &json!({"script": script, "args": []}));
-        assert_eq!(found, json!([]), "{}", self.place());
+        let found = self.send_command("POST", "/execute/async", &json!({"script": script, "args": []}));
+        assert_eq!(found, json!([]), "{}", self.current_path());
     }
 
-    /// The page is accessible and light, and nothing sticks out on any screen. Keeps pictures as [`Browser::picture`] does.
-    pub fn look_over(&self, name: &str) {
-        self.picture(name);
-        self.is_accessible();
+    /// The page is accessible and light, and nothing sticks out on any screen. Keeps pictures as [`Browser::screenshot`] does.
+    pub fn check_page(&self, name: &str) {
+        self.screenshot(name);
+        self.assert_accessible();
         let weight = self.run(
             "return ['navigation', 'resource'].flatMap(kind => performance.getEntriesByType(kind))
                .filter(one => one.initiatorType !== 'fetch').reduce((sum, one) => sum + one.decodedBodySize, 0)",
@@ -318,23 +322,23 @@ impl Browser {
     }
 
     /// With `RAPPORT_TEST_PICTURES=DIR`, keeps a picture of the page on each screen.
-    pub fn picture(&self, name: &str) {
+    pub fn screenshot(&self, name: &str) {
         let Some(dir) = std::env::var_os("RAPPORT_TEST_PICTURES").map(PathBuf::from) else { return };
         fs::create_dir_all(&dir).expect("a place for pictures");
         self.on_every_screen(&|screen, width| {
             self.resize(width, self.pixels("document.documentElement.scrollHeight").min(6_000));
-            let picture = self.ask("GET", "/screenshot", &json!({}));
+            let picture = self.send_command("GET", "/screenshot", &json!({}));
             let bytes = BASE64_STANDARD.decode(picture.as_str().expect("text")).expect("a picture");
             fs::write(dir.join(format!("{name}-{screen}.png")), bytes).expect("a place for pictures");
         });
     }
 
     /// `look` gets the screen's name and width.
-    fn on_every_screen(&self, look: &dyn Fn(&str, u32)) {
+    fn on_every_screen(&self, inspect: &dyn Fn(&str, u32)) {
         let before = (self.pixels("innerWidth"), self.pixels("innerHeight"));
         for (screen, width, height) in SCREENS {
             self.resize(width, height);
-            look(screen, width);
+            inspect(screen, width);
         }
         self.resize(before.0, before.1);
     }

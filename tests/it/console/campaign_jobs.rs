@@ -59,7 +59,7 @@ fn a_marketer_finishes_a_draft_later_tests_and_submits_it_and_a_publisher_approv
     browser.fill("Customer ID", "c-30");
     browser.press("Add recipient");
     browser.see("<b>Mia</b>");
-    browser.look_over("test-recipients");
+    browser.check_page("test-recipients");
     let [marketer, publisher] = ["marketer", "publisher"].map(|role| {
         client.json("POST", "/v1/access/tokens", &json!({"name": role, "role": role})).ok()["token"].take()
     });
@@ -80,7 +80,7 @@ fn a_marketer_finishes_a_draft_later_tests_and_submits_it_and_a_publisher_approv
     next(1);
     browser.choose("Offer", "Weekend 10 GB");
     browser.press("Save and close");
-    browser.look_over("campaign-drafts");
+    browser.check_page("campaign-drafts");
 
     sign_in(&marketer, "Campaigns");
     browser.press(NAME);
@@ -92,12 +92,12 @@ fn a_marketer_finishes_a_draft_later_tests_and_submits_it_and_a_publisher_approv
     browser.see("Test message sent to +491705550123");
     browser.see("Ten GB at 30");
     assert_eq!(gateway.received()[0].body["content"]["text"], "Ten GB at 30");
-    browser.look_over("campaign-review-marketer");
+    browser.check_page("campaign-review-marketer");
     browser.press("Submit for approval");
 
     sign_in(&publisher, "Approvals");
     browser.press(NAME);
-    browser.look_over("campaign-approval");
+    browser.check_page("campaign-approval");
     browser.fill("Reason for rejecting", "<b>Too much</b>");
     browser.press("Reject");
     sign_in(&marketer, "Campaigns");
@@ -135,7 +135,7 @@ fn a_publisher_moves_a_campaign_and_raises_a_running_and_a_spent_budget() {
     browser.fill("Start", "2100-01-04T10:00");
     browser.press("Next");
     browser.press("Next");
-    browser.look_over("campaign-change");
+    browser.check_page("campaign-change");
     browser.press("Schedule campaign");
     browser.see("Monday, 4 January 2100");
     for field in ["start", "next_start", "round_at"] {
@@ -151,10 +151,10 @@ fn a_publisher_moves_a_campaign_and_raises_a_running_and_a_spent_budget() {
     for (run, button) in [("weekly", "Change budget"), ("small", "Raise budget")] {
         browser.go("Campaigns");
         browser.press(run);
-        browser.look_over("campaign-with-budget");
+        browser.check_page("campaign-with-budget");
         browser.press(button);
         browser.fill("Budget", "5");
-        browser.look_over("campaign-budget");
+        browser.check_page("campaign-budget");
         browser.press("Save budget");
         assert_eq!(show(&client, run)["budget"], 100);
     }
@@ -192,7 +192,7 @@ fn a_marketer_compares_campaigns_and_reads_and_pauses_a_journey() {
     {
         browser.see(words);
     }
-    browser.look_over("campaigns-compared");
+    browser.check_page("campaigns-compared");
 
     browser.go("Journeys");
     browser.press("Welcome");
@@ -203,10 +203,10 @@ fn a_marketer_compares_campaigns_and_reads_and_pauses_a_journey() {
     browser.press("Pause sending");
     browser.see("<b>Wrong text</b>. It sends nothing");
     assert_eq!(client.get("/v1/holds").ok()["holds"][0]["hold"], "journey:welcome");
-    browser.look_over("journey-paused");
+    browser.check_page("journey-paused");
     browser.press("Resume");
     assert_eq!(client.get("/v1/holds").ok()["holds"], json!([]));
-    assert_eq!(browser.place(), "/console/journeys/id/welcome");
+    assert_eq!(browser.current_path(), "/console/journeys/id/welcome");
 }
 
 #[test]

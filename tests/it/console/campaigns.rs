@@ -31,30 +31,30 @@ fn a_campaign_is_scheduled_with_a_budget_launched_as_reviewed_paused_and_resumed
     let show = |run: &str| client.get(&format!("/v1/campaigns/{run}")).ok();
     let browser = Browser::start(client.server());
     browser.open("/console/campaigns");
-    browser.picture("campaigns-empty");
+    browser.screenshot("campaigns-empty");
     browser.press("New campaign");
     browser.fill("Name", "Friday weekend push");
     browser.choose("Attribute 1", "Age");
     browser.choose("Operator 1", "is more than");
     browser.fill("Value 1", "30");
-    browser.picture("campaign-audience");
+    browser.screenshot("campaign-audience");
     browser.press("Next");
     browser.choose("Offer", "Weekend 10 GB");
     browser.choose("Channel", "E-mail");
     browser.press("Next");
     browser.see("This offer is not made for e-mail");
     browser.choose("Channel", "SMS");
-    browser.picture("campaign-offer");
+    browser.screenshot("campaign-offer");
     browser.press("Next");
     browser.fill("Start", "2100-01-01T10:00");
     browser.fill("Budget", "a lot");
     browser.press("Next");
     assert!(browser.error_at("Budget").contains("a lot"));
     browser.fill("Budget", "50");
-    browser.look_over("campaign-schedule");
+    browser.check_page("campaign-schedule");
     browser.press("Next");
     browser.choose("Control group of this campaign", "20 %");
-    browser.picture("campaign-control");
+    browser.screenshot("campaign-control");
     browser.press("Next");
     for words in
         ["Age is more than 30", "Friday, 1 January 2100, 10:00", "Ten GB for you", "about 16", "EUR 0.80"]
@@ -64,7 +64,7 @@ fn a_campaign_is_scheduled_with_a_budget_launched_as_reviewed_paused_and_resumed
     browser.fill("Send test to", "+491701234567");
     browser.press("Send test message");
     until("the test message arrives", || (gateway.received().len() == 1).then_some(()));
-    browser.look_over("campaign-review");
+    browser.check_page("campaign-review");
 
     // A text that changes after the review is not launched unseen.
     let mut offer = client.get("/v1/playbooks/active/items/offers/weekend").ok()["item"].take();
@@ -82,7 +82,7 @@ fn a_campaign_is_scheduled_with_a_budget_launched_as_reviewed_paused_and_resumed
     assert_eq!(browser.run(twice), json!([200, 200]));
     browser.press("Schedule campaign");
     browser.see("The campaign is scheduled");
-    browser.picture("campaign-scheduled");
+    browser.screenshot("campaign-scheduled");
     assert_eq!(client.get("/v1/campaigns").ok()["campaigns"].as_array().map(Vec::len), Some(1));
     let run = show("friday-weekend-push");
     assert_eq!(
@@ -122,14 +122,14 @@ fn a_campaign_is_scheduled_with_a_budget_launched_as_reviewed_paused_and_resumed
     browser.press("Pause");
     browser.see("The campaign is paused");
     assert_eq!(show("b-now-b")["state"], "paused");
-    browser.picture("campaign-paused");
+    browser.screenshot("campaign-paused");
     browser.press("Resume");
     browser.see("On hold");
     assert_eq!(show("b-now-b")["state"], "waiting");
     client.send("DELETE", "/v1/holds/channel:sms", &[], b"").ok();
     browser.see("Completed");
     browser.see("In the control group");
-    browser.look_over("campaign-completed");
+    browser.check_page("campaign-completed");
     assert_eq!(show("b-now-b")["control_share"], 0.2);
     let counts = show("b-now-b")["counts"].take();
     let sent = counts["delivered"].as_u64().unwrap();
@@ -142,13 +142,13 @@ fn a_campaign_is_scheduled_with_a_budget_launched_as_reviewed_paused_and_resumed
 
     browser.go("Campaigns");
     browser.see("<b>Now</b>");
-    browser.look_over("campaigns");
+    browser.check_page("campaigns");
     browser.press_in("<b>Now</b>", "Archive");
     browser.see("The campaign is archived");
     assert_eq!(show("b-now-b")["archived"], true);
 
     browser.open("/console/campaigns/calendar?month=2100-01");
-    browser.look_over("campaign-calendar");
+    browser.check_page("campaign-calendar");
     browser.press("Friday weekend push");
     browser.press("Cancel");
     browser.press("Cancel campaign");

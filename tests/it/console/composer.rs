@@ -44,10 +44,10 @@ fn item(client: &Client, path: &str) -> Json {
 
 fn follow_link(browser: &Browser, mail: &Json, picture: &str, link: &str) {
     browser.show_html(mail["parts"]["text/html"].as_str().unwrap());
-    browser.picture(picture);
+    browser.screenshot(picture);
     browser.press(link);
-    assert!(browser.place().starts_with("/l/"), "{}", browser.place());
-    browser.picture(&format!("{picture}-unsubscribe"));
+    assert!(browser.current_path().starts_with("/l/"), "{}", browser.current_path());
+    browser.screenshot(&format!("{picture}-unsubscribe"));
 }
 
 #[test]
@@ -59,7 +59,7 @@ fn a_mail_is_composed_in_two_languages_tested_and_unsubscribed_from() {
     browser.press("New layout");
     browser.fill("Name", "Brand");
     browser.fill("Footer", "Telco Ltd, Berlin");
-    browser.look_over("layout");
+    browser.check_page("layout");
     browser.press("Review");
     browser.press("Publish");
     browser.see("Published: ");
@@ -76,7 +76,7 @@ fn a_mail_is_composed_in_two_languages_tested_and_unsubscribed_from() {
     browser.press("Insert placeholder");
     browser.fill("Search attributes", "first");
     browser.fill("Fallback", "there");
-    browser.look_over("placeholder");
+    browser.check_page("placeholder");
     browser.press("Insert");
     browser.fill("Paragraph", "Films & series on <four> devices.");
     browser.fill("Button label", "Start watching");
@@ -103,11 +103,11 @@ fn a_mail_is_composed_in_two_languages_tested_and_unsubscribed_from() {
         browser.navigate(habit);
     }
     browser.see("Test message sent to me@example.org");
-    browser.look_over("composer");
+    browser.check_page("composer");
     browser.press("Review");
     browser.press("Preview of the e-mail");
     browser.see_in_preview("Start watching");
-    browser.picture("composer-review");
+    browser.screenshot("composer-review");
     browser.press("Publish");
     let blocks = json!([
         {"image": image}, {"heading": "Hi {{ t.first_name | default: 'there' }}"}, {"text": "Films & series on <four> devices."},
@@ -152,7 +152,7 @@ fn pasted_html_runs_no_script_and_a_customers_preview_loads_no_image() {
     browser.fill("E-mail HTML", &html);
     browser.see_in_preview("Pasted");
     browser.see("no unsubscribe link");
-    browser.look_over("composer-html");
+    browser.check_page("composer-html");
     let colour = "getComputedStyle(frames[0].document.querySelector('p')).color";
     assert_eq!(browser.run(&format!("return [window.hasRun, {colour}]")), json!([null, "rgb(0, 0, 128)"]));
     assert!(remote.accept().is_err());
@@ -184,7 +184,7 @@ fn a_journeys_message_is_translated_and_its_translation_gets_a_variant() {
     browser.press("Add language");
     browser.fill("Text (German)", "Guten Tag");
     browser.see("Guten Tag");
-    browser.look_over("composer-journey");
+    browser.check_page("composer-journey");
     browser.press("Review");
     browser.press("Publish");
     assert_eq!(message()["variants"], json!([{"language": "de", "content": {"text": "Guten Tag"}}]));
@@ -195,7 +195,7 @@ fn a_journeys_message_is_translated_and_its_translation_gets_a_variant() {
     browser.fill("Name", "Informal");
     browser.fill("Text (German)", "Servus");
     browser.see("Servus");
-    browser.look_over("composer-variant");
+    browser.check_page("composer-variant");
     browser.press("Review");
     browser.press("Publish");
     browser.press("Use this text");

@@ -39,18 +39,18 @@ fn a_partner_proposes_an_offer_and_a_publisher_approves_it() {
     browser.fill("App title", "Cake with your coffee");
     browser.fill("App body", "A slice on us, all week.");
     browser.see("A slice on us, all week.");
-    browser.look_over("partner-editor");
+    browser.check_page("partner-editor");
     browser.press("Send proposal");
     browser.see("Waiting for approval");
-    browser.look_over("partner-offer");
+    browser.check_page("partner-offer");
     assert_eq!(item(&sample, "offers/bohnenglueck-cake-script"), Json::Null);
 
     sign_in(&publisher);
     browser.go("Approvals");
-    browser.look_over("inbox");
+    browser.check_page("inbox");
     browser.press("Cake <script>");
     browser.fill("Value (CLV)", "2");
-    browser.look_over("proposal");
+    browser.check_page("proposal");
     browser.press("Approve and publish");
     browser.see("Nothing is waiting");
     let offer = item(&sample, "offers/bohnenglueck-cake-script");
@@ -67,7 +67,7 @@ fn a_partner_proposes_an_offer_and_a_publisher_approves_it() {
     browser.press("Withdraw");
     browser.see("EUR 0.60");
     browser.see("Under 10");
-    browser.look_over("partner-offers");
+    browser.check_page("partner-offers");
 }
 
 #[test]
@@ -82,14 +82,14 @@ fn a_draft_collects_an_audience_and_an_offer_for_it_and_is_scheduled() {
     browser.fill("Value 1", "50");
     browser.press("Review");
     browser.fill("Draft name", "Autumn <script>");
-    browser.picture("draft-review");
+    browser.screenshot("draft-review");
     browser.press("Save as draft");
     browser.press("Add changes");
     browser.open("/console/offers/id/coup-coffee/edit");
     browser.fill("Name", "Coffee for seniors");
     browser.choose("Attribute 1", "Audience");
     browser.choose("Value 1", "Seniors");
-    browser.picture("draft-editor");
+    browser.screenshot("draft-editor");
     // Somebody else changes another field of the offer while the form is open.
     let (draft, mut offer) =
         (sample.client.get("/v1/drafts").ok()["drafts"][0].take(), item(&sample, "offers/coup-coffee"));
@@ -103,7 +103,7 @@ fn a_draft_collects_an_audience_and_an_offer_for_it_and_is_scheduled() {
     // The third is the audience's report segment.
     browser.see("3 changes");
     browser.press("Leave draft");
-    browser.look_over("draft");
+    browser.check_page("draft");
     browser.fill("Or publish at", "2999-01-01T08:00");
     browser.tick("I have checked the price warnings above");
     browser.press("Schedule");
@@ -112,7 +112,7 @@ fn a_draft_collects_an_audience_and_an_offer_for_it_and_is_scheduled() {
     assert_eq!(item(&sample, "audiences/seniors"), Json::Null);
 
     browser.go("Drafts");
-    browser.look_over("drafts");
+    browser.check_page("drafts");
     browser.press("Autumn <script>");
     browser.press("Cancel schedule");
     browser.tick("I have checked the price warnings above");

@@ -43,7 +43,7 @@ fn an_empty_node_leads_to_its_first_decision() {
     let (client, browser) = (node.client(), Browser::start(node.server()));
     browser.open("/");
     browser.see("0 of 4 steps done");
-    browser.look_over("first-run");
+    browser.check_page("first-run");
     check_no_page_is_red(client, &browser);
 
     browser.go("Offers");
@@ -54,7 +54,7 @@ fn an_empty_node_leads_to_its_first_decision() {
     browser.press("Publish the starter playbook");
     assert!(browser.error_at("Time zone").contains("Europe/Berlin"));
     browser.fill("Time zone", "Europe/Zurich");
-    browser.look_over("first-run-playbook");
+    browser.check_page("first-run-playbook");
     browser.press("Publish the starter playbook");
     browser.see("1 of 4 steps done");
     until("the node to be ready", || (client.get("/readyz").status == 200).then_some(()));
@@ -67,9 +67,9 @@ fn an_empty_node_leads_to_its_first_decision() {
     browser.press("Review");
     browser.error_at("Webhook URL");
     browser.fill("Webhook URL", &gateway.url("sms"));
-    browser.look_over("first-run-channel");
+    browser.check_page("first-run-channel");
     browser.press("Review");
-    browser.picture("first-run-review");
+    browser.screenshot("first-run-review");
     browser.press("Publish");
     browser.see("2 of 4 steps done");
     let playbook = client.get("/v1/playbooks/active").ok()["document"].take();
@@ -93,7 +93,7 @@ fn an_empty_node_leads_to_its_first_decision() {
     browser.tick("Has consented to marketing and profiling");
     browser.press("Add customer");
     assert!(browser.error_at("Customer ID").contains("exists already"));
-    browser.look_over("first-run-customers");
+    browser.check_page("first-run-customers");
     let id = "<script>ann";
     browser.fill("Customer ID", id);
     browser.press("Add customer");
@@ -107,7 +107,7 @@ fn an_empty_node_leads_to_its_first_decision() {
     browser.fill("Customer ID", id);
     browser.press("Decide");
     browser.see("Estimated chance of acceptance");
-    browser.look_over("first-run-decision");
+    browser.check_page("first-run-decision");
     let decisions = client.decisions("%3Cscript%3Eann");
     assert_eq!((decisions.len(), &decisions[0]["channel"]), (1, &json!("desk")));
     // One decision in ten explores.
@@ -122,7 +122,7 @@ fn an_empty_node_leads_to_its_first_decision() {
     });
     browser.press("Setup");
     browser.see("4 of 4 steps done");
-    browser.picture("first-run-done");
+    browser.screenshot("first-run-done");
     browser.go("Home");
     assert!(!browser.text().contains("steps done"));
 }

@@ -49,14 +49,14 @@ fn a_marketer_builds_tries_and_publishes_a_three_step_welcome_journey() {
     let sample = Sample::start();
     let browser = Browser::start(sample.client.server());
     browser.open("/console/journeys");
-    browser.picture("journeys");
+    browser.screenshot("journeys");
     browser.press("New journey");
-    browser.picture("journey-templates");
+    browser.screenshot("journey-templates");
     browser.press("Blank journey");
     browser.fill("Journey name", "First days");
     browser.choose("Entry event", "telco.app.first_use");
     browser.press("Add a step after Entry");
-    browser.picture("journey-add");
+    browser.screenshot("journey-add");
     browser.press("Message");
     browser.fill("Step name", "Hello");
     browser.choose("Channel", "SMS");
@@ -78,7 +78,7 @@ fn a_marketer_builds_tries_and_publishes_a_three_step_welcome_journey() {
     browser.choose("Send by", "SMS");
     browser.press("Hello");
     browser.see("SMS: “Welcome <script>!”");
-    browser.look_over("journey-editor");
+    browser.check_page("journey-editor");
 
     browser.press("Dry run");
     browser.choose("Another attribute", "Time zone");
@@ -88,10 +88,10 @@ fn a_marketer_builds_tries_and_publishes_a_three_step_welcome_journey() {
     browser.press("Start dry run");
     browser.see("Reply YES to book it");
     browser.see("The journey ends");
-    browser.look_over("journey-dry-run");
+    browser.check_page("journey-dry-run");
     assert!(sample.gateway.received().is_empty());
     browser.press("Review");
-    browser.picture("journey-review");
+    browser.screenshot("journey-review");
     browser.press("Publish");
     browser.see("Published: Create journey First days");
     let message = json!({"channel": "sms", "purpose": "service", "content": {"text": "Welcome <script>!"}});
@@ -106,17 +106,18 @@ fn a_marketer_builds_tries_and_publishes_a_three_step_welcome_journey() {
     let event = json!({"specversion": "1.0", "id": "1", "source": "/app", "type": "telco.app.first_use", "subject": "c-2",
         "data": {"app": "care"}});
     sample.client.send_event(&event);
-    let sent =
-        until("the welcome", || sample.gateway.received().first().map(|one| one.body["content"].clone()));
+    let sent = until("the welcome", || {
+        sample.gateway.received().first().map(|message| message.body["content"].clone())
+    });
     assert_eq!(sent["text"], "Welcome <script>!");
     browser.open("/console/journeys/id/first-days");
     browser.see("Wait 1 Wait 5 days");
-    browser.look_over("journey");
+    browser.check_page("journey");
     browser.press("Dry run");
     browser.fill("Customer ID", "c-4");
     browser.press("Start dry run");
     browser.see("The journey ends");
-    browser.picture("journey-tried");
+    browser.screenshot("journey-tried");
 
     browser.press("Edit");
     browser.press("Add a step after Hello");
@@ -141,7 +142,7 @@ fn every_sample_journey_is_drawn_without_overlaps_and_saved_unchanged() {
             browser.open(&format!("/console/journeys/id/{id}{page}"));
             assert_eq!(browser.run(OVERLAPS), expected, "{id}{page}");
             if ["roaming-welcome", "port-out", "plan-that-fits"].contains(&id) {
-                browser.picture(&format!("journey-{id}{}", page.replace('/', "-")));
+                browser.screenshot(&format!("journey-{id}{}", page.replace('/', "-")));
             }
         }
         let answer = browser.run(RESAVE).to_string().to_lowercase();
@@ -165,7 +166,7 @@ fn a_template_gets_a_branch_and_loses_a_step_without_script() {
     browser.fill("Value 1", "18");
     browser.choose("Path 1 leads to", "End of the journey");
     browser.press("Apply");
-    browser.look_over("journey-branch");
+    browser.check_page("journey-branch");
     browser.press("Choose an offer");
     browser.press("Remove step");
     browser.press("Review");

@@ -14,9 +14,9 @@ fn a_marketer_creates_tests_and_publishes_an_offer_without_yaml() {
     let sample = Sample::start();
     let browser = Browser::start(sample.client.server());
     browser.open("/console/offers");
-    browser.look_over("offers");
+    browser.check_page("offers");
     browser.press("New offer");
-    browser.picture("offer-new");
+    browser.screenshot("offer-new");
     browser.fill("Name", "Weekend 10 GB");
     browser.fill("Price", "4,99");
     browser.fill("Value (CLV)", "5000");
@@ -44,25 +44,27 @@ fn a_marketer_creates_tests_and_publishes_an_offer_without_yaml() {
     browser.fill("Send test to", "+491701234567");
     browser.press("Send test message");
     browser.see("Test message sent to +491701234567");
-    browser.look_over("offer-editor");
+    browser.check_page("offer-editor");
     let received = sample.gateway.received();
-    let sent = Vec::from_iter(received.iter().map(|one| (&one.body["to"], &one.body["content"]["text"])));
+    let sent = Vec::from_iter(
+        received.iter().map(|message| (&message.body["to"], &message.body["content"]["text"])),
+    );
     assert_eq!(sent, [(&json!("+491701234567"), &json!("10 GB am Wochenende für 4,99 EUR"))]);
 
     browser.press("Review");
     browser.see("New control group");
     assert_eq!(sample.client.get("/v1/playbooks/active/items/offers/weekend-10-gb").status, 404);
-    browser.picture("offer-review-new");
+    browser.screenshot("offer-review-new");
     browser.press("Publish");
     browser.see("Published: Create offer Weekend 10 GB");
-    browser.look_over("offer");
+    browser.check_page("offer");
     assert_eq!(item(&sample, "holdouts/weekend-10-gb-control")["share"], 0.1);
     assert_eq!(item(&sample, "offers/weekend-10-gb")["channels"], json!(["sms", "app"]));
     let title_for = |customer: &str, language: &str| {
-        let question = json!({"channel": "app", "look": true, "context": {"language": language}});
-        let answer = sample.client.decide(customer, &question).ok();
-        let found = answer["items"].as_array().unwrap().iter().find(|one| one["offer"] == "weekend-10-gb");
-        found.map(|one| one["content"]["title"].clone())
+        let decision_request = json!({"channel": "app", "look": true, "context": {"language": language}});
+        let answer = sample.client.decide(customer, &decision_request).ok();
+        let found = answer["items"].as_array().unwrap().iter().find(|item| item["offer"] == "weekend-10-gb");
+        found.map(|item| item["content"]["title"].clone())
     };
     // The sample's Christmas campaign would keep prepaid customers to itself for a week of the year.
     let removal = json!({"section": "calendar", "id": "xmas", "action": "remove"});
@@ -75,7 +77,7 @@ fn a_marketer_creates_tests_and_publishes_an_offer_without_yaml() {
 
 #[test]
 #[ignore = "needs browser, --long"]
-fn a_slipped_price_is_questioned_and_a_submitted_change_is_decided() {
+fn mistyped_price_is_flagged_and_a_submitted_change_is_reviewed() {
     let sample = Sample::start();
     let browser = Browser::start(sample.client.server());
     let before = item(&sample, "offers/data-m");
@@ -83,12 +85,12 @@ fn a_slipped_price_is_questioned_and_a_submitted_change_is_decided() {
     browser.fill("Price", "dear");
     browser.press("Review");
     assert!(browser.error_at("Price").contains("number"));
-    browser.picture("offer-error");
+    browser.screenshot("offer-error");
     browser.fill("Price", "1,99");
     browser.press("Review");
     browser.see("from EUR 19.90 to EUR 1.99");
     browser.see("SMS text (German)");
-    browser.look_over("offer-review");
+    browser.check_page("offer-review");
     browser.press("Use the price placeholder in these texts");
     browser.see("5G for {{ price }} a month");
     browser.tick("I have checked the price warnings above");
@@ -111,7 +113,7 @@ fn a_slipped_price_is_questioned_and_a_submitted_change_is_decided() {
     assert!(item(&sample, "offers/data-s")["valid"]["to"].is_string());
 
     browser.open("/console/settings/versions");
-    browser.picture("versions");
+    browser.screenshot("versions");
     browser.press("Uploaded files");
     browser.tick("I have checked the price warnings above");
     browser.press("Roll back to this version");
@@ -124,7 +126,7 @@ fn a_cap_is_changed_in_the_contact_policy() {
     let sample = Sample::start();
     let browser = Browser::start(sample.client.server());
     browser.open("/console/settings/contact-policy");
-    browser.look_over("contact-policy");
+    browser.check_page("contact-policy");
     browser.press_in("SMS week", "Edit");
     assert!(!browser.text().contains("c.channel"));
     browser.fill("At most", "3");

@@ -16,7 +16,7 @@ fn an_operator_finds_rejected_events_and_pauses_sending() {
     browser.press("Live events");
     browser.see("shop.unheard.of");
     browser.see("Declare the type under");
-    browser.picture("events");
+    browser.screenshot("events");
     let csv = client.get("/console/operations/events?csv=events");
     assert!(String::from_utf8_lossy(&csv.body).contains("shop.unheard.of,'=w-1,"), "{csv}");
     browser.fill("Customer id", "c-2");
@@ -29,13 +29,13 @@ fn an_operator_finds_rejected_events_and_pauses_sending() {
     browser.press("Pause sending");
     assert_eq!(browser.error_at("Reason"), "This field is required.");
     assert_eq!(browser.value("What to pause"), "channel:sms");
-    browser.look_over("pause-error");
+    browser.check_page("pause-error");
     browser.fill("Reason", "the texts are wrong <b>");
     browser.press("Pause sending");
     browser.see("Sending by SMS is paused");
     browser.see("the texts are wrong <b>");
     assert_eq!(client.get("/v1/holds").ok()["holds"][0]["hold"], "channel:sms");
-    browser.look_over("operations");
+    browser.check_page("operations");
 
     browser.press("Resume");
     browser.see("Sending has resumed");
@@ -52,7 +52,7 @@ fn counts_do_not_displace_recent_changes() {
     }
     let operations = |query: &str| {
         let page = client.get(&format!("/v1/audit{query}")).ok();
-        Vec::from_iter(page["entries"].as_array().expect("a list").iter().map(|one| one["what"].clone()))
+        Vec::from_iter(page["entries"].as_array().expect("a list").iter().map(|entry| entry["what"].clone()))
     };
     assert_eq!(operations("?limit=10"), vec![json!("countReach"); 10]);
     assert_eq!(operations("?limit=1&changes=true"), [json!("holdSending")]);

@@ -16,9 +16,9 @@ fn the_console_works_on_a_phone() {
     browser.open("/");
     for item in MENU.split(' ') {
         browser.go(item);
-        assert_eq!(browser.place(), format!("/console/{}", item.to_lowercase()));
+        assert_eq!(browser.current_path(), format!("/console/{}", item.to_lowercase()));
         assert_eq!(browser.run("return document.documentElement.scrollWidth"), 390, "{item} is too wide");
-        browser.picture(&item.to_lowercase());
+        browser.screenshot(&item.to_lowercase());
     }
 
     browser.press("Pause sending");
@@ -35,5 +35,5 @@ fn the_console_works_on_a_phone() {
     browser.press("Search");
     let csv = browser.download("Download CSV");
     assert!(csv.contains("Frequent traveller,") && !csv.contains("Sunday rolls"), "{csv}");
-    browser.look_over("offers-searched");
+    browser.check_page("offers-searched");
 }

@@ -150,7 +150,7 @@ fn a_director_finds_what_the_programme_earned_last_month_and_exports_it() {
     browser.see("more than they would have without it");
     let whole = site.net_value.round() as u64;
     browser.see(&format!("{},{:03}", whole / 1_000, whole % 1_000));
-    browser.look_over("home");
+    browser.check_page("home");
 
     let csv = browser.download("Export CSV");
     let overview: Json = site.client.get("/v1/overview?period=2031-02").ok();
@@ -172,11 +172,11 @@ fn a_director_finds_what_the_programme_earned_last_month_and_exports_it() {
     browser.see("more than they would have without it");
     let shown = browser.text();
     assert!(!shown.contains("confidence interval") && !shown.contains("Inconclusive"), "{shown}");
-    browser.picture("report-folded");
+    browser.screenshot("report-folded");
     browser.press("Lift by metric");
     browser.press("How it adds up");
     browser.see("confidence interval");
-    browser.look_over("report");
+    browser.check_page("report");
 }
 
 #[test]
@@ -201,7 +201,7 @@ fn a_marketer_tests_texts_reads_the_result_and_keeps_the_winner() {
     browser.choose("Stop automatically", "Never");
     browser.press("Review");
     browser.see("aeg");
-    browser.look_over("experiment-new");
+    browser.check_page("experiment-new");
     browser.fill_in("Variant 1", "Body", "Short");
     browser.press("Review");
     browser.press("Publish");
@@ -234,7 +234,7 @@ fn a_marketer_tests_texts_reads_the_result_and_keeps_the_winner() {
     browser.press("Shorter text");
     browser.see("Variant 1 is better");
     browser.see("Harmed Leaving: +100.0 pp in Variant 2");
-    browser.look_over("experiment");
+    browser.check_page("experiment");
     browser.press("Use the winner");
     browser.press("Publish");
     browser.see("Now the offer's text");

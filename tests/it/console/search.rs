@@ -32,17 +32,17 @@ fn one_box_finds_an_offer_a_campaign_and_a_customer() {
         search(words);
         browser.see("Search for");
         browser.press(found);
-        assert_eq!(browser.place(), path);
+        assert_eq!(browser.current_path(), path);
     }
     search("roaming");
     browser.see("5 more");
-    browser.look_over("search");
+    browser.check_page("search");
 
     browser.open("/console/audiences/new");
     browser.click("#f-offer");
     browser.fill("Filter the list", "gb 2");
     browser.see("8 of 26 entries");
-    browser.picture("picker");
+    browser.screenshot("picker");
     browser.fill("Filter the list", &format!("23{ENTER}"));
     assert_eq!(browser.value("Offer"), "o-23");
 }

@@ -27,9 +27,9 @@ fn open_new(browser: &Browser, list: &str, noun: &str) {
 }
 
 /// Publishes the form, whose review has these words.
-fn publish(browser: &Browser, words: &[&str]) {
+fn publish(browser: &Browser, expected: &[&str]) {
     browser.press("Review");
-    words.iter().for_each(|words| browser.see(words));
+    expected.iter().for_each(|words| browser.see(words));
     browser.press("Publish");
     browser.see("Published: ");
 }
@@ -49,7 +49,7 @@ fn connect_relay(browser: &Browser, relay: &Relay) {
     browser.press("Test connection");
     browser.see("The connection works");
     assert_eq!(browser.value("If delivery is in doubt"), "", "the default depends on the kind");
-    browser.look_over("settings-smtp");
+    browser.check_page("settings-smtp");
     publish(browser, &["New channel: E-mail", "Type Mail relay (SMTP)", "Sender Telco <news@telco.example>"]);
 }
 
@@ -62,7 +62,7 @@ fn a_partner_is_added_and_gets_a_token() {
     browser.press("New partner");
     browser.fill("Name", "Bean There");
     browser.tick("<b>age</b>");
-    browser.look_over("settings-partner");
+    browser.check_page("settings-partner");
     publish(&browser, &["Attributes that it may use <b>age</b>"]);
     assert_eq!(item(&client, "partners/bean-there")["tags"], json!(["age"]));
 
@@ -70,7 +70,7 @@ fn a_partner_is_added_and_gets_a_token() {
     browser.fill("Name", "<i>Bea</i>");
     browser.press("Create token");
     browser.see("only to <i>Bea</i>");
-    browser.picture("token-created");
+    browser.screenshot("token-created");
     let text = browser.text();
     let token = text.split_whitespace().find(|word| word.starts_with("rapport_")).expect("a token");
     let status =
@@ -78,7 +78,7 @@ fn a_partner_is_added_and_gets_a_token() {
     assert_eq!([status("/v1/proposals/bean-there/offers"), status("/v1/playbooks")], [200, 403]);
 
     browser.press("Access tokens");
-    browser.picture("tokens");
+    browser.screenshot("tokens");
     browser.press_in("<i>Bea</i>", "Revoke");
     browser.press("Revoke");
     browser.see("The token is revoked");
@@ -87,7 +87,7 @@ fn a_partner_is_added_and_gets_a_token() {
 
 #[test]
 #[ignore = "needs browser, --long"]
-fn a_cap_quiet_hours_and_a_rest_after_rejections_are_set() {
+fn cap_quiet_hours_and_suppression_can_be_set() {
     let (_node, client, _gateway) = start(PLAYBOOK);
     let browser = Browser::start(client.server());
     browser.open("/");
@@ -99,7 +99,7 @@ fn a_cap_quiet_hours_and_a_rest_after_rejections_are_set() {
     browser.press("Review");
     assert!(browser.error_at("Within").contains("7 days"));
     browser.fill("Within", "7 days");
-    browser.look_over("settings-cap");
+    browser.check_page("settings-cap");
     publish(&browser, &["At most 3 Within 7 days Channels SMS Purposes Marketing"]);
     let rule = "c.channel == 'sms' && c.purpose == 'marketing'";
     assert_eq!(
@@ -110,7 +110,7 @@ fn a_cap_quiet_hours_and_a_rest_after_rejections_are_set() {
     browser.press("New quiet hours");
     browser.fill("From", "21:00");
     browser.fill("Until", "7:30");
-    browser.look_over("settings-quiet-hours");
+    browser.check_page("settings-quiet-hours");
     publish(&browser, &["From 21:00 Until 07:30"]);
     assert_eq!(item(&client, "quiet_hours/quiet_hours")["entries"][0]["local"], json!(["21:00-07:30"]));
 
@@ -118,7 +118,7 @@ fn a_cap_quiet_hours_and_a_rest_after_rejections_are_set() {
     browser.fill("Number of times", "2");
     browser.choose("Suppress", "All offers");
     browser.fill("Duration", "30 days");
-    browser.look_over("settings-suppression");
+    browser.check_page("settings-suppression");
     publish(&browser, &["Response Rejected Number of times 2"]);
     browser.press_in("Permanently", "Edit");
     browser.press("Remove");
@@ -133,10 +133,10 @@ fn a_cap_quiet_hours_and_a_rest_after_rejections_are_set() {
     browser.choose("Or per calendar", "Month");
     publish(&browser, &["Changed frequency cap: SMS week"]);
     assert_eq!(item(&client, "caps/sms-week")["window"], json!({"calendar": "month"}));
-    browser.look_over("settings-policy");
+    browser.check_page("settings-policy");
     browser.go("Operations");
     browser.see("Create frequency cap: SMS week (At most: 3; Within: 7 days; Channels: SMS");
-    browser.look_over("settings-recent-changes");
+    browser.check_page("settings-recent-changes");
 }
 
 #[test]
@@ -156,7 +156,7 @@ fn an_smsc_and_a_mail_relay_are_connected_tested_and_changed() {
     browser.choose("Recipient's address", "The attribute phone");
     browser.press("Test connection");
     browser.see("the SMSC refused the bind");
-    browser.look_over("settings-smpp");
+    browser.check_page("settings-smpp");
     smsc.command("/settings", &json!({"password": ""}));
     browser.press("Test connection");
     browser.see("the SMSC accepts the bind");
@@ -184,7 +184,7 @@ fn the_other_pages_of_settings_are_accessible_and_fit_a_phone() {
     for page in pages.split(' ') {
         browser.open(&format!("/console/settings/{page}"));
         assert_eq!(browser.run("return document.querySelectorAll('main b, .dialog').length"), 0, "{page}");
-        browser.look_over(&format!("settings-{}", page.replace(['/', '?', '='], "-")));
+        browser.check_page(&format!("settings-{}", page.replace(['/', '?', '='], "-")));
     }
 }
 
@@ -289,11 +289,11 @@ fn an_empty_node_leads_to_the_result_of_a_mail_campaign() {
     let event = json!({"specversion": "1.0", "id": "1", "source": "shop", "type": "topped.up", "subject": customer, "data": {"amount": 9}});
     client.send_event(&event);
     assert_eq!(client.value(&customer, "top_ups").as_f64(), Some(9.0));
-    let page = browser.place();
+    let page = browser.current_path();
     until("the outcome's worth in the result", || {
         browser.open(&page);
         browser.text().contains("EUR\u{a0}5.00").then_some(())
     });
     browser.see(&format!("Sent {sent}"));
-    browser.look_over("settings-first-result");
+    browser.check_page("settings-first-result");
 }

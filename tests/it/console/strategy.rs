@@ -80,11 +80,11 @@ fn a_strategist_switches_the_kpi_and_sees_what_would_change_before_publishing() 
     browser.open("/console/settings");
     browser.press("Strategy");
     browser.fill("Growth", "100");
-    browser.look_over("strategy");
+    browser.check_page("strategy");
     browser.press("See what would change");
     browser.see("360 logged decisions");
     browser.see("Better");
-    browser.picture("what-if-lever");
+    browser.screenshot("what-if-lever");
 
     browser.press("Adjust");
     assert_eq!(browser.value("Growth"), "100");
@@ -103,11 +103,11 @@ fn a_strategist_switches_the_kpi_and_sees_what_would_change_before_publishing() 
         browser.see(figure);
     }
     browser.see("<script>Line");
-    browser.look_over("what-if");
+    browser.check_page("what-if");
     assert_eq!(item(&client, "kpi/kpi")["active"], "clv");
 
     browser.press("Review");
-    browser.picture("strategy-review");
+    browser.screenshot("strategy-review");
     browser.press("Publish");
     browser.see("Switch the KPI to Contracts");
     assert_eq!((browser.value("Growth"), browser.value("<script>Line")), ("100".into(), "5.5".into()));

@@ -29,7 +29,7 @@ fn an_unknown_column_becomes_an_attribute_and_defines_an_audience() {
     browser.choose("Loyalty points", "New attribute: number with decimals");
     browser.choose("Mobile", "Skip this column");
     browser.choose("<b>Note", "Skip this column");
-    browser.look_over("upload-columns");
+    browser.check_page("upload-columns");
     browser.press("Import");
     browser.see("is 2.345 or 2345");
     browser.choose("Number format", "1.234,56");
@@ -38,7 +38,7 @@ fn an_unknown_column_becomes_an_attribute_and_defines_an_audience() {
     assert_eq!(client.get("/v1/customers").ok()["count"], 0);
     browser.press("Publish");
     browser.see("2 rows applied, 0 unchanged, 0 rejected. 2 customers created");
-    browser.look_over("upload-result");
+    browser.check_page("upload-result");
     assert_eq!(client.value("c-1", "age"), 40);
     assert_eq!(client.value("c-1", "loyalty_points").as_f64(), Some(2_345.0));
     assert_eq!(client.get("/v1/customers/%2B254712345679/matches").ok()["customers"], json!(["c-1"]));

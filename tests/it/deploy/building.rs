@@ -38,7 +38,7 @@ fn build_small(training: &str) -> (TempDir, Output) {
     (dir, built)
 }
 
-fn said(output: &Output) -> String {
+fn output_text(output: &Output) -> String {
     String::from_utf8_lossy(&output.stderr).into_owned()
 }
 
@@ -50,7 +50,11 @@ fn is_empty(dir: &Path) -> bool {
 #[ignore = "needs llvm-tools, --long"]
 fn a_pgo_build_uses_the_profile_and_build_options_and_is_not_instrumented() {
     let (dir, built) = build_small(r#""$1" > trained"#);
-    assert!(built.status.success() && said(&built).contains("-Cprofile-use="), "{}", said(&built));
+    assert!(
+        built.status.success() && output_text(&built).contains("-Cprofile-use="),
+        "{}",
+        output_text(&built)
+    );
     assert_eq!(fs::read_to_string(dir.path().join("trained")).unwrap(), "true true");
     let elsewhere = tempfile::tempdir().unwrap();
     let ran = Command::new(dir.path().join("target/dist/small")).current_dir(&elsewhere).output().unwrap();
@@ -80,6 +84,6 @@ fn the_training_stays_away_from_the_builders_own_store_and_leaves_nothing() {
         .current_dir(&temporary)
         .output()
         .unwrap();
-    assert!(trained.status.success(), "{}", said(&trained));
+    assert!(trained.status.success(), "{}", output_text(&trained));
     assert!(is_empty(temporary.path()));
 }

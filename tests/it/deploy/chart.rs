@@ -1,7 +1,8 @@
 //! The Helm chart: what it starts takes its flags and variables.
 
 use super::{
-    check_flags, check_join, check_variables, deploy, first_node, run_tool, text, words_in, words_under,
+    arguments_in_file, arguments_in_text, check_flags, check_join, check_variables, deploy, first_node,
+    run_tool, text,
 };
 use node::NodeOptions;
 use std::process::Command;
@@ -24,7 +25,7 @@ fn template(values: &[&str]) -> String {
 fn chart_and_image_have_the_version_of_the_program() {
     let version = env!("CARGO_PKG_VERSION");
     for key in ["version", "appVersion"] {
-        assert_eq!(words_under("helm/rapport/Chart.yaml", key), [[version]]);
+        assert_eq!(arguments_in_file("helm/rapport/Chart.yaml", key), [[version]]);
     }
     assert!(text("Dockerfile").contains(&format!("-t rapport:{version} ")), "it is built under that name");
 }
@@ -33,11 +34,15 @@ fn chart_and_image_have_the_version_of_the_program() {
 #[ignore = "needs helm"]
 fn the_chart_migrates_the_schema_and_starts_nodes_that_find_each_other() {
     let objects = template(&[]);
-    let lines = words_in(&objects, "args");
+    let lines = arguments_in_text(&objects, "args");
     assert_eq!(check_flags(&lines), 4, "{lines:?}");
     let image = format!("rapport:{}", env!("CARGO_PKG_VERSION"));
-    assert_eq!(words_in(&objects, "image"), vec![vec![image]; 4], "nodes have the program that migrates");
-    let values = words_in(&objects, "value").concat();
+    assert_eq!(
+        arguments_in_text(&objects, "image"),
+        vec![vec![image]; 4],
+        "nodes have the program that migrates"
+    );
+    let values = arguments_in_text(&objects, "value").concat();
     let address = values.iter().find(|value| value.contains("$(RAPPORT_NODE_ID)")).expect("each has its own");
     check_join("the chart", &first_node(&lines, address.replace("$(RAPPORT_NODE_ID)", "rapport-0")));
 }
@@ -113,7 +118,7 @@ fn values_reach_the_nodes_and_lint_finds_nothing() {
 fn a_node_accepts_every_option_and_reads_its_secrets_from_mounted_files() {
     // `--authority` reads its file even before `--help`.
     let objects = template(&[ALL_VALUES, "--set=secrets.httpAuthority="]);
-    assert_eq!(check_flags(&words_in(&objects, "args")), 4);
+    assert_eq!(check_flags(&arguments_in_text(&objects, "args")), 4);
     let nodes = template(&[ALL_VALUES, "--show-only=templates/nodes.yaml"]);
     check_variables(&nodes);
     let variables = nodes.lines().filter_map(|line| {
@@ -129,7 +134,7 @@ fn a_node_accepts_every_option_and_reads_its_secrets_from_mounted_files() {
             && options.journal_key_file.is_some()
             && options.oidc_client_secret_file.is_some()
     );
-    let mounts = words_in(&nodes, "mountPath").concat();
+    let mounts = arguments_in_text(&nodes, "mountPath").concat();
     for file in options.protected_paths() {
         assert!(mounts.iter().any(|mount| file.starts_with(mount)), "{} is not mounted", file.display());
     }
@@ -164,8 +169,8 @@ fn no_secret_appears_in_the_rendered_chart() {
 fn only_a_rollback_or_the_override_skips_the_quorum_check() {
     for (force, expected) in [("rollout.force=false", [false, true]), ("rollout.force=true", [true, true])] {
         let hooks = template(&["--set", force, "--set=replicas=4", "--show-only=templates/rollout.yaml"]);
-        assert_eq!(words_in(&hooks, "helm.sh/hook"), [["pre-upgrade"], ["pre-rollback"]]);
-        let lines = Vec::from_iter(words_in(&hooks, "args").iter().map(|line| line.join(" ")));
+        assert_eq!(arguments_in_text(&hooks, "helm.sh/hook"), [["pre-upgrade"], ["pre-rollback"]]);
+        let lines = Vec::from_iter(arguments_in_text(&hooks, "args").iter().map(|line| line.join(" ")));
         assert!(lines.iter().all(|line| line.contains("--prefix=rapport- --replicas=4")), "{lines:?}");
         assert_eq!(Vec::from_iter(lines.iter().map(|line| line.contains("--force"))), expected);
     }

@@ -59,7 +59,7 @@ fn three_empty_machines_decide_after_ten_commands_and_keep_their_options_when_up
         .env("DPKG_DEB_COMPRESSOR_TYPE", "none")
         .output()
         .unwrap();
-    let said = [&ran.stdout, &ran.stderr].map(|said| String::from_utf8_lossy(said)).concat();
-    assert!(ran.status.success(), "{said}");
-    assert!(said.contains(r#""decision_id":"#) && said.contains(r#""rank":1"#), "{said}");
+    let output = [&ran.stdout, &ran.stderr].map(|bytes| String::from_utf8_lossy(bytes)).concat();
+    assert!(ran.status.success(), "{output}");
+    assert!(output.contains(r#""decision_id":"#) && output.contains(r#""rank":1"#), "{output}");
 }

@@ -1,6 +1,6 @@
 //! Alert rules and the dashboard reference existing metrics and runbook pages. promtool checks that the alerts fire.
 
-use super::{deploy, run_tool, text, words_under};
+use super::{arguments_in_file, deploy, run_tool, text};
 use crate::docs::link_resolves;
 use serde_json::{Value, json};
 use std::collections::BTreeSet;
@@ -27,15 +27,15 @@ fn alerts_and_dashboard_ask_for_metrics_that_exist() {
 }
 
 #[test]
-fn every_alert_says_what_it_means_and_leads_to_a_page_that_is_there() {
-    let count = words_under(ALERTS, "alert").len();
+fn every_alert_has_a_description_and_an_existing_runbook() {
+    let count = arguments_in_file(ALERTS, "alert").len();
     for key in ["summary", "description", "severity", "runbook_url"] {
-        assert_eq!(words_under(ALERTS, key).len(), count, "{key}");
+        assert_eq!(arguments_in_file(ALERTS, key).len(), count, "{key}");
     }
-    for severity in words_under(ALERTS, "severity").concat() {
+    for severity in arguments_in_file(ALERTS, "severity").concat() {
         assert!(["page", "ticket"].contains(&severity.as_str()), "{severity}");
     }
-    for page in words_under(ALERTS, "runbook_url").concat() {
+    for page in arguments_in_file(ALERTS, "runbook_url").concat() {
         assert!(link_resolves(&deploy("../README.md"), &page), "{page}");
     }
 }
@@ -43,14 +43,14 @@ fn every_alert_says_what_it_means_and_leads_to_a_page_that_is_there() {
 #[test]
 fn every_alert_has_a_test() {
     let tests = text("monitoring/alerts.test.yaml") + &text("monitoring/slow-alerts.test.yaml");
-    for alert in words_under(ALERTS, "alert").concat() {
+    for alert in arguments_in_file(ALERTS, "alert").concat() {
         assert!(tests.contains(&format!("alertname=\"{alert}\"")), "{alert}");
     }
 }
 
 #[test]
 #[ignore = "needs promtool"]
-fn alerts_fire_when_they_should_and_the_dashboard_asks_what_prometheus_understands() {
+fn alerts_fire_as_expected_and_dashboard_queries_are_valid() {
     run_tool("promtool", &["check", "rules", ALERTS]);
     run_tool(
         "promtool",

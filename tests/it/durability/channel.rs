@@ -16,7 +16,7 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 const DECISIONS: u32 = 6;
 
 /// The node's current address, and the totals of all channels.
-pub struct Desk {
+pub struct TrafficTarget {
     node: RwLock<Option<Client>>,
     closed: AtomicBool,
     /// Calls answered so far.
@@ -24,18 +24,18 @@ pub struct Desk {
 }
 
 /// Closes the desk when dropped.
-pub struct Closing<'a>(&'a Desk);
+pub struct CloseGuard<'a>(&'a TrafficTarget);
 
-impl Drop for Closing<'_> {
+impl Drop for CloseGuard<'_> {
     fn drop(&mut self) {
         self.0.closed.store(true, Ordering::Release);
     }
 }
 
-impl Desk {
+impl TrafficTarget {
     /// Open, with no node yet.
     pub fn new() -> Self {
-        Desk { node: RwLock::new(None), closed: AtomicBool::new(false), answers: AtomicU64::new(0) }
+        TrafficTarget { node: RwLock::new(None), closed: AtomicBool::new(false), answers: AtomicU64::new(0) }
     }
 
     /// The node is here from now on.
@@ -44,8 +44,8 @@ impl Desk {
     }
 
     /// The channels stop when the answer is dropped.
-    pub fn closing(&self) -> Closing<'_> {
-        Closing(self)
+    pub fn closing(&self) -> CloseGuard<'_> {
+        CloseGuard(self)
     }
 
     fn is_closed(&self) -> bool {
@@ -76,70 +76,70 @@ impl Desk {
 }
 
 /// Sends events for one customer after another, until the desk closes.
-pub fn events_of(pair: usize, desk: &Desk) -> BTreeMap<String, Ledger> {
-    let mut told: BTreeMap<String, Ledger> = BTreeMap::new();
+pub fn events_of(pair: usize, target: &TrafficTarget) -> BTreeMap<String, Ledger> {
+    let mut ledgers: BTreeMap<String, Ledger> = BTreeMap::new();
     for number in 0.. {
         let customer = customer(pair, number);
-        let ledger = told.entry(customer.clone()).or_default();
+        let ledger = ledgers.entry(customer.clone()).or_default();
         for place in 0..EVENTS_MAX {
-            if desk.is_closed() {
-                return told;
+            if target.is_closed() {
+                return ledgers;
             }
             ledger.events.insert(place, false);
-            if let Some(reply) = desk.call("POST", "/v1/events", &event(&customer, place)) {
+            if let Some(reply) = target.call("POST", "/v1/events", &event(&customer, place)) {
                 let answer = reply.json();
                 assert_eq!(answer["rejected"], json!([]), "{answer}");
                 ledger.events.insert(place, true);
             }
         }
     }
-    told
+    ledgers
 }
 
 /// Asks for messages to send, customer after customer, until the desk closes.
-pub fn decisions_of(pair: usize, desk: &Desk) -> BTreeMap<String, Ledger> {
-    let mut told: BTreeMap<String, Ledger> = BTreeMap::new();
+pub fn decisions_of(pair: usize, target: &TrafficTarget) -> BTreeMap<String, Ledger> {
+    let mut ledgers: BTreeMap<String, Ledger> = BTreeMap::new();
     for number in 0.. {
         let customer = customer(pair, number);
-        let ledger = told.entry(customer.clone()).or_default();
+        let ledger = ledgers.entry(customer.clone()).or_default();
         let consents = format!("/v1/customers/{customer}/consents");
-        if desk.call("PUT", &consents, &grants()).is_none() {
-            return told;
+        if target.call("PUT", &consents, &grants()).is_none() {
+            return ledgers;
         }
         for request in 0..DECISIONS {
-            if desk.is_closed() {
-                return told;
+            if target.is_closed() {
+                return ledgers;
             }
             let request = format!("r{request}");
             ledger.decisions.insert(request.clone(), None);
-            let reply = desk.call("POST", &decisions_path(&customer), &question(&request));
+            let reply = target.call("POST", &decisions_path(&customer), &decision_body(&request));
             ledger.decisions.insert(request, reply.map(|reply| reply.body));
         }
     }
-    told
+    ledgers
 }
 
 /// Says everything once more; now it has an answer.
-pub fn say_again(client: &Client, customer: &str, ledger: &Ledger) -> Ledger {
-    let mut said = ledger.clone();
-    for (place, acknowledged) in &mut said.events {
+pub fn resend_events(client: &Client, customer: &str, ledger: &Ledger) -> Ledger {
+    let mut resent = ledger.clone();
+    for (place, acknowledged) in &mut resent.events {
         let counts = client.send_event(&event(customer, *place));
         assert_eq!(counts.accepted + counts.duplicate, 1);
         assert!(!*acknowledged || counts.duplicate == 1, "{customer}: acknowledged event {place} is news");
         *acknowledged = true;
     }
-    for (request, answer) in &mut said.decisions {
-        let reply = client.decide(customer, &question(request));
+    for (request, answer) in &mut resent.decisions {
+        let reply = client.decide(customer, &decision_body(request));
         assert_eq!(reply.status, 200, "{reply}");
         answer.get_or_insert(reply.body);
     }
-    said
+    resent
 }
 
 /// The answers to requests that were answered before.
-pub fn ask_again(client: &Client, customer: &str, ledger: &Ledger) -> BTreeMap<String, Vec<u8>> {
+pub fn repeat_requests(client: &Client, customer: &str, ledger: &Ledger) -> BTreeMap<String, Vec<u8>> {
     let answered = ledger.decisions.iter().filter(|(_, answer)| answer.is_some());
-    let ask = |request: &String| (request.clone(), client.decide(customer, &question(request)).body);
+    let ask = |request: &String| (request.clone(), client.decide(customer, &decision_body(request)).body);
     answered.map(|(request, _)| ask(request)).collect()
 }
 
@@ -152,12 +152,12 @@ fn decisions_path(customer: &str) -> String {
 }
 
 /// Adds 16 to the power of its place: how often it was applied can be read from the sum.
-fn event(customer: &str, place: u32) -> Json {
-    json!({"specversion": "1.0", "id": format!("e{place}"), "source": "/durability", "type": "test.ledger",
-           "subject": customer, "data": {"n": 16u64.pow(place)}})
+fn event(customer: &str, sequence: u32) -> Json {
+    json!({"specversion": "1.0", "id": format!("e{sequence}"), "source": "/durability", "type": "test.ledger",
+           "subject": customer, "data": {"n": 16u64.pow(sequence)}})
 }
 
 /// Asks for one message, which reserves a contact while the cap allows it.
-pub fn question(request: &str) -> Json {
+pub fn decision_body(request: &str) -> Json {
     json!({"channel": "sms", "direction": "outbound", "purpose": "marketing", "request_id": request})
 }

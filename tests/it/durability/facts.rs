@@ -32,7 +32,7 @@ pub fn assert_facts_equal_views<'a>(client: &Client, customers: impl Iterator<It
     let facts = all_facts(client);
     let ids: BTreeSet<&str> = facts.iter().filter_map(|fact| fact["id"].as_str()).collect();
     assert_eq!(ids.len(), facts.len(), "a fact was told twice");
-    let mut told: BTreeMap<(&str, &str), Vec<&str>> = BTreeMap::new();
+    let mut ids_by_kind: BTreeMap<(&str, &str), Vec<&str>> = BTreeMap::new();
     let mut last_decisions: BTreeMap<&str, &str> = BTreeMap::new();
     for fact in &facts {
         let text = |value: &'_ Json| value.as_str().map(str::len).is_some();
@@ -49,7 +49,7 @@ pub fn assert_facts_equal_views<'a>(client: &Client, customers: impl Iterator<It
             assert!(before.is_none_or(|before| before <= time), "out of order: {before:?} before {fact}");
         }
         let key = (fact["subject"].as_str().expect("text"), fact["type"].as_str().expect("text"));
-        told.entry(key).or_default().push(id.as_str().expect("an id"));
+        ids_by_kind.entry(key).or_default().push(id.as_str().expect("an id"));
     }
     let mut complaints = Vec::new();
     for customer in customers {
@@ -58,11 +58,12 @@ pub fn assert_facts_equal_views<'a>(client: &Client, customers: impl Iterator<It
             ("rapport.contact", "contact_id", client.contacts(customer)),
         ] {
             let mut seen: Vec<&str> = rows.iter().filter_map(|row| row[id].as_str()).collect();
-            let mut told = told.get(&(customer.as_str(), kind)).cloned().unwrap_or_default();
+            let mut fact_ids = ids_by_kind.get(&(customer.as_str(), kind)).cloned().unwrap_or_default();
             seen.sort_unstable();
-            told.sort_unstable();
-            if seen != told {
-                complaints.push(format!("{customer}: {kind}: told {told:?}, and the customer has {seen:?}"));
+            fact_ids.sort_unstable();
+            if seen != fact_ids {
+                complaints
+                    .push(format!("{customer}: {kind}: told {fact_ids:?}, and the customer has {seen:?}"));
             }
         }
     }

@@ -48,14 +48,14 @@ impl Ledger {
 }
 
 /// What is lost, doubled or too much; nothing, if all is well.
-pub fn complaints(customer: &str, ledger: &Ledger, found: &Found) -> Vec<String> {
-    let mut complaints = of_events(ledger, found);
-    complaints.extend(of_decisions(ledger, found));
-    complaints.extend(of_caps(found));
+pub fn violations(customer: &str, ledger: &Ledger, found: &Found) -> Vec<String> {
+    let mut complaints = event_violations(ledger, found);
+    complaints.extend(decision_violations(ledger, found));
+    complaints.extend(cap_violations(found));
     complaints.into_iter().map(|complaint| format!("{customer}: {complaint}")).collect()
 }
 
-fn of_events(ledger: &Ledger, found: &Found) -> Vec<String> {
+fn event_violations(ledger: &Ledger, found: &Found) -> Vec<String> {
     let times = |event: u32| (found.applied >> (4 * event)) & 0xf;
     let mut complaints = Vec::new();
     for (event, acknowledged) in &ledger.events {
@@ -72,7 +72,7 @@ fn of_events(ledger: &Ledger, found: &Found) -> Vec<String> {
     complaints
 }
 
-fn of_decisions(ledger: &Ledger, found: &Found) -> Vec<String> {
+fn decision_violations(ledger: &Ledger, found: &Found) -> Vec<String> {
     let mut complaints = Vec::new();
     let mut promised = BTreeSet::new();
     let mut open = 0;
@@ -107,14 +107,14 @@ fn of_decisions(ledger: &Ledger, found: &Found) -> Vec<String> {
 }
 
 /// The tests' playbook allows four contacts in 30 days.
-fn of_caps(found: &Found) -> Vec<String> {
+fn cap_violations(found: &Found) -> Vec<String> {
     let count = found.contacts.len();
     (count > 4).then(|| format!("{count} marketing contacts")).into_iter().collect()
 }
 
 /// The contact that an answer reserved.
-fn contact_of(answer: &[u8]) -> Option<String> {
-    let decision: Json = serde_json::from_slice(answer).expect("an answer is JSON");
+fn contact_of(response: &[u8]) -> Option<String> {
+    let decision: Json = serde_json::from_slice(response).expect("an answer is JSON");
     decision["items"][0]["contact_id"].as_str().map(str::to_owned)
 }
 
@@ -144,11 +144,11 @@ mod tests {
     }
 
     #[test]
-    fn what_was_lost_doubled_or_too_much_is_seen() {
+    fn detects_losses_duplicates_and_exceeded_caps() {
         let check = |change: &dyn Fn(&mut Found), expected: &[&str]| {
             let mut found = found();
             change(&mut found);
-            assert_eq!(complaints("c", &ledger(), &found), expected);
+            assert_eq!(violations("c", &ledger(), &found), expected);
         };
         let contact = |id: &str| id.to_owned();
         check(&|_| {}, &[]);

@@ -39,5 +39,5 @@ fn model_cards_for_web_pages_have_plain_words_and_charts() {
     browser.press_in("Personalised model", "It uses 1 attribute");
     browser.see("Not used: private 1 attribute");
     browser.see("Not used: too little data unset");
-    browser.look_over("model-cards");
+    browser.check_page("model-cards");
 }

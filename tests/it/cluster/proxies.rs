@@ -29,20 +29,20 @@ impl Cuts {
         self.0.lock().unwrap().clear();
     }
 
-    fn are_apart(&self, one: &str, other: &str) -> bool {
+    fn are_apart(&self, left: &str, right: &str) -> bool {
         let groups = self.0.lock().unwrap();
-        groups.get(one).unwrap_or(&0) != groups.get(other).unwrap_or(&0)
+        groups.get(left).unwrap_or(&0) != groups.get(right).unwrap_or(&0)
     }
 }
 
 /// The way to one node. Its threads end with the test's process.
-pub struct Wire {
+pub struct PeerProxy {
     address: String,
 }
 
-impl Wire {
+impl PeerProxy {
     /// A way to the node of this name, which listens at `peer`.
-    pub fn to(name: &'static str, peer: &str, cuts: &Arc<Cuts>) -> Wire {
+    pub fn start(name: &'static str, peer: &str, cuts: &Arc<Cuts>) -> PeerProxy {
         let listener = TcpListener::bind("127.0.0.1:0").unwrap();
         let address = listener.local_addr().unwrap().to_string();
         let (peer, cuts) = (peer.to_owned(), Arc::clone(cuts));
@@ -55,7 +55,7 @@ impl Wire {
                 });
             }
         });
-        Wire { address }
+        PeerProxy { address }
     }
 
     /// Where it begins.
@@ -67,7 +67,7 @@ impl Wire {
 fn connect(mut caller: TcpStream, peer: &str, name: &'static str, cuts: &Arc<Cuts>) -> std::io::Result<()> {
     caller.set_nodelay(true)?;
     let hello = first_frame(&mut caller)?;
-    let from = speaker(&hello).ok_or(std::io::ErrorKind::InvalidData)?;
+    let from = sender_name(&hello).ok_or(std::io::ErrorKind::InvalidData)?;
     if cuts.are_apart(&from, name) {
         // Nobody answers, until the caller has had enough.
         let _ = std::io::copy(&mut caller, &mut std::io::sink());
@@ -84,15 +84,15 @@ fn connect(mut caller: TcpStream, peer: &str, name: &'static str, cuts: &Arc<Cut
     };
     let other_way = spawn({
         let is_cut = is_cut.clone();
-        move || carry(back.0, back.1, is_cut)
+        move || forward(back.0, back.1, is_cut)
     });
-    carry(forth.0, forth.1, is_cut);
+    forward(forth.0, forth.1, is_cut);
     let _ = other_way.join();
     Ok(())
 }
 
 /// Carries bytes while the two reach each other; what was swallowed ends the connection as soon as they do again.
-fn carry(mut from: TcpStream, mut to: TcpStream, is_cut: impl Fn() -> bool) {
+fn forward(mut from: TcpStream, mut to: TcpStream, is_cut: impl Fn() -> bool) {
     let mut bytes = [0; 16 << 10];
     let mut swallowed = false;
     while let Ok(count) = from.read(&mut bytes)
@@ -125,7 +125,7 @@ fn first_frame(caller: &mut TcpStream) -> std::io::Result<Vec<u8>> {
 }
 
 /// The node's name in its greeting: a short MessagePack text behind the key `node`.
-fn speaker(hello: &[u8]) -> Option<String> {
+fn sender_name(hello: &[u8]) -> Option<String> {
     const KEY: &[u8] = b"\xa4node";
     let at = hello.windows(KEY.len()).position(|window| window == KEY)? + KEY.len();
     let length = usize::from(*hello.get(at)? & 0x1f);
@@ -134,9 +134,12 @@ fn speaker(hello: &[u8]) -> Option<String> {
 }
 
 #[test]
-fn a_caller_is_known_by_its_greeting_and_apart_from_other_groups() {
-    assert_eq!(speaker(b"\0\0\0\x1e\x81\xa5Hello\x82\xa8protocol\x01\xa4node\xa2n2").as_deref(), Some("n2"));
-    assert_eq!(speaker(b"\0\0\0\x01\xa4nod"), None);
+fn peer_is_identified_by_its_handshake_and_isolated_from_other_groups() {
+    assert_eq!(
+        sender_name(b"\0\0\0\x1e\x81\xa5Hello\x82\xa8protocol\x01\xa4node\xa2n2").as_deref(),
+        Some("n2")
+    );
+    assert_eq!(sender_name(b"\0\0\0\x01\xa4nod"), None);
     let cuts = Cuts::default();
     assert!(!cuts.are_apart("a", "b"));
     cuts.isolate(&["a", "b"]);

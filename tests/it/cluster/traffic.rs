@@ -1,7 +1,7 @@
 //! Simulated channels that call a cluster continuously and record the responses. Each has its own customer, and all share one
 //! more.
 
-use crate::durability::question;
+use crate::durability::decision_body;
 use crate::harness::client::{counts, grants};
 use crate::harness::wait::{Deadline, until};
 use crate::harness::{Client, Node, event};
@@ -26,14 +26,14 @@ const PATIENCE_S: u64 = 180;
 const IMPORT_PAUSE: Duration = Duration::from_millis(200);
 
 /// The channels.
-pub struct Crowd {
+pub struct Traffic {
     shared: Arc<Shared>,
     channels: Vec<JoinHandle<Channel>>,
 }
 
 struct Shared {
     /// The nodes by their places.
-    seats: Mutex<Vec<Seat>>,
+    seats: Mutex<Vec<TargetNode>>,
     answers: AtomicU64,
     stop: AtomicBool,
     failures: Mutex<Vec<String>>,
@@ -42,7 +42,7 @@ struct Shared {
 }
 
 /// A node that may be asked, or may not.
-struct Seat {
+struct TargetNode {
     client: Client,
     is_asked: bool,
     in_flight: Arc<AtomicU64>,
@@ -63,16 +63,16 @@ pub struct Observations {
     pub failures: Vec<String>,
 }
 
-impl Seat {
-    fn of(client: Client) -> Seat {
-        Seat { client, is_asked: true, in_flight: Arc::default() }
+impl TargetNode {
+    fn new(client: Client) -> TargetNode {
+        TargetNode { client, is_asked: true, in_flight: Arc::default() }
     }
 }
 
-impl Crowd {
+impl Traffic {
     /// Begins to talk.
-    pub fn begin<'a>(nodes: impl Iterator<Item = &'a Node>) -> Crowd {
-        let seats: Vec<Seat> = nodes.map(|node| Seat::of(node.client().clone())).collect();
+    pub fn begin<'a>(nodes: impl Iterator<Item = &'a Node>) -> Traffic {
+        let seats: Vec<TargetNode> = nodes.map(|node| TargetNode::new(node.client().clone())).collect();
         let first = seats[0].client.clone();
         let shared = Arc::new(Shared {
             seats: Mutex::new(seats),
@@ -86,13 +86,13 @@ impl Crowd {
             let customer = format!("crowd{n}");
             grant(&first, &customer);
             let shared = Arc::clone(&shared);
-            spawn(move || talk(&shared, customer, n))
+            spawn(move || run_channel(&shared, customer, n))
         };
-        Crowd { channels: (0..CHANNELS).map(channel).collect(), shared }
+        Traffic { channels: (0..CHANNELS).map(channel).collect(), shared }
     }
 
     /// Waits for so many more answers.
-    pub fn answers(&self, count: u64) {
+    pub fn wait_for_responses(&self, count: u64) {
         let enough = self.shared.answers.load(Ordering::Acquire) + count;
         let deadline = Deadline::after_s(PATIENCE_S);
         while self.shared.answers.load(Ordering::Acquire) < enough {
@@ -102,13 +102,13 @@ impl Crowd {
     }
 
     /// Takes a node out of rotation, as a load balancer would. Calls in flight continue.
-    pub fn avoids(&self, ix: usize) {
+    pub fn avoid_node(&self, ix: usize) {
         self.shared.seats.lock().unwrap()[ix].is_asked = false;
     }
 
     /// Takes a node out of rotation and drains its calls, before a planned stop.
-    pub fn leaves(&self, ix: usize) {
-        self.avoids(ix);
+    pub fn leave_node(&self, ix: usize) {
+        self.avoid_node(ix);
         let in_flight = Arc::clone(&self.shared.seats.lock().unwrap()[ix].in_flight);
         until("the node to answer what it has in hand", || {
             (in_flight.load(Ordering::Acquire) == 0).then_some(())
@@ -116,13 +116,13 @@ impl Crowd {
     }
 
     /// A node that is ready may be asked, at this place or a new one behind all others.
-    pub fn asks(&self, ix: usize, node: &Node) {
+    pub fn use_node(&self, ix: usize, node: &Node) {
         let client = node.client().clone();
         until("the node to be ready", || client.try_get("/readyz").ok().filter(|reply| reply.status == 200));
         let mut seats = self.shared.seats.lock().unwrap();
         match ix < seats.len() {
-            true => seats[ix] = Seat::of(client),
-            false => seats.push(Seat::of(client)),
+            true => seats[ix] = TargetNode::new(client),
+            false => seats.push(TargetNode::new(client)),
         }
     }
 
@@ -133,7 +133,7 @@ impl Crowd {
             let mut count = 0;
             while !shared.stop.load(Ordering::Acquire) {
                 let (lines, headers) = (batch(count), [("content-type", "application/x-ndjson")]);
-                asked(&shared, count, |node| {
+                call_until_ok(&shared, count, |node| {
                     let reply = node.try_send("POST", "/v1/imports/tags", &headers, lines.as_bytes());
                     let reply = reply.map_err(|error| error.to_string())?;
                     let is_applied = reply.status == 200 && reply.json()["applied"] == lines.lines().count();
@@ -172,11 +172,11 @@ impl Observations {
     /// Calls that failed though the store answered. A busy machine's store may fail to answer in time, of which the cluster can
     /// make nothing good; those failures say so.
     pub fn failures_of_the_cluster(&self) -> Vec<&String> {
-        let of_the_store = |told: &str| {
-            told.contains("the store is unavailable")
-                && ["timeout", "timed out", "took too long"].iter().any(|why| told.contains(why))
+        let is_store_failure = |failure: &str| {
+            failure.contains("the store is unavailable")
+                && ["timeout", "timed out", "took too long"].iter().any(|reason| failure.contains(reason))
         };
-        self.failures.iter().filter(|told| !of_the_store(told)).collect()
+        self.failures.iter().filter(|failure| !is_store_failure(failure)).collect()
     }
 
     /// Who was talked about.
@@ -219,13 +219,13 @@ fn grant(node: &Client, customer: &str) {
 }
 
 /// One event after the other: the next when this one is acknowledged.
-fn talk(shared: &Shared, customer: String, place: usize) -> Channel {
-    let mut told = Channel { customer, acknowledged: 0, promised: BTreeSet::new() };
+fn run_channel(shared: &Shared, customer: String, worker_ix: usize) -> Channel {
+    let mut channel = Channel { customer, acknowledged: 0, promised: BTreeSet::new() };
     while !shared.stop.load(Ordering::Acquire) {
-        let (customer, step) = (&told.customer, told.acknowledged + 1);
-        let turn = place + step as usize;
+        let (customer, step) = (&channel.customer, channel.acknowledged + 1);
+        let turn = worker_ix + step as usize;
         let body = event(&format!("e{step}"), customer, step);
-        asked(shared, turn, |node| {
+        call_until_ok(shared, turn, |node| {
             let reply = node.try_json("POST", "/v1/events", &body).map_err(|error| error.to_string())?;
             if reply.status != 200 {
                 return Err(reply.to_string());
@@ -240,20 +240,21 @@ fn talk(shared: &Shared, customer: String, place: usize) -> Channel {
         if step % CONTACT_EVERY == 0 {
             let promise = contact(shared, turn, customer, &format!("r{step}"));
             let promise_of_shared = contact(shared, turn + 1, SHARED, &format!("{customer}-{step}"));
-            told.promised.extend(promise);
+            channel.promised.extend(promise);
             shared.promised.lock().unwrap().extend(promise_of_shared);
         }
-        told.acknowledged = step;
+        channel.acknowledged = step;
         shared.answers.fetch_add(1, Ordering::AcqRel);
     }
-    told
+    channel
 }
 
 /// Wants a contact; its id if one was promised.
 fn contact(shared: &Shared, turn: usize, customer: &str, request: &str) -> Option<String> {
     let path = format!("/v1/customers/{customer}/decisions");
-    asked(shared, turn, |node| {
-        let reply = node.try_json("POST", &path, &question(request)).map_err(|error| error.to_string())?;
+    call_until_ok(shared, turn, |node| {
+        let reply =
+            node.try_json("POST", &path, &decision_body(request)).map_err(|error| error.to_string())?;
         if reply.status != 200 {
             return Err(reply.to_string());
         }
@@ -262,21 +263,21 @@ fn contact(shared: &Shared, turn: usize, customer: &str, request: &str) -> Optio
 }
 
 /// Asks nodes in turn until one answers; notes those that did not.
-fn asked<T>(shared: &Shared, turn: usize, mut ask: impl FnMut(&Client) -> Result<T, String>) -> T {
+fn call_until_ok<T>(shared: &Shared, turn: usize, mut call: impl FnMut(&Client) -> Result<T, String>) -> T {
     let deadline = Deadline::after_s(PATIENCE_S);
     for turn in turn.. {
         let (node, in_flight) = {
             let seats = shared.seats.lock().unwrap();
-            let there: Vec<&Seat> = seats.iter().filter(|seat| seat.is_asked).collect();
+            let there: Vec<&TargetNode> = seats.iter().filter(|seat| seat.is_asked).collect();
             let seat = there[turn % there.len()];
             seat.in_flight.fetch_add(1, Ordering::AcqRel);
             (seat.client.clone(), Arc::clone(&seat.in_flight))
         };
-        let answer = ask(&node);
+        let answer = call(&node);
         in_flight.fetch_sub(1, Ordering::AcqRel);
         match answer {
             Ok(answer) => return answer,
-            Err(why) => shared.failures.lock().unwrap().push(why),
+            Err(reason) => shared.failures.lock().unwrap().push(reason),
         }
         deadline.pause("a node to answer");
     }
