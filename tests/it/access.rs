@@ -2,7 +2,7 @@
 
 use crate::cluster::DEADLINE_MS;
 use crate::harness::binary::command;
-use crate::harness::{Home, Node, Said, event, until};
+use crate::harness::{CommandOutput, Home, Node, event, until};
 use crate::playbooks::variant;
 use crate::released_store::{embedded, versions};
 use crate::scylla::keyspace;
@@ -11,11 +11,11 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
 /// Runs `rapport` as somebody with a token.
-fn rapport_with(token: &str, args: &[&str]) -> Said {
+fn rapport_with(token: &str, args: &[&str]) -> CommandOutput {
     let output =
         command().args(args).env("RAPPORT_TOKEN", token).stdin(Stdio::null()).output().expect("rapport runs");
     let text = |bytes: Vec<u8>| String::from_utf8(bytes).expect("text");
-    Said {
+    CommandOutput {
         exit_code: output.status.code().expect("an end"),
         stdout: text(output.stdout),
         stderr: text(output.stderr),
@@ -29,13 +29,13 @@ fn create_token(admin: &str, node: &Node, role: &str) -> String {
 
 fn create_named_token(name: &str, admin: &str, node: &Node, role: &str) -> String {
     let create = ["access", "token", "create", "--name", name, "--role", role, "--server", node.server()];
-    rapport_with(admin, &create).done().stdout.trim().to_owned()
+    rapport_with(admin, &create).assert_success().stdout.trim().to_owned()
 }
 
 /// The audit, once a line has these words: an answer waits only a second for its entry to be stored.
 fn audit_with(args: &[&str], admin: &str, node: &Node) -> String {
     until(&format!("the audit to have {args:?}"), || {
-        let audit = rapport_with(admin, &["audit", "--server", node.server()]).done().stdout;
+        let audit = rapport_with(admin, &["audit", "--server", node.server()]).assert_success().stdout;
         let is_there = audit.lines().any(|line| args.iter().all(|word| line.contains(word)));
         is_there.then_some(audit)
     })
@@ -55,34 +55,36 @@ fn operator_issues_tokens_and_no_secret_is_logged() {
     let status = ["cluster", "status", "--server", node.server()];
     let refused = rapport_with("", &status);
     assert!(refused.exit_code == 1 && refused.stderr.contains("rapport access token create"), "{refused:?}");
-    rapport_with(&admin, &status).done();
+    rapport_with(&admin, &status).assert_success();
     let by_file = [&status[..], &["--token-file", file.to_str().unwrap()]].concat();
-    rapport_with("", &by_file).done();
+    rapport_with("", &by_file).assert_success();
 
     let ingest = create_token(&admin, &node, "ingest");
     let lines = home.path().join("events.ndjson");
     fs::write(&lines, event("e1", "ann", 1).to_string()).unwrap();
     let import = ["import", "events", lines.to_str().unwrap(), "--server", node.server()];
-    assert!(rapport_with(&ingest, &import).done().stdout.contains("1 accepted"));
+    assert!(rapport_with(&ingest, &import).assert_success().stdout.contains("1 accepted"));
     let show = ["customer", "show", "ann", "--server", node.server()];
     let refused = rapport_with(&ingest, &show);
     assert!(refused.exit_code == 1 && refused.stderr.contains("see_customer"), "{refused:?}");
 
     let list = ["access", "token", "list", "--json", "--server", node.server()];
-    let tokens = rapport_with(&admin, &list).done();
+    let tokens = rapport_with(&admin, &list).assert_success();
     assert!(!tokens.stdout.contains(&ingest) && !tokens.stdout.contains(&admin), "{tokens:?}");
     let all = tokens.json()["tokens"].as_array().unwrap().clone();
     let id = all.iter().find(|token| token["role"] == "ingest").unwrap()["id"].as_str().unwrap().to_owned();
-    let rotated = rapport_with(&admin, &["access", "token", "rotate", &id, "--server", node.server()]).done();
+    let rotated =
+        rapport_with(&admin, &["access", "token", "rotate", &id, "--server", node.server()]).assert_success();
     let next = rotated.stdout.trim();
-    rapport_with(&admin, &["access", "token", "revoke", &id, "--server", node.server()]).done();
+    rapport_with(&admin, &["access", "token", "revoke", &id, "--server", node.server()]).assert_success();
     assert_eq!(rapport_with(&ingest, &import).exit_code, 1, "it was revoked");
-    rapport_with(next, &[&import[..], &["--again"]].concat()).done();
+    rapport_with(next, &[&import[..], &["--again"]].concat()).assert_success();
 
     let audit = audit_with(&["revokeToken"], &admin, &node);
     assert!(audit.contains("createToken"), "{audit}");
     let out = home.path().join("audit.ndjson");
-    rapport_with(&admin, &["audit", "--out", out.to_str().unwrap(), "--server", node.server()]).done();
+    rapport_with(&admin, &["audit", "--out", out.to_str().unwrap(), "--server", node.server()])
+        .assert_success();
     let exported = fs::read_to_string(&out).unwrap();
     assert!(exported.lines().count() >= 3, "{exported}");
     let metrics =
@@ -100,7 +102,7 @@ fn enabling_authentication_on_an_existing_store_locks_nobody_out() {
     let home = embedded(&versions().pop().expect("a release"));
     let node = home.start();
     let status = ["cluster", "status", "--server", node.server()];
-    assert!(rapport_with("", &status).done().stdout.contains("rapport access close"));
+    assert!(rapport_with("", &status).assert_success().stdout.contains("rapport access close"));
     assert!(node.log().contains("rapport access close"), "{}", node.log());
     let close = ["access", "close", "--server", node.server()];
     let refused = rapport_with("", &close);
@@ -112,9 +114,9 @@ fn enabling_authentication_on_an_existing_store_locks_nobody_out() {
         node.client().send("GET", "/v1/cluster", &headers, b"").status
     };
     assert_eq!(proxied("of-somebody-else"), 200, "it may be meant for the proxy");
-    rapport_with(&admin, &close).done();
+    rapport_with(&admin, &close).assert_success();
     assert_eq!((proxied("of-somebody-else"), proxied(&admin)), (401, 200));
-    rapport_with("", &status).done();
+    rapport_with("", &status).assert_success();
 }
 
 /// With a shared CQL server, a change at one node applies at the other.
@@ -143,8 +145,9 @@ fn a_token_that_is_revoked_at_one_node_ends_at_the_other() {
     let first = home("n1", "");
     let first = first.start();
     let admin = fs::read_to_string(&file).unwrap().trim().to_owned();
-    let cluster =
-        rapport_with(&admin, &["cluster", "status", "--json", "--server", first.server()]).done().json();
+    let cluster = rapport_with(&admin, &["cluster", "status", "--json", "--server", first.server()])
+        .assert_success()
+        .json();
     let address = cluster["agreed"]["members"][0]["address"].as_str().expect("an address").to_owned();
     let second = home("n2", &address);
     let second = second.start();
@@ -161,15 +164,16 @@ fn a_token_that_is_revoked_at_one_node_ends_at_the_other() {
         assert_eq!(status(&second, &format!("c{number}")), 200);
     }
     let list = rapport_with(&admin, &["access", "token", "list", "--json", "--server", second.server()])
-        .done()
+        .assert_success()
         .json();
     let tokens = list["tokens"].as_array().unwrap();
     let id = tokens.iter().find(|token| token["role"] == "agent").unwrap()["id"].as_str().unwrap();
-    rapport_with(&admin, &["access", "token", "revoke", id, "--server", first.server()]).done();
+    rapport_with(&admin, &["access", "token", "revoke", id, "--server", first.server()]).assert_success();
     assert_eq!(status(&first, "ann"), 401);
     until("the other node to refuse the token", || (status(&second, "ann") == 401).then_some(()));
     until("the other node to tell of it in the audit", || {
-        let audit = rapport_with(&admin, &["audit", "--json", "--server", second.server()]).done().json();
+        let audit =
+            rapport_with(&admin, &["audit", "--json", "--server", second.server()]).assert_success().json();
         audit["entries"].as_array().unwrap().iter().any(|entry| entry["what"] == "revokeToken").then_some(())
     });
 }
@@ -194,7 +198,7 @@ fn callers_speak_tls_with_a_certificate_that_is_renewed_while_the_node_runs() {
         ("RAPPORT_HTTP_TLS_CERTIFICATE", certificate.to_str().unwrap()),
         ("RAPPORT_HTTP_TLS_KEY", key.to_str().unwrap()),
     ]);
-    let node = home.spawn().listening();
+    let node = home.spawn().until_listening();
     let server = node.server().replace("http://", "https://");
     let status = |authority: &Path| {
         let file = authority.join("authority.pem");
@@ -218,7 +222,7 @@ fn a_partner_proposes_its_own_offers_and_sees_nobody() {
     let playbook = "tags: [{id: age, type: int}, {id: debt, type: int}]\npartners: [{id: beans, tags: [age]}, {id: leaves}]\n\
                     offers: [{id: own, value: {clv: 5}}]\n";
     fs::write(dir.join("all.yaml"), playbook).unwrap();
-    let home = home.playing(dir.clone());
+    let home = home.with_playbook(dir.clone());
     let node = home.start();
     let admin = fs::read_to_string(&file).unwrap().trim().to_owned();
     let (beans, publisher) =
@@ -241,7 +245,7 @@ fn a_partner_proposes_its_own_offers_and_sees_nobody() {
     fs::write(&proposal, "# ours\noffers: [{id: tea, owner: \"partner:beans\", value: {clv: 2}}]\n").unwrap();
     let tea = proposal.to_str().unwrap();
 
-    let proposed = call(&beans, &["propose", "beans", tea]).done();
+    let proposed = call(&beans, &["propose", "beans", tea]).assert_success();
     assert!(proposed.stdout.starts_with("1 offers are proposed"), "{proposed:?}");
     let refused = |words: &[&str], expected_error: &str| {
         let output = call(&beans, words);
@@ -250,17 +254,19 @@ fn a_partner_proposes_its_own_offers_and_sees_nobody() {
     refused(&["propose", "leaves", tea], "partner:beans, and not partner:leaves");
     refused(&["audience", "beans", "t.debt > 1"], "may not read tag debt");
     refused(&["refuse", "beans", "--reason", "x"], "publish");
-    let audience = |rule: &str| call(&beans, &["audience", "beans", rule]).done().stdout;
+    let audience = |rule: &str| call(&beans, &["audience", "beans", rule]).assert_success().stdout;
     assert_eq!(audience("t.age >= 10").trim(), "about 200 customers");
     assert!(audience("t.age == 10").starts_with("fewer than 100"));
 
-    let state = || call(&publisher, &["proposals", "--json"]).done().json()["proposals"][0]["state"].clone();
+    let state = || {
+        call(&publisher, &["proposals", "--json"]).assert_success().json()["proposals"][0]["state"].clone()
+    };
     assert_eq!(state(), "waiting");
-    call(&publisher, &["refuse", "beans", "--reason", "too cheap"]).done();
-    assert!(call(&beans, &["proposals"]).done().stdout.contains("too cheap"));
-    call(&publisher, &["show", "beans", "--out", dir.to_str().unwrap()]).done();
+    call(&publisher, &["refuse", "beans", "--reason", "too cheap"]).assert_success();
+    assert!(call(&beans, &["proposals"]).assert_success().stdout.contains("too cheap"));
+    call(&publisher, &["show", "beans", "--out", dir.to_str().unwrap()]).assert_success();
     let apply = ["playbook", "apply", dir.to_str().unwrap(), "--no-preflight", "--server", node.server()];
-    rapport_with(&publisher, &apply).done();
+    rapport_with(&publisher, &apply).assert_success();
     assert_eq!(state(), "in_force");
 }
 
@@ -280,15 +286,15 @@ fn active_playbook_can_require_a_second_approver() {
         rapport_with(token, &[&["playbook"], words, &["--server", node.server()]].concat())
     };
     let active = |node: &Node| {
-        let listed = say(&ann, node, &["list", "--json"]).done().json();
+        let listed = say(&ann, node, &["list", "--json"]).assert_success().json();
         listed["active"].as_str().expect("an id").to_owned()
     };
     let first = active(&node);
-    say(&ann, &node, &["apply", &strict]).done();
+    say(&ann, &node, &["apply", &strict]).assert_success();
 
     let refused = say(&ann, &node, &["apply", &next]);
     assert!(refused.exit_code == 1 && refused.stderr.contains("rapport playbook approve"), "{refused:?}");
-    let listed = say(&ann, &node, &["list", "--json"]).done().json();
+    let listed = say(&ann, &node, &["list", "--json"]).assert_success().json();
     let pending =
         listed["playbooks"].as_array().unwrap().iter().find(|playbook| playbook["approvals_missing"] == 1);
     let waits = pending.expect("one waits");
@@ -298,18 +304,18 @@ fn active_playbook_can_require_a_second_approver() {
     assert!(own.exit_code == 1 && own.stderr.contains("own_playbook"), "{own:?}");
 
     // Going back needs nobody else, and does not lift what was asked for.
-    say(&ann, &node, &["rollback", &first]).done();
+    say(&ann, &node, &["rollback", &first]).assert_success();
     assert_eq!(active(&node), first);
     assert_eq!(say(&ann, &node, &["apply", &next]).exit_code, 1);
 
-    say(&bob, &node, &["approve", &id[..8]]).done();
+    say(&bob, &node, &["approve", &id[..8]]).assert_success();
     audit_with(&["approvePlaybook", "bob"], &admin, &node);
     drop(node);
     let node = home.start();
-    say(&ann, &node, &["apply", &next]).done();
+    say(&ann, &node, &["apply", &next]).assert_success();
     assert_eq!(active(&node), id);
-    let listed = say(&ann, &node, &["list"]).done().stdout;
+    let listed = say(&ann, &node, &["list"]).assert_success().stdout;
     assert!(listed.lines().any(|line| line.contains(&id) && line.ends_with("bob")), "{listed}");
-    let audit = rapport_with(&admin, &["audit", "--server", node.server()]).done().stdout;
+    let audit = rapport_with(&admin, &["audit", "--server", node.server()]).assert_success().stdout;
     assert!(audit.lines().any(|line| line.contains("approvePlaybook") && line.contains("bob")), "{audit}");
 }

@@ -18,7 +18,7 @@ fn a_blocklist_is_loaded_changed_and_replaced_from_files() {
     let (dir, file) = (home.path().join("playbook"), home.path().join("list.csv"));
     fs::create_dir_all(&dir).unwrap();
     fs::write(dir.join("all.yaml"), PLAYBOOK).unwrap();
-    let home = home.playing(dir);
+    let home = home.with_playbook(dir);
     let mut node = home.start();
     let customers = [("ann", "+491701111111"), ("bob", "+491702222222"), ("cyd", "+491703333333")];
     for (customer, number) in customers {
@@ -67,6 +67,7 @@ fn a_blocklist_is_loaded_changed_and_replaced_from_files() {
 
     fs::write(&file, "customer\nann\n+491702222222\n").unwrap();
     let output =
-        rapport(&["import", "consents", file.to_str().unwrap(), "--json", "--server", node.server()]).done();
+        rapport(&["import", "consents", file.to_str().unwrap(), "--json", "--server", node.server()])
+            .assert_success();
     assert!(output.json()["unmatched"] == 1 && output.stderr.contains("import blocklist"), "{output:?}");
 }

@@ -1,6 +1,6 @@
 //! Campaigns that run by themselves on one node: whom they reach, how they are paused and ended, and who comes first at the gateway.
 
-use crate::harness::{Answer, Client, Gateway, Home, Node, rapport, until};
+use crate::harness::{Client, Gateway, GatewayResponse, Home, Node, rapport, until};
 use serde_json::{Value as Json, json};
 use std::fs;
 
@@ -29,7 +29,7 @@ fn start(gateway: &Gateway, more: &str) -> (Home, Node) {
     let dir = home.path().join("playbook");
     fs::create_dir_all(&dir).unwrap();
     fs::write(dir.join("all.yaml"), playbook(gateway, more)).unwrap();
-    let home = home.playing(dir);
+    let home = home.with_playbook(dir);
     let node = home.start();
     (home, node)
 }
@@ -117,7 +117,7 @@ fn the_same_query_gives_the_same_count_everywhere() {
             purpose,
             "--dry-run",
         ];
-        let reach = say(&words).done().json()["reach"].clone();
+        let reach = say(&words).assert_success().json()["reach"].clone();
         let counted = ["could_get", "would_get", "gets_now"].map(|key| reach[key].clone());
         let predicted = ["audience", "would_get", "gets_now"].map(|key| offer[key].clone());
         assert_eq!(counted, predicted, "{id}: {reach} and {offer}");
@@ -151,22 +151,22 @@ fn a_run_is_paused_resumed_and_ended_by_command_and_survives_a_kill() {
     populate(node.client(), 100);
     let words =
         ["campaign", "run", "--run", "slow", "--channel", "sms", "--rate", "10", "--detach", "--json"];
-    let begun = rapport(&[&words[..], &["--server", node.server()]].concat()).done();
+    let begun = rapport(&[&words[..], &["--server", node.server()]].concat()).assert_success();
     assert!(begun.stderr.contains("warning: it has no control group"), "{begun:?}");
     until("somebody to be asked", || (gateway.received().len() > 3).then_some(()));
     let say =
         |node: &Node, verb: &str| rapport(&["campaign", verb, "slow", "--json", "--server", node.server()]);
-    assert_eq!(say(&node, "pause").done().json()["state"], "paused");
+    assert_eq!(say(&node, "pause").assert_success().json()["state"], "paused");
     node.kill();
-    let node = home.playing_on().start();
-    assert_eq!(say(&node, "show").done().json()["state"], "paused", "it is remembered");
-    assert_eq!(say(&node, "resume").done().json()["state"], "running");
+    let node = home.without_playbook().start();
+    assert_eq!(say(&node, "show").assert_success().json()["state"], "paused", "it is remembered");
+    assert_eq!(say(&node, "resume").assert_success().json()["state"], "running");
     let before = gateway.received().len();
     until("it to go on", || (gateway.received().len() > before + 10).then_some(()));
-    assert_eq!(say(&node, "end").done().json()["ended_by"], "stopped");
+    assert_eq!(say(&node, "end").assert_success().json()["ended_by"], "stopped");
     let again = say(&node, "resume");
     assert!(again.exit_code == 1 && again.stderr.contains("slow has ended"), "{again:?}");
-    let list = rapport(&["campaign", "list", "--server", node.server()]).done();
+    let list = rapport(&["campaign", "list", "--server", node.server()]).assert_success();
     assert!(list.stdout.contains("ended manually"), "{list:?}");
     let unknown = rapport(&["campaign", "show", "nobody", "--server", node.server()]);
     assert!(unknown.exit_code == 1 && unknown.stderr.contains("no campaign run nobody"), "{unknown:?}");
@@ -190,7 +190,7 @@ fn a_notice_overtakes_every_text_of_a_campaign_that_waits() {
     let (_home, node) = start(&gateway, "in_flight: 1, timeout: 60s, retry_first: 10m, retry_most: 10m");
     let client = node.client();
     populate(client, 300);
-    gateway.answers(Answer::Hold);
+    gateway.set_response(GatewayResponse::Hold);
     begin(client, &json!({"run": "flood", "channel": "sms", "offers": ["all"], "rate": 10_000}));
     until("texts to wait", || {
         (client.get("/v1/campaigns/flood").ok()["waiting"].as_u64() > Some(16)).then_some(())
@@ -205,7 +205,7 @@ fn a_notice_overtakes_every_text_of_a_campaign_that_waits() {
         let waiting = waiting["waiting"].as_array().unwrap().clone();
         waiting.iter().any(|message| message["customer"] == "zoe").then_some(())
     });
-    gateway.answers(Answer::Status(200));
+    gateway.set_response(GatewayResponse::Status(200));
     until("everything to arrive", || (gateway.received().len() == 241).then_some(()));
     let place = gateway.received().iter().position(|posted| posted.body["customer"] == "zoe").unwrap();
     println!("the notice was number {} of {}", place + 1, gateway.received().len());

@@ -2,7 +2,7 @@
 
 use crate::harness::binary::command;
 use crate::harness::node::free_port;
-use crate::harness::{Client, Home, Node, Said, event, rapport, until};
+use crate::harness::{Client, CommandOutput, Home, Node, event, rapport, until};
 use serde_json::{Value as Json, json};
 use std::collections::BTreeMap;
 use std::fs;
@@ -76,7 +76,7 @@ fn a_stopped_store_is_compacted_and_no_file_holds_an_erased_customer() {
     for customer in [ERASED, "ann"] {
         assert_eq!(node.client().send_event(&event("e1", customer, 1)).accepted, 1);
     }
-    rapport(&["customer", "erase", ERASED, "--yes", "--server", node.server()]).done();
+    rapport(&["customer", "erase", ERASED, "--yes", "--server", node.server()]).assert_success();
     let data_dir = home.path().join("data");
     let compact = ["store", "compact", "--data-dir", data_dir.to_str().unwrap(), "--json"];
     let in_use = rapport(&compact);
@@ -84,7 +84,7 @@ fn a_stopped_store_is_compacted_and_no_file_holds_an_erased_customer() {
     assert!(in_use.stderr.contains("already open in another process"), "{in_use:?}");
     assert!(node.terminate().success());
 
-    let sizes = rapport(&compact).done().json();
+    let sizes = rapport(&compact).assert_success().json();
     assert!(sizes["after_bytes"].as_u64() <= sizes["before_bytes"].as_u64(), "{sizes}");
     for file in fs::read_dir(&data_dir).unwrap() {
         let file = file.unwrap().path();
@@ -114,10 +114,10 @@ fn the_load_generator_fills_a_node_and_reports_latencies() {
     let world = home.path().join("world");
     let world = world.to_str().unwrap();
     let small = ["--customers", "30", "--dictionary", "600"];
-    rapport(&["bench", "world", world, "--offers", "40", "--dictionary", "600"]).done();
-    rapport(&["playbook", "apply", world, "--server", node.server()]).done();
+    rapport(&["bench", "world", world, "--offers", "40", "--dictionary", "600"]).assert_success();
+    rapport(&["playbook", "apply", world, "--server", node.server()]).assert_success();
     let fill = [&["bench", "fill", "--tags", "20"][..], &small, &server].concat();
-    assert_eq!(rapport(&fill).done().json()["customers"], 30);
+    assert_eq!(rapport(&fill).assert_success().json()["customers"], 30);
 
     let mix = "event=4,bulk=1,inbound=2,outbound=1,response=1,view=2";
     let plot = home.path().join("latency.svg");
@@ -125,7 +125,7 @@ fn the_load_generator_fills_a_node_and_reports_latencies() {
     let words =
         format!("bench run --mix {mix} --rate 60 --seconds 2 --warm-up 0 --bulk 20 --connections 1 --plot");
     let words: Vec<&str> = words.split(' ').chain([plot.to_str().unwrap()]).collect();
-    let report = rapport(&[&words[..], &small, &server].concat()).done().json();
+    let report = rapport(&[&words[..], &small, &server].concat()).assert_success().json();
     let operations = report["operations"].as_array().expect("a list");
     for operation in ["event", "bulk", "inbound", "outbound", "response", "view"] {
         let row = operations.iter().find(|row| row["operation"] == operation);
@@ -226,8 +226,9 @@ fn json_output_equals_the_nodes_response() {
     let client = node.client();
     client.grant("ann");
     client.tag("ann", &json!({"age": 31})).ok();
-    let say =
-        |words: &[&str]| rapport(&[words, &["--server", node.server(), "--json"]].concat()).done().json();
+    let say = |words: &[&str]| {
+        rapport(&[words, &["--server", node.server(), "--json"]].concat()).assert_success().json()
+    };
 
     assert_eq!(say(&["customer", "show", "ann"]), client.view("ann"));
     let decision = say(&["customer", "decide", "ann", "--channel", "app"]);
@@ -264,7 +265,8 @@ fn text_output_matches_the_json() {
     let node = home.start();
     node.client().grant("ann");
     node.client().tag("ann", &json!({"age": 31})).ok();
-    let say = |words: &[&str]| rapport(&[words, &["--server", node.server()]].concat()).done().stdout;
+    let say =
+        |words: &[&str]| rapport(&[words, &["--server", node.server()]].concat()).assert_success().stdout;
     for (words, parts) in [
         (&["customer", "decide", "ann", "--channel", "app"][..], &["data-xl", "coupon"][..]),
         (&["customer", "decide", "ann", "--channel", "app", "--why-not", "senior"], &["t.age >= 65", "31"]),
@@ -290,7 +292,7 @@ fn dry_run_previews_active_and_draft_playbooks_and_stores_nothing() {
     let draft = crate::playbooks::variant(home.path(), "draft", &[("t.age >= 65", "t.age >= 30")]);
     let draft = draft.to_str().unwrap();
     let decide = |words: &[&str]| {
-        rapport(&[&["customer", "decide", "ann", "--server", node.server()], words].concat()).done()
+        rapport(&[&["customer", "decide", "ann", "--server", node.server()], words].concat()).assert_success()
     };
     for (words, parts) in [
         (&["--look"][..], &["decision look-", "data-xl"][..]),
@@ -307,7 +309,8 @@ fn dry_run_previews_active_and_draft_playbooks_and_stores_nothing() {
     }
     let looked = decide(&["--playbook", draft, "--json", "--why-not", "senior"]).json();
     assert_eq!(looked["explanation"]["candidates"][0]["code"], "shown", "{looked}");
-    let history = rapport(&["customer", "events", "ann", "--server", node.server(), "--json"]).done().json();
+    let history =
+        rapport(&["customer", "events", "ann", "--server", node.server(), "--json"]).assert_success().json();
     assert_eq!((lengths(&history, "contacts"), lengths(&history, "decisions")), (0, 0), "{history}");
 }
 
@@ -327,8 +330,8 @@ fn a_test_message_is_sent_and_a_failed_gateway_is_reported() {
     let playbook = crate::playbooks::variant(home.path(), "to-file", &to_file);
     let apply =
         ["playbook", "apply", playbook.to_str().unwrap(), "--no-preflight", "--server", node.server()];
-    rapport(&apply).done();
-    let sent = test("+491702").done();
+    rapport(&apply).assert_success();
+    let sent = test("+491702").assert_success();
     assert!(sent.stderr.contains("sent to +491702 by sms"), "{sent:?}");
     let lines = std::fs::read_to_string(home.path().join("data/sms.ndjson")).unwrap();
     assert_eq!(lines.matches("\"to\":\"+491702\"").count(), 1, "{lines}");
@@ -365,7 +368,7 @@ fn a_table_is_imported_by_its_mapping_and_again_without_effect() {
     let rejects = home.path().join("rejects.ndjson");
     let import = || {
         let words = ["import", "tags", &file, "--mapping", &mapping, "--as-of", "2026-10-01T00:00:00Z"];
-        let output = import_of(&node, &words, &rejects).done();
+        let output = import_of(&node, &words, &rejects).assert_success();
         (numbers(&output), rejected(&rejects))
     };
     let (first, reported) = import();
@@ -402,7 +405,7 @@ fn several_files_are_imported_in_order_each_with_its_own_rejects() {
     let second = write_file(home.path(), "b.csv", "customer;plan;age\nc3;gold;1\nc1;prepaid;32\n");
     let [rejects, of_first, of_second] =
         ["r", "r.1", "r.2"].map(|name| home.path().join(format!("{name}.ndjson")));
-    import_of(&node, &["import", "tags", &first, &second], &rejects).done();
+    import_of(&node, &["import", "tags", &first, &second], &rejects).assert_success();
     assert_eq!(node.client().value("c1", "age"), json!(32));
     let overwriting = import_of(&node, &["import", "tags", &first, of_first.to_str().unwrap()], &rejects);
     assert_eq!(overwriting.exit_code, 2, "{overwriting:?}");
@@ -417,12 +420,12 @@ fn a_table_without_times_is_as_old_as_its_file() {
     let file = write_file(home.path(), "old.csv", "customer,age\nc1,31\n");
     let first_of_october = UNIX_EPOCH + Duration::from_secs(1_790_812_800);
     fs::File::options().write(true).open(&file).unwrap().set_modified(first_of_october).unwrap();
-    let output = rapport(&["import", "tags", &file, "--server", node.server()]).done();
+    let output = rapport(&["import", "tags", &file, "--server", node.server()]).assert_success();
     assert!(output.stderr.contains("dated 2026-10-01T00:00:00Z"), "{output:?}");
     assert_eq!(node.client().view("c1")["tags"]["age"]["as_of"], "2026-10-01T00:00:00Z");
     let newer = write_file(home.path(), "newer.csv", "customer,age,as_of\nc1,32,2026-10-02T00:00:00Z\n");
     for file in [&newer, &file] {
-        rapport(&["import", "tags", file, "--server", node.server()]).done();
+        rapport(&["import", "tags", file, "--server", node.server()]).assert_success();
         assert_eq!(node.client().value("c1", "age"), 32);
     }
 }
@@ -440,7 +443,7 @@ fn event_lines_are_imported_once_in_order_and_bad_ones_reported() {
     let file = write_file(home.path(), "events.ndjson", &lines.join("\n"));
     let rejects = home.path().join("rejects.csv");
     for (accepted, duplicate) in [(2996, 0), (0, 2996)] {
-        let output = import_of(&node, &["import", "events", &file], &rejects).done();
+        let output = import_of(&node, &["import", "events", &file], &rejects).assert_success();
         assert_eq!(numbers(&output), counted(2999, ("accepted", accepted), ("duplicate", duplicate), 3));
         let reported = fs::read_to_string(&rejects).unwrap();
         let lines: Vec<&str> = reported.lines().map(|line| line.split(',').next().unwrap()).collect();
@@ -454,7 +457,7 @@ fn event_lines_are_imported_once_in_order_and_bad_ones_reported() {
             assert_eq!(node.client().value(&format!("c{customer}"), "heard"), 60 - i64::from(customer == 9));
         }
     }
-    let text = rapport(&["import", "events", &file, "--server", node.server()]).done();
+    let text = rapport(&["import", "events", &file, "--server", node.server()]).assert_success();
     assert_eq!(text.stdout.trim(), "2,999 in = 0 accepted + 2,996 duplicate + 3 rejected");
 }
 
@@ -466,12 +469,15 @@ fn resending_events_after_the_deduplication_window_needs_a_flag() {
     let file = write_file(home.path(), "events.ndjson", &lines.join("\n"));
     let import =
         |more: &[&str]| rapport(&[&["import", "events", &file, "--server", node.server()], more].concat());
-    assert_eq!(import(&[]).done().stdout.trim(), "2,500 in = 2,500 accepted + 0 duplicate + 0 rejected");
+    assert_eq!(
+        import(&[]).assert_success().stdout.trim(),
+        "2,500 in = 2,500 accepted + 0 duplicate + 0 rejected"
+    );
     let refused = import(&[]);
     assert_eq!((refused.exit_code, refused.stdout.as_str()), (1, ""));
     assert!(refused.stderr.contains("Nothing was sent") && refused.stderr.contains("--again"), "{refused:?}");
     assert_eq!(
-        import(&["--again"]).done().stdout.trim(),
+        import(&["--again"]).assert_success().stdout.trim(),
         "2,500 in = 0 accepted + 2,500 duplicate + 0 rejected"
     );
 }
@@ -486,7 +492,7 @@ fn lines_of_tags_are_imported_and_again_without_effect() {
     let file = write_file(home.path(), "tags.ndjson", &text);
     let rejects = home.path().join("rejects.ndjson");
     for (applied, unchanged) in [(1200, 0), (0, 1200)] {
-        let output = import_of(&node, &["import", "tags", &file], &rejects).done();
+        let output = import_of(&node, &["import", "tags", &file], &rejects).assert_success();
         assert_eq!(numbers(&output), counted(1201, ("applied", applied), ("unchanged", unchanged), 1));
         assert_eq!(rejected(&rejects), [(1201, "unknown_tag".to_owned())]);
     }
@@ -505,12 +511,12 @@ fn an_import_without_a_node_fails_and_says_what_to_do() {
     );
 }
 
-fn import_of(node: &Node, args: &[&str], rejects: &Path) -> Said {
+fn import_of(node: &Node, args: &[&str], rejects: &Path) -> CommandOutput {
     let more = ["--rejects", rejects.to_str().expect("text"), "--server", node.server(), "--json"];
     rapport(&[args, &more].concat())
 }
 
-fn numbers(output: &Said) -> BTreeMap<String, u64> {
+fn numbers(output: &CommandOutput) -> BTreeMap<String, u64> {
     let json = output.json();
     json.as_object()
         .expect("counts")

@@ -139,7 +139,7 @@ fn home_for_segment(settings: &[(&'static str, &str)]) -> Home {
     let file = home.path().join("admin-token");
     fs::write(&file, ADMIN).expect("written");
     let file = file.to_str().expect("text");
-    home.playing(dir).with_settings(&[("RAPPORT_ACCESS", "tokens"), ("RAPPORT_ADMIN_TOKEN_FILE", file)])
+    home.with_playbook(dir).with_settings(&[("RAPPORT_ACCESS", "tokens"), ("RAPPORT_ADMIN_TOKEN_FILE", file)])
 }
 
 fn run_scenario(language: &str) {

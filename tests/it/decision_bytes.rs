@@ -29,11 +29,12 @@ fn decisions_among_thousands_of_offers_stay_within_their_bytes() {
 fn check(offers: usize, customers_per_case: usize) {
     let home = Home::new();
     let world = home.path().join("world");
-    rapport(&["bench", "world", world.to_str().unwrap(), "--offers", &offers.to_string()]).done();
-    let home = home.playing(world);
+    rapport(&["bench", "world", world.to_str().unwrap(), "--offers", &offers.to_string()]).assert_success();
+    let home = home.with_playbook(world);
     let node = home.start();
     let count = CASES.len() * customers_per_case;
-    rapport(&["bench", "fill", "--customers", &count.to_string(), "--server", node.server()]).done();
+    rapport(&["bench", "fill", "--customers", &count.to_string(), "--server", node.server()])
+        .assert_success();
     let customers: Vec<String> = (0..count).map(|number| format!("bench-{number:09}")).collect();
     for (number, customer) in customers.iter().enumerate() {
         let (imported, changed, _) = CASES[number / customers_per_case];

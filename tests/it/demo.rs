@@ -73,7 +73,7 @@ fn the_whole_demo_measures_the_true_effect() {
 
     // Every offer of the sample playbook has customers who may get it.
     let sample = concat!(env!("CARGO_MANIFEST_DIR"), "/../playbooks/telco");
-    rapport(&["playbook", "preflight", sample, "--server", demo.client.server()]).done();
+    rapport(&["playbook", "preflight", sample, "--server", demo.client.server()]).assert_success();
 }
 
 /// Both groups of the universal holdout together have every customer, purchase and cancellation of the simulation.

@@ -49,18 +49,19 @@ fn a_pulled_playbook_has_the_same_id_elsewhere_and_each_node_uses_its_own_gatewa
 
     let dir = home.path().join("pulled");
     let pull = |flag: &str| rapport(&["playbook", "pull", text(&dir), flag, "--server", production.server()]);
-    assert_eq!(pull("--json").done().json()["id"], active(&production));
+    assert_eq!(pull("--json").assert_success().json()["id"], active(&production));
     fs::write(dir.join("old.yaml"), "offers: [{id: old}]").unwrap();
     assert!(pull("--json").stderr.contains("old.yaml"));
-    pull("--prune").done();
+    pull("--prune").assert_success();
     let pulled = fs::read_to_string(dir.join("all.yaml")).unwrap();
     assert!(pulled.contains("# Kept by pull.") && pulled.contains("archived"), "{pulled}");
 
     let staging =
-        in_staging(&Home::new().playing_on(), &json!({"channels": {"sms": {"url": test.url("sms")}}}));
-    let staging = staging.spawn().listening();
+        in_staging(&Home::new().without_playbook(), &json!({"channels": {"sms": {"url": test.url("sms")}}}));
+    let staging = staging.spawn().until_listening();
     staging.until_not_ready(&["post one"]);
-    rapport(&["playbook", "apply", text(&dir), "--no-preflight", "--server", staging.server()]).done();
+    rapport(&["playbook", "apply", text(&dir), "--no-preflight", "--server", staging.server()])
+        .assert_success();
     assert_eq!(active(&staging), active(&production));
     send(staging.client(), "tester", "sms");
     send(production.client(), "ann", "sms");
@@ -184,7 +185,7 @@ fn a_replay_finds_the_keys_from_before_a_rotation() {
         assert!(node.terminate().success());
     }
     fs::write(&old, "the key of nobody at all\nthe key in the time of ann\n").unwrap();
-    let restored = first.elsewhere("n1").playing(first.path().join("playbook")).start();
+    let restored = first.sibling("n1").with_playbook(first.path().join("playbook")).start();
     let replay = || {
         for id in ["ann", "bob", "cem"] {
             restored.client().tag(id, &json!({"n": 1})).ok();
@@ -200,8 +201,8 @@ fn a_replay_finds_the_keys_from_before_a_rotation() {
             restored.server(),
         ])
     };
-    assert_eq!(replay().done().json()["erased"], 2);
-    assert_eq!(replay().done().json()["erased"], 0, "they have registered again since");
+    assert_eq!(replay().assert_success().json()["erased"], 2);
+    assert_eq!(replay().assert_success().json()["erased"], 0, "they have registered again since");
     fs::write(&old, "the key of nobody at all\n").unwrap();
     let refused = replay();
     assert!(refused.exit_code == 2 && refused.stderr.contains("journal_old_keys"), "{refused:?}");
@@ -217,7 +218,7 @@ fn home(source: &str) -> Home {
     let playbook = home.path().join("playbook");
     fs::create_dir(&playbook).unwrap();
     fs::write(playbook.join("all.yaml"), source).unwrap();
-    home.playing(playbook)
+    home.with_playbook(playbook)
 }
 
 fn in_staging(home: &Home, endpoints: &Json) -> Home {

@@ -76,7 +76,7 @@ fn an_erased_customer_leaves_nothing_in_any_table_of_the_keyspace() {
     let (home, node, mut faults) = use_and_erase(Home::with(&settings));
     assert!(node.terminate().success());
     faults.extend(traces_in_files(&home));
-    let (cql, mut finds_others) = (Cql::at(&server), false);
+    let (cql, mut finds_others) = (Cql::connect(&server), false);
     for table in
         cql.rows(&format!("SELECT table_name FROM system_schema.tables WHERE keyspace_name = '{keyspace}'"))
     {
@@ -101,7 +101,7 @@ fn use_and_erase(home: Home) -> (Home, Node, Vec<String>) {
     hub.stop();
     fs::create_dir(&dir).unwrap();
     fs::write(dir.join("all.yaml"), PLAYBOOK.replace("GATEWAY", &gateway.url("sms"))).unwrap();
-    let home = home.playing(dir).with_settings(&[("RAPPORT_LINKS_URL", LINKS)]);
+    let home = home.with_playbook(dir).with_settings(&[("RAPPORT_LINKS_URL", LINKS)]);
     let node = home.start();
     let client = node.client();
     for api in ["customerManagement", "productInventory", "communicationManagement"] {
@@ -157,7 +157,8 @@ fn use_every_feature(home: &Home, node: &Node, gateway: &Gateway) -> String {
     // A price plan, a voucher and an override.
     let codes = home.path().join("codes.csv");
     fs::write(&codes, "C-1\nC-2\n").unwrap();
-    rapport(&["voucher", "add", "cinema", codes.to_str().unwrap(), "--server", node.server()]).done();
+    rapport(&["voucher", "add", "cinema", codes.to_str().unwrap(), "--server", node.server()])
+        .assert_success();
     let shown = client.decide(ID, &json!({"channel": "app"})).ok();
     for offer in ["own", "film"] {
         client
@@ -215,7 +216,7 @@ fn use_every_feature(home: &Home, node: &Node, gateway: &Gateway) -> String {
 
 fn missing_in_export(node: &Node) -> Vec<String> {
     let export = |more: &[&str]| {
-        rapport(&[&["customer", "export", MAIL, "--server", node.server()], more].concat()).done()
+        rapport(&[&["customer", "export", MAIL, "--server", node.server()], more].concat()).assert_success()
     };
     let all = export(&[]).json();
     let expected = [

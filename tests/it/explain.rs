@@ -1,6 +1,6 @@
 //! What became of a message or a decision, asked of a real node by its id alone; and what an erasure reaches outside the store.
 
-use crate::harness::{Answer, Gateway, Home, Node, rapport, until};
+use crate::harness::{Gateway, GatewayResponse, Home, Node, rapport, until};
 use serde_json::{Value as Json, json};
 
 fn home(gateway: &Gateway) -> Home {
@@ -35,7 +35,7 @@ journeys:
     let dir = home.path().join("playbook");
     std::fs::create_dir_all(&dir).unwrap();
     std::fs::write(dir.join("all.yaml"), text).unwrap();
-    home.playing(dir)
+    home.with_playbook(dir)
 }
 
 fn deliver(node: &Node, customer: &str, channel: &str) -> Json {
@@ -47,7 +47,9 @@ fn deliver(node: &Node, customer: &str, channel: &str) -> Json {
 }
 
 fn explain(node: &Node, customer: &str, id: &str) -> Json {
-    rapport(&["customer", "explain", customer, id, "--json", "--server", node.server()]).done().json()
+    rapport(&["customer", "explain", customer, id, "--json", "--server", node.server()])
+        .assert_success()
+        .json()
 }
 
 fn events(trace: &Json) -> Vec<&str> {
@@ -60,7 +62,7 @@ fn a_message_is_explained_from_its_decision_to_its_answer_by_either_id() {
     let home = home(&gateway);
     let node = home.start();
     node.client().grant("ann");
-    gateway.answers(Answer::Status(503));
+    gateway.set_response(GatewayResponse::Status(503));
     let decision = deliver(&node, "ann", "sms");
     let contact = decision["items"][0]["contact_id"].as_str().unwrap();
     let waits = until("an attempt to fail at the gateway", || {
@@ -68,7 +70,7 @@ fn a_message_is_explained_from_its_decision_to_its_answer_by_either_id() {
         (trace["message"]["waiting"]["last_error"] == "the gateway answered 503").then_some(trace)
     });
     assert_eq!(events(&waits), ["not_taken"], "{waits}");
-    gateway.answers(Answer::Status(200));
+    gateway.set_response(GatewayResponse::Status(200));
     until("the message to be sent", || {
         (node.client().view("ann")["contacts"][0]["state"] == "sent").then_some(())
     });
@@ -84,7 +86,8 @@ fn a_message_is_explained_from_its_decision_to_its_answer_by_either_id() {
     assert_eq!(by_contact["decision"]["replay_matches"], true);
     assert_eq!(by_contact["decision"]["candidates"][0]["stage"], "shown");
     assert_eq!(explain(&node, "ann", decision["decision_id"].as_str().unwrap()), by_contact);
-    let text = rapport(&["customer", "explain", "ann", contact, "--server", node.server()]).done().stdout;
+    let text =
+        rapport(&["customer", "explain", "ann", contact, "--server", node.server()]).assert_success().stdout;
     let first = text.lines().next().unwrap();
     assert!(
         first.starts_with("ann got more-data by sms, sent ") && first.ends_with(", and accepted."),
@@ -143,7 +146,7 @@ fn erasure_covers_a_file_channels_output() {
         std::fs::read_to_string(&file).ok().filter(|text| text.lines().count() == 2)
     });
     assert!(before.contains("\"ann\""), "{before}");
-    rapport(&["customer", "erase", "ann", "--yes", "--server", node.server()]).done();
+    rapport(&["customer", "erase", "ann", "--yes", "--server", node.server()]).assert_success();
     let after = std::fs::read_to_string(&file).unwrap();
     assert!(
         !after.contains("\"ann\"") && after.contains("\"bob\"") && after.len() == before.len(),

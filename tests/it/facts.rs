@@ -108,7 +108,8 @@ fn a_follower_receives_new_facts_and_the_command_keeps_a_file() {
 
     let file = home.path().join("facts.ndjson");
     let path = file.to_str().expect("a path");
-    let export = || rapport(&["export", "facts", "--server", client.server(), "--out", path]).done();
+    let export =
+        || rapport(&["export", "facts", "--server", client.server(), "--out", path]).assert_success();
     let lines = || std::fs::read_to_string(&file).expect("a file").lines().count();
     export();
     assert_eq!(lines(), 4);

@@ -1,7 +1,7 @@
 //! Feeds deliver each fact at least once and in order, despite crashes and hangs, and can be replayed.
 
 use crate::durability::{all_facts, decision_body};
-use crate::harness::{Answer, Gateway, Home, Node, playbook_dir, rapport, until};
+use crate::harness::{Gateway, GatewayResponse, Home, Node, playbook_dir, rapport, until};
 use serde_json::{Value as Json, json};
 use std::collections::BTreeSet;
 use std::fs;
@@ -22,7 +22,7 @@ pub fn playbook(dir: &Path, feed: &str) -> PathBuf {
 fn home(feed: &str) -> Home {
     let home = Home::new();
     let dir = playbook(home.path(), feed);
-    home.playing(dir)
+    home.with_playbook(dir)
 }
 
 /// A feed that tries again soon, and does not take a stall of the machine for a receiver that hangs.
@@ -59,12 +59,12 @@ pub fn all_arrive(gateway: &Gateway, node: &Node) -> Vec<Json> {
 
 /// What any node says of the feed.
 pub fn feed(node: &Node) -> Json {
-    let listed = rapport(&["feed", "list", "--json", "--server", node.server()]).done().json();
+    let listed = rapport(&["feed", "list", "--json", "--server", node.server()]).assert_success().json();
     listed["feeds"][0].clone()
 }
 
 fn replay(node: &Node, args: &[&str]) {
-    rapport(&[&["feed", "replay", "dwh", "--server", node.server()], args].concat()).done();
+    rapport(&[&["feed", "replay", "dwh", "--server", node.server()], args].concat()).assert_success();
 }
 
 #[test]
@@ -80,12 +80,12 @@ fn every_fact_arrives_in_order_though_the_node_is_killed_again_and_again() {
         }
         if round % 2 == 0 {
             // The gateway receives some facts without acknowledging them.
-            gateway.answers(Answer::Hold);
+            gateway.set_response(GatewayResponse::Hold);
             node.client().grant(&format!("ann{round}"));
             until("a post that hangs", || (gateway.held() > 0).then_some(()));
         }
         node.kill();
-        gateway.answers(Answer::Status(200));
+        gateway.set_response(GatewayResponse::Status(200));
         node = home.start();
     }
     assert!(all_arrive(&gateway, &node).len() > 150);
@@ -103,7 +103,7 @@ fn a_receiver_that_hangs_or_is_away_holds_up_no_decision_and_gets_everything_onc
     let mut gateway = Gateway::new();
     let home = home(&webhook(&gateway));
     let node = home.start();
-    gateway.answers(Answer::Hold);
+    gateway.set_response(GatewayResponse::Hold);
     node.client().grant("ann");
     until("a post that hangs", || (gateway.held() > 0).then_some(()));
     node.client().decide("ann", &decision_body("r1")).ok();
@@ -125,7 +125,7 @@ fn a_receiver_that_hangs_or_is_away_holds_up_no_decision_and_gets_everything_onc
         let line = metrics.lines().find_map(|line| line.strip_prefix(behind))?;
         (line.parse::<f64>().unwrap() > 0.0).then_some(())
     });
-    gateway.answers(Answer::Status(200));
+    gateway.set_response(GatewayResponse::Status(200));
     gateway.start();
     all_arrive(&gateway, &node);
     until("the feed to have no trouble", || {
@@ -181,7 +181,7 @@ fn a_fact_that_is_refused_stops_the_feed_and_is_not_passed_over() {
     until("the first facts", || (received(&gateway).len() == 2).then_some(()));
     let taken =
         until("the position to be kept", || Some(feed(&node)["position"].clone()).filter(Json::is_string));
-    gateway.answers(Answer::Status(422));
+    gateway.set_response(GatewayResponse::Status(422));
     for customer in ["bob", "cat", "dan"] {
         node.client().grant(customer);
     }
@@ -192,7 +192,7 @@ fn a_fact_that_is_refused_stops_the_feed_and_is_not_passed_over() {
     let refused = posts.last().unwrap().body[0]["position"].as_str().unwrap().to_owned();
     let error = stopped["last_error"].as_str().unwrap();
     assert!(error.contains("422") && error.contains(&refused), "{error}");
-    gateway.answers(Answer::Status(200));
+    gateway.set_response(GatewayResponse::Status(200));
     replay(&node, &["--after", taken.as_str().unwrap()]);
     all_arrive(&gateway, &node);
 }

@@ -1,6 +1,6 @@
 //! Files as spreadsheets, Windows and people write them: each gives the result of a clean one, or a message that names the cause.
 
-use crate::harness::{Home, Node, Said, rapport};
+use crate::harness::{CommandOutput, Home, Node, rapport};
 use serde_json::{Value as Json, json};
 use std::fs;
 use std::io::Write;
@@ -32,7 +32,7 @@ impl ImportSetup {
         let dir = home.path().join("playbook");
         fs::create_dir(&dir).unwrap();
         fs::write(dir.join("ALL.YAML"), playbook).unwrap();
-        let home = home.playing(dir);
+        let home = home.with_playbook(dir);
         ImportSetup { node: home.start(), home }
     }
 
@@ -42,11 +42,11 @@ impl ImportSetup {
         path.to_str().unwrap().to_owned()
     }
 
-    fn run(&self, args: &[&str]) -> Said {
+    fn run(&self, args: &[&str]) -> CommandOutput {
         rapport(&[args, &["--server", self.node.server()]].concat())
     }
 
-    fn import_consents(&self, text: &str, mapping: &str) -> Said {
+    fn import_consents(&self, text: &str, mapping: &str) -> CommandOutput {
         let (file, mapping_file) =
             (self.file("consents.csv", text), self.file("mapping.yaml", utf16(mapping)));
         let words = ["import", "consents", &file, "--mapping", &mapping_file];
@@ -73,7 +73,7 @@ fn utf16(text: &str) -> Vec<u8> {
 }
 
 #[track_caller]
-fn assert_output(result: &Said, exit_code: i32, expected: &[&str]) {
+fn assert_output(result: &CommandOutput, exit_code: i32, expected: &[&str]) {
     let output = format!("{}{}", result.stdout, result.stderr);
     assert!(
         result.exit_code == exit_code && expected.iter().all(|word| output.contains(word)),
@@ -156,11 +156,12 @@ fn a_grant_without_an_offset_undoes_a_withdrawal_only_if_it_is_later_in_both_zon
         }
         // 08:00 in New York is after this grant, and 08:00 in Berlin or UTC before it.
         desk.put_consent("ida", "granted", "2026-03-02T10:00:00Z");
-        desk.import_consents("customer,at\nida,2026-03-02 08:00\n", "").done();
+        desk.import_consents("customer,at\nida,2026-03-02 08:00\n", "").assert_success();
         assert_eq!(desk.gets_marketing("ida"), zone == "Europe/Berlin");
 
-        let zoned =
-            desk.import_consents("customer;state;at\numa;yes;02.03.2026 10:30\n", "zone: Asia/Tokyo").done();
+        let zoned = desk
+            .import_consents("customer;state;at\numa;yes;02.03.2026 10:30\n", "zone: Asia/Tokyo")
+            .assert_success();
         assert!(!zoned.stderr.contains("UTC"), "{zoned:?}");
         assert_eq!(desk.consent("uma")["at"], "2026-03-02T01:30:00Z");
     }
@@ -219,7 +220,7 @@ fn a_workbook_is_imported_as_a_person_sees_it_and_every_difference_is_named() {
     assert_eq!(values("c2"), json!(["Jena", null, "2026-03-01T23:00:00Z"]));
     assert_eq!(values("c3"), json!(["01067", null, null]));
 
-    desk.run(&["import", "tags", &desk.file("plans.csv", "customer,plan\nc2,POSTPAID\n")]).done();
+    desk.run(&["import", "tags", &desk.file("plans.csv", "customer,plan\nc2,POSTPAID\n")]).assert_success();
     assert_eq!(desk.node.client().value("c2", "plan"), "postpaid");
 }
 
@@ -260,7 +261,7 @@ fn the_last_day_of_an_imported_offer_counts_in_full() {
     let dir = tempfile::tempdir().unwrap();
     let check = |file: &str, expected: &str| {
         let out = tempfile::tempdir().unwrap();
-        rapport(&["import", "offers", file, "--out", out.path().to_str().unwrap()]).done();
+        rapport(&["import", "offers", file, "--out", out.path().to_str().unwrap()]).assert_success();
         let written = fs::read_to_string(out.path().join("offers-imported.yaml")).unwrap();
         assert!(written.contains(&format!("to: \"{expected}\"")), "{written}");
     };
@@ -287,11 +288,11 @@ fn every_file_of_a_playbook_is_read_or_named() {
         ("all.yaml", PLAYBOOK.as_bytes()),
         "caps: [{id: one, match: \"true\", limit: 1, window: {rolling: 7d}}]\n",
     );
-    let clean = validate(&[all, ("caps.yaml", caps.as_bytes())]).done().json()["id"].take();
+    let clean = validate(&[all, ("caps.yaml", caps.as_bytes())]).assert_success().json()["id"].take();
     let marked = format!("\u{feff}{}", caps.replace('\n', "\r\n"));
     for file in [("CAPS.YAML", caps.as_bytes()), ("Caps.Yml", marked.as_bytes()), ("caps.yaml", &utf16(caps))]
     {
-        assert_eq!(validate(&[all, file]).done().json()["id"], clean, "{}", file.0);
+        assert_eq!(validate(&[all, file]).assert_success().json()["id"], clean, "{}", file.0);
     }
     let output = validate(&[all, ("caps.yaml.txt", caps.as_bytes()), (".caps.yaml", caps.as_bytes())]);
     assert_output(&output, 0, &["not read: .caps.yaml, caps.yaml.txt"]);

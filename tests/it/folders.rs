@@ -25,7 +25,7 @@ fn home() -> Home {
     let playbook = home.path().join("playbook");
     fs::create_dir(&playbook).expect("made");
     fs::write(playbook.join("all.yaml"), PLAYBOOK).expect("written");
-    home.playing(playbook)
+    home.with_playbook(playbook)
 }
 
 fn metric(node: &Node, name: &str, outcome: &str) -> u64 {

@@ -12,8 +12,8 @@ pub mod smsc;
 pub mod tools;
 pub mod wait;
 
-pub use binary::{Said, command, rapport};
+pub use binary::{CommandOutput, command, rapport};
 pub use client::{Client, Counts, Reply, event};
-pub use gateway::{Answer, Gateway, Posted};
+pub use gateway::{Gateway, GatewayResponse, Posted};
 pub use node::{Home, Node, playbook_dir};
 pub use wait::until;

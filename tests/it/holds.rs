@@ -1,7 +1,7 @@
 //! Holds with real processes: nothing is sent during one, despite restarts and crashes, and released messages are sent once.
 
 use crate::harness::{Client, Gateway, Home, rapport, until};
-use crate::outbound::{deliver, grant_all, named, playbook};
+use crate::outbound::{customer_ids, deliver, grant_all, playbook};
 use serde_json::{Value as Json, json};
 use std::collections::BTreeSet;
 
@@ -19,11 +19,11 @@ pub fn received_by(gateway: &Gateway) -> Vec<String> {
 /// Waits until the message of each of these has met the hold.
 pub fn until_stopped(client: &Client, customers: &[String]) {
     until("every message to have met the hold", || {
-        let told = |customer: &String| {
+        let is_held = |customer: &String| {
             let waiting = client.view(customer)["outbox"]["waiting"][0].clone();
-            waiting["last_error"].as_str().is_some_and(|why| why.contains("held by ops: wrong price"))
+            waiting["last_error"].as_str().is_some_and(|reason| reason.contains("held by ops: wrong price"))
         };
-        customers.iter().all(told).then_some(())
+        customers.iter().all(is_held).then_some(())
     });
 }
 
@@ -39,13 +39,13 @@ pub fn withdraw(client: &Client, customer: &str) {
 }
 
 #[test]
-fn a_hold_stops_what_was_decided_before_survives_a_kill_and_lets_it_go_once() {
+fn hold_stops_queued_messages_survives_a_kill_and_releases_them_once() {
     let mut gateway = Gateway::new();
     let home = Home::new();
     let dir = playbook(&gateway.url("sms"), "{kind: inbound}", home.path());
-    let home = home.playing(dir);
+    let home = home.with_playbook(dir);
     let node = home.start();
-    let customers = named(6);
+    let customers = customer_ids(6);
     grant_all(&node, &customers);
     // Nobody listens: what is decided now was certainly not sent when the hold comes.
     gateway.stop();
@@ -53,51 +53,53 @@ fn a_hold_stops_what_was_decided_before_survives_a_kill_and_lets_it_go_once() {
         deliver(&node, customer);
     }
     let hold = ["message", "hold", "--channel", "sms", "--reason", "wrong price", "--by", "ops", "--json"];
-    let held = rapport(&[&hold[..], &["--server", node.server()]].concat()).done().json();
+    let held = rapport(&[&hold[..], &["--server", node.server()]].concat()).assert_success().json();
     assert!(held["hold"] == "channel:sms" && held["in_flight"].is_u64(), "{held}");
     until_stopped(node.client(), &customers);
     gateway.start();
 
-    let waiting = rapport(&["message", "waiting", "--json", "--server", node.server()]).done().json();
+    let waiting =
+        rapport(&["message", "waiting", "--json", "--server", node.server()]).assert_success().json();
     let waiting = waiting["waiting"].as_array().expect("a list").clone();
     assert!(
-        waiting.len() == customers.len() && waiting.iter().all(|one| one["reason"] == "held"),
+        waiting.len() == customers.len() && waiting.iter().all(|message| message["reason"] == "held"),
         "{waiting:?}"
     );
 
     // New outbound contacts are refused with the reason. Inbound requests are still served.
-    let question =
+    let decision_request =
         json!({"channel": "sms", "direction": "outbound", "purpose": "marketing", "deliver": true});
-    let nothing = node.client().decide("c000", &question).ok();
+    let nothing = node.client().decide("c000", &decision_request).ok();
     assert_eq!(nothing["items"], json!([]), "{nothing}");
-    let why = nothing["withheld"].as_array().expect("a list").iter().find(|one| one["code"] == "held");
-    let why = &why.unwrap_or_else(|| panic!("{nothing}"))["holds"][0];
-    assert_eq!((&why["reason"], &why["by"]), (&json!("wrong price"), &json!("ops")));
+    let reason =
+        nothing["withheld"].as_array().expect("a list").iter().find(|withheld| withheld["code"] == "held");
+    let reason = &reason.unwrap_or_else(|| panic!("{nothing}"))["holds"][0];
+    assert_eq!((&reason["reason"], &reason["by"]), (&json!("wrong price"), &json!("ops")));
     let shown = node.client().decide("c000", &json!({"channel": "push", "purpose": "marketing"})).ok();
     assert_eq!(shown["items"][0]["offer"], "more-data", "{shown}");
 
     node.kill();
     let node = home.start();
-    let status = rapport(&["cluster", "status", "--server", node.server()]).done().stdout;
+    let status = rapport(&["cluster", "status", "--server", node.server()]).assert_success().stdout;
     assert!(status.contains("channel:sms") && status.contains("by ops: wrong price"), "{status}");
     assert_eq!(received_by(&gateway), [""; 0], "nothing has left");
     withdraw(node.client(), &customers[0]);
-    rapport(&["message", "release", "channel:sms", "--server", node.server()]).done();
+    rapport(&["message", "release", "channel:sms", "--server", node.server()]).assert_success();
     until_settled(node.client(), &customers);
     assert_eq!(received_by(&gateway), customers[1..], "each once, and nobody without consent");
     assert_eq!(node.client().view(&customers[0])["outbox"]["unsent"][0]["code"], "consent");
 }
 
 #[test]
-fn what_can_not_be_held_or_released_is_refused_by_name() {
+fn invalid_hold_or_release_is_rejected_by_name() {
     let home = Home::new();
     let node = home.start();
     let client = node.client();
     let check = |body: Json, status: u16, code: &str, words: &str| {
         let reply = client.json("POST", "/v1/holds", &body);
-        let told = reply.json();
-        assert_eq!((reply.status, &told["code"]), (status, &json!(code)), "{body}: {told}");
-        assert!(told["detail"].as_str().expect("a text").contains(words), "{body}: {told}");
+        let problem = reply.json();
+        assert_eq!((reply.status, &problem["code"]), (status, &json!(code)), "{body}: {problem}");
+        assert!(problem["detail"].as_str().expect("a text").contains(words), "{body}: {problem}");
     };
     check(
         json!({"scope": "channel", "id": "smss", "reason": "x"}),
@@ -119,7 +121,7 @@ fn what_can_not_be_held_or_released_is_refused_by_name() {
     );
     let listed = client.get("/v1/holds").ok();
     let listed: BTreeSet<&str> =
-        listed["holds"].as_array().expect("a list").iter().filter_map(|one| one["hold"].as_str()).collect();
+        listed["holds"].as_array().expect("a list").iter().filter_map(|hold| hold["hold"].as_str()).collect();
     assert_eq!(listed, BTreeSet::from(["all"]));
     let wrong = client.send("DELETE", "/v1/holds/al", &[], b"");
     assert_eq!((wrong.status, &wrong.json()["code"]), (404, &json!("unknown_hold")));

@@ -46,7 +46,7 @@ fn home(channels: &str, order: &str) -> Home {
     let [dir, secrets] = ["playbook", "secrets"].map(|name| home.path().join(name));
     [&dir, &secrets].iter().for_each(|dir| fs::create_dir(dir).unwrap());
     fs::write(dir.join("all.yaml"), playbook(channels, order)).unwrap();
-    home.with_settings(&[("RAPPORT_CHANNEL_SECRETS_DIR", secrets.to_str().unwrap())]).playing(dir)
+    home.with_settings(&[("RAPPORT_CHANNEL_SECRETS_DIR", secrets.to_str().unwrap())]).with_playbook(dir)
 }
 
 fn add(node: &Node, customer: &str, number: &str, note: &str) {
@@ -81,17 +81,17 @@ fn unsent(node: &Node, customer: &str) -> Json {
 fn gateway_token(node: &Node) -> String {
     let create =
         ["access", "token", "create", "--name", "gw", "--role", "gateway", "--server", node.server()];
-    rapport(&create).done().stdout.trim().to_owned()
+    rapport(&create).assert_success().stdout.trim().to_owned()
 }
 
 #[allow(clippy::unnecessary_wraps, reason = "for a `System`")]
-fn says(status: u16, body: &str) -> Response {
+fn response_with(status: u16, body: &str) -> Response {
     Some((status, body.to_owned()))
 }
 
 #[test]
 fn values_are_escaped_for_their_place() {
-    let system = System::start(|_| says(200, ""));
+    let system = System::start(|_| response_with(200, ""));
     let check = |content_type: &str, template: &str, expected: &str| {
         let channel = format!(
             "  sms:\n    kind: http\n    to: t.msisdn\n    url: '{}/{{{{ content.text }}}}?to={{{{ to }}}}&back=http%3A%2F%2Fa%3Fto={{{{ to }}}}'\n    \
@@ -162,12 +162,15 @@ fn a_wrong_http_channel_is_named_with_its_fix() {
 #[test]
 fn the_charging_recipe_pays_at_most_once_and_lists_what_is_in_doubt() {
     let code = |code| {
-        says(200, &format!("<member><name>responseCode</name><value><i4>{code}</i4></value></member>"))
+        response_with(
+            200,
+            &format!("<member><name>responseCode</name><value><i4>{code}</i4></value></member>"),
+        )
     };
     let system = System::start(move |request| match () {
         () if request.body.contains("barred") => code(124),
         () if request.body.contains("echo") => {
-            says(200, &format!("wrong login {}", request.header("authorization")))
+            response_with(200, &format!("wrong login {}", request.header("authorization")))
         }
         () if request.body.contains("lost") => None,
         () => code(0),
@@ -196,7 +199,7 @@ fn the_charging_recipe_pays_at_most_once_and_lists_what_is_in_doubt() {
 
     let lost = order(&node, "dan", "lost", "failed");
     assert_eq!((&lost["doubtful"], &lost["attempts"]), (&json!(true), &json!(1)));
-    let listed = rapport(&["message", "unsent", "--server", node.server()]).done().stdout;
+    let listed = rapport(&["message", "unsent", "--server", node.server()]).assert_success().stdout;
     assert!(listed.contains("dan") && listed.contains("doubtful"), "{listed}");
     let path = format!("/v1/customers/dan/orders/{}", lost["order_id"].as_str().unwrap());
     assert_eq!(node.client().json("POST", &path, &json!({"state": "done"})).ok()["state"], "done");
@@ -211,10 +214,10 @@ fn the_policy_recipe_keeps_its_access_token_until_it_is_rejected() {
     let system = System::start(move |request| match (&*request.line, request.header("authorization")) {
         ("POST /token", _) => {
             let token = format!("token{}", issued.fetch_add(1, Ordering::Relaxed));
-            says(200, &json!({"access_token": token, "expires_in": 3600}).to_string())
+            response_with(200, &json!({"access_token": token, "expires_in": 3600}).to_string())
         }
-        (_, "Bearer token0") if request.body.contains("late") => says(401, ""),
-        _ => says(201, ""),
+        (_, "Bearer token0") if request.body.contains("late") => response_with(401, ""),
+        _ => response_with(201, ""),
     });
     let channel = recipe("### A policy-control call", "yaml").replace("https://pcf.example", &system.url)
         + "    timeout: 2s\n    retry_first: 4s";
@@ -225,7 +228,7 @@ fn the_policy_recipe_keeps_its_access_token_until_it_is_rejected() {
     order(&node, "bob", "late", "done");
     let requests = system.requests();
     let login = format!("Basic {}", BASE64_STANDARD.encode("rapport:a%3Ab"));
-    let shown: Vec<&str> = requests.iter().map(|one| one.header("authorization")).collect();
+    let shown: Vec<&str> = requests.iter().map(|request| request.header("authorization")).collect();
     assert_eq!(shown, [&*login, "Bearer token0", "Bearer token0", &*login, "Bearer token1"]);
     assert_eq!(requests[0].body, "grant_type=client_credentials&scope=provision");
     let id = first["order_id"].as_str().unwrap();
@@ -237,7 +240,7 @@ fn the_policy_recipe_keeps_its_access_token_until_it_is_rejected() {
 fn a_killed_node_repeats_no_attempt_in_flight_and_loses_no_queued_message() {
     let gate = Arc::new(RwLock::new(()));
     let (closed, shared) = (gate.write().unwrap(), Arc::clone(&gate));
-    let system = System::start(move |_| shared.read().ok().and(says(200, "")));
+    let system = System::start(move |_| shared.read().ok().and(response_with(200, "")));
     let keys = "timeout: 4s, retry_first: 8s, retry_most: 8s, in_flight: 2, delivery: at_most_once";
     let home = home(&format!("  sms: {{kind: http, url: '{}', {keys}}}", system.url), "");
     let (node, customers) = (home.start(), ["c0", "c1", "c2", "c3", "c4"]);
@@ -266,7 +269,7 @@ fn a_killed_node_repeats_no_attempt_in_flight_and_loses_no_queued_message() {
             .ok();
     }
     assert_eq!(unsent(&node, "c1"), Json::Null);
-    retry(0).done();
+    retry(0).assert_success();
     until("the new message", || (system.requests().len() == 6).then_some(()));
 }
 
@@ -274,8 +277,8 @@ fn a_killed_node_repeats_no_attempt_in_flight_and_loses_no_queued_message() {
 fn callbacks_are_read_through_the_mapping_and_acknowledged_as_the_gateway_expects() {
     let calls = AtomicUsize::new(0);
     let system = System::start(move |_| match calls.fetch_add(1, Ordering::Relaxed) {
-        0 => says(200, "Error \"throttled\""),
-        _ => says(200, "Success \"07033084\""),
+        0 => response_with(200, "Error \"throttled\""),
+        _ => response_with(200, "Success \"07033084\""),
     });
     let channel = format!(
         "  sms:\n    kind: http\n    to: t.msisdn\n    url: {}\n    retry: {{body_contains: throttled}}\n    \
@@ -332,7 +335,7 @@ fn a_webhook_has_a_standard_signature_for_each_key_in_rotation() {
         standard("plain secret", "c-1.1930910400.{}"),
         "v1,tOTX7AMlfUTXXL0NJk4PN44N/nws6MJXPJrPcmXWH3c="
     );
-    let system = System::start(|_| says(204, ""));
+    let system = System::start(|_| response_with(204, ""));
     let home = home(&format!("  sms: {{kind: webhook, url: '{}'}}", system.url), "");
     let node = home.start();
     let [new, old] = ["new key", "old key"].map(|key| format!("whsec_{}", BASE64_STANDARD.encode(key)));
@@ -362,7 +365,7 @@ fn attempts_in_flight_occupy_no_threads() {
     let keys = "in_flight: 256, timeout: 60s, retry_first: 10m, retry_most: 10m";
     let node = home(&format!("  sms: {{kind: webhook, url: '{}', {keys}}}", system.url), "").start();
     let threads = || fs::read_dir(format!("/proc/{}/task", node.pid())).unwrap().count();
-    let customers = crate::outbound::named(256);
+    let customers = crate::outbound::customer_ids(256);
     customers.iter().for_each(|customer| add(&node, customer, "+491701234567", "Hi"));
     let before = threads();
     customers.iter().for_each(|customer| drop(deliver(&node, customer, "sms")));
@@ -373,12 +376,12 @@ fn attempts_in_flight_occupy_no_threads() {
 #[test]
 #[ignore = "needs cql"]
 fn a_message_with_its_receipt_takes_four_requests_to_the_customer_and_timer_tables() {
-    let (system, (server, keyspace)) = (System::start(|_| says(200, "")), crate::scylla::keyspace());
+    let (system, (server, keyspace)) = (System::start(|_| response_with(200, "")), crate::scylla::keyspace());
     let store = crate::scylla::on_keyspace(&server, &keyspace);
     let home =
         home(&format!("  sms: {{kind: webhook, url: '{}', timeout: 5s, retry_first: 10s}}", system.url), "");
     let home = home.with_settings(&store).with_settings(&[("RAPPORT_SHARD_COUNT", "4")]);
-    let (node, customers) = (home.start(), crate::outbound::named(40));
+    let (node, customers) = (home.start(), crate::outbound::customer_ids(40));
     let sum = |name: &str, labels: &[&str]| -> f64 {
         let metrics = String::from_utf8(node.client().get("/metrics").body).unwrap();
         let lines = metrics
@@ -403,7 +406,7 @@ fn a_message_with_its_receipt_takes_four_requests_to_the_customer_and_timer_tabl
 
 #[test]
 fn a_traceparent_is_logged_returned_and_passed_on() {
-    let system = System::start(|_| says(200, ""));
+    let system = System::start(|_| response_with(200, ""));
     let node = home(&format!("  sms: {{kind: webhook, url: '{}'}}", system.url), "").start();
     add(&node, "ann", "+491701234567", "Hello");
     let trace_id = "5e".repeat(16);

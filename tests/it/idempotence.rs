@@ -35,14 +35,14 @@ fn a_request_repeated_gets_the_same_bytes_and_reserves_one_contact() {
     let node = home.start();
     let client = node.client();
     client.grant("c");
-    let question = outbound("r1");
-    let first = client.decide("c", &question);
+    let decision_request = outbound("r1");
+    let first = client.decide("c", &decision_request);
     assert!(first.ok()["items"][0]["contact_id"].is_string(), "{first}");
     for _ in 0..2 {
-        assert_eq!(client.decide("c", &question).body, first.body);
+        assert_eq!(client.decide("c", &decision_request).body, first.body);
     }
     client.tag("c", &json!({"age": 40})).ok();
-    assert_eq!(client.decide("c", &question).body, first.body, "whatever has changed meanwhile");
+    assert_eq!(client.decide("c", &decision_request).body, first.body, "whatever has changed meanwhile");
     assert_eq!(client.contacts("c").len(), 1);
     assert_ne!(client.decide("c", &outbound("r2")).body, first.body);
     assert_eq!(client.contacts("c").len(), 2);
@@ -65,18 +65,18 @@ fn a_repeated_response_is_applied_once() {
 }
 
 #[test]
-fn callers_at_once_have_one_effect_together() {
+fn concurrent_duplicates_have_one_effect() {
     let home = Home::new();
     let node = home.start();
     let client = node.client();
     for round in 0..10 {
         let customer = format!("c{round}");
         client.grant(&customer);
-        let counts = at_once(|| client.send_event(&event("e1", &customer, 1)));
+        let counts = concurrently(|| client.send_event(&event("e1", &customer, 1)));
         let total = |count: fn(&Counts) -> u64| counts.iter().map(count).sum::<u64>();
         assert_eq!((total(|it| it.accepted), total(|it| it.duplicate)), (1, CALLERS as u64 - 1));
 
-        let answers = at_once(|| client.decide(&customer, &outbound("r1")));
+        let answers = concurrently(|| client.decide(&customer, &outbound("r1")));
         let first = &answers[0];
         assert!(
             answers.iter().all(|answer| answer.status == 200 && answer.body == first.body),
@@ -85,14 +85,14 @@ fn callers_at_once_have_one_effect_together() {
         assert_eq!(client.contacts(&customer).len(), 1, "one contact for one request");
 
         let sent = json!({"contact_id": first.json()["items"][0]["contact_id"], "response": "sent", "response_id": "x"});
-        let outcomes = at_once(|| client.respond(&customer, &sent).ok());
+        let outcomes = concurrently(|| client.respond(&customer, &sent).ok());
         assert_eq!(outcomes.iter().filter(|outcome| outcome["applied"] == true).count(), 1);
         assert_eq!(client.value(&customer, "heard"), 1);
     }
 }
 
 #[test]
-fn callers_at_once_with_ids_of_their_own_never_exceed_the_cap() {
+fn concurrent_distinct_requests_never_exceed_the_cap() {
     let home = Home::new();
     let node = home.start();
     let client = node.client();
@@ -101,7 +101,7 @@ fn callers_at_once_with_ids_of_their_own_never_exceed_the_cap() {
         client.grant(&customer);
         let ids: Vec<String> = (0..CALLERS).map(|caller| format!("r{caller}")).collect();
         let next = std::sync::atomic::AtomicUsize::new(0);
-        let answers = at_once(|| {
+        let answers = concurrently(|| {
             let id = &ids[next.fetch_add(1, std::sync::atomic::Ordering::Relaxed)];
             client.decide(&customer, &outbound(id)).ok()
         });
@@ -126,7 +126,7 @@ fn outbound(request_id: &str) -> Json {
 }
 
 /// The same call by all callers, let go together.
-fn at_once<T: Send>(call: impl Fn() -> T + Sync) -> Vec<T> {
+fn concurrently<T: Send>(call: impl Fn() -> T + Sync) -> Vec<T> {
     let barrier = Barrier::new(CALLERS);
     std::thread::scope(|scope| {
         let callers: Vec<_> = (0..CALLERS)

@@ -43,9 +43,9 @@ fn every_call_may_name_an_alias_and_is_answered_for_its_customer() {
         assert_eq!(decision["customer"], ID);
         let again = client.decide(id, &json!({"channel": "app", "request_id": id}));
         assert_eq!((again.json(), again.header("x-rapport-repeated")), (decision.clone(), "true"));
-        let why =
+        let explanation =
             client.get(&path(id, &format!("/decisions/{}", decision["decision_id"].as_str().unwrap()))).ok();
-        assert_eq!(why["replay_matches"], true);
+        assert_eq!(explanation["replay_matches"], true);
         // The first decision showed the coupon; a response under another id refers to the same decision.
         let shown = shown.get_or_insert_with(|| decision["decision_id"].clone());
         let refused = json!({"decision_id": shown, "offer": "coupon", "response": "rejected"});
@@ -66,7 +66,7 @@ fn every_call_may_name_an_alias_and_is_answered_for_its_customer() {
 }
 
 #[test]
-fn two_customers_become_one_and_two_again_and_keep_their_past() {
+fn merge_and_unmerge_keep_both_histories() {
     let home = Home::new();
     let node = home.start();
     let (client, server) = (node.client(), node.server());
@@ -75,16 +75,16 @@ fn two_customers_become_one_and_two_again_and_keep_their_past() {
         client.grant(id);
         client.tag(id, &json!({"age": age})).ok();
         for n in 0..2 {
-            let question =
+            let decision_request =
                 json!({"channel": "sms", "direction": "outbound", "request_id": format!("{id}{n}")});
-            let decision = client.decide(id, &question).ok();
+            let decision = client.decide(id, &decision_request).ok();
             assert!(decision["items"][0]["contact_id"].is_string(), "{decision}");
             decided.push(decision["decision_id"].clone());
         }
     }
     let merge = ["customer", "merge", ID, "--from", OTHER, "--merge-id", "m1", "--server", server, "--json"];
     for applied in [true, false] {
-        let merged = rapport(&merge).done().json();
+        let merged = rapport(&merge).assert_success().json();
         assert_eq!(merged, json!({"customer": ID, "from": OTHER, "merge_id": "m1", "applied": applied}));
     }
     for id in [ID, OTHER] {
@@ -92,12 +92,17 @@ fn two_customers_become_one_and_two_again_and_keep_their_past() {
         assert_eq!(client.view(id)["merges"][0]["merge_id"], "m1");
         assert_eq!(client.contacts(id).len(), 4, "contacts of both, page by page");
         let decisions = client.get(&path(id, "/decisions")).ok();
-        let told: Vec<&Json> =
-            decisions["decisions"].as_array().unwrap().iter().map(|one| &one["decision_id"]).collect();
-        assert!(decided.iter().all(|one| told.contains(&one)), "{told:?}");
+        let listed_ids: Vec<&Json> = decisions["decisions"]
+            .as_array()
+            .unwrap()
+            .iter()
+            .map(|decision| &decision["decision_id"])
+            .collect();
+        assert!(decided.iter().all(|decision_id| listed_ids.contains(&decision_id)), "{listed_ids:?}");
         for decision in &decided {
-            let why = client.get(&path(id, &format!("/decisions/{}", decision.as_str().unwrap()))).ok();
-            assert_eq!(why["replay_matches"], true, "{decision} of {id}");
+            let explanation =
+                client.get(&path(id, &format!("/decisions/{}", decision.as_str().unwrap()))).ok();
+            assert_eq!(explanation["replay_matches"], true, "{decision} of {id}");
         }
         assert_eq!(client.get(&path(id, "/export")).ok()["contacts"].as_array().unwrap().len(), 4);
     }
@@ -108,7 +113,7 @@ fn two_customers_become_one_and_two_again_and_keep_their_past() {
     let client = node.client();
     let parted =
         rapport(&["customer", "unmerge", ID, "--merge-id", "m1", "--server", node.server(), "--json"]);
-    assert_eq!(parted.done().json()["applied"], true);
+    assert_eq!(parted.assert_success().json()["applied"], true);
     for (id, age) in [(ID, 31), (OTHER, 50)] {
         let view = client.view(id);
         assert_eq!((&view["customer"], &view["tags"]["age"]["value"]), (&json!(id), &json!(age)));
@@ -162,7 +167,7 @@ fn an_export_holds_all_that_is_known_of_a_customer() {
     let decisions = export["decisions"].as_array().unwrap();
     assert_eq!(decisions.len(), asked + 1, "every decision of either, page after page");
     let pages: std::collections::BTreeSet<i64> =
-        decisions.iter().filter_map(|one| one["context"]["session"]["page"].as_i64()).collect();
+        decisions.iter().filter_map(|decision| decision["context"]["session"]["page"].as_i64()).collect();
     assert_eq!(pages.len(), asked, "each once, with its question");
     assert_eq!(
         (&decisions[asked]["request_id"], &decisions[asked]["placement"]),
@@ -187,7 +192,7 @@ fn an_export_holds_all_that_is_known_of_a_customer() {
 }
 
 #[test]
-fn of_an_erased_customer_no_id_is_in_any_file() {
+fn no_file_contains_an_erased_customers_ids() {
     let home = Home::new();
     let node = home.start();
     let client = node.client();
@@ -225,7 +230,7 @@ fn of_an_erased_customer_no_id_is_in_any_file() {
 pub fn compacted(home: &Home, node: Node) {
     assert!(node.terminate().success());
     let data_dir = home.path().join("data");
-    rapport(&["store", "compact", "--data-dir", data_dir.to_str().unwrap(), "--json"]).done();
+    rapport(&["store", "compact", "--data-dir", data_dir.to_str().unwrap(), "--json"]).assert_success();
 }
 
 /// Files below `dir`, logs of the nodes included, that hold the text.
@@ -243,7 +248,7 @@ pub fn files_with(dir: &Path, text: &str) -> Vec<String> {
 }
 
 #[test]
-fn a_number_that_gets_a_new_owner_takes_nothing_along() {
+fn recycled_number_carries_no_data_to_its_new_owner() {
     let home = Home::new();
     let node = home.start();
     let client = node.client();
@@ -253,12 +258,15 @@ fn a_number_that_gets_a_new_owner_takes_nothing_along() {
     add(NUMBER);
     assert_eq!(consents(NUMBER), 2);
     let retire = ["customer", "alias", "retire", ID, NUMBER, "--json", "--server", node.server()];
-    assert_eq!(rapport(&retire).done().json(), json!({"customer": ID, "alias": NUMBER, "applied": true}));
+    assert_eq!(
+        rapport(&retire).assert_success().json(),
+        json!({"customer": ID, "alias": NUMBER, "applied": true})
+    );
     assert_eq!(
         (client.view(NUMBER)["customer"].clone(), consents(NUMBER), consents(ID)),
         (json!(NUMBER), 0, 2)
     );
-    assert_eq!(rapport(&retire).done().json()["applied"], false);
+    assert_eq!(rapport(&retire).assert_success().json()["applied"], false);
     let own = client.send("POST", &path(ID, &format!("/aliases/{ID}/retire")), &[], b"");
     assert_eq!(code(&own), (422, "alias_is_the_customer".into()));
 
@@ -276,8 +284,8 @@ fn a_number_that_gets_a_new_owner_takes_nothing_along() {
     assert_eq!(future["rejected"][0]["code"], "time_in_future", "{future}");
     let since = client.view(ID)["links"][0]["since"].clone();
     let lines = format!("{}\n{}\n", event("e1", MAIL, 1), retired("r3", MAIL, since.as_str()));
-    let told = client.lines("/v1/events", &lines).ok();
-    assert_eq!((&told["accepted"], consents(MAIL)), (&json!(2), 0), "{told}");
+    let response = client.lines("/v1/events", &lines).ok();
+    assert_eq!((&response["accepted"], consents(MAIL)), (&json!(2), 0), "{response}");
     assert_eq!(client.value(ID, "step"), 1, "what came before was still the former owner's");
 }
 
@@ -291,7 +299,7 @@ fn declare_kinds(home: &Home, node: &Node) {
     fs::write(playbook.join("aliases.yaml"), "aliases: [{kind: email}, {kind: phone, country: DE}]").unwrap();
     let apply =
         ["playbook", "apply", playbook.to_str().unwrap(), "--no-preflight", "--server", node.server()];
-    rapport(&apply).done();
+    rapport(&apply).assert_success();
 }
 
 #[test]
@@ -359,8 +367,8 @@ fn customers_who_share_an_address_in_several_spellings_are_found_and_merged() {
         "Ann@Example.com",
         "each is served until they are merged"
     );
-    let mut found = duplicates().done().json();
-    found.as_array_mut().unwrap().sort_by_key(|one| one["spelling"].to_string());
+    let mut found = duplicates().assert_success().json();
+    found.as_array_mut().unwrap().sort_by_key(|group| group["spelling"].to_string());
     let expected = json!([
         {"spelling": "+491701234567", "customers": [ID, "0170 1234567"]},
         {"spelling": "ann@example.com", "customers": ["ann@example.com", "Ann@Example.com"]},
@@ -368,11 +376,11 @@ fn customers_who_share_an_address_in_several_spellings_are_found_and_merged() {
     assert_eq!(found, expected);
 
     // What is printed is a script.
-    let script = rapport(&["customer", "duplicates", "--server", server]).done().stdout;
+    let script = rapport(&["customer", "duplicates", "--server", server]).assert_success().stdout;
     let program_dir = Path::new(command().get_program()).parent().unwrap().to_owned();
     let merged = Command::new("/bin/sh").args(["-ec", &script]).env("PATH", program_dir).output().unwrap();
     assert!(merged.status.success(), "{script}{merged:?}");
     assert_eq!(client.view("Ann@Example.com")["customer"], "ann@example.com");
     assert_eq!(client.view("0170%201234567")["customer"], ID);
-    assert_eq!(duplicates().done().json(), json!([]));
+    assert_eq!(duplicates().assert_success().json(), json!([]));
 }

@@ -1,7 +1,7 @@
 //! Files as people bring them, by `rapport import` and over HTTP: read as they were meant, or refused before the first row.
 
 use crate::harness::{Client, Gateway, Home, Node, rapport, until};
-use crate::outbound::{deliver, grant_all, named, patient_home};
+use crate::outbound::{customer_ids, deliver, grant_all, home_with_long_timeouts};
 use serde_json::{Value as Json, json};
 use std::fs;
 use std::path::Path;
@@ -10,14 +10,14 @@ use std::path::Path;
 const SPREADSHEET: &[u8] = b"Stand 17.12.2026;;;;\r\n\r\ncustomer;City;used_mb;seen_at;\r\n\
     =\"0049 1\";K\xf6ln;1.234,5;17.12.2026;\r\n c2 ;NULL;-0,5;2026-12-17 08:30;\r\n;;;;\r\n";
 
-fn written(dir: &Path, name: &str, bytes: &[u8]) -> String {
+fn write_file(dir: &Path, name: &str, bytes: &[u8]) -> String {
     let path = dir.join(name);
     fs::write(&path, bytes).expect("written");
     path.to_str().expect("text").to_owned()
 }
 
-fn import(node: &Node, words: &[&str]) -> crate::harness::Said {
-    rapport(&[&["import"], words, &["--server", node.server()]].concat())
+fn import(node: &Node, args: &[&str]) -> crate::harness::CommandOutput {
+    rapport(&[&["import"], args, &["--server", node.server()]].concat())
 }
 
 /// What the spreadsheet says, as it has to be stored.
@@ -34,14 +34,14 @@ fn check_spreadsheet(client: &Client) {
 fn a_spreadsheet_is_stored_as_it_was_meant() {
     let home = Home::new();
     let node = home.start();
-    let file = written(home.path(), "Kunden.CSV", SPREADSHEET);
-    let shown = import(&node, &["tags", &file, "--dry-run"]).done();
+    let file = write_file(home.path(), "Kunden.CSV", SPREADSHEET);
+    let shown = import(&node, &["tags", &file, "--dry-run"]).assert_success();
     assert!(shown.stdout.contains("customer=0049 1") && shown.stdout.contains("used_mb=1234.5"), "{shown:?}");
     assert_eq!(node.client().view("c2")["revision"], 0, "nothing was sent");
-    let said = import(&node, &["tags", &file]).done();
-    assert_eq!(said.stdout.trim(), "2 in = 2 applied + 0 unchanged + 0 rejected");
+    let output = import(&node, &["tags", &file]).assert_success();
+    assert_eq!(output.stdout.trim(), "2 in = 2 applied + 0 unchanged + 0 rejected");
     let found = "text in windows-1252 (such as Köln), separated by semicolons, columns named in line 3, decimal comma";
-    assert!(said.stderr.contains(found), "{said:?}");
+    assert!(output.stderr.contains(found), "{output:?}");
     check_spreadsheet(node.client());
     // Nobody has consented to profiling, and the count says so.
     let segment = node.client().get("/v1/customers?segment=t.used_mb%20%3E%200").ok();
@@ -60,26 +60,26 @@ fn missing_tags_are_reported_with_their_owner_and_out_of_range_values_rejected()
 use_cases: [{id: sports, stage: pilot, tags: [age]}]
 offers: [{id: a, title: A, value: {clv: 1}}]
 ";
-    written(&dir, "all.yaml", text.as_bytes());
-    let home = home.playing(dir);
+    write_file(&dir, "all.yaml", text.as_bytes());
+    let home = home.with_playbook(dir);
     let node = home.start();
-    let file = written(home.path(), "ages.csv", b"customer,age,used_mb\nc1,34,5\nc2,340,6\nc3,35,\n");
+    let file = write_file(home.path(), "ages.csv", b"customer,age,used_mb\nc1,34,5\nc2,340,6\nc3,35,\n");
     let rejects = home.path().join("rejects.csv");
-    let said = import(
+    let output = import(
         &node,
         &["tags", &file, "--as-of", "2026-10-01T00:00:00Z", "--rejects", rejects.to_str().expect("text")],
     );
-    assert!(said.stdout.contains("3 in = 2 applied + 0 unchanged + 1 rejected"), "{said:?}");
+    assert!(output.stdout.contains("3 in = 2 applied + 0 unchanged + 1 rejected"), "{output:?}");
     let rejects = fs::read_to_string(rejects).expect("rejects");
     assert!(rejects.contains("tag age takes 0 to 130, not 340"), "{rejects}");
 
     // One that is no number does not even leave the command.
-    let file = written(home.path(), "old.csv", b"customer,age\nc1,old\n");
+    let file = write_file(home.path(), "old.csv", b"customer,age\nc1,old\n");
     assert!(import(&node, &["tags", &file]).stdout.contains("0 applied + 0 unchanged + 1 rejected"));
 
     let quality =
         |words: &[&str]| rapport(&[&["tags", "quality", "--server", node.server()], words].concat());
-    let found = quality(&["--json"]).done().json();
+    let found = quality(&["--json"]).assert_success().json();
     let counts = |tag: &Json| {
         let keys = ["tag", "group", "owner_team", "fresh", "stale", "missing", "out_of_range", "refused"];
         keys.map(|key| tag[key].as_str().map_or_else(|| tag[key].to_string(), str::to_owned)).join(" ")
@@ -90,7 +90,7 @@ offers: [{id: a, title: A, value: {clv: 1}}]
         ["age person crm 2 0 0 0 2", "city person null 0 0 2 0 0", "used_mb null null 0 1 1 0 0"]
     );
     assert_eq!(found["customers"], 2);
-    let needed = quality(&["--use-case", "sports"]).done();
+    let needed = quality(&["--use-case", "sports"]).assert_success();
     assert_eq!(needed.stdout.lines().count(), 2, "{needed:?}");
     assert!(needed.stdout.contains("person  age  crm    sports"), "{needed:?}");
     let none = quality(&["--group", "persons"]);
@@ -140,14 +140,14 @@ fn a_table_is_the_same_over_http() {
 }
 
 #[test]
-fn what_leaves_two_readings_is_refused_before_its_first_row() {
+fn ambiguous_file_is_rejected_before_its_first_row() {
     let home = Home::new();
     let node = home.start();
     let check = |text: &str, expected: &[&str]| {
-        let file = written(home.path(), "t.csv", text.as_bytes());
-        let said = import(&node, &["tags", &file]);
-        assert_eq!(said.exit_code, 2, "{text}: {said:?}");
-        assert!(expected.iter().all(|words| said.stderr.contains(words)), "{text}: {said:?}");
+        let file = write_file(home.path(), "t.csv", text.as_bytes());
+        let output = import(&node, &["tags", &file]);
+        assert_eq!(output.exit_code, 2, "{text}: {output:?}");
+        assert!(expected.iter().all(|words| output.stderr.contains(words)), "{text}: {output:?}");
         assert_eq!(node.client().view("c1")["revision"], 0, "{text}");
     };
     check("customer;used_mb\nc1;1.234\n", &["1.234 or 1234", "decimal: "]);
@@ -166,14 +166,14 @@ fn peak_mib(pid: u32) -> u64 {
 /// More than the node may keep comes in: 50 MB of customers, of which 16 MiB may stay in memory.
 #[test]
 #[ignore = "needs --long"]
-fn a_node_needs_no_more_memory_the_more_rows_an_import_has() {
+fn import_memory_does_not_grow_with_the_row_count() {
     let home = Home::with(&[("RAPPORT_RESIDENT_BYTES_MAX", "16777216")]);
     let dir = home.path().join("texts");
     fs::create_dir(&dir).expect("made");
     let tags: Vec<String> = (0..16).map(|tag| format!("{{id: t{tag}, type: string}}")).collect();
     let text = format!("tags: [{}]\noffers: [{{id: a, title: A, value: {{clv: 1}}}}]\n", tags.join(", "));
-    written(&dir, "all.yaml", text.as_bytes());
-    let node = home.playing(dir).start();
+    write_file(&dir, "all.yaml", text.as_bytes());
+    let node = home.with_playbook(dir).start();
     let import = |first: u32| {
         let tags = |n: u32| (0..16).map(move |tag| format!("\"t{tag}\":\"{:0>250}\"", n + tag));
         let line = |n: u32| {
@@ -196,15 +196,16 @@ fn rejected_rows_can_be_fixed_in_place_and_reimported() {
     let node = home.start();
     let rejects = home.path().join("rejects.csv");
     let rejects = rejects.to_str().expect("text");
-    let file = written(
+    let file = write_file(
         home.path(),
         "t.csv",
         b"id;age;city\nc1;31;\"Halle; Saale\"\nc2;old;\"Bad \"\"X\"\"; Y\"\n4,91E+11;5;\n",
     );
     let mapping = b"customer: id\ncolumns: {age: {tag: age}, city: {tag: city}}";
-    let mapping = written(home.path(), "m.yaml", mapping);
-    let said = import(&node, &["tags", &file, "--mapping", &mapping, "--rejects", rejects]).done();
-    assert_eq!(said.stdout.trim(), "3 in = 1 applied + 0 unchanged + 2 rejected");
+    let mapping = write_file(home.path(), "m.yaml", mapping);
+    let output =
+        import(&node, &["tags", &file, "--mapping", &mapping, "--rejects", rejects]).assert_success();
+    assert_eq!(output.stdout.trim(), "3 in = 1 applied + 0 unchanged + 2 rejected");
     let kept = fs::read_to_string(rejects).expect("rejects");
     let lines: Vec<&str> = kept.lines().collect();
     assert_eq!(lines[0], "line;customer;code;detail;id;age;city");
@@ -214,26 +215,30 @@ fn rejected_rows_can_be_fixed_in_place_and_reimported() {
     );
     assert!(lines[2].starts_with("4;4,91E+11;id_lost_digits;"), "{kept}");
     let mended = kept.replace(";old;", ";45;").replace(";4,91E+11;5;", ";491700000001;5;");
-    let mended = written(home.path(), "mended.csv", mended.as_bytes());
-    let said = import(&node, &["tags", &mended, "--mapping", &mapping]).done();
-    assert_eq!(said.stdout.trim(), "2 in = 2 applied + 0 unchanged + 0 rejected");
+    let mended = write_file(home.path(), "mended.csv", mended.as_bytes());
+    let output = import(&node, &["tags", &mended, "--mapping", &mapping]).assert_success();
+    assert_eq!(output.stdout.trim(), "2 in = 2 applied + 0 unchanged + 0 rejected");
     assert_eq!(
         (node.client().value("c2", "age"), node.client().value("c2", "city")),
         (json!(45), json!("Bad \"X\"; Y"))
     );
 
     let lines = "{\"customer\":\"c7\",\"set\":{\"age\":\"x\"}}\n{\"customer\":\"c8\",\"set\":{\"age\":1}\n";
-    let file = written(home.path(), "t.ndjson", lines.as_bytes());
+    let file = write_file(home.path(), "t.ndjson", lines.as_bytes());
     for name in ["r.ndjson", "r.csv"] {
         let rejects = home.path().join(name);
-        let said = import(&node, &["tags", &file, "--rejects", rejects.to_str().expect("text")]).done();
-        assert_eq!(said.stdout.trim(), "2 in = 0 applied + 0 unchanged + 2 rejected");
+        let output =
+            import(&node, &["tags", &file, "--rejects", rejects.to_str().expect("text")]).assert_success();
+        assert_eq!(output.stdout.trim(), "2 in = 0 applied + 0 unchanged + 2 rejected");
         let kept = fs::read_to_string(&rejects).expect("rejects");
         // The same rows are rejected again, by the same names.
-        let again = written(home.path(), &format!("again-{name}"), kept.as_bytes());
-        let said = import(&node, &["tags", &again]).done();
-        assert_eq!(said.stdout.trim(), "2 in = 0 applied + 0 unchanged + 2 rejected", "{kept}");
-        assert!(said.stderr.contains("(bad_tag_value)") && said.stderr.contains("(bad_json)"), "{said:?}");
+        let again = write_file(home.path(), &format!("again-{name}"), kept.as_bytes());
+        let output = import(&node, &["tags", &again]).assert_success();
+        assert_eq!(output.stdout.trim(), "2 in = 0 applied + 0 unchanged + 2 rejected", "{kept}");
+        assert!(
+            output.stderr.contains("(bad_tag_value)") && output.stderr.contains("(bad_json)"),
+            "{output:?}"
+        );
     }
 }
 
@@ -262,25 +267,25 @@ fn a_table_of_events_is_imported_over_http() {
 fn a_table_of_events_is_imported_like_lines() {
     let home = Home::new();
     let node = home.start();
-    let file = written(
+    let file = write_file(
         home.path(),
         "e.csv",
         b"subject,id,type,time,n\nc1,1,test.step,2026-03-01 10:00,7\nc1,2,test.step,2026-03-01 11:00,8\n",
     );
-    let said = import(&node, &["events", &file]).done();
-    assert_eq!(said.stdout.trim(), "2 in = 2 accepted + 0 duplicate + 0 rejected");
+    let output = import(&node, &["events", &file]).assert_success();
+    assert_eq!(output.stdout.trim(), "2 in = 2 accepted + 0 duplicate + 0 rejected");
     assert_eq!((node.client().value("c1", "step"), node.client().value("c1", "heard")), (json!(8), json!(2)));
 }
 
 #[test]
-fn nobody_who_opted_out_elsewhere_gets_what_was_on_its_way() {
+fn imported_opt_out_stops_queued_messages() {
     let gateway = Gateway::new();
-    let home = patient_home(&gateway, "{kind: inbound}");
+    let home = home_with_long_timeouts(&gateway, "{kind: inbound}");
     let node = home.start();
-    let customers = named(8);
+    let customers = customer_ids(8);
     grant_all(&node, &customers);
     let file =
-        written(home.path(), "optouts.txt", format!("msisdn\n{}\n", customers[..4].join("\n")).as_bytes());
+        write_file(home.path(), "optouts.txt", format!("msisdn\n{}\n", customers[..4].join("\n")).as_bytes());
 
     // As an import leaves it that is killed after it was accepted.
     let hold = json!({"scope": "marketing", "id": "import-x", "reason": "an import", "by": "ops"});
@@ -292,12 +297,12 @@ fn nobody_who_opted_out_elsewhere_gets_what_was_on_its_way() {
     let nothing = node.client().decide("c007", &own).ok();
     assert_eq!(nothing["items"], json!([]), "whoever sends by himself gets nothing to send: {nothing}");
 
-    let said = import(&node, &["consents", &file]).done();
-    assert_eq!(said.stdout.trim(), "4 in = 4 applied + 0 unchanged + 0 rejected");
-    assert!(said.stderr.contains("accepted"), "{said:?}");
+    let output = import(&node, &["consents", &file]).assert_success();
+    assert_eq!(output.stdout.trim(), "4 in = 4 applied + 0 unchanged + 0 rejected");
+    assert!(output.stderr.contains("accepted"), "{output:?}");
     assert_eq!(gateway.received().len(), 0, "the other import is not through");
     assert_eq!(
-        import(&node, &["consents", &file]).done().stdout.trim(),
+        import(&node, &["consents", &file]).assert_success().stdout.trim(),
         "4 in = 0 applied + 4 unchanged + 0 rejected"
     );
     let holds = node.client().get("/v1/holds").ok();
@@ -309,12 +314,12 @@ fn nobody_who_opted_out_elsewhere_gets_what_was_on_its_way() {
 }
 
 #[test]
-fn who_is_not_in_the_file_gets_marketing_while_consents_are_imported() {
+fn customers_outside_the_file_get_marketing_during_a_consent_import() {
     let gateway = Gateway::new();
-    let home = patient_home(&gateway, "{kind: inbound}");
+    let home = home_with_long_timeouts(&gateway, "{kind: inbound}");
     let node = home.start();
     let client = node.client();
-    let customers = named(4);
+    let customers = customer_ids(4);
     grant_all(&node, &customers);
     let alias = format!("/v1/customers/{}/aliases/msisdn:1", customers[1]);
     client.send("PUT", &alias, &[], b"").ok();
@@ -342,7 +347,7 @@ fn who_is_not_in_the_file_gets_marketing_while_consents_are_imported() {
 }
 
 #[test]
-fn a_long_list_of_opt_outs_over_http_holds_marketing_until_it_is_noted() {
+fn large_opt_out_import_over_http_holds_marketing_until_applied() {
     let home = Home::new();
     let node = home.start();
     let client = node.client();

@@ -1,7 +1,7 @@
 //! Journeys over real processes: the node is killed again and again while customers are on their way, and yet every step has its
 //! effect once and every timer fires.
 
-use crate::harness::{Answer, Gateway, Home, Node, until};
+use crate::harness::{Gateway, GatewayResponse, Home, Node, until};
 use serde_json::{Value as Json, json};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -33,12 +33,12 @@ journeys:
 
 /// The messages sent to each customer so far, with their idempotency keys.
 fn received_messages(gateway: &Gateway) -> BTreeMap<String, BTreeSet<(String, String)>> {
-    let mut told: BTreeMap<String, BTreeSet<(String, String)>> = BTreeMap::new();
+    let mut messages: BTreeMap<String, BTreeSet<(String, String)>> = BTreeMap::new();
     for post in gateway.received() {
         let text = |field: &str| post.body[field].as_str().unwrap().to_owned();
-        told.entry(text("customer")).or_default().insert((text("content"), post.key));
+        messages.entry(text("customer")).or_default().insert((text("content"), post.key));
     }
-    told
+    messages
 }
 
 fn count_sent(gateway: &Gateway, content: &str) -> usize {
@@ -59,7 +59,7 @@ fn every_step_has_its_effect_once_and_every_timer_fires_though_the_node_is_kille
     let dir = home.path().join("playbook");
     std::fs::create_dir_all(&dir).unwrap();
     std::fs::write(dir.join("all.yaml"), playbook(&gateway)).unwrap();
-    let home = home.playing(dir);
+    let home = home.with_playbook(dir);
     let customers: Vec<String> = (0..40).map(|number| format!("c{number:02}")).collect();
     let mut node = home.start();
     customers.iter().for_each(|customer| begin(&node, customer));
@@ -74,8 +74,12 @@ fn every_step_has_its_effect_once_and_every_timer_fires_though_the_node_is_kille
     for customer in &customers {
         let view: Json = until("the journey to end", || {
             let view = node.client().view(customer);
-            let sent =
-                view["contacts"].as_array().unwrap().iter().filter(|one| one["state"] == "sent").count();
+            let sent = view["contacts"]
+                .as_array()
+                .unwrap()
+                .iter()
+                .filter(|contact| contact["state"] == "sent")
+                .count();
             (view["journeys"] == json!([]) && sent == 3).then_some(view)
         });
         assert_eq!(view["contacts"].as_array().unwrap().len(), 3, "{view}");
@@ -106,9 +110,9 @@ fn delivered_never_arrives_before_packed() {
     let events = "events: [{type: test.packed}, {type: test.delivered}, ";
     let text = old.replace("events: [", events) + "journeys:\n" + &tells("packed") + &tells("delivered");
     std::fs::write(dir.join("all.yaml"), text).unwrap();
-    let home = home.playing(dir);
+    let home = home.with_playbook(dir);
     let customers: Vec<String> = (0..12).map(|number| format!("c{number:02}")).collect();
-    gateway.answers(Answer::Status(503));
+    gateway.set_response(GatewayResponse::Status(503));
     let node = home.start();
     for what in ["packed", "delivered"] {
         for customer in &customers {
@@ -122,7 +126,7 @@ fn delivered_never_arrives_before_packed() {
     until("a few attempts", || (count_sent(&gateway, "packed") > 3).then_some(()));
     assert_eq!(count_sent(&gateway, "delivered"), 0, "it waits for its turn");
     node.kill();
-    gateway.answers(Answer::Status(200));
+    gateway.set_response(GatewayResponse::Status(200));
     let refused = gateway.received().len();
     let node = home.start();
     until("everybody to be told all", || {

@@ -8,7 +8,7 @@ mod cost;
 
 use crate::durability::all_facts;
 use crate::harness::{Home, Node, rapport, until};
-use crate::outbound::{each_counts_once, grant_all, named};
+use crate::outbound::{customer_ids, each_counts_once, grant_all};
 use broker::{Broker, Reader, Record};
 use serde_json::{Value as Json, json};
 use std::collections::{BTreeMap, BTreeSet};
@@ -24,8 +24,8 @@ fn a_kafka_channel_writes_each_contact_under_its_customer() {
     broker.make_topic("texts", &["--partitions", "3"]);
     let home = Home::with(&[("RAPPORT_CHANNEL_SECRET_SMS", "s3cret")]);
     let dir = playbook(&broker, home.path());
-    let home = home.playing(dir);
-    let (node, customers, mut contacts) = (home.start(), named(4), BTreeMap::new());
+    let home = home.with_playbook(dir);
+    let (node, customers, mut contacts) = (home.start(), customer_ids(4), BTreeMap::new());
     grant_all(&node, &customers);
     deliver_all(&node, &customers, &mut contacts);
     all_arrive(&broker.read("texts"), &contacts);
@@ -33,40 +33,40 @@ fn a_kafka_channel_writes_each_contact_under_its_customer() {
 
 #[test]
 #[ignore = "needs kafka, --long"]
-fn every_contact_lies_under_its_customer_in_the_topic_though_the_broker_dies() {
+fn every_contact_is_keyed_by_customer_despite_a_broker_crash() {
     let broker = Broker::start();
     broker.make_topic("texts", &["--partitions", "3"]);
     broker.make_topic("letters", &NARROW);
     broker.make_topic("facts", &["--partitions", "3"]);
     let home = Home::with(&[("RAPPORT_CHANNEL_SECRET_SMS", "s3cret")]);
     let dir = playbook(&broker, home.path());
-    let home = home.playing(dir);
+    let home = home.with_playbook(dir);
     let node = home.start();
-    let (customers, reader) = (named(24), broker.read("texts"));
+    let (customers, reader) = (customer_ids(24), broker.read("texts"));
     grant_all(&node, &customers);
 
     let mut contacts = BTreeMap::new();
     deliver_all(&node, &customers[..12], &mut contacts);
     all_arrive(&reader, &contacts);
-    what_is_too_large_is_a_dead_letter(&node);
-    what_has_no_topic_waits_until_it_is_made(&node, &broker);
+    check_oversized_message_is_dead_lettered(&node);
+    check_message_waits_for_its_topic(&node, &broker);
 
     broker.kill();
     deliver_all(&node, &customers[12..], &mut contacts);
     until("somebody to have heard that no broker answers", || {
-        let told = customers[12..].iter().filter_map(|one| last_error(&node, one));
-        told.into_iter().find(|told| told.contains(&broker.address))
+        let errors = customers[12..].iter().filter_map(|customer| last_error(&node, customer));
+        errors.into_iter().find(|error| error.contains(&broker.address))
     });
     broker.start_again();
     all_arrive(&reader, &contacts);
     each_counts_once(&node, &contacts);
-    every_fact_lies_under_its_customer(&node, &broker);
+    check_facts_are_keyed_by_customer(&node, &broker);
 }
 
 fn playbook(broker: &Broker, dir: &Path) -> PathBuf {
     let way = |topic: &str| {
-        let patience = "timeout: 3s, retry_first: 6s, retry_most: 6s";
-        format!("{{kind: kafka, brokers: \"{}\", topic: {topic}, {patience}}}", broker.address)
+        let retry_settings = "timeout: 3s, retry_first: 6s, retry_most: 6s";
+        format!("{{kind: kafka, brokers: \"{}\", topic: {topic}, {retry_settings}}}", broker.address)
     };
     let text = format!(
         r#"
@@ -97,9 +97,9 @@ feeds: [{{id: dwh, kind: kafka, brokers: "{}", topic: facts, timeout: 3s, retry_
 }
 
 fn deliver(node: &Node, customer: &str, channel: &str) -> String {
-    let question =
+    let decision_request =
         json!({"channel": channel, "direction": "outbound", "purpose": "marketing", "deliver": true});
-    let decision = node.client().decide(customer, &question).ok();
+    let decision = node.client().decide(customer, &decision_request).ok();
     let contact = decision["items"][0]["contact_id"].as_str();
     contact.unwrap_or_else(|| panic!("nothing for {customer}: {decision}")).to_owned()
 }
@@ -135,18 +135,18 @@ fn all_arrive(reader: &Reader, contacts: &BTreeMap<String, String>) {
 }
 
 /// In their order, though some may lie there twice.
-fn every_fact_lies_under_its_customer(node: &Node, broker: &Broker) {
+fn check_facts_are_keyed_by_customer(node: &Node, broker: &Broker) {
     let by_customer = |facts: &[Json]| {
-        let (mut seen, mut told) = (BTreeSet::new(), BTreeMap::<String, Vec<Json>>::new());
+        let (mut seen, mut published) = (BTreeSet::new(), BTreeMap::<String, Vec<Json>>::new());
         for fact in facts.iter().filter(|fact| seen.insert(fact["id"].to_string())) {
-            told.entry(fact["subject"].as_str().unwrap().to_owned()).or_default().push(fact.clone());
+            published.entry(fact["subject"].as_str().unwrap().to_owned()).or_default().push(fact.clone());
         }
-        told.remove("the-last-one");
-        told
+        published.remove("the-last-one");
+        published
     };
     let expected = by_customer(&all_facts(node.client()));
     let bodies = |records: &[Record]| records.iter().map(|record| record.body.clone()).collect::<Vec<Json>>();
-    let count = |told: &BTreeMap<String, Vec<Json>>| told.values().map(Vec::len).sum::<usize>();
+    let count = |by_customer: &BTreeMap<String, Vec<Json>>| by_customer.values().map(Vec::len).sum::<usize>();
     let records = broker.read("facts").until_read("every fact to arrive", |records| {
         count(&by_customer(&bodies(records))) >= count(&expected)
     });
@@ -157,11 +157,12 @@ fn every_fact_lies_under_its_customer(node: &Node, broker: &Broker) {
     }
 }
 
-fn what_is_too_large_is_a_dead_letter(node: &Node) {
+fn check_oversized_message_is_dead_lettered(node: &Node) {
     grant_all(node, &["ann".to_owned()]);
     let contact = deliver(node, "ann", "letter");
     let dead = until("the letter to be dead", || {
-        let listed = rapport(&["message", "unsent", "--json", "--server", node.server()]).done().json();
+        let listed =
+            rapport(&["message", "unsent", "--json", "--server", node.server()]).assert_success().json();
         listed["unsent"].as_array().and_then(|list| list.first().cloned())
     });
     assert_eq!((&dead["contact_id"], &dead["code"]), (&json!(contact), &json!("failed")), "{dead}");
@@ -169,11 +170,11 @@ fn what_is_too_large_is_a_dead_letter(node: &Node) {
     assert_eq!(node.client().view("ann")["caps"][0]["used"], 0, "its slot is free again");
 }
 
-fn what_has_no_topic_waits_until_it_is_made(node: &Node, broker: &Broker) {
+fn check_message_waits_for_its_topic(node: &Node, broker: &Broker) {
     grant_all(node, &["bob".to_owned()]);
     let contact = deliver(node, "bob", "push");
     until("bob to hear that nobody knows the topic", || {
-        last_error(node, "bob").filter(|told| told.contains("pushes"))
+        last_error(node, "bob").filter(|error| error.contains("pushes"))
     });
     broker.make_topic("pushes", &[]);
     each_counts_once(node, &BTreeMap::from([("bob".to_owned(), contact)]));

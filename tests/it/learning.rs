@@ -22,14 +22,14 @@ channels: {app: {kind: inbound}}
 ";
 
 /// The customers of a play.
-struct Crowd<'a> {
+struct Visitors<'a> {
     client: &'a Client,
     count: u32,
 }
 
-impl Crowd<'_> {
+impl Visitors<'_> {
     /// Asks for so many new customers, every other one prepaid; how many were shown what they like. Who likes it takes it.
-    fn come(&mut self, customers: u32) -> u32 {
+    fn simulate(&mut self, customers: u32) -> u32 {
         let mut fitting = 0;
         for _ in 0..customers {
             self.count += 1;
@@ -55,7 +55,7 @@ fn home_of(playbook: &str) -> Home {
     let dir = home.path().join("alike");
     std::fs::create_dir_all(&dir).expect("a directory");
     std::fs::write(dir.join("playbook.yaml"), playbook).expect("written");
-    home.playing(dir)
+    home.with_playbook(dir)
 }
 
 fn lines(text: &str) -> Vec<Json> {
@@ -73,14 +73,14 @@ fn learned(client: &Client, outcomes: u64) -> Json {
 fn the_backtest_of_an_unchanged_playbook_changes_nothing_though_the_node_has_learned() {
     let home = home_of(PLAYBOOK);
     let node = home.start();
-    let mut crowd = Crowd { client: node.client(), count: 0 };
-    crowd.come(160);
+    let mut crowd = Visitors { client: node.client(), count: 0 };
+    crowd.simulate(160);
     learned(node.client(), 160);
-    crowd.come(64);
+    crowd.simulate(64);
     let dir = home.path().join("alike");
     let changed = || {
         let backtest = ["backtest", dir.to_str().expect("a path"), "--json", "--server", node.server()];
-        let report = rapport(&backtest).done().json()["report"].clone();
+        let report = rapport(&backtest).assert_success().json()["report"].clone();
         assert_eq!(report["decisions"], 224, "{report:#}");
         report["changed"].as_u64()
     };
@@ -91,15 +91,15 @@ fn the_backtest_of_an_unchanged_playbook_changes_nothing_though_the_node_has_lea
 }
 
 #[test]
-fn a_node_learns_who_likes_what_and_the_next_one_goes_on() {
+fn node_learns_preferences_and_continues_after_a_restart() {
     let home = home_of(PLAYBOOK);
     let node = home.start();
-    let mut crowd = Crowd { client: node.client(), count: 0 };
-    crowd.come(160);
+    let mut crowd = Visitors { client: node.client(), count: 0 };
+    crowd.simulate(160);
     let model = learned(node.client(), 160);
     assert_eq!((&model["decides"], &model["reads"]), (&json!("interactions"), &json!(["plan"])));
     // One in ten explores, and half of those find what is liked all the same.
-    let fitting = crowd.come(60);
+    let fitting = crowd.simulate(60);
     assert!(fitting >= 48, "{fitting} of 60 were shown what they like");
     let count = crowd.count;
 
@@ -111,10 +111,10 @@ fn a_node_learns_who_likes_what_and_the_next_one_goes_on() {
 
     node.kill();
     let node = home.start();
-    let mut crowd = Crowd { client: node.client(), count };
+    let mut crowd = Visitors { client: node.client(), count };
     let model = learned(node.client(), 220);
     assert_eq!(model["decides"], "interactions", "nothing is forgotten: {model}");
-    assert!(crowd.come(40) >= 30);
+    assert!(crowd.simulate(40) >= 30);
 }
 
 #[test]
@@ -130,10 +130,10 @@ fn the_card_names_what_matters_and_what_is_left_out_and_counts_each_impression_o
         let tags = json!({"noise": number / 2 % 5, "sex": number % 2 == 0, "ill": number % 2 == 0});
         client.tag(&format!("play-{number}"), &tags).ok();
     }
-    let mut crowd = Crowd { client, count: 0 };
-    let mut accepted = crowd.come(120);
+    let mut crowd = Visitors { client, count: 0 };
+    let mut accepted = crowd.simulate(120);
     learned(client, 120);
-    accepted += crowd.come(80);
+    accepted += crowd.simulate(80);
     learned(client, 200);
     let card = client.get("/v1/learning/models/interactions").ok();
     assert_eq!(card["importance"][0]["tag"], "plan", "{card:#}");
@@ -153,7 +153,7 @@ fn the_card_names_what_matters_and_what_is_left_out_and_counts_each_impression_o
     assert_eq!(bands.filter_map(|band| band["outcomes"].as_u64()).sum::<u64>(), 200, "{card:#}");
     let counted = format!("200 impressions counted, {accepted} of them accepted");
     let shown = until("the counts", || {
-        let shown = rapport(&["learning", "show", "--server", node.server()]).done().stdout;
+        let shown = rapport(&["learning", "show", "--server", node.server()]).assert_success().stdout;
         shown.contains(&counted).then_some(shown)
     });
     assert!(
@@ -163,17 +163,17 @@ fn the_card_names_what_matters_and_what_is_left_out_and_counts_each_impression_o
 }
 
 #[test]
-fn a_training_set_has_the_tags_of_then_and_nobody_who_was_erased() {
+fn training_set_has_decision_time_tags_and_no_erased_customer() {
     // Every yes has to be in time, however long its decision takes to be saved.
     let home = home_of(&PLAYBOOK.replace("1s", "6s"));
     let node = home.start();
     let client = node.client();
-    Crowd { client, count: 0 }.come(20);
+    Visitors { client, count: 0 }.simulate(20);
     client.tag("play-2", &json!({"plan": "postpaid"})).ok();
     client.send("DELETE", "/v1/customers/play-1", &[], b"").ok();
     let outcomes = until("all outcomes to be ripe", || {
-        let said = rapport(&["export", "outcomes", "--server", node.server()]).done();
-        said.stderr.contains("; 0 more").then(|| lines(&said.stdout))
+        let output = rapport(&["export", "outcomes", "--server", node.server()]).assert_success();
+        output.stderr.contains("; 0 more").then(|| lines(&output.stdout))
     });
     assert_eq!(outcomes.len(), 19);
     for (line, number) in outcomes.iter().zip(2..) {
@@ -203,7 +203,11 @@ fn a_training_set_has_matured_outcomes_and_on_request_the_control_group() {
     };
     let is_control: Vec<bool> = (0..24).map(decide_and_buy).collect();
     let export = |flags: &[&str]| {
-        lines(&rapport(&[&["export", "outcomes", "--server", node.server()], flags].concat()).done().stdout)
+        lines(
+            &rapport(&[&["export", "outcomes", "--server", node.server()], flags].concat())
+                .assert_success()
+                .stdout,
+        )
     };
     let all = until("all outcomes to mature", || {
         Some(export(&["--with-control"]))

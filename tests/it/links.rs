@@ -16,7 +16,7 @@ fn a_link_counts_a_click_and_another_ends_marketing() {
     let text = std::fs::read_to_string(dir.join("all.yaml")).unwrap();
     let text = text.replace("sms: {text: \"More data\"}", &format!("sms: {{text: \"More data: {SHOP}.\"}}"));
     std::fs::write(dir.join("all.yaml"), text).unwrap();
-    let home = home.playing(dir).with_settings(&[("RAPPORT_LINKS_URL", "https://go.example/")]);
+    let home = home.with_playbook(dir).with_settings(&[("RAPPORT_LINKS_URL", "https://go.example/")]);
     let node = home.start();
     let client = node.client();
     client.grant("+491700000001");
@@ -39,7 +39,7 @@ fn a_link_counts_a_click_and_another_ends_marketing() {
         let contacts = view["contacts"].as_array().expect("contacts").clone();
         contacts
             .iter()
-            .any(|one| one["contact_id"] == contact.as_str() && one["state"] == "clicked")
+            .any(|listed| listed["contact_id"] == contact.as_str() && listed["state"] == "clicked")
             .then_some(())
     });
     assert_eq!(ask("GET", &link[..link.len() - 1], "").status, 404, "a letter is missing");
@@ -47,7 +47,7 @@ fn a_link_counts_a_click_and_another_ends_marketing() {
 
     let stop = message["unsubscribe_url"].as_str().and_then(|url| url.strip_prefix("https://go.example"));
     let stop = stop.expect("marketing can be ended");
-    let page = |said: &crate::harness::Reply| String::from_utf8_lossy(&said.body).into_owned();
+    let page = |reply: &crate::harness::Reply| String::from_utf8_lossy(&reply.body).into_owned();
     let shown = page(&ask("GET", stop, ""));
     assert!(shown.contains("SMS: <strong>ja</strong>") && shown.contains("lang=\"de\""), "{shown}");
     let ended = ask("POST", stop, "List-Unsubscribe=One-Click");
@@ -128,7 +128,7 @@ fn values_are_escaped_for_their_context_and_personal_links_end_with_their_custom
     });
     std::fs::create_dir(&dir).unwrap();
     std::fs::write(dir.join("all.yaml"), source.to_string()).unwrap();
-    let home = home.playing(dir).with_settings(&[("RAPPORT_LINKS_URL", "https://go.example")]);
+    let home = home.with_playbook(dir).with_settings(&[("RAPPORT_LINKS_URL", "https://go.example")]);
     let node = home.start();
     let client = node.client();
     let [ann, bob] = ["ann", "bob"].map(|id| {
@@ -222,7 +222,7 @@ channels: {{sms: {{kind: webhook, url: "{0}"}}, email: {{kind: webhook, url: "{0
     );
     std::fs::create_dir_all(&dir).unwrap();
     std::fs::write(dir.join("all.yaml"), text).unwrap();
-    let home = home.playing(dir).with_settings(&[
+    let home = home.with_playbook(dir).with_settings(&[
         ("RAPPORT_LINKS_URL", "https://go.example"),
         ("RAPPORT_ACCESS", "tokens"),
         ("RAPPORT_ADMIN_TOKEN_FILE", token_file.to_str().unwrap()),

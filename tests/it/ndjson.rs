@@ -63,14 +63,14 @@ fn bad_lines_are_reported_by_position_and_affect_no_others() {
 /// Every customer's lines in order, the customers all mixed up; and the step each customer's last line sets.
 ///
 /// All events happened at one time, so only the order of arrival can decide which step stays.
-fn shuffled_lines(chance: &mut Rng) -> (Vec<Json>, Vec<i64>) {
+fn shuffled_lines(rng: &mut Rng) -> (Vec<Json>, Vec<i64>) {
     let mut next = vec![0; CUSTOMERS];
     let mut open: Vec<usize> = (0..CUSTOMERS).collect();
     let (mut lines, mut last) = (Vec::with_capacity(LINES), vec![0; CUSTOMERS]);
     while !open.is_empty() {
-        let place = chance.below(open.len() as u64) as usize;
+        let place = rng.below(open.len() as u64) as usize;
         let customer = open[place];
-        let step = chance.below(1_000_000) as i64;
+        let step = rng.below(1_000_000) as i64;
         let mut line = event(&format!("c{customer}-{}", next[customer]), &format!("c{customer}"), step);
         line["time"] = json!("2026-10-01T09:00:00Z");
         lines.push(line);

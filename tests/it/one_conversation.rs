@@ -1,7 +1,7 @@
 //! Cross-channel consistency with real processes: the desk and the app show the offer that a campaign presented by SMS.
 
 use crate::harness::{Client, Gateway, Home, event, rapport, until};
-use crate::outbound::{grant_all, named, playbook};
+use crate::outbound::{customer_ids, grant_all, playbook};
 use serde_json::{Value as Json, json};
 use std::path::{Path, PathBuf};
 
@@ -38,13 +38,13 @@ fn an_offer_presented_by_a_campaign_stays_first_at_the_desk_and_in_the_app() {
     let gateway = Gateway::new();
     let home = Home::new();
     let dir = write_playbook(&gateway, "9.9", home.path());
-    let home = home.playing(dir);
+    let home = home.with_playbook(dir);
     let node = home.start();
-    let customers = named(6);
+    let customers = customer_ids(6);
     grant_all(&node, &customers);
     let run = ["campaign", "run", "--run", "spring", "--channel", "sms", "--server", node.server()];
     let progress = home.path().join("spring.json");
-    rapport(&[&run[..], &["--progress", progress.to_str().unwrap()]].concat()).done();
+    rapport(&[&run[..], &["--progress", progress.to_str().unwrap()]].concat()).assert_success();
     for customer in &customers {
         until("the text to be sent", || {
             (node.client().view(customer)["contacts"][0]["state"] == "sent").then_some(())
@@ -53,9 +53,9 @@ fn an_offer_presented_by_a_campaign_stays_first_at_the_desk_and_in_the_app() {
     }
     let dearer = write_playbook(&gateway, "12.9", &home.path().join("dearer"));
     rapport(&["playbook", "apply", dearer.to_str().unwrap(), "--no-preflight", "--server", node.server()])
-        .done();
+        .assert_success();
     node.kill();
-    let node = home.playing_on().start();
+    let node = home.without_playbook().start();
     for customer in &customers {
         for channel in ["desk", "push"] {
             let (item, lineage) = first_at(node.client(), customer, channel);

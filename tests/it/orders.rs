@@ -1,6 +1,6 @@
 //! Orders over real processes: a yes reaches the system that does what was promised, once, and its answer reaches the customer.
 
-use crate::harness::{Answer, Client, Gateway, Home, Node, rapport, until};
+use crate::harness::{Client, Gateway, GatewayResponse, Home, Node, rapport, until};
 use serde_json::{Value as Json, json};
 use std::collections::BTreeMap;
 
@@ -35,16 +35,16 @@ fn home_with(crm: &Gateway) -> Home {
     let dir = home.path().join("playbook");
     std::fs::create_dir_all(&dir).unwrap();
     std::fs::write(dir.join("all.yaml"), playbook(crm)).unwrap();
-    home.playing(dir)
+    home.with_playbook(dir)
 }
 
 fn accept(client: &Client, customer: &str) -> Json {
     let decision = client.decide(customer, &json!({"channel": "app"})).ok();
     let yes = json!({"decision_id": decision["decision_id"], "offer": "pass", "response": "accepted"});
-    let told = client.respond(customer, &yes).ok();
+    let response = client.respond(customer, &yes).ok();
     let again = client.respond(customer, &yes).ok();
-    assert_eq!(again["order"]["order_id"], told["order"]["order_id"], "{again}");
-    told["order"].clone()
+    assert_eq!(again["order"]["order_id"], response["order"]["order_id"], "{again}");
+    response["order"].clone()
 }
 
 fn leaves(node: &Node, customer: &str) {
@@ -66,16 +66,17 @@ fn in_state(node: &Node, customer: &str, state: &str) -> Json {
 
 /// Killed while orders are on their way, refused and taken: each leaves under one key, and none is lost.
 #[test]
-fn every_yes_is_one_order_though_the_node_is_killed() {
+fn every_acceptance_places_one_order_despite_kills() {
     let crm = Gateway::new();
     let home = home_with(&crm);
     let mut node = home.start();
     let customers: Vec<String> = (0..24).map(|number| format!("c{number:02}")).collect();
     let mut made = BTreeMap::new();
-    for (answer, part) in
-        [Answer::Status(503), Answer::Hold, Answer::Status(200)].into_iter().zip(customers.chunks(8))
+    for (answer, part) in [GatewayResponse::Status(503), GatewayResponse::Hold, GatewayResponse::Status(200)]
+        .into_iter()
+        .zip(customers.chunks(8))
     {
-        crm.answers(answer);
+        crm.set_response(answer);
         for customer in part {
             made.insert(customer.clone(), accept(node.client(), customer)["order_id"].clone());
         }
@@ -105,36 +106,37 @@ fn the_result_of_an_order_reaches_the_customer() {
     let crm = Gateway::new();
     let home = home_with(&crm);
     let node = home.start();
-    let is_told = |customer: &str, text: &str| {
+    let has_received = |customer: &str, text: &str| {
         until("the text", || {
             let view = node.client().view(customer);
-            let told = view["contacts"].as_array().unwrap().first().map(|contact| contact["text"].clone());
-            told.filter(|told| *told == json!(text))
+            let sent_text =
+                view["contacts"].as_array().unwrap().first().map(|contact| contact["text"].clone());
+            sent_text.filter(|sent_text| *sent_text == json!(text))
         });
     };
-    crm.answers(Answer::Says(r#"{"state": "done", "ticket": 7}"#));
+    crm.set_response(GatewayResponse::Body(r#"{"state": "done", "ticket": 7}"#));
     leaves(&node, "ann");
-    is_told("ann", "Your number stays");
-    crm.answers(Answer::Says(r#"{"state": "failed", "reason": "it has left already"}"#));
+    has_received("ann", "Your number stays");
+    crm.set_response(GatewayResponse::Body(r#"{"state": "failed", "reason": "it has left already"}"#));
     leaves(&node, "bob");
-    is_told("bob", "Please call us");
-    crm.answers(Answer::Status(422));
+    has_received("bob", "Please call us");
+    crm.set_response(GatewayResponse::Status(422));
     leaves(&node, "cid");
-    is_told("cid", "Please call us");
+    has_received("cid", "Please call us");
 
-    crm.answers(Answer::Status(202));
+    crm.set_response(GatewayResponse::Status(202));
     leaves(&node, "dan");
     let order = in_state(&node, "dan", "taken");
     assert_eq!(node.client().view("dan")["contacts"], json!([]), "nobody knows yet");
     let route = format!("/v1/customers/dan/orders/{}", order["order_id"].as_str().unwrap());
     let done = json!({"state": "done"});
-    let told = node.client().json("POST", &route, &done).ok();
-    assert_eq!((&told["applied"], &told["state"]), (&json!(true), &json!("done")));
+    let response = node.client().json("POST", &route, &done).ok();
+    assert_eq!((&response["applied"], &response["state"]), (&json!(true), &json!("done")));
     assert_eq!(node.client().json("POST", &route, &done).ok()["applied"], false);
-    is_told("dan", "Your number stays");
+    has_received("dan", "Your number stays");
     let unknown = node.client().json("POST", "/v1/customers/dan/orders/o-1", &done);
     assert_eq!((unknown.status, &unknown.json()["code"]), (422, &json!("unknown_order")));
 
-    let page = rapport(&["customer", "show", "bob", "--server", node.server()]).done().stdout;
+    let page = rapport(&["customer", "show", "bob", "--server", node.server()]).assert_success().stdout;
     assert!(page.contains("failed: it has left already"), "{page}");
 }

@@ -1,7 +1,7 @@
 //! Delivery with real processes: despite crashes, each message reaches the gateway under one key and is counted once. A gateway
 //! that is slow, down or rejecting loses nothing and blocks nobody.
 
-use crate::harness::{Answer, Gateway, Home, Node, Posted, command, rapport, until};
+use crate::harness::{Gateway, GatewayResponse, Home, Node, Posted, command, rapport, until};
 use serde_json::{Value as Json, json};
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
@@ -51,30 +51,30 @@ replies:
 fn home(gateway: &Gateway) -> Home {
     let home = Home::new();
     let dir = playbook(&gateway.url("sms"), "{kind: inbound}", home.path());
-    home.playing(dir)
+    home.with_playbook(dir)
 }
 
 /// One whose nodes don't send a text twice because the machine stalls for a moment.
-pub fn patient_home(gateway: &Gateway, push: &str) -> Home {
+pub fn home_with_long_timeouts(gateway: &Gateway, push: &str) -> Home {
     let home = Home::new();
     let dir = playbook(&gateway.url("sms"), push, home.path());
     let file = dir.join("all.yaml");
     std::fs::write(&file, std::fs::read_to_string(&file).unwrap().replace(HASTY, PATIENT)).unwrap();
-    home.playing(dir)
+    home.with_playbook(dir)
 }
 
 /// Decides for a customer and lets the node deliver; asked again, it is the same question.
 pub fn deliver(node: &Node, customer: &str) -> String {
-    let question = json!({
+    let decision_request = json!({
         "channel": "sms", "direction": "outbound", "purpose": "marketing", "deliver": true,
         "request_id": format!("only:{customer}")
     });
-    let decision = node.client().decide(customer, &question).ok();
+    let decision = node.client().decide(customer, &decision_request).ok();
     let contact = decision["items"][0]["contact_id"].as_str();
     contact.unwrap_or_else(|| panic!("nothing for {customer}: {decision}")).to_owned()
 }
 
-pub fn named(count: usize) -> Vec<String> {
+pub fn customer_ids(count: usize) -> Vec<String> {
     (0..count).map(|number| format!("c{number:03}")).collect()
 }
 
@@ -120,10 +120,10 @@ fn keys_name_messages(received: &[Posted], contacts: &BTreeMap<String, String>) 
 fn every_contact_arrives_under_its_key_and_counts_once_though_the_node_is_killed() {
     let gateway = Gateway::new();
     let home = home(&gateway);
-    let customers = named(24);
+    let customers = customer_ids(24);
     let node = home.start();
     grant_all(&node, &customers);
-    gateway.answers(Answer::Hold);
+    gateway.set_response(GatewayResponse::Hold);
     let mut contacts = BTreeMap::new();
     for customer in &customers[..16] {
         contacts.insert(customer.clone(), deliver(&node, customer));
@@ -131,7 +131,7 @@ fn every_contact_arrives_under_its_key_and_counts_once_though_the_node_is_killed
     // The gateway also holds those that the node has given up.
     until("attempts under way", || (gateway.held() >= 4).then_some(()));
     node.kill();
-    gateway.answers(Answer::Status(200));
+    gateway.set_response(GatewayResponse::Status(200));
     let node = home.start();
     for customer in &customers {
         let contact = deliver(&node, customer);
@@ -153,11 +153,11 @@ fn every_contact_arrives_under_its_key_and_counts_once_though_the_node_is_killed
 fn a_gateway_that_answers_nobody_holds_up_no_decision_and_nothing_is_lost_while_it_is_down() {
     let mut gateway = Gateway::new();
     let home = home(&gateway);
-    let customers = named(20);
+    let customers = customer_ids(20);
     let node = home.start();
     grant_all(&node, &customers);
     // It holds every answer back: decisions that waited for one would never end.
-    gateway.answers(Answer::Hold);
+    gateway.set_response(GatewayResponse::Hold);
     let mut contacts = BTreeMap::new();
     for customer in &customers[..10] {
         contacts.insert(customer.clone(), deliver(&node, customer));
@@ -172,10 +172,10 @@ fn a_gateway_that_answers_nobody_holds_up_no_decision_and_nothing_is_lost_while_
     };
     assert!(customers.iter().all(waiting), "all of them wait");
     until("somebody to have heard that nobody listens", || {
-        let told = node.client().view(&customers[19])["outbox"]["waiting"][0]["last_error"].clone();
-        told.is_string().then_some(())
+        let last_error = node.client().view(&customers[19])["outbox"]["waiting"][0]["last_error"].clone();
+        last_error.is_string().then_some(())
     });
-    gateway.answers(Answer::Status(200));
+    gateway.set_response(GatewayResponse::Status(200));
     gateway.start();
     let received = all_arrive(&gateway, &contacts.values().cloned().collect());
     keys_name_messages(&received, &contacts);
@@ -187,33 +187,33 @@ fn a_gateway_outage_and_its_recovery_are_each_reported_once() {
     let mut gateway = Gateway::new();
     let home = home(&gateway);
     let node = home.start();
-    let customers = named(8);
+    let customers = customer_ids(8);
     grant_all(&node, &customers);
     gateway.stop();
     let contacts: BTreeSet<String> = customers.iter().map(|customer| deliver(&node, customer)).collect();
     let server = node.server();
     let waiting = |more: &[&str]| {
         let words = [&["message", "waiting", "--json", "--server", server][..], more].concat();
-        rapport(&words).done().json()["waiting"].as_array().unwrap().clone()
+        rapport(&words).assert_success().json()["waiting"].as_array().unwrap().clone()
     };
     let listed = until("all of them to wait for the gateway", || {
         let listed = waiting(&["--channel", "sms"]);
-        let is_down = |one: &Json| one["reason"] == "gateway_down";
+        let is_down = |message: &Json| message["reason"] == "gateway_down";
         (listed.len() == customers.len() && listed.iter().all(is_down)).then_some(listed)
     });
     let named: BTreeSet<String> =
-        listed.iter().map(|one| one["contact_id"].as_str().unwrap().to_owned()).collect();
+        listed.iter().map(|message| message["contact_id"].as_str().unwrap().to_owned()).collect();
     assert_eq!(named, contacts);
     assert_eq!((&listed[0]["offer"], &listed[0]["journey"]), (&json!("more-data"), &Json::Null));
     let wrong = node.client().get("/v1/messages/waiting?channel=smss");
     assert_eq!(wrong.status, 400, "a slip must not read as an empty list");
 
     let metrics = || String::from_utf8(node.client().get("/metrics").body).unwrap();
-    let told = metrics();
+    let exposition = metrics();
     for line in ["node_gateway_up{channel=\"sms\"} 0", "node_gateway_waiting_messages{channel=\"sms\"} 8"] {
-        assert!(told.contains(line), "{line} in\n{told}");
+        assert!(exposition.contains(line), "{line} in\n{exposition}");
     }
-    let status = rapport(&["cluster", "status", "--server", server]).done().stdout;
+    let status = rapport(&["cluster", "status", "--server", server]).assert_success().stdout;
     assert!(status.contains("the gateway of sms is down since"), "{status}");
     let lines = |words: &str| node.log().lines().filter(|line| line.contains(words)).count();
     until("the log to tell", || (lines("the gateway is not accepting messages") == 1).then_some(()));
@@ -235,28 +235,29 @@ fn a_gateway_outage_and_its_recovery_are_each_reported_once() {
 #[test]
 fn a_rejected_message_is_a_dead_letter_frees_its_slot_and_can_be_resent() {
     let gateway = Gateway::new();
-    let home = patient_home(&gateway, "{kind: inbound}");
+    let home = home_with_long_timeouts(&gateway, "{kind: inbound}");
     let node = home.start();
     grant_all(&node, &["ann".to_owned()]);
-    gateway.answers(Answer::Status(422));
+    gateway.set_response(GatewayResponse::Status(422));
     let contact = deliver(&node, "ann");
     let server = node.server();
     let dead = until("the letter to be dead", || {
-        let listed = rapport(&["message", "unsent", "--json", "--server", server]).done().json();
+        let listed = rapport(&["message", "unsent", "--json", "--server", server]).assert_success().json();
         listed["unsent"].as_array().filter(|list| !list.is_empty()).cloned()
     });
     assert_eq!(dead.len(), 1, "{dead:?}");
-    let told = (&dead[0]["customer"], &dead[0]["contact_id"], &dead[0]["code"], &dead[0]["attempts"]);
-    assert_eq!(told, (&json!("ann"), &json!(contact), &json!("failed"), &json!(1)));
+    let fields = (&dead[0]["customer"], &dead[0]["contact_id"], &dead[0]["code"], &dead[0]["attempts"]);
+    assert_eq!(fields, (&json!("ann"), &json!(contact), &json!("failed"), &json!(1)));
     let view = node.client().view("ann");
     assert_eq!(view["contacts"][0]["state"], "failed");
     assert_eq!(view["caps"][0]["used"], 0, "{view}");
-    gateway.answers(Answer::Status(200));
-    let again = rapport(&["message", "retry", "ann", &contact, "--json", "--server", server]).done().json();
+    gateway.set_response(GatewayResponse::Status(200));
+    let again =
+        rapport(&["message", "retry", "ann", &contact, "--json", "--server", server]).assert_success().json();
     let anew = again["contact_id"].as_str().unwrap().to_owned();
     assert_ne!(anew, contact, "decided anew, a contact of its own");
     all_arrive(&gateway, &BTreeSet::from([anew]));
-    let listed = rapport(&["message", "unsent", "--json", "--server", server]).done().json();
+    let listed = rapport(&["message", "unsent", "--json", "--server", server]).assert_success().json();
     assert_eq!(listed["unsent"], json!([]));
     let twice = rapport(&["message", "retry", "ann", &contact, "--server", server]);
     assert_eq!(twice.exit_code, 1, "{twice:?}");
@@ -269,13 +270,13 @@ fn a_message_that_never_left_gives_its_slot_back_and_goes_by_the_next_channel() 
     let url = format!("https://{}.invalid/", "n".repeat(64));
     // Only one attempt: a retry just before the deadline could start too late and change the error detail.
     let unknown = format!("{{kind: webhook, url: \"{url}\", {PATIENT}, give_up_after: 5s}}");
-    let home = patient_home(&gateway, &unknown);
+    let home = home_with_long_timeouts(&gateway, &unknown);
     let node = home.start();
     grant_all(&node, &["ann".to_owned(), "bob".to_owned()]);
     let ask = |customer: &str, channel: &str| {
-        let question =
+        let decision_request =
             json!({"channel": channel, "direction": "outbound", "purpose": "marketing", "deliver": true});
-        let decision = node.client().decide(customer, &question).ok();
+        let decision = node.client().decide(customer, &decision_request).ok();
         assert_eq!(decision["items"][0]["offer"], "more-data", "{decision}");
     };
     ask("ann", "preferred");
@@ -301,15 +302,15 @@ fn the_proxy_of_the_environment_is_named_at_the_start_and_used() {
     let proxy = gateway.url("").replace("http://", "http://me:secret@");
     let home = Home::with(&[("HTTP_PROXY", &proxy), ("NO_PROXY", "other.invalid")]);
     let dir = playbook("http://sms.invalid/", "{kind: inbound}", home.path());
-    let home = home.playing(dir);
+    let home = home.with_playbook(dir);
     let node = home.start();
-    let told = until("the node to name its proxy", || {
+    let log_line = until("the node to name its proxy", || {
         let log = node.log();
         log.lines().find(|line| line.contains("\"HTTP_PROXY\"")).map(str::to_owned)
     });
     let address = gateway.url("").replace("http://", "").replace('/', "");
-    assert!(told.contains("webhooks go through the proxy") && told.contains(&address), "{told}");
-    assert!(!told.contains("secret"), "{told}");
+    assert!(log_line.contains("webhooks go through the proxy") && log_line.contains(&address), "{log_line}");
+    assert!(!log_line.contains("secret"), "{log_line}");
     grant_all(&node, &["ann".to_owned()]);
     let contact = deliver(&node, "ann");
     let received = all_arrive(&gateway, &BTreeSet::from([contact]));
@@ -317,7 +318,7 @@ fn the_proxy_of_the_environment_is_named_at_the_start_and_used() {
 }
 
 #[test]
-fn a_text_written_back_answers_stops_or_is_kept() {
+fn text_reply_is_a_response_an_opt_out_or_stored() {
     let gateway = Gateway::new();
     let home = home(&gateway);
     let node = home.start();
@@ -347,19 +348,19 @@ fn a_text_written_back_answers_stops_or_is_kept() {
     let consents = node.client().get("/v1/customers/ann/consents").ok();
     let proof = consents.to_string();
     assert!(proof.contains("withdrawn") && proof.contains("reply t3") && proof.contains("Stop."), "{proof}");
-    let question =
+    let decision_request =
         json!({"channel": "sms", "direction": "outbound", "purpose": "marketing", "deliver": true});
-    let decision = node.client().decide("ann", &question).ok();
+    let decision = node.client().decide("ann", &decision_request).ok();
     assert_eq!(decision["items"], json!([]));
 }
 
 #[test]
-fn a_no_that_comes_before_the_gateways_answer_is_kept_and_ends_the_attempts() {
+fn rejection_before_the_gateway_responds_is_recorded_and_ends_the_attempts() {
     let gateway = Gateway::new();
-    let home = patient_home(&gateway, "{kind: inbound}");
+    let home = home_with_long_timeouts(&gateway, "{kind: inbound}");
     let node = home.start();
     grant_all(&node, &["ann".to_owned()]);
-    gateway.answers(Answer::Hold);
+    gateway.set_response(GatewayResponse::Hold);
     let contact = deliver(&node, "ann");
     until("the gateway to have the message", || (gateway.held() == 1).then_some(()));
     let reply = json!({"reply_id": "t1", "channel": "sms", "text": "no"});
@@ -389,7 +390,7 @@ fn a_message_whose_offer_is_removed_while_the_gateway_is_down_does_not_leave() {
     let text = std::fs::read_to_string(&other).unwrap().replace("id: more-data", "id: less-data");
     std::fs::write(&other, text).unwrap();
     let dir = other.parent().unwrap().to_str().unwrap();
-    rapport(&["playbook", "apply", dir, "--no-preflight", "--server", node.server()]).done();
+    rapport(&["playbook", "apply", dir, "--no-preflight", "--server", node.server()]).assert_success();
     gateway.start();
     let unsent = until("the message to be cancelled", || {
         let view = node.client().view("ann");
@@ -408,17 +409,17 @@ fn campaign(node: &Node, progress: &Path, more: &[&str]) -> Vec<String> {
 }
 
 #[test]
-fn a_campaign_run_that_is_killed_goes_on_and_reaches_and_counts_everybody_once() {
+fn killed_campaign_run_resumes_and_reaches_and_counts_everybody_once() {
     let gateway = Gateway::new();
     let home = home(&gateway);
     let node = home.start();
-    let customers = named(260);
+    let customers = customer_ids(260);
     grant_all(&node, &customers);
     let progress = home.path().join("spring.json");
     let run = |more: &[&str]| {
         let words = campaign(&node, &progress, more);
         let words: Vec<&str> = words.iter().map(String::as_str).collect();
-        rapport(&words).done()
+        rapport(&words).assert_success()
     };
     let dry = run(&["--dry-run"]);
     let counts = &dry.json()["counts"];
@@ -455,11 +456,11 @@ fn a_campaign_run_that_is_killed_goes_on_and_reaches_and_counts_everybody_once()
 }
 
 #[test]
-fn an_export_that_is_killed_goes_on_and_writes_everybodys_live_decision_once() {
+fn killed_export_resumes_and_writes_each_live_decision_once() {
     let gateway = Gateway::new();
     let home = home(&gateway);
     let node = home.start();
-    let customers = named(230);
+    let customers = customer_ids(230);
     grant_all(&node, &customers);
     node.client().tag("stranger", &json!({"age": 9})).ok();
     let out = home.path().join("nba.ndjson");
@@ -474,7 +475,7 @@ fn an_export_that_is_killed_goes_on_and_writes_everybodys_live_decision_once() {
     first.wait().unwrap();
     let words = words("5000");
     let words: Vec<&str> = words.iter().map(String::as_str).collect();
-    let counts = rapport(&words).done().json()["counts"].clone();
+    let counts = rapport(&words).assert_success().json()["counts"].clone();
     let expected =
         json!({"walked": 231, "asked": 231, "exported": 230, "nothing": 1, "refused": 0, "failed": 0});
     assert_eq!(counts, expected);
@@ -488,8 +489,8 @@ fn an_export_that_is_killed_goes_on_and_writes_everybodys_live_decision_once() {
         assert!(line["expires_at"].as_str() > line["at"].as_str(), "{line}");
         let contacts = node.client().contacts(line["customer"].as_str().unwrap());
         assert_eq!(contacts, Vec::<Json>::new(), "no slot is taken");
-        let said = json!({"decision_id": line["decision_id"], "offer": "more-data", "response": "clicked"});
-        assert_eq!(node.client().respond(line["customer"].as_str().unwrap(), &said).ok()["applied"], true);
+        let click = json!({"decision_id": line["decision_id"], "offer": "more-data", "response": "clicked"});
+        assert_eq!(node.client().respond(line["customer"].as_str().unwrap(), &click).ok()["applied"], true);
     }
     assert!(gateway.received().is_empty());
 }

@@ -4,7 +4,7 @@ use crate::harness::{Home, rapport};
 use serde_json::json;
 
 #[test]
-fn what_is_decided_by_hand_leads_everywhere_and_can_be_ended() {
+fn override_applies_in_every_channel_and_can_be_removed() {
     let home = Home::new();
     let node = home.start();
     let client = node.client();
@@ -27,16 +27,16 @@ fn what_is_decided_by_hand_leads_everywhere_and_can_be_ended() {
         .expect("a time")
         .to_owned();
     let until = ["--by", "desk-7", "--reason", "asked for it", "--until", soon.as_str()];
-    say(&[&["pin", "ann", last], &until[..]].concat()).done();
+    say(&[&["pin", "ann", last], &until[..]].concat()).assert_success();
     for channel in ["app", "desk"] {
         let pinned = client.decide("ann", &json!({"channel": channel})).ok();
         assert_eq!(pinned["items"][0]["offer"], json!(last), "{channel}");
         assert_eq!((&pinned["pinned"]["by"], &pinned["pinned"]["action"]), (&json!("desk-7"), &json!("pin")));
         let id = pinned["decision_id"].as_str().expect("an id");
-        let told = client.get(&format!("/v1/customers/ann/decisions/{id}")).ok();
-        assert_eq!(told["replay_matches"], json!(true));
+        let explanation = client.get(&format!("/v1/customers/ann/decisions/{id}")).ok();
+        assert_eq!(explanation["replay_matches"], json!(true));
     }
-    say(&[&["block", "ann", first], &until[..]].concat()).done();
+    say(&[&["block", "ann", first], &until[..]].concat()).assert_success();
     let blocked = client.decide("ann", &json!({"channel": "app"})).ok();
     let items = blocked["items"].as_array().expect("items");
     assert!(items.iter().all(|item| item["offer"] != json!(first)), "{blocked}");
@@ -45,7 +45,7 @@ fn what_is_decided_by_hand_leads_everywhere_and_can_be_ended() {
     let refused = client.json("PUT", "/v1/customers/ann/overrides", &nameless);
     assert_eq!((refused.status, &refused.json()["code"]), (400, &json!("bad_text")));
     for offer in [first, last] {
-        say(&["remove", "ann", offer]).done();
+        say(&["remove", "ann", offer]).assert_success();
     }
     let after = client.decide("ann", &json!({"channel": "app"})).ok();
     assert_eq!((&after["items"][0]["offer"], &after["pinned"]), (&json!(first), &json!(null)));

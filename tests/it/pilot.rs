@@ -104,7 +104,7 @@ impl Pilot {
         let playbook = PLAYBOOK.replace("SMSC", &self.smsc.channel()).replace("OCS", &self.charging.url);
         fs::write(dir.join("all.yaml"), playbook.replace("FOLDER", self.folder.to_str().unwrap())).unwrap();
         rapport(&["playbook", "apply", dir.to_str().unwrap(), "--no-preflight", "--server", node.server()])
-            .done();
+            .assert_success();
     }
 
     /// Drops a file in which each of these customers recharges this amount, and waits until it is applied.

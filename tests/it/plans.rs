@@ -45,17 +45,17 @@ fn billing_receives_the_agreed_terms_and_the_ledger_adds_up() {
     let path = billed.to_str().expect("text");
     fs::write(dir.join("playbook.yaml"), PLAYBOOK.replace("BILLED", path)).expect("written");
     let dir = dir.to_str().expect("text");
-    rapport(&["playbook", "apply", dir, "--server", node.server()]).done();
+    rapport(&["playbook", "apply", dir, "--server", node.server()]).assert_success();
 
     client.grant("ann");
     client.tag("ann", &json!({"gb": 2.3})).ok();
-    let told = client.decide("ann", &json!({"channel": "app"})).ok();
-    let plan = plan_of(&told).clone();
+    let presented = client.decide("ann", &json!({"channel": "app"})).ok();
+    let plan = plan_of(&presented).clone();
     assert_eq!(
-        (&plan["volume"], &plan["price_minor"], &told["items"][0]["price"]),
+        (&plan["volume"], &plan["price_minor"], &presented["items"][0]["price"]),
         (&json!(2.3), &json!(880), &json!(8.8))
     );
-    assert_eq!(told["items"][0]["content"]["title"], "2.3 GB");
+    assert_eq!(presented["items"][0]["content"]["title"], "2.3 GB");
     let again = client.decide("ann", &json!({"channel": "desk"})).ok();
     assert_eq!(plan_of(&again), &plan, "the same terms at the desk");
     let explained = client
@@ -65,7 +65,7 @@ fn billing_receives_the_agreed_terms_and_the_ledger_adds_up() {
 
     let instance = plan["instance"].as_str().expect("a name");
     for _ in 0..2 {
-        let answer = accept(client, "ann", &told, "r1");
+        let answer = accept(client, "ann", &presented, "r1");
         assert_eq!(answer["plan"], json!({"instance": instance, "issued": true, "reason": null}));
     }
     let rated = client.get("/v1/customers/ann/plans").ok();
@@ -87,9 +87,9 @@ fn billing_receives_the_agreed_terms_and_the_ledger_adds_up() {
 
     // Cancelled by the survivor, it stays cancelled when the two part again, and nobody has the other's.
     let hers = plan_of(&hers)["instance"].as_str().expect("a name").to_owned();
-    let told =
-        rapport(&["plan", "cancel", "ann", &hers, "--reason", "moved", "--server", node.server()]).done();
-    assert!(told.stdout.contains("is cancelled"), "{told:?}");
+    let result = rapport(&["plan", "cancel", "ann", &hers, "--reason", "moved", "--server", node.server()])
+        .assert_success();
+    assert!(result.stdout.contains("is cancelled"), "{result:?}");
     client.json("POST", "/v1/customers/ann/unmerge", &json!({"merge_id": "m1"})).ok();
     let of = |customer: &str| client.get(&format!("/v1/customers/{customer}/plans")).ok()["rates"][0].clone();
     assert_eq!((&of("bea")["plan"], &of("bea")["reason"]), (&Json::Null, &json!("cancelled")));
@@ -104,7 +104,7 @@ fn billing_receives_the_agreed_terms_and_the_ledger_adds_up() {
         home.start()
     };
     let client = node.client();
-    let list = rapport(&["plan", "list", "--json", "--server", node.server()]).done();
+    let list = rapport(&["plan", "list", "--json", "--server", node.server()]).assert_success();
     let entries: Vec<Json> =
         list.stdout.lines().map(|line| serde_json::from_str(line).expect("JSON")).collect();
     let mut kinds: Vec<_> =
@@ -115,25 +115,27 @@ fn billing_receives_the_agreed_terms_and_the_ledger_adds_up() {
     assert_eq!(kinds, expected, "{entries:?}");
     assert!(list.stderr.contains("3 entries of 2 customers"), "{list:?}");
     // Billing received every entry under its key, in per-customer order.
-    let told = until("billing has heard all", || {
+    let billing_events = until("billing has heard all", || {
         let lines = fs::read_to_string(&billed).unwrap_or_default();
-        let told: Vec<Json> = lines.lines().filter_map(|line| serde_json::from_str(line).ok()).collect();
-        let keys: BTreeSet<&str> = told.iter().filter_map(|one| one["key"].as_str()).collect();
-        (keys.len() == 3).then_some(told)
+        let billing_events: Vec<Json> =
+            lines.lines().filter_map(|line| serde_json::from_str(line).ok()).collect();
+        let keys: BTreeSet<&str> = billing_events.iter().filter_map(|event| event["key"].as_str()).collect();
+        (keys.len() == 3).then_some(billing_events)
     });
-    let mut received: Vec<_> = told
+    let mut received: Vec<_> = billing_events
         .iter()
-        .map(|one| (one["instruction"]["customer"].as_str(), one["instruction"]["entry"].as_str()))
+        .map(|event| (event["instruction"]["customer"].as_str(), event["instruction"]["entry"].as_str()))
         .collect();
     received.sort_unstable();
     received.dedup();
     assert_eq!(received, expected);
-    let of_ann: Vec<_> = told.iter().filter(|one| one["instruction"]["customer"] == "ann").collect();
-    assert_eq!(of_ann[0]["instruction"]["plan"]["instance"], json!(instance), "issued first");
+    let ann_events: Vec<_> =
+        billing_events.iter().filter(|event| event["instruction"]["customer"] == "ann").collect();
+    assert_eq!(ann_events[0]["instruction"]["plan"]["instance"], json!(instance), "issued first");
     until("nothing to wait for billing", || {
         client.get("/v1/customers/ann/plans").ok()["billing"].is_null().then_some(())
     });
-    let shown = rapport(&["plan", "show", "ann", "--server", node.server()]).done();
+    let shown = rapport(&["plan", "show", "ann", "--server", node.server()]).assert_success();
     assert!(shown.stdout.contains("2.3") && shown.stdout.contains("8.80 EUR"), "{shown:?}");
     assert_eq!(client.get("/v1/plans?cursor=3131").json()["code"], "bad_cursor");
     let export = client.get("/v1/customers/ann/export").ok();

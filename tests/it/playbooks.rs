@@ -76,34 +76,38 @@ fn all_twelve_errors_are_reported_and_the_active_playbook_stays() {
     let checked = rapport(&["playbook", "validate", path, "--json"]);
     assert_eq!((checked.exit_code, &checked.json()["valid"]), (1, &json!(false)));
     assert_twelve(&checked.json()["findings"]);
-    let told = rapport(&["playbook", "validate", path]);
-    assert_eq!(told.exit_code, 1);
+    let validation = rapport(&["playbook", "validate", path]);
+    assert_eq!(validation.exit_code, 1);
     for (file, line, _) in DIAGNOSTICS {
         let begin = format!("{file}:{line}: ");
-        assert!(told.stdout.lines().any(|told| told.starts_with(&begin)), "{begin} in {}", told.stdout);
+        assert!(
+            validation.stdout.lines().any(|printed| printed.starts_with(&begin)),
+            "{begin} in {}",
+            validation.stdout
+        );
     }
-    assert_eq!(told.stdout.lines().count(), DIAGNOSTICS.len(), "{}", told.stdout);
+    assert_eq!(validation.stdout.lines().count(), DIAGNOSTICS.len(), "{}", validation.stdout);
     let refused = rapport(&["playbook", "apply", path, "--server", node.server()]);
     assert_eq!(refused.exit_code, 1, "{refused:?}");
     assert_eq!(node.client().get("/v1/playbooks").ok(), before);
 }
 
-fn assert_twelve(mistakes: &Json) {
-    let mistakes = mistakes.as_array().expect("a list");
+fn assert_twelve(diagnostics: &Json) {
+    let diagnostics = diagnostics.as_array().expect("a list");
     for (file, line, word) in DIAGNOSTICS {
         let fits = |it: &&Json| {
             it["file"] == file && it["line"] == line && it["what"].as_str().unwrap().contains(word)
         };
-        let found = mistakes.iter().find(fits);
-        let found = found.unwrap_or_else(|| panic!("{file}:{line} names {word}: {mistakes:#?}"));
+        let found = diagnostics.iter().find(fits);
+        let found = found.unwrap_or_else(|| panic!("{file}:{line} names {word}: {diagnostics:#?}"));
         assert!(!found["fix"].as_str().unwrap().is_empty(), "{found}");
         assert_eq!(found["severity"], "error");
     }
-    assert_eq!(mistakes.len(), DIAGNOSTICS.len(), "{mistakes:#?}");
+    assert_eq!(diagnostics.len(), DIAGNOSTICS.len(), "{diagnostics:#?}");
 }
 
 #[test]
-fn a_playbook_is_compared_applied_listed_and_taken_back_from_the_command_line() {
+fn cli_diffs_applies_lists_and_rolls_back_a_playbook() {
     let home = Home::new();
     let node = home.start();
     let say =
@@ -111,7 +115,7 @@ fn a_playbook_is_compared_applied_listed_and_taken_back_from_the_command_line() 
     let first = node.client().get("/v1/playbooks").ok()["active"].as_str().unwrap().to_owned();
 
     let same = playbook_dir();
-    let unchanged = say(&["diff", same.to_str().unwrap()]).done().json();
+    let unchanged = say(&["diff", same.to_str().unwrap()]).assert_success().json();
     assert_eq!((&unchanged["from"], &unchanged["sections"]), (&json!(first), &json!({})));
 
     let changed = variant(
@@ -120,12 +124,12 @@ fn a_playbook_is_compared_applied_listed_and_taken_back_from_the_command_line() 
         &[("value: {clv: \"60\"}", "value: {clv: \"66\"}"), ("id: senior", "id: silver")],
     );
     let changed = changed.to_str().unwrap();
-    let diff = say(&["diff", changed]).done().json();
+    let diff = say(&["diff", changed]).assert_success().json();
     let offers = &diff["sections"]["offers"];
     assert_eq!((&offers["added"], &offers["removed"]), (&json!(["silver"]), &json!(["senior"])), "{diff}");
     assert_eq!(active(node.client()), first, "comparing changes nothing");
 
-    let applied = say(&["apply", changed]).done().json();
+    let applied = say(&["apply", changed]).assert_success().json();
     let second = applied["id"].as_str().unwrap().to_owned();
     assert_eq!((&applied["active"], &diff["to"]), (&json!(true), &json!(second)));
     assert_eq!(active(node.client()), second);
@@ -135,11 +139,11 @@ fn a_playbook_is_compared_applied_listed_and_taken_back_from_the_command_line() 
     let decision = best("ann");
     assert_eq!((&decision["playbook"], &decision["items"][0]["offer"]), (&json!(second), &json!("silver")));
 
-    let listed = say(&["list"]).done().json();
+    let listed = say(&["list"]).assert_success().json();
     assert_eq!((listed["playbooks"].as_array().unwrap().len(), &listed["active"]), (2, &json!(second)));
     assert_eq!(listed["activations"].as_array().unwrap().len(), 2);
 
-    say(&["rollback", &first[..8]]).done();
+    say(&["rollback", &first[..8]]).assert_success();
     assert_eq!(active(node.client()), first);
     assert_eq!(
         best("ann")["items"][0]["offer"],
@@ -147,7 +151,7 @@ fn a_playbook_is_compared_applied_listed_and_taken_back_from_the_command_line() 
         "the top recommendation of another playbook does not stand"
     );
     assert_eq!(say(&["rollback", "no-such-id"]).exit_code, 2);
-    let advice = rapport(&["playbook", "validate", changed]).done().stdout;
+    let advice = rapport(&["playbook", "validate", changed]).assert_success().stdout;
     assert!(
         advice.lines().all(|line| line.contains("can be accepted, but acceptance triggers nothing")),
         "{advice}"
@@ -163,7 +167,7 @@ fn a_restart_keeps_the_applied_playbook_and_reports_a_differing_directory() {
     let home = Home::with(&[("RAPPORT_LOG", "info,node=debug")]);
     let apply = |node: &Node, dir: &Path| {
         let words = ["playbook", "apply", dir.to_str().unwrap(), "--no-preflight", "--json"];
-        rapport(&[&words[..], &["--server", node.server()]].concat()).done().json()["id"].clone()
+        rapport(&[&words[..], &["--server", node.server()]].concat()).assert_success().json()["id"].clone()
     };
     let says = |node: &Node, what: &str| {
         until(what, || node.log().contains(what).then_some(()));
@@ -190,12 +194,12 @@ fn a_restart_keeps_the_applied_playbook_and_reports_a_differing_directory() {
     says(&node, IS_ACTIVE);
     assert!(!node.log().contains("WARN"), "{}", node.log());
     let noted = node.client().get("/v1/playbooks").ok()["activations"].clone();
-    let noted: Vec<&Json> = noted.as_array().unwrap().iter().map(|one| &one["id"]).collect();
-    assert_eq!(noted, [&json!(first), &second, &json!(first)], "a start activates nothing");
+    let recorded_ids: Vec<&Json> = noted.as_array().unwrap().iter().map(|playbook| &playbook["id"]).collect();
+    assert_eq!(recorded_ids, [&json!(first), &second, &json!(first)], "a start activates nothing");
 
     // Nor does it matter what became of the directory.
     node.kill();
-    let home = home.playing("/no/such/directory".into());
+    let home = home.with_playbook("/no/such/directory".into());
     let node = home.start();
     assert_eq!(active(node.client()), first);
     says(&node, "can't read the directory of --playbook");
@@ -294,7 +298,7 @@ pub fn variant(home: &Path, name: &str, changes: &[(&str, &str)]) -> std::path::
 }
 
 #[test]
-fn a_use_case_skips_no_stage_on_its_way_into_force() {
+fn use_case_cannot_skip_a_rollout_stage() {
     let home = Home::new();
     let node = home.start();
     let put = |use_case: &str| {
@@ -325,7 +329,7 @@ fn files_that_lack_what_drafts_changed_are_refused_until_the_patch_is_applied() 
     let say = |words: &[&str]| rapport(&[&["playbook"], words, &["--server", node.server()]].concat());
     let ours = variant(home.path(), "ours", &[]);
     let dir = ours.to_str().expect("text");
-    say(&["apply", dir]).done();
+    say(&["apply", dir]).assert_success();
     let first = active(node.client());
 
     // Somebody changes a text in the browser.
@@ -347,11 +351,11 @@ fn files_that_lack_what_drafts_changed_are_refused_until_the_patch_is_applied() 
     assert!(refused.stderr.contains("offers: ") && refused.stderr.contains("playbook patch"), "{refused:?}");
     assert_eq!(active(node.client()), changed);
 
-    let patch = say(&["patch"]).done().stdout;
+    let patch = say(&["patch"]).assert_success().stdout;
     fs::write(ours.join("patch"), patch).expect("written");
     let applied = Command::new("git").args(["apply", "patch"]).current_dir(&ours).status();
     assert!(applied.expect("git runs").success());
-    say(&["apply", dir]).done();
+    say(&["apply", dir]).assert_success();
     let document = node.client().get("/v1/playbooks/active").ok()["document"].to_string();
     assert!(
         document.contains("\"66\"") && document.contains("\"family_max\":4"),
@@ -360,7 +364,7 @@ fn files_that_lack_what_drafts_changed_are_refused_until_the_patch_is_applied() 
 
     change("family_max: 4", "family_max: 5");
     assert_eq!(say(&["apply", dir, "--began-from", &first[..8]]).exit_code, 1);
-    say(&["apply", dir, "--began-from", &active(node.client())[..8]]).done();
+    say(&["apply", dir, "--began-from", &active(node.client())[..8]]).assert_success();
 }
 
 #[test]
@@ -370,7 +374,9 @@ fn validate_lists_what_an_edition_would_change() {
                 suppress: [{on: rejected, count: 300, scope: offer, then: 1d}]\n";
     let validate = |text: &str| {
         fs::write(dir.path().join("all.yaml"), text).unwrap();
-        rapport(&["playbook", "validate", dir.path().to_str().unwrap(), "--edition", "2"]).done().stdout
+        rapport(&["playbook", "validate", dir.path().to_str().unwrap(), "--edition", "2"])
+            .assert_success()
+            .stdout
     };
     assert!(validate(text).contains("all.yaml:3: an error in edition 2"));
     assert!(validate(&text.replace("300", "3")).contains("edition 2 would change nothing"));

@@ -89,13 +89,13 @@ fn a_preflight_reports_problems_before_activation() {
     assert_eq!((&offer("few")["audience"], &offer("enough")["audience"]), (&json!(3), &json!(75)));
     assert!(report["decision_us_mean"].as_f64().expect("a time") > 0.0);
 
-    let told = say(&["preflight", &dir]);
-    assert_eq!(told.exit_code, 1);
+    let printed = say(&["preflight", &dir]);
+    assert_eq!(printed.exit_code, 1);
     assert!(
-        told.stdout.contains("fail unreachable nobody: nobody can get it: eligible `t.age > 200` is true")
+        printed.stdout.contains("fail unreachable nobody: nobody can get it: eligible `t.age > 200` is true")
     );
     // What fits none of some customers may fit others.
-    say(&["preflight", &dir, "--customers-max", "120"]).done();
+    say(&["preflight", &dir, "--customers-max", "120"]).assert_success();
     let refused = say(&["apply", &dir]);
     assert_eq!(refused.exit_code, 1, "{refused:?}");
     assert_eq!(node.client().get("/v1/playbooks").ok(), before, "nothing was stored or put in force");
@@ -103,25 +103,25 @@ fn a_preflight_reports_problems_before_activation() {
     let sound =
         OFFERS.lines().filter(|line| !["nobody", "between", "few,"].iter().any(|id| line.contains(id)));
     let sound = write(&home, "sound", &sound.collect::<Vec<_>>().join("\n"));
-    say(&["preflight", &sound]).done();
+    say(&["preflight", &sound]).assert_success();
     assert_eq!(say(&["preflight", &sound, "--strict"]).exit_code, 1, "warnings count when asked to");
-    let partly = say(&["preflight", &sound, "--customers-max", "70", "--json"]).done().json();
+    let partly = say(&["preflight", &sound, "--customers-max", "70", "--json"]).assert_success().json();
     assert_eq!((&partly["customers"], &partly["report"]["complete"]), (&json!(70), &json!(false)));
-    say(&["apply", &sound]).done();
-    say(&["apply", &dir, "--no-preflight"]).done();
+    say(&["apply", &sound]).assert_success();
+    say(&["apply", &dir, "--no-preflight"]).assert_success();
 }
 
 #[test]
-fn a_preflight_is_paced_and_one_at_a_time_and_serving_goes_on() {
+fn preflight_is_rate_limited_and_exclusive_while_serving_continues() {
     let home = Home::new();
     let node = home.start();
     let client = node.client();
     populate(client);
-    let question = json!({"files": [{"name": "p.yaml", "text": OFFERS}], "customers_per_second": 1});
+    let request = json!({"files": [{"name": "p.yaml", "text": OFFERS}], "customers_per_second": 1});
     assert_eq!(client.get("/v1/playbooks/preflight").status, 404);
-    let begun = client.json("POST", "/v1/playbooks/preflight", &question).ok();
+    let begun = client.json("POST", "/v1/playbooks/preflight", &request).ok();
     assert_eq!(begun["state"], "walking");
-    let second = client.json("POST", "/v1/playbooks/preflight", &question);
+    let second = client.json("POST", "/v1/playbooks/preflight", &request);
     assert_eq!((second.status, &second.json()["code"]), (409, &json!("preflight_running")));
     let (stop, answered) = (AtomicBool::new(false), AtomicU64::new(0));
     std::thread::scope(|scope| {
@@ -140,11 +140,11 @@ fn a_preflight_is_paced_and_one_at_a_time_and_serving_goes_on() {
 }
 
 #[test]
-fn a_playbook_with_mistakes_is_not_looked_at() {
+fn preflight_rejects_an_invalid_playbook() {
     let home = Home::new();
     let node = home.start();
-    let question = json!({"files": [{"name": "p.yaml", "text": "offers: [{id: a, rulez: 1}]"}]});
-    let refused = node.client().json("POST", "/v1/playbooks/preflight", &question);
+    let request = json!({"files": [{"name": "p.yaml", "text": "offers: [{id: a, rulez: 1}]"}]});
+    let refused = node.client().json("POST", "/v1/playbooks/preflight", &request);
     assert_eq!((refused.status, &refused.json()["code"]), (422, &json!("invalid_playbook")));
     assert_eq!(node.client().get("/v1/playbooks/preflight").status, 404);
 }
@@ -157,7 +157,7 @@ fn the_underserved_and_uneven_offer_rates_are_reported() {
     let text = "tags: [{id: age, type: int, learn: false}]\n\
         offers: [{id: youth, value: {clv: 1}, rules: {eligible: 't.age < 30'}}]";
     let preflight = ["playbook", "preflight", &write(&home, "uneven", text), "--server", node.server()];
-    let printed = rapport(&preflight).done().stdout;
+    let printed = rapport(&preflight).assert_success().stdout;
     for line in [
         "underserved: 120 customers get no relevant offer (120 not_eligible)",
         "uneven: youth is shown to 0 % of 30 to under 40 and 100 % of 20 to under 30",

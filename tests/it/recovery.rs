@@ -1,6 +1,6 @@
 //! A backup in the middle of a campaign, a restore and a replay of the journal, on both stores.
 
-use crate::harness::{Client, Gateway, Home, Node, Said, command, rapport, until};
+use crate::harness::{Client, CommandOutput, Gateway, Home, Node, command, rapport, until};
 use crate::scylla::keyspace;
 use serde_json::{Value as Json, json};
 use std::collections::{BTreeMap, BTreeSet};
@@ -26,7 +26,7 @@ fn a_restored_embedded_node_contacts_nobody_who_left_and_repeats_messages_under_
     let back_up = |home: &Home, node: Node, out: &str| {
         let data = home.path().join("data");
         let back_up = || rapport(&["store", "backup", "--data-dir", text(&data), "--out", out]);
-        back_up().done();
+        back_up().assert_success();
         assert!(back_up().stderr.contains("exists"), "a backup is never overwritten");
         node
     };
@@ -44,7 +44,8 @@ fn a_restored_embedded_node_contacts_nobody_who_left_and_repeats_messages_under_
 fn a_restored_keyspace_contacts_nobody_who_left_and_repeats_messages_under_their_keys() {
     let (server, first) = keyspace();
     let copy = |verb: &str, keyspace: &str, dir: &str| {
-        rapport(&["store", verb, "--scylla", &server, "--keyspace", keyspace, "--data-dir", dir]).done();
+        rapport(&["store", verb, "--scylla", &server, "--keyspace", keyspace, "--data-dir", dir])
+            .assert_success();
     };
     let back_up = |home: &Home, node: Node, out: &str| {
         assert_eq!(node.terminate().code(), Some(0));
@@ -73,7 +74,7 @@ fn recover(home: &Home, back_up: &dyn Fn(&Home, Node, &str) -> Node, restore: &d
         ("RAPPORT_ALLOWED_PATHS", text(home.path())),
         ("RAPPORT_SHARD_COUNT", "16"),
     ];
-    let home = home.with_settings(&settings).playing(playbook);
+    let home = home.with_settings(&settings).with_playbook(playbook);
     let node = home.start();
     let client = node.client();
     let register = |client: &Client, id: &str| {
@@ -89,7 +90,7 @@ fn recover(home: &Home, back_up: &dyn Fn(&Home, Node, &str) -> Node, restore: &d
     let token = client.json("POST", "/v1/access/tokens", &json!({"name": "crm", "role": "reader"})).ok();
     fs::write(home.path().join("codes.csv"), "C-1\nC-2\nC-3\n").unwrap();
     rapport(&["voucher", "add", "cinema", text(&home.path().join("codes.csv")), "--server", node.server()])
-        .done();
+        .assert_success();
 
     let run = json!({"run": "spring", "channel": "sms", "offers": ["sale"], "rate": 6});
     client.json("POST", "/v1/campaigns", &run).ok();
@@ -150,11 +151,11 @@ fn recover(home: &Home, back_up: &dyn Fn(&Home, Node, &str) -> Node, restore: &d
     let replay = |key: &str| replay(&node, key, &[&journal, &early]);
     let refused = replay("another key than that of the nodes");
     assert!(refused.exit_code == 2 && refused.stderr.contains("RAPPORT_JOURNAL_KEY"), "{refused:?}");
-    let done = replay(KEY).done().json();
+    let done = replay(KEY).assert_success().json();
     let counts = ["consents", "erased", "revoked", "vouchers"].map(|count| done[count].as_u64().unwrap());
     assert_eq!(counts, [7, 2, 1, 1], "{done}");
     assert_eq!(client.get("/v1/erasure-requests").ok(), open_requests);
-    let again = replay(KEY).done().json();
+    let again = replay(KEY).assert_success().json();
     assert_eq!(
         ["consents", "erased", "revoked", "vouchers"].map(|count| again[count].as_u64().unwrap()),
         [0; 4]
@@ -230,7 +231,7 @@ fn voucher(client: &Client, id: &str) -> String {
     code_of(client, id)
 }
 
-fn replay(node: &Node, key: &str, files: &[&Path]) -> Said {
+fn replay(node: &Node, key: &str, files: &[&Path]) -> CommandOutput {
     let mut replay = command();
     replay
         .args(["store", "replay", "--json", "--server", node.server()])
@@ -238,5 +239,5 @@ fn replay(node: &Node, key: &str, files: &[&Path]) -> Said {
         .env("RAPPORT_JOURNAL_KEY", key);
     let output = replay.output().unwrap();
     let [stdout, stderr] = [output.stdout, output.stderr].map(|bytes| String::from_utf8(bytes).unwrap());
-    Said { exit_code: output.status.code().unwrap(), stdout, stderr }
+    CommandOutput { exit_code: output.status.code().unwrap(), stdout, stderr }
 }

@@ -1,16 +1,16 @@
 //! Every later version opens the stores of earlier releases, with all customers intact and usable.
 //!
 //! `tests/data/released/README.md` lists the stores and how to add one. This file checks those from the scenario in
-//! `released_store/story.rs`, which covers every kind of state; [`demo`] checks those that `rapport demo` made, and [`resumed`]
+//! `released_store/scenario.rs`, which covers every kind of state; [`demo`] checks those that `rapport demo` made, and [`resumed`]
 //! those with unfinished work.
 //!
 //! The stores age, and a running node's clock can't be set. So the node retains rows for twenty years and is checked only for
-//! date-independent results. Full customer state is compared without a node, on a frozen clock ([`at_its_time`]).
+//! date-independent results. Full customer state is compared without a node, on a frozen clock ([`frozen_clock`]).
 
-mod story;
+mod scenario;
 mod rows;
-mod answers;
-mod at_its_time;
+mod responses;
+mod frozen_clock;
 mod demo;
 pub mod open_work;
 mod resumed;
@@ -19,9 +19,9 @@ use crate::harness::node::free_port;
 use crate::harness::{Client, Gateway, Home, event, rapport, until};
 use crate::scylla::server::Cql;
 use crate::scylla::{keyspace, no_keyspace_yet};
-use answers::Answer;
-use at_its_time::assert_same;
+use frozen_clock::assert_same;
 use playbook::base::version::ClusterVersion;
+use responses::RecordedResponse;
 use serde_json::{Value as Json, json};
 use std::collections::BTreeSet;
 use std::fs;
@@ -41,27 +41,27 @@ const ROWS_LAST: [(&str, &str); 3] = [
 ];
 
 #[test]
-fn the_embedded_store_of_every_release_goes_on() {
+fn embedded_store_of_every_release_still_works() {
     for version in versions() {
-        let answers = answers::parse(&fs::read_to_string(version.join("embedded.ndjson")).unwrap());
+        let answers = responses::parse(&fs::read_to_string(version.join("embedded.ndjson")).unwrap());
         let home = embedded(&version);
-        at_its_time::compare_embedded(&home, &answers);
-        a_node_goes_on(&home, &answers);
-        what_waited_leaves(&embedded(&version), &version);
+        frozen_clock::compare_embedded(&home, &answers);
+        check_node_resumes(&home, &answers);
+        check_queued_messages_are_sent(&embedded(&version), &version);
     }
 }
 
 #[test]
 #[ignore = "needs cql"]
-fn the_keyspace_of_every_release_goes_on() {
+fn keyspace_of_every_release_still_works() {
     for version in versions() {
-        let answers = answers::parse(&fs::read_to_string(version.join("cql.ndjson")).unwrap());
+        let answers = responses::parse(&fs::read_to_string(version.join("cql.ndjson")).unwrap());
         let (server, keyspace) = loaded(&version);
-        let home = over_cql(&server, &keyspace).playing_on();
-        at_its_time::compare_cql(&server, &keyspace, &answers);
-        a_node_goes_on(&home, &answers);
+        let home = over_cql(&server, &keyspace).without_playbook();
+        frozen_clock::compare_cql(&server, &keyspace, &answers);
+        check_node_resumes(&home, &answers);
         let (server, keyspace) = loaded(&version);
-        what_waited_leaves(&over_cql(&server, &keyspace).playing_on(), &version);
+        check_queued_messages_are_sent(&over_cql(&server, &keyspace).without_playbook(), &version);
     }
 }
 
@@ -80,45 +80,46 @@ fn offline_commands_copy_the_version_to_a_keyspace_without_raising_it() {
     let (server, keyspace) = keyspace();
     let embedded = ["--data-dir", data_dir.to_str().unwrap()];
     let cql = ["--scylla", &server, "--keyspace", &keyspace];
-    rapport(&[&["store", "compact"], &embedded[..]].concat()).done();
-    rapport(&[&["store", "export"], &embedded[..], &cql].concat()).done();
-    rapport(&[&["store", "migrate"], &cql[..]].concat()).done();
-    rapport(&[&["store", "recover", "--yes"], &cql[..]].concat()).done();
+    rapport(&[&["store", "compact"], &embedded[..]].concat()).assert_success();
+    rapport(&[&["store", "export"], &embedded[..], &cql].concat()).assert_success();
+    rapport(&[&["store", "migrate"], &cql[..]].concat()).assert_success();
+    rapport(&[&["store", "recover", "--yes"], &cql[..]].concat()).assert_success();
     assert_cluster_waits_at_v1(&server, &keyspace);
 }
 
 fn assert_cluster_waits_at_v1(server: &str, keyspace: &str) {
     let peer = format!("127.0.0.1:{}", free_port());
-    let node = over_cql(server, keyspace).playing_on().with_settings(&[("RAPPORT_PEER", &peer)]).start();
+    let node =
+        over_cql(server, keyspace).without_playbook().with_settings(&[("RAPPORT_PEER", &peer)]).start();
     let version = || node.client().get("/v1/cluster/version").ok()["version"].take();
     assert_eq!(version(), ClusterVersion::V1.0);
-    rapport(&["cluster", "finalize", "--server", node.server()]).done();
+    rapport(&["cluster", "finalize", "--server", node.server()]).assert_success();
     assert_eq!(version(), ClusterVersion::V2.0);
 }
 
 /// On any date, a node returns the full history, applies events, decides and fires timers.
-fn a_node_goes_on(home: &Home, answers: &[Answer]) {
+fn check_node_resumes(home: &Home, responses: &[RecordedResponse]) {
     let node = home.start();
     let client = node.client();
     // The counts of all shards are read beside the first calls.
     let counted = |body: &Json| body["counted"].as_u64();
-    let learned = answers.iter().find(|answer| answer.path == "/v1/learning").expect("was asked");
+    let learned = responses.iter().find(|answer| answer.path == "/v1/learning").expect("was asked");
     until("what was learned to be there", || {
         (counted(&client.get("/v1/learning").ok()) == counted(&learned.body)).then_some(())
     });
     let mut replayed = 0;
-    for expected in answers {
-        let found = Answer { path: expected.path.clone(), body: client.get(&expected.path).ok() };
-        assert_same(&expected.path, &found.lasting(), &expected.lasting());
+    for expected in responses {
+        let found = RecordedResponse { path: expected.path.clone(), body: client.get(&expected.path).ok() };
+        assert_same(&expected.path, &found.stable_fields(), &expected.stable_fields());
         replayed += usize::from(found.body["replay_matches"] == true);
     }
-    let decisions = answers.iter().filter(|answer| answer.path.contains("/decisions/")).count();
+    let decisions = responses.iter().filter(|answer| answer.path.contains("/decisions/")).count();
     assert!(
         replayed == decisions && decisions > 20,
         "{replayed} of {decisions} decisions are taken again as they were"
     );
     until("the timer to fire", || (client.value("timer", "told") == true).then_some(()));
-    for customer in answers.iter().filter_map(Answer::exported) {
+    for customer in responses.iter().filter_map(RecordedResponse::exported) {
         let received =
             [client.send_event(&event("new", customer, 1)), client.send_event(&event("new", customer, 1))];
         assert_eq!((received[0].accepted, received[1].duplicate), (1, 1), "{customer}");
@@ -127,7 +128,7 @@ fn a_node_goes_on(home: &Home, answers: &[Answer]) {
 }
 
 /// The playbook stays but for its addresses: somebody listens there now.
-fn what_waited_leaves(home: &Home, version: &Path) {
+fn check_queued_messages_are_sent(home: &Home, version: &Path) {
     let gateway = Gateway::new();
     let text = fs::read_to_string(version.join(PLAYBOOK)).unwrap();
     let playbook = home.path().join("playbook");
@@ -137,7 +138,7 @@ fn what_waited_leaves(home: &Home, version: &Path) {
     let node = home.with_settings(&[("RAPPORT_WAKES_PER_SECOND_MAX", "1")]).start();
     let apply =
         ["playbook", "apply", playbook.to_str().unwrap(), "--no-preflight", "--server", node.server()];
-    rapport(&apply).done();
+    rapport(&apply).assert_success();
     node.kill();
     let node = home.start();
     let client = node.client();
@@ -147,8 +148,8 @@ fn what_waited_leaves(home: &Home, version: &Path) {
         gateway.received().into_iter().filter(|post| post.body[what].is_object()).collect::<Vec<_>>()
     };
     until("billing to be told of all plans", || {
-        let told = heard_of("instruction");
-        let keys: BTreeSet<&str> = told.iter().map(|post| post.key.as_str()).collect();
+        let instructions = heard_of("instruction");
+        let keys: BTreeSet<&str> = instructions.iter().map(|post| post.key.as_str()).collect();
         (keys.len() == 3).then_some(())
     });
     // A message is abandoned a day after its decision, and then needs a manual retry. After months its contact expires, and the
@@ -162,7 +163,7 @@ fn what_waited_leaves(home: &Home, version: &Path) {
     let given_up = view["outbox"]["unsent"][0]["contact_id"].as_str();
     assert!(is_sent() || given_up.is_some() || view["contacts"] == json!([]), "{view}");
     if let Some(contact) = given_up {
-        rapport(&["message", "retry", customer, contact, "--server", node.server()]).done();
+        rapport(&["message", "retry", customer, contact, "--server", node.server()]).assert_success();
         until("the message to leave", || is_sent().then_some(()));
     }
 }
@@ -204,7 +205,7 @@ pub fn versions() -> Vec<PathBuf> {
 
 /// A copy of a version's embedded store.
 pub fn embedded(version: &Path) -> Home {
-    let home = Home::with(&ROWS_LAST).playing_on();
+    let home = Home::with(&ROWS_LAST).without_playbook();
     let data_dir = home.path().join("data");
     fs::create_dir(&data_dir).unwrap();
     for file in FILES {
@@ -220,8 +221,8 @@ fn loaded(version: &Path) -> (String, String) {
 
 fn load(statements: &str) -> (String, String) {
     let (server, name) = no_keyspace_yet();
-    rows::load(&Cql::at(&server), &name, statements);
-    rapport(&["store", "migrate", "--scylla", &server, "--keyspace", &name]).done();
+    rows::load(&Cql::connect(&server), &name, statements);
+    rapport(&["store", "migrate", "--scylla", &server, "--keyspace", &name]).assert_success();
     (server, name)
 }
 
@@ -236,24 +237,25 @@ fn make_the_store_of_this_version() {
     let dir = released().join(std::env::var("RAPPORT_RELEASE").expect("the name of the release"));
     fs::create_dir_all(&dir).unwrap();
     let now = node_runtime::clock::wall();
-    let playbook = story::playbook(now());
+    let playbook = scenario::playbook(now());
     fs::write(dir.join(PLAYBOOK), &playbook).unwrap();
-    let home = story::play(Home::with(&ROWS_LAST), &playbook, now());
+    let home = scenario::play(Home::with(&ROWS_LAST), &playbook, now());
     let data_dir = home.path().join("data");
-    rapport(&["store", "compact", "--data-dir", data_dir.to_str().unwrap()]).done();
+    rapport(&["store", "compact", "--data-dir", data_dir.to_str().unwrap()]).assert_success();
     for file in FILES {
         fs::copy(data_dir.join(file), dir.join(file)).unwrap();
     }
     fs::write(
         dir.join("embedded.ndjson"),
-        answers::to_lines(&answers::ask_all(embedded(&dir).start().client())),
+        responses::to_lines(&responses::fetch_all(embedded(&dir).start().client())),
     )
     .unwrap();
 
     let (server, keyspace) = keyspace();
-    story::play(over_cql(&server, &keyspace), &playbook, now());
-    fs::write(dir.join("store.cql"), rows::dump(&Cql::at(&server), &keyspace)).unwrap();
+    scenario::play(over_cql(&server, &keyspace), &playbook, now());
+    fs::write(dir.join("store.cql"), rows::dump(&Cql::connect(&server), &keyspace)).unwrap();
     let (server, keyspace) = loaded(&dir);
-    let home = over_cql(&server, &keyspace).playing_on();
-    fs::write(dir.join("cql.ndjson"), answers::to_lines(&answers::ask_all(home.start().client()))).unwrap();
+    let home = over_cql(&server, &keyspace).without_playbook();
+    fs::write(dir.join("cql.ndjson"), responses::to_lines(&responses::fetch_all(home.start().client())))
+        .unwrap();
 }

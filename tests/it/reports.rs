@@ -82,7 +82,7 @@ fn reported(client: &Client, kind: &str, id: &str) -> BTreeMap<String, Recount> 
 fn after_kills_reports_equal_a_recount_of_facts() {
     let home = Home::new();
     let dir = playbook(&home, OUTCOMES);
-    let home = home.playing(dir);
+    let home = home.with_playbook(dir);
     kills_lose_nothing(&home);
     let node = home.start();
     let expected = recount(&all_facts(node.client()));
@@ -107,7 +107,7 @@ const CONTROL: &str = "holdouts: [{id: control, share: 0.5, salt: c-1, match: \"
 fn a_control_group_measures_the_uplift_of_an_offer() {
     let home = Home::new();
     let dir = playbook(&home, &format!("{OUTCOMES}{CONTROL}\n"));
-    let home = home.playing(dir);
+    let home = home.with_playbook(dir);
     let node = home.start();
     let client = node.client();
     for n in 0..40 {
@@ -143,12 +143,13 @@ fn a_control_group_measures_the_uplift_of_an_offer() {
     assert_eq!(control["outcomes"]["step"]["lift"], Json::Null);
 
     let server = client.server();
-    let table = rapport(&["report", "offer", "data-xl", "--server", server]).done();
+    let table = rapport(&["report", "offer", "data-xl", "--server", server]).assert_success();
     assert!(table.stdout.contains("optimised") && table.stdout.contains("better"), "{}", table.stdout);
-    let csv = rapport(&["report", "offer", "data-xl", "--csv", "--server", server]).done();
+    let csv = rapport(&["report", "offer", "data-xl", "--csv", "--server", server]).assert_success();
     assert!(csv.stdout.lines().next().is_some_and(|head| head.starts_with("group,customers,what,count")));
     until("the figures of the days to be those of the report", || {
-        let total = &rapport(&["report", "kpis", "--json", "--server", server]).done().json()["total"];
+        let total =
+            &rapport(&["report", "kpis", "--json", "--server", server]).assert_success().json()["total"];
         (total["decisions"] == 40 && total["outcomes"]["step"]["events"] == step["events"]).then_some(())
     });
     let check = |path: &str, status: u16, code: &str| {
@@ -175,7 +176,7 @@ fn a_decided_experiment_stops_and_each_lead_is_owed_once() {
     let paid =
         offers.replace("owner: partner:cafe", "owner: partner:cafe\n    partner_pays: 0.4\n    cost: 0.1");
     std::fs::write(dir.join("offers.yaml"), paid).expect("written");
-    let home = home.playing(dir);
+    let home = home.with_playbook(dir);
     let node = home.start();
     let client = node.client();
     let mut leads = 0;
@@ -206,8 +207,9 @@ fn a_decided_experiment_stops_and_each_lead_is_owed_once() {
     until("all decisions to be counted", || {
         (client.get("/v1/kpis").ok()["total"]["decisions"] == 121).then_some(())
     });
-    let ledger =
-        rapport(&["report", "leads", "--partner", "cafe", "--json", "--server", server]).done().json();
+    let ledger = rapport(&["report", "leads", "--partner", "cafe", "--json", "--server", server])
+        .assert_success()
+        .json();
     assert_eq!((&ledger["leads"], ledger["items"].as_array().map(Vec::len)), (&json!(leads), Some(1)));
     assert!(
         (ledger["amount"].as_f64().expect("a number") - f64::from(leads) * 0.4).abs() < 1e-9,
@@ -223,14 +225,14 @@ fn a_decided_experiment_stops_and_each_lead_is_owed_once() {
 }
 
 #[test]
-fn another_playbook_is_judged_by_logged_decisions() {
+fn backtest_evaluates_a_playbook_on_logged_decisions() {
     let home = Home::new();
     let dir = playbook(&home, OUTCOMES);
     let rules = std::fs::read_to_string(dir.join("rules.yaml")).expect("rules");
     assert!(rules.contains("start: 0, steady: 0"));
     let exploring = rules.replace("start: 0, steady: 0", "start: 1, steady: 1");
     std::fs::write(dir.join("rules.yaml"), exploring).expect("written");
-    let home = home.playing(dir.clone());
+    let home = home.with_playbook(dir.clone());
     let node = home.start();
     let client = node.client();
     for n in 0..240 {
@@ -257,7 +259,7 @@ fn another_playbook_is_judged_by_logged_decisions() {
             .expect("written");
     }
     let next = next.to_str().expect("a path");
-    let found = rapport(&["backtest", next, "--json", "--server", client.server()]).done().json();
+    let found = rapport(&["backtest", next, "--json", "--server", client.server()]).assert_success().json();
     let report = &found["report"];
     assert_eq!(
         (&report["logged"], &report["decisions"], &report["unreadable"]),
@@ -269,6 +271,6 @@ fn another_playbook_is_judged_by_logged_decisions() {
     let estimate = |name: &str| acceptance[name]["value"].as_f64().expect("a number");
     assert!(estimate("logged") < 0.6 && estimate("snips") > 0.99, "{acceptance:#}");
     assert!((estimate("ips") - 1.0).abs() < 0.35, "{acceptance:#}");
-    let told = rapport(&["backtest", next, "--server", client.server()]).done();
-    assert!(told.stdout.contains("240 of 240 decisions replayed"), "{}", told.stdout);
+    let printed = rapport(&["backtest", next, "--server", client.server()]).assert_success();
+    assert!(printed.stdout.contains("240 of 240 decisions replayed"), "{}", printed.stdout);
 }

@@ -1,6 +1,6 @@
 //! A node that keeps its customers in ScyllaDB, or Cassandra: RAPPORT_TEST_CQL says where one runs, as host:port.
 
-mod wire;
+mod proxy;
 pub mod server;
 mod refusals;
 mod own_server;
@@ -16,10 +16,10 @@ use crate::harness::client::counts;
 use crate::harness::node::{free_port, playbook_dir};
 use crate::harness::wait::until;
 use crate::harness::{Home, event};
+use proxy::CqlProxy;
 use serde_json::json;
 use server::{Cql, workspace};
 use std::hash::{BuildHasher, RandomState};
-use wire::Wire;
 
 /// Where the server is, and the name of a keyspace that nobody has made yet.
 ///
@@ -42,7 +42,7 @@ pub fn keyspace() -> (String, String) {
         // A busy server may time out creating tables; retry, as the command advises.
         until("the keyspace to be made", || (rapport(&migrate).exit_code == 0).then_some(()));
     }
-    assert_eq!(rapport(&migrate).done().json()["applied"], json!([]), "again changes nothing");
+    assert_eq!(rapport(&migrate).assert_success().json()["applied"], json!([]), "again changes nothing");
     (server, name)
 }
 
@@ -62,8 +62,8 @@ fn home(server: &str, keyspace: &str) -> Home {
 }
 
 /// With the default timeouts, for tests that cut the connection.
-fn home_behind(wire: &Wire, keyspace: &str) -> Home {
-    Home::with(&on_keyspace(&wire.address, keyspace)[..3])
+fn home_behind(proxy: &CqlProxy, keyspace: &str) -> Home {
+    Home::with(&on_keyspace(&proxy.address, keyspace)[..3])
 }
 
 /// Leaves the name where `./tests/run` finds it: tests that passed with Cassandra say nothing of ScyllaDB.
@@ -71,7 +71,7 @@ fn home_behind(wire: &Wire, keyspace: &str) -> Home {
 #[ignore = "needs cql"]
 fn the_server_reports_its_name_and_version() {
     let (server, _) = no_keyspace_yet();
-    let product = Cql::at(&server).product();
+    let product = Cql::connect(&server).product();
     println!("the CQL server at {server} is {product}");
     assert!(product.chars().any(|c| c.is_ascii_digit()), "{product}");
     std::fs::write(workspace().join("target/cql-server"), product).unwrap();
@@ -121,9 +121,9 @@ fn a_second_node_is_refused_while_the_first_lives_and_takes_over_when_it_has_sto
         .args(["--keyspace", &keyspace, "--data-dir", dir.to_str().unwrap()])
         .output()
         .unwrap();
-    let said = String::from_utf8_lossy(&refused.stderr);
-    assert_eq!(refused.status.code(), Some(1), "{said}");
-    assert!(said.contains("node n1 owns the shards and is running"), "{said}");
+    let stderr = String::from_utf8_lossy(&refused.stderr);
+    assert_eq!(refused.status.code(), Some(1), "{stderr}");
+    assert!(stderr.contains("node n1 owns the shards and is running"), "{stderr}");
 
     assert_eq!(node.terminate().code(), Some(0));
     let node = second.start();
@@ -154,21 +154,21 @@ fn a_node_without_its_server_or_tables_says_what_to_do() {
         assert_eq!(started.status.code(), Some(1));
         String::from_utf8_lossy(&started.stderr).into_owned()
     };
-    let said = said_of(&server, "nobody_made_this");
-    assert!(said.contains("rapport store migrate --keyspace nobody_made_this"), "{said}");
+    let output = said_of(&server, "nobody_made_this");
+    assert!(output.contains("rapport store migrate --keyspace nobody_made_this"), "{output}");
     let nobody = format!("127.0.0.1:{}", free_port());
-    let said = said_of(&nobody, "rapport");
-    assert!(said.contains(&nobody) && said.contains("check that the server runs"), "{said}");
+    let output = said_of(&nobody, "rapport");
+    assert!(output.contains(&nobody) && output.contains("check that the server runs"), "{output}");
 }
 
 #[test]
 #[ignore = "needs cql"]
 fn a_node_waits_for_its_server_and_serves_when_it_is_there() {
     let (server, keyspace) = keyspace();
-    let wire = Wire::to(&server);
+    let wire = CqlProxy::start(&server);
     wire.cut();
     let home = home_behind(&wire, &keyspace);
-    let node = home.spawn().listening();
+    let node = home.spawn().until_listening();
     node.until_not_ready(&[
         "the servers of the scylla store do not answer",
         &wire.address,
@@ -184,8 +184,9 @@ fn a_node_waits_for_its_server_and_serves_when_it_is_there() {
 
     // A waiting node still honours a stop request.
     wire.cut();
-    let waiting =
-        Home::with(&[("RAPPORT_STORE", "scylla"), ("RAPPORT_SCYLLA", &wire.address)]).spawn().listening();
+    let waiting = Home::with(&[("RAPPORT_STORE", "scylla"), ("RAPPORT_SCYLLA", &wire.address)])
+        .spawn()
+        .until_listening();
     waiting.until_not_ready(&["the servers of the scylla store do not answer"]);
     assert_eq!(waiting.terminate().code(), Some(0));
 }
@@ -195,7 +196,7 @@ fn a_node_waits_for_its_server_and_serves_when_it_is_there() {
 #[ignore = "needs cql"]
 fn readiness_goes_when_the_server_goes_and_comes_back_by_itself() {
     let (server, keyspace) = keyspace();
-    let wire = Wire::to(&server);
+    let wire = CqlProxy::start(&server);
     let home = home_behind(&wire, &keyspace);
     let node = home.start();
     let client = node.client();
@@ -227,7 +228,7 @@ fn a_starting_node_waits_out_requests_that_time_out() {
     node.kill();
 
     // The next node watches the dead one's lease for ten seconds. For half of them, no answer arrives within the request timeout.
-    let wire = Wire::to(&server);
+    let wire = CqlProxy::start(&server);
     let next = home_behind(&wire, &keyspace);
     let node = std::thread::scope(|scope| {
         scope.spawn(|| {
@@ -256,7 +257,7 @@ fn a_pilot_moves_to_a_cluster_and_back_without_loss() {
         assert_eq!(node.client().send_event(&event("e1", &customer, n)).accepted, 1);
         node.client().decide(&customer, &crate::durability::decision_body("r1")).ok();
     }
-    let before = story(node.client());
+    let before = customer_history(node.client());
     assert!(node.terminate().success());
 
     let pilot_dir = pilot.path().join("data");
@@ -265,17 +266,17 @@ fn a_pilot_moves_to_a_cluster_and_back_without_loss() {
         let words = [&["store", verb, "--data-dir", dir.to_str().unwrap()], &target[..]].concat();
         rapport(&words)
     };
-    let moved = moving("export", &pilot_dir).done().json();
+    let moved = moving("export", &pilot_dir).assert_success().json();
     assert_eq!(moved["customers"], 40, "{moved}");
     assert!(moved["decisions"].as_u64() >= Some(40), "{moved}");
-    assert_eq!(moving("export", &pilot_dir).done().json(), moved, "again changes nothing");
+    assert_eq!(moving("export", &pilot_dir).assert_success().json(), moved, "again changes nothing");
 
     let cluster = home(&server, &keyspace);
     let node = cluster.start();
-    assert_eq!(story(node.client()), before);
+    assert_eq!(customer_history(node.client()), before);
     assert_eq!(node.client().send_event(&event("e1", "c3", 3)).duplicate, 1);
     assert_eq!(node.client().send_event(&event("e2", "c3", 4)).accepted, 1);
-    let before = story(node.client());
+    let before = customer_history(node.client());
     let refused = moving("import", &cluster.path().join("too-early"));
     assert!(
         refused.exit_code == 1 && refused.stderr.contains("owns the shards and is running"),
@@ -286,14 +287,14 @@ fn a_pilot_moves_to_a_cluster_and_back_without_loss() {
     assert!(refused.exit_code == 1 && refused.stderr.contains("new keyspace"), "{refused:?}");
 
     let home = Home::new();
-    assert_eq!(moving("import", &home.path().join("data")).done().json()["customers"], 40);
+    assert_eq!(moving("import", &home.path().join("data")).assert_success().json()["customers"], 40);
     let node = home.start();
-    assert_eq!(story(node.client()), before);
+    assert_eq!(customer_history(node.client()), before);
     assert_eq!(node.client().send_event(&event("e2", "c3", 4)).duplicate, 1);
 }
 
 /// What a node knows of the forty, but for how long ago things were.
-fn story(client: &crate::harness::Client) -> Vec<serde_json::Value> {
+fn customer_history(client: &crate::harness::Client) -> Vec<serde_json::Value> {
     let of = |n: u32| {
         let path = format!("/v1/customers/c{n}");
         let view = client.view(&format!("c{n}"));

@@ -50,9 +50,9 @@ impl Provider {
     }
 
     /// Signs somebody in, for an audience.
-    fn token(&self, who: &str, audience: &str) -> String {
+    fn token(&self, user: &str, audience: &str) -> String {
         let form = format!(
-            "grant_type=client_credentials&client_id={who}&client_secret=a-secret-of-the-tests&resource=urn:{audience}"
+            "grant_type=client_credentials&client_id={user}&client_secret=a-secret-of-the-tests&resource=urn:{audience}"
         );
         let kind = ("content-type", "application/x-www-form-urlencoded");
         let signed = self.client.send("POST", "/token", &[kind], form.as_bytes()).ok();
@@ -60,7 +60,7 @@ impl Provider {
     }
 }
 
-fn ask(node: &Node, path: &str, token: &str) -> Reply {
+fn get_with_token(node: &Node, path: &str, token: &str) -> Reply {
     node.client().send("GET", path, &[("authorization", &format!("Bearer {token}"))], b"")
 }
 
@@ -78,23 +78,23 @@ fn people_sign_in_at_a_provider_whose_keys_may_change() {
     let node = home.start();
 
     let ann = provider.token("ann", "rapport");
-    assert_eq!(ask(&node, "/v1/customers/c-1", &ann).status, 200, "an agent sees customers");
-    let refused = ask(&node, "/v1/cluster", &ann);
+    assert_eq!(get_with_token(&node, "/v1/customers/c-1", &ann).status, 200, "an agent sees customers");
+    let refused = get_with_token(&node, "/v1/cluster", &ann);
     assert!(refused.status == 403 && detail(&refused).contains("operate"), "{refused}");
     // Of several roles the last of ours counts.
     let otto = provider.token("otto", "rapport");
-    assert_eq!(ask(&node, "/v1/cluster", &otto).status, 403);
-    assert_eq!(ask(&node, "/v1/audit", &otto).status, 200);
-    assert_eq!(ask(&node, "/v1/cluster", &provider.token("nobody", "rapport")).status, 403);
+    assert_eq!(get_with_token(&node, "/v1/cluster", &otto).status, 403);
+    assert_eq!(get_with_token(&node, "/v1/audit", &otto).status, 200);
+    assert_eq!(get_with_token(&node, "/v1/cluster", &provider.token("nobody", "rapport")).status, 403);
 
-    let other = ask(&node, "/v1/cluster", &provider.token("otto", "billing"));
+    let other = get_with_token(&node, "/v1/cluster", &provider.token("otto", "billing"));
     assert!(other.status == 401 && detail(&other).contains("for another service"), "{other}");
     let (head, _) = otto.rsplit_once('.').expect("a signature");
     let (_, signature) = ann.rsplit_once('.').expect("a signature");
-    let forged = ask(&node, "/v1/cluster", &format!("{head}.{signature}"));
+    let forged = get_with_token(&node, "/v1/cluster", &format!("{head}.{signature}"));
     assert!(forged.status == 401 && detail(&forged).contains("signature"), "{forged}");
 
-    let audit = ask(&node, "/v1/audit?who=ann", &otto).ok();
+    let audit = get_with_token(&node, "/v1/audit?who=ann", &otto).ok();
     let looked = &audit["entries"].as_array().expect("a list")[0];
     assert_eq!(
         (&looked["what"], &looked["role"]),
@@ -106,8 +106,14 @@ fn people_sign_in_at_a_provider_whose_keys_may_change() {
     drop(provider);
     let provider = Provider::start(port);
     let next = provider.token("ann", "rapport");
-    until("the new key to be known", || (ask(&node, "/v1/customers/c-1", &next).status == 200).then_some(()));
-    assert_eq!(ask(&node, "/v1/customers/c-1", &ann).status, 401, "signed with a key that was withdrawn");
+    until("the new key to be known", || {
+        (get_with_token(&node, "/v1/customers/c-1", &next).status == 200).then_some(())
+    });
+    assert_eq!(
+        get_with_token(&node, "/v1/customers/c-1", &ann).status,
+        401,
+        "signed with a key that was withdrawn"
+    );
 }
 
 #[test]
@@ -200,7 +206,7 @@ fn the_steps_for_keycloak_work_with_a_real_one() {
     let (_, back, _) = theirs.open(&action, Some("username=ann&password=any"));
     let (status, _, text) = ours.open(&back, None);
     assert_eq!(status, 303, "{text}");
-    assert_eq!(ask(&node, "/v1/customers/c-1", &ours.0["rapport_session"]).status, 200);
+    assert_eq!(get_with_token(&node, "/v1/customers/c-1", &ours.0["rapport_session"]).status, 200);
 
     // The realm accepts each refresh token once.
     for _ in 0..2 {

@@ -57,8 +57,8 @@ pub const STATE: &str = "/contacts/0/state";
 pub const LAST_ERROR: &str = "/outbox/waiting/0/last_error";
 pub const UNSENT: &str = "/outbox/unsent/0/code";
 
-fn number(place: usize) -> String {
-    format!("49170{place:07}")
+fn number(ix: usize) -> String {
+    format!("49170{ix:07}")
 }
 
 fn channel(smsc: &Smsc, keys: &str) -> String {
@@ -68,7 +68,7 @@ fn channel(smsc: &Smsc, keys: &str) -> String {
 fn start(smsc: &Smsc, keys: &str, settings: &[(&'static str, &str)]) -> (Home, Node) {
     let home = Home::with(settings);
     let dir = playbook(home.path(), &channel(smsc, keys));
-    let home = home.playing(dir);
+    let home = home.with_playbook(dir);
     let node = home.start();
     (home, node)
 }
@@ -267,7 +267,7 @@ fn separate_binds_fail_over_and_a_stop_to_the_short_code_covers_the_named_sender
     let home = Home::new();
     let channels = format!("sms: {{{account}, sender: Telco, {keys}}}, care: {{{account}, sender: 1234}}");
     let dir = playbook(home.path(), &channels);
-    let home = home.playing(dir);
+    let home = home.with_playbook(dir);
     let node = home.start();
     let (client, text) = (node.client(), "a".repeat(200));
     until("only a transmitter", || {
@@ -323,7 +323,7 @@ fn a_cluster_keeps_to_one_bind_while_the_holder_stops_and_the_next_dies() {
         "--server",
         fleet.node(0).server(),
     ])
-    .done();
+    .assert_success();
     for round in 0..2 {
         let holder = until("a node to hold the bind", || {
             let holds = |node: &Node| node.client().get("/metrics").to_string().contains("node_smpp_binds 1");

@@ -32,7 +32,7 @@ impl Setup {
                 ("RAPPORT_CHANNEL_TLS_KEY", &authority.replace("authority.pem", "node.key")),
                 ("RAPPORT_LINKS_URL", "https://a-long-name-so-that-the-header-would-be-folded.telco.example"),
             ])
-            .playing(playbook(home.path(), &channel));
+            .with_playbook(playbook(home.path(), &channel));
         Setup { relay, node: home.start() }
     }
 

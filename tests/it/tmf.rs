@@ -37,7 +37,7 @@ events:
       - {tag: used_mb, set: data.price}
 ";
     fs::write(dir.join("products.yaml"), events).unwrap();
-    let home = home.playing(dir);
+    let home = home.with_playbook(dir);
     let node = home.start();
     (home, node)
 }
@@ -58,10 +58,16 @@ fn create(client: &Client, collection: &str, body: &Json) -> Json {
 }
 
 /// Sends an event, with its id and day, to the listener of a collection.
-fn notify(client: &Client, collection: &str, what: &str, (id, day): (&str, &str), resource: &Json) -> Reply {
+fn notify(
+    client: &Client,
+    collection: &str,
+    change: &str,
+    (id, day): (&str, &str),
+    resource: &Json,
+) -> Reply {
     let (api, kind) = collection.rsplit_once('/').unwrap();
     let event = json!({"eventId": id, "eventTime": format!("{day}T00:00:00Z"), "event": {(kind): resource}});
-    client.json("POST", &format!("{api}/listener/{kind}{what}Event"), &event)
+    client.json("POST", &format!("{api}/listener/{kind}{change}Event"), &event)
 }
 
 fn refused(reply: &Reply, status: u16, code: &str) {
@@ -73,7 +79,7 @@ fn refused(reply: &Reply, status: u16, code: &str) {
 }
 
 fn ids(list: &Json) -> Vec<&str> {
-    list.as_array().unwrap().iter().map(|one| one["id"].as_str().unwrap()).collect()
+    list.as_array().unwrap().iter().map(|resource| resource["id"].as_str().unwrap()).collect()
 }
 
 #[test]
@@ -97,8 +103,9 @@ fn a_recommendation_is_a_decision_with_its_reasons() {
     let items = made["recommendationItem"].as_array().unwrap();
     assert!((1..=13).contains(&items.len()), "{made}");
     assert_eq!((&items[0]["priority"], items[0]["product"].is_object()), (&json!(1), true));
-    let told = items[0]["product"]["productCharacteristic"].as_array().unwrap();
-    let reasons = told.iter().find(|one| one["name"] == "explanation").unwrap();
+    let characteristics = items[0]["product"]["productCharacteristic"].as_array().unwrap();
+    let reasons =
+        characteristics.iter().find(|characteristic| characteristic["name"] == "explanation").unwrap();
     assert!(reasons["value"].as_array().is_some_and(|texts| !texts.is_empty()), "{reasons}");
 
     let decision = made["id"].as_str().unwrap().rsplit_once('.').unwrap().1;
@@ -170,8 +177,8 @@ fn messages_of_other_tools_count_in_caps_and_ours_can_be_read() {
     assert_eq!((again.status, &again.json()["id"]), (201, &first["id"]), "the same message");
     assert_eq!(used(client, "ann"), 1);
 
-    let question = json!({"channel": "sms", "direction": "outbound", "limit": 1});
-    let decided = client.decide("ann", &question).ok();
+    let decision_request = json!({"channel": "sms", "direction": "outbound", "limit": 1});
+    let decided = client.decide("ann", &decision_request).ok();
     let contact = decided["items"][0]["contact_id"].as_str().unwrap();
     let ours = format!("ann.{contact}");
     let theirs = client.get(&format!("{MESSAGES}?receiver.party.id=ann")).ok();
@@ -183,7 +190,7 @@ fn messages_of_other_tools_count_in_caps_and_ours_can_be_read() {
     assert_eq!(read["receiver"][0]["id"], "ann");
     client.json("PATCH", &format!("{MESSAGES}/{ours}"), &json!({"state": "completed"})).ok();
     let contacts = client.contacts("ann");
-    let moved = contacts.iter().find(|one| one["contact_id"] == contact).unwrap();
+    let moved = contacts.iter().find(|listed| listed["contact_id"] == contact).unwrap();
     assert_eq!(moved["state"], "delivered");
     refused(&client.send("DELETE", &format!("{MESSAGES}/{ours}"), &[], b""), 409, "read_only");
 
@@ -206,7 +213,8 @@ fn a_message_for_nobody_is_found_by_its_words_and_in_pages() {
     assert_eq!(found[0]["content"], "costs $5, now");
     assert_eq!(found.as_array().unwrap().len(), 1);
     let page = client.get(&format!("{MESSAGES}?limit=2&offset=0&sort=-content"));
-    let texts: Vec<Json> = page.json().as_array().unwrap().iter().map(|one| one["content"].clone()).collect();
+    let texts: Vec<Json> =
+        page.json().as_array().unwrap().iter().map(|message| message["content"].clone()).collect();
     assert_eq!((page.status, texts), (206, vec![json!("third"), json!("second")]));
     assert_eq!((page.header("x-total-count"), page.header("x-result-count")), ("3", "2"));
     assert!(page.header("link").contains("offset=2&limit=2>; rel=\"next\""), "{}", page.header("link"));
@@ -222,7 +230,11 @@ fn a_message_for_nobody_is_found_by_its_words_and_in_pages() {
 
 fn consents(profile: &Json) -> Vec<(&str, &str)> {
     let all = profile["partyPrivacyProfileCharacteristic"].as_array().unwrap();
-    all.iter().map(|one| (one["name"].as_str().unwrap(), one["value"].as_str().unwrap())).collect()
+    all.iter()
+        .map(|characteristic| {
+            (characteristic["name"].as_str().unwrap(), characteristic["value"].as_str().unwrap())
+        })
+        .collect()
 }
 
 #[test]
@@ -235,7 +247,7 @@ fn a_privacy_profile_is_what_the_customer_consented_to() {
     assert_eq!(client.get(&path).ok(), specification);
 
     let characteristic = |name: &str, value: &str| json!({"name": name, "value": value});
-    let said = json!({
+    let request_body = json!({
         "agreedByParty": {"id": "ann", "@referredType": "Individual"},
         "partyPrivacyProfileSpecification": {"id": specification["id"]},
         "partyPrivacyProfileCharacteristic": [
@@ -243,18 +255,18 @@ fn a_privacy_profile_is_what_the_customer_consented_to() {
         ],
         "validFor": {"startDateTime": "2026-01-01T00:00:00Z"}
     });
-    let made = create(client, PROFILES, &said);
-    assert_eq!(made["agreedByParty"], said["agreedByParty"]);
+    let made = create(client, PROFILES, &request_body);
+    assert_eq!(made["agreedByParty"], request_body["agreedByParty"]);
     let known = client.get("/v1/customers/ann/consents").ok();
     let known: Vec<_> = known["consents"]
         .as_array()
         .unwrap()
         .iter()
-        .map(|one| {
+        .map(|consent| {
             (
-                one["purpose"].as_str().unwrap(),
-                one["channel"].as_str().unwrap(),
-                one["state"].as_str().unwrap(),
+                consent["purpose"].as_str().unwrap(),
+                consent["channel"].as_str().unwrap(),
+                consent["state"].as_str().unwrap(),
             )
         })
         .collect();
@@ -264,7 +276,7 @@ fn a_privacy_profile_is_what_the_customer_consented_to() {
     );
 
     let path = format!("{PROFILES}/{}", made["id"].as_str().unwrap());
-    let patch = json!({"agreedByParty": said["agreedByParty"], "partyPrivacyProfileCharacteristic": [characteristic("sms", "No")]});
+    let patch = json!({"agreedByParty": request_body["agreedByParty"], "partyPrivacyProfileCharacteristic": [characteristic("sms", "No")]});
     client.json("PATCH", &path, &patch).ok();
     let now = client.get(&path).ok();
     assert!(consents(&now).contains(&("Profiling", "Yes")), "{now}");
@@ -272,13 +284,13 @@ fn a_privacy_profile_is_what_the_customer_consented_to() {
         consents(&now).iter().any(|(name, value)| name.eq_ignore_ascii_case("sms") && *value == "No"),
         "{now}"
     );
-    let again = client.json("POST", PROFILES, &said).json();
+    let again = client.json("POST", PROFILES, &request_body).json();
     assert!(
         consents(&again).contains(&("SMS", "No")),
         "a yes that was said earlier undoes no later no: {again}"
     );
 
-    let mut over = said;
+    let mut over = request_body;
     over["agreedByParty"]["id"] = json!("cat");
     over["validFor"]["endDateTime"] = json!("2026-02-01T00:00:00Z");
     assert!(consents(&create(client, PROFILES, &over)).contains(&("SMS", "No")), "a yes that has ended");
@@ -289,7 +301,10 @@ fn a_privacy_profile_is_what_the_customer_consented_to() {
     assert_eq!(client.send("DELETE", &path, &[], b"").status, 204);
     refused(&client.get(&path), 404, "unknown_resource");
     let known = client.get("/v1/customers/ann/consents").ok();
-    assert!(known["consents"].as_array().unwrap().iter().all(|one| one["state"] != "granted"), "{known}");
+    assert!(
+        known["consents"].as_array().unwrap().iter().all(|consent| consent["state"] != "granted"),
+        "{known}"
+    );
     refused(&client.json("POST", PROFILES, &json!({})), 400, "bad_request");
 }
 
@@ -319,7 +334,7 @@ fn a_customers_tags_are_characteristics_and_a_deletion_erases() {
     assert_eq!(client.json("PATCH", &path, &patch).ok()["name"], "Ann");
     let tags = client.get(&path).ok()["characteristic"].clone();
     let value = |name: &str| {
-        tags.as_array().unwrap().iter().find(|one| one["name"] == name).unwrap()["value"].clone()
+        tags.as_array().unwrap().iter().find(|characteristic| characteristic["name"] == name).unwrap()["value"].clone()
     };
     assert_eq!((value("age"), value("plan")), (json!(41), json!("prepaid")));
     let wrong = json!({"characteristic": [{"name": "age", "value": "old"}]});
@@ -372,16 +387,16 @@ fn an_inventory_moves_what_customers_own_and_their_tags() {
 }
 
 #[test]
-fn no_event_of_a_consent_platform_undoes_a_later_word() {
+fn consent_platform_event_does_not_override_a_later_record() {
     let (_home, node) = start();
     let client = node.client();
     let check = |what: &str, day: &str, (value, since): (&str, &str), expected: &str| {
-        let said = json!({
+        let request_body = json!({
             "agreedByParty": {"id": "ann"},
             "validFor": {"startDateTime": format!("{since}T00:00:00Z")},
             "partyPrivacyProfileCharacteristic": [{"name": "SMS", "value": value}],
         });
-        assert_eq!(notify(client, PROFILES, what, (day, day), &said).status, 201);
+        assert_eq!(notify(client, PROFILES, what, (day, day), &request_body).status, 201);
         assert_eq!(
             client.get("/v1/customers/ann/consents").ok()["consents"][0]["state"],
             expected,
@@ -408,9 +423,9 @@ fn a_hub_is_notified_until_it_is_deleted() {
     client.grant("ann");
     let decided = client.decide("ann", &json!({"channel": "app"})).ok();
     let id = format!("ann.{}", decided["decision_id"].as_str().unwrap());
-    let told = until("a notification", || gateway.received().into_iter().next()).body;
-    assert_eq!(told["eventType"], "QueryProductRecommendationCreateEvent");
-    let resource = &told["event"]["queryProductRecommendation"];
+    let notification = until("a notification", || gateway.received().into_iter().next()).body;
+    assert_eq!(notification["eventType"], "QueryProductRecommendationCreateEvent");
+    let resource = &notification["event"]["queryProductRecommendation"];
     assert_eq!((&resource["id"], &resource["state"]), (&json!(id), &json!("done")));
     let path = resource["href"].as_str().unwrap().trim_start_matches(client.server()).to_owned();
     assert_eq!(client.get(&path).ok()["id"], id);

@@ -76,7 +76,7 @@ fn one_trace_follows_a_request_across_two_nodes_to_the_gateway_without_personal_
         "--server",
         fleet.node(0).server(),
     ])
-    .done();
+    .assert_success();
     let has_it =
         |node: &Node| node.client().get("/v1/playbooks/active").ok().to_string().contains("more-data");
     until("both nodes to have the playbook", || fleet.running().all(has_it).then_some(()));

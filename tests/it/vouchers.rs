@@ -38,13 +38,15 @@ fn everybody_gets_a_code_of_their_own_though_the_node_is_killed() {
     let dir = home.path().join("playbook");
     std::fs::create_dir_all(&dir).unwrap();
     std::fs::write(dir.join("all.yaml"), PLAYBOOK).unwrap();
-    let home = home.playing(dir);
+    let home = home.with_playbook(dir);
     let mut node = home.start();
     let codes = home.path().join("codes.csv");
     let lines: Vec<String> = (0..40).map(|number| format!("C-{number:03}")).collect();
     std::fs::write(&codes, format!("Code\r\n{}\r\n", lines.join("\r\n"))).unwrap();
     let add = |server: &str| {
-        rapport(&["voucher", "add", "cinema", codes.to_str().unwrap(), "--server", server]).done().stdout
+        rapport(&["voucher", "add", "cinema", codes.to_str().unwrap(), "--server", server])
+            .assert_success()
+            .stdout
     };
     assert!(add(node.server()).contains("40 codes added"));
     assert!(add(node.server()).contains("40 were duplicates"));
@@ -64,8 +66,8 @@ fn everybody_gets_a_code_of_their_own_though_the_node_is_killed() {
     // The pool is empty: a promise waits, and is kept when there are codes again.
     let waits = accept(node.client(), "late");
     assert_eq!((&waits["state"], &waits["code"]), (&json!("waiting"), &Json::Null));
-    let told = rapport(&["voucher", "list", "--server", node.server()]).done().stdout;
-    assert!(told.contains("empty"), "{told}");
+    let listing = rapport(&["voucher", "list", "--server", node.server()]).assert_success().stdout;
+    assert!(listing.contains("empty"), "{listing}");
     std::fs::write(&codes, "C-100\nC-101\n").unwrap();
     add(node.server());
     assert!(code_of(node.client(), "late").starts_with("C-10"));

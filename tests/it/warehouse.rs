@@ -52,7 +52,7 @@ fn duckdb(dir: &Path, files: &[&str], sql: &str) -> Vec<Json> {
 }
 
 /// One customer's decisions, receipts, responses and outcomes, which vary with its number.
-pub fn story(client: &Client, number: i64) {
+pub fn simulate_customer(client: &Client, number: i64) {
     let customer = format!("c{number}");
     client.grant(&customer);
     client.tag(&customer, &json!({"age": 16 + number % 5 * 5})).ok();
@@ -132,8 +132,9 @@ fn assert_kpis(dir: &Path, node: &Node) {
 fn reported(node: &Node) -> BTreeMap<String, f64> {
     let mut all = Vec::new();
     for by in ["day", "offer", "channel", "segment", "arm"] {
-        let report =
-            rapport(&["report", "kpis", "--by", by, "--json", "--server", node.server()]).done().json();
+        let report = rapport(&["report", "kpis", "--by", by, "--json", "--server", node.server()])
+            .assert_success()
+            .json();
         for item in report["items"].as_array().unwrap() {
             let row = format!("{by} {}", item["id"].as_str().unwrap());
             all.extend(COUNTS.map(|name| (format!("{row} {name}"), item[name].clone())));
@@ -156,7 +157,7 @@ fn figures(all: impl Iterator<Item = (String, Json)>) -> BTreeMap<String, f64> {
 fn home(settings: &[(&'static str, &str)], more: &str) -> Home {
     let home = Home::with(settings);
     let dir = lake_playbook(home.path(), more);
-    home.playing(dir)
+    home.with_playbook(dir)
 }
 
 /// Replaces the embedded store's files in `to` by those in `from`.
@@ -199,7 +200,7 @@ fn the_views_count_what_the_report_counts_though_the_node_is_killed_while_it_wri
 
     for round in 0..3 {
         let node = home.start();
-        (round * 8..round * 8 + 8).for_each(|number| story(node.client(), number));
+        (round * 8..round * 8 + 8).for_each(|number| simulate_customer(node.client(), number));
         let count = files(dir).len();
         node.client().grant(&format!("last{round}"));
         until("one more file", || (files(dir).len() > count).then_some(()));
@@ -212,7 +213,7 @@ fn the_views_count_what_the_report_counts_though_the_node_is_killed_while_it_wri
 
     // A replay writes facts again, into other files.
     let count = files(dir).len();
-    rapport(&["feed", "replay", "dwh", "--from-start", "--server", node.server()]).done();
+    rapport(&["feed", "replay", "dwh", "--from-start", "--server", node.server()]).assert_success();
     until("the replayed file", || (files(dir).len() > count).then_some(()));
     assert_kpis(dir, &node);
 }
@@ -222,13 +223,13 @@ fn the_views_count_what_the_report_counts_though_the_node_is_killed_while_it_wri
 fn the_warehouse_forgets_an_erased_customer_and_keeps_its_counts() {
     let home = home(&[], ", parallel: true, types: [decision, contact, response, outcome]");
     let (dir, node) = (&home.path().join("data"), home.start());
-    (0..12).for_each(|number| story(node.client(), number));
+    (0..12).for_each(|number| simulate_customer(node.client(), number));
     node.client().tag("c1", &json!({"plan": "prepaid", "used_mb": 1.5, "seen_at": "2026-01-02T03:04:05Z", "city": "Köln, \"Süd\""})).ok();
     fs::create_dir(dir.join("customers")).unwrap();
     for part in ["0", "1"] {
         let out = dir.join(format!("customers/{part}.parquet"));
         let words = ["export", "customers", "--part", part, "--parts", "2", "--out", out.to_str().unwrap()];
-        rapport(&[&words[..], &["--server", node.server()]].concat()).done();
+        rapport(&[&words[..], &["--server", node.server()]].concat()).assert_success();
     }
     until_caught_up(&node);
     let query = |sql: &str| duckdb(dir, &["facts.sql", "customers.sql"], sql);
@@ -267,7 +268,7 @@ fn the_warehouse_forgets_an_erased_customer_and_keeps_its_counts() {
 }
 
 #[test]
-fn an_export_has_private_tags_only_for_who_may_see_them_and_leaves_no_half_file() {
+fn export_hides_private_tags_by_role_and_leaves_no_partial_file() {
     let home = Home::new();
     let node = home.start();
     node.client().grant("+491701");
@@ -297,13 +298,13 @@ fn an_export_has_private_tags_only_for_who_may_see_them_and_leaves_no_half_file(
     let admin = fs::read_to_string(&token_file).unwrap();
     let token = |role: &str| run(&admin, &["access", "token", "create", "--name", role, "--role", role]).1;
 
-    let (_, line, said) = run(&token("reader"), &["export", "customers"]);
+    let (_, line, stderr) = run(&token("reader"), &["export", "customers"]);
     let row: Json = serde_json::from_str(&line).unwrap();
     assert_eq!(
         (&row["customer"], &row["tags"], &row["consents"][0]["state"]),
         (&json!("+491701"), &json!({"age": 30}), &json!("granted"))
     );
-    assert!(said.contains("left out: city"), "{said}");
+    assert!(stderr.contains("left out: city"), "{stderr}");
 
     assert_eq!(run(&admin, &["export", "customers", "--out", "all.csv"]).0, 0);
     let csv = fs::read_to_string(home.path().join("all.csv")).unwrap();
@@ -313,10 +314,10 @@ fn an_export_has_private_tags_only_for_who_may_see_them_and_leaves_no_half_file(
     );
     assert!(csv.contains("\n+491701,") && csv.contains(",30,\"Köln, Süd\","), "{csv}");
 
-    let (code, _, said) = run(&token("publisher"), &["export", "customers", "--out", "all.csv"]);
-    assert!(code == 1 && said.contains("facts"), "{said}");
+    let (code, _, stderr) = run(&token("publisher"), &["export", "customers", "--out", "all.csv"]);
+    assert!(code == 1 && stderr.contains("facts"), "{stderr}");
     assert_eq!(fs::read_to_string(home.path().join("all.csv")).unwrap(), csv);
     assert!(!home.path().join("all.csv.part").exists());
-    let (code, _, said) = run(&admin, &["export", "customers", "--out", "all.xlsx"]);
-    assert!(code == 2 && said.contains("name a .parquet"), "{said}");
+    let (code, _, stderr) = run(&admin, &["export", "customers", "--out", "all.xlsx"]);
+    assert!(code == 2 && stderr.contains("name a .parquet"), "{stderr}");
 }

@@ -111,7 +111,7 @@ fn play(seed: u64, days: u64, nodes: u64) {
         }
         audit.close_day(&world);
         let found = world.discrepancies.take();
-        found.iter().for_each(|one| world.log(format_args!("DISCREPANCY {one}")));
+        found.iter().for_each(|discrepancy| world.log(format_args!("DISCREPANCY {discrepancy}")));
         failed_days += u64::from(!found.is_empty());
         if failed_days >= setting("FAILED_DAYS", 1) {
             break;

@@ -1,7 +1,7 @@
 //! Whatever one client sends or leaves unread, others are served: items and bytes have bounds, and so has patience.
 
 use super::{ANN, BATCH, JSON, LINES, assert_still_serving};
-use crate::harness::raw::{answer, begin};
+use crate::harness::raw::{begin, read_response};
 use crate::harness::{Home, Reply, event, until};
 use serde_json::{Value as Json, json};
 use std::io::{ErrorKind, Write};
@@ -78,7 +78,7 @@ fn trickled_body_times_out() {
         let mut stream =
             begin(node.client().address(), ("POST", "/v1/events"), kind, 9_000, begun.as_bytes());
         until("the node to lose its patience", || (!drip(&mut stream)).then_some(()));
-        assert_refused(&answer(&mut stream).expect("a reason"), 408, "body_timeout", "send it again");
+        assert_refused(&read_response(&mut stream).expect("a reason"), 408, "body_timeout", "send it again");
     }
     assert_still_serving(node.client());
 }
@@ -88,7 +88,12 @@ fn buffered_body_has_an_overall_timeout() {
     let home = Home::with(&[("RAPPORT_BODY_MS_MAX", "300")]);
     let node = home.start();
     let mut stream = begin(node.client().address(), ("POST", "/v1/events"), JSON, 9_000, b"{");
-    assert_refused(&answer(&mut stream).expect("a reason"), 408, "body_timeout", "in parts or as a stream");
+    assert_refused(
+        &read_response(&mut stream).expect("a reason"),
+        408,
+        "body_timeout",
+        "in parts or as a stream",
+    );
     assert_still_serving(node.client());
 }
 

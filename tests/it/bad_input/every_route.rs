@@ -1,6 +1,6 @@
 //! Bodies that are too large, too deep or too compressed, sent to every route and form of a node with default limits.
 
-use crate::harness::raw::{answer, connect};
+use crate::harness::raw::{connect, read_response};
 use crate::harness::{Home, Node, Reply, until};
 use flate2::Compression;
 use flate2::write::GzEncoder;
@@ -56,7 +56,7 @@ impl Body {
             scope.spawn(move || (0..*times).try_for_each(|_| writer.write_all(part)));
             // Once the response is there: the node would wait a second for the rest of the body.
             let _ = stream.peek(&mut [0]).and_then(|_| stream.shutdown(std::net::Shutdown::Write));
-            let reply = answer(&mut stream);
+            let reply = read_response(&mut stream);
             reply.unwrap_or_else(|| panic!("{method} {path}, {}: no response", self.what))
         })
     }

@@ -1,7 +1,7 @@
 //! Sockets that misbehave: too large, too slow, gone too early.
 
 use crate::bad_input::assert_still_serving;
-use crate::harness::raw::{answer, connect, exchange};
+use crate::harness::raw::{connect, exchange, read_response};
 use crate::harness::{Home, event};
 use std::io::Write;
 use std::net::Shutdown;
@@ -70,7 +70,7 @@ fn a_caller_who_hangs_up_in_the_middle_leaves_no_trace() {
         let mut stream = connect(node.client().address());
         stream.write_all(bytes.as_bytes()).expect("sent");
         stream.shutdown(Shutdown::Write).expect("hung up");
-        let status = answer(&mut stream).map(|reply| reply.status);
+        let status = read_response(&mut stream).map(|reply| reply.status);
         assert!(status.is_none_or(|status| (400..500).contains(&status)), "{status:?}");
     }
     assert_eq!(node.client().view("ann")["revision"], 0, "a body cut off is not applied");
@@ -101,7 +101,7 @@ fn slow_callers_block_nobody_and_are_disconnected() {
         }
     }
     for stream in &mut slow {
-        let status = answer(stream).map(|reply| reply.status);
+        let status = read_response(stream).map(|reply| reply.status);
         assert!(status.is_none_or(|status| status == 408), "closed in time: {status:?}");
     }
     assert_still_serving(node.client());

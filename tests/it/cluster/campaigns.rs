@@ -24,7 +24,8 @@ fn campaign_evaluates_contacts_and_counts_everybody_once_despite_node_kills() {
     fs::create_dir_all(&dir).unwrap();
     fs::write(dir.join("all.yaml"), playbook(&gateway.url("sms"))).unwrap();
     let server = fleet.node(0).server().to_owned();
-    rapport(&["playbook", "apply", dir.to_str().unwrap(), "--no-preflight", "--server", &server]).done();
+    rapport(&["playbook", "apply", dir.to_str().unwrap(), "--no-preflight", "--server", &server])
+        .assert_success();
     let applied = active(fleet.node(0).client());
     until("every node to have the playbook", || {
         fleet.running().all(|node| active(node.client()) == applied).then_some(())

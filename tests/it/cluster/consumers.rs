@@ -23,7 +23,7 @@ fn with_parallel_feed(feed: &str) -> Fleet {
         "--server",
         fleet.node(0).server(),
     ])
-    .done();
+    .assert_success();
     fleet
 }
 

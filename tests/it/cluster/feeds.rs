@@ -2,8 +2,8 @@
 
 use super::fleet::{Fleet, wait_until_drained};
 use crate::feeds::{all_arrive, feed, playbook, webhook};
-use crate::harness::{Answer, Gateway, Node, rapport, until};
-use crate::warehouse::{all_written, assert_views_equal_report, files, lake_playbook, story};
+use crate::harness::{Gateway, GatewayResponse, Node, rapport, until};
+use crate::warehouse::{all_written, assert_views_equal_report, files, lake_playbook, simulate_customer};
 
 #[test]
 #[ignore = "needs cql, --long"]
@@ -12,7 +12,8 @@ fn every_fact_arrives_in_order_though_the_node_that_sends_dies_twice() {
     let gateway = Gateway::new();
     let dir = playbook(fleet.home(0).path(), &webhook(&gateway));
     let dir = dir.to_str().expect("a path");
-    rapport(&["playbook", "apply", dir, "--no-preflight", "--server", fleet.node(0).server()]).done();
+    rapport(&["playbook", "apply", dir, "--no-preflight", "--server", fleet.node(0).server()])
+        .assert_success();
     let sender = |fleet: &Fleet| {
         until("all nodes to agree who sends", || {
             let named: Vec<String> = fleet
@@ -28,11 +29,11 @@ fn every_fact_arrives_in_order_though_the_node_that_sends_dies_twice() {
         for number in 0..12 {
             fleet.node(number % 3).client().grant(&format!("c{round}-{number}"));
         }
-        gateway.answers(Answer::Hold);
+        gateway.set_response(GatewayResponse::Hold);
         fleet.node(first).client().grant(&format!("ann{round}"));
         until("a post that hangs", || (gateway.held() > 0).then_some(()));
         fleet.take(first).kill();
-        gateway.answers(Answer::Status(200));
+        gateway.set_response(GatewayResponse::Status(200));
         until("another node to send", || (sender(&fleet) != first).then_some(()));
         fleet.settle();
         fleet.running().next().expect("one of two").client().grant(&format!("bob{round}"));
@@ -55,10 +56,10 @@ fn the_parquet_files_of_all_nodes_hold_each_fact_once_though_a_node_dies() {
         "--server",
         fleet.node(0).server(),
     ])
-    .done();
-    (0..12).for_each(|number| story(fleet.node(0).client(), number));
+    .assert_success();
+    (0..12).for_each(|number| simulate_customer(fleet.node(0).client(), number));
     until("the node to write", || (!files(&fleet.home(2).path().join("data")).is_empty()).then_some(()));
-    (12..16).for_each(|number| story(fleet.node(0).client(), number));
+    (12..16).for_each(|number| simulate_customer(fleet.node(0).client(), number));
     fleet.take(2).kill();
     wait_until_drained(fleet.node(0), "n3");
     fleet.settle();

@@ -3,7 +3,7 @@
 use super::fleet::Fleet;
 use crate::harness::{Gateway, Node, rapport, until};
 use crate::holds::{received_by, until_settled, until_stopped, withdraw};
-use crate::outbound::{deliver, grant_all, named, playbook};
+use crate::outbound::{customer_ids, deliver, grant_all, playbook};
 use serde_json::json;
 
 fn holds(node: &Node) -> usize {
@@ -17,7 +17,8 @@ fn a_hold_survives_node_failures_and_released_messages_are_sent_once() {
     let mut gateway = Gateway::new();
     let dir = playbook(&gateway.url("sms"), "{kind: inbound}", fleet.home(0).path());
     let dir = dir.to_str().expect("a path");
-    rapport(&["playbook", "apply", dir, "--no-preflight", "--server", fleet.node(0).server()]).done();
+    rapport(&["playbook", "apply", dir, "--no-preflight", "--server", fleet.node(0).server()])
+        .assert_success();
     until("every node to have the playbook", || {
         let has_it = |node: &Node| {
             node.client().get("/v1/playbooks/active").ok()["offers"]
@@ -26,7 +27,7 @@ fn a_hold_survives_node_failures_and_released_messages_are_sent_once() {
         };
         fleet.running().all(has_it).then_some(())
     });
-    let customers = named(24);
+    let customers = customer_ids(24);
     grant_all(fleet.node(0), &customers);
     // Nobody listens: what is decided now was certainly not sent when the hold comes.
     gateway.stop();

@@ -1,13 +1,13 @@
 //! What operators (which nodes, since when, quorum, remedy) and clients see while nodes are down.
 
 use super::fleet::{Fleet, cluster_state, member, signal};
-use crate::harness::binary::Said;
+use crate::harness::binary::CommandOutput;
 use crate::harness::rapport;
 use crate::harness::wait::until;
 use serde_json::json;
 
 fn status(fleet: &Fleet, ix: usize) -> String {
-    rapport(&["cluster", "status", "--server", fleet.node(ix).server()]).done().stdout
+    rapport(&["cluster", "status", "--server", fleet.node(ix).server()]).assert_success().stdout
 }
 
 /// Waits until a node's status contains all of `words`.
@@ -50,7 +50,8 @@ fn the_status_says_who_is_down_whether_there_is_a_majority_and_what_to_do() {
     assert!(silent["phase"] == "active" && silent["down"] == true, "what was agreed stays: {silent}");
     fleet.node(leader).until_not_ready(&["most voters do not answer", first, second]);
 
-    let refused: Said = rapport(&["node", "remove", second, "--server", fleet.node(leader).server()]);
+    let refused: CommandOutput =
+        rapport(&["node", "remove", second, "--server", fleet.node(leader).server()]);
     assert!(refused.exit_code == 1 && refused.stderr.contains("rapport cluster status"), "{refused:?}");
 
     // One of them is enough for a majority.
@@ -71,13 +72,13 @@ fn a_non_member_explains_how_to_join_and_each_change_is_logged_once() {
     assert_eq!(taken(), 1, "{}", newcomer.log());
 
     let server = fleet.node(0).server();
-    rapport(&["node", "drain", "n2", "--server", server]).done();
-    rapport(&["node", "remove", "n2", "--server", server]).done();
+    rapport(&["node", "drain", "n2", "--server", server]).assert_success();
+    rapport(&["node", "remove", "n2", "--server", server]).assert_success();
     newcomer.until_not_ready(&["n2 was removed", "empty its data directory", "--join"]);
 
     let nowhere =
         fleet.home(1).with_settings(&[("RAPPORT_JOIN", "127.0.0.1:1"), ("RAPPORT_PEER", "127.0.0.1:0")]);
-    let stranger = nowhere.elsewhere("n3").spawn().listening();
+    let stranger = nowhere.sibling("n3").spawn().until_listening();
     stranger.until_not_ready(&["has not joined the cluster yet", "--join"]);
     assert!(!stranger.log().contains("playbook is active"), "{}", stranger.log());
 }

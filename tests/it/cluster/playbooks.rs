@@ -1,7 +1,7 @@
 //! The cluster's choice of playbook survives nodes that rejoin, restart or are refused.
 
 use super::fleet::{Fleet, SHARDS, cluster_state};
-use crate::harness::binary::Said;
+use crate::harness::binary::CommandOutput;
 use crate::harness::node::free_port;
 use crate::harness::{Client, Home, Node, rapport, until};
 use crate::playbooks::{active, variant};
@@ -74,7 +74,8 @@ fn rejected_playbook_never_becomes_active() {
     all_sell_three_offerings(&fleet);
 
     // With a majority it is taken, and a start with another directory does not undo it.
-    let second = apply(fleet.node(1).server(), &taken).done().json()["id"].as_str().unwrap().to_owned();
+    let second =
+        apply(fleet.node(1).server(), &taken).assert_success().json()["id"].as_str().unwrap().to_owned();
     active_everywhere(&fleet, &second);
     all_sell_three_offerings(&fleet);
     (0..3).for_each(|ix| fleet.take(ix).kill());
@@ -97,7 +98,7 @@ fn all_sell_three_offerings(fleet: &Fleet) {
     until("every node to go by the catalogue", || fleet.running().all(sells).then_some(()));
 }
 
-fn apply(server: &str, dir: &Path) -> Said {
+fn apply(server: &str, dir: &Path) -> CommandOutput {
     rapport(&["playbook", "apply", dir.to_str().unwrap(), "--no-preflight", "--json", "--server", server])
 }
 

@@ -24,15 +24,15 @@ fn a_cluster_that_lost_most_voters_is_given_up_and_the_next_one_has_its_customer
         "{refused:?}"
     );
     fleet.take(2).kill();
-    let plan = recover(&["--json"]).done().json();
+    let plan = recover(&["--json"]).assert_success().json();
     assert_eq!((&plan["founder"], &plan["given_up"]), (&"n1".into(), &false.into()), "{plan}");
-    let given_up = recover(&["--yes", "--json"]).done().json();
+    let given_up = recover(&["--yes", "--json"]).assert_success().json();
     assert_eq!((&given_up["next_epoch"], &given_up["given_up"]), (&plan["next_epoch"], &true.into()));
     assert!(recover(&["--yes"]).stderr.contains("belongs to no cluster"), "it is given up once");
 
     let data = |fleet: &Fleet, ix: usize| fleet.home(ix).path().join("data");
     remove_dir_all(data(&fleet, 0).join("cluster")).unwrap();
-    let (code, output) = fleet.home(0).start_in_vain();
+    let (code, output) = fleet.home(0).start_expecting_exit();
     assert!(
         code != Some(0) && output.contains("empty --data-dir"),
         "members of before would know it: {output}"

@@ -25,7 +25,7 @@ fn stranger(name: &'static str, fleet: &Fleet, keyspace: &str, join: &str) -> Ho
 }
 
 fn assert_start_fails(home: &Home, expected: &[&str]) {
-    let (code, output) = home.start_in_vain();
+    let (code, output) = home.start_expecting_exit();
     assert!(
         code.is_some_and(|code| code != 0) && expected.iter().all(|reason| output.contains(reason)),
         "{expected:?}: {code:?} {output}"
@@ -111,7 +111,7 @@ fn a_refused_join_reports_the_reason_and_remedy() {
     });
     let wiped = stranger("n2", &fleet, &keyspace, &founder);
     assert_start_fails(&wiped, &["rapport node remove n2", "--join"]);
-    rapport(&["node", "remove", "n2", "--server", &server]).done();
+    rapport(&["node", "remove", "n2", "--server", &server]).assert_success();
     assert_start_fails(fleet.home(1), &["n2 was removed", "empty its data directory"]);
     let node = wiped.start();
     until("it to have its share", || {
@@ -122,7 +122,7 @@ fn a_refused_join_reports_the_reason_and_remedy() {
     std::fs::remove_dir_all(fleet.home(0).path().join("data/cluster")).unwrap();
     let home = stranger("n4", &fleet, &keyspace, &founder);
     let newcomer = home.spawn();
-    let (code, output) = fleet.take(0).ends();
+    let (code, output) = fleet.take(0).wait_for_exit();
     assert!(code.is_some_and(|code| code != 0) && output.contains("check the disk"), "{code:?} {output}");
     newcomer.kill();
 

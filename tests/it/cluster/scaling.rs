@@ -2,7 +2,7 @@
 
 use super::fleet::{Fleet, cluster_state, member, signal, wait_until_drained};
 use super::traffic::Traffic;
-use crate::harness::binary::Said;
+use crate::harness::binary::CommandOutput;
 use crate::harness::rapport;
 use crate::harness::wait::until;
 use serde_json::json;
@@ -11,7 +11,7 @@ fn three_nodes() -> Fleet {
     Fleet::with(&["n0", "n1", "n2"], &[("RAPPORT_AUTO_REJOIN", "true")])
 }
 
-fn prepare(fleet: &Fleet, flags: &[&str]) -> Said {
+fn prepare(fleet: &Fleet, flags: &[&str]) -> CommandOutput {
     let command = ["cluster", "prepare-rollout", "--prefix=n", "--json", "--server", fleet.node(0).server()];
     rapport(&[&command[..], flags].concat())
 }
@@ -20,8 +20,9 @@ fn prepare(fleet: &Fleet, flags: &[&str]) -> Said {
 #[ignore = "needs cql, --long"]
 fn no_call_fails_while_three_nodes_become_five_then_three_then_five() {
     let mut fleet = three_nodes();
-    let removed =
-        |fleet: &Fleet, replicas| prepare(fleet, &["--replicas", replicas]).done().json()["removed"].take();
+    let removed = |fleet: &Fleet, replicas| {
+        prepare(fleet, &["--replicas", replicas]).assert_success().json()["removed"].take()
+    };
     let crowd = Traffic::begin(fleet.running());
     crowd.wait_for_responses(50);
     assert_eq!(removed(&fleet, "5"), json!([]));
@@ -72,10 +73,10 @@ fn a_rollout_is_refused_until_a_lost_member_has_been_replaced() {
     wait_until_drained(fleet.node(0), "n2");
     let refused = prepare(&fleet, &["--replicas=3"]);
     assert!(refused.exit_code == 1 && refused.stderr.contains("Start or replace n2"), "{refused:?}");
-    prepare(&fleet, &["--replicas=3", "--force"]).done();
+    prepare(&fleet, &["--replicas=3", "--force"]).assert_success();
     fleet.start(2);
     fleet.settle();
-    prepare(&fleet, &["--replicas=3"]).done();
+    prepare(&fleet, &["--replicas=3"]).assert_success();
 
     // A frozen process is replaced from another machine, and then continues.
     let old = fleet.take(2);

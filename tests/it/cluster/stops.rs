@@ -6,7 +6,7 @@ use super::timeline::{now_ms, one_of_each_shard, report_failover};
 use super::traffic::Traffic;
 use crate::durability::assert_facts_equal_views;
 use crate::harness::client::counts;
-use crate::harness::raw::{answer, connect};
+use crate::harness::raw::{connect, read_response};
 use crate::harness::{Node, event, until};
 use serde_json::Value as Json;
 use std::io::Write;
@@ -125,7 +125,7 @@ fn while_frozen(fleet: &Fleet, ix: usize, meanwhile: impl FnOnce()) {
     let waiting: Vec<TcpStream> = waiting.collect();
     signal(node, "-CONT");
     let is_acknowledged = |stream: &mut TcpStream| {
-        let reply = answer(stream).filter(|reply| reply.status == 200);
+        let reply = read_response(stream).filter(|reply| reply.status == 200);
         reply.is_some_and(|reply| counts(&reply.json()).accepted == 1)
     };
     let acknowledged: Vec<bool> =

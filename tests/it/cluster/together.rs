@@ -54,7 +54,7 @@ fn nodes_that_start_together_found_one_cluster_and_stop_together_at_once() {
     let homes = homes(&["n1", "n2", "n3"]);
     let founder = homes[0].settings().find(|(name, _)| *name == "RAPPORT_PEER").unwrap().1.to_owned();
     // The one that founds the cluster is the last to come.
-    let early: Vec<Node> = homes[1..].iter().map(|home| home.spawn().listening()).collect();
+    let early: Vec<Node> = homes[1..].iter().map(|home| home.spawn().until_listening()).collect();
     for node in &early {
         node.until_not_ready(&["has no cluster yet", &format!("start {founder}")]);
         assert_eq!(node.client().get("/healthz").status, 200);
@@ -73,11 +73,11 @@ fn nodes_that_start_together_found_one_cluster_and_stop_together_at_once() {
 
     nodes.iter().for_each(|node| signal(node, "-TERM"));
     for node in nodes {
-        let (code, log) = node.ends();
+        let (code, log) = node.wait_for_exit();
         assert_eq!(code, Some(0), "{log}");
     }
     let nodes: Vec<Node> = homes.iter().map(Home::spawn).collect();
-    let nodes: Vec<Node> = nodes.into_iter().map(Node::listening).collect();
+    let nodes: Vec<Node> = nodes.into_iter().map(Node::until_listening).collect();
     until_all_own_shards(&nodes);
     until("everybody to be served again", || {
         let received = nodes[0].client().try_json("POST", "/v1/events", &event("e1", "ann", 1)).ok()?;

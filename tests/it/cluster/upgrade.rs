@@ -9,7 +9,7 @@ use super::campaigns;
 use super::fleet::{Fleet, wait_until_drained};
 use super::traffic::{SHARED, Traffic};
 use crate::durability::assert_facts_equal_views;
-use crate::harness::binary::{self, Said};
+use crate::harness::binary::{self, CommandOutput};
 use crate::harness::node::playbook_dir;
 use crate::harness::{Gateway, Home, Node, rapport, until};
 use crate::playbooks::active;
@@ -136,7 +136,7 @@ fn a_standalone_node_finalises_by_itself_and_other_releases_are_refused() {
     assert!(checked.stderr.contains("is too old"), "{checked:?}");
 
     let record = "part = 'cluster_version' AND key = 'cluster_version'";
-    Cql::at(&server)
+    Cql::connect(&server)
         .run(&format!("UPDATE {keyspace}.records SET value = '1 0.2.0' WHERE {record} IF EXISTS"));
     let too_new = "is too new: first install the minor release that follows 0.2.0";
     assert!(new.try_migrate(&server, &keyspace).unwrap_err().contains(too_new));
@@ -163,12 +163,12 @@ fn the_test_release_starts_only_on_the_keyspace_of_a_drill() {
 #[test]
 fn a_node_reports_its_release_and_commit() {
     let node = Home::new().start();
-    let printed = rapport(&["--version"]).done().stdout.trim().replace("rapport", "version");
+    let printed = rapport(&["--version"]).assert_success().stdout.trim().replace("rapport", "version");
     assert!(printed.starts_with(concat!("version ", env!("CARGO_PKG_VERSION"))), "{printed}");
-    let status = cluster(&node, "status").done().stdout;
+    let status = cluster(&node, "status").assert_success().stdout;
     assert!(status.contains(&format!("{printed},")), "{status}");
     assert_eq!(gauges(&node), [ClusterVersion::LATEST.0; 2]);
-    assert!(cluster(&node, "finalize").done().stdout.contains("): finalised"));
+    assert!(cluster(&node, "finalize").assert_success().stdout.contains("): finalised"));
 }
 
 /// A binary, with the keyspace for which it runs as the test release.
@@ -206,7 +206,7 @@ impl Build {
     }
 
     fn try_migrate(&self, server: &str, keyspace: &str) -> Result<(), String> {
-        let mut command = binary::command_of(self.program.clone().into());
+        let mut command = binary::command_for(self.program.clone().into());
         command.args(["store", "migrate", "--scylla", server, "--keyspace", keyspace, "--replicas", "1"]);
         let output = command.envs(self.settings()).output().unwrap();
         output.status.success().then_some(()).ok_or_else(|| String::from_utf8_lossy(&output.stderr).into())
@@ -313,7 +313,7 @@ impl Drill {
 
     /// The new formats appear at this point, and no earlier.
     fn finalize(&self) {
-        let finalize = || println!("{}", cluster(self.fleet.node(2), "finalize").done().stdout);
+        let finalize = || println!("{}", cluster(self.fleet.node(2), "finalize").assert_success().stdout);
         let got_message = |node: &Node| node.log().contains("a peer runs the test release");
         assert_eq!(version(self.fleet.node(0))["version"], self.old.version.0);
         for node in self.fleet.running() {
@@ -402,7 +402,7 @@ fn wait_for_playbook(fleet: &Fleet) {
     });
 }
 
-fn cluster(node: &Node, verb: &str) -> Said {
+fn cluster(node: &Node, verb: &str) -> CommandOutput {
     rapport(&["cluster", verb, "--server", node.server()])
 }
 
@@ -418,6 +418,6 @@ fn gauges(node: &Node) -> [u16; 2] {
 }
 
 fn assert_refused(home: &Home, error: &str) {
-    let (code, log) = home.start_in_vain();
+    let (code, log) = home.start_expecting_exit();
     assert!(code != Some(0) && log.contains(error), "{code:?}: {log}");
 }

@@ -35,7 +35,7 @@ pub fn start(playbook: &str) -> (Node, Client, Gateway) {
     let dir = home.path().join("own-playbook");
     std::fs::create_dir(&dir).unwrap();
     std::fs::write(dir.join("all.yaml"), playbook.replace("GATEWAY", &gateway.url(""))).unwrap();
-    let node = home.playing(dir).start();
+    let node = home.with_playbook(dir).start();
     let client = Client::new(node.server());
     (node, client, gateway)
 }

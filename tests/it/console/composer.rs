@@ -32,7 +32,7 @@ impl Site {
         let (playbook, relay) = (home.path().join("playbook"), Relay::start("none", home.path()));
         fs::create_dir(&playbook).unwrap();
         fs::write(playbook.join("all.yaml"), PLAYBOOK.replace("PORT", &relay.port.to_string())).unwrap();
-        let site = Site { node: home.playing(playbook).start(), relay };
+        let site = Site { node: home.with_playbook(playbook).start(), relay };
         let browser = Browser::start(site.node.server());
         (site, browser)
     }

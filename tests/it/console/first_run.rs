@@ -37,8 +37,8 @@ fn check_no_page_is_red(client: &Client, browser: &Browser) {
 #[test]
 #[ignore = "needs browser, --long"]
 fn an_empty_node_leads_to_its_first_decision() {
-    let (home, gateway) = (Home::new().playing_on(), Gateway::new());
-    let node = home.spawn().listening();
+    let (home, gateway) = (Home::new().without_playbook(), Gateway::new());
+    let node = home.spawn().until_listening();
     node.until_not_ready(&["no playbook"]);
     let (client, browser) = (node.client(), Browser::start(node.server()));
     browser.open("/");

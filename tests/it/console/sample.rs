@@ -32,7 +32,7 @@ impl Sample {
             let text = text.replace("http://127.0.0.1:9090/", &gateway.url(""));
             fs::write(playbook.join(file.file_name()), text).expect("a copy");
         }
-        let node = home.playing(playbook).start();
+        let node = home.with_playbook(playbook).start();
         let client = Client::new(node.server());
         // They live where it is noon, so that quiet hours never apply. The signs of these zones are inverted.
         let hour: i64 = client.get("/healthz").header("date")[17..19].parse().expect("an HTTP date");

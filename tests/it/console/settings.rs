@@ -211,8 +211,8 @@ fn a_review_names_variants_and_steps_as_their_forms_do() {
 #[test]
 #[ignore = "needs browser, pip3, --long"]
 fn an_empty_node_leads_to_the_result_of_a_mail_campaign() {
-    let home = Home::new().playing_on();
-    let (node, relay) = (home.spawn().listening(), Relay::start("none", home.path()));
+    let home = Home::new().without_playbook();
+    let (node, relay) = (home.spawn().until_listening(), Relay::start("none", home.path()));
     node.until_not_ready(&["no playbook"]);
     let (client, browser) = (node.client(), Browser::start(node.server()));
     browser.open("/");

@@ -1,37 +1,35 @@
-//! The `rapport` binary: where it is, and what a command of it says.
+//! Locates and runs the `rapport` binary.
 
 use std::path::PathBuf;
 use std::process::{Command, Stdio};
 
-/// What a command said and how it ended.
+/// The output and exit code of a command.
 #[derive(Debug)]
-pub struct Said {
-    /// 0 done, 1 failed, 2 wrong usage.
+pub struct CommandOutput {
+    /// 0 for success, 1 for failure, 2 for a usage error.
     pub exit_code: i32,
-    /// Data.
     pub stdout: String,
-    /// Talk.
     pub stderr: String,
 }
 
-impl Said {
-    /// The data as JSON.
+impl CommandOutput {
+    /// Parses stdout as JSON.
     pub fn json(&self) -> serde_json::Value {
         serde_json::from_str(&self.stdout).unwrap_or_else(|error| panic!("no JSON ({error}): {self:?}"))
     }
 
-    /// The same, after a command that had to succeed.
-    pub fn done(self) -> Self {
+    /// Asserts that the exit code is 0.
+    pub fn assert_success(self) -> Self {
         assert_eq!(self.exit_code, 0, "{self:?}");
         self
     }
 }
 
-/// Runs `rapport` with these words to its end.
-pub fn rapport(words: &[&str]) -> Said {
-    let output = command().args(words).stdin(Stdio::null()).output().expect("rapport runs");
-    Said {
-        exit_code: output.status.code().unwrap_or_else(|| panic!("rapport {words:?} ended by a signal")),
+/// Runs `rapport` with these arguments and waits for it to exit.
+pub fn rapport(args: &[&str]) -> CommandOutput {
+    let output = command().args(args).stdin(Stdio::null()).output().expect("rapport runs");
+    CommandOutput {
+        exit_code: output.status.code().unwrap_or_else(|| panic!("rapport {args:?} ended by a signal")),
         stdout: String::from_utf8(output.stdout).expect("stdout is text"),
         stderr: String::from_utf8(output.stderr).expect("stderr is text"),
     }
@@ -39,11 +37,11 @@ pub fn rapport(words: &[&str]) -> Said {
 
 /// `rapport`, without inherited `RAPPORT_` variables.
 pub fn command() -> Command {
-    command_of(path())
+    command_for(path())
 }
 
-/// The same for another build.
-pub fn command_of(program: PathBuf) -> Command {
+/// Like [`command`], for another build.
+pub fn command_for(program: PathBuf) -> Command {
     let mut command = Command::new(program);
     for (name, _) in
         std::env::vars().filter(|(name, _)| name.starts_with("RAPPORT_") || name.starts_with("OTEL_"))

@@ -1,14 +1,14 @@
-//! Asks a node over HTTP, as a channel or an operator would.
+//! An HTTP client for the node under test.
 
 use serde_json::{Value as Json, json};
 use std::collections::BTreeMap;
 use std::time::Duration;
 use ureq::http::Request;
 
-/// How long one call may take: the node gives up by itself long before.
-const CALL_MAX: Duration = Duration::from_secs(60);
-/// Larger answers are a mistake of the test.
-const ANSWER_BYTES_MAX: u64 = 64 << 20;
+/// Far longer than the node's own deadlines.
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(60);
+/// A larger response indicates a bug in the test.
+const RESPONSE_BYTES_MAX: u64 = 64 << 20;
 
 const JSON: (&str, &str) = ("content-type", "application/json");
 
@@ -19,14 +19,13 @@ pub struct Client {
     server: String,
 }
 
-/// An answer.
+/// An HTTP response.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Reply {
     /// HTTP status.
     pub status: u16,
-    /// By name in small letters.
+    /// Keyed by lowercase name.
     pub headers: BTreeMap<String, String>,
-    /// As it came.
     pub body: Vec<u8>,
 }
 
@@ -36,13 +35,13 @@ impl Reply {
         serde_json::from_slice(&self.body).unwrap_or_else(|error| panic!("no JSON ({error}): {self}"))
     }
 
-    /// The body as JSON, of an answer that had to be 200.
+    /// Asserts status 200 and returns the body as JSON.
     pub fn ok(&self) -> Json {
         assert_eq!(self.status, 200, "{self}");
         self.json()
     }
 
-    /// A header, or nothing.
+    /// A header's value, or an empty string if it is absent.
     pub fn header(&self, name: &str) -> &str {
         self.headers.get(name).map_or("", String::as_str)
     }
@@ -54,7 +53,7 @@ impl std::fmt::Display for Reply {
     }
 }
 
-/// What became of the events of a body.
+/// Event counts from a response of `/v1/events`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Counts {
     /// Applied.
@@ -65,21 +64,21 @@ pub struct Counts {
 }
 
 impl Client {
-    /// Talks to `server`, such as `http://127.0.0.1:4711`.
+    /// Creates a client for `server`, such as `http://127.0.0.1:4711`.
     pub fn new(server: &str) -> Self {
         let agent = ureq::Agent::config_builder()
             .http_status_as_error(false)
             .proxy(None)
-            // Where an answer leads is a part of it.
+            // Tests assert on redirects, so they are not followed.
             .max_redirects(0)
             .max_redirects_will_error(false)
-            .timeout_global(Some(CALL_MAX))
+            .timeout_global(Some(REQUEST_TIMEOUT))
             .build()
             .new_agent();
         Client { agent, server: server.to_owned() }
     }
 
-    /// The address as given.
+    /// The node's base URL.
     pub fn server(&self) -> &str {
         &self.server
     }
@@ -89,7 +88,7 @@ impl Client {
         self.server.trim_start_matches("http://")
     }
 
-    /// One request. An error says that no whole answer came: it may or may not be applied.
+    /// Sends a request. An error means that no complete response arrived, so the request may or may not have been applied.
     pub fn try_send(
         &self,
         method: &str,
@@ -99,36 +98,33 @@ impl Client {
     ) -> Result<Reply, ureq::Error> {
         let request = Request::builder().method(method).uri(format!("{}{path}", self.server));
         let request = headers.iter().fold(request, |request, (name, value)| request.header(*name, *value));
-        reply_of(match method {
+        read_reply(match method {
             "GET" | "DELETE" => self.agent.run(request.body(())?)?,
             _ => self.agent.run(request.body(body)?)?,
         })
     }
 
-    /// One request that has to be answered, whatever the status.
+    /// Sends a request and returns the response with any status. Panics on a transport error.
     pub fn send(&self, method: &str, path: &str, headers: &[(&str, &str)], body: &[u8]) -> Reply {
         let sent = self.try_send(method, path, headers, body);
         sent.unwrap_or_else(|error| panic!("{method} {path}: {error}"))
     }
 
-    /// Reads, if somebody answers.
     pub fn try_get(&self, path: &str) -> Result<Reply, ureq::Error> {
         self.try_send("GET", path, &[], b"")
     }
 
-    /// Reads, if somebody answers soon.
-    pub fn try_get_within(&self, path: &str, patience: Duration) -> Result<Reply, ureq::Error> {
+    pub fn try_get_within(&self, path: &str, timeout: Duration) -> Result<Reply, ureq::Error> {
         let request = Request::builder().method("GET").uri(format!("{}{path}", self.server)).body(())?;
-        let request = self.agent.configure_request(request).timeout_global(Some(patience)).build();
-        reply_of(self.agent.run(request)?)
+        let request = self.agent.configure_request(request).timeout_global(Some(timeout)).build();
+        read_reply(self.agent.run(request)?)
     }
 
-    /// Reads.
     pub fn get(&self, path: &str) -> Reply {
         self.send("GET", path, &[], b"")
     }
 
-    /// Sends JSON, if somebody answers.
+    /// Sends a JSON body, returning any transport error.
     pub fn try_json(&self, method: &str, path: &str, body: &Json) -> Result<Reply, ureq::Error> {
         self.try_send(method, path, &[JSON], body.to_string().as_bytes())
     }
@@ -148,10 +144,10 @@ impl Client {
         self.send("POST", path, &[("content-type", "application/x-ndjson")], lines.as_bytes())
     }
 
-    /// Grants marketing by every channel, and to be known as a person.
+    /// Grants consent to marketing and profiling on all channels.
     pub fn grant(&self, customer: &str) {
-        let noted = self.json("PUT", &format!("/v1/customers/{customer}/consents"), &grants()).ok();
-        assert_eq!(noted["noted"], 2, "{noted}");
+        let response = self.json("PUT", &format!("/v1/customers/{customer}/consents"), &grants()).ok();
+        assert_eq!(response["noted"], 2, "{response}");
     }
 
     pub fn tag(&self, customer: &str, set: &Json) -> Reply {
@@ -159,9 +155,9 @@ impl Client {
         self.json("PATCH", &format!("/v1/customers/{customer}/tags"), &patch)
     }
 
-    /// Asks for the next best action.
-    pub fn decide(&self, customer: &str, question: &Json) -> Reply {
-        self.json("POST", &format!("/v1/customers/{customer}/decisions"), question)
+    /// Requests a decision.
+    pub fn decide(&self, customer: &str, decision_request: &Json) -> Reply {
+        self.json("POST", &format!("/v1/customers/{customer}/decisions"), decision_request)
     }
 
     /// Posts a customer's response.
@@ -179,17 +175,17 @@ impl Client {
         self.view(customer)["tags"][tag]["value"].clone()
     }
 
-    /// Every contact ever made with a customer, by pages.
+    /// Fetches all pages of a customer's contacts.
     pub fn contacts(&self, customer: &str) -> Vec<Json> {
-        self.whole_list(customer, "contacts", 3)
+        self.fetch_all(customer, "contacts", 3)
     }
 
-    /// Every decision ever taken for a customer, by pages.
+    /// Fetches all pages of a customer's decisions.
     pub fn decisions(&self, customer: &str) -> Vec<Json> {
-        self.whole_list(customer, "decisions", 500)
+        self.fetch_all(customer, "decisions", 500)
     }
 
-    fn whole_list(&self, customer: &str, list: &str, page_rows: usize) -> Vec<Json> {
+    fn fetch_all(&self, customer: &str, list: &str, page_rows: usize) -> Vec<Json> {
         let (mut rows, mut cursor) = (Vec::new(), String::new());
         loop {
             let page = self.get(&format!("/v1/customers/{customer}/{list}?limit={page_rows}{cursor}")).ok();
@@ -202,17 +198,17 @@ impl Client {
     }
 }
 
-fn reply_of(mut answer: ureq::http::Response<ureq::Body>) -> Result<Reply, ureq::Error> {
-    let headers = answer.headers().iter();
+fn read_reply(mut response: ureq::http::Response<ureq::Body>) -> Result<Reply, ureq::Error> {
+    let headers = response.headers().iter();
     let headers = headers
         .map(|(name, value)| (name.to_string(), String::from_utf8_lossy(value.as_bytes()).into_owned()))
         .collect();
-    let status = answer.status().as_u16();
-    let body = answer.body_mut().with_config().limit(ANSWER_BYTES_MAX).read_to_vec()?;
+    let status = response.status().as_u16();
+    let body = response.body_mut().with_config().limit(RESPONSE_BYTES_MAX).read_to_vec()?;
     Ok(Reply { status, headers, body })
 }
 
-/// Both consents the offers of the tests need, given long ago: repeated, they say nothing new.
+/// The two consents that the test offers need. Their time is fixed, so repeating them has no effect.
 pub fn grants() -> Json {
     let granted = |purpose: &str| {
         json!({"purpose": purpose, "channel": "any", "state": "granted", "basis": "consent", "source": "test",
@@ -227,10 +223,10 @@ pub fn event(id: &str, customer: &str, step: i64) -> Json {
            "data": {"n": step}})
 }
 
-/// What an answer of `/v1/events` counts.
-pub fn counts(answer: &Json) -> Counts {
-    let count = |key: &str| answer[key].as_u64().unwrap_or_else(|| panic!("{key} in {answer}"));
-    let rejected = answer["rejected"].as_array().expect("a list").len() as u64;
-    assert_eq!(count("rejected_count"), rejected, "{answer}");
+/// Extracts the counts from a response of `/v1/events`.
+pub fn counts(response: &Json) -> Counts {
+    let count = |key: &str| response[key].as_u64().unwrap_or_else(|| panic!("{key} in {response}"));
+    let rejected = response["rejected"].as_array().expect("a list").len() as u64;
+    assert_eq!(count("rejected_count"), rejected, "{response}");
     Counts { accepted: count("accepted"), duplicate: count("duplicate"), rejected }
 }

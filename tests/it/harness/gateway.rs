@@ -11,33 +11,33 @@ use std::net::{SocketAddr, TcpListener, TcpStream};
 use std::sync::Arc;
 use std::thread::JoinHandle;
 
-/// One message as it was posted.
+/// A request that the gateway received.
 #[derive(Clone, Debug)]
 pub struct Posted {
-    /// For which host and port a proxy was asked; `None`: it was posted directly.
+    /// The host and port of the `CONNECT` request; `None` for a direct request.
     pub tunnel: Option<String>,
-    /// Under which key.
+    /// The `Idempotency-Key` header.
     pub key: String,
-    /// Other headers, by name in small letters.
+    /// All headers, with lowercase names.
     pub headers: Vec<(String, String)>,
-    /// What was posted; of lines a list.
+    /// The body. NDJSON becomes an array.
     pub body: Json,
 }
 
 impl Posted {
-    /// A header, or nothing.
+    /// A header's value, or an empty string if it is absent.
     pub fn header(&self, name: &str) -> &str {
-        self.headers.iter().find(|(known, _)| known == name).map_or("", |(_, value)| value)
+        self.headers.iter().find(|(header_name, _)| header_name == name).map_or("", |(_, value)| value)
     }
 }
 
-/// How it answers.
+/// How the gateway responds.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Answer {
-    /// With this status, at once.
+pub enum GatewayResponse {
+    /// Responds immediately with this status.
     Status(u16),
-    /// With this JSON, at once, as one that has taken everything.
-    Says(&'static str),
+    /// Responds immediately with status 200 and this JSON body.
+    Body(&'static str),
     /// Withholds the response until another is configured.
     Hold,
 }
@@ -45,12 +45,12 @@ pub enum Answer {
 type Script = Box<dyn Fn(&Json) -> u16 + Send>;
 
 struct State {
-    /// Overrides `answer`.
+    /// Overrides `response`.
     script: Option<Script>,
     received: Vec<Posted>,
-    /// Posts that wait for their answer.
+    /// The number of requests whose response is being withheld.
     held: usize,
-    answer: Answer,
+    response: GatewayResponse,
     stopping: bool,
 }
 
@@ -58,17 +58,17 @@ struct State {
 pub struct Gateway {
     address: SocketAddr,
     state: Arc<(Mutex<State>, Condvar)>,
-    listening: Option<JoinHandle<()>>,
+    listener_thread: Option<JoinHandle<()>>,
 }
 
 impl Gateway {
-    /// One that takes everything.
+    /// Starts a gateway that responds with 200 to everything.
     pub fn new() -> Self {
         let state = State {
             script: None,
             received: Vec::new(),
             held: 0,
-            answer: Answer::Status(200),
+            response: GatewayResponse::Status(200),
             stopping: false,
         };
         // An OS-assigned port could be reassigned while the gateway is stopped.
@@ -76,48 +76,48 @@ impl Gateway {
         let mut gateway = Gateway {
             address: listener.local_addr().expect("an address"),
             state: Arc::new((Mutex::new(state), Condvar::new())),
-            listening: None,
+            listener_thread: None,
         };
         gateway.listen(listener);
         gateway
     }
 
-    /// One that responds to each body with the status that `script` returns.
+    /// Starts a gateway that responds to each body with the status that `script` returns.
     pub fn scripted(script: impl Fn(&Json) -> u16 + Send + 'static) -> Self {
         let gateway = Gateway::new();
         gateway.state().script = Some(Box::new(script));
         gateway
     }
 
-    /// Where it listens for a channel.
+    /// The webhook URL for a channel.
     pub fn url(&self, channel: &str) -> String {
         format!("http://{}/{channel}", self.address)
     }
 
     /// Sets the response for future and withheld requests.
-    pub fn answers(&self, answer: Answer) {
-        self.state().answer = answer;
+    pub fn set_response(&self, response: GatewayResponse) {
+        self.state().response = response;
         self.state.1.notify_all();
     }
 
-    /// Everything that was posted, in the order in which it came.
+    /// All received requests, in order of arrival.
     pub fn received(&self) -> Vec<Posted> {
         self.state().received.clone()
     }
 
-    /// How many posts wait for their answer.
+    /// The number of requests whose response is being withheld.
     pub fn held(&self) -> usize {
         self.state().held
     }
 
-    /// Nobody listens any more.
+    /// Stops listening.
     pub fn stop(&mut self) {
-        let Some(listening) = self.listening.take() else { return };
+        let Some(listener_thread) = self.listener_thread.take() else { return };
         self.state().stopping = true;
         self.state.1.notify_all();
         // Unblocks the listener. A failed connection is fine.
         let _ = TcpStream::connect(self.address);
-        listening.join().expect("the listener ends");
+        listener_thread.join().expect("the listener ends");
     }
 
     /// Listens again, at the same address.
@@ -134,7 +134,7 @@ impl Gateway {
 
     fn listen(&mut self, listener: TcpListener) {
         let state = Arc::clone(&self.state);
-        self.listening = Some(std::thread::spawn(move || {
+        self.listener_thread = Some(std::thread::spawn(move || {
             for connection in listener.incoming() {
                 if state.0.lock().stopping {
                     return;
@@ -154,31 +154,31 @@ impl Drop for Gateway {
     }
 }
 
-/// One post a connection: keeps it, waits until it may answer, answers.
+/// Handles one request per connection: records it, waits while responses are withheld, and responds.
 fn serve(mut connection: TcpStream, state: &(Mutex<State>, Condvar)) {
     let Some(posted) = read(&connection) else { return };
-    let mut open = state.0.lock();
-    let scripted = open.script.as_ref().map(|script| Answer::Status(script(&posted.body)));
-    open.received.push(posted);
-    open.held += 1;
-    while open.answer == Answer::Hold && !open.stopping {
-        state.1.wait(&mut open);
+    let mut guard = state.0.lock();
+    let scripted = guard.script.as_ref().map(|script| GatewayResponse::Status(script(&posted.body)));
+    guard.received.push(posted);
+    guard.held += 1;
+    while guard.response == GatewayResponse::Hold && !guard.stopping {
+        state.1.wait(&mut guard);
     }
-    open.held -= 1;
-    let (status, said) = match scripted.unwrap_or(open.answer) {
-        Answer::Status(status) => (status, ""),
-        Answer::Says(said) => (200, said),
-        Answer::Hold => return,
+    guard.held -= 1;
+    let (status, body) = match scripted.unwrap_or(guard.response) {
+        GatewayResponse::Status(status) => (status, ""),
+        GatewayResponse::Body(body) => (200, body),
+        GatewayResponse::Hold => return,
     };
-    if open.stopping {
+    if guard.stopping {
         return;
     }
-    drop(open);
-    let length = said.len();
-    let answer =
-        format!("HTTP/1.1 {status} So\r\ncontent-length: {length}\r\nconnection: close\r\n\r\n{said}");
+    drop(guard);
+    let length = body.len();
+    let response =
+        format!("HTTP/1.1 {status} So\r\ncontent-length: {length}\r\nconnection: close\r\n\r\n{body}");
     // The node may have gone meanwhile.
-    let _ = connection.write_all(answer.as_bytes());
+    let _ = connection.write_all(response.as_bytes());
 }
 
 fn read(mut connection: &TcpStream) -> Option<Posted> {
@@ -189,7 +189,9 @@ fn read(mut connection: &TcpStream) -> Option<Posted> {
         connection.write_all(b"HTTP/1.1 200 So\r\n\r\n").ok()?;
         (_, headers) = read_head(&mut reader)?;
     }
-    let header = |name: &str| headers.iter().find(|(known, _)| known == name).map(|(_, value)| value.clone());
+    let header = |name: &str| {
+        headers.iter().find(|(header_name, _)| header_name == name).map(|(_, value)| value.clone())
+    };
     let mut bytes = vec![0; header("content-length")?.parse().ok()?];
     reader.read_exact(&mut bytes).ok()?;
     let body = match header("content-type")?.as_str() {

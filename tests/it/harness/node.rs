@@ -1,6 +1,6 @@
-//! A node in a process of its own, and the directory it lives in.
+//! Node processes and their data directories.
 //!
-//! A [`Home`] outlives its nodes: what one of them acknowledged, the next has to know.
+//! A [`Home`] outlives its nodes, so tests can check that acknowledged writes survive a restart.
 
 use super::binary;
 use super::client::Client;
@@ -29,17 +29,16 @@ pub struct Home {
 }
 
 impl Home {
-    /// An empty one.
     pub fn new() -> Self {
         Home::with(&[])
     }
 
-    /// An empty one whose nodes run with these `RAPPORT_` variables.
+    /// Creates an empty home whose nodes run with these `RAPPORT_` variables.
     pub fn with(settings: &[(&'static str, &str)]) -> Self {
         Home::named("n1", settings)
     }
 
-    /// An empty one for a node of this name.
+    /// Like [`Self::with`], with a node name.
     pub fn named(name: &'static str, settings: &[(&'static str, &str)]) -> Self {
         let dir = tempfile::tempdir().expect("a temporary directory");
         let settings = settings.iter().map(|(name, value)| (*name, (*value).to_owned())).collect();
@@ -47,18 +46,18 @@ impl Home {
         Home { name, dir: Arc::new(dir), starts, settings, playbook, http }
     }
 
-    /// Its nodes listen here, so that they can be asked before they say that they have started.
+    /// Sets a fixed HTTP address, so that a node can be called before it logs its port.
     pub fn listening_at(self, http: String) -> Self {
         Home { http, ..self }
     }
 
-    /// Its nodes begin with another playbook than that of the tests.
-    pub fn playing(self, playbook: PathBuf) -> Self {
+    /// Replaces the default initial playbook.
+    pub fn with_playbook(self, playbook: PathBuf) -> Self {
         Home { playbook: Some(playbook), ..self }
     }
 
-    /// Its nodes are given no playbook.
-    pub fn playing_on(self) -> Self {
+    /// Starts nodes without `--playbook`.
+    pub fn without_playbook(self) -> Self {
         Home { playbook: None, ..self }
     }
 
@@ -71,22 +70,22 @@ impl Home {
     }
 
     /// An empty directory for a node of another name with the same settings.
-    pub fn elsewhere(&self, name: &'static str) -> Self {
+    pub fn sibling(&self, name: &'static str) -> Self {
         let settings: Vec<_> = self.settings().collect();
         Home::named(name, &settings)
     }
 
-    /// The name of its nodes.
+    /// The node name.
     pub fn name(&self) -> &'static str {
         self.name
     }
 
-    /// The variables that its nodes run with.
+    /// The nodes' environment variables.
     pub fn settings(&self) -> impl Iterator<Item = (&'static str, &str)> {
         self.settings.iter().map(|(name, value)| (*name, value.as_str()))
     }
 
-    /// A place for the test's own files.
+    /// The home directory, which tests may also use for their own files.
     pub fn path(&self) -> &Path {
         self.dir.path()
     }
@@ -96,9 +95,9 @@ impl Home {
         self.spawn().until_ready()
     }
 
-    /// Starts a node here that has to end by itself: its exit code, and what it said.
-    pub fn start_in_vain(&self) -> (Option<i32>, String) {
-        self.spawn().ends()
+    /// Starts a node that is expected to exit, and returns its exit code and log.
+    pub fn start_expecting_exit(&self) -> (Option<i32>, String) {
+        self.spawn().wait_for_exit()
     }
 
     /// Starts a node here that may never be ready. The setting `RAPPORT_BIN` selects another build.
@@ -106,7 +105,7 @@ impl Home {
         let start = self.starts.replace(self.starts.get() + 1);
         let log = self.dir.path().join(format!("node-{start}.log"));
         let program = self.settings().filter(|(name, _)| *name == "RAPPORT_BIN").last();
-        let child = binary::command_of(program.map_or_else(binary::path, |(_, path)| path.into()))
+        let child = binary::command_for(program.map_or_else(binary::path, |(_, path)| path.into()))
             .args(["node", "--node-id", self.name, "--http", &self.http, "--data-dir"])
             .arg(self.dir.path().join("data"))
             .args(self.playbook.iter().flat_map(|playbook| [OsStr::new("--playbook"), playbook.as_os_str()]))
@@ -131,14 +130,14 @@ pub struct Node {
     child: Child,
     log: PathBuf,
     client: Client,
-    /// Its directory stays as long as it runs, also when the test lets go of its home.
+    /// Keeps the directory alive even if the test drops the `Home`.
     _dir: Arc<TempDir>,
 }
 
 impl Node {
     /// Waits until the node is ready and the playbook is active.
     pub fn until_ready(self) -> Self {
-        let mut node = self.listening();
+        let mut node = self.until_listening();
         until("the node to be ready", || {
             node.assert_running();
             node.client.try_get("/readyz").ok().filter(|reply| reply.status == 200)
@@ -146,48 +145,47 @@ impl Node {
         node
     }
 
-    /// Asks this node. To be cloned by threads.
+    /// A client for this node. Clone it for use in other threads.
     pub fn client(&self) -> &Client {
         &self.client
     }
 
-    /// The same node once it answers HTTP, ready or not.
-    pub fn listening(mut self) -> Node {
+    /// Waits until the node listens for HTTP, whether or not it is ready.
+    pub fn until_listening(mut self) -> Node {
         self.client = Client::new(&format!("http://{}", self.reported_address()));
         self
     }
 
-    /// Waits until `/readyz` says all of these words. They come with a 503.
-    pub fn until_not_ready(&self, why: &[&str]) {
-        until(&format!("/readyz to say {why:?}"), || {
+    /// Waits until `/readyz` returns 503 with a detail that contains all `fragments`.
+    pub fn until_not_ready(&self, fragments: &[&str]) {
+        until(&format!("/readyz to say {fragments:?}"), || {
             let reply = self.client.try_get("/readyz").ok().filter(|reply| reply.status == 503)?;
             let detail = reply.json()["detail"].as_str().unwrap_or_default().to_owned();
-            why.iter().all(|words| detail.contains(words)).then_some(())
+            fragments.iter().all(|fragment| detail.contains(fragment)).then_some(())
         });
     }
 
-    /// Where it listens, such as `http://127.0.0.1:4711`.
+    /// The base URL, such as `http://127.0.0.1:4711`.
     pub fn server(&self) -> &str {
         self.client.server()
     }
 
-    /// The process.
     pub fn pid(&self) -> u32 {
         self.child.id()
     }
 
-    /// SIGKILL: no time to finish anything.
+    /// Sends SIGKILL and waits for the process to exit.
     pub fn kill(mut self) {
-        self.end();
+        self.kill_and_wait();
     }
 
-    /// Waits until it ends by itself: its exit code, and what it said.
-    pub fn ends(mut self) -> (Option<i32>, String) {
+    /// Waits for the node to exit, and returns its exit code and log.
+    pub fn wait_for_exit(mut self) -> (Option<i32>, String) {
         let status = until("the node to end by itself", || self.child.try_wait().expect("our own child"));
         (status.code(), self.log())
     }
 
-    /// SIGTERM: asks it to stop, and says how it ended.
+    /// Sends SIGTERM and returns the exit status.
     pub fn terminate(mut self) -> ExitStatus {
         let pid = self.child.id().to_string();
         let sent = Command::new("kill").args(["-TERM", &pid]).status().expect("kill runs");
@@ -206,7 +204,7 @@ impl Node {
         String::from_utf8_lossy(&fs::read(&self.log).unwrap_or_default()).into_owned()
     }
 
-    /// Port 0 was asked for; the log says which it became.
+    /// Reads the OS-assigned address from the log.
     fn reported_address(&mut self) -> String {
         until("the node to say where it listens", || {
             self.assert_running();
@@ -224,8 +222,8 @@ impl Node {
         }
     }
 
-    fn end(&mut self) {
-        // An error means that it has ended already, which is as good.
+    fn kill_and_wait(&mut self) {
+        // An error means that the process has already exited.
         let _ = self.child.kill();
         let _ = self.child.wait();
     }
@@ -233,7 +231,7 @@ impl Node {
 
 impl Drop for Node {
     fn drop(&mut self) {
-        self.end();
+        self.kill_and_wait();
         if std::thread::panicking() {
             let log = self.log();
             let lines: Vec<&str> = log.lines().collect();
@@ -243,7 +241,7 @@ impl Drop for Node {
     }
 }
 
-/// A port below those that the system hands out by itself: a node that is started again finds it free.
+/// A free port below the ephemeral range, so that it is still free when a node restarts.
 ///
 /// Other tests, in this process or another, do not get it: the UDP port of that number stays bound as a reservation.
 pub fn free_port() -> u16 {

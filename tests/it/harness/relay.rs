@@ -8,7 +8,7 @@ use std::net::TcpStream;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 
-/// Ends with the test, which is marked `#[ignore = "needs pip3"]`.
+/// A relay process, killed when dropped. Mark its tests `#[ignore = "needs pip3"]`.
 pub struct Relay {
     child: Child,
     mails: PathBuf,
@@ -32,7 +32,7 @@ impl Relay {
         relay
     }
 
-    /// Those that it has received.
+    /// The mails received so far.
     pub fn mails(&self) -> Vec<Json> {
         let text = fs::read_to_string(&self.mails).expect("text");
         let lines = text.split_inclusive('\n').filter(|line| line.ends_with('\n'));

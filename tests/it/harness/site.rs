@@ -1,4 +1,4 @@
-//! Somebody else's web server: it serves the files of a directory until the tests end.
+//! A static file server that stands in for a third-party site. It runs until the test process exits.
 
 use super::gateway::read_head;
 use std::fs;
@@ -7,20 +7,20 @@ use std::net::{TcpListener, TcpStream};
 use std::path::Path;
 use std::thread::spawn;
 
-/// Starts one; its address.
+/// Starts the server and returns its base URL.
 pub fn serve_files(dir: &Path) -> String {
     let listener = TcpListener::bind("127.0.0.1:0").expect("a port");
     let (address, dir) = (listener.local_addr().expect("an address"), dir.to_owned());
     spawn(move || {
         for connection in listener.incoming().flatten() {
             let dir = dir.clone();
-            spawn(move || answer(&connection, &dir));
+            spawn(move || handle_request(&connection, &dir));
         }
     });
     format!("http://{address}")
 }
 
-fn answer(mut connection: &TcpStream, dir: &Path) -> Option<()> {
+fn handle_request(mut connection: &TcpStream, dir: &Path) -> Option<()> {
     let (line, _) = read_head(&mut BufReader::new(connection))?;
     let name = line.split(' ').nth(1)?.rsplit('/').next()?;
     let (status, body) = fs::read(dir.join(name)).map_or((404, Vec::new()), |body| (200, body));

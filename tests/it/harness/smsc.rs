@@ -10,28 +10,28 @@ use std::process::{Child, Command, Stdio};
 pub struct Smsc {
     child: Child,
     control: Client,
-    /// Where it speaks SMPP.
+    /// The SMPP port.
     pub port: u16,
 }
 
-/// A text that the SMSC has taken, with its parts joined.
+/// A text that the SMSC has accepted, with its parts joined.
 #[derive(Clone, Debug)]
 pub struct Submitted {
     /// Digits, without a plus sign.
     pub to: String,
-    /// As far as its parts have arrived.
+    /// The text of the parts received so far.
     pub text: String,
-    /// Each as `smsc.js` records it.
+    /// The parts as `smsc.js` records them.
     pub parts: Vec<Json>,
 }
 
 impl Smsc {
-    /// Starts one with these `settings` of `smsc.js`, such as `{"binds": 1, "receipts": "after"}`.
+    /// Starts an SMSC with these `settings` of `smsc.js`, such as `{"binds": 1, "receipts": "after"}`.
     pub fn start(settings: &Json) -> Smsc {
         Smsc::start_with_tls(settings, None)
     }
 
-    /// The same with the key and certificate of [`tools::certificates`].
+    /// Like [`Self::start`], with the key and certificate from [`tools::certificates`].
     pub fn start_with_tls(settings: &Json, certificates: Option<&Path>) -> Smsc {
         let (port, control) = (free_port(), free_port());
         let child = Command::new("node")
@@ -43,23 +43,23 @@ impl Smsc {
             .expect("Node.js runs");
         let mut smsc = Smsc { child, control: Client::new(&format!("http://127.0.0.1:{control}")), port };
         until("the SMSC to start", || match smsc.child.try_wait().expect("our own child") {
-            Some(ended) => panic!("the SMSC ended by itself, {ended}"),
+            Some(status) => panic!("the SMSC ended by itself, {status}"),
             None => smsc.control.try_json("POST", "/settings", settings).ok(),
         });
         smsc
     }
 
-    /// The keys of a channel that leads here, without braces, `to` and `sender`.
+    /// The YAML keys of a channel to this SMSC, without braces, `to` and `sender`.
     pub fn channel(&self) -> String {
         format!("kind: smpp, host: 127.0.0.1, port: {}, system_id: rapport", self.port)
     }
 
-    /// One of the `commands` of `smsc.js`.
+    /// Runs one of the `commands` of `smsc.js`.
     pub fn command(&self, path: &str, body: &Json) -> Json {
         self.control.json("POST", path, body).ok()
     }
 
-    /// One of its counts: `binds` (now), `binds_max`, `binds_refused`, `unbinds`, `parts`, `unacknowledged` and so on.
+    /// Reads a counter: `binds` (current), `binds_max`, `binds_refused`, `unbinds`, `parts`, `unacknowledged` and so on.
     pub fn count(&self, name: &str) -> u64 {
         self.command("/counts", &json!({}))[name].as_u64().expect("a count")
     }
@@ -69,12 +69,13 @@ impl Smsc {
         let mut texts = Vec::<Submitted>::new();
         for part in self.command("/parts", &json!({})).as_array().expect("a list") {
             let (to, text) = (part["to"].as_str().unwrap(), part["text"].as_str().unwrap());
-            let is_begun =
-                |one: &&mut Submitted| one.to == to && one.parts[0]["reference"] == part["reference"];
-            match texts.iter_mut().rfind(is_begun).filter(|_| part["number"] != 1) {
-                Some(begun) => {
-                    begun.text.push_str(text);
-                    begun.parts.push(part.clone());
+            let is_same_text = |submitted: &&mut Submitted| {
+                submitted.to == to && submitted.parts[0]["reference"] == part["reference"]
+            };
+            match texts.iter_mut().rfind(is_same_text).filter(|_| part["number"] != 1) {
+                Some(submitted) => {
+                    submitted.text.push_str(text);
+                    submitted.parts.push(part.clone());
                 }
                 None => texts.push(Submitted { to: to.into(), text: text.into(), parts: vec![part.clone()] }),
             }

@@ -9,7 +9,7 @@ pub fn npm_install(name: &str) -> PathBuf {
     install(name, "npm", &["install", "--no-audit", "--no-fund"])
 }
 
-/// The same for a `requirements.txt`. The scripts in that directory can import its packages.
+/// Like [`npm_install`], for a `requirements.txt`. The scripts in that directory can import its packages.
 pub fn pip_install(name: &str) -> PathBuf {
     install(name, "pip3", &["install", "--upgrade", "--target", ".", "--requirement", "requirements.txt"])
 }
@@ -17,8 +17,8 @@ pub fn pip_install(name: &str) -> PathBuf {
 /// Writes `node.pem` and `node.key` for 127.0.0.1 into a directory, and returns the file of their authority.
 pub fn certificates(dir: &Path) -> String {
     let script = Path::new(env!("CARGO_MANIFEST_DIR")).join("../deploy/make-certificates");
-    let made = Command::new(script).arg(dir).arg("node=127.0.0.1").output().expect("the script runs");
-    assert!(made.status.success(), "{}", String::from_utf8_lossy(&made.stderr));
+    let output = Command::new(script).arg(dir).arg("node=127.0.0.1").output().expect("the script runs");
+    assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
     dir.join("authority.pem").to_str().unwrap().to_owned()
 }
 

@@ -1,38 +1,36 @@
-//! Waiting for something that will happen, but not for ever.
+//! Polling with a deadline.
 //!
-//! Nothing here measures: a slow machine waits longer and passes all the same.
+//! Deadlines only detect hangs: a slow machine waits longer and still passes.
 
 use std::time::{Duration, Instant};
 
-/// How often is looked again.
-const LOOK_EVERY: Duration = Duration::from_millis(10);
+const POLL_INTERVAL: Duration = Duration::from_millis(10);
 
 /// A timeout far above what a loaded machine needs, so that only a hang reaches it.
 #[derive(Clone, Copy)]
 pub struct Deadline(Instant);
 
 impl Deadline {
-    /// So many seconds from now.
     #[allow(clippy::disallowed_methods, reason = "patience is about real time; nothing is measured by it")]
     pub fn after_s(seconds: u64) -> Self {
         Deadline(Instant::now() + Duration::from_secs(seconds))
     }
 
-    /// Lets a moment pass; panics with `what` was waited for when the patience is over.
+    /// Sleeps for one poll interval. Panics with `description` if the deadline has passed.
     #[allow(clippy::disallowed_methods, reason = "patience is about real time; nothing is measured by it")]
-    pub fn pause(self, what: &str) {
-        assert!(Instant::now() < self.0, "waited in vain for {what}");
-        std::thread::sleep(LOOK_EVERY);
+    pub fn pause(self, description: &str) {
+        assert!(Instant::now() < self.0, "waited in vain for {description}");
+        std::thread::sleep(POLL_INTERVAL);
     }
 }
 
-/// Looks until there is something to see.
-pub fn until<T>(what: &str, mut look: impl FnMut() -> Option<T>) -> T {
+/// Polls `probe` until it returns a value. Panics after two minutes.
+pub fn until<T>(description: &str, mut probe: impl FnMut() -> Option<T>) -> T {
     let deadline = Deadline::after_s(120);
     loop {
-        match look() {
-            Some(seen) => return seen,
-            None => deadline.pause(what),
+        match probe() {
+            Some(result) => return result,
+            None => deadline.pause(description),
         }
     }
 }

@@ -1,7 +1,7 @@
 //! OAuth 2.0 with a posted secret, and the recipe for FCM against a server that verifies its assertion.
 
 use super::system::System;
-use super::{AWKWARD, add, contact_state, deliver, home, recipe, says};
+use super::{AWKWARD, add, contact_state, deliver, home, recipe, response_with};
 use crate::harness::until;
 use base64::prelude::{BASE64_URL_SAFE_NO_PAD, Engine};
 use ring::signature::{RSA_PKCS1_2048_8192_SHA256, UnparsedPublicKey};
@@ -13,7 +13,7 @@ const TOKEN: &str = r#"{"access_token": "granted", "expires_in": 3600}"#;
 
 #[test]
 fn a_client_secret_can_be_posted() {
-    let system = System::start(|_| says(200, TOKEN));
+    let system = System::start(|_| response_with(200, TOKEN));
     let channel = format!(
         "  sms: {{kind: http, url: '{0}/send', auth: {{kind: oauth2, token_url: '{0}/token', client_id: me, client_auth: client_secret_post}}}}",
         system.url
@@ -42,13 +42,15 @@ fn the_fcm_recipe_signs_its_assertion_and_drops_only_unregistered_tokens() {
     let public_key = openssl("rsa -in key.pem -RSAPublicKey_out -outform DER");
     let key = public_key.clone();
     let system = System::start(move |request| match () {
-        () if request.line == "POST /token" && verified(&request.body, &key).is_some() => says(200, TOKEN),
-        () if request.header("authorization") != "Bearer granted" => says(401, ""),
-        () if request.body.contains("uninstalled:") => {
-            says(404, r#"{"error": {"details": [{"errorCode": "UNREGISTERED"}]}}"#)
+        () if request.line == "POST /token" && verified(&request.body, &key).is_some() => {
+            response_with(200, TOKEN)
         }
-        () if request.body.contains("misrouted:") => says(404, "no such project"),
-        () => says(200, "{}"),
+        () if request.header("authorization") != "Bearer granted" => response_with(401, ""),
+        () if request.body.contains("uninstalled:") => {
+            response_with(404, r#"{"error": {"details": [{"errorCode": "UNREGISTERED"}]}}"#)
+        }
+        () if request.body.contains("misrouted:") => response_with(404, "no such project"),
+        () => response_with(200, "{}"),
     });
     let channel = recipe("### Push through Firebase", "yaml")
         .replace("https://fcm.googleapis.com", &system.url)

@@ -51,7 +51,9 @@ impl System {
     /// The first request whose first line or body has this text.
     pub fn request_with(&self, text: &str) -> Request {
         until(text, || {
-            self.requests().into_iter().find(|one| one.line.contains(text) || one.body.contains(text))
+            self.requests()
+                .into_iter()
+                .find(|request| request.line.contains(text) || request.body.contains(text))
         })
     }
 }

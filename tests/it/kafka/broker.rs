@@ -65,13 +65,13 @@ impl Broker {
     }
 
     /// Rewinds a group to the start of a topic. None of its members may be running.
-    pub fn set_back(&self, group: &str, topic: &str) {
+    pub fn reset_offsets(&self, group: &str, topic: &str) {
         until("the group to be empty and set back", || {
             let mut tool = self.tool("consumer.group.ConsumerGroupCommand");
             tool.args(["--group", group, "--topic", topic, "--reset-offsets", "--to-earliest", "--execute"]);
-            let said = tool.output().expect("the tool runs");
-            let said = String::from_utf8_lossy(&said.stdout).into_owned();
-            (said.contains(topic) && !said.contains("Error")).then_some(())
+            let output = tool.output().expect("the tool runs");
+            let stdout = String::from_utf8_lossy(&output.stdout).into_owned();
+            (stdout.contains(topic) && !stdout.contains("Error")).then_some(())
         });
     }
 
@@ -166,8 +166,8 @@ pub struct Reader {
 
 impl Reader {
     /// Waits until the records read satisfy `all`, and returns them.
-    pub fn until_read<'a>(&self, what: &str, all: impl Fn(&[Record]) -> bool + 'a) -> Vec<Record> {
-        until(what, || {
+    pub fn until_read<'a>(&self, description: &str, all: impl Fn(&[Record]) -> bool + 'a) -> Vec<Record> {
+        until(description, || {
             let text = fs::read_to_string(&self.file).expect("what was read");
             let whole = text.rsplit_once('\n').map_or("", |(whole, _)| whole);
             let records: Vec<Record> =

@@ -27,7 +27,7 @@ fn cost_of_events_from_kafka_beside_http() {
     }
     let home = Home::with(&[]);
     let dir = playbook(&broker, home.path());
-    let home = home.playing(dir);
+    let home = home.with_playbook(dir);
     let node = home.start();
     // Every customer exists by then.
     node.client().lines("/v1/events", &events("warm", CUSTOMERS)).ok();

@@ -24,7 +24,7 @@ fn broker_with_topics() -> Broker {
 fn events_of_two_topics_count_once_when_the_reader_is_killed() {
     let (broker, home) = (broker_with_topics(), Home::with(&LOGIN));
     let dir = playbook(&broker, home.path());
-    let home = home.playing(dir);
+    let home = home.with_playbook(dir);
     let node = home.start();
     broker.write("events", &cloud_events(0));
     broker.write("plain", &plain_records(1));
@@ -43,7 +43,7 @@ fn every_event_of_a_topic_counts_once_though_readers_and_brokers_die() {
     let home = Home::with(&LOGIN);
     let home_of = |home: Home| {
         let dir = playbook(&broker, home.path());
-        home.playing(dir)
+        home.with_playbook(dir)
     };
     let home = home_of(home);
     let mut node = home.start();
@@ -57,7 +57,7 @@ fn every_event_of_a_topic_counts_once_though_readers_and_brokers_die() {
 
     all_count_once(&[&node], send());
     repeated_events_have_no_effect(&broker, &node);
-    what_is_no_event_waits_for_its_topic_and_then_lies_there(&broker, &node);
+    check_invalid_record_waits_for_the_dead_letter_topic(&broker, &node);
 
     // While it reads.
     let digits = send();
@@ -69,13 +69,13 @@ fn every_event_of_a_topic_counts_once_though_readers_and_brokers_die() {
 
     broker.kill();
     until("the node to say that no broker answers", || {
-        let why = source(&node, "events")["last_error"].as_str()?.to_owned();
-        why.contains(&broker.address).then_some(())
+        let reason = source(&node, "events")["last_error"].as_str()?.to_owned();
+        reason.contains(&broker.address).then_some(())
     });
     broker.start_again();
     all_count_once(&[&node], send());
 
-    let second_home = home_of(home.elsewhere("n2"));
+    let second_home = home_of(home.sibling("n2"));
     let second = second_home.start();
     until("both nodes to read", || {
         let reads = |node: &Node| source(node, "events")["partitions"].as_u64() == Some(2);
@@ -91,7 +91,7 @@ fn every_event_of_a_topic_counts_once_though_readers_and_brokers_die() {
 
     let before = ledgers(&node);
     assert!(node.terminate().success());
-    broker.set_back("rapport", "plain");
+    broker.reset_offsets("rapport", "plain");
     node = home.start();
     until("the node to say that the group was set back", || {
         (metric(&node, "node_source_resets_total{source=\"plain\"}") > 0.0).then_some(())
@@ -211,14 +211,14 @@ fn repeated_events_have_no_effect(broker: &Broker, node: &Node) {
     all_count_once(&[node], 2);
 }
 
-fn what_is_no_event_waits_for_its_topic_and_then_lies_there(broker: &Broker, node: &Node) {
+fn check_invalid_record_waits_for_the_dead_letter_topic(broker: &Broker, node: &Node) {
     broker.write("plain", "from:test\tann\t{\"who\": \"ann\", \"usage\": {\"n\": \"many\"}}\n");
     until("the source to say that its dead letters have no topic", || {
-        let why = source(node, "plain")["last_error"].as_str()?.to_owned();
-        why.contains("unused").then_some(())
+        let reason = source(node, "plain")["last_error"].as_str()?.to_owned();
+        reason.contains("unused").then_some(())
     });
-    let told = rapport(&["cluster", "status", "--server", node.server()]).done();
-    assert!(told.stdout.contains("source plain: 4 partitions read here"), "{}", told.stdout);
+    let status = rapport(&["cluster", "status", "--server", node.server()]).assert_success();
+    assert!(status.stdout.contains("source plain: 4 partitions read here"), "{}", status.stdout);
     broker.make_topic("unused", &[]);
     let reader = broker.read("unused");
     let letters = reader.until_read("the dead letter to arrive", |records| !records.is_empty());

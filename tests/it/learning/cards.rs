@@ -1,6 +1,6 @@
 //! The console's model cards say what the API says.
 
-use super::{Crowd, PLAYBOOK, home_of, learned};
+use super::{PLAYBOOK, Visitors, home_of, learned};
 use crate::console::browser::Browser;
 use crate::harness::until;
 
@@ -11,10 +11,10 @@ fn model_cards_for_web_pages_have_plain_words_and_charts() {
         "{id: ill, type: bool, private: true}, {id: unset, type: int}, {id: plan, text: '<script>plan'";
     let home = home_of(&PLAYBOOK.replace("{id: plan", tags));
     let node = home.start();
-    let mut crowd = Crowd { client: node.client(), count: 0 };
-    crowd.come(120);
+    let mut crowd = Visitors { client: node.client(), count: 0 };
+    crowd.simulate(120);
     learned(node.client(), 120);
-    crowd.come(80);
+    crowd.simulate(80);
     learned(node.client(), 200);
     // A busy machine can find the model too slow, and then tries it again a minute later.
     let card = until("the model to decide", || {

@@ -11,7 +11,7 @@ explore: {start: 0.8, steady: 0.8, ramp: 1d}
 learning: {model: central}
 ";
 
-fn ask(client: &Client, customer: &str, is_tired: bool) -> Json {
+fn decide(client: &Client, customer: &str, is_tired: bool) -> Json {
     client.tag(customer, &json!({"tired": is_tired})).ok();
     let decision = client.decide(customer, &json!({"channel": "sms", "direction": "outbound"})).ok();
     if let Some(contact) = decision["items"][0].get("contact_id") {
@@ -29,10 +29,10 @@ fn a_node_learns_when_to_say_nothing() {
     let client = node.client();
     for customer in (0..130).map(|number| format!("c{number}")) {
         client.grant(&customer);
-        (0..12).fold(false, |is_tired, _| ask(client, &customer, is_tired)["items"][0].is_object());
+        (0..12).fold(false, |is_tired, _| decide(client, &customer, is_tired)["items"][0].is_object());
     }
     let path = until("a decision that waits", || {
-        let decision = ask(client, "c0", true);
+        let decision = decide(client, "c0", true);
         let path = format!("/v1/customers/c0/decisions/{}", decision["decision_id"].as_str()?);
         (decision["withheld"][0]["code"] == "better_later").then_some(path)
     });
@@ -50,7 +50,7 @@ fn a_node_learns_when_to_say_nothing() {
 }
 
 #[test]
-fn a_log_teaches_to_wait_only_where_the_future_counts() {
+fn offline_policy_waits_only_when_future_rewards_count() {
     let dir = tempfile::tempdir().expect("a directory");
     let [log, out] = ["log", "out"].map(|name| dir.path().join(name).display().to_string());
     let step = |n: usize| {
@@ -69,18 +69,18 @@ fn a_log_teaches_to_wait_only_where_the_future_counts() {
         rapport(&["learning", "train", "--log", &log, "--discount", discount, "--out", &out])
     };
     for (discount, when_tired) in [("0", "send"), ("0.9", "wait")] {
-        train(&text, discount).done();
+        train(&text, discount).assert_success();
         let policy = lines(&std::fs::read_to_string(&out).expect("a policy"));
-        let told: Vec<Json> =
+        let policy_lines: Vec<Json> =
             policy.iter().map(|line| json!([line["state"]["tired"], line["action"]])).collect();
-        assert_eq!(told, [json!([true, when_tired]), json!([false, "send"])]);
+        assert_eq!(policy_lines, [json!([true, when_tired]), json!([false, "send"])]);
     }
     for (text, expected) in [
         (&*step(0).repeat(2), "line 2: episode 0 has step 0 twice"),
         ("{}", "missing field"),
         ("", "has no step"),
     ] {
-        let said = train(text, "0.9");
-        assert!(said.exit_code == 2 && said.stderr.contains(expected), "{said:?}");
+        let output = train(text, "0.9");
+        assert!(output.exit_code == 2 && output.stderr.contains(expected), "{output:?}");
     }
 }

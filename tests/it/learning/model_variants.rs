@@ -1,7 +1,7 @@
 //! Imported models against their libraries' own predictions, for each way of training in `data/models/variants/make.py`.
 
 use super::home_of;
-use crate::harness::{Node, Said, rapport};
+use crate::harness::{CommandOutput, Node, rapport};
 use serde_json::{Value as Json, json};
 use std::fs;
 use std::path::Path;
@@ -17,7 +17,7 @@ tags:
 offers: [{id: top-up, value: {clv: 1}}]
 ";
 
-fn import(node: &Node, model: &str, more: &[&str]) -> Said {
+fn import(node: &Node, model: &str, more: &[&str]) -> CommandOutput {
     let file = Path::new(VARIANTS).join(model);
     rapport(
         &[&["learning", "import", file.to_str().unwrap(), "--tag", "risk", "--server", node.server()], more]
@@ -34,7 +34,7 @@ fn customers_get_the_scores_that_the_libraries_predict() {
     let home = home_of(PLAYBOOK);
     let node = home.start();
     let table = format!("{VARIANTS}/customers.csv");
-    rapport(&["import", "tags", &table, "--server", node.server()]).done();
+    rapport(&["import", "tags", &table, "--server", node.server()]).assert_success();
     let table = fs::read_to_string(table).unwrap();
     let customers: Vec<&str> = table.lines().skip(1).filter_map(|line| line.split(',').next()).collect();
     let names =
@@ -45,8 +45,9 @@ fn customers_get_the_scores_that_the_libraries_predict() {
     for model in models {
         let rows = rows_of(&model);
         let words = ["--check", &rows, "--zero-is-missing"];
-        let said = import(&node, &model, &words[..if model.contains("sparse") { 3 } else { 2 }]).done();
-        assert!(said.stderr.contains("40 rows were reproduced"), "{model}: {said:?}");
+        let output =
+            import(&node, &model, &words[..if model.contains("sparse") { 3 } else { 2 }]).assert_success();
+        assert!(output.stderr.contains("40 rows were reproduced"), "{model}: {output:?}");
         for (customer, row) in customers.iter().zip(fs::read_to_string(rows).unwrap().lines().skip(1)) {
             let expected: f64 = row.rsplit(',').next().unwrap().parse().unwrap();
             let score = node.client().value(customer, "risk").as_f64().unwrap();
@@ -66,8 +67,8 @@ fn a_model_that_does_not_reproduce_its_scores_is_refused() {
         ("xgboost-early-stopping-booster.json", "--best-iteration"),
         ("xgboost-categories.ubj", "--categories=plan=prepaid,hybrid,postpaid"),
     ] {
-        let said = import(&node, model, &["--check", &rows_of(model), more]);
-        assert!(said.exit_code == 1 && said.stderr.contains("does not reproduce"), "{model}: {said:?}");
+        let output = import(&node, model, &["--check", &rows_of(model), more]);
+        assert!(output.exit_code == 1 && output.stderr.contains("does not reproduce"), "{model}: {output:?}");
     }
     assert_eq!(node.client().get("/v1/playbooks").ok(), before);
 }
@@ -116,6 +117,6 @@ fn a_model_that_is_damaged_unsupported_or_too_large_is_refused_with_the_reason()
     let whole = fs::read(format!("{VARIANTS}/xgboost-categories.ubj")).unwrap();
     let cut = home.path().join("cut.ubj");
     fs::write(&cut, &whole[..whole.len() / 2]).unwrap();
-    let said = import(&node, cut.to_str().unwrap(), &[]);
-    assert!(said.exit_code == 2 && said.stderr.contains("truncated"), "{said:?}");
+    let output = import(&node, cut.to_str().unwrap(), &[]);
+    assert!(output.exit_code == 2 && output.stderr.contains("truncated"), "{output:?}");
 }

@@ -35,23 +35,23 @@ fn imported_models_give_tags_and_propensities_also_after_a_kill() {
     assert!(unmapped.exit_code != 0 && unmapped.stderr.contains("features spend;"), "{unmapped:?}");
     let as_tag = ["--tag", "risk", "--map", "spend=spent"];
     let [first, other, again] = ["xgboost.json", "lightgbm.txt", "lightgbm.txt"]
-        .map(|file| import(file, &as_tag).done().json()["playbook"].take());
+        .map(|file| import(file, &as_tag).assert_success().json()["playbook"].take());
     assert!(first != other && other == again);
-    import("xgboost.json", &["--for", "top-up", "--map", "spend=spent"]).done();
+    import("xgboost.json", &["--for", "top-up", "--map", "spend=spent"]).assert_success();
 
     node.kill();
     let node = home.start();
     let client = node.client();
     let decision = client.decide("ann", &json!({"channel": "app"})).ok();
     // The first row of answers.csv.
-    for (told, expected) in [
+    for (actual, expected) in [
         (&client.value("ann", "risk"), 0.178_224_637_4),
         (&decision["items"][0]["propensity"], 0.214_668_378_2),
     ] {
-        assert!((told.as_f64().expect("a number") - expected).abs() < 1e-9, "{told}");
+        assert!((actual.as_f64().expect("a number") - expected).abs() < 1e-9, "{actual}");
     }
     assert_eq!(client.get("/v1/learning/models/risk").ok()["reads"], json!(["age", "plan", "spent"]));
-    let shown = rapport(&["learning", "show", "--server", node.server()]).done().stdout;
+    let shown = rapport(&["learning", "show", "--server", node.server()]).assert_success().stdout;
     assert!(shown.contains("Provides the propensity of top-up"), "{shown}");
 }
 
@@ -69,8 +69,9 @@ fn lookalikes_are_a_segment_of_the_reported_size() {
             .ok();
     }
     let alike = |flag: &str, these: &str| {
-        let found =
-            rapport(&["learning", "alike", flag, these, "--json", "--server", node.server()]).done().json();
+        let found = rapport(&["learning", "alike", flag, these, "--json", "--server", node.server()])
+            .assert_success()
+            .json();
         (
             ["these", "overlap", "size", "others"].map(|key| found[key].as_u64().expect("a count")),
             found["rule"].clone(),

@@ -2,8 +2,8 @@
 //!
 //! `tests/data/released/make-demo-store` made them.
 
-use super::answers::{self, Answer};
-use super::at_its_time::{assert_same, compare_cql, compare_embedded};
+use super::frozen_clock::{assert_same, compare_cql, compare_embedded};
+use super::responses::{self, RecordedResponse};
 use super::{FILES, ROWS_LAST, assert_playbook_ids_unchanged, load, over_cql, released};
 use crate::harness::Home;
 use flate2::read::GzDecoder;
@@ -64,29 +64,30 @@ fn the_demo_keyspace_of_0_2_0_opens_whole_and_replays() {
 
 fn check_keyspace(release: &str) {
     let dir = demo_dir(release);
-    let exports = answers::parse(&text(&dir, EXPORTS));
+    let exports = responses::parse(&text(&dir, EXPORTS));
     let (server, keyspace) = load(&text(&dir, STATEMENTS));
     compare_cql(&server, &keyspace, &exports);
-    let home = over_cql(&server, &keyspace).playing_on();
+    let home = over_cql(&server, &keyspace).without_playbook();
     check_history(&home, &exports);
     check_hold_and_token(&home, &dir);
 }
 
 fn check_embedded(dir: &Path) -> Home {
-    let (home, exports) = (embedded(dir), answers::parse(&text(dir, EXPORTS)));
+    let (home, exports) = (embedded(dir), responses::parse(&text(dir, EXPORTS)));
     compare_embedded(&home, &exports);
     check_history(&home, &exports);
     home
 }
 
 /// Timers that have come due since the release may add decisions and contacts, but none may be missing.
-fn check_history(home: &Home, exports: &[Answer]) {
+fn check_history(home: &Home, exports: &[RecordedResponse]) {
     let node = home.start();
     let mut decision_count = 0;
     for expected in exports {
         let customer = expected.exported().expect("an export");
-        let found = Answer { path: expected.path.clone(), body: node.client().get(&expected.path).ok() };
-        let (found, expected) = (found.lasting(), expected.lasting());
+        let found =
+            RecordedResponse { path: expected.path.clone(), body: node.client().get(&expected.path).ok() };
+        let (found, expected) = (found.stable_fields(), expected.stable_fields());
         for (list, id) in [("decisions", "decision_id"), ("contacts", "contact_id")] {
             for row in expected[list].as_array().expect("a list") {
                 let same = found[list].as_array().expect("a list").iter().find(|other| other[id] == row[id]);
@@ -125,7 +126,7 @@ fn demo_dir(release: &str) -> PathBuf {
 
 /// A copy of the embedded store.
 pub fn embedded(dir: &Path) -> Home {
-    let home = Home::with(&ROWS_LAST).playing_on();
+    let home = Home::with(&ROWS_LAST).without_playbook();
     let data_dir = home.path().join("data");
     fs::create_dir(&data_dir).unwrap();
     for file in FILES {

@@ -2,8 +2,8 @@
 //!
 //! The released stores and the upgrade drill both use it.
 
-use super::answers::Answer;
-use super::at_its_time::assert_same;
+use super::frozen_clock::assert_same;
+use super::responses::RecordedResponse;
 use super::{released, replay_all};
 use crate::harness::{Client, until};
 use serde_json::{Value as Json, json};
@@ -24,7 +24,7 @@ pub struct OpenWork {
     /// The value of `$ID`.
     pub id: &'static str,
     /// Of the release that began the work, to the GET requests.
-    pub responses: Vec<Answer>,
+    pub responses: Vec<RecordedResponse>,
     pub data_dirs: Vec<PathBuf>,
 }
 
@@ -52,14 +52,14 @@ impl OpenWork {
 
     /// A newer release may add fields to the responses.
     pub fn assert_read_by_newer_release(&self, client: &Client) {
-        for Answer { path, body } in &self.responses {
+        for RecordedResponse { path, body } in &self.responses {
             assert_same(path, &client.get(path).ok(), body);
         }
     }
 
     /// An older release may lack fields of the responses.
     pub fn assert_read_by_older_release(&self, client: &Client) {
-        for Answer { path, body } in &self.responses {
+        for RecordedResponse { path, body } in &self.responses {
             assert_same(path, body, &client.get(path).ok());
         }
     }
@@ -204,11 +204,11 @@ impl OpenWork {
 }
 
 /// Returns the response if the request is a GET.
-fn send_request(client: &Client, line: &str) -> Option<Answer> {
+fn send_request(client: &Client, line: &str) -> Option<RecordedResponse> {
     let (method, rest) = line.split_once(' ').expect("a method and a path");
     let (path, argument) = rest.split_once(' ').unwrap_or((rest, ""));
     match method {
-        "GET" => return Some(Answer { path: path.to_owned(), body: client.get(path).ok() }),
+        "GET" => return Some(RecordedResponse { path: path.to_owned(), body: client.get(path).ok() }),
         "AWAIT" => until(line, || {
             client.get(path).ok().pointer(argument).filter(|value| !value.is_null() && **value != 0).map(drop)
         }),

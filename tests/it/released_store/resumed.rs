@@ -4,7 +4,7 @@
 
 use super::demo::{STATEMENTS, embedded, text};
 use super::open_work::{LINKS_URL, OpenWork, SENT_FILE};
-use super::{answers, assert_playbook_ids_unchanged, load, released};
+use super::{assert_playbook_ids_unchanged, load, released, responses};
 use crate::harness::{Client, Home, until};
 use node::{BackgroundNode, Environment, NodeOptions, StoreKind, TestClock};
 use playbook::base::timestamp::Timestamp;
@@ -44,7 +44,7 @@ fn check(dir: &Path, store: &str, home: &Home, options: NodeOptions) {
     let data_dir = home.path().join("data");
     fs::create_dir_all(&data_dir).unwrap();
     fs::write(data_dir.join(SENT_FILE), text(dir, &format!("{store}-{SENT_FILE}"))).unwrap();
-    let responses = answers::parse(&text(dir, &format!("{store}.ndjson")));
+    let responses = responses::parse(&text(dir, &format!("{store}.ndjson")));
     let work = OpenWork { id: "work", responses, data_dirs: vec![data_dir.clone()] };
 
     let stopped_at = fs::read_to_string(dir.join("stopped-at")).unwrap();

@@ -136,7 +136,7 @@ pub fn load(cql: &Cql, keyspace: &str, text: &str) {
     // As in `store migrate`: ScyllaDB needs the option, and Cassandra rejects it.
     let made = cql.put(&format!("{make} AND tablets = {{'enabled': false}}")).or_else(|_| cql.put(&make));
     made.unwrap_or_else(|error| panic!("{error}"));
-    cql.enter(keyspace);
+    cql.use_keyspace(keyspace);
     for statement in text.split(";\n").map(str::trim).filter(|statement| !statement.is_empty()) {
         cql.put(statement).unwrap_or_else(|error| panic!("{statement}: {error}"));
     }

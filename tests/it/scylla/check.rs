@@ -10,7 +10,9 @@ use serde_json::{Value as Json, json};
 fn a_check_warns_of_unsafe_settings_and_a_migration_corrects_those_of_tables() {
     let (server, keyspace) = keyspace();
     let run = |verb: &str| {
-        rapport(&["store", verb, "--scylla", &server, "--keyspace", &keyspace, "--json"]).done().json()
+        rapport(&["store", verb, "--scylla", &server, "--keyspace", &keyspace, "--json"])
+            .assert_success()
+            .json()
     };
     let found = run("check");
     let version = found["servers"][&server].as_str().unwrap_or_else(|| panic!("{found}"));
@@ -29,7 +31,7 @@ fn a_check_warns_of_unsafe_settings_and_a_migration_corrects_those_of_tables() {
     );
 
     // As earlier releases left it.
-    let cql = Cql::at(&server);
+    let cql = Cql::connect(&server);
     cql.put(&format!(
         "ALTER TABLE {keyspace}.plain_rows WITH compaction = {{'class': 'SizeTieredCompactionStrategy'}}"
     ))

@@ -1,7 +1,7 @@
 //! A keyspace that is copied is nobody's to serve meanwhile.
 
+use super::proxy::CqlProxy;
 use super::server::Cql;
-use super::wire::Wire;
 use super::{home, keyspace};
 use crate::harness::binary::command;
 use crate::harness::wait::until;
@@ -23,8 +23,8 @@ fn no_node_starts_on_a_keyspace_while_it_is_copied() {
     assert!(node.terminate().success());
 
     // Before the copy begins: a session may take longer to open than the copy takes.
-    let cql = Cql::at(&server);
-    let wire = Wire::to(&server);
+    let cql = Cql::connect(&server);
+    let wire = CqlProxy::start(&server);
     wire.slow(10);
     let pilot = Home::new();
     let copying = command()
@@ -38,10 +38,10 @@ fn no_node_starts_on_a_keyspace_while_it_is_copied() {
     until("the copy to hold the keyspace", || (cql.number(&epoch) > 1).then_some(()));
     // It is not through before the node has tried to start, however slow the machine.
     wire.slow(300);
-    let (code, said) = home(&server, &keyspace).start_in_vain();
+    let (code, output) = home(&server, &keyspace).start_expecting_exit();
     assert!(
-        code == Some(1) && said.contains("rapport store import owns the shards and is running"),
-        "{said}"
+        code == Some(1) && output.contains("rapport store import owns the shards and is running"),
+        "{output}"
     );
     wire.slow(0);
     let copied = copying.wait_with_output().unwrap();

@@ -5,7 +5,7 @@ mod operator;
 use super::restored::{decide, explain, journey_event, store_command};
 use super::server::OwnServer;
 use crate::harness::node::free_port;
-use crate::harness::{Said, until};
+use crate::harness::{CommandOutput, until};
 use operator::{KEYSPACE, Operator, customers};
 use serde_json::{Value as Json, json};
 use std::path::PathBuf;
@@ -57,12 +57,12 @@ fn a_standby_data_centre_is_promoted_by_plan_and_after_a_loss() {
             ("RAPPORT_TEST_CQL_TOKEN", "1000"),
         ],
     );
-    for (one, other) in [(&east, &west), (&west, &east)] {
+    for (local, remote) in [(&east, &west), (&west, &east)] {
         until("the servers to meet", || {
-            store(one, &["check"]).json()["servers"][&other.address].as_str().map(drop)
+            store(local, &["check"]).json()["servers"][&remote.address].as_str().map(drop)
         });
     }
-    store(&east, &["migrate", "--replicas", "1"]).done();
+    store(&east, &["migrate", "--replicas", "1"]).assert_success();
 
     // By plan, from west to east.
     let home = super::home(&west.address, KEYSPACE).with_settings(&[("RAPPORT_SHARD_COUNT", "64")]);
@@ -73,8 +73,8 @@ fn a_standby_data_centre_is_promoted_by_plan_and_after_a_loss() {
     assert!(node.terminate().success());
     assert_refused(&store(&east, &to_east[..4]), "nodetool repair");
     east.nodetool(&["repair", "-full", KEYSPACE]);
-    assert_eq!(store(&east, &to_east).done().json()["paused"], false);
-    assert!(home.start_in_vain().1.contains("kept in data centre east"));
+    assert_eq!(store(&east, &to_east).assert_success().json()["paused"], false);
+    assert!(home.start_expecting_exit().1.contains("kept in data centre east"));
     let operator = Operator::new();
     let fleet = operator.open(&east);
     assert_eq!(fleet.node(0).client().get("/v1/holds").ok()["holds"], json!([]));
@@ -85,12 +85,12 @@ fn a_standby_data_centre_is_promoted_by_plan_and_after_a_loss() {
     load.wait_for_rounds(400);
     let outage = load.end_with(&east, fleet);
     let to_west = ["promote", "--datacenter", "west", "--yes"];
-    let plan = store(&west, &to_west[..3]).done().json();
+    let plan = store(&west, &to_west[..3]).assert_success().json();
     assert!(
         plan["applied"] == false && plan["plan"].to_string().contains("stop replicating to east"),
         "{plan}"
     );
-    let promoted = store(&west, &to_west).done().json();
+    let promoted = store(&west, &to_west).assert_success().json();
     outage.log(&format!("promoted: {promoted}"));
     operator.resume(&west, &outage);
     assert_refused(&store(&west, &to_west), "active already");
@@ -99,7 +99,7 @@ fn a_standby_data_centre_is_promoted_by_plan_and_after_a_loss() {
 /// Snapshots the early tables before a failover and a publication, and the others after them. Returns what the recovery found.
 fn restore(is_early: fn(&str) -> bool) -> Json {
     let (old, operator) = (start_server("old", &[]), Operator::new());
-    store(&old, &["migrate", "--replicas", "1"]).done();
+    store(&old, &["migrate", "--replicas", "1"]).assert_success();
     let mut fleet = operator.open(&old);
     let (load, backup) = (operator.start_load(&fleet), tempfile::tempdir().unwrap());
     fs::create_dir(backup.path().join(KEYSPACE)).unwrap();
@@ -138,7 +138,7 @@ fn restore(is_early: fn(&str) -> bool) -> Json {
     let outage = load.end_with(&old, fleet);
 
     let new = &start_server("new", &[("RAPPORT_TEST_CQL_TOKEN", "1000")]);
-    store(new, &["migrate", "--replicas", "1"]).done();
+    store(new, &["migrate", "--replicas", "1"]).assert_success();
     outage.log("the new server has the schema");
     for batch in tables.chunks(LOADERS_AT_ONCE) {
         thread::scope(|scope| {
@@ -148,9 +148,9 @@ fn restore(is_early: fn(&str) -> bool) -> Json {
         });
     }
     outage.log("the snapshots are loaded");
-    let found = store(new, &["recover", "--since", &since, "--yes"]).done().json()["data"].take();
+    let found = store(new, &["recover", "--since", &since, "--yes"]).assert_success().json()["data"].take();
     outage.log(&format!("recovered: {found}"));
-    store(new, &["check", "--data"]).done();
+    store(new, &["check", "--data"]).assert_success();
     operator.resume(new, &outage);
     found
 }
@@ -161,10 +161,10 @@ fn start_server(name: &str, settings: &[(&'static str, &str)]) -> OwnServer {
     OwnServer::start(&format!("own-{name}"), &[&common, settings].concat())
 }
 
-fn store(server: &OwnServer, words: &[&str]) -> Said {
-    store_command(&server.address, KEYSPACE, words)
+fn store(server: &OwnServer, args: &[&str]) -> CommandOutput {
+    store_command(&server.address, KEYSPACE, args)
 }
 
-fn assert_refused(said: &Said, reason: &str) {
-    assert!(said.exit_code == 1 && said.stderr.contains(reason), "{said:?}");
+fn assert_refused(output: &CommandOutput, reason: &str) {
+    assert!(output.exit_code == 1 && output.stderr.contains(reason), "{output:?}");
 }

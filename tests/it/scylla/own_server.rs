@@ -35,9 +35,13 @@ fn a_server_that_denies_hangs_or_dies_is_reported_and_loses_nothing() {
     outages.outage("a server that stands still", || server.signal("-STOP"), || server.signal("-CONT"));
     outages.outage("a server that was killed", || server.kill(), || server.start_again());
 
-    let before = stories(node.client());
+    let before = customer_histories(node.client());
     node.kill();
-    assert_eq!(stories(home.start().client()), before, "as the server has it, whatever its clock says");
+    assert_eq!(
+        customer_histories(home.start().client()),
+        before,
+        "as the server has it, whatever its clock says"
+    );
 
     // A member of a cluster renews nothing at the server: it has to notice all the same. Our own session ended with the kill.
     // Our own session ended with the kill. A member of a cluster renews nothing at the server: it has to notice all the same.
@@ -87,17 +91,17 @@ fn nobody_gets_in_without_a_password_or_rights(server: &OwnServer, root: &Cql) {
         (output.status.code(), String::from_utf8_lossy(&output.stderr).into_owned())
     };
     for role in [None, Some(("cassandra", "wrong")), Some(("nobody", "secret"))] {
-        let (code, said) = migrate(KEYSPACE, role);
-        assert!(code == Some(1) && said.contains("scylla_user"), "{role:?}: {said}");
+        let (code, output) = migrate(KEYSPACE, role);
+        assert!(code == Some(1) && output.contains("scylla_user"), "{role:?}: {output}");
     }
     for role in ["rapport", "reader", "stranger"] {
         root.run(&format!("CREATE ROLE {role} WITH PASSWORD = 'secret' AND LOGIN = true"));
     }
-    let (code, said) = migrate(KEYSPACE, Some(("stranger", "secret")));
-    assert!(code == Some(1) && said.contains("grant the role"), "{said}");
+    let (code, output) = migrate(KEYSPACE, Some(("stranger", "secret")));
+    assert!(code == Some(1) && output.contains("grant the role"), "{output}");
     for keyspace in [KEYSPACE, OF_A_CLUSTER] {
-        let (code, said) = migrate(keyspace, Some(("cassandra", "cassandra")));
-        assert_eq!(code, Some(0), "{said}");
+        let (code, output) = migrate(keyspace, Some(("cassandra", "cassandra")));
+        assert_eq!(code, Some(0), "{output}");
         root.run(&format!("GRANT SELECT ON KEYSPACE {keyspace} TO rapport"));
         allow(root, keyspace);
     }
@@ -114,10 +118,10 @@ fn nobody_gets_in_without_a_password_or_rights(server: &OwnServer, root: &Cql) {
             .env("RAPPORT_SCYLLA_PASSWORD", "secret")
             .output()
             .unwrap();
-        let said = String::from_utf8_lossy(&started.stderr);
-        assert_eq!(started.status.code(), Some(1), "{role}: {said}");
-        assert!(said.contains("grant the role SELECT and MODIFY"), "{role}: {said}");
-        assert!(!said.contains("secret"), "a password is shown: {said}");
+        let stderr = String::from_utf8_lossy(&started.stderr);
+        assert_eq!(started.status.code(), Some(1), "{role}: {stderr}");
+        assert!(stderr.contains("grant the role SELECT and MODIFY"), "{role}: {stderr}");
+        assert!(!stderr.contains("secret"), "a password is shown: {stderr}");
     }
 }
 
@@ -137,33 +141,33 @@ struct Outages<'a> {
 }
 
 impl Outages<'_> {
-    fn outage(&mut self, what: &str, begin: impl FnOnce(), end: impl FnOnce()) {
+    fn outage(&mut self, description: &str, begin: impl FnOnce(), end: impl FnOnce()) {
         self.count += 1;
         let (client, customer) = (self.client, format!("c{}", self.count));
         let (before, during) = (event("before", &customer, 1), event("during", &customer, 2));
-        assert_eq!(client.send_event(&before).accepted, 1, "{what}");
+        assert_eq!(client.send_event(&before).accepted, 1, "{description}");
         begin();
         let ready = |status| {
             until("readiness to change", || (client.get("/readyz").status == status).then_some(()));
         };
         ready(503);
         let refused = client.json("POST", "/v1/events", &during);
-        assert_eq!(refused.status, 503, "{what}: {refused}");
+        assert_eq!(refused.status, 503, "{description}: {refused}");
         let code = refused.json()["code"].as_str().unwrap_or_default().to_owned();
-        assert!(["unavailable", "not_owner", "maybe_applied"].contains(&&*code), "{what}: {refused}");
+        assert!(["unavailable", "not_owner", "maybe_applied"].contains(&&*code), "{description}: {refused}");
         end();
         ready(200);
         let taken = until("events to be taken again", || {
             let reply = client.json("POST", "/v1/events", &during);
             (reply.status == 200).then(|| counts(&reply.json()))
         });
-        assert_eq!(taken.accepted + taken.duplicate, 1, "{what}");
-        assert_eq!(client.send_event(&before).duplicate, 1, "{what}");
-        assert_eq!(client.value(&customer, "heard"), json!(2), "{what}: each event once");
+        assert_eq!(taken.accepted + taken.duplicate, 1, "{description}");
+        assert_eq!(client.send_event(&before).duplicate, 1, "{description}");
+        assert_eq!(client.value(&customer, "heard"), json!(2), "{description}: each event once");
     }
 }
 
-fn stories(client: &Client) -> Vec<serde_json::Value> {
+fn customer_histories(client: &Client) -> Vec<serde_json::Value> {
     (1..=3)
         .map(|n| {
             let view = client.view(&format!("c{n}"));

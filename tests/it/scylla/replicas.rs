@@ -18,7 +18,7 @@ const STEADY: u32 = 20;
 
 #[test]
 #[ignore = "needs cassandra, --long"]
-fn one_of_three_replicas_may_be_gone_and_two_gone_are_never_an_acknowledgement() {
+fn writes_succeed_with_one_of_three_replicas_down_but_not_with_two() {
     let servers = three();
     let hosts = servers.iter().map(|server| server.address.as_str()).collect::<Vec<_>>().join(",");
     // Three replicas are unavailable until the servers have discovered each other by gossip.
@@ -32,16 +32,16 @@ fn one_of_three_replicas_may_be_gone_and_two_gone_are_never_an_acknowledgement()
         ("RAPPORT_KEYSPACE", KEYSPACE),
     ]);
     let node = home.start();
-    let mut talk = Talk { client: node.client(), received: 0 };
-    talk.steadily("all three are there");
+    let mut talk = EventSender { client: node.client(), received: 0 };
+    talk.assert_writes_succeed("all three are there");
 
     servers[2].kill();
-    talk.steadily("one is gone");
+    talk.assert_writes_succeed("one is gone");
     servers[1].kill();
-    talk.in_vain("two are gone");
+    talk.assert_writes_fail("two are gone");
     servers[1].start_again();
     talk.ready();
-    talk.steadily("the second is back");
+    talk.assert_writes_succeed("the second is back");
 
     // The third has slept through a good deal, and the first, which has not, goes: quorums still overlap.
     servers[2].start_again();
@@ -51,11 +51,11 @@ fn one_of_three_replicas_may_be_gone_and_two_gone_are_never_an_acknowledgement()
     });
     servers[0].kill();
     talk.ready();
-    talk.steadily("the second and the third are left");
+    talk.assert_writes_succeed("the second and the third are left");
     let view = talk.view();
     node.kill();
     let node = home.start();
-    assert_eq!(Talk { client: node.client(), received: 0 }.view(), view);
+    assert_eq!(EventSender { client: node.client(), received: 0 }.view(), view);
 }
 
 fn three() -> Vec<OwnServer> {
@@ -78,14 +78,14 @@ fn three() -> Vec<OwnServer> {
 }
 
 /// A client that sends events sequentially, retrying each until it is accepted.
-struct Talk<'a> {
+struct EventSender<'a> {
     client: &'a Client,
     received: u32,
 }
 
-impl Talk<'_> {
+impl EventSender<'_> {
     /// So many events, each taken at the first try: before that, tries may fail while servers are found to be gone.
-    fn steadily(&mut self, when: &str) {
+    fn assert_writes_succeed(&mut self, when: &str) {
         let mut in_a_row = 0;
         until(&format!("{STEADY} answers in a row while {when}"), || {
             let before = self.received;
@@ -117,7 +117,7 @@ impl Talk<'_> {
     }
 
     /// Nothing is acknowledged while there is no quorum, and the node says that it is not ready.
-    fn in_vain(&mut self, when: &str) {
+    fn assert_writes_fail(&mut self, when: &str) {
         let client = self.client;
         until("readiness to go", || (client.get("/readyz").status == 503).then_some(()));
         for _ in 0..5 {

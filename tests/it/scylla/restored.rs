@@ -2,7 +2,7 @@
 
 use super::server::Cql;
 use super::{home, keyspace};
-use crate::harness::{Client, Said, playbook_dir, rapport, until};
+use crate::harness::{Client, CommandOutput, playbook_dir, rapport, until};
 use serde_json::{Value as Json, json};
 use std::fs;
 
@@ -23,10 +23,10 @@ fn damage_is_reported_and_then_repaired() {
     (2..=4).for_each(|age| drop(client.tag("dee", &json!({"age": age})).ok()));
     assert!(store(&["recover", "--yes"]).stderr.contains("is running"));
     assert!(node.terminate().success());
-    assert_eq!(store(&["check", "--data"]).done().json()["data"]["customers"], 4);
+    assert_eq!(store(&["check", "--data"]).assert_success().json()["data"]["customers"], 4);
 
-    let cql = Cql::at(&server);
-    cql.enter(&keyspace);
+    let cql = Cql::connect(&server);
+    cql.use_keyspace(&keyspace);
     let text = |query: &str| cql.rows(query)[0].columns[0].clone().unwrap().into_string().unwrap();
     let playbook = text("SELECT playbook_id FROM activations WHERE one = 'all' AND number = 2");
     for body in [&playbook, &text("SELECT body_id FROM dictionary")] {
@@ -44,7 +44,7 @@ fn damage_is_reported_and_then_repaired() {
     );
     cql.run("UPDATE records SET value = 'lost' WHERE part = 'outcome-table' AND key = 'outcome-table'");
 
-    assert_eq!(store(&["recover"]).done().json()["applied"], false);
+    assert_eq!(store(&["recover"]).assert_success().json()["applied"], false);
     let checked = store(&["check", "--data"]);
     let found = &checked.json()["data"];
     let expected = json!({
@@ -53,14 +53,14 @@ fn damage_is_reported_and_then_repaired() {
         "missing_playbooks": [playbook], "newest_write": found["newest_write"].as_str().unwrap(),
     });
     assert_eq!((checked.exit_code, found), (1, &expected));
-    assert_eq!(store(&["recover", "--yes"]).done().json()["data"], expected);
+    assert_eq!(store(&["recover", "--yes"]).assert_success().json()["data"], expected);
     cql.run("DELETE FROM customers WHERE id = 'eve'");
-    store(&["check", "--data"]).done();
+    store(&["check", "--data"]).assert_success();
 
     // As if a second recovery had been killed.
     cql.run("UPDATE ownership SET holder = 'rapport store recover' WHERE one = 'all' IF EXISTS");
-    assert!(home.start_in_vain().1.contains("recovery has not finished"));
-    store(&["recover", "--yes", "--skip-customers"]).done();
+    assert!(home.start_expecting_exit().1.contains("recovery has not finished"));
+    store(&["recover", "--yes", "--skip-customers"]).assert_success();
 
     let node = home.start();
     let client = node.client();
@@ -74,8 +74,8 @@ fn damage_is_reported_and_then_repaired() {
     until("reports to count on", || (counted_decisions(client) == 3).then_some(()));
 }
 
-pub fn store_command(server: &str, keyspace: &str, words: &[&str]) -> Said {
-    rapport(&[&["store"], words, &["--scylla", server, "--keyspace", keyspace, "--json"]].concat())
+pub fn store_command(server: &str, keyspace: &str, args: &[&str]) -> CommandOutput {
+    rapport(&[&["store"], args, &["--scylla", server, "--keyspace", keyspace, "--json"]].concat())
 }
 
 /// The playbook of the tests with another tag, and a journey that waits for a day.
@@ -102,7 +102,7 @@ pub fn publish(client: &Client, playbook: &str) {
         "--server",
         client.server(),
     ])
-    .done();
+    .assert_success();
 }
 
 /// Returns the decision's id.

@@ -50,10 +50,10 @@ impl OwnServer {
     }
 
     /// Needs the setting `RAPPORT_TEST_CQL_JMX_PORT`.
-    pub fn nodetool(&self, words: &[&str]) {
+    pub fn nodetool(&self, args: &[&str]) {
         let (_, port) =
             self.settings.iter().find(|(name, _)| name.ends_with("JMX_PORT")).expect("a JMX port");
-        run_tool("nodetool", &[&[port.as_str()], words].concat());
+        run_tool("nodetool", &[&[port.as_str()], args].concat());
     }
 
     /// Streams a directory KEYSPACE/TABLE to this server.
@@ -106,7 +106,7 @@ pub struct Cql {
 
 impl Cql {
     /// At a server that asks nobody who they are.
-    pub fn at(address: &str) -> Cql {
+    pub fn connect(address: &str) -> Cql {
         Cql::logged_in(address, "", "")
     }
 
@@ -138,7 +138,7 @@ impl Cql {
     }
 
     /// Statements name tables of this keyspace from now on.
-    pub fn enter(&self, keyspace: &str) {
+    pub fn use_keyspace(&self, keyspace: &str) {
         self.runtime.block_on(self.session.use_keyspace(keyspace, false)).expect("the keyspace is there");
     }
 
@@ -172,16 +172,11 @@ impl Cql {
     }
 }
 
-fn run_tool(tool: &str, words: &[&str]) {
+fn run_tool(tool: &str, args: &[&str]) {
     let script = workspace().join("tests/servers/cassandra").join(tool);
-    let output = Command::new("timeout")
-        .arg("600")
-        .arg(script)
-        .arg(libraries())
-        .args(words)
-        .output()
-        .expect("it runs");
-    assert!(output.status.success(), "{tool} {words:?}: {output:?}");
+    let output =
+        Command::new("timeout").arg("600").arg(script).arg(libraries()).args(args).output().expect("it runs");
+    assert!(output.status.success(), "{tool} {args:?}: {output:?}");
 }
 
 fn libraries() -> PathBuf {

@@ -54,7 +54,7 @@ impl Postfix {
     fn start_node(&self, sender: &str) -> (Home, Node) {
         let home = Home::with(&[("RAPPORT_LINKS_URL", "http://links.telco.example")]);
         let dir = playbook(home.path(), &self.channel(sender));
-        let home = home.playing(dir);
+        let home = home.with_playbook(dir);
         let node = home.start();
         (home, node)
     }
@@ -94,7 +94,7 @@ fn a_refused_sender_blocks_nobody_and_its_mail_arrives_after_the_fix() {
         assert!(!is_listed(&node, address));
         let fixed = playbook(home.path(), &postfix.channel("bounces"));
         rapport(&["playbook", "apply", fixed.to_str().unwrap(), "--no-preflight", "--server", node.server()])
-            .done();
+            .assert_success();
         postfix.mail("ann", sender);
         assert!(node.log().contains("one-click unsubscribe needs HTTPS"));
     }
@@ -136,6 +136,6 @@ fn only_replies_and_reports_of_an_unknown_recipient_block_until_they_are_lifted(
         "--server",
         node.server(),
     ])
-    .done();
+    .assert_success();
     assert!(!is_listed(&node, "nobody@example.org") && !is_listed(&node, "left@example.org"));
 }

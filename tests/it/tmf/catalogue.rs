@@ -9,8 +9,9 @@ use std::fs;
 
 /// One that is on sale, with these characteristics.
 fn offering(id: &str, characteristics: &Json) -> Json {
-    let one = |(name, value)| json!({"name": name, "productSpecCharacteristicValue": [{"value": value}]});
-    let used: Json = characteristics.as_object().unwrap().iter().map(one).collect();
+    let characteristic =
+        |(name, value)| json!({"name": name, "productSpecCharacteristicValue": [{"value": value}]});
+    let used: Json = characteristics.as_object().unwrap().iter().map(characteristic).collect();
     json!({"id": id, "name": id, "lifecycleStatus": "Launched", "prodSpecCharValueUse": used})
 }
 
@@ -33,9 +34,9 @@ fn shown(client: &Client, id: &str) -> Json {
 }
 
 /// Activates the tests' playbook with one change, as a draft of another one.
-fn activate(client: &Client, home: &Home, change: (&str, &str), began_from: &str) {
-    let mut draft = upload(&variant(home.path(), began_from, &[change]));
-    (draft["activate"], draft["began_from"]) = (json!(true), json!(began_from));
+fn activate(client: &Client, home: &Home, change: (&str, &str), base_id: &str) {
+    let mut draft = upload(&variant(home.path(), base_id, &[change]));
+    (draft["activate"], draft["began_from"]) = (json!(true), json!(base_id));
     client.json("POST", "/v1/playbooks", &draft).ok();
 }
 
@@ -98,8 +99,8 @@ fn the_playbook_keeps_its_offers_its_partners_bounds_and_its_approvals() {
     let check = |id: &str, rule: &str, (name, value): (&str, Json), expected: &str| {
         let mut body = offering(id, &json!({"eligibility": rule}));
         body[name] = value;
-        let told = create(client, OFFERINGS, &body)["decisioning"].to_string();
-        assert!(told.contains(expected), "{body}: {told}");
+        let decisioning = create(client, OFFERINGS, &body)["decisioning"].to_string();
+        assert!(decisioning.contains(expected), "{body}: {decisioning}");
     };
     let partner = |id: &str| ("relatedParty", json!([{"id": id, "role": "Partner"}]));
     check("tea", "t.age > 1", partner("cafe"), "inForce");
@@ -127,7 +128,8 @@ fn an_event_that_comes_twice_or_late_changes_nothing() {
     let home = Home::new();
     let node = home.start();
     let client = node.client();
-    let tell = |what: &str, event: (&str, &str), said: &Json| notify(client, OFFERINGS, what, event, said);
+    let tell =
+        |what: &str, event: (&str, &str), payload: &Json| notify(client, OFFERINGS, what, event, payload);
     let check = |what: &str, event: (&str, &str), status: &str, expected: Option<&str>| {
         let reply = tell(what, event, &json!({"id": "a", "name": "A", "lifecycleStatus": status}));
         assert_eq!(reply.status, 201, "{reply}");
@@ -148,7 +150,7 @@ fn an_event_that_comes_twice_or_late_changes_nothing() {
 }
 
 #[test]
-fn an_import_takes_what_is_sound_and_takes_nothing_twice() {
+fn import_applies_valid_offerings_once() {
     let home = Home::new();
     let node = home.start();
     let (client, site, jobs) = (node.client(), serve_files(home.path()), format!("{CATALOGUE}/importJob"));

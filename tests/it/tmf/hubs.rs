@@ -13,7 +13,7 @@ fn subscribe(client: &Client, collection: &str, gateway: &Gateway, query: &str) 
 fn received(gateway: &Gateway, kind: &str, count: usize) -> Vec<Json> {
     until(&format!("{count} notifications about {kind}"), || {
         let all = gateway.received().into_iter().map(|posted| posted.body);
-        Some(all.filter(|told| told["event"][kind].is_object()).collect::<Vec<_>>())
+        Some(all.filter(|notification| notification["event"][kind].is_object()).collect::<Vec<_>>())
             .filter(|all| all.len() >= count)
     })
 }
@@ -46,10 +46,17 @@ fn an_unavailable_hub_catches_up_in_order_even_after_a_kill() {
     gateway.start();
     let _node = home.start();
     for (kind, id, expected) in made {
-        for (told, what) in received(&gateway, kind, expected.len()).iter().zip(expected) {
-            assert_eq!(told["eventType"], format!("{}{}{what}Event", kind[..1].to_uppercase(), &kind[1..]));
-            assert_eq!(told["event"][kind]["id"], id);
-            assert_eq!(told["event"][kind]["name"].is_string(), kind == "productOffering", "{told}");
+        for (notification, change) in received(&gateway, kind, expected.len()).iter().zip(expected) {
+            assert_eq!(
+                notification["eventType"],
+                format!("{}{}{change}Event", kind[..1].to_uppercase(), &kind[1..])
+            );
+            assert_eq!(notification["event"][kind]["id"], id);
+            assert_eq!(
+                notification["event"][kind]["name"].is_string(),
+                kind == "productOffering",
+                "{notification}"
+            );
         }
     }
 }
@@ -78,9 +85,10 @@ fn a_hub_receives_its_subscribed_events_including_our_own_messages() {
     let decided = client.decide("ann", &json!({"channel": "sms", "direction": "outbound", "limit": 1})).ok();
     let id = format!("ann.{}", decided["items"][0]["contact_id"].as_str().unwrap());
     client.json("PATCH", &format!("{MESSAGES}/{id}"), &json!({"state": "completed"})).ok();
-    for (told, state) in received(&gateway, "communicationMessage", 2).iter().zip(["inProgress", "completed"])
+    for (notification, state) in
+        received(&gateway, "communicationMessage", 2).iter().zip(["inProgress", "completed"])
     {
-        let message = &told["event"]["communicationMessage"];
+        let message = &notification["event"]["communicationMessage"];
         assert_eq!((&message["id"], &message["state"]), (&json!(id), &json!(state)));
     }
 }

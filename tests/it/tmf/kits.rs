@@ -7,22 +7,25 @@ use crate::harness::Client;
 use serde_json::{Value as Json, json};
 
 #[test]
-fn every_api_answers_as_its_kit_asks() {
+fn every_api_meets_its_conformance_kit() {
     let (_home, node) = start();
     let client = node.client();
     let check = |collection: &str, body: &dyn Fn(&str) -> Json, mandatory: &str, patch: Option<Json>| {
         let made = ["one", "two"].map(|word| {
             let made = create(client, collection, &body(word));
-            assert_says(&made, &body(word));
+            assert_includes(&made, &body(word));
             made
         });
         let listed = read(client, collection, mandatory);
-        assert!(made.iter().all(|one| ids(&listed).contains(&one["id"].as_str().unwrap())), "{listed}");
+        assert!(
+            made.iter().all(|resource| ids(&listed).contains(&resource["id"].as_str().unwrap())),
+            "{listed}"
+        );
         let Some(patch) = patch else { return };
         let path = format!("{collection}/{}", made[0]["id"].as_str().unwrap());
         let kind = [("content-type", "application/merge-patch+json")];
-        assert_says(&client.send("PATCH", &path, &kind, patch.to_string().as_bytes()).ok(), &patch);
-        assert_says(&client.get(&path).ok(), &patch);
+        assert_includes(&client.send("PATCH", &path, &kind, patch.to_string().as_bytes()).ok(), &patch);
+        assert_includes(&client.get(&path).ok(), &patch);
         assert_eq!(client.send("DELETE", &path, &[], b"").status, 204, "{path}");
         refused(&client.get(&path), 404, "unknown_resource");
         refused(&client.json("PATCH", &path, &patch), 404, "unknown_resource");
@@ -66,15 +69,17 @@ fn read(client: &Client, collection: &str, mandatory: &str) -> Json {
     assert_eq!(reply.header("x-total-count"), all.len().to_string());
     assert_eq!(client.get(&format!("{collection}/{}", first["id"].as_str().unwrap())).ok(), *first);
     for path in mandatory.split(' ').chain(["id", "href"]) {
-        let value = |one: &Json| one.pointer(&format!("/{path}")).cloned().unwrap_or_default();
-        assert!(all.iter().all(|one| !value(one).is_null()), "{path} in {listed}");
+        let value = |resource: &Json| resource.pointer(&format!("/{path}")).cloned().unwrap_or_default();
+        assert!(all.iter().all(|resource| !value(resource).is_null()), "{path} in {listed}");
         let name = path.split('/').next().unwrap();
-        let only: Json =
-            all.iter().map(|one| json!({"id": one["id"], "href": one["href"], (name): one[name]})).collect();
+        let only: Json = all
+            .iter()
+            .map(|resource| json!({"id": resource["id"], "href": resource["href"], (name): resource[name]}))
+            .collect();
         assert_eq!(client.get(&format!("{collection}?fields={name}")).ok(), only);
         if let Some(text) = value(first).as_str() {
             let query = format!("{collection}?{}={}", path.replace('/', "."), text.replace(' ', "%20"));
-            let same: Json = all.iter().filter(|one| value(one) == text).cloned().collect();
+            let same: Json = all.iter().filter(|resource| value(resource) == text).cloned().collect();
             assert_eq!(client.get(&query).ok(), same, "{query}");
         }
     }
@@ -82,8 +87,8 @@ fn read(client: &Client, collection: &str, mandatory: &str) -> Json {
     listed
 }
 
-fn assert_says(resource: &Json, said: &Json) {
-    for (name, value) in said.as_object().unwrap() {
+fn assert_includes(resource: &Json, submitted: &Json) {
+    for (name, value) in submitted.as_object().unwrap() {
         assert_eq!(resource[name], *value, "{name} in {resource}");
     }
 }

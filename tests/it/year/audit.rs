@@ -70,7 +70,9 @@ impl Audit {
     fn add_fact(&mut self, fact: &Json) {
         if self.fact_ids.insert(text(&fact["id"]).to_owned()) {
             let data = &fact["data"];
-            let reached = |stage: &str| u64::from(items(&data["reached"]).iter().any(|one| one == stage));
+            let reached = |stage: &str| {
+                u64::from(items(&data["reached"]).iter().any(|reached_stage| reached_stage == stage))
+            };
             let accepted = u64::from(data["response"] == "accepted" && data["applied"] == true);
             let sum = self.facts.entry(text(&data["origin"]).to_owned()).or_default();
             let (sent, delivered) = (reached("sent"), reached("delivered"));
@@ -96,8 +98,10 @@ impl Audit {
             return;
         }
         let (site, found) = (&world.site, &world.discrepancies);
-        let (csv, table) =
-            (site.get_text("/console/campaigns?csv=campaigns"), site.cli(&["campaign", "list"]).done());
+        let (csv, table) = (
+            site.get_text("/console/campaigns?csv=campaigns"),
+            site.cli(&["campaign", "list"]).assert_success(),
+        );
         let day = (world.hour / DAY) as usize;
         let in_turn = if day.is_multiple_of(2) { day / 2 % world.runs.len() } else { world.runs.len() - 1 };
         for (index, run) in world.runs.iter().enumerate() {
@@ -242,7 +246,7 @@ fn check_page(world: &World, run: &Run, expected: Figures) {
     let Figures { sent, delivered, accepted, .. } = expected;
     let cost = expected.cents as f64 / 100.0;
     let line = format!(" {sent} sent, {delivered} delivered, {accepted} accepted; cost {cost:.2}");
-    let printed = world.site.cli(&["campaign", "show", &run.name]).done().stdout;
+    let printed = world.site.cli(&["campaign", "show", &run.name]).assert_success().stdout;
     world.discrepancies.require(printed.contains(&line), format_args!("expected{line} in {printed}"));
 }
 

@@ -112,7 +112,8 @@ impl Message {
 impl Books {
     /// The customers who are neither merged nor erased, and meet a condition.
     pub fn customers(&self, condition: impl Fn(&Person) -> bool) -> Vec<usize> {
-        let is_wanted = |one: &Person| !one.is_erased && one.merged_into.is_none() && condition(one);
+        let is_wanted =
+            |person: &Person| !person.is_erased && person.merged_into.is_none() && condition(person);
         (0..self.people.len()).filter(|number| is_wanted(&self.people[*number])).collect()
     }
 
@@ -140,9 +141,9 @@ impl Books {
             recent.filter(|old| old.is_marketing && old.status != Status::Failed)
         };
         // A unit belongs to the month of its decision, which may be the day before the message.
-        let is_months_sample = |one: &Message| {
+        let is_months_sample = |message: &Message| {
             let month = |hour| date(hour)[..7].to_owned();
-            one.offer == "sample" && month(one.hour.saturating_sub(DAY)) == month(new.hour)
+            message.offer == "sample" && month(message.hour.saturating_sub(DAY)) == month(new.hour)
         };
         let is_oversold = is_months_sample(new)
             && counted(31).filter(|old| is_months_sample(old)).count() >= MONTHLY_SAMPLES;

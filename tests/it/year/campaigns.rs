@@ -163,8 +163,8 @@ pub fn check_warned(world: &World, offer: &str, review: &Json) {
     for run in world.runs.iter().filter(|run| !run.is_over && run.request["offers"][0] == offer) {
         let shown = world.site.get(&run.path(""));
         if shown["next_start"].as_str().is_some_and(|next| next < text(&run.request["end"])) {
-            let is_named = items(&review["breaks"]).iter().any(|one| one["id"] == run.name);
-            let is_warned = items(&shown["warnings"]).iter().any(|one| one["code"] == "cannot_send");
+            let is_named = items(&review["breaks"]).iter().any(|breakage| breakage["id"] == run.name);
+            let is_warned = items(&shown["warnings"]).iter().any(|warning| warning["code"] == "cannot_send");
             let what = format!("{} loses {offer}; (in the review, on the run)", run.name);
             world.discrepancies.compare(what, &(is_named, is_warned), &(true, true));
         }
@@ -242,8 +242,9 @@ fn book_round(world: &mut World, index: usize, shown: &Json) {
         Some(id) => world.catalogue.item("audiences", id)["match"].as_str(),
         None => run.request["segment"].as_str(),
     };
-    let members =
-        world.books.customers(|one| rule.map_or(one.is_on_list, |rule| rule == cohort_rule(one.cohort)));
+    let members = world
+        .books
+        .customers(|person| rule.map_or(person.is_on_list, |rule| rule == cohort_rule(person.cohort)));
     if run.request["every"].is_null() {
         // A raised budget continues the same round.
         (run.evaluated, run.rounds) = (0, BTreeMap::new());

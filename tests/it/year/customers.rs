@@ -25,7 +25,7 @@ pub fn register(world: &mut World, how_many: usize) {
         world.books.people[number].is_control = open_app(world, number)["arm"] == "control";
         aliases += &format!("c{number},card-{number}\n");
     }
-    world.site.import(&["aliases"], &aliases).done();
+    world.site.import(&["aliases"], &aliases).assert_success();
 }
 
 pub fn sign_up(world: &mut World) {
@@ -81,7 +81,7 @@ pub fn report(world: &mut World, index: usize, response: &str) {
 /// Enters customers into the journey, unless it is archived.
 pub fn renew(world: &mut World) {
     let now = world.hour;
-    for number in choose(world, "renew", 6, |one| !is_in_journey(one, now)) {
+    for number in choose(world, "renew", 6, |person| !is_in_journey(person, now)) {
         send_event(world, number, "renewed", &format!("{number}-{now}"), &json!({}));
         if world.catalogue.item("journeys", "renewal")["archived"] == true {
             continue;
@@ -112,7 +112,7 @@ pub fn visit_app(world: &mut World) {
 pub fn get_bills(world: &mut World) {
     let request =
         json!({"channel": "shortcode", "direction": "outbound", "purpose": "service", "deliver": true});
-    for number in choose(world, "get bills", 10, |one| one.phone.is_some()) {
+    for number in choose(world, "get bills", 10, |person| person.phone.is_some()) {
         let decision = world.site.post(&path(number, "/decisions"), &request);
         world
             .discrepancies
@@ -123,7 +123,7 @@ pub fn get_bills(world: &mut World) {
 /// Two replies in one callback, on another channel than the marketing.
 pub fn reply_stop(world: &mut World) {
     let mut results = Vec::new();
-    for number in choose(world, "reply STOP", 2, |one| one.phone.is_some()) {
+    for number in choose(world, "reply STOP", 2, |person| person.phone.is_some()) {
         let phone = world.books.people[number].phone.clone().unwrap();
         let words = world.pick(&["STOP", "Stop - Ann", "STOP SHOP", "Стоп"]);
         results.push(json!({"id": format!("{number}-{}", world.hour), "from": &phone[1..], "text": words}));
@@ -157,7 +157,7 @@ pub fn unsubscribe(world: &mut World) {
 pub fn merge(world: &mut World) {
     let now = world.hour;
     let duplicate = choose(world, "are duplicates", 1, |_| true)[0];
-    let survivor = choose(world, "absorb them", 1, |one| !is_in_journey(one, now))[0];
+    let survivor = choose(world, "absorb them", 1, |person| !is_in_journey(person, now))[0];
     if duplicate == survivor {
         return;
     }
@@ -170,7 +170,11 @@ pub fn merge(world: &mut World) {
     merged.has_opted_out |= has_opted_out;
     merged.is_on_list |= is_on_list;
     merged.renewed_at = merged.renewed_at.max(renewed_at);
-    books.messages.iter_mut().filter(|one| one.person == duplicate).for_each(|one| one.person = survivor);
+    books
+        .messages
+        .iter_mut()
+        .filter(|message| message.person == duplicate)
+        .for_each(|message| message.person = survivor);
     gateway::collect(world);
     set_tags(world, survivor);
 }

@@ -194,8 +194,8 @@ fn archived(offer: Json) -> Json {
     with(offer, "valid", json!({"to": "2030-12-31"}))
 }
 
-fn content(words: &str, parts: u64) -> Json {
-    json!({"text": words.to_owned() + &".".repeat((parts as usize - 1) * 160)})
+fn content(wording: &str, parts: u64) -> Json {
+    json!({"text": wording.to_owned() + &".".repeat((parts as usize - 1) * 160)})
 }
 
 fn offer(id: &str, parts: u64) -> Json {

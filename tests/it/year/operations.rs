@@ -45,11 +45,12 @@ pub fn restart_node(world: &mut World) {
 
 /// The register comes in national format. A file of customer numbers must not replace it.
 pub fn replace_register(world: &mut World) {
-    let listed = choose(world, "are the register", 15, |one| one.phone.is_some());
-    world.books.register = listed.iter().filter_map(|one| world.books.people[*one].phone.clone()).collect();
+    let listed = choose(world, "are the register", 15, |person| person.phone.is_some());
+    world.books.register =
+        listed.iter().filter_map(|person_ix| world.books.people[*person_ix].phone.clone()).collect();
     let rows = world.books.register.iter().map(|phone| phone.replace("+49", "0"));
     let command = ["blocklist", "dnd", "--replace"];
-    world.site.import(&command, &table("address", rows)).done();
+    world.site.import(&command, &table("address", rows)).assert_success();
     let wrong =
         world.site.import(&command, &table("address", (100_200..100_215).map(|id: u32| id.to_string())));
     world
@@ -61,7 +62,7 @@ pub fn replace_register(world: &mut World) {
 pub fn replace_list(world: &mut World) {
     let members = choose(world, "are the list", 40, |_| true);
     let rows = members.iter().map(|number| format!("card-{number},gold"));
-    world.site.import(&["audience", "vip", "--replace"], &table("customer,tier", rows)).done();
+    world.site.import(&["audience", "vip", "--replace"], &table("customer,tier", rows)).assert_success();
     for (number, person) in world.books.people.iter_mut().enumerate() {
         person.is_on_list = members.contains(&number);
     }
@@ -80,7 +81,7 @@ pub fn import_cohorts(world: &mut World) {
         world
             .site
             .import(&["tags", "--as-of", &time(hour).to_string()], &table("customer;cohort", rows))
-            .done();
+            .assert_success();
     }
     moved.into_iter().for_each(|number| world.books.people[number].cohort = cohort);
 }
@@ -98,7 +99,8 @@ pub fn drop_purchase_file(world: &mut World) {
         world.site.catch_up();
         let books = &mut world.books;
         books.purchases +=
-            buyers.iter().filter(|one| !books.people[books.survivor(**one)].is_erased).count() as u64;
+            buyers.iter().filter(|person_ix| !books.people[books.survivor(**person_ix)].is_erased).count()
+                as u64;
     });
     world.after(3 * DAY, move |_| {
         let mut archive =

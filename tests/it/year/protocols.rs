@@ -30,17 +30,19 @@ impl Servers {
 
 /// Barred numbers in a row hold up no other text. Of the two that leave, one gets a receipt for its first part only.
 pub fn text_bills(world: &mut World) {
-    let own_phone = |one: &Person| one.phone.is_some() && !one.household.is_multiple_of(3);
+    let own_phone = |person: &Person| person.phone.is_some() && !person.household.is_multiple_of(3);
     let chosen = choose(world, "get bills over SMPP", BARRED + 2, own_phone);
-    let phones = Vec::from_iter(chosen.iter().filter_map(|one| world.books.people[*one].phone.clone()));
+    let phones =
+        Vec::from_iter(chosen.iter().filter_map(|person_ix| world.books.people[*person_ix].phone.clone()));
     let barred = Json::from_iter(phones[..BARRED].iter().map(|phone| (&phone[1..], VENDOR_STATUS)));
     world.servers.smsc.command("/settings", &json!({"status": barred}));
     wait_for_bind(world);
     let before = world.servers.smsc.texts().len();
-    let bills =
-        Vec::from_iter(chosen.iter().zip(&phones).filter_map(|(one, to)| send_bill(world, *one, "smsc", to)));
+    let bills = Vec::from_iter(
+        chosen.iter().zip(&phones).filter_map(|(person_ix, to)| send_bill(world, *person_ix, "smsc", to)),
+    );
     let texts = world.servers.smsc.texts().split_off(before);
-    let reached = Vec::from_iter(texts.iter().map(|one| format!("+{}", one.to)));
+    let reached = Vec::from_iter(texts.iter().map(|submitted| format!("+{}", submitted.to)));
     world.discrepancies.compare("texts after barred numbers", &reached, &phones[BARRED..].to_vec());
     for ((bill, mut taken), status) in
         bills.into_iter().skip(BARRED).zip(texts).zip([Status::Sent, Status::Delivered])
@@ -75,8 +77,9 @@ pub fn mail_bills(world: &mut World) {
 
 /// One reply comes over SMPP, and one in the form that Jasmin posts.
 pub fn reply_stop_in_ucs2(world: &mut World) {
-    let chosen = choose(world, "reply STOP in UCS-2", 2, |one| one.phone.is_some());
-    let phones = Vec::from_iter(chosen.iter().filter_map(|one| world.books.people[*one].phone.clone()));
+    let chosen = choose(world, "reply STOP in UCS-2", 2, |person| person.phone.is_some());
+    let phones =
+        Vec::from_iter(chosen.iter().filter_map(|person_ix| world.books.people[*person_ix].phone.clone()));
     wait_for_bind(world);
     world.servers.smsc.reply(&phones[0][1..], "Стоп");
     let form = format!("from={}&coding=8&content=%04%21%04%42%04%3E%04%3F", &phones[1][1..]);

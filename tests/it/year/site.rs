@@ -1,6 +1,6 @@
 //! The nodes under test, and the ways to reach them.
 
-use crate::harness::{Client, Said, rapport, until};
+use crate::harness::{Client, CommandOutput, rapport, until};
 use node::harness::TestCluster;
 use node::{NodeOptions, TestClock};
 use playbook::Timestamp;
@@ -86,16 +86,16 @@ impl Site {
         self.call("POST", path, body)
     }
 
-    pub fn cli(&self, words: &[&str]) -> Said {
-        rapport(&[words, &["--server", self.client().server()]].concat())
+    pub fn cli(&self, args: &[&str]) -> CommandOutput {
+        rapport(&[args, &["--server", self.client().server()]].concat())
     }
 
     /// Runs `rapport import` on a file with this content.
-    pub fn import(&self, words: &[&str], content: &str) -> Said {
+    pub fn import(&self, args: &[&str], content: &str) -> CommandOutput {
         let dir = tempfile::tempdir().unwrap();
         let file = dir.path().join("import.csv");
         std::fs::write(&file, content).unwrap();
-        self.cli(&[&["import"], words, &[file.to_str().unwrap()]].concat())
+        self.cli(&[&["import"], args, &[file.to_str().unwrap()]].concat())
     }
 
     /// The folder of the source `shop`.

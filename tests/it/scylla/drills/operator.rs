@@ -100,8 +100,9 @@ impl Operator {
         let client = fleet.node(0).client();
         outage.log("three nodes are ready");
         assert_eq!(client.get("/v1/holds").ok()["holds"][0]["by"], "recovery");
-        let replayed =
-            rapport(&["store", "replay", &copy, "--json", "--server", client.server()]).done().json();
+        let replayed = rapport(&["store", "replay", &copy, "--json", "--server", client.server()])
+            .assert_success()
+            .json();
         client.send("DELETE", "/v1/holds/all", &[], b"").ok();
         outage.log(&format!("RTO: sending is released, after the replay of {replayed}"));
 
@@ -144,7 +145,7 @@ impl Operator {
         let contacted = until("a message to everybody who consents", || {
             let posted = self.gateway.received();
             let ids = BTreeSet::from_iter(
-                posted.iter().map(|one| one.body["customer"].as_str().unwrap().to_owned()),
+                posted.iter().map(|message| message.body["customer"].as_str().unwrap().to_owned()),
             );
             customers().all(|id| ids.contains(&id)).then_some(ids)
         });
@@ -196,16 +197,16 @@ impl Outage {
     }
 
     /// The RPO is the age, at the failure, of the oldest acknowledged write that is lost.
-    fn log_rpo(&self, what: &str, writes: &[(usize, Timestamp)], is_lost: &dyn Fn(usize) -> bool) {
+    fn log_rpo(&self, description: &str, writes: &[(usize, Timestamp)], is_lost: &dyn Fn(usize) -> bool) {
         let lost: Vec<_> = writes.iter().filter(|(round, _)| is_lost(*round)).collect();
         let rpo_ms = lost.first().map_or(0, |(_, at)| self.began_at.since_ms(*at));
         let span_ms = self.began_at.since_ms(writes[0].1);
         println!(
-            "RPO of {what}: {rpo_ms} ms; lost {} of the {} sent in {span_ms} ms",
+            "RPO of {description}: {rpo_ms} ms; lost {} of the {} sent in {span_ms} ms",
             lost.len(),
             writes.len()
         );
-        assert!(!is_lost(writes[0].0), "even the first of the {what} is lost");
+        assert!(!is_lost(writes[0].0), "even the first of the {description} is lost");
     }
 }
 

@@ -7,34 +7,34 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 /// The proxy. Its threads end with the test process.
-pub struct Wire {
+pub struct CqlProxy {
     pub address: String,
-    state: Arc<WireState>,
+    state: Arc<ProxyState>,
 }
 
 #[derive(Default)]
-struct WireState {
+struct ProxyState {
     is_cut: AtomicBool,
     delay_ms: AtomicU64,
     ends: Mutex<Vec<TcpStream>>,
 }
 
-impl Wire {
-    pub fn to(server: &str) -> Wire {
+impl CqlProxy {
+    pub fn start(server: &str) -> CqlProxy {
         let listener = TcpListener::bind("127.0.0.1:0").unwrap();
         let address = listener.local_addr().unwrap().to_string();
-        let state = Arc::new(WireState::default());
+        let state = Arc::new(ProxyState::default());
         let (server, kept) = (server.to_owned(), Arc::clone(&state));
         std::thread::spawn(move || {
             for client in listener.incoming().flatten() {
                 if !kept.is_cut.load(Ordering::Acquire)
                     && let Ok(upstream) = TcpStream::connect(&server)
                 {
-                    kept.carry(&client, &upstream);
+                    kept.forward(&client, &upstream);
                 }
             }
         });
-        Wire { address, state }
+        CqlProxy { address, state }
     }
 
     /// Closes every connection, and every new one.
@@ -57,8 +57,8 @@ impl Wire {
     }
 }
 
-impl WireState {
-    fn carry(self: &Arc<Self>, client: &TcpStream, upstream: &TcpStream) {
+impl ProxyState {
+    fn forward(self: &Arc<Self>, client: &TcpStream, upstream: &TcpStream) {
         let mut ends = self.ends.lock().unwrap();
         // A cut since this connection was accepted has not closed it.
         if self.is_cut.load(Ordering::Acquire) {

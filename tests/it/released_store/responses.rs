@@ -8,15 +8,15 @@ use std::collections::BTreeSet;
 const ABOUT_ALL: [&str; 4] = ["/v1/playbooks", "/v1/playbooks/active", "/v1/plans", "/v1/learning"];
 
 /// A question and its answer.
-pub struct Answer {
+pub struct RecordedResponse {
     pub path: String,
     pub body: Json,
 }
 
 /// Asks everything there is to ask. A customer's export holds the view, the contacts and the ledger of plans.
-pub fn ask_all(client: &Client) -> Vec<Answer> {
-    let ask = |path: &str| Answer { path: path.to_owned(), body: client.get(path).ok() };
-    let mut answers: Vec<Answer> = ABOUT_ALL.into_iter().map(ask).collect();
+pub fn fetch_all(client: &Client) -> Vec<RecordedResponse> {
+    let ask = |path: &str| RecordedResponse { path: path.to_owned(), body: client.get(path).ok() };
+    let mut answers: Vec<RecordedResponse> = ABOUT_ALL.into_iter().map(ask).collect();
     for customer in customers(client) {
         let export = ask(&format!("/v1/customers/{customer}/export"));
         for decision in export.body["decisions"].as_array().expect("a list") {
@@ -36,7 +36,7 @@ fn customers(client: &Client) -> BTreeSet<String> {
     customers.iter().map(|customer| customer.as_str().expect("an id").to_owned()).collect()
 }
 
-impl Answer {
+impl RecordedResponse {
     /// Whose export it is.
     pub fn exported(&self) -> Option<&str> {
         self.path.strip_prefix("/v1/customers/")?.strip_suffix("/export")
@@ -44,7 +44,7 @@ impl Answer {
 
     /// What no day changes: rows and explanations. A reserved contact expires, and of what the customer is now, windows pass and timers
     /// fire: that is compared by a clock that stands at the time of the making.
-    pub fn lasting(&self) -> Json {
+    pub fn stable_fields(&self) -> Json {
         let mut body = self.body.clone();
         if self.exported().is_some() {
             let body = body.as_object_mut().expect("an object");
@@ -60,15 +60,15 @@ impl Answer {
 }
 
 /// One line for each.
-pub fn to_lines(answers: &[Answer]) -> String {
-    answers.iter().map(|Answer { path, body }| format!("{path} {body}\n")).collect()
+pub fn to_lines(responses: &[RecordedResponse]) -> String {
+    responses.iter().map(|RecordedResponse { path, body }| format!("{path} {body}\n")).collect()
 }
 
 /// The inverse of [`to_lines`].
-pub fn parse(text: &str) -> Vec<Answer> {
+pub fn parse(text: &str) -> Vec<RecordedResponse> {
     let answer = |line: &str| {
         let (path, body) = line.split_once(' ').expect("a path and an answer");
-        Answer { path: path.to_owned(), body: serde_json::from_str(body).expect("JSON") }
+        RecordedResponse { path: path.to_owned(), body: serde_json::from_str(body).expect("JSON") }
     };
     text.lines().map(answer).collect()
 }

@@ -23,21 +23,21 @@ pub fn play(home: Home, playbook: &str, now: Timestamp) -> Home {
     let before = home.path().join("before");
     fs::create_dir(&before).unwrap();
     fs::write(before.join("playbook.yaml"), include_str!("before.yaml")).unwrap();
-    let home = home.playing(before);
+    let home = home.with_playbook(before);
     let node = home.start();
     two_old_customers(node.client());
     let client = node.client();
     let upload = json!({"files": [{"name": "playbook.yaml", "text": playbook}], "activate": true});
     client.json("POST", "/v1/playbooks", &upload).ok();
     tags_of_every_type(client, now);
-    tags_made_of_events(client, now);
-    a_consent_with_a_past(client);
-    answers_of_every_kind(client);
+    derived_tags(client, now);
+    consent_history(client);
+    responses_of_every_kind(client);
     plans(client);
-    decided_by_hand(client, now);
+    manual_overrides(client, now);
     contacts(client, now);
     journeys(client);
-    two_who_are_one(client, now);
+    merged_customers(client, now);
     arms_and_a_control_group(client);
     messages(client);
     until("what was counted to be in a table of evidence", || {
@@ -48,7 +48,7 @@ pub fn play(home: Home, playbook: &str, now: Timestamp) -> Home {
     client.decide("tags", &json!({"channel": "app", "request_id": "learned"})).ok();
     assert!(node.terminate().success());
     // Saved under a second epoch beside customers of the first.
-    let home = home.playing_on();
+    let home = home.without_playbook();
     let node = home.start();
     decide(node.client(), "tags", "app");
     assert!(node.terminate().success());
@@ -86,7 +86,7 @@ fn tags_of_every_type(client: &Client, now: Timestamp) {
 }
 
 /// Over two billing months, one of them late.
-fn tags_made_of_events(client: &Client, now: Timestamp) {
+fn derived_tags(client: &Client, now: Timestamp) {
     client.grant("events");
     client.tag("events", &json!({"age": 33, "mb_left": 9000.0, "bill_day": 3})).ok();
     for (days, mb, cell) in [(30, 700.5, "a"), (20, 1200.0, "b"), (1, 2900.0, "a"), (9, 800.25, "c")] {
@@ -115,7 +115,7 @@ fn tags_made_of_events(client: &Client, now: Timestamp) {
     decide(client, "events", "app");
 }
 
-fn a_consent_with_a_past(client: &Client) {
+fn consent_history(client: &Client) {
     for (state, month) in [("denied", 2), ("granted", 3), ("withdrawn", 4), ("granted", 5)] {
         let note = json!([{
             "purpose": "marketing", "channel": "sms", "state": state, "basis": "consent", "source": "shop",
@@ -127,18 +127,18 @@ fn a_consent_with_a_past(client: &Client) {
 }
 
 /// Accepted, refused, clicked and an agent's word; asked once more after each.
-fn answers_of_every_kind(client: &Client) {
+fn responses_of_every_kind(client: &Client) {
     client.grant("answers");
     client.tag("answers", &json!({"age": 52, "score": 3.0})).ok();
     for (response, by) in
         [("clicked", "customer"), ("rejected", "customer"), ("rejected", "agent"), ("accepted", "customer")]
     {
         let decision = decide(client, "answers", "app");
-        let said = json!({
+        let response_body = json!({
             "decision_id": decision["decision_id"], "offer": decision["items"][0]["offer"], "response": response,
             "by": by, "response_id": format!("{response} {by}"), "reason": "said so"
         });
-        assert_eq!(client.respond("answers", &said).ok()["applied"], true, "{said}");
+        assert_eq!(client.respond("answers", &response_body).ok()["applied"], true, "{response_body}");
     }
 }
 
@@ -158,7 +158,7 @@ fn plans(client: &Client) {
     }
 }
 
-fn decided_by_hand(client: &Client, now: Timestamp) {
+fn manual_overrides(client: &Client, now: Timestamp) {
     client.grant("by-hand");
     client.tag("by-hand", &json!({"age": 44})).ok();
     for (offer, action) in [("data-s", "pin"), ("data-xl", "block")] {
@@ -202,7 +202,7 @@ fn journeys(client: &Client) {
 }
 
 /// A merge, one that was undone, and an alias.
-fn two_who_are_one(client: &Client, now: Timestamp) {
+fn merged_customers(client: &Client, now: Timestamp) {
     for (customer, age) in [("one", 31), ("one-too", 32), ("apart", 33), ("apart-too", 34)] {
         client.grant(customer);
         client.tag(customer, &json!({"age": age})).ok();
@@ -271,9 +271,9 @@ fn decide(client: &Client, customer: &str, channel: &str) -> Json {
 }
 
 fn decide_outbound(client: &Client, customer: &str, channel: &str, deliver: bool) -> Json {
-    let question = json!({
+    let decision_request = json!({
         "channel": channel, "direction": "outbound", "purpose": "marketing", "deliver": deliver,
         "request_id": format!("{channel} {deliver}")
     });
-    client.decide(customer, &question).ok()
+    client.decide(customer, &decision_request).ok()
 }

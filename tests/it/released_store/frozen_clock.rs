@@ -2,7 +2,7 @@
 //!
 //! Nothing has expired by it and no timer is due, so what they keep of a customer is the same to the last field.
 
-use super::answers::Answer;
+use super::responses::RecordedResponse;
 use crate::harness::Home;
 use actors::serving::call::{CallPriority, CustomerCall};
 use actors::serving::options::{Clock, RegionOptions};
@@ -30,19 +30,19 @@ const SHARD_COUNT: u32 = 16_384;
 const HAS_EVENTS: &str = "events";
 
 /// Compares every customer of a stopped node's embedded store with the answers.
-pub fn compare_embedded(home: &Home, answers: &[Answer]) {
+pub fn compare_embedded(home: &Home, responses: &[RecordedResponse]) {
     let data_dir = home.path().join("data");
     actix::System::new().block_on(async {
         let store = Arc::new(Embedded::open(&data_dir, EmbeddedOptions::default()).unwrap());
         let (node, shard_count) = (NodeId::new("n1").unwrap(), ShardCount::new(SHARD_COUNT).unwrap());
         let owned = cluster::solo::claim(&data_dir, &ClusterOptions { node, shard_count }).unwrap();
-        compare(Arc::clone(&store) as _, owned, answers).await;
+        compare(Arc::clone(&store) as _, owned, responses).await;
         store.close().unwrap();
     });
 }
 
 /// Compares every customer of a keyspace that no node serves with the answers.
-pub fn compare_cql(server: &str, keyspace: &str, answers: &[Answer]) {
+pub fn compare_cql(server: &str, keyspace: &str, responses: &[RecordedResponse]) {
     actix::System::new().block_on(async {
         let options = ScyllaOptions {
             hosts: vec![server.into()],
@@ -61,21 +61,21 @@ pub fn compare_cql(server: &str, keyspace: &str, answers: &[Answer]) {
         let claim = store.claim(&claimant).await.unwrap();
         let (node, shard_count) = (NodeId::new("n1").unwrap(), ShardCount::new(claim.shard_count).unwrap());
         let placement = Placement::single_owner(&node, Epoch(claim.epoch), shard_count);
-        compare(Arc::clone(&store) as _, Handle::new(node, placement, Lease::never_expiring()), answers)
+        compare(Arc::clone(&store) as _, Handle::new(node, placement, Lease::never_expiring()), responses)
             .await;
         store.release(&claim).await.unwrap();
     });
 }
 
-async fn compare(store: Arc<dyn Store>, owned: Handle, answers: &[Answer]) {
+async fn compare(store: Arc<dyn Store>, owned: Handle, responses: &[RecordedResponse]) {
     let now_ms = Arc::new(AtomicI64::new(0));
-    let told = Arc::clone(&now_ms);
-    let clock: Clock = Arc::new(move || Timestamp::from_ms(told.load(Ordering::Relaxed)));
+    let clock_ms = Arc::clone(&now_ms);
+    let clock: Clock = Arc::new(move || Timestamp::from_ms(clock_ms.load(Ordering::Relaxed)));
     let playbooks = Playbooks::new(Arc::clone(&store), Arc::clone(&clock));
     let active = ActivePlaybook::new(playbooks.last_activated().await.unwrap().expect("a playbook in force"));
     let region = Region::start(RegionOptions::default(), store, active, clock, owned);
     let mut count = 0;
-    for answer in answers {
+    for answer in responses {
         let Some(customer) = answer.exported() else { continue };
         let at = answer.body["exported_at"].as_str().and_then(Timestamp::parse).expect("a time");
         now_ms.store(at.ms(), Ordering::Relaxed);
@@ -86,7 +86,7 @@ async fn compare(store: Arc<dyn Store>, owned: Handle, answers: &[Answer]) {
         count += 1;
     }
     assert!(count > 0);
-    if answers.iter().any(|answer| answer.exported() == Some(HAS_EVENTS)) {
+    if responses.iter().any(|answer| answer.exported() == Some(HAS_EVENTS)) {
         detects_duplicates(&region).await;
     }
     assert_eq!(region.drain(5_000).await, 0);
@@ -99,7 +99,7 @@ async fn export(region: &Region, customer: &str) -> Json {
     json!({"view": CustomerAnswer::from_view(&export.view, revision), "state": state})
 }
 
-/// The story's own event, see `story.rs`.
+/// The story's own event, see `scenario.rs`.
 async fn detects_duplicates(region: &Region) {
     let event = Event {
         id: "u1".into(),
@@ -129,24 +129,28 @@ async fn call(region: &Region, customer: &str, command: Command) -> (Reply, u64)
 const FADED_MAX: f64 = 1e-5;
 
 /// Says where two answers differ: they are long. A newer program may say more, and nothing less.
-pub fn assert_same(what: &str, found: &Json, expected: &Json) {
+pub fn assert_same(description: &str, found: &Json, expected: &Json) {
     match (found, expected) {
         (Json::Object(found), Json::Object(expected)) => {
             for (key, expected) in expected {
-                let found = found.get(key).unwrap_or_else(|| panic!("{what}: {key} is not said any more"));
-                assert_same(&format!("{what}, {key}"), found, expected);
+                let found =
+                    found.get(key).unwrap_or_else(|| panic!("{description}: {key} is not said any more"));
+                assert_same(&format!("{description}, {key}"), found, expected);
             }
         }
         (Json::Array(found), Json::Array(expected)) if found.len() == expected.len() => {
             let pairs = found.iter().zip(expected).enumerate();
             pairs.for_each(|(place, (found, expected))| {
-                assert_same(&format!("{what}, {place}"), found, expected);
+                assert_same(&format!("{description}, {place}"), found, expected);
             });
         }
         (Json::Number(number), Json::Number(other)) if number.is_f64() && other.is_f64() => {
             let (number, other) = (number.as_f64().unwrap_or_default(), other.as_f64().unwrap_or_default());
-            assert!((number - other).abs() <= FADED_MAX * other.abs(), "{what}: {number}, not {other}");
+            assert!(
+                (number - other).abs() <= FADED_MAX * other.abs(),
+                "{description}: {number}, not {other}"
+            );
         }
-        _ => assert_eq!(found, expected, "{what}"),
+        _ => assert_eq!(found, expected, "{description}"),
     }
 }
