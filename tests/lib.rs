@@ -1,4 +1,4 @@
-//! What tests share. They live in it/ (real processes), sim/ (a cluster in one thread), mutations/ (readers of bytes from
-//! outside, by seed) and fuzz/ (the same, for libFuzzer).
+//! Code shared by the test suites: `it/` (real processes), `sim/` (a cluster in one thread), `mutations/` (parsers of untrusted input, with
+//! seeded mutations) and `fuzz/` (the same parsers under libFuzzer).
 
 pub mod rng;

@@ -2,29 +2,30 @@
 
 use std::hash::{BuildHasher, Hasher, RandomState};
 
-/// SplitMix64 (Steele, Lea, Flood 2014): small, and good enough to choose moments with.
+/// SplitMix64 (Steele, Lea, Flood 2014): small, and good enough for scheduling test events.
 pub struct Rng(u64);
 
 impl Rng {
-    /// With the throws that this seed names.
-    pub fn of(seed: u64) -> Self {
+    pub fn from_seed(seed: u64) -> Self {
         Rng(seed)
     }
 
-    /// From `RAPPORT_TEST_SEED`, else a new one each run. Printed, so that a failure says which it was.
+    /// Uses `RAPPORT_TEST_SEED`, or else a random seed. Prints the seed, so that a failure can be reproduced.
     ///
     /// # Panics
-    /// When the variable holds something else than a whole number.
-    pub fn of_this_run(story: &str) -> Self {
+    /// If the variable is not an integer.
+    pub fn for_test(test_name: &str) -> Self {
         let seed = match std::env::var("RAPPORT_TEST_SEED") {
             Ok(text) => text.parse().expect("RAPPORT_TEST_SEED is a whole number"),
             Err(_) => RandomState::new().build_hasher().finish(),
         };
-        println!("{story}: seed {seed}; again with RAPPORT_TEST_SEED={seed} ./tests/run --test it {story}");
+        println!(
+            "{test_name}: seed {seed}; again with RAPPORT_TEST_SEED={seed} ./tests/run --test it {test_name}"
+        );
         Rng(seed)
     }
 
-    /// 0 to `end`, without `end`.
+    /// A number in `0..end`.
     pub fn below(&mut self, end: u64) -> u64 {
         self.0 = self.0.wrapping_add(0x9e37_79b9_7f4a_7c15);
         let mixed = (self.0 ^ (self.0 >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
@@ -32,12 +33,12 @@ impl Rng {
         (mixed ^ (mixed >> 31)) % end
     }
 
-    /// `low` to `high`, both included.
+    /// A number in `low..=high`.
     pub fn within(&mut self, low: u64, high: u64) -> u64 {
         low + self.below(high - low + 1)
     }
 
-    /// Yes in so many of a hundred throws.
+    /// Returns `true` with a probability of `percent` %.
     pub fn percent(&mut self, percent: u64) -> bool {
         self.below(100) < percent
     }

@@ -40,7 +40,7 @@ pub fn kills_lose_nothing(home: &Home) {
 
 fn crashes_lose_nothing(home: &Home, after_kill: impl Fn()) {
     let kills = std::env::var("RAPPORT_TEST_KILLS").map_or(KILLS, |count| count.parse().expect("a number"));
-    let mut chance = Rng::of_this_run("durability");
+    let mut chance = Rng::for_test("durability");
     let desk = TrafficTarget::new();
     let ledgers = with_traffic(&desk, || {
         for _ in 0..kills {

@@ -10,7 +10,7 @@ const LINES: usize = CUSTOMERS * LINES_PER_CUSTOMER;
 
 #[test]
 fn five_thousand_lines_are_applied_once_and_in_the_order_of_each_customer() {
-    let mut chance = Rng::of_this_run("ndjson");
+    let mut chance = Rng::for_test("ndjson");
     let home = Home::new();
     let node = home.start();
     let (lines, last) = shuffled_lines(&mut chance);

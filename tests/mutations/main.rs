@@ -8,7 +8,7 @@
 mod targets;
 mod mutate;
 
-use mutate::{Draws, mutated};
+use mutate::{MutationRng, mutated};
 use peak_alloc::PeakAlloc;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Mutex;
@@ -47,7 +47,7 @@ fn check(target: &Target, seeds: impl Iterator<Item = u64>) {
         attempt(target, sample).unwrap_or_else(|fault| panic!("{}: a sample: {fault}", target.name));
     }
     for seed in seeds {
-        let input = mutated(&samples, &mut Draws::new(seed));
+        let input = mutated(&samples, &mut MutationRng::new(seed));
         attempt(target, &input).unwrap_or_else(|fault| {
             panic!(
                 "{}: seed {seed}: {fault}\nagain: RAPPORT_MUTATION_SEED={seed} cargo test -p tests --test mutations {}",
@@ -93,7 +93,7 @@ macro_rules! readers {
 readers!(snapshot, tags, change, rule, playbook, canonical, events);
 
 #[test]
-fn a_reader_that_panics_or_takes_too_much_is_seen() {
+fn check_detects_a_reader_that_panics_or_exceeds_its_budget() {
     let _alone = ALONE.lock().unwrap_or_else(|poisoned| poisoned.into_inner());
     let reader =
         |read: fn(&[u8])| Target { name: "broken", read, samples: Vec::new, bytes_max: (1 << 20, 10) };

@@ -1,12 +1,12 @@
 //! Makes of samples what nobody meant to send, the same for the same seed.
 
 /// Numbers that look random and are the same in every run.
-pub struct Draws(u64);
+pub struct MutationRng(u64);
 
-impl Draws {
+impl MutationRng {
     /// Begins at a seed.
     pub fn new(seed: u64) -> Self {
-        Draws(seed.wrapping_mul(0x9e37_79b9_7f4a_7c15) ^ 0x5851_f42d_4c95_7f2d)
+        MutationRng(seed.wrapping_mul(0x9e37_79b9_7f4a_7c15) ^ 0x5851_f42d_4c95_7f2d)
     }
 
     fn next(&mut self) -> u64 {
@@ -41,32 +41,32 @@ const PIECES: &[&[u8]] = &[
 const CHANGES_MAX: usize = 6;
 
 /// One of the samples, changed in some places.
-pub fn mutated(samples: &[Vec<u8>], draws: &mut Draws) -> Vec<u8> {
-    let mut input = samples[draws.below(samples.len())].clone();
-    for _ in 0..=draws.below(CHANGES_MAX) {
-        change(&mut input, samples, draws);
+pub fn mutated(samples: &[Vec<u8>], rng: &mut MutationRng) -> Vec<u8> {
+    let mut input = samples[rng.below(samples.len())].clone();
+    for _ in 0..=rng.below(CHANGES_MAX) {
+        change(&mut input, samples, rng);
     }
     input
 }
 
-fn change(input: &mut Vec<u8>, samples: &[Vec<u8>], draws: &mut Draws) {
-    let at = draws.below(input.len());
-    let until = (at + 1 + draws.below(40)).min(input.len());
+fn change(input: &mut Vec<u8>, samples: &[Vec<u8>], rng: &mut MutationRng) {
+    let at = rng.below(input.len());
+    let until = (at + 1 + rng.below(40)).min(input.len());
     let from = at.min(until);
-    match draws.below(8) {
-        0 if !input.is_empty() => input[at] ^= 1 << draws.below(8),
-        1 if !input.is_empty() => input[at] = BORDERS[draws.below(BORDERS.len())],
-        2 => input.insert(at, BORDERS[draws.below(BORDERS.len())]),
+    match rng.below(8) {
+        0 if !input.is_empty() => input[at] ^= 1 << rng.below(8),
+        1 if !input.is_empty() => input[at] = BORDERS[rng.below(BORDERS.len())],
+        2 => input.insert(at, BORDERS[rng.below(BORDERS.len())]),
         3 => drop(input.drain(from..until)),
         4 => {
             let again = input[from..until].to_vec();
             input.splice(at..at, again);
         }
-        5 => drop(input.splice(at..at, PIECES[draws.below(PIECES.len())].iter().copied())),
+        5 => drop(input.splice(at..at, PIECES[rng.below(PIECES.len())].iter().copied())),
         6 => input.truncate(at),
         _ => {
-            let other = &samples[draws.below(samples.len())];
-            let there = draws.below(other.len());
+            let other = &samples[rng.below(samples.len())];
+            let there = rng.below(other.len());
             input.truncate(at);
             input.extend_from_slice(&other[there..]);
         }

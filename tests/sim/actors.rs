@@ -3,8 +3,8 @@
 //! `actors` runs as in a node, but on one thread in paused time, waiting only for the store ([`crate::store`]) or a timer. This
 //! module translates callers' operations into calls, and replies into outcomes.
 
-use crate::callers::{Call, Seen};
-use crate::scenario::Breaks;
+use crate::callers::{Call, Observation};
+use crate::scenario::Defects;
 use crate::store::{Client, Key, Op};
 use actors::serving::call::{CallPriority, CustomerCall};
 use actors::serving::error::TurnError;
@@ -37,13 +37,13 @@ const PATIENCE: Duration = Duration::from_millis(700);
 static PLAYBOOK: LazyLock<Arc<Playbook>> = LazyLock::new(|| {
     let text = include_str!("playbook.yaml").to_owned();
     let compiled = compile(&[("playbook.yaml".to_owned(), text)], &Dictionary::default());
-    Arc::new(compiled.unwrap_or_else(|mistakes| panic!("{mistakes:?}")).playbook)
+    Arc::new(compiled.unwrap_or_else(|diagnostics| panic!("{diagnostics:?}")).playbook)
 });
 
 /// The result of a call, as a process reports it.
 pub enum CallOutcome {
     /// What a customer showed after all that was asked for.
-    Done(Call, Seen),
+    Done(Call, Observation),
     /// Not served here; who is to be asked, if this process knows.
     NotOurs(Call),
     /// Not done, or perhaps.
@@ -56,7 +56,7 @@ pub struct Actors {
     handle: Handle,
     shown: Arc<Shared>,
     pub store: Arc<Client>,
-    told: Arc<Mutex<Vec<CallOutcome>>>,
+    outcomes: Arc<Mutex<Vec<CallOutcome>>>,
     sent: Sent,
     released: Released,
     /// Where replies need a look at the lease that messages go without.
@@ -77,8 +77,8 @@ pub struct Clocks {
 struct Confirmations(Released);
 
 impl DriverQueue for Confirmations {
-    fn submit(&self, _: OperatorRequest, _: Option<u64>, answer: ResultCallback) {
-        answer(Err(Refusal::Standalone));
+    fn submit(&self, _: OperatorRequest, _: Option<u64>, responder: ResultCallback) {
+        responder(Err(Refusal::Standalone));
     }
 
     fn confirm_handover(&self, shard: ShardId, epoch: Epoch) {
@@ -88,17 +88,17 @@ impl DriverQueue for Confirmations {
 
 impl Actors {
     /// Must be called on a thread with an actix system. `keeps` says whether customers stay in memory after their turns.
-    pub fn start(view: View, lease: Arc<Lease>, breaks: Breaks, clocks: Clocks, keeps: Keeps) -> Actors {
+    pub fn start(view: View, lease: Arc<Lease>, defects: Defects, clocks: Clocks, keeps: Keeps) -> Actors {
         let last_look =
-            breaks.no_lease_check_of_messages.then(|| (Arc::clone(&lease), clocks.uptime.clone()));
+            defects.no_lease_check_of_messages.then(|| (Arc::clone(&lease), clocks.uptime.clone()));
         // Without a look at the lease is: with one that never ends.
-        let unchecked = breaks.no_lease_check || breaks.no_lease_check_of_messages;
+        let unchecked = defects.no_lease_check || defects.no_lease_check_of_messages;
         let lease = if unchecked { Arc::new(Lease::never_expiring()) } else { lease };
         let released = Released::default();
         let intake = Box::new(Confirmations(Arc::clone(&released)));
         let handle = Handle::from_parts(view, lease, Policy::default(), Some(intake));
         let wall = Arc::clone(&clocks.wall);
-        let store = Arc::new(Client::new(breaks, move || wall().ms() as u64));
+        let store = Arc::new(Client::new(defects, move || wall().ms() as u64));
         let playbook = crate::stock::playbook().unwrap_or_else(|| Arc::clone(&PLAYBOOK));
         let active = ActivePlaybook::new(PlaybookState::new(playbook, Timestamp::from_ms(0)));
         let sent = Sent::default();
@@ -122,7 +122,7 @@ impl Actors {
             handle,
             shown,
             store,
-            told: Arc::default(),
+            outcomes: Arc::default(),
             sent,
             released,
             last_look,
@@ -130,13 +130,13 @@ impl Actors {
     }
 
     /// The process's view changed.
-    pub fn show(&self, view: View) {
+    pub fn set_view(&self, view: View) {
         self.shown.publish(view);
     }
 
     /// Begins a call.
     pub fn call(&self, call: Call, routed: Epoch) {
-        let (region, told) = (Arc::clone(&self.region), Arc::clone(&self.told));
+        let (region, outcomes) = (Arc::clone(&self.region), Arc::clone(&self.outcomes));
         let (last_look, handle) = (self.last_look.clone(), self.handle.clone());
         tokio::task::spawn_local(async move {
             // As `Handle::is_leased_owner` has it: the lease first.
@@ -147,7 +147,7 @@ impl Actors {
                 })
             };
             let answer = serve(&region, &call, routed, may_speak).await;
-            told.lock().unwrap().push(match answer {
+            outcomes.lock().unwrap().push(match answer {
                 Ok(seen) => CallOutcome::Done(call, seen),
                 Err(TurnError::NotOwner { .. }) => CallOutcome::NotOurs(call),
                 Err(TurnError::Corrupt(detail)) => panic!("a customer became unreadable: {detail}"),
@@ -158,7 +158,7 @@ impl Actors {
 
     /// Takes the outcomes produced since the last call.
     pub fn take_outcomes(&self) -> Vec<CallOutcome> {
-        std::mem::take(&mut *self.told.lock().unwrap())
+        std::mem::take(&mut *self.outcomes.lock().unwrap())
     }
 
     /// Messages that have left since the last time.
@@ -191,7 +191,7 @@ async fn serve(
     call: &Call,
     routed: Epoch,
     may_speak: impl Fn(&actors::serving::call::CallResponse) -> bool,
-) -> Result<Seen, TurnError> {
+) -> Result<Observation, TurnError> {
     let deadline = Instant::now() + PATIENCE;
     let turn = |command: Command| {
         let call = CustomerCall {
@@ -219,30 +219,30 @@ async fn serve(
     if let Some(request) = &call.contact {
         // In one channel, a message waits for the result of the previous one.
         let channel = if request.bytes().last().is_some_and(|last| last % 2 == 0) { "sms" } else { "push" };
-        let question = DecisionRequest {
+        let request = DecisionRequest {
             request_id: Some(request.clone()),
             delivery: Delivery::OutboxNow,
             ..DecisionRequest::new(channel, Direction::Outbound)
         };
-        if let Reply::Decision(decision) = turn(Command::Decide(Box::new(question))).await?.reply {
+        if let Reply::Decision(decision) = turn(Command::Decide(Box::new(request))).await?.reply {
             contact = decision.items.first().and_then(|item| item.contact_id.clone());
             arm = Some(format!("{:?}", decision.arm));
         }
     }
     match turn(Command::Export).await?.reply {
-        Reply::Export(export) => Ok(seen(&export, contact, arm)),
+        Reply::Export(export) => Ok(observe(&export, contact, arm)),
         other => Err(TurnError::Corrupt(format!("{other:?}"))),
     }
 }
 
-fn seen(export: &Export, contact: Option<String>, arm: Option<String>) -> Seen {
+fn observe(export: &Export, contact: Option<String>, arm: Option<String>) -> Observation {
     let count = export.view.tags.iter().find(|tag| &*tag.id == "heard").map(|tag| tag.value.clone());
     let count = match count {
         Some(Value::Int(count)) => count as usize,
         _ => 0,
     };
     let contacts = export.view.contacts.iter().map(|contact| contact.contact_id.clone()).collect();
-    Seen { list: applied_events(export), count, contacts, contact, arm }
+    Observation { list: applied_events(export), count, contacts, contact, arm }
 }
 
 /// The events applied to a customer, in order and in stored form.

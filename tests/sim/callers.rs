@@ -23,7 +23,7 @@ pub struct Call {
 
 /// What a customer showed after all that was asked for.
 #[derive(Clone, Debug, Default)]
-pub struct Seen {
+pub struct Observation {
     /// The applied events, in order.
     pub list: Vec<Op>,
     /// How many it has counted.
@@ -39,7 +39,7 @@ pub struct Seen {
 #[derive(Clone, Debug)]
 pub enum Reply {
     /// Done, and this is the state.
-    Done(Seen),
+    Done(Observation),
     /// Not done, or perhaps: ask again.
     Again,
 }
@@ -49,49 +49,49 @@ const ATTEMPTS_MAX: u64 = 40;
 
 pub struct Caller {
     number: usize,
-    dice: Rng,
+    rng: Rng,
     done: u64,
     attempts: u64,
     key_count: u64,
     /// What it is about to do, with what was acknowledged when it began.
-    pub doing: Option<Doing>,
+    pub doing: Option<PendingOperation>,
     /// Looks at each customer once, at the end, and then is done.
     last_look: Option<Key>,
 }
 
 /// What was acknowledged of a customer when something began.
 #[derive(Clone, Debug, Default)]
-pub struct Known {
+pub struct PriorKnowledge {
     pub len: usize,
     pub contacts: BTreeSet<String>,
 }
 
 /// Something a caller is doing.
 #[derive(Clone, Debug)]
-pub struct Doing {
+pub struct PendingOperation {
     pub call: Call,
-    pub known: Known,
+    pub known: PriorKnowledge,
     attempts_left: u64,
 }
 
 impl Caller {
     pub fn new(number: usize, seed: u64, key_count: u64) -> Caller {
-        let dice = Rng::of(seed ^ (number as u64 + 1).wrapping_mul(0x9e37_79b9));
-        Caller { number, dice, done: 0, attempts: 0, key_count, doing: None, last_look: None }
+        let rng = Rng::from_seed(seed ^ (number as u64 + 1).wrapping_mul(0x9e37_79b9));
+        Caller { number, rng, done: 0, attempts: 0, key_count, doing: None, last_look: None }
     }
 
     /// From now on only looks at every customer once.
-    pub fn look_at_all(&mut self) {
+    pub fn read_all_keys(&mut self) {
         self.last_look = Some(0);
     }
 
     /// The next attempt: at what it is doing, or at something new. `None` when it has looked at everything.
-    pub fn next(&mut self, known: impl Fn(Key) -> Known) -> Option<Call> {
+    pub fn next(&mut self, prior: impl Fn(Key) -> PriorKnowledge) -> Option<Call> {
         if self.doing.as_ref().is_some_and(|doing| doing.attempts_left == 0) {
             self.doing = None;
         }
         if self.doing.is_none() {
-            self.doing = Some(self.begin(known)?);
+            self.doing = Some(self.begin(prior)?);
         }
         let doing = self.doing.as_mut()?;
         self.attempts += 1;
@@ -101,7 +101,7 @@ impl Caller {
         Some(doing.call.clone())
     }
 
-    fn begin(&mut self, known: impl Fn(Key) -> Known) -> Option<Doing> {
+    fn begin(&mut self, prior: impl Fn(Key) -> PriorKnowledge) -> Option<PendingOperation> {
         self.done += 1;
         let (key, op) = match &mut self.last_look {
             Some(next) if *next >= self.key_count => return None,
@@ -111,22 +111,22 @@ impl Caller {
             }
             None => {
                 let op = (self.number as u64 + 1) << 32 | self.done;
-                (self.dice.below(self.key_count), self.dice.percent(60).then_some(op))
+                (self.rng.below(self.key_count), self.rng.percent(60).then_some(op))
             }
         };
-        let wants_contact = self.last_look.is_none() && self.dice.percent(15);
+        let wants_contact = self.last_look.is_none() && self.rng.percent(15);
         let contact = wants_contact.then(|| format!("r{}-{}", self.number, self.done));
         let call = Call { caller: self.number, attempt: 0, key, op, contact, hops: 0, routed: 0 };
-        Some(Doing { call, known: known(key), attempts_left: ATTEMPTS_MAX })
+        Some(PendingOperation { call, known: prior(key), attempts_left: ATTEMPTS_MAX })
     }
 
     /// Pauses before the next thing, milliseconds.
     pub fn pause_ms(&mut self) -> u64 {
-        self.dice.below(120)
+        self.rng.below(120)
     }
 
     /// One of the nodes, whichever.
     pub fn pick(&mut self, node_count: usize) -> usize {
-        self.dice.below(node_count as u64) as usize
+        self.rng.below(node_count as u64) as usize
     }
 }

@@ -33,7 +33,7 @@ fn counts_of_fifty_nodes_equal_a_recount_through_kills_partitions_and_a_slow_sto
 #[test]
 fn counts_of_few_nodes_equal_a_recount_in_a_long_series() {
     let fresh = RandomState::new().build_hasher().finish() >> 16;
-    for seed in crate::seeds_asked_for().map_or_else(|| vec![0, 1, 2, 3, 4, fresh], Vec::from_iter) {
+    for seed in crate::requested_seeds().map_or_else(|| vec![0, 1, 2, 3, 4, fresh], Vec::from_iter) {
         println!("again: RAPPORT_SIM_SEEDS={seed}..{} ./tests/run --test sim counts_of_few", seed + 1);
         run_with_faults(seed, 4, 60);
     }
@@ -151,8 +151,8 @@ fn run_with_faults(seed: u64, nodes: usize, seconds: u64) -> usize {
             // With pauses, in which logs go idle.
             cluster.set_load((second % 20 < 15).then_some(if nodes > 10 { 600 } else { 100 }));
             let (kind, number, lasts) = {
-                let dice = &mut cluster.world.get().dice;
-                (dice.below(8), dice.below(nodes as u64) as usize, dice.within(1, 25))
+                let rng = &mut cluster.world.get().dice;
+                (rng.below(8), rng.below(nodes as u64) as usize, rng.within(1, 25))
             };
             let name = format!("n{number}");
             if kind < 4 && faults.len() < nodes / 2 && !faults.contains_key(&number) {
@@ -196,7 +196,7 @@ fn run_with_faults(seed: u64, nodes: usize, seconds: u64) -> usize {
     })
 }
 
-fn simulate<T>(seed: u64, nodes: usize, story: impl AsyncFnOnce(&mut Cluster) -> T) -> T {
+fn simulate<T>(seed: u64, nodes: usize, scenario: impl AsyncFnOnce(&mut Cluster) -> T) -> T {
     in_paused_time(LocalSet::new().run_until(async {
         let world = SharedWorld::new(seed);
         let (load, followed, follower) = Default::default();
@@ -206,7 +206,7 @@ fn simulate<T>(seed: u64, nodes: usize, story: impl AsyncFnOnce(&mut Cluster) ->
             Process::start("follower", &cluster.world, 0),
             Arc::clone(&cluster.followed),
         ));
-        story(&mut cluster).await
+        scenario(&mut cluster).await
     }))
 }
 
@@ -345,12 +345,12 @@ async fn take_turn(process: Arc<Process>) {
 }
 
 /// One pass over the logs that a node consumes. A count is stored under its position as version, and needs no other fence.
-async fn count(process: &Process, known: &mut BTreeMap<u32, Count>) -> Result<(), StoreError> {
+async fn count(process: &Process, cached: &mut BTreeMap<u32, Count>) -> Result<(), StoreError> {
     let mut logs = process.log().logs().await?;
     logs.retain(|log| log.consumer(process) == process.name);
-    known.retain(|number, _| logs.iter().any(|log| log.log == *number));
+    cached.retain(|number, _| logs.iter().any(|log| log.log == *number));
     for log in logs.into_iter().map(|log| log.log) {
-        let mut count = match known.remove(&log) {
+        let mut count = match cached.remove(&log) {
             Some(count) => count,
             None => process.request(move |world| world.counts.get(&log).copied().unwrap_or_default()).await?,
         };
@@ -367,7 +367,7 @@ async fn count(process: &Process, known: &mut BTreeMap<u32, Count>) -> Result<()
             };
             process.request(store).await?;
         }
-        known.insert(log, count);
+        cached.insert(log, count);
     }
     Ok(())
 }

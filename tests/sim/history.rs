@@ -4,7 +4,7 @@
 //! result. A promised contact is never lost, no cap is exceeded, and a customer's arm never changes.
 
 use crate::actors::{CONTACTS_MAX, remembered};
-use crate::callers::{Call, Known, Seen};
+use crate::callers::{Call, Observation, PriorKnowledge};
 use crate::store::{Key, Op};
 use cluster::{Epoch, ShardId};
 use std::collections::{BTreeMap, BTreeSet};
@@ -21,8 +21,8 @@ pub struct History {
 
 impl History {
     /// How much of a customer has been acknowledged: what an answer asked for now has to show.
-    pub fn known(&self, key: Key) -> Known {
-        Known {
+    pub fn prior_knowledge(&self, key: Key) -> PriorKnowledge {
+        PriorKnowledge {
             len: self.acknowledged.get(&key).map_or(0, Vec::len),
             contacts: self.promised.get(&key).cloned().unwrap_or_default(),
         }
@@ -34,7 +34,7 @@ impl History {
     }
 
     /// A process takes a shard over (I1).
-    pub fn taken_over(
+    pub fn record_takeover(
         &mut self,
         shard: ShardId,
         epoch: Epoch,
@@ -51,26 +51,31 @@ impl History {
     }
 
     /// Records and checks the customer state returned to a caller.
-    pub fn answered(&mut self, call: &Call, known: &Known, seen: Seen) -> Result<(), String> {
+    pub fn record_reply(
+        &mut self,
+        call: &Call,
+        prior: &PriorKnowledge,
+        observation: Observation,
+    ) -> Result<(), String> {
         let key = call.key;
-        self.contacts_seen(key, known, &seen)?;
-        self.arm_seen(key, seen.arm)?;
-        let (op, list) = (call.op.map(remembered), seen.list);
+        self.record_contacts(key, prior, &observation)?;
+        self.record_arm(key, observation.arm)?;
+        let (op, list) = (call.op.map(remembered), observation.list);
         if let Some(op) = op.filter(|op| !list.contains(op)) {
             return Err(format!(
                 "I2: {op:x} was acknowledged to customer {key} without being there: {list:x?}"
             ));
         }
         let distinct: BTreeSet<&Op> = list.iter().collect();
-        if distinct.len() < list.len() || seen.count != list.len() {
-            return Err(format!("I9: customer {key} has counted {} of {list:x?}", seen.count));
+        if distinct.len() < list.len() || observation.count != list.len() {
+            return Err(format!("I9: customer {key} has counted {} of {list:x?}", observation.count));
         }
         let acknowledged = self.acknowledged.entry(key).or_default();
-        let common = acknowledged.iter().zip(&list).take_while(|(one, other)| one == other).count();
-        if common < known.len {
+        let common = acknowledged.iter().zip(&list).take_while(|(left, right)| left == right).count();
+        if common < prior.len {
             return Err(format!(
                 "I2, I10: customer {key} shows {list:x?} to who asked after {:x?} were acknowledged",
-                &acknowledged[..known.len]
+                &acknowledged[..prior.len]
             ));
         }
         if common < acknowledged.len().min(list.len()) {
@@ -82,18 +87,23 @@ impl History {
         Ok(())
     }
 
-    fn contacts_seen(&mut self, key: Key, known: &Known, seen: &Seen) -> Result<(), String> {
-        if let Some(lost) = known.contacts.iter().find(|contact| !seen.contacts.contains(*contact)) {
+    fn record_contacts(
+        &mut self,
+        key: Key,
+        prior: &PriorKnowledge,
+        observation: &Observation,
+    ) -> Result<(), String> {
+        if let Some(lost) = prior.contacts.iter().find(|contact| !observation.contacts.contains(*contact)) {
             return Err(format!("I2: contact {lost} with customer {key} was promised and is gone"));
         }
-        if seen.contacts.len() > CONTACTS_MAX {
-            return Err(format!("I4: customer {key} has {:?}", seen.contacts));
+        if observation.contacts.len() > CONTACTS_MAX {
+            return Err(format!("I4: customer {key} has {:?}", observation.contacts));
         }
-        seen.contact.clone().map_or(Ok(()), |contact| self.sent(key, contact))
+        observation.contact.clone().map_or(Ok(()), |contact| self.record_sent(key, contact))
     }
 
     /// Records a contact that was sent, or promised to a caller.
-    pub fn sent(&mut self, key: Key, contact: String) -> Result<(), String> {
+    pub fn record_sent(&mut self, key: Key, contact: String) -> Result<(), String> {
         let promised = self.promised.entry(key).or_default();
         promised.insert(contact);
         match promised.len() > CONTACTS_MAX {
@@ -102,7 +112,7 @@ impl History {
         }
     }
 
-    fn arm_seen(&mut self, key: Key, arm: Option<String>) -> Result<(), String> {
+    fn record_arm(&mut self, key: Key, arm: Option<String>) -> Result<(), String> {
         let Some(arm) = arm else { return Ok(()) };
         let known = self.arms.entry(key).or_insert_with(|| arm.clone());
         if *known != arm { Err(format!("I8: customer {key} was {known} and is {arm}")) } else { Ok(()) }

@@ -5,10 +5,10 @@
 //! duplicate. Then the delayed write arrives, with the first owner's highest timestamp.
 
 use crate::actors::{Actors, CallOutcome, Clocks, Keeps, remembered};
-use crate::callers::{Call, Seen};
-use crate::scenario::Breaks;
-use crate::store::{REPLICAS, Replica, Wish};
-use crate::world::all_take_turns;
+use crate::callers::{Call, Observation};
+use crate::scenario::Defects;
+use crate::store::{REPLICAS, Replica, StoreRequest};
+use crate::world::run_pending_tasks;
 use actors::serving::options::Uptime;
 use cluster::{Epoch, Lease, NodeId, Placement, ShardCount, View};
 use playbook::Timestamp;
@@ -21,37 +21,37 @@ const TWICE: u64 = 1;
 const BETWEEN: u64 = 2;
 
 /// Whether the event that was acknowledged is there in the end.
-pub async fn survives(breaks: Breaks) -> bool {
+pub async fn survives(defects: Defects) -> bool {
     let mut replicas: [Replica; REPLICAS] = Default::default();
-    let first = owner(1, breaks);
+    let first = owner(1, defects);
     first.call(call(Some(TWICE)), Epoch(0));
     answer_one(&first, &mut replicas, &ALL).await;
     // The save reaches one replica and is not acknowledged.
-    let (doubtful, write) = wished(&first).await;
-    reach(&mut replicas[0], &write);
-    first.store.timed_out(doubtful);
-    all_take_turns().await;
+    let (doubtful, write) = next_store_request(&first).await;
+    apply_to(&mut replicas[0], &write);
+    first.store.on_timeout(doubtful);
+    run_pending_tasks().await;
     assert!(matches!(first.take_outcomes()[..], [CallOutcome::Again(_)]));
 
     first.call(call(Some(BETWEEN)), Epoch(0));
     answer_one(&first, &mut replicas, &[1, 2]).await;
-    let (_, late) = wished(&first).await;
+    let (_, late) = next_store_request(&first).await;
 
-    let second = owner(2, breaks);
-    assert!(asked(&second, &mut replicas, Some(TWICE)).await.list.contains(&remembered(TWICE)));
-    replicas.iter_mut().for_each(|replica| reach(replica, &late));
-    asked(&owner(3, breaks), &mut replicas, None).await.list.contains(&remembered(TWICE))
+    let second = owner(2, defects);
+    assert!(complete_call(&second, &mut replicas, Some(TWICE)).await.list.contains(&remembered(TWICE)));
+    replicas.iter_mut().for_each(|replica| apply_to(replica, &late));
+    complete_call(&owner(3, defects), &mut replicas, None).await.list.contains(&remembered(TWICE))
 }
 
 /// An owner of all shards under an epoch.
-fn owner(epoch: u64, breaks: Breaks) -> Actors {
+fn owner(epoch: u64, defects: Defects) -> Actors {
     let node = NodeId::new("n0").expect("a name");
     let placement = Placement::single_owner(&node, Epoch(epoch), ShardCount::new(4).expect("a power of two"));
     let clocks = Clocks { uptime: Uptime::new(|| 0), wall: Arc::new(|| Timestamp::from_ms(0)) };
     Actors::start(
         View::standalone(node, placement),
         Arc::new(Lease::never_expiring()),
-        breaks,
+        defects,
         clocks,
         Keeps::Nobody,
     )
@@ -62,10 +62,10 @@ fn call(op: Option<u64>) -> Call {
 }
 
 /// Asks an owner while every replica answers.
-async fn asked(owner: &Actors, replicas: &mut [Replica; REPLICAS], op: Option<u64>) -> Seen {
+async fn complete_call(owner: &Actors, replicas: &mut [Replica; REPLICAS], op: Option<u64>) -> Observation {
     owner.call(call(op), Epoch(0));
     loop {
-        all_take_turns().await;
+        run_pending_tasks().await;
         match owner.take_outcomes().pop() {
             Some(CallOutcome::Done(_, seen)) => return seen,
             Some(_) => panic!("it owns everything, and the store answers"),
@@ -75,30 +75,30 @@ async fn asked(owner: &Actors, replicas: &mut [Replica; REPLICAS], op: Option<u6
 }
 
 /// The one thing that an owner wants of the store.
-async fn wished(owner: &Actors) -> (u64, Wish) {
-    all_take_turns().await;
-    let mut wishes = owner.store.take_wishes();
+async fn next_store_request(owner: &Actors) -> (u64, StoreRequest) {
+    run_pending_tasks().await;
+    let mut wishes = owner.store.take_requests();
     assert_eq!(wishes.len(), 1, "{wishes:?}");
     wishes.remove(0)
 }
 
 /// Lets some replicas answer it.
 async fn answer_one(owner: &Actors, replicas: &mut [Replica; REPLICAS], by: &[usize]) {
-    let (request, wish) = wished(owner).await;
+    let (request, wish) = next_store_request(owner).await;
     for replica in by {
         match &wish {
-            Wish::Read(key) => owner.store.found(request, replicas[*replica].read(*key)),
-            Wish::Write(..) => {
-                reach(&mut replicas[*replica], &wish);
-                owner.store.stored(request);
+            StoreRequest::Read(key) => owner.store.on_read(request, replicas[*replica].read(*key)),
+            StoreRequest::Write(..) => {
+                apply_to(&mut replicas[*replica], &wish);
+                owner.store.on_written(request);
             }
         }
     }
 }
 
-fn reach(replica: &mut Replica, wish: &Wish) {
-    match wish {
-        Wish::Write(key, cell) => replica.write(*key, cell.clone()),
-        Wish::Read(_) => panic!("it reads"),
+fn apply_to(replica: &mut Replica, store_request: &StoreRequest) {
+    match store_request {
+        StoreRequest::Write(key, cell) => replica.write(*key, cell.clone()),
+        StoreRequest::Read(_) => panic!("it reads"),
     }
 }

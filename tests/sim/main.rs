@@ -28,7 +28,7 @@ mod history;
 mod late_write;
 mod fact_log;
 
-use scenario::{Breaks, Scenario};
+use scenario::{Defects, Scenario};
 use std::hash::{BuildHasher, Hasher, RandomState};
 use world::{Death, Report, drain, failover, in_paused_time, run};
 
@@ -53,31 +53,31 @@ const STRAGGLING: &str = "RAPPORT_SIM_STRAGGLING";
 const REJOINING: &str = "RAPPORT_SIM_REJOINING";
 
 /// The run that a seed names under these variables.
-fn scenario_asked_for(seed: u64) -> Scenario {
+fn requested_scenario(seed: u64) -> Scenario {
     match [STRAGGLING, REJOINING].map(|name| std::env::var_os(name).is_some()) {
-        [true, _] => Scenario::of_stragglers(seed),
-        [_, true] => Scenario::of_rejoins(seed),
-        _ => Scenario::of(seed),
+        [true, _] => Scenario::with_stragglers(seed),
+        [_, true] => Scenario::with_rejoins(seed),
+        _ => Scenario::from_seed(seed),
     }
 }
 
 fn check(seed: u64) -> Report {
-    repeatable(&Scenario::of(seed), "")
+    repeatable(&Scenario::from_seed(seed), "")
 }
 
 fn check_rejoining(seeds: std::ops::Range<u64>) {
-    let reports = seeds.map(|seed| repeatable(&Scenario::of_rejoins(seed), &format!("{REJOINING}=1 ")));
+    let reports = seeds.map(|seed| repeatable(&Scenario::with_rejoins(seed), &format!("{REJOINING}=1 ")));
     assert!(reports.map(|report| report.wiped).sum::<u64>() > 0, "no disk was lost");
 }
 
 fn check_straggling(seed: u64) -> Report {
-    repeatable(&Scenario::of_stragglers(seed), &format!("{STRAGGLING}=1 "))
+    repeatable(&Scenario::with_stragglers(seed), &format!("{STRAGGLING}=1 "))
 }
 
 /// Runs it, and says how to see a failure again.
 fn repeatable(scenario: &Scenario, with: &str) -> Report {
     let seed = scenario.seed;
-    run(scenario, Breaks::default()).unwrap_or_else(|violation| {
+    run(scenario, Defects::default()).unwrap_or_else(|violation| {
         panic!(
             "seed {seed}: {violation}\n  again: {with}RAPPORT_SIM_SEED={seed} ./tests/run --test sim one_seed --nocapture"
         )
@@ -124,7 +124,7 @@ fn nothing_acknowledged_is_lost_under_fresh_seeds() {
 }
 
 /// `RAPPORT_SIM_SEEDS=FROM..TO`: as many as one likes.
-fn seeds_asked_for() -> Option<std::ops::Range<u64>> {
+fn requested_seeds() -> Option<std::ops::Range<u64>> {
     let range = std::env::var("RAPPORT_SIM_SEEDS").ok()?;
     let (from, to) = range.split_once("..").expect("FROM..TO");
     let number = |text: &str| text.parse::<u64>().expect("FROM..TO are whole numbers");
@@ -134,10 +134,12 @@ fn seeds_asked_for() -> Option<std::ops::Range<u64>> {
 #[test]
 #[ignore = "needs RAPPORT_SIM_SEEDS"]
 fn many_seeds() {
-    let seeds = seeds_asked_for().expect("RAPPORT_SIM_SEEDS is set");
+    let seeds = requested_seeds().expect("RAPPORT_SIM_SEEDS is set");
     let failed: Vec<String> = seeds
         .filter_map(|seed| {
-            run(&scenario_asked_for(seed), Breaks::default()).err().map(|why| format!("seed {seed}: {why}"))
+            run(&requested_scenario(seed), Defects::default())
+                .err()
+                .map(|error| format!("seed {seed}: {error}"))
         })
         .collect();
     assert!(failed.is_empty(), "{}", failed.join("\n"));
@@ -148,9 +150,9 @@ fn many_seeds() {
 fn one_seed() {
     let seed = std::env::var("RAPPORT_SIM_SEED").expect("RAPPORT_SIM_SEED is set");
     let seed = seed.parse().expect("RAPPORT_SIM_SEED is a whole number");
-    let scenario = scenario_asked_for(seed);
+    let scenario = requested_scenario(seed);
     println!("{scenario:#?}");
-    println!("{:?}", run(&scenario, Breaks::default()).unwrap_or_else(|violation| panic!("{violation}")));
+    println!("{:?}", run(&scenario, Defects::default()).unwrap_or_else(|violation| panic!("{violation}")));
 }
 
 #[test]
@@ -163,7 +165,7 @@ fn a_seed_repeats_to_the_last_message() {
 #[test]
 #[ignore = "needs --long"]
 fn fifty_nodes_join_share_lose_some_and_serve() {
-    let report = run(&Scenario::fifty(), Breaks::default())
+    let report = run(&Scenario::fifty(), Defects::default())
         .unwrap_or_else(|violation| panic!("fifty nodes: {violation}"));
     assert!(report.members_max == 50 && report.lost >= 3 && report.acknowledged > 500, "{report:?}");
 }
@@ -174,7 +176,8 @@ fn with_default_timings_a_dead_node_is_replaced_within_four_seconds_and_a_handov
     let (mut times_ms, mut pauses_us) = (Vec::new(), Vec::new());
     for seed in 0..FAILOVERS {
         let whose = if seed % 2 == 0 { Death::OfTheLeader } else { Death::OfAnother };
-        let timed = failover(&Scenario::calm(seed), whose).unwrap_or_else(|why| panic!("seed {seed}: {why}"));
+        let timed =
+            failover(&Scenario::calm(seed), whose).unwrap_or_else(|error| panic!("seed {seed}: {error}"));
         times_ms.push(timed.failover_ms);
         pauses_us.extend(timed.pauses_us);
     }
@@ -191,7 +194,7 @@ fn with_default_timings_a_dead_node_is_replaced_within_four_seconds_and_a_handov
 #[test]
 #[ignore = "needs --long"]
 fn a_node_of_many_shards_is_drained_in_seconds_and_few_steps() {
-    let drained = drain(&Scenario::many_shards()).unwrap_or_else(|why| panic!("{why}"));
+    let drained = drain(&Scenario::many_shards()).unwrap_or_else(|error| panic!("{error}"));
     println!("{drained:?}");
     assert!(drained.shards > 5_000, "{drained:?}");
     let batches = drained.shards as u64 / 64 + 1;
@@ -199,64 +202,72 @@ fn a_node_of_many_shards_is_drained_in_seconds_and_few_steps() {
 }
 
 /// Each rule of fencing, left out: the simulator has to notice.
-fn noticed(breaks: Breaks, seeds: std::ops::Range<u64>, scenario: fn(u64) -> Scenario) {
-    let seeds = seeds_asked_for().unwrap_or(seeds);
+fn assert_detected(defects: Defects, seeds: std::ops::Range<u64>, scenario: fn(u64) -> Scenario) {
+    let seeds = requested_seeds().unwrap_or(seeds);
     for seed in seeds.clone() {
-        if let Err(violation) = run(&scenario(seed), breaks) {
+        if let Err(violation) = run(&scenario(seed), defects) {
             println!("seed {seed}: {violation}");
             return;
         }
     }
-    panic!("{breaks:?} was not noticed in seeds {seeds:?}");
+    panic!("{defects:?} was not noticed in seeds {seeds:?}");
 }
 
 #[test]
 #[ignore = "needs --long"]
-fn a_reply_without_a_look_at_the_lease_is_noticed() {
-    noticed(Breaks { no_lease_check: true, ..Breaks::default() }, 0..NOTICED_WITHIN, Scenario::of);
+fn reply_without_a_lease_check_is_detected() {
+    assert_detected(
+        Defects { no_lease_check: true, ..Defects::default() },
+        0..NOTICED_WITHIN,
+        Scenario::from_seed,
+    );
 }
 
 #[test]
 #[ignore = "needs --long"]
-fn a_message_that_leaves_without_a_look_at_the_lease_is_noticed() {
-    let breaks = Breaks { no_lease_check_of_messages: true, ..Breaks::default() };
-    noticed(breaks, 0..NOTICED_WITHIN, Scenario::of);
+fn dispatch_without_a_lease_check_is_detected() {
+    let breaks = Defects { no_lease_check_of_messages: true, ..Defects::default() };
+    assert_detected(breaks, 0..NOTICED_WITHIN, Scenario::from_seed);
 }
 
 #[test]
 #[ignore = "needs --long"]
 fn a_leader_that_does_not_wait_for_leases_is_noticed() {
-    let mut breaks = Breaks::default();
+    let mut breaks = Defects::default();
     breaks.flaws.no_wait_for_leases = true;
-    noticed(breaks, 0..NOTICED_WITHIN, Scenario::of);
+    assert_detected(breaks, 0..NOTICED_WITHIN, Scenario::from_seed);
 }
 
 #[test]
 #[ignore = "needs --long"]
 fn a_new_leader_that_does_not_wait_is_noticed() {
-    let mut breaks = Breaks::default();
+    let mut breaks = Defects::default();
     breaks.flaws.no_wait_after_election = true;
-    noticed(breaks, NARROW, Scenario::of);
+    assert_detected(breaks, NARROW, Scenario::from_seed);
 }
 
 #[test]
 #[ignore = "needs --long"]
 fn leases_granted_without_asking_a_majority_are_noticed() {
-    let mut breaks = Breaks::default();
+    let mut breaks = Defects::default();
     breaks.flaws.grants_without_majority = true;
-    noticed(breaks, NARROW, Scenario::of);
+    assert_detected(breaks, NARROW, Scenario::from_seed);
 }
 
 /// So much has to come together that hardly a seed meets it, so it is brought about.
 #[test]
 fn a_first_touch_without_a_write_back_is_noticed() {
     let survives = |breaks| in_paused_time(late_write::survives(breaks));
-    assert!(survives(Breaks::default()));
-    assert!(!survives(Breaks { no_write_back: true, ..Breaks::default() }));
+    assert!(survives(Defects::default()));
+    assert!(!survives(Defects { no_write_back: true, ..Defects::default() }));
 }
 
 #[test]
 #[ignore = "needs --long"]
-fn marks_made_of_the_wall_clock_are_noticed() {
-    noticed(Breaks { marks_by_clock: true, ..Breaks::default() }, 0..NOTICED_WITHIN, Scenario::of);
+fn wall_clock_write_timestamps_are_detected() {
+    assert_detected(
+        Defects { marks_by_clock: true, ..Defects::default() },
+        0..NOTICED_WITHIN,
+        Scenario::from_seed,
+    );
 }

@@ -2,7 +2,7 @@
 
 use crate::actors::{Actors, Clocks, Keeps};
 use crate::disk::SimDisk;
-use crate::scenario::{Breaks, MS, Scenario};
+use crate::scenario::{Defects, MS, Scenario};
 use actors::serving::options::Uptime;
 use cluster::driver::Driver;
 use cluster::handoff::changes;
@@ -35,7 +35,7 @@ impl Clock {
     }
 
     /// How long so many of its milliseconds truly take, microseconds.
-    pub fn truly_us(&self, ms: u64) -> u64 {
+    pub fn to_true_us(&self, ms: u64) -> u64 {
         ms * 1_000 * MS / self.rate
     }
 }
@@ -65,13 +65,13 @@ pub struct Process {
 }
 
 impl Node {
-    pub fn new(number: usize, scenario: &Scenario, dice: &mut Rng) -> Node {
+    pub fn new(number: usize, scenario: &Scenario, rng: &mut Rng) -> Node {
         let drift = scenario.drift_per_mille;
-        let rate = if drift == 0 { 1_000 } else { dice.within(1_000 - drift, 1_000 + drift) };
+        let rate = if drift == 0 { 1_000 } else { rng.within(1_000 - drift, 1_000 + drift) };
         Node {
             name: NodeId::new(&format!("n{number}")).unwrap(),
             disk: SimDisk::default(),
-            clock: Clock { rate, wall_ahead_ms: 1_000_000 + dice.below(4_000), began_us: 0 },
+            clock: Clock { rate, wall_ahead_ms: 1_000_000 + rng.below(4_000), began_us: 0 },
             process: None,
             starts: 0,
             disks: 1,
@@ -86,7 +86,7 @@ impl Node {
         &mut self,
         number: usize,
         scenario: &Scenario,
-        breaks: Breaks,
+        breaks: Defects,
         keeps: Keeps,
         time: &Arc<AtomicU64>,
     ) {
@@ -150,9 +150,9 @@ impl Process {
             return Vec::new();
         }
         let now = Arc::clone(&self.view.state.placement);
-        let told = changes(self.seen.as_deref(), &now, me);
+        let ownership_changes = changes(self.seen.as_deref(), &now, me);
         self.seen = Some(now);
-        told
+        ownership_changes
     }
 
     /// Why the process was not let in, if so: its operator would see it exit.

@@ -53,7 +53,7 @@ pub enum Faults {
 
 /// Rules left out on purpose.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Breaks {
+pub struct Defects {
     /// Of the members' own code.
     pub flaws: DisabledSafetyRules,
     /// Replies leave without a look at the lease.
@@ -68,39 +68,39 @@ pub struct Breaks {
 
 impl Scenario {
     /// The run that a seed names.
-    pub fn of(seed: u64) -> Scenario {
-        let mut dice = Rng::of(seed ^ 0x5ca1_ab1e);
-        let tick_ms = dice.within(20, 50);
-        let renew_ms = dice.within(150, 300);
-        let lease_ms = renew_ms * dice.within(3, 5);
-        let delay_max_ms = dice.within(2, 40);
-        let election_ms = (lease_ms * dice.within(20, 70) / 100).max(4 * delay_max_ms);
+    pub fn from_seed(seed: u64) -> Scenario {
+        let mut rng = Rng::from_seed(seed ^ 0x5ca1_ab1e);
+        let tick_ms = rng.within(20, 50);
+        let renew_ms = rng.within(150, 300);
+        let lease_ms = renew_ms * rng.within(3, 5);
+        let delay_max_ms = rng.within(2, 40);
+        let election_ms = (lease_ms * rng.within(20, 70) / 100).max(4 * delay_max_ms);
         let election_ticks = (election_ms / tick_ms).max(5) as usize;
-        let calm = dice.percent(30);
+        let calm = rng.percent(30);
         Scenario {
             seed,
-            node_count: dice.within(3, 6) as usize,
-            shard_count: 1 << dice.within(2, 4),
+            node_count: rng.within(3, 6) as usize,
+            shard_count: 1 << rng.within(2, 4),
             timings: Timings {
                 tick_ms,
                 election_ticks,
                 lease_ms,
                 margin_ms: lease_ms / 10,
                 renew_ms,
-                retry_ms: dice.within(50, 200),
+                retry_ms: rng.within(50, 200),
                 request_timeout_ms: 3_000,
             },
-            caller_count: dice.within(3, 8) as usize,
-            key_count: dice.within(4, 12),
-            faults_end_ms: dice.within(8_000, 14_000),
-            fault_every_ms: dice.within(500, 1_500),
-            drift_per_mille: dice.below(40),
-            loss_percent: if calm { 0 } else { dice.below(6) },
-            double_percent: dice.below(6),
+            caller_count: rng.within(3, 8) as usize,
+            key_count: rng.within(4, 12),
+            faults_end_ms: rng.within(8_000, 14_000),
+            fault_every_ms: rng.within(500, 1_500),
+            drift_per_mille: rng.below(40),
+            loss_percent: if calm { 0 } else { rng.below(6) },
+            double_percent: rng.below(6),
             delay_max_ms,
-            straggler_percent: dice.below(12),
-            straggler_max_ms: dice.within(100, 4_000),
-            passivated_percent: dice.below(60),
+            straggler_percent: rng.below(12),
+            straggler_max_ms: rng.within(100, 4_000),
+            passivated_percent: rng.below(60),
             handovers_max: 6,
             faults: Faults::All,
             zones: &[""],
@@ -109,16 +109,16 @@ impl Scenario {
     }
 
     /// The run that a seed names, over a store whose replicas seldom agree: many messages take long.
-    pub fn of_stragglers(seed: u64) -> Scenario {
-        Scenario { straggler_percent: 30, passivated_percent: 60, ..Scenario::of(seed) }
+    pub fn with_stragglers(seed: u64) -> Scenario {
+        Scenario { straggler_percent: 30, passivated_percent: 60, ..Scenario::from_seed(seed) }
     }
 
     /// The run that a seed names, with uneven zones and nodes that rejoin by themselves.
-    pub fn of_rejoins(seed: u64) -> Scenario {
+    pub fn with_rejoins(seed: u64) -> Scenario {
         Scenario {
             zones: &["a/1", "a/2", "b/3", "c/4", "a/1", "b/5"],
             auto_rejoin: true,
-            ..Scenario::of(seed)
+            ..Scenario::from_seed(seed)
         }
     }
 

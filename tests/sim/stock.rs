@@ -3,7 +3,7 @@
 //! The counter is one for the whole world. A request reaches it, and the answer the node, by a round trip to the replicas each, so
 //! both can be late or lost.
 
-use crate::scenario::{Breaks, Faults, Scenario};
+use crate::scenario::{Defects, Faults, Scenario};
 use crate::store::Client;
 use crate::world::{Report, in_paused_time, run};
 use async_trait::async_trait;
@@ -69,7 +69,7 @@ fn sell(scenario: &Scenario, units: u64) -> (Report, u64) {
     in_paused_time(counter.lease_total(sold_before)).unwrap();
     STOCK.set(Some((Arc::new(playbook), Arc::clone(&counter))));
     let report =
-        run(scenario, Breaks::default()).unwrap_or_else(|why| panic!("seed {}: {why}", scenario.seed));
+        run(scenario, Defects::default()).unwrap_or_else(|error| panic!("seed {}: {error}", scenario.seed));
     STOCK.set(None);
     let granted = in_paused_time(counter.granted_total("stock@")).unwrap() - (LIMIT - units);
     println!("seed {}: {} contacts, {granted} of {units} units granted", scenario.seed, report.contacts);
@@ -79,7 +79,7 @@ fn sell(scenario: &Scenario, units: u64) -> (Report, u64) {
 
 #[test]
 fn no_stock_is_oversold_whatever_fails() {
-    let sell = |seed| sell(&Scenario { caller_count: 8, key_count: 24, ..Scenario::of(seed) }, 16);
+    let sell = |seed| sell(&Scenario { caller_count: 8, key_count: 24, ..Scenario::from_seed(seed) }, 16);
     let runs: Vec<(Report, u64)> = (0..4).map(sell).collect();
     let sold: u64 = runs.iter().map(|(report, _)| report.contacts).sum();
     assert!(sold >= 24 && runs.iter().any(|(_, granted)| *granted == 16), "too little was sold to tell");

@@ -5,7 +5,7 @@
 //! Writes are ordered as in `storage::scylla`: by epoch, then by a sequence number that grows with every write attempt of the
 //! process. Other rows, evidence, facts and timers are omitted, since they do not affect replies here.
 
-use crate::scenario::Breaks;
+use crate::scenario::Defects;
 use async_trait::async_trait;
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
@@ -56,14 +56,14 @@ impl Replica {
 
 /// What a process asks of all replicas.
 #[derive(Clone, Debug)]
-pub enum Wish {
+pub enum StoreRequest {
     Read(Key),
     Write(Key, Cell),
 }
 
 /// A process's client.
 pub struct Client {
-    breaks: Breaks,
+    breaks: Defects,
     /// The node's wall clock, milliseconds.
     wall_ms: Box<dyn Fn() -> u64 + Send + Sync>,
     state: Mutex<State>,
@@ -75,18 +75,18 @@ pub struct Client {
 struct State {
     sequences: BTreeMap<Key, u64>,
     request: u64,
-    wishes: Vec<(u64, Wish)>,
+    wishes: Vec<(u64, StoreRequest)>,
     waiting: BTreeMap<u64, Waiting>,
 }
 
 struct Waiting {
     found: Vec<Cell>,
     stored: usize,
-    answer: oneshot::Sender<Answer>,
+    answer: oneshot::Sender<StoreReply>,
 }
 
 #[derive(Debug)]
-enum Answer {
+enum StoreReply {
     /// The newest value, and whether all responding replicas have it.
     Found(Cell, bool),
     Stored,
@@ -94,17 +94,22 @@ enum Answer {
 }
 
 impl Client {
-    pub fn new(breaks: Breaks, wall_ms: impl Fn() -> u64 + Send + Sync + 'static) -> Client {
-        Client { breaks, wall_ms: Box::new(wall_ms), state: Mutex::default(), records: Memory::new() }
+    pub fn new(defects: Defects, wall_ms: impl Fn() -> u64 + Send + Sync + 'static) -> Client {
+        Client {
+            breaks: defects,
+            wall_ms: Box::new(wall_ms),
+            state: Mutex::default(),
+            records: Memory::new(),
+        }
     }
 
     /// What was wished for since the last time, with its number.
-    pub fn take_wishes(&self) -> Vec<(u64, Wish)> {
+    pub fn take_requests(&self) -> Vec<(u64, StoreRequest)> {
         std::mem::take(&mut self.state.lock().unwrap().wishes)
     }
 
     /// A replica answered a read.
-    pub fn found(&self, request: u64, cell: Cell) {
+    pub fn on_read(&self, request: u64, cell: Cell) {
         let mut state = self.state.lock().unwrap();
         let Some(waiting) = state.waiting.get_mut(&request) else { return };
         waiting.found.push(cell);
@@ -112,34 +117,34 @@ impl Client {
             let waiting = state.waiting.remove(&request).expect("it waits");
             let latest = waiting.found.iter().max_by_key(|cell| cell.mark).expect("a quorum answered");
             let agree = waiting.found.iter().all(|cell| cell.mark == latest.mark);
-            drop(waiting.answer.send(Answer::Found(latest.clone(), agree)));
+            drop(waiting.answer.send(StoreReply::Found(latest.clone(), agree)));
         }
     }
 
     /// A replica acknowledged a write.
-    pub fn stored(&self, request: u64) {
+    pub fn on_written(&self, request: u64) {
         let mut state = self.state.lock().unwrap();
         let Some(waiting) = state.waiting.get_mut(&request) else { return };
         waiting.stored += 1;
         if waiting.stored == QUORUM {
-            drop(state.waiting.remove(&request).expect("it waits").answer.send(Answer::Stored));
+            drop(state.waiting.remove(&request).expect("it waits").answer.send(StoreReply::Stored));
         }
     }
 
     /// The replicas did not answer in time.
-    pub fn timed_out(&self, request: u64) {
+    pub fn on_timeout(&self, request: u64) {
         if let Some(waiting) = self.state.lock().unwrap().waiting.remove(&request) {
-            drop(waiting.answer.send(Answer::TimedOut));
+            drop(waiting.answer.send(StoreReply::TimedOut));
         }
     }
 
-    async fn wish(&self, wish: Wish) -> Answer {
+    async fn submit(&self, store_request: StoreRequest) -> StoreReply {
         let answered = {
             let mut state = self.state.lock().unwrap();
             state.request += 1;
             let (number, (answer, answered)) = (state.request, oneshot::channel());
             state.waiting.insert(number, Waiting { found: Vec::new(), stored: 0, answer });
-            state.wishes.push((number, wish));
+            state.wishes.push((number, store_request));
             answered
         };
         match answered.await {
@@ -151,13 +156,16 @@ impl Client {
 
     /// Whether a quorum answers in time.
     pub async fn round_trip(&self) -> bool {
-        matches!(self.wish(Wish::Read(0)).await, Answer::Found(..))
+        matches!(self.submit(StoreRequest::Read(0)).await, StoreReply::Found(..))
     }
 
     async fn read(&self, key: Key) -> Result<Option<StoredCustomer>, StoreError> {
         let no_quorum = || StoreError::Unavailable("no quorum".to_owned());
-        let Answer::Found(cell, agree) = self.wish(Wish::Read(key)).await else { return Err(no_quorum()) };
-        if !agree && !matches!(self.wish(Wish::Write(key, cell.clone())).await, Answer::Stored) {
+        let StoreReply::Found(cell, agree) = self.submit(StoreRequest::Read(key)).await else {
+            return Err(no_quorum());
+        };
+        if !agree && !matches!(self.submit(StoreRequest::Write(key, cell.clone())).await, StoreReply::Stored)
+        {
             return Err(no_quorum());
         }
         let mut state = self.state.lock().unwrap();
@@ -182,8 +190,8 @@ impl Client {
         };
         let first = if self.breaks.marks_by_clock { (self.wall_ms)() } else { fence.0 };
         let cell = Cell { mark: (first, sequence), fence: fence.0, revision, snapshot };
-        match self.wish(Wish::Write(key, cell)).await {
-            Answer::Stored => Ok(()),
+        match self.submit(StoreRequest::Write(key, cell)).await {
+            StoreReply::Stored => Ok(()),
             _ => Err(StoreError::MaybeApplied("no quorum".to_owned())),
         }
     }

@@ -7,8 +7,8 @@ use crate::actors::{CallOutcome, Keeps, hash_of};
 use crate::callers::{Call, Caller, Reply};
 use crate::history::History;
 use crate::node::Node;
-use crate::scenario::{Breaks, MS, Scenario};
-use crate::store::{Cell, QUORUM, REPLICAS, Replica, Wish};
+use crate::scenario::{Defects, MS, Scenario};
+use crate::store::{Cell, QUORUM, REPLICAS, Replica, StoreRequest};
 use cluster::membership::Phase;
 use cluster::{Epoch, OwnershipChange, Route};
 use faults::Fault;
@@ -82,19 +82,19 @@ enum Event {
     Process {
         node: usize,
         start: u64,
-        what: What,
+        what: ProcessEvent,
     },
     /// To whatever process runs there.
     Message {
         node: usize,
-        what: What,
+        what: ProcessEvent,
     },
     Replica {
         replica: usize,
         node: usize,
         start: u64,
         request: u64,
-        what: Wish,
+        what: StoreRequest,
     },
     Caller {
         caller: usize,
@@ -107,7 +107,7 @@ enum Event {
 }
 
 #[derive(Debug)]
-enum What {
+enum ProcessEvent {
     Tick,
     Peer(Vec<u8>),
     Call(Call),
@@ -126,8 +126,8 @@ enum CallerEvent {
 
 pub struct World<'a> {
     scenario: &'a Scenario,
-    breaks: Breaks,
-    dice: Rng,
+    breaks: Defects,
+    rng: Rng,
     now_us: u64,
     /// The same, for clocks inside processes.
     time: Arc<AtomicU64>,
@@ -147,14 +147,14 @@ pub struct World<'a> {
 }
 
 /// Runs a scenario to its end.
-pub fn run(scenario: &Scenario, breaks: Breaks) -> Result<Report, String> {
+pub fn run(scenario: &Scenario, defects: Defects) -> Result<Report, String> {
     in_paused_time(async {
-        let mut world = World::new(scenario, breaks);
+        let mut world = World::new(scenario, defects);
         let ends_us = (scenario.faults_end_ms + HEALED_WITHIN_MS) * MS;
         while world.healed < world.callers.len() {
             world.step().await?;
             if world.now_us > ends_us {
-                return Err(world.not_healed());
+                return Err(world.describe_unhealed());
             }
         }
         world.report.lost = world.lost.len() as u64;
@@ -194,8 +194,8 @@ pub struct Timed {
 /// What was violated, or that nothing came of it.
 pub fn failover(scenario: &Scenario, death: Death) -> Result<Timed, String> {
     in_paused_time(async {
-        let mut world = World::new(scenario, Breaks::default());
-        let settled_us = world.dice.within(9_000, 11_000) * MS;
+        let mut world = World::new(scenario, Defects::default());
+        let settled_us = world.rng.within(9_000, 11_000) * MS;
         while world.now_us < settled_us {
             world.step().await?;
         }
@@ -204,7 +204,7 @@ pub fn failover(scenario: &Scenario, death: Death) -> Result<Timed, String> {
         let died_us = world.now_us;
         while !world.all_served() {
             if world.now_us > died_us + HEALED_WITHIN_MS * MS {
-                return Err(world.not_healed());
+                return Err(world.describe_unhealed());
             }
             world.step().await?;
         }
@@ -227,7 +227,7 @@ pub struct Drained {
 /// What was violated, or that it did not come to an end.
 pub fn drain(scenario: &Scenario) -> Result<Drained, String> {
     in_paused_time(async {
-        let mut world = World::new(scenario, Breaks::default());
+        let mut world = World::new(scenario, Defects::default());
         let settled = |world: &World| {
             let owns = |node: &Node| {
                 let even = scenario.shard_count as usize / scenario.node_count;
@@ -242,26 +242,31 @@ pub fn drain(scenario: &Scenario) -> Result<Drained, String> {
         while !settled(&world) {
             world.step().await?;
             if world.now_us > patience_us {
-                return Err(world.not_healed());
+                return Err(world.describe_unhealed());
             }
         }
         let leader = world.leader().ok_or("nobody leads")?;
         let leaves = (leader + 1) % scenario.node_count;
-        let applied = |world: &World| world.nodes[leader].process.as_ref().map_or(0, |one| one.view.applied);
+        let applied =
+            |world: &World| world.nodes[leader].process.as_ref().map_or(0, |process| process.view.applied);
         let owned = |world: &World| {
             let process = world.nodes[leader].process.as_ref();
-            process.map_or(0, |one| one.view.state.placement.count_owned_by(&world.nodes[leaves].name))
+            process
+                .map_or(0, |process| process.view.state.placement.count_owned_by(&world.nodes[leaves].name))
         };
         let (began_us, before, shards) = (world.now_us, applied(&world), owned(&world));
         let name = world.nodes[leaves].name.clone();
         world.after(
             0,
-            Event::Message { node: leader, what: What::Ask(cluster::OperatorRequest::Drain { node: name }) },
+            Event::Message {
+                node: leader,
+                what: ProcessEvent::Ask(cluster::OperatorRequest::Drain { node: name }),
+            },
         );
         while owned(&world) > 0 {
             world.step().await?;
             if world.now_us > began_us + patience_us {
-                return Err(world.not_healed());
+                return Err(world.describe_unhealed());
             }
         }
         let took_ms = (world.now_us - began_us) / MS;
@@ -285,7 +290,9 @@ impl<'a> World<'a> {
 
     /// Who leads, as it believes itself.
     fn leader(&self) -> Option<usize> {
-        self.nodes.iter().position(|node| node.process.as_ref().is_some_and(|one| one.driver.is_leader()))
+        self.nodes
+            .iter()
+            .position(|node| node.process.as_ref().is_some_and(|process| process.driver.is_leader()))
     }
 
     /// Lets the next thing happen, at its moment.
@@ -300,19 +307,19 @@ impl<'a> World<'a> {
         if passed_ms > 0 {
             tokio::time::advance(Duration::from_millis(passed_ms)).await;
         }
-        self.happen(event).await.map_err(|violation| format!("at {} ms: {violation}", at_us / MS))
+        self.handle_event(event).await.map_err(|violation| format!("at {} ms: {violation}", at_us / MS))
     }
 
-    fn new(scenario: &'a Scenario, breaks: Breaks) -> World<'a> {
-        let mut dice = Rng::of(scenario.seed);
+    fn new(scenario: &'a Scenario, defects: Defects) -> World<'a> {
+        let mut rng = Rng::from_seed(scenario.seed);
         let nodes: Vec<Node> =
-            (0..scenario.node_count).map(|number| Node::new(number, scenario, &mut dice)).collect();
+            (0..scenario.node_count).map(|number| Node::new(number, scenario, &mut rng)).collect();
         let callers =
             (0..scenario.caller_count).map(|n| Caller::new(n, scenario.seed, scenario.key_count)).collect();
         let mut world = World {
             scenario,
-            breaks,
-            dice,
+            breaks: defects,
+            rng,
             now_us: 0,
             time: Arc::default(),
             events: BTreeMap::new(),
@@ -350,13 +357,13 @@ impl<'a> World<'a> {
 
     fn start(&mut self, node: usize) {
         self.backlogs[node].clear();
-        let keeps = match self.dice.percent(self.scenario.passivated_percent) {
+        let keeps = match self.rng.percent(self.scenario.passivated_percent) {
             true => Keeps::Nobody,
             false => Keeps::Everybody,
         };
         self.nodes[node].start(node, self.scenario, self.breaks, keeps, &self.time);
         let start = self.nodes[node].starts;
-        self.after(0, Event::Process { node, start, what: What::Tick });
+        self.after(0, Event::Process { node, start, what: ProcessEvent::Tick });
     }
 
     fn crash(&mut self, node: usize) {
@@ -364,53 +371,60 @@ impl<'a> World<'a> {
         self.backlogs[node].clear();
     }
 
-    async fn happen(&mut self, event: Event) -> Result<(), String> {
+    async fn handle_event(&mut self, event: Event) -> Result<(), String> {
         match event {
             Event::Process { node, start, what } if self.nodes[node].starts == start => {
-                self.in_process(node, what).await?;
+                self.handle_process_event(node, what).await?;
             }
             Event::Process { .. } => {}
-            Event::Message { node, what } => self.in_process(node, what).await?,
+            Event::Message { node, what } => self.handle_process_event(node, what).await?,
             Event::Replica { replica, node, start, request, what } => {
-                self.at_replica(replica, node, start, request, what);
+                self.handle_replica_request(replica, node, start, request, what);
             }
-            Event::Caller { caller, attempt, what } => self.at_caller(caller, attempt, what)?,
-            Event::Fault(fault) => self.strike(fault),
+            Event::Caller { caller, attempt, what } => self.handle_caller_event(caller, attempt, what)?,
+            Event::Fault(fault) => self.inject(fault),
             Event::Heal => self.heal(),
         }
         Ok(())
     }
 
-    async fn in_process(&mut self, number: usize, what: What) -> Result<(), String> {
+    async fn handle_process_event(
+        &mut self,
+        number: usize,
+        process_event: ProcessEvent,
+    ) -> Result<(), String> {
         let (now_us, start) = (self.now_us, self.nodes[number].starts);
         let node = &mut self.nodes[number];
         let Some(process) = &mut node.process else { return Ok(()) };
         if node.stands_still_until_us > now_us {
             if self.backlogs[number].len() < BACKLOG_MAX {
-                self.backlogs[number].push(Event::Process { node: number, start, what });
+                self.backlogs[number].push(Event::Process { node: number, start, what: process_event });
             }
             return Ok(());
         }
         let now_ms = node.clock.now_ms(now_us);
         let is_for_actors = matches!(
-            what,
-            What::Call(_) | What::Found { .. } | What::Stored { .. } | What::StoreTimeout { .. }
+            process_event,
+            ProcessEvent::Call(_)
+                | ProcessEvent::Found { .. }
+                | ProcessEvent::Stored { .. }
+                | ProcessEvent::StoreTimeout { .. }
         );
-        match what {
-            What::Tick => {
+        match process_event {
+            ProcessEvent::Tick => {
                 process.driver.tick(now_ms);
-                let next_us = node.clock.truly_us(self.scenario.timings.tick_ms);
-                self.after(next_us, Event::Process { node: number, start, what: What::Tick });
+                let next_us = node.clock.to_true_us(self.scenario.timings.tick_ms);
+                self.after(next_us, Event::Process { node: number, start, what: ProcessEvent::Tick });
             }
-            What::Peer(bytes) => process.driver.receive(now_ms, &bytes),
-            What::Ask(ask) => process.driver.submit(now_ms, 1, ask, None),
-            What::Found { request, cell } => process.actors.store.found(request, cell),
-            What::Stored { request } => process.actors.store.stored(request),
-            What::StoreTimeout { request } => process.actors.store.timed_out(request),
-            What::Call(call) => self.route(number, call),
+            ProcessEvent::Peer(bytes) => process.driver.receive(now_ms, &bytes),
+            ProcessEvent::Ask(ask) => process.driver.submit(now_ms, 1, ask, None),
+            ProcessEvent::Found { request, cell } => process.actors.store.on_read(request, cell),
+            ProcessEvent::Stored { request } => process.actors.store.on_written(request),
+            ProcessEvent::StoreTimeout { request } => process.actors.store.on_timeout(request),
+            ProcessEvent::Call(call) => self.route(number, call),
         }
         if is_for_actors {
-            all_take_turns().await;
+            run_pending_tasks().await;
         }
         self.pump(number).await
     }
@@ -435,7 +449,7 @@ impl<'a> World<'a> {
             Some(to) => {
                 call.hops += 1;
                 call.routed = route.epoch.0;
-                self.send(from, to, What::Call(call));
+                self.send(from, to, ProcessEvent::Call(call));
             }
             None => self.reply(&call, Reply::Again),
         }
@@ -453,34 +467,34 @@ impl<'a> World<'a> {
                 return Ok(());
             };
             for (address, bytes) in effects.messages {
-                self.send(number, address.parse().unwrap(), What::Peer(bytes));
+                self.send(number, address.parse().unwrap(), ProcessEvent::Peer(bytes));
             }
             if let Some(view) = effects.view {
-                self.look(number, view)?;
-                all_take_turns().await;
+                self.observe_view(number, view)?;
+                run_pending_tasks().await;
             }
             if let (Some(until_ms), Some(process)) = (effects.lease_until_ms, &self.nodes[number].process) {
                 process.lease.renew(until_ms);
             }
-            self.let_messages_leave(number)?;
-            if !self.carry_out(number) {
+            self.dispatch_messages(number)?;
+            if !self.apply_effects(number) {
                 return Ok(());
             }
         }
     }
 
     /// The view of a process changed: its shards follow.
-    fn look(&mut self, number: usize, view: cluster::View) -> Result<(), String> {
+    fn observe_view(&mut self, number: usize, view: cluster::View) -> Result<(), String> {
         let now_us = self.now_us;
         let node = &mut self.nodes[number];
         let Some(process) = &mut node.process else { return Ok(()) };
         process.view = view;
         if let Some(refusal) = process.refused() {
-            return self.not_let_in(number, &refusal);
+            return self.handle_join_refusal(number, &refusal);
         }
         let up = process.view.state.members.iter().filter(|(_, member)| member.phase.is_up()).count();
         self.report.members_max = self.report.members_max.max(up);
-        process.actors.show(process.view.clone());
+        process.actors.set_view(process.view.clone());
         let changes = process.ownership_changes(&node.name);
         let members = process.view.state.members.iter();
         let lost = members.filter(|(_, member)| member.phase == Phase::Lost);
@@ -491,7 +505,7 @@ impl<'a> World<'a> {
                     self.report.take_overs += 1;
                     let pause = self.leaving_since_us.remove(shard).map(|since_us| now_us - since_us);
                     self.report.pauses_us.extend(pause);
-                    self.history.taken_over(*shard, *epoch, number, node.starts)?;
+                    self.history.record_takeover(*shard, *epoch, number, node.starts)?;
                 }
                 OwnershipChange::HandOff { shard, .. } => {
                     self.report.handovers += 1;
@@ -504,30 +518,30 @@ impl<'a> World<'a> {
     }
 
     /// What has left can't be taken back: from now on its contact is there.
-    fn let_messages_leave(&mut self, number: usize) -> Result<(), String> {
+    fn dispatch_messages(&mut self, number: usize) -> Result<(), String> {
         let Some(process) = &self.nodes[number].process else { return Ok(()) };
         for (key, contact) in process.actors.take_sent() {
             self.report.sent += 1;
-            self.history.sent(key, contact)?;
+            self.history.record_sent(key, contact)?;
         }
         Ok(())
     }
 
     /// Does what the actors of a process want. `true` when the driver has something to do about it.
-    fn carry_out(&mut self, number: usize) -> bool {
+    fn apply_effects(&mut self, number: usize) -> bool {
         let start = self.nodes[number].starts;
         let Some(process) = &mut self.nodes[number].process else { return false };
         let actors = &process.actors;
-        let (wishes, told, released) =
-            (actors.store.take_wishes(), actors.take_outcomes(), actors.take_released());
+        let (store_requests, outcomes, released) =
+            (actors.store.take_requests(), actors.take_outcomes(), actors.take_released());
         for (shard, epoch) in &released {
             process.driver.confirm_handover(*shard, *epoch);
         }
-        for (request, wish) in wishes {
-            self.ask_store(number, start, request, &wish);
+        for (request, wish) in store_requests {
+            self.send_to_store(number, start, request, &wish);
         }
-        for one in told {
-            match one {
+        for outcome in outcomes {
+            match outcome {
                 CallOutcome::Done(call, seen) => self.reply(&call, Reply::Done(seen)),
                 CallOutcome::Again(call) => self.reply(&call, Reply::Again),
                 CallOutcome::NotOurs(call) => {
@@ -541,24 +555,36 @@ impl<'a> World<'a> {
         !released.is_empty()
     }
 
-    fn ask_store(&mut self, node: usize, start: u64, request: u64, what: &Wish) {
-        let timeout_us = self.nodes[node].clock.truly_us(STORE_TIMEOUT_MS);
-        self.after(timeout_us, Event::Process { node, start, what: What::StoreTimeout { request } });
+    fn send_to_store(&mut self, node: usize, start: u64, request: u64, store_request: &StoreRequest) {
+        let timeout_us = self.nodes[node].clock.to_true_us(STORE_TIMEOUT_MS);
+        self.after(timeout_us, Event::Process { node, start, what: ProcessEvent::StoreTimeout { request } });
         if !self.nodes[node].reaches_store {
             return;
         }
         for replica in 0..REPLICAS {
             let delay_us = self.store_delay_us();
-            self.after(delay_us, Event::Replica { replica, node, start, request, what: what.clone() });
+            self.after(
+                delay_us,
+                Event::Replica { replica, node, start, request, what: store_request.clone() },
+            );
         }
     }
 
-    fn at_replica(&mut self, replica: usize, node: usize, start: u64, request: u64, what: Wish) {
-        let answer = match what {
-            Wish::Read(key) => What::Found { request, cell: self.replicas[replica].read(key) },
-            Wish::Write(key, cell) => {
+    fn handle_replica_request(
+        &mut self,
+        replica: usize,
+        node: usize,
+        start: u64,
+        request: u64,
+        store_request: StoreRequest,
+    ) {
+        let answer = match store_request {
+            StoreRequest::Read(key) => {
+                ProcessEvent::Found { request, cell: self.replicas[replica].read(key) }
+            }
+            StoreRequest::Write(key, cell) => {
                 self.replicas[replica].write(key, cell);
-                What::Stored { request }
+                ProcessEvent::Stored { request }
             }
         };
         let delay_us = self.store_delay_us();
@@ -568,38 +594,38 @@ impl<'a> World<'a> {
     }
 
     fn store_delay_us(&mut self) -> u64 {
-        let slow = !self.healing && self.dice.percent(self.scenario.straggler_percent);
-        if slow { self.dice.below(self.scenario.straggler_max_ms * MS) } else { self.dice.within(200, 3_000) }
+        let slow = !self.healing && self.rng.percent(self.scenario.straggler_percent);
+        if slow { self.rng.below(self.scenario.straggler_max_ms * MS) } else { self.rng.within(200, 3_000) }
     }
 
     /// Sends from node to node.
-    fn send(&mut self, from: usize, to: usize, what: What) {
+    fn send(&mut self, from: usize, to: usize, process_event: ProcessEvent) {
         self.report.messages += 1;
-        self.note(from as u64, to as u64, &what);
+        self.record(from as u64, to as u64, &process_event);
         let apart = self.nodes[from].group != self.nodes[to].group;
-        let lost = !self.healing && self.dice.percent(self.scenario.loss_percent);
+        let lost = !self.healing && self.rng.percent(self.scenario.loss_percent);
         if apart || lost {
             return;
         }
-        let double = match &what {
-            What::Peer(bytes) if self.dice.percent(self.scenario.double_percent) => {
-                Some(What::Peer(bytes.clone()))
+        let double = match &process_event {
+            ProcessEvent::Peer(bytes) if self.rng.percent(self.scenario.double_percent) => {
+                Some(ProcessEvent::Peer(bytes.clone()))
             }
-            What::Call(call) if self.dice.percent(self.scenario.double_percent) => {
-                Some(What::Call(call.clone()))
+            ProcessEvent::Call(call) if self.rng.percent(self.scenario.double_percent) => {
+                Some(ProcessEvent::Call(call.clone()))
             }
             _ => None,
         };
-        for what in std::iter::once(what).chain(double) {
-            let delay_us = self.dice.within(100, self.scenario.delay_max_ms * MS);
+        for what in std::iter::once(process_event).chain(double) {
+            let delay_us = self.rng.within(100, self.scenario.delay_max_ms * MS);
             self.after(delay_us, Event::Message { node: to, what });
         }
     }
 
     /// What makes two runs of a seed comparable.
-    fn note(&mut self, from: u64, to: u64, what: &What) {
-        let bytes = match what {
-            What::Peer(bytes) => bytes.as_slice(),
+    fn record(&mut self, from: u64, to: u64, process_event: &ProcessEvent) {
+        let bytes = match process_event {
+            ProcessEvent::Peer(bytes) => bytes.as_slice(),
             _ => &[],
         };
         let mut digest = self.report.digest ^ (self.now_us << 16 | from << 8 | to);
@@ -610,15 +636,20 @@ impl<'a> World<'a> {
     }
 
     fn reply(&mut self, call: &Call, reply: Reply) {
-        let delay_us = self.dice.within(100, 2_000);
+        let delay_us = self.rng.within(100, 2_000);
         let Call { caller, attempt, .. } = *call;
         self.after(delay_us, Event::Caller { caller, attempt, what: CallerEvent::CallOutcome(reply) });
     }
 
-    fn at_caller(&mut self, number: usize, attempt: u64, what: CallerEvent) -> Result<(), String> {
+    fn handle_caller_event(
+        &mut self,
+        number: usize,
+        attempt: u64,
+        caller_event: CallerEvent,
+    ) -> Result<(), String> {
         let caller = &mut self.callers[number];
         let current = caller.doing.as_ref().is_some_and(|doing| doing.call.attempt == attempt);
-        let pause_us = match what {
+        let pause_us = match caller_event {
             CallerEvent::Next => return self.attempt(number),
             _ if !current => return Ok(()),
             CallerEvent::TimedOut => 0,
@@ -626,7 +657,7 @@ impl<'a> World<'a> {
             CallerEvent::CallOutcome(Reply::Done(seen)) => {
                 let doing = caller.doing.take().expect("it is the current one");
                 self.report.acknowledged += 1;
-                self.history.answered(&doing.call, &doing.known, seen)?;
+                self.history.record_reply(&doing.call, &doing.known, seen)?;
                 caller.pause_ms() * MS
             }
         };
@@ -641,13 +672,13 @@ impl<'a> World<'a> {
     fn attempt(&mut self, number: usize) -> Result<(), String> {
         let history = &self.history;
         let caller = &mut self.callers[number];
-        let Some(call) = caller.next(|key| history.known(key)) else {
+        let Some(call) = caller.next(|key| history.prior_knowledge(key)) else {
             self.healed += 1;
             return Ok(());
         };
         let (to, attempt) = (caller.pick(self.scenario.node_count), call.attempt);
-        let delay_us = self.dice.within(100, 2_000);
-        self.after(delay_us, Event::Message { node: to, what: What::Call(call) });
+        let delay_us = self.rng.within(100, 2_000);
+        self.after(delay_us, Event::Message { node: to, what: ProcessEvent::Call(call) });
         self.after(
             CALLER_TIMEOUT_MS * MS,
             Event::Caller { caller: number, attempt, what: CallerEvent::TimedOut },
@@ -655,8 +686,8 @@ impl<'a> World<'a> {
         Ok(())
     }
 
-    fn not_healed(&self) -> String {
-        let told = |node: &Node| match &node.process {
+    fn describe_unhealed(&self) -> String {
+        let describe = |node: &Node| match &node.process {
             Some(process) => format!(
                 "{}: {:?}, leader {:?}, term {}, lease {}, owns {}, handovers {:?}",
                 node.name,
@@ -669,7 +700,7 @@ impl<'a> World<'a> {
             ),
             None => format!("{}: down", node.name),
         };
-        let nodes: Vec<String> = self.nodes.iter().map(told).collect();
+        let nodes: Vec<String> = self.nodes.iter().map(describe).collect();
         let waits: Vec<_> = self.callers.iter().filter_map(|caller| caller.doing.clone()).collect();
         format!(
             "not everything is served {HEALED_WITHIN_MS} ms after all has healed\n{}\n{waits:?}",
@@ -679,7 +710,7 @@ impl<'a> World<'a> {
 }
 
 /// Lets every task of all processes go on until it waits for something.
-pub async fn all_take_turns() {
+pub async fn run_pending_tasks() {
     for _ in 0..TURNS {
         tokio::task::yield_now().await;
     }

@@ -94,7 +94,7 @@ fn every_node_sends_its_share_of_a_parallel_feed_and_a_stopped_node_hands_it_ove
 #[test]
 #[ignore = "needs cql, --long"]
 fn after_twenty_kills_facts_equal_the_customers_views_and_consumers_catch_up() {
-    let (gateway, mut rng) = (Gateway::new(), Rng::of_this_run("after_twenty_kills"));
+    let (gateway, mut rng) = (Gateway::new(), Rng::for_test("after_twenty_kills"));
     let mut fleet = with_parallel_feed(&webhook(&gateway));
     let crowd = Traffic::begin(fleet.running());
     for _ in 0..setting("RAPPORT_TEST_KILLS", 20) {

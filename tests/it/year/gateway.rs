@@ -76,7 +76,7 @@ pub fn collect(world: &mut World) {
 /// The fate of an attempt does not depend on the order in which attempts arrive.
 fn rng_of(seed: u64, body: &Json) -> Rng {
     let key = ["customer", "offer", "channel", "at"].map(|field| text(&body[field])).join(" ");
-    Rng::of(xxh3_64_with_seed(key.as_bytes(), seed))
+    Rng::from_seed(xxh3_64_with_seed(key.as_bytes(), seed))
 }
 
 fn read(world: &World, body: &Json) -> Message {

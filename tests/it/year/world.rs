@@ -53,7 +53,7 @@ impl World {
             catalogue: Catalogue::default(),
             runs: Vec::new(),
             seed,
-            rng: Rng::of(seed),
+            rng: Rng::from_seed(seed),
             hour: 0,
             discrepancies: Discrepancies::default(),
             agenda: BTreeMap::new(),
@@ -107,8 +107,8 @@ impl Discrepancies {
         }
     }
 
-    pub fn compare<T: PartialEq + Debug>(&self, what: impl Display, shown: &T, expected: &T) {
-        self.require(shown == expected, format_args!("{what}: {shown:?}, expected {expected:?}"));
+    pub fn compare<T: PartialEq + Debug>(&self, label: impl Display, shown: &T, expected: &T) {
+        self.require(shown == expected, format_args!("{label}: {shown:?}, expected {expected:?}"));
     }
 
     pub fn is_empty(&self) -> bool {

@@ -68,7 +68,7 @@ pub struct SharedWorld(Arc<Mutex<World>>);
 impl SharedWorld {
     pub fn new(seed: u64) -> SharedWorld {
         SharedWorld(Arc::new(Mutex::new(World {
-            dice: Rng::of(seed),
+            dice: Rng::from_seed(seed),
             began: Instant::now(),
             latency_ms: 3,
             straggling_percent: 0,

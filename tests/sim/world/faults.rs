@@ -1,6 +1,6 @@
 //! What goes wrong, and when.
 
-use super::{Event, What, World};
+use super::{Event, ProcessEvent, World};
 use crate::scenario::{Faults, MS};
 use cluster::{OperatorRequest, Refusal, ShardId};
 
@@ -63,44 +63,42 @@ impl World<'_> {
             return;
         }
         // One disk, for those of two would be those of a majority.
-        let wiped = self.dice.below(nodes) as usize;
-        let at_us = self.dice.within(3_000, 12_000) * MS;
-        if self.dice.percent(40) {
+        let wiped = self.rng.below(nodes) as usize;
+        let at_us = self.rng.within(3_000, 12_000) * MS;
+        if self.rng.percent(40) {
             self.at(at_us, Event::Fault(Fault::Wipe { node: wiped }));
         }
         let lease_us = self.scenario.timings.lease_ms * MS;
         let mut at_us = 1_500 * MS;
         while at_us < end_us {
-            let node = self.dice.below(nodes) as usize;
-            let for_us = self.dice.within(lease_us / 4, 3 * lease_us);
-            let fault = match self.dice.below(100) {
-                0..25 => Fault::Crash { node, for_us, at_write: self.dice.percent(40) },
+            let node = self.rng.below(nodes) as usize;
+            let for_us = self.rng.within(lease_us / 4, 3 * lease_us);
+            let fault = match self.rng.below(100) {
+                0..25 => Fault::Crash { node, for_us, at_write: self.rng.percent(40) },
                 25..50 => Fault::StandStill { node, for_us },
                 50..75 => {
-                    let side = self.dice.within(1, (1 << nodes) - 2);
-                    Fault::Partition { side, from_store: self.dice.percent(20), for_us }
+                    let side = self.rng.within(1, (1 << nodes) - 2);
+                    Fault::Partition { side, from_store: self.rng.percent(20), for_us }
                 }
-                _ => {
-                    Fault::Operator { node, about: self.dice.below(nodes) as usize, kind: self.dice.below(8) }
-                }
+                _ => Fault::Operator { node, about: self.rng.below(nodes) as usize, kind: self.rng.below(8) },
             };
             self.at(at_us, Event::Fault(fault));
-            at_us += self.dice.within(1, 2 * self.scenario.fault_every_ms) * MS;
+            at_us += self.rng.within(1, 2 * self.scenario.fault_every_ms) * MS;
         }
     }
 
-    pub(super) fn strike(&mut self, fault: Fault) {
+    pub(super) fn inject(&mut self, fault: Fault) {
         match fault {
             Fault::Restart { node } => {
                 if self.nodes[node].process.is_none() {
                     self.start(node);
                 }
             }
-            Fault::GoOn { node } => self.go_on(node),
+            Fault::GoOn { node } => self.resume(node),
             Fault::Join => self.join(),
             Fault::Remove { node } => {
-                let by = self.dice.below(self.nodes.len() as u64) as usize;
-                self.ask(by, OperatorRequest::Remove { node: self.nodes[node].name.clone() });
+                let by = self.rng.below(self.nodes.len() as u64) as usize;
+                self.submit(by, OperatorRequest::Remove { node: self.nodes[node].name.clone() });
             }
             _ if self.healing => {}
             Fault::Crash { node, for_us, at_write } => {
@@ -109,7 +107,7 @@ impl World<'_> {
                 }
                 self.report.crashes += 1;
                 if at_write {
-                    let after_per_mille = self.dice.below(1_000) as usize;
+                    let after_per_mille = self.rng.below(1_000) as usize;
                     self.nodes[node].disk.die_at_next_write(after_per_mille);
                 } else {
                     self.crash(node);
@@ -151,22 +149,22 @@ impl World<'_> {
         let three_stay_dead = self.scenario.faults == Faults::CrashesOfThree;
         for node in 0..self.nodes.len() {
             self.nodes[node].disk.revive();
-            self.go_on(node);
+            self.resume(node);
             if self.nodes[node].process.is_none() && !three_stay_dead {
                 self.start(node);
             }
         }
         for about in 0..self.nodes.len() {
             // Let nodes that were barred from taking shards take them again.
-            let by = self.dice.below(self.nodes.len() as u64) as usize;
-            self.ask(by, OperatorRequest::Uncordon { node: self.nodes[about].name.clone() });
+            let by = self.rng.below(self.nodes.len() as u64) as usize;
+            self.submit(by, OperatorRequest::Uncordon { node: self.nodes[about].name.clone() });
         }
         for caller in &mut self.callers {
-            caller.look_at_all();
+            caller.read_all_keys();
         }
     }
 
-    fn go_on(&mut self, node: usize) {
+    fn resume(&mut self, node: usize) {
         if self.nodes[node].stands_still_until_us > self.now_us && !self.healing {
             // It was stopped again meanwhile.
             return;
@@ -187,10 +185,10 @@ impl World<'_> {
     fn operate(&mut self, node: usize, about: usize, kind: u64) {
         let name = self.nodes[about].name.clone();
         if kind == 6 {
-            let later_us = self.dice.within(500, 3_000) * MS;
+            let later_us = self.rng.within(500, 3_000) * MS;
             self.after(later_us, Event::Fault(Fault::Remove { node: about }));
         }
-        let shard = ShardId(self.dice.below(u64::from(self.scenario.shard_count)) as u32);
+        let shard = ShardId(self.rng.below(u64::from(self.scenario.shard_count)) as u32);
         let ask = match kind {
             0 | 6 => OperatorRequest::Drain { node: name },
             1 => OperatorRequest::Undrain { node: name },
@@ -198,17 +196,17 @@ impl World<'_> {
             3 => OperatorRequest::Uncordon { node: name },
             _ => OperatorRequest::Move { shard, to: name },
         };
-        self.ask(node, ask);
+        self.submit(node, ask);
     }
 
-    fn ask(&mut self, node: usize, ask: OperatorRequest) {
+    fn submit(&mut self, node: usize, request: OperatorRequest) {
         if self.nodes[node].is_up(self.now_us) {
-            self.after(0, Event::Message { node, what: What::Ask(ask) });
+            self.after(0, Event::Message { node, what: ProcessEvent::Ask(request) });
         }
     }
 
     /// A process says that it was not let in and ends: its operator does what it says.
-    pub(super) fn not_let_in(&mut self, node: usize, refusal: &Refusal) -> Result<(), String> {
+    pub(super) fn handle_join_refusal(&mut self, node: usize, refusal: &Refusal) -> Result<(), String> {
         self.crash(node);
         match refusal {
             // A restart is enough.
@@ -220,7 +218,7 @@ impl World<'_> {
             }
             // A disk was lost, and the member that had it is still one.
             Refusal::NodeIdInUse { .. } | Refusal::WipedDisk { .. } if self.nodes[node].disks > 1 => {
-                self.strike(Fault::Remove { node });
+                self.inject(Fault::Remove { node });
             }
             _ => return Err(format!("node {node} was not let in: {refusal}")),
         }
