@@ -13,7 +13,7 @@ use playbook::Dictionary;
 use std::hint::black_box;
 
 fn compile_files(files: &[(String, String)]) -> CompiledPlaybook {
-    compile(files, &Dictionary::default()).expect("a sound playbook")
+    compile(files, &Dictionary::default()).expect("the playbook is valid")
 }
 
 fn compiling(criterion: &mut Criterion) {

@@ -66,7 +66,7 @@ fn main() {
 fn compare_tiers(offers: usize, quick: bool) {
     let mut catalogue = Catalogue::new(offers, TagDistribution::Zipf, RuleWidth::Wide);
     catalogue.request.direction = Direction::Outbound;
-    let playbook = Arc::get_mut(&mut catalogue.playbook).expect("nobody else has it");
+    let playbook = Arc::get_mut(&mut catalogue.playbook).expect("the playbook is not shared");
     playbook.learning = Learning::Smoothed { strength: STRENGTH_DEFAULT, model: ModelChoice::Central };
     let [weights, trees] = tiers::moments(&catalogue, [Scorer::Touchpoint, Scorer::Trees], quick);
     let Catalogue { playbook, request, moment, .. } = &catalogue;

@@ -24,7 +24,7 @@ fn heap_bytes(compiled: &CompiledPlaybook) -> (usize, usize) {
 fn main() {
     let offers = if std::env::args().any(|arg| arg == "--test") { 2_000 } else { 40_000 };
     let [whole, half] = [offers, offers / 2].map(|offers| {
-        let compiled = compile(&files::files(offers), &Dictionary::default()).expect("a sound playbook");
+        let compiled = compile(&files::files(offers), &Dictionary::default()).expect("the playbook is valid");
         let (total, index) = heap_bytes(&compiled);
         [compiled.canonical.len(), total, index]
     });

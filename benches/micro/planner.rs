@@ -34,7 +34,7 @@ fn admission(n: usize) -> Admission {
 }
 
 fn apply(state: &mut State, command: &Command) {
-    state.apply(command).expect("it fits");
+    state.apply(command).expect("the command is valid");
 }
 
 fn grow(state: &mut State, nodes: std::ops::Range<usize>) {

@@ -56,7 +56,7 @@ fn main() {
         std::env::args().skip(1).filter(|argument| !argument.starts_with("--")).collect();
     let read = |path: &String| std::fs::read_to_string(path).expect("a readable file");
     let (playbook, table, rate) = match &arguments[..] {
-        [playbook, table, rate] => (read(playbook), read(table), rate.parse().expect("customers a second")),
+        [playbook, table, rate] => (read(playbook), read(table), rate.parse().expect("customers per second")),
         _ => (SAMPLE_PLAYBOOK.to_owned(), "age\n1\t20\n0\t60\n1\t25\n".to_owned(), 1),
     };
     let compiled = compile(&[("playbook.yaml".to_owned(), playbook)], &Dictionary::default());

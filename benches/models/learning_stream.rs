@@ -45,7 +45,7 @@ fn main() {
             "200-offers" => propensity(&population, (200, 20), 15_000_000, dir),
             "uplift" => uplift(&population, 20_000_000),
             "smoke test" => propensity(&population, (2, 2), 300, None),
-            _ => panic!("{scenario} is no scenario"),
+            _ => panic!("unknown scenario {scenario}"),
         }
     };
     let seeds = arguments.get(1).map_or("1", String::as_str).split(',');

@@ -149,7 +149,7 @@ pub fn decode<'a, T: Deserialize<'a>>(subject: &'static str, bytes: &'a [u8]) ->
 /// Encodes the version, followed by MessagePack with field names.
 pub(crate) fn encode_as<T: Serialize>(version: u16, value: &T) -> Vec<u8> {
     let mut bytes = version.to_le_bytes().to_vec();
-    rmp_serde::encode::write_named(&mut bytes, value).expect("our types have no part that MessagePack lacks");
+    rmp_serde::encode::write_named(&mut bytes, value).expect("cluster types serialise to MessagePack");
     bytes
 }
 
@@ -176,7 +176,7 @@ mod tests {
 
     #[test]
     fn command_round_trips_and_version_mismatch_is_reported() {
-        let node = NodeId::new("n1").expect("a name");
+        let node = NodeId::new("n1").expect("valid node name");
         let command = Command::Operator { request: OperatorRequest::Drain { node }, seen_version: Some(7) };
         let mut bytes = encode(&command);
         assert_eq!(decode::<Command>("a command", &bytes), Ok(command));

@@ -236,7 +236,7 @@ mod tests {
 
     #[test]
     fn standalone_node_takes_all_shards_once_and_refuses_requests() {
-        let node = NodeId::new("n1").expect("a name");
+        let node = NodeId::new("n1").expect("valid node name");
         let shards = ShardCount::new(4).expect("a power of two");
         let handle = Handle::new(
             node.clone(),

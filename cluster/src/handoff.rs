@@ -106,7 +106,7 @@ mod tests {
     use crate::id::ShardCount;
 
     fn node(name: &str) -> NodeId {
-        NodeId::new(name).expect("a name")
+        NodeId::new(name).expect("valid node name")
     }
 
     #[test]
@@ -156,7 +156,7 @@ mod tests {
         assert_eq!(
             timeouts.overdue(&placement, &no_members, 0, 100),
             [(ShardId(1), Epoch(1))],
-            "b is no member"
+            "the target is not a member"
         );
         let mut members = Membership::default();
         let phase = crate::membership::Phase::Active;

@@ -146,7 +146,7 @@ mod tests {
     use proptest::prelude::*;
 
     fn members(phase: Phase) -> (NodeId, Membership) {
-        let node = NodeId::new("n1").expect("a name");
+        let node = NodeId::new("n1").expect("valid node name");
         let mut members = Membership::default();
         let member = Member {
             peer: PeerId(1),
@@ -170,9 +170,13 @@ mod tests {
         let mut leases = LeaseRegistry::new(CONFIG, 5_000);
         assert!(leases.collect_expired(&members, 6_099).is_empty());
         assert_eq!(leases.collect_expired(&members, 6_100).len(), 1);
-        assert!(!leases.on_renewal(&node, Incarnation(1), 6_101), "its loss may be agreed any moment");
-        assert_eq!(leases.collect_expired(&members, 6_102).len(), 1, "told until it is agreed");
-        assert!(leases.on_renewal(&node, Incarnation(2), 6_103), "another start is another matter");
+        assert!(!leases.on_renewal(&node, Incarnation(1), 6_101), "the member's loss may commit at any time");
+        assert_eq!(
+            leases.collect_expired(&members, 6_102).len(),
+            1,
+            "reported again until the loss is committed"
+        );
+        assert!(leases.on_renewal(&node, Incarnation(2), 6_103), "a new incarnation may renew");
         let mut without_renewals = LeaseRegistry::new(CONFIG, 0);
         assert!(without_renewals.collect_expired(&self::members(Phase::Left).1, 9_999).is_empty());
     }
@@ -183,7 +187,7 @@ mod tests {
         let mut leases = LeaseRegistry::new(CONFIG, 0);
         assert!(leases.on_renewal(&node, Incarnation(1), 100));
         leases.on_process_pause(9_000, 200);
-        assert!(leases.collect_expired(&members, 9_199).is_empty(), "what it said may lie unread");
+        assert!(leases.collect_expired(&members, 9_199).is_empty(), "a renewal may still be queued");
         assert_eq!(leases.collect_expired(&members, 9_200).len(), 1);
         let mut leases = LeaseRegistry::new(CONFIG, 0);
         assert!(leases.on_renewal(&node, Incarnation(1), 8_999));
@@ -206,7 +210,7 @@ mod tests {
             prop_assert!(leases.on_renewal(&node, Incarnation(1), leader_clock_ms((sent_at_ms + latency_ms) * 1_000)));
             for true_ms in (sent_at_ms..sent_at_ms + latency_ms + 3_000).step_by(7) {
                 let lost = !leases.collect_expired(&members, leader_clock_ms(true_ms * 1_000)).is_empty() && true_ms >= sent_at_ms + latency_ms;
-                prop_assert!(!(lost && lease.is_valid_at(owner_clock_ms(true_ms * 1_000))), "both at {}", true_ms);
+                prop_assert!(!(lost && lease.is_valid_at(owner_clock_ms(true_ms * 1_000))), "declared lost with a valid lease at {}", true_ms);
             }
         }
     }

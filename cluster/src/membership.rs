@@ -195,7 +195,7 @@ mod tests {
                 address: format!("h{}:1", peer.0),
                 zone: (*zone).to_owned(),
             };
-            members.insert(NodeId::new(&format!("n{}", peer.0)).expect("a name"), member);
+            members.insert(NodeId::new(&format!("n{}", peer.0)).expect("valid node name"), member);
         }
         members
     }

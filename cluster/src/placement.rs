@@ -158,7 +158,7 @@ mod tests {
     use proptest::prelude::*;
 
     fn node(n: usize) -> NodeId {
-        NodeId::new(&format!("n{n}")).expect("a name")
+        NodeId::new(&format!("n{n}")).expect("valid node name")
     }
 
     proptest! {

@@ -346,7 +346,7 @@ impl Replica {
             if message.get_msg_type() == MessageType::MsgSnapshot {
                 self.snapshots_sent.insert(message.to, self.ticks);
             }
-            let bytes = message.write_to_bytes().expect("a message of our own can be written");
+            let bytes = message.write_to_bytes().expect("Raft messages serialise");
             output.messages.push((PeerId(message.to), bytes));
         }
     }

@@ -43,7 +43,7 @@ mod tests {
     use super::*;
 
     fn nodes(count: usize) -> Vec<NodeId> {
-        (0..count).map(|n| NodeId::new(&format!("n{n}")).expect("a name")).collect()
+        (0..count).map(|n| NodeId::new(&format!("n{n}")).expect("valid node name")).collect()
     }
 
     #[test]
@@ -54,11 +54,11 @@ mod tests {
         let mut moved = 0;
         for (old_owner, new_owner) in old.propose_all(shards).into_iter().zip(new.propose_all(shards)) {
             if old_owner != new_owner {
-                assert_eq!(new_owner.as_str(), "n4", "only the new node takes");
+                assert_eq!(new_owner.as_str(), "n4", "shards should move only to the new node");
                 moved += 1;
             }
         }
-        assert!((400..1300).contains(&moved), "about a fifth: {moved}");
+        assert!((400..1300).contains(&moved), "about a fifth should move: {moved}");
     }
 
     #[test]

@@ -86,7 +86,7 @@ mod tests {
 
     fn options(node: &str, shards: u32) -> ClusterOptions {
         let shard_count = ShardCount::new(shards).expect("a power of two");
-        ClusterOptions { node: NodeId::new(node).expect("a name"), shard_count }
+        ClusterOptions { node: NodeId::new(node).expect("valid node name"), shard_count }
     }
 
     #[test]
@@ -95,7 +95,7 @@ mod tests {
         for (start, configured_shards) in [(1, 64), (2, 128), (3, 64)] {
             let handle = claim(dir.path(), &options("n1", configured_shards)).expect("claimed");
             assert_eq!(handle.owned_epoch(ShardId(0)), Some(Epoch(start)));
-            assert_eq!(handle.shard_count().get(), 64, "fixed at birth");
+            assert_eq!(handle.shard_count().get(), 64, "the first start fixes the shard count");
         }
     }
 
@@ -103,7 +103,7 @@ mod tests {
     fn a_directory_belongs_to_one_node() {
         let dir = tempfile::tempdir().expect("a directory");
         claim(dir.path(), &options("n1", 64)).expect("claimed");
-        let error = claim(dir.path(), &options("n2", 64)).expect_err("another node's");
+        let error = claim(dir.path(), &options("n2", 64)).expect_err("the directory belongs to n1");
         assert!(error.to_string().contains("n1"), "{error}");
     }
 

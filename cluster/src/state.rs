@@ -61,7 +61,7 @@ impl State {
 
     /// A placeholder until the node receives the real state. No member owns a shard.
     pub fn placeholder(shard_count: ShardCount) -> State {
-        let placeholder_owner = NodeId::new("nobody").expect("a name");
+        let placeholder_owner = NodeId::new("nobody").expect("a valid node id");
         State {
             cluster: ClusterId(0),
             version: 0,
@@ -175,7 +175,7 @@ impl State {
             placement.assign(shard, &admission.node);
         }
         let members = Arc::make_mut(&mut self.members);
-        let existing = members.get(&admission.node).expect("a member that is let in again");
+        let existing = members.get(&admission.node).expect("a readmitted member exists");
         let readmitted =
             Member { cordoned: existing.cordoned, ..new_member(admission, existing.peer, phase) };
         members.insert(admission.node.clone(), readmitted);
@@ -190,7 +190,7 @@ impl State {
     ) -> bool {
         let existing = self.members.get(node).filter(|member| member.incarnation == incarnation);
         let Some(phase) = existing.and_then(|member| next(member.phase)) else { return false };
-        let member = Arc::make_mut(&mut self.members).get_mut(node).expect("a member that was found");
+        let member = Arc::make_mut(&mut self.members).get_mut(node).expect("the member was found above");
         member.phase = phase;
         true
     }

@@ -45,9 +45,9 @@ fn unpack(suffix: &str) -> Bytes {
         .expect("the crate holds a ZIP archive");
     let mut bytes = Vec::new();
     for index in 0..archive.len() {
-        let mut file = archive.by_index(index).expect("the archive is whole");
+        let mut file = archive.by_index(index).expect("the archive is intact");
         if file.name_raw().ends_with(suffix.as_bytes()) {
-            file.read_to_end(&mut bytes).expect("the archive is whole");
+            file.read_to_end(&mut bytes).expect("the archive is intact");
             break;
         }
     }

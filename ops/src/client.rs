@@ -476,7 +476,7 @@ fn retry_delay(attempt: u32, retry_after: Option<Duration>) -> Duration {
 }
 
 fn to_body(request: &impl Serialize) -> Vec<u8> {
-    serde_json::to_vec(request).expect("a request has only text as keys")
+    serde_json::to_vec(request).expect("request maps have only string keys")
 }
 
 #[cfg(test)]
@@ -541,9 +541,9 @@ mod tests {
             }
         });
         assert!(client.get::<Value>("/").is_err());
-        let response = client.for_playbooks().get::<Value>("/").expect("an answer");
+        let response = client.for_playbooks().get::<Value>("/").expect("a response");
         assert_eq!(response.as_str().map(str::len), Some(text_len));
-        server_thread.join().expect("both answered");
+        server_thread.join().expect("the server should not panic");
     }
 
     #[test]
@@ -556,7 +556,8 @@ mod tests {
             assert!(stream.read(&mut request).expect("a request") > 0);
             let body = r#"{"detail":"no leader is known here","code":"no_leader"}"#;
             let head = "HTTP/1.1 503 Service Unavailable\r\nretry-after: 1\r\nconnection: close";
-            write!(stream, "{head}\r\ncontent-length: {}\r\n\r\n{body}", body.len()).expect("an answer");
+            write!(stream, "{head}\r\ncontent-length: {}\r\n\r\n{body}", body.len())
+                .expect("the response is written");
             // Closing with a part of the request unread would reset the connection.
             stream.set_read_timeout(Some(Duration::from_secs(30))).expect("a deadline");
             let _ = stream.read_to_end(&mut Vec::new());

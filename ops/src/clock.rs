@@ -8,7 +8,7 @@ use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 /// The current time.
 #[allow(
     clippy::disallowed_methods,
-    reason = "the edge of the process: commands pass this moment on as an argument"
+    reason = "the CLI's only wall-clock read; commands pass the time on as an argument"
 )]
 pub fn now() -> Timestamp {
     to_timestamp(SystemTime::now())
@@ -25,7 +25,7 @@ pub fn to_timestamp(at: SystemTime) -> Timestamp {
 pub struct Stopwatch(Instant);
 
 impl Stopwatch {
-    #[allow(clippy::disallowed_methods, reason = "measures what the operator waits for; decides nothing")]
+    #[allow(clippy::disallowed_methods, reason = "only measures elapsed time; no decision depends on it")]
     pub fn start() -> Self {
         Stopwatch(Instant::now())
     }

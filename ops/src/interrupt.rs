@@ -51,7 +51,7 @@ impl Interrupt {
         listener.map_err(listen_failure)?;
         ready_rx
             .recv()
-            .map_err(|_| Failure::Failed("the listener for Ctrl-C has gone".to_owned()))?
+            .map_err(|_| Failure::Failed("the Ctrl-C listener exited unexpectedly".to_owned()))?
             .map_err(listen_failure)?;
         Ok(interrupt)
     }

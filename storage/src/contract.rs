@@ -156,7 +156,8 @@ pub async fn all_facts(
 /// An embedded store in a temporary directory. Keep the directory's guard while using the store.
 #[cfg(feature = "test-util")]
 pub fn temp_store(options: EmbeddedOptions) -> Result<(tempfile::TempDir, Embedded), StoreError> {
-    let dir = tempfile::tempdir().map_err(|error| StoreError::Unavailable(format!("no scratch: {error}")))?;
+    let dir = tempfile::tempdir()
+        .map_err(|error| StoreError::Unavailable(format!("can't create a temporary directory: {error}")))?;
     let store = Embedded::open(dir.path(), options)?;
     Ok((dir, store))
 }

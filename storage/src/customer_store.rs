@@ -242,9 +242,7 @@ pub trait CustomerStore: Send + Sync {
             None => self.scan(first..=last, rows_max).await,
             Some(Some(token)) if token < last => self.scan(first.max(token + 1)..=last, rows_max).await,
             Some(Some(_)) => Ok(CustomerPage { customers: Vec::new(), next: None }),
-            Some(None) => {
-                Err(StoreError::Unavailable("a scan continues from a place that a page named".into()))
-            }
+            Some(None) => Err(StoreError::Unavailable("invalid scan cursor".into())),
         }
     }
 }

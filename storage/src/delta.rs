@@ -279,8 +279,8 @@ mod tests {
         let (before, after) = (vec![7; 500], edited(vec![7; 500], vec![(250, 3, vec![1, 2, 3, 4])]));
         let delta = diff(&before, &after);
         for len in 0..delta.len() {
-            assert_eq!(apply(&before, &delta[..len]), None, "cut at {len}");
+            assert_eq!(apply(&before, &delta[..len]), None, "truncated at {len}");
         }
-        assert_eq!(apply(&before[..100], &delta), None, "made for other bytes");
+        assert_eq!(apply(&before[..100], &delta), None, "the base does not match");
     }
 }

@@ -349,9 +349,17 @@ mod tests {
             let due: Vec<_> = due.iter().map(|row| (row.at_ms / 3_600_000, &*row.customer)).collect();
             assert_eq!(due, [(5, "cyd"), (7, "ann")]);
         }
-        assert_eq!(to.lease_total(lease("phones", 100)).await, Ok(63), "what is left, and no unit more");
+        assert_eq!(
+            to.lease_total(lease("phones", 100)).await,
+            Ok(63),
+            "only the remaining units should be granted"
+        );
         let conflict = copy(from, to, &TestDecoder, 100, |_| {}).await;
-        assert_eq!(conflict, Err(StoreError::Conflict { stored: 100, expected: 37 }), "the copy is in use");
+        assert_eq!(
+            conflict,
+            Err(StoreError::Conflict { stored: 100, expected: 37 }),
+            "the target has changed since the copy"
+        );
     }
 
     #[tokio::test]

@@ -188,7 +188,7 @@ pub fn playbook(bytes: &[u8]) {
             from_canonical(&compiled.canonical, &compiled.playbook.dictionary)
                 .expect("what we write we read");
         }
-        Err(diagnostics) => assert!(!diagnostics.is_empty(), "a playbook that is refused has a mistake"),
+        Err(diagnostics) => assert!(!diagnostics.is_empty(), "a rejected playbook must have a diagnostic"),
     }
 }
 

@@ -422,7 +422,7 @@ mod tests {
                 "{start}: {found:?}"
             );
         }
-        assert_eq!(messages("a: 1\nb: 2\na: 3\n'b': 4\n").len(), 2, "every key given twice is found");
+        assert_eq!(messages("a: 1\nb: 2\na: 3\n'b': 4\n").len(), 2, "every duplicate key is reported");
     }
 
     #[test]

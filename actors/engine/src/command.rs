@@ -429,9 +429,9 @@ impl Customer {
             Command::Identity(step) => self.on_identity(step, turn),
             Command::Timer(_) => self.on_timer(turn),
             Command::LogErasureRequest(change) => change.write(turn),
-            Command::Journal(_) => unreachable!("the entry writes it before a customer is asked"),
+            Command::Journal(_) => unreachable!("StoredEntry::apply handles journal records"),
             Command::ClaimAttempt(claim) => self.on_claim(claim),
-            Command::Relay(..) => unreachable!("the shard queues it before a customer is read"),
+            Command::Relay(..) => unreachable!("the shard handles relayed messages"),
             Command::Erase => Outcome::refused("erase_is_not_a_turn", "erasures are done by the shard"),
         }
     }

@@ -229,11 +229,11 @@ mod tests {
         let thresholds = [10.0, 20.0, 30.0, 40.0, 50.0, 60.0, 70.0].map(TagTest::AtLeast);
         assert_eq!(tests_for_tag(2), thresholds.iter().collect::<Vec<_>>());
         assert_eq!(tests_for_tag(3), [&TagTest::AtLeast(1.0), &TagTest::AtLeast(2.0)]);
-        assert!(tests_for_tag(4).is_empty(), "everybody has it");
+        assert!(tests_for_tag(4).is_empty(), "a constant tag yields no feature");
         assert_eq!(tests_for_tag(5), [&TagTest::Known, &TagTest::Is(TagValue::Text("red".into()))]);
         let value = TagValue::Number(35.0);
         let active = active_features(&features, "app", |tag| (tag == TagNumber(2)).then_some(&value));
-        assert_eq!(active.len(), 3, "10, 20 and 30 are reached");
+        assert_eq!(active.len(), 3, "35 exceeds the thresholds 10, 20 and 30");
     }
 
     #[test]

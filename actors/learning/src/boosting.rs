@@ -234,7 +234,7 @@ mod tests {
                 let mut feature_sum = 0.0;
                 total += tree.contributions(row, |_, contribution| feature_sum += contribution) + feature_sum;
             }
-            assert!((total - predicted).abs() < 1e-6, "parts add up");
+            assert!((total - predicted).abs() < 1e-6, "contributions sum to the prediction");
         }
         assert!(trees.iter().all(|tree| tree.is_valid(3)) && !trees[0].is_valid(1));
     }

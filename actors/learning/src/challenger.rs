@@ -249,11 +249,11 @@ mod tests {
     fn a_worse_model_is_demoted_until_it_recovers() {
         let mut check = ChallengerCheck::new(true);
         let drifting = |accepted| if accepted { 0.05 } else { 0.5 };
-        assert!(passes_after(&mut check, 500, drifting), "too few to judge");
-        assert!(!passes_after(&mut check, 3_000, drifting), "it was judged");
+        assert!(passes_after(&mut check, 500, drifting), "too few outcomes for a verdict");
+        assert!(!passes_after(&mut check, 3_000, drifting), "the worse model is demoted");
         assert!(
             passes_after(&mut check, 12_000, |accepted| if accepted { 0.6 } else { 0.2 }),
-            "it is well again"
+            "the model recovers"
         );
         assert!(check.result().gain > 0.0);
     }

@@ -328,7 +328,11 @@ mod tests {
         let many: Vec<OutcomeChange> = (0..BUCKET_PAIRS_MAX + 3).map(nth_change).collect();
         let mut bucket = OutcomeCounts::default();
         assert_eq!(bucket.merge_bounded(sum_changes(&many)), 3);
-        assert_eq!(bucket.merge_bounded(sum_changes(&[nth_change(1)])), 0, "a known pair goes on");
+        assert_eq!(
+            bucket.merge_bounded(sum_changes(&[nth_change(1)])),
+            0,
+            "an existing pair is still counted"
+        );
         assert_eq!((bucket.len(), bucket.get("o1", "c0").shown()), (BUCKET_PAIRS_MAX, 2));
     }
 }

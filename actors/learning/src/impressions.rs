@@ -159,7 +159,11 @@ mod tests {
     fn a_missing_response_counts_when_the_window_closes() {
         let shown_at = Timestamp::from_ms(10_000);
         let window_end = Impression::rounded_window_end(shown_at, 8_000);
-        assert!((18_000..=19_000).contains(&window_end.ms()), "an eighth later at most: {}", window_end.ms());
+        assert!(
+            (18_000..=19_000).contains(&window_end.ms()),
+            "rounded up by at most an eighth: {}",
+            window_end.ms()
+        );
         let mut stats = ImpressionStats::default();
         let impression = Impression { window_closes_at: Some(window_end), ..Impression::default() };
         stats.add(impression, 3, 0);

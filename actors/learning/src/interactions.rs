@@ -92,7 +92,7 @@ impl InteractionTable {
     pub fn read(expected_id: &str, bytes: &[u8]) -> Result<InteractionTable, Unreadable> {
         let id = content_id(bytes);
         if *id != *expected_id {
-            let detail = format!("{expected_id} was asked for, this is {id}");
+            let detail = format!("expected {expected_id}, found {id}");
             return Err(Unreadable::new("table of interactions", detail));
         }
         let mut input = msgpack::Reader::new(bytes);

@@ -145,7 +145,7 @@ mod tests {
         assert!((12..=54).contains(&false_positives), "{false_positives} of 600");
         assert!(
             false_positives_at_half_width > 120,
-            "a check that is too narrow is seen: {false_positives_at_half_width}"
+            "the test detects an interval that is too narrow: {false_positives_at_half_width}"
         );
     }
 }

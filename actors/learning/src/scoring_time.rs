@@ -15,10 +15,7 @@ pub const RESCORED_MAX: usize = 80;
 const TRIES: usize = 3;
 
 /// Measures the worst-case time to score one decision's best offers.
-#[allow(
-    clippy::disallowed_methods,
-    reason = "what is slow is a matter of this machine, not of the customer's time"
-)]
+#[allow(clippy::disallowed_methods, reason = "measures real elapsed time, not the injected clock")]
 pub fn measure(model: &OfferModel, playbook: &Playbook) -> Duration {
     let feature_set = model.all_active();
     let try_once = |_| {

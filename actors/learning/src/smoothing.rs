@@ -110,7 +110,11 @@ mod tests {
             let counts = PairCounts { outcomes, stats: Some(&stats) };
             predicted(learned_logit(0.1, 100.0, counts), 0.0)
         };
-        assert!((rate((500, 0)) - 0.1).abs() < 1e-6, "nobody has answered yet: {}", rate((500, 0)));
+        assert!(
+            (rate((500, 0)) - 0.1).abs() < 1e-6,
+            "pending impressions do not lower the rate: {}",
+            rate((500, 0))
+        );
         assert!((rate((100, 70)) - 0.3).abs() < 1e-6, "(10 + 80) / 300: {}", rate((100, 70)));
     }
 

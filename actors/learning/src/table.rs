@@ -30,7 +30,7 @@ impl EvidenceTable {
         if *actual_id != *expected_id {
             return Err(Unreadable::new(
                 "evidence table",
-                format!("{expected_id} was asked for, this is {actual_id}"),
+                format!("expected {expected_id}, found {actual_id}"),
             ));
         }
         Ok(EvidenceTable { id: actual_id, counts: OutcomeCounts::decode(bytes)?, bytes: bytes.to_vec() })

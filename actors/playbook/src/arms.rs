@@ -273,7 +273,7 @@ mod tests {
         let chi_square = |experiments: &[Experiment]| {
             let mut counts = [0.0f64; 3];
             for n in 0..100_000 {
-                let arm = arm_of(experiments, n).expect("everybody takes part");
+                let arm = arm_of(experiments, n).expect("every customer is enrolled");
                 assert_eq!(arm_of(experiments, n), Some(Name::clone(&arm)), "sticky");
                 let position =
                     experiments[0].arms.iter().position(|candidate| candidate.id == arm).expect("an arm");
@@ -287,7 +287,10 @@ mod tests {
                 .sum::<f64>()
         };
         assert!(chi_square(&[experiment(&shares, BUCKETS)]) < 13.82);
-        assert!(chi_square(&[experiment(&[0.475, 0.325, 0.2], BUCKETS)]) > 100.0, "a lopsided deal is seen");
+        assert!(
+            chi_square(&[experiment(&[0.475, 0.325, 0.2], BUCKETS)]) > 100.0,
+            "a skewed assignment is detected"
+        );
         // Golden values: existing assignments must not change.
         let fixed = [experiment(&shares, BUCKETS)];
         let arms: Vec<_> = (0..6).filter_map(|n| arm_of(&fixed, n)).collect();

@@ -151,14 +151,14 @@ struct PackedCursor<'a>(&'a [u8]);
 impl<'a> PackedCursor<'a> {
     #[inline]
     fn byte(&mut self) -> u8 {
-        let (byte, rest) = self.0.split_first().expect("it was packed here");
+        let (byte, rest) = self.0.split_first().expect("packed content is well-formed");
         self.0 = rest;
         *byte
     }
 
     #[inline]
     fn length(&mut self) -> usize {
-        take_unsigned(&mut self.0).expect("it was packed here") as usize
+        take_unsigned(&mut self.0).expect("packed content is well-formed") as usize
     }
 
     fn bytes(&mut self) -> &'a [u8] {
@@ -170,11 +170,11 @@ impl<'a> PackedCursor<'a> {
 
     #[inline]
     fn text(&mut self) -> &'a str {
-        std::str::from_utf8(self.bytes()).expect("it was text")
+        std::str::from_utf8(self.bytes()).expect("packed text is UTF-8")
     }
 
     fn fixed64(&mut self) -> [u8; 8] {
-        let (bytes, rest) = self.0.split_first_chunk().expect("it was packed here");
+        let (bytes, rest) = self.0.split_first_chunk().expect("packed content is well-formed");
         self.0 = rest;
         *bytes
     }

@@ -302,7 +302,7 @@ mod tests {
             assert_eq!(new.enum_text(contract, number).map(|name| &**name), Some(value));
         }
         assert_eq!(new.enum_value_ignoring_case(contract, " PrePaid"), Some(0));
-        assert_eq!(new.enum_value(contract, "PrePaid"), None, "values are told as they are declared");
+        assert_eq!(new.enum_value(contract, "PrePaid"), None, "the exact look-up is case-sensitive");
         assert_eq!(new.number("age", TagKind::Int), Some(TagNumber(0)));
         assert_eq!(new.number("age", TagKind::Number), Some(TagNumber(2)), "a new type is a new tag");
         assert_eq!(new.number("agee", TagKind::Int), None);

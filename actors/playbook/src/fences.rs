@@ -194,6 +194,6 @@ mod tests {
             points.map(|(lat, lon)| fences.candidates(lat, lon).count()).max().unwrap_or(0)
         };
         let (few, many) = (max_candidates(&grid(10), 10), max_candidates(&grid(100), 100));
-        assert!(many <= few + 2 && many < 20, "of 100 fences {few} are looked at, of 10,000 {many}");
+        assert!(many <= few + 2 && many < 20, "{few} candidates among 100 geofences, {many} among 10,000");
     }
 }

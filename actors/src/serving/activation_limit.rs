@@ -49,11 +49,11 @@ mod tests {
         let max_delay_us = |count: u64, at_ms: u64| {
             (0..count).map(|_| activation_limit.reserve_delay_us(at_ms)).max().unwrap_or(0)
         };
-        assert_eq!(max_delay_us(5_000, 1_000), 0, "nothing was taken over");
+        assert_eq!(max_delay_us(5_000, 1_000), 0, "no limit before a failover");
         activation_limit.record_failover(1_000);
-        assert_eq!(max_delay_us(100, 1_000), 0, "a burst");
-        assert_eq!(max_delay_us(500, 1_000), 499_000, "one each millisecond");
-        assert_eq!(max_delay_us(1, 3_000), 0, "time went by");
+        assert_eq!(max_delay_us(100, 1_000), 0, "a burst is not delayed");
+        assert_eq!(max_delay_us(500, 1_000), 499_000, "one load per millisecond");
+        assert_eq!(max_delay_us(1, 3_000), 0, "the backlog has drained");
         assert_eq!(max_delay_us(5_000, 1_000 + LIMITED_FOR_MS), 0);
     }
 }

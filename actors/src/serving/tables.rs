@@ -213,7 +213,7 @@ mod tests {
             assert_eq!(read(&store, &id).await, Ok(Some(table(hour))), "{id}");
         }
         assert!(bytes < 60 * 4_000 / 10, "{bytes}");
-        assert_eq!(purge(&store, at(101), at(102)).await, Ok(0), "day 100 may still be named");
+        assert_eq!(purge(&store, at(101), at(102)).await, Ok(0), "day 100 may still be referenced");
         assert!(purge(&store, at(102), at(103)).await.expect("purged") > 20);
         for hour in 24..60 {
             assert_eq!(read(&store, &format!("t{hour}")).await, Ok(Some(table(hour))), "{hour}");

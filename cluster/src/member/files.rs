@@ -66,7 +66,7 @@ impl Disk for Files {
             let log = File::options().append(true).open(self.dir.join(LOG));
             self.log = Some(log.map_err(|error| io_error(LOG, &error))?);
         }
-        let log = self.log.as_mut().expect("it was opened");
+        let log = self.log.as_mut().expect("the log was opened above");
         log.write_all(bytes).and_then(|()| log.sync_data()).map_err(|error| io_error(LOG, &error))
     }
 

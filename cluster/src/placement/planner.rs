@@ -253,7 +253,7 @@ impl<'a> Balancer<'a> {
     }
 
     fn least_loaded(&self) -> (usize, usize) {
-        *self.by_load.first().expect("there are takers")
+        *self.by_load.first().expect("there is at least one target")
     }
 
     fn add_load(&mut self, index: usize, count: usize) {

@@ -69,7 +69,7 @@ pub(super) fn encode(items: &[LogItem]) -> Vec<u8> {
             LogItem::Entry(entry) => (ENTRY, entry.write_to_bytes()),
             LogItem::Snapshot(snapshot) => (SNAPSHOT, snapshot.write_to_bytes()),
         };
-        let bytes = bytes.expect("messages of our own can be written");
+        let bytes = bytes.expect("Raft log items serialise");
         payload.push(kind);
         payload.extend(length_prefix(&bytes));
         payload.extend(bytes);

@@ -108,10 +108,10 @@ impl Log {
     /// Appends an entry, first truncating any entries from its index on. Those were never committed.
     pub fn append(&mut self, entry: Entry) {
         let position =
-            entry.index.checked_sub(self.snapshot_index() + 1).expect("the core never rewrites a snapshot")
+            entry.index.checked_sub(self.snapshot_index() + 1).expect("raft-rs never rewrites a snapshot")
                 as usize;
         self.entries.truncate(position);
-        assert_eq!(self.entries.len(), position, "the core leaves no gap");
+        assert_eq!(self.entries.len(), position, "raft-rs leaves no gap");
         self.entries.push(entry);
     }
 

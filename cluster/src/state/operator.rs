@@ -163,7 +163,11 @@ impl State {
     }
 
     fn update_member(&mut self, node: &NodeId, update: impl FnOnce(&mut Member)) {
-        update(Arc::make_mut(&mut self.members).get_mut(node).expect("a member that was found"));
+        update(
+            Arc::make_mut(&mut self.members)
+                .get_mut(node)
+                .expect("the caller checked that the member exists"),
+        );
     }
 
     fn no_such_shard(&self, shard: ShardId) -> Refusal {

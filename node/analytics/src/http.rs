@@ -65,7 +65,7 @@ pub(crate) const ROUTES: &[Route] = &[
         .summary("A partner's leads of the last 30 days by offer, rounded so that they identify nobody.")
         .errors(&[400, 403]),
     route!(Get, "/v1/leads", "showLeads", Report, reports::leads)
-        .summary("What partners owe for accepted offers, by day, partner and offer.")
+        .summary("Get the amounts that partners owe for accepted offers, by day, partner and offer.")
         .errors(&[400]),
     route!(Post, "/v1/backtests", "beginBacktest", Draft, backtest::start)
         .limits(Limits::PLAYBOOK_FILES)
@@ -82,7 +82,7 @@ pub(crate) const ROUTES: &[Route] = &[
         )
         .errors(&[400, 404, 409, 413, 422, 503]),
     route!(Get, "/v1/what-ifs/{id}", "showWhatIf", Draft, what_if::show)
-        .summary("The progress and the results of a what-if that the caller began.")
+        .summary("Get the progress and results of a what-if that the caller started.")
         .errors(&[400, 404]),
     route!(Delete, "/v1/what-ifs/{id}", "stopWhatIf", Draft, what_if::stop)
         .summary("Cancel a what-if.")

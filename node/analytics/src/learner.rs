@@ -110,7 +110,9 @@ impl Learner {
         let fallback = active.priors.fallback();
         if logged_fallback.replace(fallback) != fallback {
             match fallback.map(|fallback| (fallback.tier.as_str(), fallback.fault.as_str())) {
-                Some((tier, fault)) => warn!(tier, fault, "a model tier is unhealthy: a lower one decides"),
+                Some((tier, fault)) => {
+                    warn!(tier, fault, "a model tier is unhealthy: falling back to a lower tier")
+                }
                 None => info!("all model tiers are healthy again"),
             }
         }
@@ -395,8 +397,8 @@ fn log_changes(before: &InteractionTable, table: &InteractionTable) {
     }
     let gain = table.body.check_result.gain;
     match (before.body.check_result.passes_check, table.body.check_result.passes_check) {
-        (false, true) => info!(gain, "the learned model decides again"),
-        (true, false) => warn!(gain, "the learned model failed its check: a lower tier decides"),
+        (false, true) => info!(gain, "the learned model is active again"),
+        (true, false) => warn!(gain, "the learned model failed its check: falling back to a lower tier"),
         _ => {}
     }
 }

@@ -106,7 +106,7 @@ pub struct BlocklistLift {
 /// A cause whose entries can be removed by period. Entries caused by a STOP can't be removed this way.
 #[derive(Clone, Copy, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
-#[allow(missing_docs, reason = "the words are those of responses")]
+#[allow(missing_docs, reason = "the variants are named after responses")]
 pub enum LiftedCause {
     Bounced,
     Complained,

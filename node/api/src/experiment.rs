@@ -225,8 +225,11 @@ mod tests {
         progress.arms[0] = ArmCounts { assigned: 10_000, shown: 9_000, clicked: 2_000, accepted: 1_000 };
         progress.arms[1] = ArmCounts { assigned: 10_000, shown: 9_000, clicked: 2_000, accepted: 1_200 };
         let first_page = progress.report(&experiment(), 0, Some(&ScanCursor::from("77".to_owned())));
-        let cursor = first_page.next_cursor.expect("it goes on");
-        assert!(ReportProgress::from_cursor(&cursor, 3).is_none(), "another experiment's");
+        let cursor = first_page.next_cursor.expect("more pages follow");
+        assert!(
+            ReportProgress::from_cursor(&cursor, 3).is_none(),
+            "the cursor has a different number of arms"
+        );
         assert!(ReportProgress::from_cursor("zz", 2).is_none());
         let resumed = ReportProgress::from_cursor(&cursor, 2).expect("a valid cursor");
         assert_eq!(resumed.position().map(|position| position.as_str().to_owned()), Some("77".to_owned()));

@@ -174,7 +174,7 @@ impl MessageTest {
         limits::check_optional_name("language", self.language.as_deref(), NAME_BYTES_MAX)?;
         limits::check_name("to", &self.to, ADDRESS_BYTES_MAX)?;
         CustomerId::new(&self.to[..self.to.floor_char_boundary(NAME_BYTES_MAX)])
-            .ok_or_else(|| FieldError::new("bad_text", "to is no number or address"))
+            .ok_or_else(|| FieldError::new("bad_text", "to is not a valid number or address"))
     }
 }
 

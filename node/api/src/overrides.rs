@@ -125,6 +125,9 @@ mod tests {
         assert_eq!(body("asked for", ""), Err("bad_text"));
         assert_eq!(body(&"x".repeat(257), "desk"), Err("text_too_long"));
         let without_expiry = json!({"offer": "a", "action": "pin", "reason": "b", "by": "c"});
-        assert!(serde_json::from_value::<OverrideBody>(without_expiry).is_err(), "every override ends");
+        assert!(
+            serde_json::from_value::<OverrideBody>(without_expiry).is_err(),
+            "an override requires an expiry time"
+        );
     }
 }

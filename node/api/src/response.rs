@@ -55,7 +55,7 @@ pub struct ResponseReport {
 /// The kinds of response to a contact or an offer.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
-#[allow(missing_docs, reason = "the words are the wire's")]
+#[allow(missing_docs, reason = "the variants are the wire names")]
 pub enum ResponseWord {
     Sent,
     Delivered,

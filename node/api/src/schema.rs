@@ -21,7 +21,7 @@ mod tests {
     /// Extracts the accepted keys from the parser's diagnostic for an unknown key.
     fn keys_accepted_by_parser(text: &str) -> BTreeSet<String> {
         let files = [("p.yaml".to_owned(), text.to_owned())];
-        let diagnostics = compile(&files, &Dictionary::default()).expect_err("a key nobody knows");
+        let diagnostics = compile(&files, &Dictionary::default()).expect_err("an unknown key is an error");
         let unknown_key = diagnostics.iter().find(|diagnostic| diagnostic.message.contains("zzzzzzzzzzzz"));
         let unknown_key = unknown_key.unwrap_or_else(|| panic!("{text}: {diagnostics:?}"));
         let (_, keys) = unknown_key.fix.split_once(" are ").unwrap_or_else(|| panic!("{unknown_key}"));
@@ -166,7 +166,7 @@ mod tests {
             "boolean" => value.is_boolean(),
             "integer" => value.is_i64() || value.is_u64(),
             "number" => value.is_number(),
-            other => panic!("the schema names the type {other}"),
+            other => panic!("unsupported schema type {other}"),
         };
         let kinds = match &schema["type"] {
             Json::String(kind) => vec![kind.as_str()],

@@ -35,6 +35,6 @@ impl JsonSchema for Time {
     }
 
     fn json_schema(_: &mut SchemaGenerator) -> Schema {
-        json_schema!({"type": "string", "format": "date-time", "description": "RFC 3339, in UTC with Z in answers"})
+        json_schema!({"type": "string", "format": "date-time", "description": "RFC 3339, in UTC with Z in responses"})
     }
 }

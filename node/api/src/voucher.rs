@@ -26,7 +26,7 @@ impl VoucherCodes {
     /// `bad_request` if there are no codes or too many; `bad_text`, `text_too_long`.
     pub fn into_codes(self) -> Result<Vec<String>, FieldError> {
         if !(1..=CODES_MAX).contains(&self.codes.len()) {
-            let detail = format!("codes must be 1 to {CODES_MAX}, and are {}", self.codes.len());
+            let detail = format!("codes must have 1 to {CODES_MAX} entries, got {}", self.codes.len());
             return Err(FieldError::new("bad_request", detail));
         }
         let validate = |(index, code): (usize, String)| {

@@ -44,8 +44,7 @@ pub async fn explain(
     let run = registry(&core).get(&name).await?;
     let mask = TagMask::from_request(&request, &core);
     if rounding_of(&run, &mask).is_rounded() {
-        let detail =
-            format!("run {name} selects by a private tag; ask with a token that may see private tags");
+        let detail = format!("run {name} selects by a private tag; use a token that may see private tags");
         return Err(Problem::forbidden("forbidden", detail));
     }
     let (served_by, view) = load_view(&core, &customer).await?;

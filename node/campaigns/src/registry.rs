@@ -212,7 +212,7 @@ mod tests {
             Ok(())
         };
         registry.update("spring", add_progress).await.expect("changed");
-        let resumed = create(&registry, run("spring", None, 20)).await.expect("goes on");
+        let resumed = create(&registry, run("spring", None, 20)).await.expect("resumed");
         assert_eq!((resumed.counts.evaluated, resumed.settings.per_second), (7, 20));
         let other = create(&registry, run("spring", Some("t.age < 30"), 20)).await;
         assert!(matches!(other, Err(RunError::NameTaken(_))), "{other:?}");
@@ -249,6 +249,6 @@ mod tests {
             create(&registry, run(&format!("open{number}"), None, 1)).await.expect("created");
         }
         assert!(matches!(create(&registry, run("more", None, 1)).await, Err(RunError::TooMany)));
-        create(&registry, run("open3", None, 2)).await.expect("it is one of them");
+        create(&registry, run("open3", None, 2)).await.expect("editing an open run needs no free slot");
     }
 }

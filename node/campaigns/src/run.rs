@@ -730,6 +730,6 @@ mod tests {
         run.end(RunEnd::Stopped);
         run.end(RunEnd::Done);
         check(&run, "2026-03-02T08:00:00Z", RunStep::Over);
-        assert_eq!(run.ended_by, Some(RunEnd::Stopped), "the first reason stays");
+        assert_eq!(run.ended_by, Some(RunEnd::Stopped), "the first end reason is not overwritten");
     }
 }

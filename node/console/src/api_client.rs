@@ -47,8 +47,9 @@ impl LocalApi {
         }
         let app = App::new().app_data(core.clone()).configure(|app| core.routes.register(app));
         let routes = app.into_factory().new_service(AppConfig::default()).await;
-        let routes =
-            Rc::new(routes.map_err(|()| ApiError::internal("the routes can't be opened for pages"))?);
+        let routes = Rc::new(
+            routes.map_err(|()| ApiError::internal("could not initialise the console's API routes"))?,
+        );
         let service: Rc<ApiService> = Rc::new(move |request| {
             let routes = Rc::clone(&routes);
             Box::pin(async move { routes.call(request).await })
@@ -118,7 +119,8 @@ impl PageClient {
         body: Option<Vec<u8>>,
     ) -> Result<Bytes, ApiError> {
         let service = self.api.service(&self.core).await?;
-        let uri: Uri = path.parse().map_err(|_| ApiError::internal(&format!("{path} is no path")))?;
+        let uri: Uri =
+            path.parse().map_err(|_| ApiError::internal(&format!("{path} is not a valid path")))?;
         let payload = body.map_or(Payload::None, |body| Payload::from(Bytes::from(body)));
         let mut request = Request::with_payload(payload);
         let head = request.head_mut();
@@ -137,7 +139,7 @@ impl PageClient {
         let status = response.status();
         let body = to_bytes_limited(response.into_body(), RESPONSE_BYTES_MAX).await;
         let body = body.ok().and_then(Result::ok);
-        let body = body.ok_or_else(|| ApiError::internal("the answer is too large for a page"))?;
+        let body = body.ok_or_else(|| ApiError::internal("the response is too large for a page"))?;
         if status.is_success() {
             Ok(body)
         } else {

@@ -272,6 +272,6 @@ mod tests {
         let form = read(body);
         assert_eq!((form.text("title"), form.file("none")), ("VIP", None));
         assert_eq!(form.file("list"), Some(("a.csv", &b"id\r\nc-1\r\n"[..])));
-        assert_eq!(read(&body[..130]).file("list"), None, "a file that is cut off is no file");
+        assert_eq!(read(&body[..130]).file("list"), None, "a truncated upload is ignored");
     }
 }

@@ -59,8 +59,10 @@ pub struct IdPath {
 impl PageContext {
     /// Unlike the extractor, this also accepts a user who has not signed in.
     pub fn new(request: &HttpRequest) -> Result<PageContext, ApiError> {
-        let core = request.app_data::<web::Data<Core>>().expect("a node that answers has them").clone();
-        let api = Rc::clone(request.app_data::<Rc<LocalApi>>().expect("pages are registered with it"));
+        let core = request.app_data::<web::Data<Core>>().expect("Core is registered as app data").clone();
+        let api = Rc::clone(
+            request.app_data::<Rc<LocalApi>>().expect("the API client is registered with the pages"),
+        );
         let caller = request.extensions().get::<Caller>().cloned().unwrap_or(Caller::Unauthenticated);
         let existing_token = cookie(request.headers(), CSRF_COOKIE).map(str::to_owned);
         let is_new_csrf_token = existing_token.is_none();

@@ -126,7 +126,7 @@ pub async fn apply(core: &Core, change: &ErasureRequestChange) -> Result<(), Pro
     let version = change.version.parse::<i64>().ok().filter(|version| *version > 0);
     let (version, customer) = version
         .zip(CustomerId::new(&change.customer))
-        .ok_or_else(|| Problem::bad_request("bad_request", "it lacks a valid version or customer"))?;
+        .ok_or_else(|| Problem::bad_request("bad_request", "the change lacks a valid version or customer"))?;
     let request = ErasureRequest {
         customer: change.customer.to_string(),
         at: Time(Timestamp::from_ms(version / 1_000)),

@@ -94,7 +94,7 @@ pub async fn unlink_alias(
         let applied = unlinked.applied || combined.is_some_and(|combined| combined.applied);
         combined = Some(AliasOutcome { applied, ..unlinked });
     }
-    Ok(Ok(combined.expect("at least the alias that was named")))
+    Ok(Ok(combined.expect("the list contains at least the requested alias")))
 }
 
 /// Leaves no rows under an unlinked id: its next owner would see them, and an erasure would miss them.

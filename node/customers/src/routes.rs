@@ -233,7 +233,9 @@ pub(crate) const ROUTES: &[Route] = &[
         .summary("List all abandoned messages and the reasons. Paginated.")
         .errors(&[400, 503]),
     route!(Get, "/v1/engaged", "listEngaged", List, scans::engaged)
-        .summary("List until when Rapport's own contacts keep customers engaged. Paginated.")
+        .summary(
+            "List the time until which each customer counts as engaged by Rapport's own contacts. Paginated.",
+        )
         .errors(&[400, 429, 503]),
     route!(Get, "/v1/export/customers", "exportCustomers", Facts, crate::warehouse::export_customers)
         .summary("Export the tags and consents of all customers. Paginated.")

@@ -126,7 +126,7 @@ impl FeedAttempt<'_> {
                 };
                 send_individually(facts, &send).await
             }
-            _ => unreachable!("the compiler gives the other kinds to channels only"),
+            _ => unreachable!("the compiler allows other destinations only for channels"),
         }
     }
 

@@ -655,7 +655,7 @@ mod tests {
 
         let mut tally = EventTally::default();
         tally.add(results(Vec::new(), overloaded));
-        assert!(tally.into_response().is_err(), "nothing was handed over: 429 for the whole body");
+        assert!(tally.into_response().is_err(), "no event was applied, so the whole request fails with 429");
     }
 
     #[test]

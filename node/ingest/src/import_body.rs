@@ -180,7 +180,7 @@ pub struct BufferedBody {
 enum BodyStorage {
     Memory(Bytes, #[allow(dead_code, reason = "counts the bytes until it is dropped")] BufferReservation),
     /// An unnamed temporary file, which can't outlive the process.
-    Disk(File, #[allow(dead_code, reason = "keeps the place until it is dropped")] SemaphorePermit<'static>),
+    Disk(File, #[allow(dead_code, reason = "holds the permit until it is dropped")] SemaphorePermit<'static>),
     /// A file in a source folder, with the length to read: another process may still append to it.
     SourceFile(File, u64),
 }

@@ -32,7 +32,7 @@ pub async fn retire(core: &Core, customer: &CustomerId, event: &Event) -> Result
         Some(_) => None,
     };
     let Some(alias) = alias else {
-        return reject("data.alias must be the id that ends, 1 to 128 bytes without control characters");
+        return reject("data.alias must be the id to retire, 1 to 128 bytes without control characters");
     };
     let Some(at) = event.at else {
         return reject(

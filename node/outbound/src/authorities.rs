@@ -180,7 +180,7 @@ mod tests {
                 // A client that distrusts the certificate disconnects without sending data.
                 if stream.read(&mut buffer).is_ok_and(|bytes| bytes > 0) {
                     let response = b"HTTP/1.1 200 OK\r\ncontent-length: 0\r\nconnection: close\r\n\r\n";
-                    stream.write_all(response).expect("an answer");
+                    stream.write_all(response).expect("response written");
                 }
             }
         });
@@ -213,7 +213,7 @@ mod tests {
         let untrusted = post(&url, &CertificateAuthorities::default()).await;
         assert!(matches!(untrusted, DispatchResult::NotSent { .. }), "{untrusted:?}");
         let wrong_host = post(&url.replace("localhost", "127.0.0.1"), &trusted).await;
-        assert!(matches!(wrong_host, DispatchResult::NotSent { .. }), "another name: {wrong_host:?}");
+        assert!(matches!(wrong_host, DispatchResult::NotSent { .. }), "host name mismatch: {wrong_host:?}");
     }
 
     #[test]
@@ -253,7 +253,7 @@ mod tests {
         let dir = tempfile::tempdir().expect("a directory");
         let file = dir.path().join("empty.pem");
         std::fs::write(&file, "nothing").expect("written");
-        let error = CertificateAuthorities::read(Some(&file)).expect_err("nothing in it");
+        let error = CertificateAuthorities::read(Some(&file)).expect_err("the file has no certificate");
         assert!(error.contains("empty.pem") && error.contains("no certificate"), "{error}");
         assert!(CertificateAuthorities::read(Some(&dir.path().join("missing.pem"))).is_err());
     }

@@ -23,7 +23,7 @@ pub async fn download(
     let response = client.send(Request::get(url), &[], limits).await;
     let response = response.map_err(|error| format!("url can't be reached: {error}"))?;
     if response.status != 200 {
-        return Err(format!("url answers {}; name the address of the file itself", response.status));
+        return Err(format!("url returned {}; use the direct address of the file", response.status));
     }
     match response.body_error {
         None => Ok(response.body),

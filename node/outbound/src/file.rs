@@ -205,7 +205,7 @@ mod tests {
             let line: Value = serde_json::from_str(lines_after[index]).expect("a line of JSON");
             assert_eq!(line, serde_json::json!({"erased": true}));
         }
-        assert_eq!(erase_lines(&path, &erased_ids).expect("erased"), 0, "done before");
+        assert_eq!(erase_lines(&path, &erased_ids).expect("erased"), 0, "already erased");
         assert_eq!(
             erase_lines(&dir.path().join("missing"), &erased_ids).expect("a missing file is not an error"),
             0

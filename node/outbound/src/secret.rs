@@ -92,7 +92,7 @@ mod tests {
     fn a_source_password_is_separate_from_channel_secrets() {
         let dir = tempfile::tempdir().expect("a directory");
         std::fs::write(dir.path().join("sms"), "of the channel").expect("written");
-        let error = read_for_source("sms", Some(dir.path())).expect_err("none yet");
+        let error = read_for_source("sms", Some(dir.path())).expect_err("no password is set");
         assert!(error.contains("RAPPORT_SOURCE_SECRET_SMS") && error.contains("source-sms"), "{error}");
         std::fs::write(dir.path().join("source-sms"), "pw\n").expect("written");
         assert_eq!(read_for_source("sms", Some(dir.path())), Ok(b"pw".to_vec()));

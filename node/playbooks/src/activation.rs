@@ -297,7 +297,7 @@ mod tests {
             let (result, recorded) = set_first_with_faults(&[(write, ambiguous_fault.clone())]).await;
             assert!(
                 result.is_ok() && recorded == ["p1"],
-                "{ambiguous_fault:?}: the store is asked: {result:?} {recorded:?}"
+                "{ambiguous_fault:?}: a retry must resolve the outcome: {result:?} {recorded:?}"
             );
             let (result, _) = set_first_with_faults(&[
                 (write, ambiguous_fault.clone()),

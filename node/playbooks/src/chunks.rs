@@ -54,7 +54,9 @@ pub(crate) fn unpack(text: &str) -> io::Result<Vec<u8>> {
 
 pub(crate) fn pack(bytes: &[u8]) -> String {
     let mut packed = Vec::new();
-    GzEncoder::new(bytes, Compression::default()).read_to_end(&mut packed).expect("it reads memory");
+    GzEncoder::new(bytes, Compression::default())
+        .read_to_end(&mut packed)
+        .expect("reading from memory cannot fail");
     BASE64_STANDARD.encode(packed)
 }
 

@@ -126,7 +126,7 @@ feeds: [{id: dwh, kind: kafka, brokers: \"127.0.0.1:9092\", topic: facts}, {id: 
                     "{error}"
                 );
             }
-            (built, result) => panic!("built for Kafka: {built}, taken: {}", result.is_ok()),
+            (built, result) => panic!("built for Kafka: {built}, accepted: {}", result.is_ok()),
         }
     }
 }

@@ -148,10 +148,12 @@ pub(crate) const ROUTES: &[Route] = &[
         )
         .errors(&[404, 503]),
     route!(Get, "/v1/playbooks/{id}/items/{section}/{item}", "getPlaybookItem", SeePlaybooks, edits::show)
-        .summary("One item as its file has it, such as an offer. The playbook's id may be `active`.")
+        .summary("Get one item, such as an offer, as written in its file. The playbook's id may be `active`.")
         .errors(&[404, 503]),
     route!(Post, "/v1/playbooks/{id}/reject", "rejectPlaybook", Publish, playbooks::reject)
-        .summary("Reject a submitted playbook: it loses its approvals and its place in the schedule.")
+        .summary(
+            "Reject a submitted playbook: this clears its approvals and cancels any scheduled activation.",
+        )
         .errors(&[400, 404, 413, 503]),
     route!(Post, "/v1/playbooks/{id}/activate", "activatePlaybook", Publish, playbooks::activate)
         .summary("Activate a stored playbook, immediately or at a set time.")

@@ -91,7 +91,8 @@ impl Playbooks {
         uploaded: UploadedFiles,
     ) -> Result<(), PlaybookError> {
         let UploadedFiles { files, base_id } = uploaded;
-        let json = run_blocking(move || serde_json::to_vec(&files).expect("texts are JSON")).await?;
+        let json =
+            run_blocking(move || serde_json::to_vec(&files).expect("strings serialise to JSON")).await?;
         let stored = StoredFiles::Chunked {
             files: chunks::write(&*self.store, json.into()).await?,
             canonical: chunks::write(&*self.store, Bytes::from_owner(accepted.canonical.clone())).await?,

@@ -69,7 +69,7 @@ pub async fn prepare(core: &Core) -> Result<(), NodeError> {
     // Create the keys now, so that every backup has them: under a new key, sent links would fail and messages would get other ids.
     for record in [secret_key::LINKS, secret_key::ADDRESSES, secret_key::CAMPAIGNS] {
         if let Err(error) = SecretKey::new(record).get(&*core.store).await {
-            warn!(record, %error, "a key is created when it is first needed");
+            warn!(record, %error, "could not create a key; it will be created when it is first needed");
         }
     }
     Ok(())

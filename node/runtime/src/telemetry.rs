@@ -49,7 +49,7 @@ pub fn start(options: &NodeOptions, describe: &dyn Fn()) -> Result<PrometheusHan
         return Ok(handle.clone());
     }
     let recorder_error = |error: metrics_exporter_prometheus::BuildError| NodeError::System {
-        resource: "a recorder of metrics",
+        resource: "a metrics recorder",
         detail: error.to_string(),
     };
     let handle = PrometheusBuilder::new()

@@ -586,7 +586,7 @@ fn unknown_column(column: &str, target: &str, subject: &TableSubject) -> String 
 }
 
 fn write_text(json: &mut Vec<u8>, text: &str) {
-    serde_json::to_writer(json, text).expect("memory takes all");
+    serde_json::to_writer(json, text).expect("writing to a Vec cannot fail");
 }
 
 /// Writes a boolean, or a number without the leading zeros that JSON forbids.
@@ -599,7 +599,7 @@ fn write_literal(json: &mut Vec<u8>, text: &str) {
 }
 
 fn write_json(json: &mut Vec<u8>, value: &Value) {
-    serde_json::to_writer(json, value).expect("memory takes all");
+    serde_json::to_writer(json, value).expect("writing to a Vec cannot fail");
 }
 
 /// Writes an item of a list or a map, preceded by a comma unless it is the first.

@@ -128,7 +128,7 @@ impl Mapping {
                     };
                     mapping.encoding = Some(encoding_by_name(&name).ok_or_else(unknown)?);
                 }
-                "separator" => mapping.separator = Some(parse_separator(&require_scalar("a sign")?)?),
+                "separator" => mapping.separator = Some(parse_separator(&require_scalar("a character")?)?),
                 "decimal" => {
                     let decimal = Decimal::parse(&require_scalar("\".\" or \",\"")?);
                     mapping.decimal = Some(decimal.ok_or("decimal: expected \".\" or \",\"")?);

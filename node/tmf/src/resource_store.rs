@@ -111,7 +111,8 @@ impl Resource {
 
 /// Derives a holder for a resource without a known customer from a name, such as an address.
 pub fn placeholder_holder(name: &str) -> CustomerId {
-    CustomerId::new(&format!("{PLACEHOLDER_PREFIX}{}", digest(name))).expect("a short id")
+    CustomerId::new(&format!("{PLACEHOLDER_PREFIX}{}", digest(name)))
+        .expect("a prefixed digest is a valid customer id")
 }
 
 /// Whether a holder is a customer rather than a placeholder.
@@ -341,7 +342,7 @@ impl ResourceStore {
     }
 
     fn latest_list_state(self, core: &Core) -> MutexGuard<'_, LatestListState> {
-        let index = ALL.iter().position(|kind| *kind == self).expect("one of all kinds");
+        let index = ALL.iter().position(|kind| *kind == self).expect("ALL lists every resource kind");
         core.state::<LatestLists>().0[index].lock()
     }
 

@@ -168,7 +168,7 @@ pub async fn authorize_and_handle(
     mut request: ServiceRequest,
 ) -> Result<ServiceResponse<BoxBody>, actix_web::Error> {
     let caller = request.extensions().get::<Caller>().cloned().unwrap_or(Caller::Unauthenticated);
-    let core = request.app_data::<web::Data<Core>>().cloned().expect("a node that answers has one");
+    let core = request.app_data::<web::Data<Core>>().cloned().expect("the server registers the core");
     let admitted = match require(&caller, route.right).and_then(|()| require_loaded(&core, route)) {
         Ok(()) => route.limits.enforce(&core, &mut request).await,
         denied => denied,

@@ -70,7 +70,7 @@ impl Problem {
     /// An internal error: 500. It is logged, since only an operator can fix it.
     pub fn internal(code: &'static str, detail: impl Into<String>) -> Self {
         let detail = detail.into();
-        error!(code, detail, "answered with a server error");
+        error!(code, detail, "responded with a server error");
         Problem::new(StatusCode::INTERNAL_SERVER_ERROR, code, detail)
     }
 

@@ -58,6 +58,6 @@ pub(crate) const ROUTES: &[Route] = &[
         .summary("The progress of a partitioned scan, such as a count or a campaign run.")
         .errors(&[400, 404, 503]),
     route!(Post, "/v1/jobs/{id}/cancel", "cancelJob", Release, jobs::cancel)
-        .summary("Stop a partitioned scan on all nodes. One that has ended stays as it is.")
+        .summary("Stop a partitioned scan on all nodes. Has no effect on a scan that has ended.")
         .errors(&[400, 404, 503]),
 ];

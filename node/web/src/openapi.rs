@@ -102,7 +102,7 @@ impl SchemaWriters {
         for (name, schema) in self.responses.take_definitions(false) {
             let is_consistent =
                 definitions.insert(name.clone(), schema.clone()).is_none_or(|other| other == schema);
-            assert!(is_consistent, "{name} has one schema in requests and another one in answers");
+            assert!(is_consistent, "{name} has one schema in requests and another one in responses");
         }
         // Query types appear only as parameters.
         definitions.retain(|name, _| !name.ends_with("Query"));

@@ -109,7 +109,7 @@ mod tests {
         check("https://evil.example", AuthMode::Open, true);
         assert!(
             super::check(&TestRequest::get().to_srv_request(), "", AuthMode::Required).is_ok(),
-            "no browser"
+            "a request without an Origin header is allowed"
         );
     }
 }

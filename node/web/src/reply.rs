@@ -113,7 +113,7 @@ pub fn without_body(response: ServiceResponse<BoxBody>) -> ServiceResponse<BoxBo
 
 /// The reply does not match the command, which is a bug.
 pub fn unexpected_reply() -> Problem {
-    Problem::internal("internal", "the customer replied to another command than the one it was given")
+    Problem::internal("internal", "the reply does not match the command")
 }
 
 /// Converts an unexpected reply to a problem: the command's rejection, or else a server error.

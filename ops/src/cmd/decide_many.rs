@@ -67,7 +67,7 @@ pub fn decide_all(
     };
     let results: Result<Vec<Vec<_>>, CallError> = thread::scope(|scope| {
         let threads: Vec<_> = (0..IN_FLIGHT_MAX.min(customers.len())).map(|_| scope.spawn(worker)).collect();
-        threads.into_iter().map(|handle| handle.join().expect("asking does not panic")).collect()
+        threads.into_iter().map(|handle| handle.join().expect("workers do not panic")).collect()
     });
     let mut outcomes: Vec<(usize, DecideOutcome)> = results?.into_iter().flatten().collect();
     outcomes.sort_unstable_by_key(|(ix, _)| *ix);
@@ -173,7 +173,7 @@ mod tests {
         let calls = Arc::new(Mutex::new(Vec::new()));
         let received = Arc::clone(&calls);
         thread::spawn(move || run_mock_node(&listener, &received));
-        let client = Client::new(&server).with_reconnects().expect("somebody is there");
+        let client = Client::new(&server).with_reconnects().expect("the mock node is reachable");
         let customers = ["ann", "bad", "cut", "dee"].map(str::to_owned);
         let outcomes =
             decide_all(&client, &RateLimit::new(1_000), &customers, |_| DecisionQuestion::default())
@@ -201,14 +201,15 @@ mod tests {
         let mut mixed = failed(SYSTEMIC_FAILURE_MIN);
         mixed.push(DecideOutcome::Refused(problem(422)));
         check(&mixed, false);
-        let outcome = classify_response(Err(CallError::Refused(problem(500)))).expect("of this customer");
+        let outcome = classify_response(Err(CallError::Refused(problem(500))))
+            .expect("the failure affects only this customer");
         assert_eq!(
             outcome.reject_line("ann").expect("a line"),
             "{\"code\":\"corrupt\",\"customer\":\"ann\",\"detail\":\"\"}\n"
         );
         assert!(
             classify_response(Err(CallError::Refused(problem(400)))).is_err(),
-            "the question is wrong for all"
+            "an invalid request should abort the page"
         );
     }
 }

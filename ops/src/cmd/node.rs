@@ -156,7 +156,7 @@ mod tests {
         assert_eq!((options.node_id.as_str(), options.http.as_str()), ("flag", "variable:1"));
         assert_eq!(options.data_dir.as_os_str(), "file");
         assert_eq!((options.scylla.as_str(), options.keyspace.as_str()), ("flag:1,flag:2", "Not this"));
-        let failure = node_failure(&options.check().expect_err("no name for a keyspace"));
+        let failure = node_failure(&options.check().expect_err("the keyspace name is invalid"));
         assert_eq!(failure.exit_code(), 2);
         assert!(failure.to_string().contains("keyspace"), "{failure}");
     }

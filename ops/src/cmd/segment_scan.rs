@@ -124,10 +124,10 @@ mod tests {
         let dir = tempfile::tempdir().expect("a directory");
         let file = dir.path().join("r.ndjson");
         let rejects = RejectedCustomers::new(file.clone());
-        rejects.truncate(0).expect("nothing to cut");
-        assert!(!file.exists(), "nobody was refused");
+        rejects.truncate(0).expect("a missing file needs no truncation");
+        assert!(!file.exists(), "the file is created only for the first reject");
         let bytes = rejects.append_at(0, b"ann\n").expect("written");
-        rejects.append_at(bytes, b"bob\n").expect("written, and then killed");
+        rejects.append_at(bytes, b"bob\n").expect("the page that will be retried is written");
         rejects.truncate(bytes).expect("truncated");
         assert_eq!(std::fs::read_to_string(&file).expect("lines"), "ann\n");
     }

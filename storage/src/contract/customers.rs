@@ -23,7 +23,7 @@ pub(super) async fn save_revisions(store: &SharedStore, customer: &CustomerKey, 
 pub(super) async fn check_stored(store: &SharedStore, customer: &CustomerKey, fence: u64, revision: u64) {
     let expected = save(customer, fence, revision);
     let stored = store.load(customer).await.unwrap_or_else(|error| panic!("{error}"));
-    let Some(stored) = stored else { panic!("{customer:?} is not there") };
+    let Some(stored) = stored else { panic!("{customer:?} is missing") };
     assert_eq!((stored.fence, stored.revision), (Fence(fence), revision));
     assert_eq!(stored.snapshot, expected.snapshot);
 }
@@ -91,7 +91,7 @@ pub(super) async fn takeover_preserves_state(store: SharedStore) {
     first.contacts = vec![contact("c1", 10, "kept")];
     assert_eq!(store.save(first.clone()).await, Ok(()));
     let loaded = store.load(&customer).await.unwrap_or_else(|error| panic!("{error}"));
-    let Some(loaded) = loaded else { panic!("{customer:?} is not there") };
+    let Some(loaded) = loaded else { panic!("{customer:?} is missing") };
     assert_eq!(store.take_over(&customer, Fence(6), &loaded).await, Ok(()));
     let reloaded = store
         .load(&customer)

@@ -35,7 +35,7 @@ pub(super) async fn facts_are_read_in_the_order_of_the_turns(store: SharedStore)
     assert_eq!(all[0].customer.as_deref(), Some(&*customer(1).id));
     assert_eq!(all[0].personal, bytes("ids of customer-1 1"));
     assert_eq!(all_facts(&*store, None, 5).await, all, "page by page");
-    assert_eq!(all_facts(&*store, Some(all[6].offset), 2).await, all[7..], "from a place");
+    assert_eq!(all_facts(&*store, Some(all[6].offset), 2).await, all[7..], "from an offset");
     assert_eq!(all_facts(&*store, Some(all[11].offset), 2).await, [], "from the end");
 }
 

@@ -143,7 +143,7 @@ async fn seed_customers(store: &SharedStore) {
 async fn purge_all(store: &SharedStore, cutoffs: RetentionCutoffs) -> PurgeProgress {
     let mut sum = PurgeProgress::default();
     for _ in 0..1000 {
-        let step = store.purge_expired(cutoffs).await.expect("a step");
+        let step = store.purge_expired(cutoffs).await.expect("purge step succeeds");
         sum.contacts += step.contacts;
         sum.decisions += step.decisions;
         sum.plans += step.plans;
@@ -151,7 +151,7 @@ async fn purge_all(store: &SharedStore, cutoffs: RetentionCutoffs) -> PurgeProgr
             return sum;
         }
     }
-    panic!("there is always more");
+    panic!("the purge did not finish");
 }
 
 /// Returns the timestamps of a customer's contacts, decisions and plans.
@@ -176,7 +176,7 @@ pub(super) async fn purge_removes_only_expired_rows(store: SharedStore) {
         assert_eq!(store.decision(&customer(n), "d20").await, Ok(None));
         assert_eq!(store.decision(&customer(n), "d30").await, Ok(Some(decision("d30", 30))));
         let stored = store.load(&customer(n)).await.ok().flatten();
-        assert_eq!(stored.map(|stored| stored.revision), Some(1), "what is kept of a customer stays");
+        assert_eq!(stored.map(|stored| stored.revision), Some(1), "the snapshot does not expire");
     }
     let page = Page { to_ms: 30, ..ALL };
     assert_eq!(store.contacts(&customer(1), page).await.map(|rows| rows.len()), Ok(1));

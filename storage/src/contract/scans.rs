@@ -64,7 +64,7 @@ pub async fn a_scan_returns_the_same_state_as_a_load(store: Arc<dyn Store>) {
     store.erase(&bob, crate::Fence(1), 1).await.expect("erased");
     let page = store.scan_all(None, 10).await.expect("a page");
     let loaded = store.load(&ann).await.expect("read").expect("the customer exists");
-    assert_eq!(page.customers, [(ann.id, loaded)], "the erased are not met");
+    assert_eq!(page.customers, [(ann.id, loaded)], "erased customers are skipped");
 }
 
 pub async fn a_scan_continues_while_customers_are_added_and_erased(store: Arc<dyn Store>) {

@@ -27,7 +27,7 @@ pub(super) async fn released_units_are_granted_again(store: SharedStore) {
     assert_eq!(store.release_total("phones", 3).await, Ok(()));
     assert_eq!(store.granted_total("phones").await, Ok(7));
     check(&store, lease("phones", 5, 10), 3).await;
-    assert_eq!(store.release_total("phones", 99).await, Ok(()), "never below nothing");
+    assert_eq!(store.release_total("phones", 99).await, Ok(()), "the total saturates at zero");
     assert_eq!(store.granted_total("phones").await, Ok(0));
     assert_eq!(store.release_total("unheard of", 1).await, Ok(()));
     assert_eq!(store.granted_total("unheard of").await, Ok(0));

@@ -196,7 +196,10 @@ mod tests {
                 }
             }
             queue.close();
-            consumers.into_iter().map(|consumer| consumer.join().expect("it takes")).sum::<usize>()
+            consumers
+                .into_iter()
+                .map(|consumer| consumer.join().expect("the consumer should not panic"))
+                .sum::<usize>()
         });
         assert_eq!(taken, 2_000);
     }
@@ -238,7 +241,7 @@ mod tests {
     fn interactive_calls_go_first_without_starving_bulk() {
         let check = |interactive, bulk, group_max, expected: &[(usize, usize)]| {
             let taken = next_groups(&queue_of(interactive, bulk), group_max, expected.len());
-            assert_eq!(taken, expected, "{interactive} awaited, {bulk} of a load, groups of {group_max}");
+            assert_eq!(taken, expected, "{interactive} interactive, {bulk} bulk, groups of {group_max}");
         };
         check(3, 500, 64, &[(3, 4), (0, 8), (0, 16), (0, 32), (0, 64), (0, 64)]);
         check(0, 500, 64, &[(0, 64), (0, 64)]);

@@ -297,7 +297,7 @@ mod tests {
             statement.query_map([], |row| row.get(0)).unwrap().map(Result::unwrap).collect()
         };
         assert_eq!(tables(&old), tables(&new));
-        assert_eq!(tables(&old), tables(&old), "opened again, there is nothing to do");
+        assert_eq!(tables(&old), tables(&old), "reopening should not change the schema");
         let conn = Connection::open(&old).unwrap();
         let playbook_count: i64 =
             conn.query_row("select count(*) from playbooks", [], |row| row.get(0)).unwrap();

@@ -224,7 +224,7 @@ mod tests {
         }
         for at in 0..slots[4].as_ref().map_or(0, Vec::len) {
             let mut damaged = slots.clone();
-            damaged[4].as_mut().unwrap_or_else(|| panic!("a change"))[at] ^= 0x40;
+            damaged[4].as_mut().unwrap_or_else(|| panic!("the slot should hold a delta"))[at] ^= 0x40;
             assert!(matches!(read(&state, &damaged), Err(StoreError::Corrupt(_))), "byte {at}");
         }
         assert!(matches!(read(&[], &slots), Err(StoreError::Corrupt(_))));

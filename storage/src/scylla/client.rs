@@ -302,7 +302,7 @@ impl CqlClient {
         let row = rows.first_row::<Row>().map_err(|error| outcome::decode_error(&error))?;
         match row.columns.first() {
             Some(Some(CqlValue::Boolean(applied))) => Ok(*applied),
-            _ => Err(outcome::decode_error(&"no [applied] in it")),
+            _ => Err(outcome::decode_error(&"the [applied] column is missing")),
         }
     }
 

@@ -173,9 +173,9 @@ mod tests {
         let consistency = Consistency::LocalQuorum;
         check(DbError::Unavailable { consistency, required: 2, alive: 1 }, "replicas");
         let no_quorum = read_error(&from_server(DbError::Unavailable { consistency, required: 2, alive: 1 }));
-        assert!(is_transient(&no_quorum), "a server that starts mends it: {no_quorum}");
+        assert!(is_transient(&no_quorum), "a missing quorum should be transient: {no_quorum}");
         let forbidden = read_error(&from_server(DbError::Unauthorized));
-        assert!(!is_transient(&forbidden), "nobody but an operator mends it: {forbidden}");
+        assert!(!is_transient(&forbidden), "a missing permission should be permanent: {forbidden}");
         assert!(is_transient(&StoreError::Unavailable(describe(
             &"Couldn't resolve any hostname: [\"db1\"]"
         ))));

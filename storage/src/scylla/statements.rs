@@ -299,7 +299,7 @@ mod tests {
     #[test]
     fn only_scans_and_transfers_read_more_than_one_partition() {
         let (statements, keys) = (statements(), partition_keys());
-        assert!(statements.len() > 40, "{} statements are seen", statements.len());
+        assert!(statements.len() > 40, "found only {} statements", statements.len());
         let violations: Vec<_> =
             statements.iter().filter_map(|text| partition_violation(text, &keys)).collect();
         let is_allowed = |text: &&String| FULL_TABLE_READS.iter().any(|allowed| text.ends_with(allowed));

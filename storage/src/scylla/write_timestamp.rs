@@ -193,7 +193,7 @@ mod tests {
         assert_eq!(
             attempt(&clock, 5).timestamp,
             WriteTimestamp((5 << 30) | 4),
-            "above what was read in this epoch"
+            "should exceed the timestamp read in this epoch"
         );
     }
 

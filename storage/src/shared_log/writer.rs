@@ -484,8 +484,12 @@ mod tests {
         assert_eq!(local.watermark_us(1_000), 100);
         local.settle(101, Outcome::Committed);
         local.settle(103, Outcome::Failed);
-        assert_eq!(local.next_head(LogStage::Open, 1_000).watermark_us, 102, "its row is still there");
-        assert_eq!(local.reserve(&batch(1, 1), 50).1, [1_001], "after all that may have been published");
+        assert_eq!(
+            local.next_head(LogStage::Open, 1_000).watermark_us,
+            102,
+            "the failed row has not been removed yet"
+        );
+        assert_eq!(local.reserve(&batch(1, 1), 50).1, [1_001], "should exceed any published watermark");
     }
 
     #[test]

@@ -11,15 +11,15 @@ const POLL_INTERVAL: Duration = Duration::from_millis(10);
 pub struct Deadline(Instant);
 
 impl Deadline {
-    #[allow(clippy::disallowed_methods, reason = "patience is about real time; nothing is measured by it")]
+    #[allow(clippy::disallowed_methods, reason = "deadlines use real time and measure nothing")]
     pub fn after_s(seconds: u64) -> Self {
         Deadline(Instant::now() + Duration::from_secs(seconds))
     }
 
     /// Sleeps for one poll interval. Panics with `description` if the deadline has passed.
-    #[allow(clippy::disallowed_methods, reason = "patience is about real time; nothing is measured by it")]
+    #[allow(clippy::disallowed_methods, reason = "deadlines use real time and measure nothing")]
     pub fn pause(self, description: &str) {
-        assert!(Instant::now() < self.0, "waited in vain for {description}");
+        assert!(Instant::now() < self.0, "timed out waiting for {description}");
         std::thread::sleep(POLL_INTERVAL);
     }
 }

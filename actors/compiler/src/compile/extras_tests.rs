@@ -245,7 +245,7 @@ fn invalid_numbers_are_rejected_with_their_line() {
     );
     assert!(
         diagnostics.iter().all(|diagnostic| diagnostic.len() < 1_000),
-        "a mistake does not repeat a text of megabytes"
+        "a diagnostic does not echo megabytes of source"
     );
 }
 

@@ -1,5 +1,5 @@
 //! Diagnostics for the lawful basis of tags and for purpose limitation.
-#![allow(clippy::unwrap_used, reason = "a test stops at the first surprise")]
+#![allow(clippy::unwrap_used, reason = "tests panic on unexpected errors")]
 
 use super::compile;
 use playbook::{Dictionary, LawfulBasisKind};

@@ -130,6 +130,6 @@ offers:
         check("offers: [{id: own, owner: \"partner:beans\", value: {clv: 2}}]", "offer own is defined twice");
         check("caps: [{id: a, match: \"true\", limit: 1, window: {calendar: day}}]", "no section caps");
         let same = "# ours\noffers: [{value: {clv: 1}, id: coffee, owner: \"partner:beans\"}]";
-        assert!(check(same, "coffee"), "it is in force as it is");
+        assert!(check(same, "coffee"), "an identical proposal counts as published");
     }
 }

@@ -251,9 +251,10 @@ mod tests {
     #[test]
     fn a_stored_playbook_with_an_unknown_name_still_opens_and_reports_the_rule() {
         let files = files("c.purpos == 'marketing'");
-        let stored = compile_stored(&files, &Dictionary::default()).expect("it was valid when it was stored");
+        let stored =
+            compile_stored(&files, &Dictionary::default()).expect("stored playbooks tolerate unknown names");
         assert_eq!(Some(&stored.playbook.id), id_of(&files).as_ref());
-        let opened = from_canonical(&stored.canonical, &Dictionary::default()).expect("it opens");
+        let opened = from_canonical(&stored.canonical, &Dictionary::default()).expect("valid canonical form");
         assert_eq!(opened.id, stored.playbook.id);
         for playbook in [&stored.playbook, &opened] {
             let [found] = &playbook.unknown_name_warnings[..] else {

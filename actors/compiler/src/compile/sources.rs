@@ -213,7 +213,8 @@ offers: [{id: a, kind: info, channels: [app], value: {clv: \"1\"}}]
                 .collect()
         };
         let compiled = compile(&files, &Dictionary::default()).map_err(render)?;
-        let reloaded = from_canonical(&compiled.canonical, &Dictionary::default()).expect("its own form");
+        let reloaded =
+            from_canonical(&compiled.canonical, &Dictionary::default()).expect("valid canonical form");
         assert_eq!(reloaded.sources, compiled.playbook.sources);
         Ok((compiled.playbook, render(compiled.warnings)))
     }

@@ -273,7 +273,7 @@ impl Customer {
             (QuietHold::for_blocklist(decision).is_none(), is_unreachable)
         };
         let first = empty_results.into_iter().min_by_key(|(_, effects, _)| rank(&effects.decision));
-        let (request, effects, address) = first.expect("a question names a channel");
+        let (request, effects, address) = first.expect("a request has at least one channel");
         env.address = address;
         (request, effects)
     }

@@ -40,7 +40,7 @@ impl StoredEntry {
     pub fn open(id: &CustomerId, snapshot: &Snapshot) -> StoredEntry {
         match snapshot.bytes().first() {
             Some(&ALIAS_VERSION) => StoredEntry::Alias(
-                Alias::decode(snapshot.bytes()).expect("a snapshot is checked before it is one"),
+                Alias::decode(snapshot.bytes()).expect("snapshots are validated on construction"),
             ),
             _ => StoredEntry::Customer(Box::new(snapshot.open(id))),
         }

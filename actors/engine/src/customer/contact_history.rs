@@ -475,7 +475,7 @@ mod tests {
         for (ix, kind) in receipts.iter().enumerate() {
             forwards.record(*kind, Timestamp::from_ms(ix as i64));
             let again = forwards.record(*kind, Timestamp::from_ms(ix as i64));
-            assert_eq!(again, ReceiptEffect::Duplicate, "a repeated receipt is no news");
+            assert_eq!(again, ReceiptEffect::Duplicate, "a repeated receipt changes nothing");
         }
         for (ix, kind) in receipts.iter().enumerate().rev() {
             backwards.record(*kind, Timestamp::from_ms(ix as i64));

@@ -152,7 +152,7 @@ impl RecentHashes {
             let hour = input.unsigned()? as i64;
             let count = input.count(1)?;
             if count == 0 {
-                return Err(input.error("an hour holds nothing"));
+                return Err(input.error("an hour has no hashes"));
             }
             hash_count = hash_count.checked_add(count).ok_or_else(|| input.error("a count is too large"))?;
             ring.hours.push((hour, count));
@@ -417,7 +417,7 @@ mod tests {
         assert_eq!(
             ids.compare_fingerprint(id, fingerprint("yes")),
             FingerprintMatch::Unknown,
-            "as version 0.1.0 left it"
+            "version 0.1.0 stored no fingerprint"
         );
         ids.record_fingerprint(id, fingerprint("yes"), now);
         ids.record_fingerprint(IdHash::request("r-1"), fingerprint("no"), now);

@@ -228,7 +228,7 @@ mod tests {
             record_impression(&mut many, &format!("o{n}"), "app", "d", 100 + n as i64);
         }
         many.absorb(&ann);
-        assert!(many.0.len() == EXPOSURES_MAX && &*many.0[0].offer == "o0", "the oldest are let go");
+        assert!(many.0.len() == EXPOSURES_MAX && &*many.0[0].offer == "o0", "the oldest are evicted");
     }
 
     #[test]

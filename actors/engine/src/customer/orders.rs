@@ -294,7 +294,7 @@ mod tests {
         let legacy: Billing = rmp_serde::from_slice(&bytes).expect("an earlier release reads it");
         assert_eq!(legacy, Billing::default());
         assert!(bytes.starts_with(&legacy_bytes));
-        assert!(read(bytes[..bytes.len() - 1].to_vec()).is_err(), "no order is lost in silence");
+        assert!(read(bytes[..bytes.len() - 1].to_vec()).is_err(), "truncated orders are an error");
     }
 
     #[test]

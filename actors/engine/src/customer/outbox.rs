@@ -164,7 +164,7 @@ impl Outbox {
     pub fn enqueue(&mut self, message: WaitingMessage) {
         debug_assert!(
             !self.waiting.iter().any(|other| other.contact_id == message.contact_id),
-            "one message a contact"
+            "a contact has at most one queued message"
         );
         self.waiting.push(message);
     }

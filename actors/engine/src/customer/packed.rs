@@ -47,7 +47,7 @@ impl<'a> SectionReader<'a> {
                 return Ok(value);
             }
         }
-        Err(self.error("a number does not end"))
+        Err(self.error("a varint is too long"))
     }
 
     /// Reads a count of items of at least `bytes_each`. Rejects one that exceeds the remaining input, before any allocation.

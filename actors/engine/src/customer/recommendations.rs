@@ -278,10 +278,10 @@ mod tests {
         offers.mark_presented(presented("data", "desk", 8), false, now);
         assert_eq!(presented_ids(&offers, 9), ["coupon", "data", "phone"]);
         offers.retract("data", "sms");
-        assert_eq!(presented_ids(&offers, 9), ["coupon", "data", "phone"], "the desk told it as well");
+        assert_eq!(presented_ids(&offers, 9), ["coupon", "data", "phone"], "the desk also presented it");
         offers.retract("coupon", "email");
         offers.end(|presented| *presented.original.offer == *"phone");
         assert_eq!(presented_ids(&offers, 9), ["data"]);
-        assert!(presented_ids(&offers, 100).is_empty(), "it can't be answered any more");
+        assert!(presented_ids(&offers, 100).is_empty(), "the response window has closed");
     }
 }

@@ -405,7 +405,7 @@ mod tests {
         assert_eq!([-1, 0, 30, 31, 59].map(is_observed), [false, true, true, false, false]);
         assert!(
             results.memberships[0].has_decision_within(day(80), 30 * DAY_MS),
-            "figures over time go by the last one"
+            "time series use the latest decision"
         );
     }
 
@@ -431,7 +431,7 @@ mod tests {
         ExperimentTallies::default().encode_section(&mut legacy_bytes);
         let mut section = ExperimentsWithResults::default();
         section.encode_section(&mut encoded);
-        assert_eq!(encoded, legacy_bytes, "a customer without results has the bytes that it had");
+        assert_eq!(encoded, legacy_bytes, "without results, the encoding is unchanged");
         expose(&mut section.results, "xl", day(0));
         let metric = "outcome:purchase".into();
         section.results.memberships[0]

@@ -147,10 +147,10 @@ impl Snapshot {
         match self.0.first() {
             None => Customer::new(id),
             Some(&VERSION) => {
-                let ranges = SectionRanges::read(&self.0).expect("a snapshot is checked before it is one");
+                let ranges = SectionRanges::read(&self.0).expect("snapshots are validated on construction");
                 with_sections(id, &ranges)
             }
-            Some(_) => decode(id, &self.0).expect("a snapshot is checked before it is one"),
+            Some(_) => decode(id, &self.0).expect("snapshots are validated on construction"),
         }
     }
 
@@ -164,7 +164,7 @@ impl Snapshot {
         match self.0.first() {
             Some(&VERSION) => {
                 let ranges =
-                    SectionRanges::read(&self.0).expect("a snapshot is checked before it is one").ranges;
+                    SectionRanges::read(&self.0).expect("snapshots are validated on construction").ranges;
                 SECTIONS
                     .iter()
                     .zip(&ranges)
@@ -350,7 +350,7 @@ fn take_length(input: &mut &[u8]) -> Result<usize, Unreadable> {
             return Ok(length);
         }
     }
-    Err(Unreadable::new(FORMAT_NAME, "a length does not end"))
+    Err(Unreadable::new(FORMAT_NAME, "a length varint is too long"))
 }
 
 fn newer_section(number: u8) -> Unreadable {

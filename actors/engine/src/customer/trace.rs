@@ -324,7 +324,11 @@ mod tests {
         let row = row_with_steps(&contact, trace.steps());
         let expected = ContactView { text: Some(text.into()), ..contact.view(at(5)) };
         assert_eq!(view_from_row(&row, at(5)), Ok(expected));
-        assert_eq!(view_from_row(&contact.to_row(), at(5)), Ok(contact.view(at(5))), "of an earlier release");
+        assert_eq!(
+            view_from_row(&contact.to_row(), at(5)),
+            Ok(contact.view(at(5))),
+            "a row from an earlier release"
+        );
         assert!(view_from_row(b"rubbish", at(5)).is_err());
     }
 

@@ -178,7 +178,7 @@ mod tests {
         }
         assert!(
             false_positives[0] <= 5 && false_positives[1] > 15,
-            "by the sequence, and by a fixed-horizon test: {false_positives:?}"
+            "false positives of the confidence sequence and of a fixed-horizon test: {false_positives:?}"
         );
     }
 

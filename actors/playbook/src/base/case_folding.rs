@@ -33,7 +33,7 @@ mod tests {
     fn case_and_whitespace_are_ignored() {
         let check = |left: &str, right: &str, expected: bool| {
             assert_eq!(is_same_name(left, right), expected, "{left:?} and {right:?}");
-            assert_eq!(fold_name(left) == fold_name(right), expected, "{left:?} and {right:?} by their keys");
+            assert_eq!(fold_name(left) == fold_name(right), expected, "{left:?} and {right:?} after folding");
         };
         check("SMS", "sms", true);
         check(" marketing\u{a0}", "Marketing", true);

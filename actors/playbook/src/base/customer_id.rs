@@ -95,7 +95,7 @@ impl serde::Serialize for CustomerId {
 impl<'de> serde::Deserialize<'de> for CustomerId {
     fn deserialize<D: serde::Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         let text = String::deserialize(deserializer)?;
-        CustomerId::new(&text).ok_or_else(|| serde::de::Error::custom("not an id of a customer"))
+        CustomerId::new(&text).ok_or_else(|| serde::de::Error::custom("invalid customer id"))
     }
 }
 

@@ -195,7 +195,7 @@ mod tests {
         let plain = DecisionRequest::new("sms", Direction::Outbound);
         let filter = Some(OfferFilter::Offers(vec!["a".into()]));
         let filtered = DecisionRequest { offer_filter: filter, ..plain.clone() };
-        let encode = |request: &DecisionRequest| rmp_serde::to_vec(request).expect("plain data");
+        let encode = |request: &DecisionRequest| rmp_serde::to_vec(request).expect("serialisable");
         // The first byte of a MessagePack array encodes its length.
         assert_eq!((encode(&plain)[0], encode(&filtered)[0]), (0x99, 0x9a));
         let keyed = DecisionRequest { contact_key: Some(u64::MAX), ..plain.clone() };

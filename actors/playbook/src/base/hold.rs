@@ -229,7 +229,7 @@ impl Holds {
 
     /// Adds a hold. Its target must not be held already.
     pub fn add(&mut self, hold: Hold) {
-        debug_assert!(self.get(&hold.id()).is_none(), "the same thing is held once");
+        debug_assert!(self.get(&hold.id()).is_none(), "the target is already held");
         self.all.push(hold);
     }
 
@@ -363,7 +363,7 @@ mod tests {
         check(&[1, 2], "sms", true);
         check(&[], "push", true);
         let stored = Holds::decode(&holds.encode()).expect("decodable");
-        assert!(!stored.has_customer_filters(), "after a restart it concerns everybody");
+        assert!(!stored.has_customer_filters(), "after a restart the hold applies to all customers");
     }
 
     #[test]

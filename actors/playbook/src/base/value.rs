@@ -148,7 +148,7 @@ mod tests {
             Value::Map([("seven".to_owned(), Value::Text("7".into()))].into()),
         ];
         for value in kinds {
-            let bytes = rmp_serde::to_vec(&value).expect("plain data");
+            let bytes = rmp_serde::to_vec(&value).expect("serialisable");
             assert_eq!(rmp_serde::from_slice::<Value>(&bytes).expect("readable"), value);
         }
     }

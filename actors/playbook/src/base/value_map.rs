@@ -121,8 +121,8 @@ mod tests {
             tree.extend(entries.clone());
             let fields: ValueMap = entries.into_iter().collect();
             prop_assert_eq!(fields.get(&key), tree.get(&key));
-            let bytes = rmp_serde::to_vec(&tree).expect("plain data");
-            prop_assert_eq!(&rmp_serde::to_vec(&fields).expect("plain data"), &bytes);
+            let bytes = rmp_serde::to_vec(&tree).expect("serialisable");
+            prop_assert_eq!(&rmp_serde::to_vec(&fields).expect("serialisable"), &bytes);
             prop_assert_eq!(rmp_serde::from_slice::<ValueMap>(&bytes).expect("a map"), fields);
         }
     }

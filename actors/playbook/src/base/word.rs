@@ -20,7 +20,7 @@ static INTERNED: Mutex<BTreeSet<&'static str>> = Mutex::new(BTreeSet::new());
 /// Deserialises and interns a string. For `deserialize_with`.
 pub fn deserialize_interned<'de, D: Deserializer<'de>>(deserializer: D) -> Result<&'static str, D::Error> {
     intern(&String::deserialize(deserializer)?)
-        .ok_or_else(|| serde::de::Error::custom("not a word of a closed list"))
+        .ok_or_else(|| serde::de::Error::custom("code is too long, or there are too many distinct codes"))
 }
 
 /// Deserialises and interns an optional string.
@@ -28,8 +28,11 @@ pub fn deserialize_interned_option<'de, D: Deserializer<'de>>(
     deserializer: D,
 ) -> Result<Option<&'static str>, D::Error> {
     let text = Option::<String>::deserialize(deserializer)?;
-    text.map(|text| intern(&text).ok_or_else(|| serde::de::Error::custom("not a word of a closed list")))
-        .transpose()
+    text.map(|text| {
+        intern(&text)
+            .ok_or_else(|| serde::de::Error::custom("code is too long, or there are too many distinct codes"))
+    })
+    .transpose()
 }
 
 fn intern(text: &str) -> Option<&'static str> {

@@ -424,7 +424,7 @@ mod tests {
             let mut descriptions: Vec<String> = index.features.iter().map(|feature| format!("{feature:?}")).collect();
             descriptions.sort();
             descriptions.dedup();
-            prop_assert_eq!(descriptions.len(), index.features.len(), "each feature once");
+            prop_assert_eq!(descriptions.len(), index.features.len(), "features are deduplicated");
         }
     }
 }

@@ -23,7 +23,7 @@ pub struct PackedTerms<'a> {
 impl BitSplit {
     /// The split for indices below `count`.
     pub fn for_count(count: usize) -> BitSplit {
-        let largest = u32::try_from(count.saturating_sub(1)).expect("numbers have 32 bits");
+        let largest = u32::try_from(count.saturating_sub(1)).expect("indices fit in 32 bits");
         BitSplit { index_bits: u32::BITS - largest.leading_zeros() }
     }
 

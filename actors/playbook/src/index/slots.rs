@@ -81,6 +81,6 @@ fn append(numbers: &mut Range<u32>, number: u32) {
     if numbers.start == numbers.end {
         *numbers = number..number;
     }
-    assert_eq!(numbers.end, number, "numbers of one tag follow each other");
+    assert_eq!(numbers.end, number, "a tag's numbers must be consecutive");
     numbers.end += 1;
 }

@@ -55,7 +55,10 @@ mod tests {
         let fair = check(size(1_020, 0.1), size(8_980, 0.9)).expect("two groups");
         assert!(fair.is_fair && (fair.expected - 1_000.0).abs() < 1e-6, "{fair:?}");
         assert!(!check(size(700, 0.1), size(9_300, 0.9)).expect("two groups").is_fair);
-        assert!(check(size(3, 0.5), size(9, 0.5)).expect("two groups").is_fair, "few tell nothing");
+        assert!(
+            check(size(3, 0.5), size(9, 0.5)).expect("two groups").is_fair,
+            "a small sample is not significant"
+        );
         assert_eq!(check(size(0, 0.5), size(9, 0.5)), None);
     }
 }

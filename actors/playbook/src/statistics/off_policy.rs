@@ -160,7 +160,7 @@ mod tests {
         assert_close(value.effective_rows, 16.0 / 5.0);
         assert_close(value.weight_max, 1.5);
         assert_close(value.weight_mean, 1.0);
-        assert!(!value.has_enough_data, "four rows are nothing");
+        assert!(!value.has_enough_data, "four rows are too few");
         assert_eq!(evaluate_policy(&[]), None);
     }
 

@@ -118,7 +118,7 @@ pub async fn unmerge<E: EntryRouter>(
         Reply::Identity(IdentityReply::NotFound) => Ok(Err(CommandError {
             code: "unknown_merge",
             detail:
-                "this customer has no such merge; one that lies within a later merge is undone after that one"
+                "this customer has no such merge; if it is nested in a later merge, undo that merge first"
                     .to_owned(),
         })),
         _ => Err(unexpected_reply().into()),

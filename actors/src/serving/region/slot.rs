@@ -171,21 +171,21 @@ mod tests {
         let first = admit(2).expect("served");
         let is_first =
             |running: Option<Arc<RunningShard>>| running.is_some_and(|running| Arc::ptr_eq(&running, &first));
-        assert!(admit(1).is_none(), "a call that looked at the placement before");
+        assert!(admit(1).is_none(), "a call with a stale placement waits");
         assert!(
             slot.advance_epoch(Epoch(1)).is_none() && slot.advance_epoch(Epoch(2)).is_none(),
-            "news that a call overtook"
+            "a call has already advanced the epoch"
         );
-        assert!(slot.leave(Epoch(1)).is_none(), "a handover that is over");
-        assert!(is_first(slot.serving()) && is_first(admit(2)), "one shard an epoch");
+        assert!(slot.leave(Epoch(1)).is_none(), "a stale handover is ignored");
+        assert!(is_first(slot.serving()) && is_first(admit(2)), "one shard instance per epoch");
 
-        assert!(slot.leave(Epoch(2)).is_some() && slot.leave(Epoch(2)).is_none(), "it leaves once");
-        assert!(admit(2).is_none(), "calls wait");
-        assert!(slot.advance_epoch(Epoch(3)).is_some(), "it has gone");
         assert!(
-            admit(2).is_none() && slot.serving().is_none(),
-            "nothing is begun under an epoch that is over"
+            slot.leave(Epoch(2)).is_some() && slot.leave(Epoch(2)).is_none(),
+            "a handover starts only once"
         );
+        assert!(admit(2).is_none(), "calls wait");
+        assert!(slot.advance_epoch(Epoch(3)).is_some(), "the handover completes");
+        assert!(admit(2).is_none() && slot.serving().is_none(), "no shard starts under a stale epoch");
         assert!(admit(4).is_some());
     }
 }

@@ -232,7 +232,7 @@ impl Shard {
                 EntryUpdate::Unchanged,
             )),
             _ if self.overruns_channel(&call.command, &outcome) => {
-                Ok((Outcome::refused(CHANNEL_BUSY, "the channel has enough to send"), EntryUpdate::Unchanged))
+                Ok((Outcome::refused(CHANNEL_BUSY, "the channel's queue is full"), EntryUpdate::Unchanged))
             }
             update => Ok((outcome, update)),
         }
@@ -403,7 +403,7 @@ impl Shard {
 pub(crate) fn check_stored(bytes: &Arc<[u8]>) -> Result<Snapshot, String> {
     match catch_unwind(|| Snapshot::check_entry(Arc::clone(bytes))) {
         Ok(result) => result.map_err(|error| error.to_string()),
-        Err(_) => Err("checking it panicked".to_owned()),
+        Err(_) => Err("snapshot validation panicked".to_owned()),
     }
 }
 
@@ -472,7 +472,7 @@ fn contact_rows(outcome: &Outcome) -> Vec<ContactRow> {
 
 /// Encodes a turn's decisions as store rows.
 pub fn decision_rows(outcome: &Outcome) -> Vec<DecisionRow> {
-    const { assert!(CHAIN_SPAN_MS < CHAIN_GRACE_MS, "stores keep what a chain needs") };
+    const { assert!(CHAIN_SPAN_MS < CHAIN_GRACE_MS, "stores must retain rows for a chain's whole span") };
     assert_eq!(outcome.decisions.len(), outcome.frames.len(), "every decision is logged");
     let row = |(logged, frame): (&LoggedDecision, &Frame)| {
         let link = ChainLink { chain_ms: frame.chain_ms, serial: frame.chain_serial, index: frame.index };

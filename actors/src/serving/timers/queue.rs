@@ -334,7 +334,7 @@ mod tests {
                 run_round(&mut queue, &mut store, now_ms, timers_max);
             }
             let overdue: Vec<_> = store.0.iter().filter(|row| row.at_ms <= now_ms).collect();
-            prop_assert!(overdue.is_empty(), "never woken: {overdue:?}");
+            prop_assert!(overdue.is_empty(), "never fired: {overdue:?}");
         }
     }
 
@@ -378,7 +378,7 @@ mod tests {
         assert_eq!(fired, [row(0, 2, 99_999)]);
         assert!(
             (5..=8).contains(&(failed_attempts / failing.len())),
-            "{failed_attempts} tries in ten minutes"
+            "{failed_attempts} attempts in ten minutes"
         );
     }
 
@@ -412,7 +412,7 @@ mod tests {
                     queue.record_read(&read, &rows.collect::<Vec<_>>());
                 }
                 let due = queue.take_due(0, ROWS_PER_READ);
-                assert!(!due.is_empty(), "{} woken, and then nobody", fired.len());
+                assert!(!due.is_empty(), "{} timers fired before the queue stalled", fired.len());
                 for row in due {
                     stored[row.shard as usize].remove(&row);
                     fired.push(row.at_ms);
@@ -420,7 +420,7 @@ mod tests {
                 }
             }
             assert!(fired.is_sorted(), "the oldest first");
-            assert!(reads <= 5 * SHARDS as usize, "{reads} reads for little more than there is room");
+            assert!(reads <= 5 * SHARDS as usize, "{reads} reads for a backlog only slightly above capacity");
         };
         check(|n| i64::from(n) - 1_000_000);
         check(|_| -1);

@@ -49,7 +49,7 @@ impl Driver {
         let silences_ms: Vec<u64> =
             expired.iter().map(|(node, _)| leader_state.leases.silent_ms(node, self.now_ms)).collect();
         for ((node, incarnation), silent_ms) in expired.into_iter().zip(silences_ms) {
-            info!(%node, silent_ms, "its lease has expired");
+            info!(%node, silent_ms, "a member's lease has expired");
             // If the proposal is refused, the expired lease is reported again.
             let _ = self.propose_housekeeping(&Command::Lost { node, incarnation });
         }
@@ -81,7 +81,7 @@ impl Driver {
                 break;
             }
             let PlannedMove { shard, epoch, to, .. } =
-                leader_state.planned.moves.pop_front().expect("it was seen");
+                leader_state.planned.moves.pop_front().expect("the queue is not empty");
             list.push(Move { shard, epoch, to });
         }
         let mut all_proposed = true;

@@ -234,7 +234,7 @@ fn parse_day_range(core: &Core, from: Option<&str>, to: Option<&str>) -> Result<
     if (1..=DAYS_MAX).contains(&count) {
         return Ok((from, to));
     }
-    let detail = format!("from {from} to {to} are {count} days; request 1 to {DAYS_MAX}");
+    let detail = format!("the range from {from} to {to} spans {count} days; request 1 to {DAYS_MAX}");
     Err(Problem::bad_request("bad_date", detail))
 }
 

@@ -65,7 +65,7 @@ impl ModelStats {
             msgpack::from_slice::<ModelStats>(&bytes).ok().filter(|_| learning::content_id(&bytes) == id)
         });
         Ok(stats.await?.unwrap_or_else(|| {
-            warn!("the learner's sums can't be read and will be rebuilt from the sample");
+            warn!("the learner's statistics can't be read and will be rebuilt from the sample");
             ModelStats::default()
         }))
     }

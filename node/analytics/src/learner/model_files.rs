@@ -94,7 +94,7 @@ impl TrainedModel {
         if model.library == Library::LightGbm
             && (options.zero_is_missing || options.best_iteration == Some(true))
         {
-            model.notes.push("a LightGBM file shows how zeros count and which trees predict; these options are for XGBoost".to_owned());
+            model.notes.push("a LightGBM file already specifies zero handling and the trees to use; these options are for XGBoost".to_owned());
         }
         Ok(model)
     }

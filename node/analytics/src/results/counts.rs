@@ -703,7 +703,7 @@ mod tests {
         assert!(!day.add("response", &CountedBody { applied: Some(false), ..response }));
         assert_eq!((day.all.decisions, day.all.offered, day.all.accepted), (1, 1, 1));
         assert_eq!((day.breakdown["offer:xl"].accepted, day.breakdown["channel:app"].offered), (1, 1));
-        assert!(!day.breakdown.contains_key("offer:s"), "the first one counts");
+        assert!(!day.breakdown.contains_key("offer:s"), "only the top offer is credited");
         assert_eq!(day.withheld["cap"], 1);
     }
 

@@ -86,6 +86,6 @@ mod tests {
         let [drift] = &drifts[..] else { panic!("{drifts:?}") };
         assert_eq!((&*drift.by, &*drift.id, &*drift.rate), ("offer", "xl", "acceptance_rate"));
         assert!((drift.now.rate - 0.05).abs() < 1e-9 && drift.before.low > 0.09);
-        assert!(find_drifts(&weeks(25)[..30], since.plus(9)).is_empty(), "nothing is new");
+        assert!(find_drifts(&weeks(25)[..30], since.plus(9)).is_empty(), "the recent window is empty");
     }
 }

@@ -180,8 +180,7 @@ const LEGACY: &str = "Some customers were counted under the earlier exposure rul
                       the verdicts may be wrong. legacy=false leaves them out.";
 const LEGACY_MESSAGES: &str = "Some messages were counted before origins were recorded: they were credited to every campaign with \
                                their offer, and an SMS was charged as one part.";
-const NEEDS_OWN_HOLDOUT: &str =
-    "It leads after earlier marketing, which the universal holdout never gets: give it a holdout of its own.";
+const NEEDS_OWN_HOLDOUT: &str = "It ranks first only after earlier marketing, which the universal holdout never gets: give it a holdout of its own.";
 
 /// The counts of a universal holdout and of all other customers, in a calendar period or else since their assignment. `assigned` holds the
 /// holdout's own report rows.

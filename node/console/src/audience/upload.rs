@@ -212,7 +212,7 @@ mod tests {
         assert_eq!(read("Name,Kunde\nAnn,c-1\n", "kunde"), Ok(("c-1".into(), 0)));
         assert_eq!(read("ID,E-Mail\n1,a@example.com\n", ""), Ok(("a@example.com".into(), 0)));
         assert!(read("Name,Kunde\nAnn,c-1\n", "").unwrap_err().contains("Name, Kunde"));
-        assert!(read("c-1,Ann\nc-2,Bo\n", "").is_err(), "a first row is not lost as a header");
+        assert!(read("c-1,Ann\nc-2,Bo\n", "").is_err(), "a first data row must not be mistaken for a header");
         assert!(read("customer\n", "").is_err());
     }
 }

@@ -177,11 +177,11 @@ pub(super) async fn change(
     let (form, page) = (context.read_form(payload).await?, path(&id));
     let verb = form.text("do");
     let (next, message) = match verb {
-        "pause" => (&*page, "The campaign is paused. Messages that it has decided on still leave."),
+        "pause" => (&*page, "The campaign is paused. Messages that are already queued are still sent."),
         "resume" => (&*page, "The campaign has resumed."),
         "cancel" if form.is_confirmed() => (&*page, "The campaign is cancelled."),
         "cancel" => {
-            let body = html! { p { "Nobody else is contacted, and messages that have not left are dropped. It can't be resumed." } };
+            let body = html! { p { "Nobody else is contacted, and unsent messages are dropped. It can't be resumed." } };
             let (title, button) = ("Cancel this campaign?", "Cancel campaign");
             return Ok(context.confirm(
                 &form,

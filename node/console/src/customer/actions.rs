@@ -121,7 +121,7 @@ fn confirmation<'a>(context: &'a PageContext, form: &Form, customer: &CustomerAn
     let (title, text, button, tone) = match action {
         "accepted" if is_order => (
             "Place this order?",
-            "The order leaves at once and can't be undone here.",
+            "The order is sent immediately and can't be undone here.",
             "Place order",
             Tone::Good,
         ),

@@ -61,7 +61,7 @@ pub(super) async fn empty_frame(images: web::Path<String>) -> HttpResponse {
     let mut response = layout::response(&html! { (DOCTYPE) title { "Preview" } });
     response
         .headers_mut()
-        .insert(CONTENT_SECURITY_POLICY, HeaderValue::from_str(&policy).expect("it is ASCII"));
+        .insert(CONTENT_SECURITY_POLICY, HeaderValue::from_str(&policy).expect("the policy is ASCII"));
     response
 }
 

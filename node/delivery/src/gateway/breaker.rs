@@ -93,7 +93,7 @@ mod tests {
     fn admits_a_single_probe_when_half_open() {
         let mut breaker = open_breaker();
         assert_eq!(breaker.admit(1_000), Ok(()));
-        assert!(breaker.admit(1_000).is_err(), "the second waits for the first");
+        assert!(breaker.admit(1_000).is_err(), "only one probe is allowed at a time");
         breaker.record_success();
         assert_eq!(breaker.admit(1_001), Ok(()));
     }

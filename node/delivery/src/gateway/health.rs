@@ -237,14 +237,18 @@ mod tests {
         let sms = Name::from("sms");
         let down_since = |seconds| health.statuses(&playbook, at(seconds))[&sms].down_since;
         health.record_attempt(&sms, at(1), &failed());
-        assert_eq!((down_since(45), down_since(46)), (None, Some(at(1))), "one message that failed");
+        assert_eq!(
+            (down_since(45), down_since(46)),
+            (None, Some(at(1))),
+            "a single failure marks it down after the timeout"
+        );
         health.record_attempt(&sms, at(50), &DispatchResult::Sent);
         assert_eq!(down_since(1_000), None);
         (0..FAILURES_MAX).for_each(|n| health.record_attempt(&sms, at(1_000 + i64::from(n)), &failed()));
-        assert_eq!(down_since(1_005), Some(at(1_000)), "many messages that failed");
+        assert_eq!(down_since(1_005), Some(at(1_000)), "consecutive failures mark it down at once");
         let refused = DispatchResult::Refused { reason: "no such number".into() };
         health.record_attempt(&sms, at(1_010), &refused);
-        assert_eq!(down_since(2_000), None, "who refuses a message is there");
+        assert_eq!(down_since(2_000), None, "a rejection shows that the gateway is up");
     }
 
     #[test]
@@ -263,12 +267,12 @@ mod tests {
         let GatewayStatus { down_since, last_error, waiting, waiting_since, .. } = &changes[0].status;
         assert_eq!((*down_since, &**last_error), (Some(at(0)), "nobody listens"));
         assert_eq!((*waiting, *waiting_since), (6, Some(at(0))));
-        assert!(health.take_changes(at(7)).is_empty(), "told before");
+        assert!(health.take_changes(at(7)).is_empty(), "already reported");
         health.record_attempt(&sms, at(8), &DispatchResult::Sent);
         health.record_result(&message("c-0", 2, 8), &DispatchResult::Sent);
         let changes = health.take_changes(at(9));
         assert_eq!((changes[0].status.down_since, changes[0].status.waiting), (None, 5));
-        assert!(health.take_changes(at(10)).is_empty(), "told before");
+        assert!(health.take_changes(at(10)).is_empty(), "already reported");
     }
 
     #[test]
@@ -279,12 +283,12 @@ mod tests {
         health.record_dispatch(&message("c-1", 1, 0), adapter);
         assert_eq!(waiting(89), 1);
         health.record_dispatch(&message("c-1", 2, 35), adapter);
-        assert_eq!(waiting(150), 1, "the second wait is longer");
-        assert_eq!(waiting(400), 0, "given up, or another node's by now");
+        assert_eq!(waiting(150), 1, "the second retry delay is longer");
+        assert_eq!(waiting(400), 0, "abandoned, or moved to another node");
         health.record_dispatch(&message("c-2", 1, 400), adapter);
         let busy = DispatchResult::NotSent { reason: "busy".into(), not_before: Some(at(4_000)) };
         health.record_result(&message("c-2", 1, 400), &busy);
-        assert_eq!(waiting(4_000), 1, "its gateway asked for patience");
+        assert_eq!(waiting(4_000), 1, "the gateway requested a later retry");
     }
 
     #[test]

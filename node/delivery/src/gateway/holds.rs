@@ -342,7 +342,11 @@ mod tests {
             Placement::single_owner(&name, Epoch(1), shards),
             Lease::never_expiring(),
         );
-        NodeState::new(handle, Uptime::new(|| 0), Box::new(|_| unreachable!("nobody is served")))
+        NodeState::new(
+            handle,
+            Uptime::new(|| 0),
+            Box::new(|_| unreachable!("this test activates no customers")),
+        )
     }
 
     fn hold(subject: &str, by: &str) -> Hold {
@@ -367,12 +371,12 @@ mod tests {
         first.hold(&hold("sms", "ann"), &n1).await.expect("held");
         second.hold(&hold("email", "bob"), &n2).await.expect("held");
         let duplicate = second.hold(&hold("sms", "bob"), &n2).await.expect("held already");
-        assert_eq!(&*duplicate.by, "ann", "the same thing is held once, by who was first");
+        assert_eq!(&*duplicate.by, "ann", "a duplicate hold keeps the original author");
         assert_eq!(first.refresh(&n1).await.expect("read"), n2.holds());
         first.release("channel:sms", &n1).await.expect("released");
         let remaining = second.refresh(&n2).await.expect("read");
         assert_eq!(remaining.iter().map(Hold::id).collect::<Vec<_>>(), ["channel:email"]);
-        let error = second.release("channel:sms", &n2).await.expect_err("it is gone").to_string();
+        let error = second.release("channel:sms", &n2).await.expect_err("already released").to_string();
         assert!(error.contains("channel:sms; active holds are channel:email"), "{error}");
     }
 
@@ -436,7 +440,7 @@ mod tests {
         assert!(matches!(upload(0, 0, &[1], true).await, Err(HoldError::Unknown { .. })));
         registry.hold(&import, node).await.expect("held");
         assert_eq!(upload(1, 0, &[1, 2], false).await.expect("stored"), 2);
-        assert!(is_held(1).await && is_held(9).await, "others are to follow");
+        assert!(is_held(1).await && is_held(9).await, "an incomplete list holds everybody");
         assert_eq!(upload(0, 0, &[1, 2], false).await.expect("repeated"), 2);
         for node_index in 0..2 {
             assert_eq!(upload(node_index, 2, &[3], false).await.expect("stored"), 3);
@@ -447,11 +451,11 @@ mod tests {
         assert!(is_held(1).await && is_held(4).await && !is_held(9).await);
         registry.hold(&hold("sms", "ann"), node).await.expect("held");
         registry.release("channel:sms", node).await.expect("released");
-        assert!(is_held(4).await && !is_held(9).await, "other holds come and go");
+        assert!(is_held(4).await && !is_held(9).await, "changes to other holds keep the list");
         assert!(matches!(upload(0, 7, &[9], true).await, Err(HoldError::ChunkMissing { count: 4 })));
         registry.release(&id, node).await.expect("released");
         registry.hold(&import, node).await.expect("held");
-        assert!(is_held(9).await, "a new one begins with everybody");
+        assert!(is_held(9).await, "a new hold does not inherit the list");
     }
 
     #[test]

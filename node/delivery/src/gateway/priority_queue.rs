@@ -103,8 +103,8 @@ mod tests {
         for number in 0..10 {
             assert_eq!(sender.push(message(number, "marketing")).is_ok(), number < 3, "{number}");
         }
-        sender.push(message(10, "service")).expect("room for service");
-        sender.push(message(11, "regulatory")).expect("room for service");
+        sender.push(message(10, "service")).expect("the service level has capacity");
+        sender.push(message(11, "regulatory")).expect("the service level has capacity");
         drop(sender);
         let mut order = Vec::new();
         while let Some(next) = queue.next().await {

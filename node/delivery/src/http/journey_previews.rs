@@ -81,7 +81,7 @@ pub async fn preview(
     if let Some(path) = params.data.keys().find(|path| !is_declared(path)) {
         return Err(Problem::bad_request(
             "bad_request",
-            format!("data.{path} is no field of any event; remove it"),
+            format!("data.{path} is not a field of any event; remove it"),
         ));
     }
     let mut customer = Box::new(test_customer(&active.playbook, &journey));

@@ -353,7 +353,7 @@ impl MessageRenderer {
             })
         };
         let sample = self.customer.render_sample(source_id, request, arm.map(find).transpose()?, self.turn());
-        sample.ok_or_else(|| Problem::internal("internal", "a message of the playbook is not in it"))
+        sample.ok_or_else(|| Problem::internal("internal", "the message is missing from the playbook"))
     }
 
     /// Builds the decision request for a target, written as `CHANNEL` or `CHANNEL:PLACEMENT`.

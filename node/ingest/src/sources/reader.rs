@@ -247,7 +247,7 @@ impl<'a> GroupMember<'a> {
             let source = &self.source.id;
             match is_assigned {
                 _ if partitions.is_empty() => {}
-                true => info!(%source, ?partitions, "reads partitions"),
+                true => info!(%source, ?partitions, "reading partitions"),
                 false => info!(%source, ?partitions, "releasing partitions to other nodes"),
             }
             for partition in partitions {
@@ -464,7 +464,7 @@ impl<'a> GroupMember<'a> {
         for DeadLetter { record, reason } in letters.iter().take(REFUSED_LOGGED_MAX) {
             let (partition, offset) = (record.partition, record.offset);
             warn!(%source, %topic, partition, offset, code = reason.code, "refused a record");
-            debug!(%source, partition, offset, detail = reason.detail, "why it was refused");
+            debug!(%source, partition, offset, detail = reason.detail, "details of the refused record");
         }
         if let Some(more) = letters.len().checked_sub(REFUSED_LOGGED_MAX).filter(|more| *more > 0) {
             warn!(%source, %topic, more, "refused more records");

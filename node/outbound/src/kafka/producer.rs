@@ -381,8 +381,8 @@ mod tests {
         let other = (0..).map(|n| format!("c{n}")).find(|id| partition_of(id.as_bytes(), 3) != leaderless);
         let other = other.expect("a customer of another partition");
         let set_leader = |leader| {
-            let partition = i32::try_from(leaderless).expect("one of three");
-            brokers.partition_leader("sms", partition, leader).expect("another leader");
+            let partition = i32::try_from(leaderless).expect("fits in i32");
+            brokers.partition_leader("sms", partition, leader).expect("leader set");
         };
         set_leader(None);
         match send_to(&kafka, &topic, "ann", b"{}") {
@@ -424,7 +424,7 @@ mod tests {
         let topic =
             Topic { brokers: &plaintext_access(&address), name: "sms", timeout: Duration::from_millis(400) };
         let sent = (0..40).any(|_| send_to_topic(&kafka, &topic) == DispatchResult::Sent);
-        assert!(sent, "each attempt began from nothing");
+        assert!(sent, "the producer was not reused between attempts");
     }
 
     #[test]

@@ -159,7 +159,7 @@ impl NodeOptions {
         )?;
         require(
             self.seed_addresses().iter().all(is_address),
-            "join must be host:port, more of them separated by commas",
+            "join must be host:port, or several separated by commas",
         )?;
         let mut peer_addresses = self.peer.iter().chain(&self.peer_address);
         require(peer_addresses.all(is_address), "peer and peer_address must be host:port")?;

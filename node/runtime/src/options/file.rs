@@ -49,7 +49,7 @@ pub(super) fn to_object(entries: Vec<FileEntry>) -> Value {
 fn parse_entry(key: &MarkedYaml<'_>, value: &MarkedYaml<'_>) -> Result<FileEntry, FileError> {
     let line = line_of(key);
     let YamlData::Value(Scalar::String(name)) = &key.data else {
-        return Err(FileError { line, message: "a key must be a word".into() });
+        return Err(FileError { line, message: "a key must be a string".into() });
     };
     let json = match &value.data {
         YamlData::Value(Scalar::String(text)) => Value::from(text.as_ref()),

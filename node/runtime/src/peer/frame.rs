@@ -155,7 +155,7 @@ enum PeerReply {
 pub struct MalformedFrame(String);
 
 pub fn encode(frame: &Frame) -> Bytes {
-    rmp_serde::to_vec_named(frame).expect("frames hold nothing that MessagePack lacks").into()
+    rmp_serde::to_vec_named(frame).expect("frames are serializable as MessagePack").into()
 }
 
 /// Reads a frame that [`encode`] wrote.
@@ -164,7 +164,7 @@ pub fn decode(bytes: &[u8]) -> Result<Frame, MalformedFrame> {
     let frame = Frame::deserialize(&mut reader).map_err(|error| MalformedFrame(error.to_string()))?;
     match reader.is_at_end() {
         true => Ok(frame),
-        false => Err(MalformedFrame("there are bytes after its end".to_owned())),
+        false => Err(MalformedFrame("trailing bytes".to_owned())),
     }
 }
 

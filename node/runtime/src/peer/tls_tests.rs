@@ -133,7 +133,7 @@ async fn expired_certificate_is_reported_on_both_sides_and_renewed_without_a_res
     authority.sign(dir.path(), "b", 2090);
     let mut reloader = CertificateReloader::new(expired.clone());
     reloader.reload_if_changed(expired.read(), now());
-    assert!(!call_succeeds(&a, &b).await, "files that change are not read half");
+    assert!(!call_succeeds(&a, &b).await, "changed files are used only once they are stable");
     reloader.reload_if_changed(expired.read(), now());
     assert_eq!(expired.expires_at(), Timestamp::parse("2090-12-31T00:00:00Z"));
     let wait_for_success = async {
@@ -142,7 +142,7 @@ async fn expired_certificate_is_reported_on_both_sides_and_renewed_without_a_res
             sleep(POLL_INTERVAL).await;
         }
     };
-    timeout(TIMEOUT, wait_for_success).await.expect("the new certificate is good");
+    timeout(TIMEOUT, wait_for_success).await.expect("the new certificate is accepted");
 }
 
 #[test]
@@ -155,7 +155,7 @@ fn invalid_new_files_leave_the_old_ones_in_use() {
     let mut reloader = CertificateReloader::new(tls.clone());
     let mut check = |texts: [&str; 3], expected: &str| {
         files.write(texts);
-        let error = tls.read().and_then(|files| tls.renew(files, now())).expect_err("of no use");
+        let error = tls.read().and_then(|files| tls.renew(files, now())).expect_err("the files are invalid");
         assert!(error.contains(expected), "{error}");
         for _ in 0..3 {
             reloader.reload_if_changed(tls.read(), now());

@@ -171,7 +171,11 @@ mod tests {
 
         let later = Instant::now() + Duration::from_secs(60);
         let waiting = (0..3).map(|_| async {
-            assert_eq!(admission.admit_batch(2, later).await.len(), 1, "the one before ends");
+            assert_eq!(
+                admission.admit_batch(2, later).await.len(),
+                1,
+                "admitted when the previous call ends"
+            );
         });
         let (_, ()) = join(join_all(waiting), async { drop(held) }).await;
         assert_eq!(admission.in_flight(), 0);
@@ -186,11 +190,18 @@ mod tests {
             (pin!(admission.admit_batch(20, later)), pin!(admission.admit_batch(5, later)));
         assert!(first.as_mut().now_or_never().is_none());
         held.truncate(50);
-        assert!(second.as_mut().now_or_never().is_none(), "it would fit, and does not overtake");
-        assert!(first.as_mut().now_or_never().is_none(), "it waits for the rest of its places");
+        assert!(
+            second.as_mut().now_or_never().is_none(),
+            "the second batch fits, but must wait for the first"
+        );
+        assert!(first.as_mut().now_or_never().is_none(), "the first batch waits for its remaining permits");
         held.truncate(38);
         let (first, second) = join(first, second).await;
-        assert_eq!((first.len(), second.len()), (20, 2), "the second goes on with what there is");
+        assert_eq!(
+            (first.len(), second.len()),
+            (20, 2),
+            "the second batch proceeds with the available permits"
+        );
     }
 
     #[test]

@@ -15,7 +15,7 @@ use tokio::time::Instant;
 
 /// A node with this playbook active.
 pub fn with_playbook(store: &Arc<dyn Store>, clock: &Clock, playbook: &str) -> Arc<NodeState> {
-    let name = NodeId::new("n1").expect("a name");
+    let name = NodeId::new("n1").expect("valid node id");
     let shards = ShardCount::new(4).expect("a power of two");
     let ownership = Handle::new(
         name.clone(),
@@ -36,7 +36,10 @@ pub fn with_playbook(store: &Arc<dyn Store>, clock: &Clock, playbook: &str) -> A
     };
     let node = Arc::new(NodeState::new(ownership, Uptime::since(Instant::now()), Box::new(start_region)));
     let compiled = compile(&[("p.yaml".to_owned(), playbook.to_owned())], &Dictionary::default());
-    node.activate_playbook(PlaybookState::new(Arc::new(compiled.expect("a playbook").playbook), clock()));
+    node.activate_playbook(PlaybookState::new(
+        Arc::new(compiled.expect("the test playbook compiles").playbook),
+        clock(),
+    ));
     node
 }
 

@@ -134,7 +134,7 @@ impl<'a, T> Document<'a, T> {
             })
         };
         key_value::update(self.record.store, &self.record.key, self.record.ttl, &mut change).await?;
-        result.expect("an update that succeeds has called its edit")
+        result.expect("a successful update has called `edit`")
     }
 
     /// Deletes the record, if there is one.

@@ -161,7 +161,7 @@ mod tests {
         ensure_admin_token(&next, Some(&provided)).await.expect("read");
         assert!(
             next.authenticate("a-secret-that-somebody-made").is_err(),
-            "a restart does not bring it back"
+            "a restart does not restore a revoked token"
         );
 
         fs::write(&provided, "short\n").expect("written");
@@ -172,6 +172,6 @@ mod tests {
         );
         let missing = dir.path().join("missing");
         ensure_admin_token(&next, Some(&missing)).await.expect("nothing to do");
-        assert!(!missing.exists(), "an admin has a token");
+        assert!(!missing.exists(), "no file is written if an admin token exists");
     }
 }

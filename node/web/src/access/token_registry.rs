@@ -411,7 +411,11 @@ mod tests {
         let (first, second) =
             (open(&store, AccessMode::Auto, true).await, open(&store, AccessMode::Auto, true).await);
         let created = first.create(spec("ingest"), "ann").await.expect("created");
-        assert_eq!(second.authenticate(&created.secret).err(), Some(TokenError::Unknown), "not heard of yet");
+        assert_eq!(
+            second.authenticate(&created.secret).err(),
+            Some(TokenError::Unknown),
+            "the second node has not refreshed yet"
+        );
         second.refresh().await.expect("read");
         let loaded = second.authenticate(&created.secret).expect("a valid token");
         assert_eq!(loaded.role.as_ref().map(ToString::to_string).as_deref(), Some("ingest"));
@@ -420,7 +424,7 @@ mod tests {
         assert_eq!(first.authenticate(&created.secret).err(), Some(TokenError::Unknown));
         assert!(!loaded.is_invalidated());
         second.refresh().await.expect("read");
-        assert!(loaded.is_invalidated(), "what is under way ends too");
+        assert!(loaded.is_invalidated(), "in-flight requests are aborted too");
         assert_eq!(second.authenticate(&created.secret).err(), Some(TokenError::Unknown));
         assert!(matches!(first.revoke("t-0").await, Err(AccessError::Unknown(_))));
     }
@@ -445,7 +449,7 @@ mod tests {
         let tokens = registry.list().await.expect("read");
         assert_eq!(tokens[0].0.expires_at, Some(clock()().plus_ms(ROTATION_OVERLAP_MS)));
         assert!(tokens[1].0.expires_at.is_none() && tokens[1].1.is_some(), "it was used");
-        registry.revoke(&old.stored.id).await.expect("another one is there");
+        registry.revoke(&old.stored.id).await.expect("another admin token exists");
         assert!(matches!(registry.rotate(&old.stored.id, "ann").await, Err(AccessError::Unknown(_))));
     }
 

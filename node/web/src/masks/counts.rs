@@ -161,7 +161,10 @@ mod tests {
         };
         assert!((0..=5).all(|count| sum(count) == 0));
         assert!((15..200).all(|count| sum(count) == count * STEP));
-        assert!((0..200).all(|count| sum(count + 1) - sum(count) <= STEP * 2), "no step is sharp");
+        assert!(
+            (0..200).all(|count| sum(count + 1) - sum(count) <= STEP * 2),
+            "one person shifts the expected count only slightly"
+        );
         assert_eq!([40, 1_200].map(|count| Rounding::for_query(0).over_rounds(40).apply(count)), [0, 1_200]);
     }
 }

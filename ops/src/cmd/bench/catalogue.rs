@@ -152,6 +152,10 @@ mod tests {
             Ok(compiled) => assert_eq!(compiled.playbook.offers.len(), 4_100),
             Err(diagnostics) => panic!("{}", diagnostics[0]),
         }
-        assert_eq!(files, catalogue.files().collect::<Vec<_>>(), "the same seed writes the same");
+        assert_eq!(
+            files,
+            catalogue.files().collect::<Vec<_>>(),
+            "the same seed should generate the same files"
+        );
     }
 }

@@ -62,10 +62,10 @@ mod tests {
             let chaos_thread = scope
                 .spawn(move || run_repeatedly("exec sleep 5", Duration::from_millis(1), schedule, &is_over));
             over.store(true, Ordering::Relaxed);
-            chaos_thread.join().expect("it ends")
+            chaos_thread.join().expect("the thread should not panic")
         });
         assert_eq!(successes, 0);
-        assert!(schedule.elapsed() < schedule.duration(), "the run is not waited for");
+        assert!(schedule.elapsed() < schedule.duration(), "should return before the scheduled end");
     }
 
     #[test]

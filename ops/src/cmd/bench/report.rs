@@ -91,9 +91,8 @@ impl CallCounts {
 
 impl OperationCounts {
     fn new() -> Self {
-        let latency_us = Histogram::new_with_bounds(1, LATENCY_US_MAX, 3).unwrap_or_else(|_| {
-            unreachable!("1 to ten minutes with three digits are bounds a histogram takes")
-        });
+        let latency_us = Histogram::new_with_bounds(1, LATENCY_US_MAX, 3)
+            .unwrap_or_else(|_| unreachable!("the histogram bounds are valid"));
         OperationCounts { latency_us, failed: BTreeMap::new() }
     }
 }

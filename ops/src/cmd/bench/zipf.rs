@@ -74,7 +74,7 @@ mod tests {
     fn rank_frequencies_match_the_distribution() {
         for exponent in [0.0, 0.5, 0.9, 1.0, 1.3] {
             let (count, sample_count) = (50u64, 200_000);
-            let zipf = Zipf::new(count, exponent).expect("a law");
+            let zipf = Zipf::new(count, exponent).expect("valid parameters");
             let mut rng = Rng::new(7, 1);
             let mut frequencies = vec![0f64; count as usize];
             for _ in 0..sample_count {
@@ -84,14 +84,14 @@ mod tests {
             for (rank, observed) in frequencies.iter().enumerate() {
                 let expected = f64::from(sample_count) * ((rank + 1) as f64).powf(-exponent) / total_weight;
                 let z_score = (observed - expected).abs() / expected.sqrt();
-                assert!(z_score < 5.0, "exponent {exponent}, rank {rank}: {observed} for {expected}");
+                assert!(z_score < 5.0, "exponent {exponent}, rank {rank}: {observed}, expected {expected}");
             }
         }
     }
 
     #[test]
     fn single_rank_samples_zero_and_invalid_parameters_are_rejected() {
-        let zipf = Zipf::new(1, 0.9).expect("a law");
+        let zipf = Zipf::new(1, 0.9).expect("valid parameters");
         assert_eq!(zipf.sample(&mut Rng::new(7, 1)), 0);
         for (count, exponent) in [(0, 1.0), (5, -0.1), (5, f64::NAN), (5, 11.0)] {
             assert!(Zipf::new(count, exponent).is_none(), "{count} {exponent}");

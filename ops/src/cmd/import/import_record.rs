@@ -203,19 +203,22 @@ mod tests {
             ImportRecord::begin(&file, "http://n1", first.plus_ms(after_ms), policy)
         };
         begin(0, ResendPolicy::Refuse).expect("never sent").save(&file);
-        begin(EVENT_ID_RETENTION_MS - 1, ResendPolicy::Refuse).expect("still known").save(&file);
-        let error =
-            begin(EVENT_ID_RETENTION_MS, ResendPolicy::Refuse).expect_err("sending it twice put nothing off");
+        begin(EVENT_ID_RETENTION_MS - 1, ResendPolicy::Refuse)
+            .expect("within the deduplication window")
+            .save(&file);
+        let error = begin(EVENT_ID_RETENTION_MS, ResendPolicy::Refuse)
+            .expect_err("resending does not extend the window");
         assert!(error.to_string().contains("48 hours") && error.to_string().contains("--again"), "{error}");
         begin(EVENT_ID_RETENTION_MS, ResendPolicy::Send).expect("the resend is forced").save(&file);
-        let record = begin(EVENT_ID_RETENTION_MS + 1, ResendPolicy::Refuse).expect("known since then");
+        let record = begin(EVENT_ID_RETENTION_MS + 1, ResendPolicy::Refuse)
+            .expect("the forced resend started a new window");
 
         let mut busiest = BusiestCustomer::new();
         (0..=DEDUPLICATED_EVENTS_MAX)
             .for_each(|n| busiest.count(&validated_row(n.into(), Some("ann"), Vec::new())));
         record.finish(&file, &busiest, 1);
-        let error =
-            begin(EVENT_ID_RETENTION_MS + 2, ResendPolicy::Refuse).expect_err("too many of one customer");
+        let error = begin(EVENT_ID_RETENTION_MS + 2, ResendPolicy::Refuse)
+            .expect_err("one customer has too many events");
         assert!(error.to_string().contains("2048 events"), "{error}");
         fs::write(&file, "another").expect("written");
         begin(EVENT_ID_RETENTION_MS + 2, ResendPolicy::Refuse).expect("another file of the same name");
@@ -238,7 +241,7 @@ mod tests {
             assert_eq!(
                 recorded_at,
                 first_delivered.map(|ms| Timestamp::from_ms(ms).to_string()),
-                "{delivered} heard at {at_ms}"
+                "{delivered} delivered at {at_ms}"
             );
         }
     }
@@ -250,7 +253,7 @@ mod tests {
         fs::write(&file, "one").expect("written");
         fs::write(record_path(&file), "somebody's notes").expect("written");
         let error = ImportRecord::begin(&file, "http://n1", Timestamp::from_ms(0), ResendPolicy::Refuse)
-            .expect_err("not ours");
+            .expect_err("the file is not an import record");
         assert!(error.to_string().contains("move it away"), "{error}");
         assert_eq!(fs::read(record_path(&file)).expect("the file still exists"), b"somebody's notes");
     }

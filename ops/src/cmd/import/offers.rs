@@ -272,7 +272,7 @@ mod tests {
                 .iter()
                 .all(|offer| offer.use_case().is_some_and(|use_case| use_case.upto_bucket == 0))
         );
-        assert!(run(&args).expect_err("it is there").to_string().contains("already exists"));
+        assert!(run(&args).expect_err("the output file exists").to_string().contains("already exists"));
     }
 
     #[test]

@@ -287,7 +287,7 @@ mod tests {
         let text =
             b"{\"subject\":\"a\"}\n\n  \nnonsense\n{\"subject\":\"\xc3\xbc\"}\n\xff\n{\"subject\":\"b\"}";
         std::fs::write(&path, text).expect("written");
-        let subject = || unreachable!("lines of JSON need none");
+        let subject = || unreachable!("only tables need a subject");
         let mut file =
             OpenedFile::open(&path, &Mapping::default(), subject, Box::new(read_event)).expect("opened");
         let (rows, _) = file.rows().expect("rows");

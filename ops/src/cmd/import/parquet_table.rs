@@ -30,7 +30,7 @@ pub enum ParquetTableError {
         value_kind: &'static str,
     },
     /// Opening the input or writing the CSV failed.
-    #[error("can't keep its table: {0}")]
+    #[error("can't convert it to CSV: {0}")]
     Io(#[from] io::Error),
 }
 

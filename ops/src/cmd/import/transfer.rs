@@ -334,7 +334,7 @@ mod tests {
         result.expect("all sent");
         assert_eq!(counts.rows, 20_000);
         assert_eq!(counts.unacknowledged(), 0);
-        assert!(counts.rejected > 200, "those read wrong and one of each chunk: {}", counts.rejected);
+        assert!(counts.rejected > 200, "expected the malformed rows plus one per chunk: {}", counts.rejected);
     }
 
     #[test]

@@ -170,7 +170,7 @@ impl PackedContacts {
         older.records = input.take(records * RECORD_BYTES)?.as_chunks().0.to_vec();
         match older.records.iter().all(|record| kind(record) < older.kinds.len()) {
             true => Ok((older, input.rest())),
-            false => Err(input.error("a contact is of no kind")),
+            false => Err(input.error("a contact's kind index is out of range")),
         }
     }
 

@@ -229,7 +229,7 @@ mod tests {
             let estimated = distinct.value(WEEK, now);
             // The tolerance is 3.5 standard errors, plus one bucket that may have expired.
             assert!((estimated / f64::from(count) - 1.0).abs() < 0.23 + 1.0 / 30.0, "{count}: {estimated}");
-            assert_eq!(reversed.value(WEEK, now), estimated, "the order plays no part");
+            assert_eq!(reversed.value(WEEK, now), estimated, "the estimate is independent of order");
             let half = distinct.value(WEEK, now.plus_ms(7 * DAY_MS / 2));
             assert!((half / f64::from(count) - 0.5).abs() < 0.15, "{count}: {half}");
             assert_eq!(distinct.value(WEEK, now.plus_ms(8 * DAY_MS)), 0.0);

@@ -93,7 +93,7 @@ mod tests {
             tombstones.record_product(&format!("p{n}").into(), at(n));
         }
         assert_eq!((tombstones.tags.len(), tombstones.products.len()), (TOMBSTONES_MAX, TOMBSTONES_MAX));
-        assert!(!tombstones.supersedes(TagNumber(9), at(0)), "the oldest went first");
+        assert!(!tombstones.supersedes(TagNumber(9), at(0)), "the oldest is evicted first");
         assert!(tombstones.supersedes(TagNumber(10), at(9)));
         tombstones.remove_expired(at(LATE_MAX_MS + 100));
         assert!(!tombstones.supersedes(TagNumber(99), at(98)));

@@ -147,6 +147,6 @@ mod tests {
         outbox.take("m-1");
         let mut encoded = Vec::new();
         outbox.encode_section(&mut encoded);
-        assert_eq!(read(encoded).drafts, [], "a message that has left needs none");
+        assert_eq!(read(encoded).drafts, [], "drafts of sent messages are dropped");
     }
 }

@@ -154,7 +154,7 @@ fn take_relative(bits: &mut BitReader<'_>, base: Timestamp) -> Result<Timestamp,
     }
     let (unit_ms, width) = RELATIVE_FORMS[form as usize];
     let since = unzigzag(bits.take(width)) * unit_ms;
-    let ms = base.ms().checked_add(since).ok_or_else(|| unreadable("a time is beyond all times"))?;
+    let ms = base.ms().checked_add(since).ok_or_else(|| unreadable("a timestamp is out of range"))?;
     Ok(Timestamp::from_ms(ms))
 }
 

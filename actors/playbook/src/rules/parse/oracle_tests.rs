@@ -144,7 +144,7 @@ fn convert_expr(expr: IdedExpr) -> Result<RuleTree, RuleError> {
             format!("`.{}(..)` is not part of the rule language", call.func_name),
             SYNTAX_HINT,
         )),
-        _ => Err(rule_error("a rule uses a part of CEL that playbooks do without".into(), SYNTAX_HINT)),
+        _ => Err(rule_error("the rule uses a CEL feature that playbooks do not support".into(), SYNTAX_HINT)),
     }
 }
 
@@ -169,7 +169,7 @@ fn convert_literal(value: &LiteralValue) -> Result<RuleTree, RuleError> {
         LiteralValue::Double(value) if value.inner().is_finite() => Ok(RuleTree::Number(*value.inner())),
         LiteralValue::String(value) => Ok(RuleTree::Text(value.inner().to_owned())),
         LiteralValue::Null => Err(rule_error("null is not a value here".into(), "use has(..) instead")),
-        _ => Err(rule_error("a literal is no number, text, true or false".into(), "use one of these")),
+        _ => Err(rule_error("a literal is not a number, a string or a boolean".into(), "use one of these")),
     }
 }
 
@@ -218,7 +218,7 @@ fn convert_call(name: &str, mut args: Vec<RuleTree>) -> Result<RuleTree, RuleErr
 fn binary_operands(args: Vec<RuleTree>) -> Result<(Box<RuleTree>, Box<RuleTree>), RuleError> {
     match <[RuleTree; 2]>::try_from(args) {
         Ok([left, right]) => Ok((Box::new(left), Box::new(right))),
-        Err(_) => Err(rule_error("an operator lacks a side".into(), "write both sides")),
+        Err(_) => Err(rule_error("an operand is missing".into(), "write both sides")),
     }
 }
 

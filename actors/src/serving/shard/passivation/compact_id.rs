@@ -30,7 +30,7 @@ impl CompactId {
     pub fn as_str(&self) -> &str {
         match &self.0 {
             Repr::Inline { length, bytes } => {
-                std::str::from_utf8(&bytes[..usize::from(*length)]).expect("it was text")
+                std::str::from_utf8(&bytes[..usize::from(*length)]).expect("the bytes were copied from a str")
             }
             Repr::Heap(id) => id,
         }

@@ -37,7 +37,7 @@ struct QueueEnds {
 /// The slots, indexed from 0, and their eviction queues.
 #[derive(Default)]
 pub(super) struct IdleSlots {
-    #[expect(clippy::vec_box, reason = "pieces stay where they are while their list grows")]
+    #[expect(clippy::vec_box, reason = "chunks must not move when the vector grows")]
     chunks: Vec<Box<[IdleSlot; CHUNK_SLOTS]>>,
     count: usize,
     queues: [QueueEnds; 2],

@@ -276,7 +276,7 @@ impl<'a> Panel<'a> {
 
     fn add(&mut self, control: Control) -> &mut Field {
         self.fields.push(Field { control, is_required: false, button: None });
-        self.fields.last_mut().expect("one was just added")
+        self.fields.last_mut().expect("a field was just pushed")
     }
 
     fn add_input(&mut self, key: &str, label: &str, hint: &str, kind: Kind) -> &mut Field {

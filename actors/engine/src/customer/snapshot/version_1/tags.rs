@@ -36,7 +36,7 @@ pub(in crate::customer::snapshot) fn decode(bytes: &[u8]) -> Result<TagVector, U
     for ix in 0..entry_count {
         let step = u32::try_from(input.unsigned()?).map_err(|_| unreadable("a tag number is too large"))?;
         if ix > 0 && step == 0 {
-            return Err(unreadable("a tag stands twice"));
+            return Err(unreadable("a tag is duplicated"));
         }
         number = number.checked_add(step).ok_or_else(|| unreadable("a tag number is too large"))?;
         as_of = as_of.wrapping_add(unzigzag(input.unsigned()?));
