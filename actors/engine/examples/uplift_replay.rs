@@ -37,12 +37,14 @@ fn main() {
     let compiled = compile(&[("playbook.yaml".to_owned(), read_file_arg(1))], &Dictionary::default());
     let start = Timestamp::parse("2026-11-10T12:00:00Z").expect("a time");
     let mut active = PlaybookState::new(Arc::new(compiled.expect("a valid playbook").playbook), start);
-    let (table, playbook) = (read_file_arg(2), Arc::clone(&active.playbook));
+    let table = read_file_arg(2);
+    let playbook = Arc::clone(&active.playbook);
     let mut lines = table.lines().map(|line| line.split('\t').collect::<Vec<_>>());
     let tag_ids = lines.next().expect("a header");
-    let (mut pending, mut challenger_checks) =
-        (VecDeque::<(CustomerId, LoggedDecision, bool, f64)>::new(), ChallengerChecks::new(None));
-    let (mut training_examples, mut trials) = (Vec::<TrainingExample>::new(), Vec::<TrialExample>::new());
+    let mut pending = VecDeque::<(CustomerId, LoggedDecision, bool, f64)>::new();
+    let mut challenger_checks = ChallengerChecks::new(None);
+    let mut training_examples = Vec::<TrainingExample>::new();
+    let mut trials = Vec::<TrialExample>::new();
     for (number, fields) in lines.enumerate() {
         let now = start.plus_ms(number as i64 * MINUTE_MS);
         if pending.len() == 2 * CUSTOMERS_PER_ROUND {
@@ -67,7 +69,8 @@ fn main() {
                     ..example
                 }));
             }
-            let (outcomes, upper) = (training_examples.len() as u64, UpperTiers::default());
+            let outcomes = training_examples.len() as u64;
+            let upper = UpperTiers::default();
             let table = Training {
                 training_examples: &training_examples,
                 online: None,

@@ -346,7 +346,8 @@ pub struct Receipt {
 impl Customer {
     /// Applies one command. [`Command::Erase`] is handled by [`entry`], since it leaves no customer.
     pub fn apply(&mut self, command: &Command, turn: Turn<'_>) -> Outcome {
-        let (swept_on, queue) = (*self.swept_on, self.queue_state());
+        let swept_on = *self.swept_on;
+        let queue = self.queue_state();
         match command {
             // An event refreshes only the tags that it reads. Models may read any tag, so they need a full refresh.
             Command::Events(_) if turn.active.playbook.models.is_empty() => {

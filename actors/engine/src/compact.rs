@@ -146,7 +146,8 @@ impl<'a> Input<'a> {
         if prefix.max(suffix) > predicted.len() {
             return Err(self.corrupt_error());
         }
-        let (length, mut bytes) = (header >> 4, predicted[..prefix].to_vec());
+        let length = header >> 4;
+        let mut bytes = predicted[..prefix].to_vec();
         match (header >> 2 & 3).checked_sub(1) {
             None => bytes.extend_from_slice(self.take(length)?),
             Some(ix) => {
@@ -181,7 +182,8 @@ impl<'a> Input<'a> {
 
 /// Splits a short decimal, or a product of short decimals, into decimal places, ULP correction and digits.
 fn decimal(magnitude: f64) -> Option<(u8, u8, u64)> {
-    let (mut places, mut digits) = (7, (magnitude * POWERS[7] + 0.5) as u64);
+    let mut places = 7;
+    let mut digits = (magnitude * POWERS[7] + 0.5) as u64;
     while places > 0 && digits.is_multiple_of(10) {
         (places, digits) = (places - 1, digits / 10);
     }

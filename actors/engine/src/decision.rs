@@ -431,7 +431,8 @@ fn choose(
     counterfactual: Option<usize>,
     env: &DecisionEnv,
 ) -> Choice {
-    let (lead, best) = (selection.lead, &selection.list[..]);
+    let lead = selection.lead;
+    let best = &selection.list[..];
     let limit = cx.inputs.request.limit;
     // A customer who is held out of some offers counts as a control if one of them would have ranked first.
     let is_control = cx.holdout.is_some() || counterfactual.is_some();

@@ -52,7 +52,8 @@ impl ShortenedUrls {
 pub fn with_links(content: &Value, short_links: &HashMap<String, String>) -> Value {
     let mut content = content.clone();
     visit_link_fields(&mut content, "", &mut |field, text| {
-        let (mut shortened, mut copied) = (String::new(), 0);
+        let mut shortened = String::new();
+        let mut copied = 0;
         for link in links_in(field, text) {
             if let Some((before, short)) = text.get(copied..link.span.start).zip(short_links.get(&link.url)) {
                 shortened.extend([before, short.as_str()]);

@@ -102,7 +102,8 @@ impl Customer {
         turn: Turn<'_>,
         outcome: &mut Outcome,
     ) -> Option<String> {
-        let (channel, since) = (Name::clone(&contact.channel), contact.reserved_at);
+        let channel = Name::clone(&contact.channel);
+        let since = contact.reserved_at;
         let address = self.address(&channel, &turn.active.playbook, turn.now)?;
         if self.addresses.for_contact(&channel, since) != Some(&address.normalized) {
             let dropped =

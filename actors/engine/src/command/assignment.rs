@@ -109,7 +109,8 @@ impl Customer {
     ) -> Vec<FactFields> {
         let experiment =
             turn.active.playbook.experiments.iter().find(|experiment| experiment.id == treatment.experiment);
-        let (kind, id) = (ReportKind::Experiment, &turn.active.phases.report_id(&treatment.experiment));
+        let kind = ReportKind::Experiment;
+        let id = &turn.active.phases.report_id(&treatment.experiment);
         let probability =
             experiment.and_then(|experiment| experiment.share_of(&treatment.arm)).unwrap_or(0.0);
         let group = AssignedGroup::new(kind, id, Name::clone(&treatment.arm), probability);
@@ -337,7 +338,8 @@ impl Customer {
                 // The customer was treated or held out under the earlier assignment rule.
                 self.experiments.results.record_divergence(&holdout.id, self.products.iter());
             }
-            let (segments, channel) = (self.segments(turn), Name::default());
+            let segments = self.segments(turn);
+            let channel = Name::default();
             counts.extend(
                 self.experiments
                     .results

@@ -36,7 +36,8 @@ pub(super) fn detail(last_error: Option<&str>) -> String {
 impl Customer {
     /// Grants the claim if the attempt is the latest one and nothing has ended its message or order.
     pub(super) fn on_claim(&mut self, claim: &AttemptClaim) -> Outcome {
-        let (id, granted) = (&claim.contact_id, Outcome::changed(Reply::Dispatched { recorded: true }));
+        let id = &claim.contact_id;
+        let granted = Outcome::changed(Reply::Dispatched { recorded: true });
         let is_open = |order: &&mut Order| order.state == OrderState::Waiting && !order.is_doubtful;
         if self.outbox.is_definitely_unsent(id) {
             if let Some(message) =

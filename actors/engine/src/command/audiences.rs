@@ -89,7 +89,8 @@ impl Customer {
             let detail = format!("the active playbook has no list audience {}", membership.audience);
             return Outcome::refused("unknown_audience", detail);
         };
-        let (matched, before) = (!turn.before.is_empty(), self.membership_load(tag));
+        let matched = !turn.before.is_empty();
+        let before = self.membership_load(tag);
         let reply = |changed| Reply::Membership { matched, changed };
         let stored = self.list_load(tag);
         let after = membership.change.apply(stored);
@@ -130,7 +131,8 @@ mod tests {
         let is_member = |changes: &[MembershipChange]| {
             changes.iter().fold(None, |tag, change| change.apply(tag)) > Some(0)
         };
-        let (second, third) = (Stage { load: 2, committed: 0 }, Stage { load: 3, committed: 2 });
+        let second = Stage { load: 2, committed: 0 };
+        let third = Stage { load: 3, committed: 2 };
         assert!(!is_member(&[second]) && is_member(&[Add(1), second]));
         assert!(is_member(&[second, Commit(2), Commit(2)]) && !is_member(&[Add(1), Commit(2)]));
         assert!(!is_member(&[second, Commit(3)]), "an abandoned load");

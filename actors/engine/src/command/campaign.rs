@@ -54,7 +54,8 @@ impl Customer {
             request.delivery = Delivery::OutboxNow;
             (effects, env) = decide(&request, until);
         }
-        let (decision, playbook) = (&effects.decision, &*active.playbook);
+        let decision = &effects.decision;
+        let playbook = &*active.playbook;
         let best = self
             .find_in_channels(&request, playbook, &|request| best_priority(self, playbook, request, &env));
         let priority =
@@ -92,7 +93,8 @@ impl Customer {
             }
             _ => message_parts(&effects.decision, params.link_chars, turn.active),
         };
-        let (parts_due, mut units) = (parts.saturating_sub(params.parts_charged), Vec::new());
+        let parts_due = parts.saturating_sub(params.parts_charged);
+        let mut units = Vec::new();
         for (total, limit) in &params.budgets {
             let unit = Unit { cap: Name::clone(total), from: None, to: None };
             if turn.units_left.iter().any(|left| left.units < parts_due && left.name == unit.name()) {

@@ -18,7 +18,8 @@ impl Customer {
     pub(crate) fn on_consents(&mut self, records: &[ConsentRecord], turn: Turn<'_>) -> Outcome {
         let vocabulary = &turn.active.playbook.vocabulary;
         let matched = !records.iter().any(|record| record.state.is_opt_out()) || self.is_known();
-        let (mut recorded, mut new_facts) = (0, Vec::new());
+        let mut recorded = 0;
+        let mut new_facts = Vec::new();
         for record in records.iter().filter(|record| record.state.is_opt_out()) {
             let record = ConsentRecord { at: opt_out_time(record.at, turn.now), ..record.clone() };
             recorded += usize::from(self.record_opt_out(

@@ -124,7 +124,8 @@ impl Customer {
                 return outcome;
             }
         };
-        let (parts, run) = (params.parts_charged, Some(Box::new(params)));
+        let parts = params.parts_charged;
+        let run = Some(Box::new(params));
         let charged_request = DecisionRequest { run: run.clone(), ..pending.request.clone() };
         let pending = PendingRequest { request: &charged_request, ..*pending };
         let mut outcome =

@@ -31,7 +31,8 @@ impl Customer {
             return Outcome { changed: true, reply: Reply::Dispatched { recorded: true }, ..outcome };
         }
         let Some(message) = self.outbox.message(id) else { return outcome };
-        let (attempts, state) = (message.attempts, message.state);
+        let attempts = message.attempts;
+        let state = message.state;
         if report.result == DispatchResult::Sent {
             self.outbox.take(id);
             self.record_contact_status(id, ResponseKind::Sent, report.at, turn, &mut outcome);

@@ -79,8 +79,8 @@ impl Customer {
         let units_left: Vec<_> =
             turn.units_left.iter().cloned().chain(experiment_states(turn.active)).collect();
         let Some(assignment) = assign(&inputs, &units_left) else { return };
-        let (id, arm) =
-            (turn.active.phases.report_id(&assignment.experiment.id), Name::clone(&assignment.arm.id));
+        let id = turn.active.phases.report_id(&assignment.experiment.id);
+        let arm = Name::clone(&assignment.arm.id);
         for change in &outcome.evidence {
             self.experiments.record(&id, &arm, change.outcomes, turn.now);
         }

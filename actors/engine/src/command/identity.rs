@@ -112,7 +112,8 @@ impl Customer {
                 "this id already belongs to the customer through a merge",
             );
         }
-        let (customer, anonymous) = (self.id.clone(), kind == IdKind::Anonymous);
+        let customer = self.id.clone();
+        let anonymous = kind == IdKind::Anonymous;
         let known_count = self.identity.aliases.iter().filter(|alias_link| !alias_link.anonymous).count();
         if let Some(alias_link) = self.identity.get_mut(alias) {
             let changed = alias_link.line.as_ref() != line || alias_link.anonymous && !anonymous;

@@ -23,8 +23,10 @@ impl Customer {
         let outcome = self.send_message(message, turn)?;
         if let Some(step) = step {
             for contact in &outcome.contacts {
-                let (contact_id, playbook) = (contact.id.clone(), Name::clone(&turn.active.playbook.id));
-                let (step, unit_limits) = (Some(step.clone()), unit_limits(contact, &turn.active.playbook));
+                let contact_id = contact.id.clone();
+                let playbook = Name::clone(&turn.active.playbook.id);
+                let step = Some(step.clone());
+                let unit_limits = unit_limits(contact, &turn.active.playbook);
                 self.outbox.insert_draft(MessageDraft { contact_id, playbook, step, unit_limits });
             }
         }

@@ -51,7 +51,8 @@ impl Customer {
             let detail = format!("no plan {} was issued to this customer", cancel.instance);
             return Outcome::refused("unknown_plan", detail);
         }
-        let (instance, reason) = (Name::clone(&cancel.instance), cancel.reason.clone());
+        let instance = Name::clone(&cancel.instance);
+        let reason = cancel.reason.clone();
         let mut plans = (*self.plans).clone();
         let Some(entry) = plans.cancel(CancelledPlan { instance, at, reason, by: cancel.by }) else {
             return Outcome::unchanged(Reply::PlanCancelled { applied: false });
@@ -80,7 +81,8 @@ impl Customer {
                 self.plans.mark_presented(terms, &decision.decision_id, &item.offer);
             }
         }
-        let (recommendations, contacts) = (&self.recommendations, &self.contacts);
+        let recommendations = &self.recommendations;
+        let contacts = &self.contacts;
         let is_current = |offered: &OfferedPlan| {
             let presented = recommendations.presented(decision.at).map(|offer| &offer.original);
             let mut plans = recommendations

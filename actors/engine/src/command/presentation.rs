@@ -86,7 +86,8 @@ impl Customer {
         target: &ResponseTarget,
         turn: Turn<'_>,
     ) -> Option<(PresentedOffer, bool)> {
-        let (offer, playbook) = (&target.subject.offer, &turn.active.playbook);
+        let offer = &target.subject.offer;
+        let playbook = &turn.active.playbook;
         let source = self.channel_presentation(response, target, turn)?;
         let mut existing =
             self.recommendations.presented(turn.now).filter(|presented| presented.original.offer == *offer);

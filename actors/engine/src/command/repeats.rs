@@ -27,8 +27,8 @@ pub(super) fn request_fingerprint(request: &DecisionRequest) -> CallFingerprint 
     };
     let mut context = String::new();
     write_value(&request.context, &mut context);
-    let (channel, purpose) =
-        (fold_name(&request.channel), fold_name(request.purpose.as_deref().unwrap_or_default()));
+    let channel = fold_name(&request.channel);
+    let purpose = fold_name(request.purpose.as_deref().unwrap_or_default());
     let limit = request.limit.to_string();
     let mut parts = vec![
         &*channel,

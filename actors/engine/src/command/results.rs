@@ -60,7 +60,8 @@ impl Customer {
         code: Option<InternedStr>,
         turn: Turn<'_>,
     ) -> Fact {
-        let (playbook, at) = (&*turn.active.playbook, response.at.unwrap_or(turn.now));
+        let playbook = &*turn.active.playbook;
+        let at = response.at.unwrap_or(turn.now);
         let mut fact = facts::from_response(response, id, contact, at, code);
         let message = contact.filter(|contact| contact.direction == Direction::Outbound);
         let stages = message.map_or_else(Vec::new, |message| stages_reached(message, response.kind));
@@ -229,7 +230,8 @@ impl Customer {
             if !self.experiments.results.record_event(xxhash_rust::xxh3::xxh3_64(dedupe_key.as_bytes())) {
                 continue;
             }
-            let (metric, is_score) = (format!("outcome:{}", rule.id).into(), rule.score.is_some());
+            let metric = format!("outcome:{}", rule.id).into();
+            let is_score = rule.score.is_some();
             let report_outcome =
                 ReportOutcome { metric: &metric, amount, is_score, worth: worth.unwrap_or(0.0) };
             let mut counts = self.assign_universal_holdouts(turn);

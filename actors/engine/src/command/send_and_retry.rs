@@ -347,7 +347,8 @@ impl Customer {
             return;
         }
         if message.is_doubtful() && at_most_once::applies(playbook, &contact.channel) {
-            let (detail, at) = (at_most_once::detail(message.last_error.as_deref()), turn.now);
+            let detail = at_most_once::detail(message.last_error.as_deref());
+            let at = turn.now;
             self.record_maybe_presented(contact_id, at, turn);
             return self.end_message(contact_id, DOUBTFUL, detail, turn, outcome);
         }
@@ -396,7 +397,8 @@ impl Customer {
         match deferred_until(&objections) {
             Some(until) => self.defer_for_quiet_hours(contact_id, until, turn, outcome),
             None => {
-                let (code, detail) = (first.code, first.detail.clone());
+                let code = first.code;
+                let detail = first.detail.clone();
                 self.end_message(contact_id, code, detail, turn, outcome);
             }
         }
@@ -495,7 +497,8 @@ impl Customer {
         outcome: &mut Outcome,
     ) {
         let Some(contact) = self.contacts.get(contact_id).cloned() else { return };
-        let (customer, to) = (self.id.clone(), self.use_address(&contact, turn, outcome));
+        let customer = self.id.clone();
+        let to = self.use_address(&contact, turn, outcome);
         let playbook = &turn.active.playbook;
         let hold_attributes = contact_hold_attributes(&contact, self, playbook);
         let hold_attributes = HoldAttributes { customer: customer_keys(self, playbook), ..hold_attributes };

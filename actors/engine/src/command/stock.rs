@@ -32,7 +32,8 @@ impl Customer {
         if response.kind != ResponseKind::Accepted || !turn.active.playbook.caps.iter().any(is_stock) {
             return Vec::new();
         }
-        let (offer, at) = (&target.subject.offer, response.at.unwrap_or(turn.now));
+        let offer = &target.subject.offer;
+        let at = response.at.unwrap_or(turn.now);
         let contact = target.contact.as_ref().and_then(|id| self.contacts.get(id));
         let is_first =
             contact.is_none_or(|contact| contact.clone().record(response.kind, at) == ReceiptEffect::First);
@@ -59,7 +60,8 @@ impl Customer {
         request: &DecisionRequest,
         turn: Turn<'_>,
     ) -> Vec<TakenUnit> {
-        let (playbook, now) = (&*turn.active.playbook, turn.now);
+        let playbook = &*turn.active.playbook;
+        let now = turn.now;
         let mut taken = Vec::new();
         for cap in playbook.caps.iter().filter(|cap| is_stock(cap)) {
             let may_profile = self.consents.permits_profiling(&request.channel, &playbook.default_bases, now);

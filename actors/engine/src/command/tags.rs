@@ -48,7 +48,8 @@ impl Customer {
         if let Err(refusal) = check_timestamp("as_of", as_of, turn.now) {
             return Outcome::unchanged(Reply::Refused(refusal));
         }
-        let (mut plain, mut others) = (Vec::with_capacity(changes.len()), Vec::new());
+        let mut plain = Vec::with_capacity(changes.len());
+        let mut others = Vec::new();
         let mut failed: Option<(&TagChange<'_>, CommandError)> = None;
         for change in changes {
             if let Some((first, _)) = &failed
@@ -83,7 +84,9 @@ impl Customer {
             };
             writes.push((tag.number, write));
         }
-        let (mut outcome, mut affects_decisions, mut refreshed) = (PatchOutcome::default(), false, false);
+        let mut outcome = PatchOutcome::default();
+        let mut affects_decisions = false;
+        let mut refreshed = false;
         for (number, write) in writes {
             if write == TagWrite::Changed {
                 outcome.changed += 1;

@@ -28,7 +28,8 @@ const TEXT_BYTES_MAX: usize = 256;
 impl Customer {
     /// Creates the targets for the offer that a decision sends, or the offers that it shows.
     pub(super) fn set_targets(&mut self, decision: &Decision, request: &DecisionRequest, turn: Turn<'_>) {
-        let (playbook, now) = (&*turn.active.playbook, turn.now);
+        let playbook = &*turn.active.playbook;
+        let now = turn.now;
         let is_sent = decision.direction == Direction::Outbound;
         for item in decision.items.iter().filter(|item| !is_sent || item.rank == 1) {
             let Some(offer) = playbook.offer(&item.offer) else { continue };

@@ -39,14 +39,15 @@ impl Customer {
             &TextReply { channel: playbook.vocabulary.channels.canonical(&text.channel), ..text.clone() };
         let language = text.language.clone().or_else(|| self.language(playbook));
         let meaning = playbook.replies.classify(&text.text, language.as_deref());
-        let (at, matched) = (text.at.unwrap_or(turn.now), self.is_known());
+        let at = text.at.unwrap_or(turn.now);
+        let matched = self.is_known();
         let at = match check_timestamp("at", at, turn.now) {
             Ok(()) => at,
             Err(_) if meaning == ReplyIntent::Stop => turn.now,
             Err(refusal) => return Outcome::unchanged(Reply::Refused(refusal)),
         };
-        let (hash, fingerprint) =
-            (IdHash::response(&format!("text\n{}", text.reply_id)), repeats::text_fingerprint(text));
+        let hash = IdHash::response(&format!("text\n{}", text.reply_id));
+        let fingerprint = repeats::text_fingerprint(text);
         let is_seen = self.recent.contains_response(hash);
         let fingerprint_match = self.recent.compare_fingerprint(hash, fingerprint);
         let is_repeated = match (fingerprint_match, meaning) {

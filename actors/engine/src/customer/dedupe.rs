@@ -351,7 +351,8 @@ mod tests {
     #[test]
     fn id_hashes_match_the_stored_format_at_any_length() {
         for length in 0..600_usize {
-            let (id, mut hasher) = ("e".repeat(length), xxhash_rust::xxh3::Xxh3::new());
+            let id = "e".repeat(length);
+            let mut hasher = xxhash_rust::xxh3::Xxh3::new();
             hasher.update(&(length as u64).to_le_bytes());
             hasher.update(id.as_bytes());
             assert_eq!(hash_parts(&[&id]), hasher.digest());
@@ -393,7 +394,8 @@ mod tests {
         };
         // Turns that add fewer hashes than the ring holds, and more.
         for turn_length in [1, 3, 7] {
-            let (mut in_memory, mut stored) = (RecentHashes::default(), RecentHashes::default());
+            let mut in_memory = RecentHashes::default();
+            let mut stored = RecentHashes::default();
             for hash in 0..30_u64 {
                 let now = Timestamp::from_ms(hash as i64 / 2 * HOUR_MS);
                 in_memory.record(hash, now, 5);
@@ -411,7 +413,8 @@ mod tests {
     #[test]
     fn reuse_of_an_id_with_other_contents_is_detected() {
         let now = Timestamp::from_ms(0);
-        let (id, fingerprint) = (IdHash::response("r-1"), |text: &str| CallFingerprint::from_parts(&[text]));
+        let id = IdHash::response("r-1");
+        let fingerprint = |text: &str| CallFingerprint::from_parts(&[text]);
         let mut ids = RecentIds::default();
         ids.record_response(id, now);
         assert_eq!(

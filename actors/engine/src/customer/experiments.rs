@@ -48,7 +48,8 @@ impl ExperimentTallies {
             if self.0.len() >= EXPERIMENTS_MAX {
                 self.0.remove(0);
             }
-            let (experiment, arm) = (Name::clone(experiment), Name::clone(arm));
+            let experiment = Name::clone(experiment);
+            let arm = Name::clone(arm);
             self.0.push(ExperimentTally { experiment, arm, since: now, shown: 0, clicked: 0, accepted: 0 });
             self.0.len() - 1
         });

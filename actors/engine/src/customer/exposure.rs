@@ -57,7 +57,8 @@ impl InboundImpressions {
         if self.0.len() >= EXPOSURES_MAX {
             self.0.remove(0);
         }
-        let (offer, channel) = (Name::clone(offer), Name::clone(channel));
+        let offer = Name::clone(offer);
+        let channel = Name::clone(channel);
         self.0.push(InboundImpression {
             offer,
             channel,
@@ -123,8 +124,8 @@ impl InboundImpressions {
                 self.0.push(impression.clone());
                 continue;
             };
-            let (clicked, accepted) =
-                (existing.clicked | impression.clicked, existing.accepted | impression.accepted);
+            let clicked = existing.clicked | impression.clicked;
+            let accepted = existing.accepted | impression.accepted;
             if impression.since > existing.since {
                 *existing = impression.clone();
             }
@@ -206,7 +207,8 @@ mod tests {
 
     #[test]
     fn a_merge_keeps_impressions_and_counts_none_twice() {
-        let (mut ann, mut bob) = (InboundImpressions::default(), InboundImpressions::default());
+        let mut ann = InboundImpressions::default();
+        let mut bob = InboundImpressions::default();
         record_impression(&mut ann, "xl", "app", "d1", 0);
         record_impression(&mut ann, "s", "web", "d2", 3);
         assert!(ann.record("xl", "d1", Accepted).is_some());

@@ -257,8 +257,8 @@ pub fn decode<Fields: for<'de> Deserialize<'de>>(
     personal: &[u8],
 ) -> Result<Vec<DecodedFact<Fields>>, Unreadable> {
     let unreadable = |error| Unreadable::new("facts", error);
-    let (bodies, personal) =
-        (unpacked(bodies, packed::unpack_bodies)?, unpacked(personal, packed::unpack_personal)?);
+    let bodies = unpacked(bodies, packed::unpack_bodies)?;
+    let personal = unpacked(personal, packed::unpack_personal)?;
     let bodies: Vec<(String, Timestamp, Fields)> = msgpack::from_slice(&bodies).map_err(unreadable)?;
     let mut personal: Vec<Option<Fields>> = match personal.is_empty() {
         true => Vec::new(),

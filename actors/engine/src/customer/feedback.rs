@@ -89,7 +89,8 @@ mod tests {
 
     #[test]
     fn nodes_of_two_releases_read_each_others_feedback() {
-        let (offer, at) = (Name::from("phone"), Timestamp::from_ms(5));
+        let offer = Name::from("phone");
+        let at = Timestamp::from_ms(5);
         let entry = AgentFeedback { offer, kind: ResponseKind::Rejected, reason: None, at };
         let mut feedback = Feedback::default();
         feedback.record(entry.clone());

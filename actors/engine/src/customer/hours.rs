@@ -38,7 +38,8 @@ impl EngagementHours {
         }
         let mut smoothed = [0_u32; HOURS];
         for (hour, count) in &self.counts {
-            let (hour, count) = (usize::from(*hour), u32::from(*count));
+            let hour = usize::from(*hour);
+            let count = u32::from(*count);
             for (neighbour, weight) in [(hour + HOURS - 1, 1), (hour, 2), (hour + 1, 1)] {
                 smoothed[neighbour % HOURS] += weight * count;
             }

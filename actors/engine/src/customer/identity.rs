@@ -79,7 +79,8 @@ impl AliasLink {
             line: self.line.clone(),
             link_number: self.link_number,
         };
-        let (alias, merged) = (self.alias.clone(), self.merged);
+        let alias = self.alias.clone();
+        let merged = self.merged;
         Link { alias, pointer, since: self.since, state: self.state, merged }
     }
 

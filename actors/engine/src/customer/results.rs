@@ -181,7 +181,8 @@ impl ReportMemberships {
 
     /// A new round ends the outcome window of the one before, so that no outcome counts twice.
     fn end_rounds_before(&mut self, next: &mut ReportMembership) {
-        let (kind, id) = (next.kind, Name::clone(&next.id));
+        let kind = next.kind;
+        let id = Name::clone(&next.id);
         let is_same_run = |membership: &ReportMembership| membership.kind == kind && membership.id == id;
         if let Some(last) = self
             .memberships
@@ -390,7 +391,8 @@ mod tests {
 
     fn expose(results: &mut ReportMemberships, id: &str, at: Timestamp) -> bool {
         let group = AssignedGroup::new(ReportKind::Offer, &id.into(), OPTIMISED.into(), 0.9);
-        let (channel, zone) = ("app".into(), TimeZone::UTC);
+        let channel = "app".into();
+        let zone = TimeZone::UTC;
         let exposure =
             ExposureContext { at, channel: &channel, zone: &zone, gap_ms: 30 * DAY_MS, segments: &[] };
         !results.expose(&group, exposure).is_empty()
@@ -427,7 +429,8 @@ mod tests {
             let snapshot: Arc<[u8]> = bytes.into();
             ExperimentsWithResults::decode_section(&SectionBytes::new(&snapshot, 0..bytes.len()))
         };
-        let (mut legacy_bytes, mut encoded) = (Vec::new(), Vec::new());
+        let mut legacy_bytes = Vec::new();
+        let mut encoded = Vec::new();
         ExperimentTallies::default().encode_section(&mut legacy_bytes);
         let mut section = ExperimentsWithResults::default();
         section.encode_section(&mut encoded);

@@ -285,7 +285,8 @@ impl Refusals {
         let times: Vec<Timestamp> =
             self.responses.iter().filter(counts).map(|response| response.at).collect();
         let matching = times.windows(rule.count as usize).filter_map(|run| {
-            let (first, last) = (*run.first()?, *run.last()?);
+            let first = *run.first()?;
+            let last = *run.last()?;
             let includes_input = first <= input.at && input.at <= last;
             let is_within_window = rule.within_ms.is_none_or(|within_ms| last.since_ms(first) <= within_ms);
             (includes_input && is_within_window).then_some(last)

@@ -149,7 +149,9 @@ impl TagVector {
         source: &Name,
     ) -> Vec<(TagNumber, TagWrite)> {
         values.sort_by_key(|(number, _)| *number);
-        let (mut results, mut block, mut ix) = (Vec::with_capacity(values.len()), 0, 0);
+        let mut results = Vec::with_capacity(values.len());
+        let mut block = 0;
+        let mut ix = 0;
         for (number, value) in values {
             while self.blocks.get(block + 1).is_some_and(|next| next.first() <= number) {
                 (block, ix) = (block + 1, 0);

@@ -54,7 +54,8 @@ impl Customer {
         if other.recommendations.presented(now).next().is_some() {
             self.recommendations.absorb_presented(&other.recommendations, now);
         }
-        let (mut merged, mut replaced) = (Customer::new(&self.id), Customer::new(&self.id));
+        let mut merged = Customer::new(&self.id);
+        let mut replaced = Customer::new(&self.id);
         let local_now = self.local_now(playbook, now);
         for tag in other.stored_tag_numbers() {
             let as_of = other.tag_updated_at(tag);

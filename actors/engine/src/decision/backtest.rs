@@ -46,7 +46,8 @@ pub struct BacktestResult {
 
 impl Backtest {
     pub fn new(baseline: PlaybookState, candidate: PlaybookState) -> Self {
-        let (acceptances, values) = (Vec::new(), Vec::new());
+        let acceptances = Vec::new();
+        let values = Vec::new();
         let playbooks = [baseline, candidate];
         let mut backtest = Backtest { playbooks, outcome: BacktestResult::default(), acceptances, values };
         backtest.use_model(None, None);
@@ -90,7 +91,8 @@ impl Backtest {
         let top_offer = |decision: &Decision| {
             decision.items.first().map_or_else(Name::default, |item| Name::clone(&item.offer))
         };
-        let (before, after) = (top_offer(&replayed[0]), top_offer(&replayed[1]));
+        let before = top_offer(&replayed[0]);
+        let after = top_offer(&replayed[1]);
         self.outcome.decisions += 1;
         self.outcome.offers.entry(Name::clone(&before)).or_default()[0] += 1;
         self.outcome.offers.entry(Name::clone(&after)).or_default()[1] += 1;

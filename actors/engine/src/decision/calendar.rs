@@ -40,7 +40,9 @@ impl CalendarOverlaps {
             customers: 0,
         };
         let overlaps_with_entries = |(entry, campaign): (usize, &CalendarEntry)| {
-            let (from, to, exclusive) = (campaign.from, campaign.to, campaign.exclusive);
+            let from = campaign.from;
+            let to = campaign.to;
+            let exclusive = campaign.exclusive;
             // Count each pair of exclusive entries once.
             let overlaps = move |(other_ix, other): &(usize, &CalendarEntry)| {
                 let is_other = if other.exclusive { *other_ix > entry } else { *other_ix != entry };

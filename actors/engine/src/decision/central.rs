@@ -133,7 +133,8 @@ impl LoggedDecision {
         accepted: &[Name],
         net_value: f64,
     ) -> Result<Option<OutboundDecision>, Unreadable> {
-        let (playbook, first) = (&*active.playbook, self.decision.items.first());
+        let playbook = &*active.playbook;
+        let first = self.decision.items.first();
         let (customer, env) = self.restore_inputs(id, playbook, &active.priors)?;
         let cx = DecisionContext::new(&customer, playbook, &self.request, &env);
         let leading = LeadingOffer::new(&cx, &recommendation_key(&cx));
@@ -180,7 +181,8 @@ impl LoggedDecision {
         };
         let mut features = self.tags_at_decision(&customer, playbook);
         features.extend((CONTEXT_TAG_BASE..).map(TagNumber).zip(extra_features(&cx, &options)));
-        let (at, channel) = (self.decision.at, Name::clone(&self.decision.channel));
+        let at = self.decision.at;
+        let channel = Name::clone(&self.decision.channel);
         Ok(Some(OutboundDecision { at, channel, inputs: features, options, sent, probability, reward }))
     }
 }

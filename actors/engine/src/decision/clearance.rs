@@ -154,7 +154,8 @@ fn check_reserved(contact: &Contact, now: Timestamp) -> Option<Objection> {
 
 /// Objects if the active playbook no longer allows the contact.
 fn check_playbook(inputs: &SendingInputs<'_>) -> Option<Objection> {
-    let (contact, playbook) = (inputs.contact, inputs.playbook);
+    let contact = inputs.contact;
+    let playbook = inputs.playbook;
     let (code, detail) = match &*contact.kind {
         EXTERNAL => return None,
         MESSAGE => match playbook.journeys.get(&contact.offer) {
@@ -174,7 +175,8 @@ fn check_playbook(inputs: &SendingInputs<'_>) -> Option<Objection> {
 
 /// Rechecks the offer's rollout, validity period, channels, eligibility and applicability, but not whether it still ranks first.
 fn check_offer(inputs: &SendingInputs<'_>, offer: &Offer) -> Option<(InternedStr, String)> {
-    let (now, id) = (inputs.now, &offer.id);
+    let now = inputs.now;
+    let id = &offer.id;
     let use_case = offer.extras.as_ref().and_then(|extras| extras.use_case.as_ref());
     if use_case.is_some_and(|use_case| !use_case.is_rolled_out_to(inputs.customer.id())) {
         return Some(("not_rolled_out", format!("the use case of offer {id} was rolled back")));
@@ -196,7 +198,8 @@ fn check_offer(inputs: &SendingInputs<'_>, offer: &Offer) -> Option<(InternedStr
 }
 
 fn check_consent(inputs: &SendingInputs<'_>) -> Option<Objection> {
-    let (contact, consents) = (inputs.contact, &inputs.customer.consents);
+    let contact = inputs.contact;
+    let consents = &inputs.customer.consents;
     let permitted =
         consents.permits(&contact.purpose, &contact.channel, &inputs.playbook.default_bases, inputs.now);
     let detail = || format!("no valid consent to {} by {}", contact.purpose, contact.channel);
@@ -205,7 +208,8 @@ fn check_consent(inputs: &SendingInputs<'_>) -> Option<Objection> {
 
 /// Objects if another campaign now has exclusive use of the customer. This is the same check as at decision time.
 fn check_calendar(inputs: &SendingInputs<'_>) -> Option<Objection> {
-    let (contact, playbook) = (inputs.contact, inputs.playbook);
+    let contact = inputs.contact;
+    let playbook = inputs.playbook;
     let campaign = playbook.offer(&contact.offer).and_then(|offer| offer.campaign());
     let exclusive = exclusive_campaigns(playbook, inputs, inputs.now);
     let blocking = blocking_campaign(&exclusive, &contact.purpose, campaign)?;
@@ -235,7 +239,8 @@ fn check_pauses(inputs: &SendingInputs<'_>) -> Option<Objection> {
 fn check_refusals(inputs: &SendingInputs<'_>) -> Option<Objection> {
     let contact = inputs.contact;
     let subject = ResponseSubject::from(contact);
-    let (refusals, channel) = (&inputs.customer.refusals, &contact.channel);
+    let refusals = &inputs.customer.refusals;
+    let channel = &contact.channel;
     let plan_refusal = || {
         let offer = inputs.playbook.offer(&contact.offer).filter(|offer| offer.price_plan().is_some())?;
         refusals.find_for_offer(offer, inputs.playbook, channel, inputs.now)

@@ -86,6 +86,8 @@ impl PlaybookComparison {
 /// An item's value in the KPI of the other playbook.
 fn value_in(playbook: &Playbook, item: &Item, customer: &Customer, decision: &Decision) -> Option<f64> {
     let request = &DecisionRequest::new(Name::clone(&decision.channel), Direction::Inbound);
-    let (basis, now, offer) = (decision.basis, decision.at, playbook.offer(&item.offer));
+    let basis = decision.basis;
+    let now = decision.at;
+    let offer = playbook.offer(&item.offer);
     value_from_inputs(&DecisionInputs { customer, playbook, request, basis, now, offer }, offer?).ok()
 }

@@ -42,7 +42,8 @@ impl RuleInputs for DecisionInputs<'_> {
     }
 
     fn context(&self, path: &str) -> Option<Scalar<'_>> {
-        let (text, identifier) = (|text| Some(Scalar::Text(text)), |name| Some(Scalar::Name(name)));
+        let text = |text| Some(Scalar::Text(text));
+        let identifier = |name| Some(Scalar::Name(name));
         match path {
             "channel" => identifier(&self.request.channel),
             "placement" => self.request.placement.as_deref().and_then(text),
@@ -108,7 +109,8 @@ impl<'a> ContactInputs<'a> {
 
     /// A field of the contact, by its name.
     pub fn field(&self, path: &str) -> Option<Scalar<'a>> {
-        let (text, identifier) = (|text| Some(Scalar::Text(text)), |name| Some(Scalar::Name(name)));
+        let text = |text| Some(Scalar::Text(text));
+        let identifier = |name| Some(Scalar::Name(name));
         let contact = self.contact;
         match path {
             "channel" | "provider" if self.lacks_channel() => None,

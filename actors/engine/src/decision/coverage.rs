@@ -308,7 +308,8 @@ fn merge_groups(tag: &Tag, counted: &BTreeMap<GroupKey, Group>) -> Vec<(Option<S
     let band_size =
         numbers.clone().map(|(_, group)| group.customers).sum::<u64>().div_ceil(BANDS).max(GROUP_MIN);
     let has_few_values = numbers.count() as u64 <= BANDS;
-    let (mut groups, mut band) = (BTreeMap::<GroupKey, Group>::new(), None);
+    let mut groups = BTreeMap::<GroupKey, Group>::new();
+    let mut band = None;
     for (key, group) in counted {
         let key = match key {
             GroupKey::Number(_) => {
@@ -339,8 +340,8 @@ fn disparity(offer: &Name, measure_ix: usize, groups: &[(&String, &Group)]) -> O
         let customers = group.customers as f64;
         (*name, group.offers.get(offer).map_or(0, |counts| counts[measure_ix]) as f64 / customers, customers)
     });
-    let (low, high) =
-        (rates.clone().min_by(|a, b| a.1.total_cmp(&b.1))?, rates.max_by(|a, b| a.1.total_cmp(&b.1))?);
+    let low = rates.clone().min_by(|a, b| a.1.total_cmp(&b.1))?;
+    let high = rates.max_by(|a, b| a.1.total_cmp(&b.1))?;
     let pooled = (low.1 * low.2 + high.1 * high.2) / (low.2 + high.2);
     let standard_error = (pooled * (1.0 - pooled) * (1.0 / low.2 + 1.0 / high.2)).sqrt();
     (low.1 < RATIO_MIN * high.1 && high.1 - low.1 > STANDARD_ERRORS_MIN * standard_error).then(|| Disparity {

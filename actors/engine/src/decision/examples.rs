@@ -42,15 +42,19 @@ impl LoggedDecision {
         models: &[Arc<OfferModel>],
         accepted: bool,
     ) -> Result<Option<ScoredExample>, Unreadable> {
-        let (decision, playbook) = (&self.decision, &active.playbook);
+        let decision = &self.decision;
+        let playbook = &active.playbook;
         let Some((shown, offer_ix)) =
             self.impression().and_then(|item| Some((item, playbook.offer_ix(&item.offer)?)))
         else {
             return Ok(None);
         };
-        let (hash, customer) = (customer.hash64(), self.customer(customer, playbook)?);
-        let (offer, now) = (&playbook.offers[offer_ix], decision.at);
-        let (request, basis) = (&self.request, decision.basis);
+        let hash = customer.hash64();
+        let customer = self.customer(customer, playbook)?;
+        let offer = &playbook.offers[offer_ix];
+        let now = decision.at;
+        let request = &self.request;
+        let basis = decision.basis;
         let inputs =
             DecisionInputs { customer: &customer, playbook, request, basis, now, offer: Some(offer) };
         let mut affinity_logit = 0.0;

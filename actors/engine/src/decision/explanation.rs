@@ -486,7 +486,8 @@ fn score(cx: &DecisionContext<'_>, scored: &ScoredOffer) -> Score {
     let offer = &playbook.offers[scored.ix];
     let mut contributions = Vec::new();
     let inputs = cx.inputs.with_offer(offer);
-    let (model, input) = (cx.model(), cx.model_input(scored.ix, &inputs));
+    let model = cx.model();
+    let input = cx.model_input(scored.ix, &inputs);
     model.contributions(&input, |term, contribution| {
         let name = match term {
             Term::Tag(tag) => match playbook.tags.get(&tag).filter(|tag| !tag.private) {

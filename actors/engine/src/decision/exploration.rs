@@ -149,8 +149,8 @@ fn weigh_gaps(
     model: &OfferModel,
     list: &[ScoredOffer],
 ) -> SmallVec<[f64; ITEMS_MAX]> {
-    let (best, gap_scale) =
-        (&list[0], GAP_SCALE * (model.outcomes(&cx.inputs.request.channel) as f64).sqrt());
+    let best = &list[0];
+    let gap_scale = GAP_SCALE * (model.outcomes(&cx.inputs.request.channel) as f64).sqrt();
     let gap = |scored: &ScoredOffer| (best.propensity * (1.0 - scored.priority / best.priority)).max(0.0);
     let with_outcomes = |scored: &ScoredOffer| Some((*scored, model.outcomes_of(scored.ix)?));
     let mean = list.iter().filter_map(|scored| model.outcomes_of(scored.ix)).map(f64::from).sum::<f64>()
@@ -195,7 +195,10 @@ mod tests {
     fn gap_is_uncertain_while_either_offer_has_few_outcomes() {
         let check = |best: (f64, u32), other: (f64, u32), expected: f64| {
             let with_outcomes = |(propensity, outcomes): (f64, u32)| {
-                let (context_weight, value, lever, priority) = (1.0, 7.0, 1.0, 7.0 * propensity);
+                let context_weight = 1.0;
+                let value = 7.0;
+                let lever = 1.0;
+                let priority = 7.0 * propensity;
                 (ScoredOffer { ix: 0, propensity, context_weight, value, lever, priority }, outcomes)
             };
             let uncertainty = gap_uncertainty(with_outcomes(best), with_outcomes(other));

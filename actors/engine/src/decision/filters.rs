@@ -79,8 +79,8 @@ fn apply(
     Some(match filter {
         Filter::Default(_) | Filter::Phone(_) => return None,
         Filter::Date(format) => {
-            let (time, locale) =
-                (value.time.or_else(|| parse_time(&value.text, localiser))?, localiser.locale(language));
+            let time = value.time.or_else(|| parse_time(&value.text, localiser))?;
+            let locale = localiser.locale(language);
             let format = format.unwrap_or(locale.date);
             let local = match has_only_directives(format, &[DAY_DIRECTIVES]) {
                 true => time.day.to_zoned(jiff::tz::TimeZone::UTC).ok()?,
@@ -92,7 +92,8 @@ fn apply(
             localiser.locale(language).money(value.number?, &localiser.playbook.tenant.currency)?,
         ),
         Filter::Round(decimals) => {
-            let (number, factor) = (value.number?, 10f64.powi(decimals.into()));
+            let number = value.number?;
+            let factor = 10f64.powi(decimals.into());
             Operand::number(
                 (number * factor).round() / factor,
                 localiser.locale(language).number(number, decimals),

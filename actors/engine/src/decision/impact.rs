@@ -68,8 +68,8 @@ impl Impact {
             offer.is_some_and(|offer| passes_offer_rules(offer, &inputs.with_offer(offer)))
         };
         for impact in &mut self.offers {
-            let (eligible_before, eligible_after) =
-                (is_eligible(&self.before, &impact.offer), is_eligible(&self.after, &impact.offer));
+            let eligible_before = is_eligible(&self.before, &impact.offer);
+            let eligible_after = is_eligible(&self.after, &impact.offer);
             impact.gains += u64::from(eligible_after && !eligible_before);
             impact.losses += u64::from(eligible_before && !eligible_after);
         }

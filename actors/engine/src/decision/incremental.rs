@@ -35,7 +35,8 @@ pub(super) struct SteeredChoice {
 /// The expected incremental value of an offer less the cost of the contact; `None`: it is ranked by propensity and value.
 pub(crate) fn effect(cx: &DecisionContext<'_>, scored: &ScoredOffer) -> Option<f64> {
     let (rules, matching) = cx.effect_rules()?;
-    let (playbook, request) = (cx.inputs.playbook, cx.inputs.request);
+    let playbook = cx.inputs.playbook;
+    let request = cx.inputs.request;
     let offer = non_exempt_offer(cx, scored)?;
     let gross =
         rules.effect(matching, [&offer.group, &offer.family, &offer.id], scored.propensity * scored.value);
@@ -94,7 +95,8 @@ pub(super) fn choose_and_steer(
         None => {}
     }
     // Keep a harmful offer in first position: it is either the current top recommendation or being explored.
-    let (len_before, mut is_first) = (choice.list.len(), !is_silent);
+    let len_before = choice.list.len();
+    let mut is_first = !is_silent;
     choice.list.retain(|listed| std::mem::take(&mut is_first) || !is_harmful(cx, &listed.scored));
     selection.withheld.record_indefinite(ExclusionReason::NegativeEffect, len_before - choice.list.len());
     let trial = steering.and_then(|(Steering::Send(probability) | Steering::Silent(_, probability))| {

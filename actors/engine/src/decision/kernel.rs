@@ -170,7 +170,8 @@ impl Ranker for Kernel {
             scratch.held_out = candidates;
             counterfactual.list.first().map(|best| best.ix)
         });
-        let (lead, list) = (ranked.lead, ranked.list);
+        let lead = ranked.lead;
+        let list = ranked.list;
         Selection {
             lead,
             list,

@@ -106,8 +106,8 @@ impl<'a> Localiser<'a> {
         variants: &[Variant],
         channel: &str,
     ) -> Option<Localised<'b, Content<'b>>> {
-        let (base, translated) =
-            (arm.content.get(subject)?, arm.variants.get(subject).map_or(&[][..], Vec::as_slice));
+        let base = arm.content.get(subject)?;
+        let translated = arm.variants.get(subject).map_or(&[][..], Vec::as_slice);
         match self.is_translated(variants) {
             true => self.find_most_specific(channel, &|key| {
                 self.variant(translated, |variant| variant.content.get(key))

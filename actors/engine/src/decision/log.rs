@@ -105,7 +105,9 @@ impl LoggedDecision {
         let logged =
             Self::deserialize(&mut input).map_err(|error| Unreadable::new("logged decision", error))?;
         let mut next = || Option::<Name>::deserialize(&mut input).ok().flatten();
-        let (time_zones, interactions, fallback) = (next(), next(), next());
+        let time_zones = next();
+        let interactions = next();
+        let fallback = next();
         let address = if input.is_at_end() { None } else { input.read().ok().flatten() };
         let trial = if input.is_at_end() { None } else { input.read().ok().flatten() };
         let revision = if input.is_at_end() { 0 } else { input.read().unwrap_or(0) };

@@ -203,7 +203,8 @@ impl Preflight {
 
     /// Counts the customer towards each offer's outbound reach. Call after [`Preflight::count_rules`] for the same customer.
     pub fn count_reach(&mut self, customer: &Customer, now: Timestamp) {
-        let (playbook, env) = (&*self.active.playbook, simulated_env(&self.active, now));
+        let playbook = &*self.active.playbook;
+        let env = simulated_env(&self.active, now);
         let requests: Vec<DecisionRequest> = sending_channels(playbook).cloned().map(request_for).collect();
         let evaluators: Vec<ReachEvaluator<'_>> =
             requests.iter().map(|request| ReachEvaluator::new(customer, playbook, request, &env)).collect();

@@ -55,7 +55,8 @@ pub fn describe_failure(
             (&plan.price, &plan.currency, plan.price.formula.value(&with_volume))
         }
     };
-    let (from, to) = (measure.to_major_units(measure.min), measure.to_major_units(measure.max));
+    let from = measure.to_major_units(measure.min);
+    let to = measure.to_major_units(measure.max);
     let text = measure.formula.public_text();
     let is_private = plan.volume.formula.reads_private() || plan.price.formula.reads_private();
     let needed = match reason {

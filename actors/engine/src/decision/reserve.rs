@@ -19,7 +19,8 @@ pub(crate) fn reserve(
 ) -> (Vec<Contact>, Vec<TakenUnit>) {
     let playbook = cx.inputs.playbook;
     let outbound = cx.inputs.request.direction == Direction::Outbound;
-    let (mut contacts, mut taken_units) = (Vec::new(), Vec::new());
+    let mut contacts = Vec::new();
+    let mut taken_units = Vec::new();
     let impression_caps: Vec<&Cap> =
         playbook.caps.iter().filter(|cap| cap.counts == CountedContacts::Shown).collect();
     if !outbound && impression_caps.is_empty() {

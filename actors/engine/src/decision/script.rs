@@ -68,7 +68,8 @@ pub(crate) fn content(
     plan: Option<&PlanTerms>,
     localiser: &Localiser<'_>,
 ) -> RenderedContent {
-    let (renderer, channel) = (renderer(cx, offer, plan, localiser), &cx.inputs.request.channel);
+    let renderer = renderer(cx, offer, plan, localiser);
+    let channel = &cx.inputs.request.channel;
     // If the arm's text cannot be rendered, fall back to the offer's, so that all arms present the offer to the same customers.
     let arm_content = cx
         .assignment
@@ -170,8 +171,8 @@ fn renderer<'a>(
     plan: Option<&'a PlanTerms>,
     localiser: &Localiser<'a>,
 ) -> Renderer<'a, impl Fn(&str) -> Option<Operand> + use<'a>> {
-    let (inputs, localiser): (DecisionInputs<'a>, _) =
-        (cx.inputs.with_offer(offer), localiser.for_offer(offer));
+    let inputs: DecisionInputs<'a> = cx.inputs.with_offer(offer);
+    let localiser = localiser.for_offer(offer);
     let fields = move |name: &str| {
         let number = |number: f64| Operand::number(number, localiser.number(number));
         match name {

@@ -84,7 +84,8 @@ pub fn fill_text(
     let mut output = String::with_capacity(template.len());
     let mut unknown = None;
     // The start of the current sentence in `output`, and whether it has a missing value.
-    let (mut sentence_start, mut is_incomplete) = (0, false);
+    let mut sentence_start = 0;
+    let mut is_incomplete = false;
     for piece in selected {
         let name = match piece {
             Piece::Literal(mut literal) => {

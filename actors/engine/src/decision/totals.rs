@@ -186,7 +186,8 @@ mod tests {
         };
         for from in (0..30 * DAY_MS).step_by(5 * 3_600_000) {
             for later in [0, 1, DAY_MS, length_ms - 1] {
-                let (first, last) = (unit_names(from), unit_names(from + later));
+                let first = unit_names(from);
+                let last = unit_names(from + later);
                 assert!(first.len() == 2 && first.iter().any(|unit| last.contains(unit)), "{from} {later}");
             }
         }

@@ -89,7 +89,8 @@ fn quiet_end_around(hours: &QuietHours, at: Timestamp, zone: &TimeZone) -> Optio
         }
         for (from, to) in &hours.local {
             let end_date = if to > from { start_date } else { add_days(start_date, 1) };
-            let (from, to) = (first_instant(start_date, *from, zone), last_instant(end_date, *to, zone));
+            let from = first_instant(start_date, *from, zone);
+            let to = last_instant(end_date, *to, zone);
             if from <= at && at < to {
                 end = Some(end.map_or(to, |latest| latest.max(to)));
             }
@@ -141,7 +142,8 @@ fn after_gap(skipped: AmbiguousTimestamp, zone: &TimeZone) -> Option<jiff::Times
 }
 
 fn local_datetime(date: Date, minute_of_day: u16) -> DateTime {
-    let (hour, minute) = ((minute_of_day / 60) as i8, (minute_of_day % 60) as i8);
+    let hour = (minute_of_day / 60) as i8;
+    let minute = (minute_of_day % 60) as i8;
     match hour {
         24.. => DateTime::from_parts(add_days(date, 1), Time::midnight()),
         _ => date.at(hour, minute, 0, 0),

@@ -77,7 +77,8 @@ impl AuthoredUrls {
 
     fn add(&mut self, mut content: Value) {
         visit_link_fields(&mut content, "", &mut |field, template| {
-            let (mut text, mut links) = (String::new(), Vec::new());
+            let mut text = String::new();
+            let mut links = Vec::new();
             for token in tokens(template) {
                 match token {
                     Token::Piece(Piece::Literal(literal)) => text.push_str(literal),

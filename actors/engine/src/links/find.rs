@@ -53,7 +53,8 @@ pub fn links_in(field: &str, text: &str) -> Vec<FoundLink> {
             vec![FoundLink { span: 0..text.len(), url: text.to_owned() }]
         }
         TextFormat::Url | TextFormat::Plain => {
-            let (mut finder, text) = (LinkFinder::new(), blank_out_punctuation(text));
+            let mut finder = LinkFinder::new();
+            let text = blank_out_punctuation(text);
             let found = finder.kinds(&[LinkKind::Url]).links(&text);
             found
                 .map(|link| FoundLink { span: link.start()..link.end(), url: link.as_str().to_owned() })
@@ -72,7 +73,8 @@ fn blank_out_punctuation(text: &str) -> Cow<'_, str> {
     if text.is_ascii() || !text.contains("://") {
         return text.into();
     }
-    let (mut blanked, mut chars) = (String::with_capacity(text.len()), text.chars().peekable());
+    let mut blanked = String::with_capacity(text.len());
+    let mut chars = text.chars().peekable();
     while let Some(ch) = chars.next() {
         let ends_link = match ch {
             _ if ch.is_ascii() => false,
@@ -95,7 +97,8 @@ fn blank_out_punctuation(text: &str) -> Cow<'_, str> {
 }
 
 fn links_in_html(html: &str) -> Vec<FoundLink> {
-    let (mut is_anchor, mut is_href) = (false, false);
+    let mut is_anchor = false;
+    let mut is_href = false;
     let mut links = Vec::new();
     tokenize(html, &mut |event, start| match event {
         CallbackEvent::OpenStartTag { name } => is_anchor = name == b"a" || name == b"area",

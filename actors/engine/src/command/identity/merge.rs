@@ -88,7 +88,8 @@ impl Customer {
         if merge.stage != MergeStage::Open {
             return identity_outcome(IdentityReply::Done);
         }
-        let (from, is_sign_in) = (merge.from.clone(), merge.anonymous);
+        let from = merge.from.clone();
+        let is_sign_in = merge.anonymous;
         let Ok(mut other) = Customer::decode(&from, frozen_state) else {
             return Outcome::refused("corrupt", "the state of the customer to be merged can't be read");
         };

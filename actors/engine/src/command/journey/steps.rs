@@ -239,7 +239,8 @@ impl Customer {
         let former = turn.active.journey(&instance.journey, &instance.version);
         let former = former.and_then(|journey| journey.step(&instance.step)).map(|step| &step.action);
         let former = former.filter(|former| is_same_wait(former, &step.action));
-        let (since, next_attempt_at) = (instance.since, instance.next_attempt_at);
+        let since = instance.since;
+        let next_attempt_at = instance.next_attempt_at;
         instance.version = Name::clone(&newer.version);
         let event = if instance.step == step.id { JourneyEvent::Migrated } else { JourneyEvent::Step };
         instance.move_to_step(&step.id, turn.now);

@@ -37,9 +37,10 @@ impl Customer {
         let request = DecisionRequest::new(channel, Direction::Outbound);
         let inputs = self.step_inputs(journey, purpose, &request, turn);
         check_only_while(message, &inputs)?;
-        let (key, default_contents) =
-            (step_key(&journey.id, &step_ref.step), Contents::new([(ANY_CHANNEL, &message.content)]));
-        let (renderer, localiser) = (renderer(message, &inputs, &step_ref.event), Localiser::new(&inputs));
+        let key = step_key(&journey.id, &step_ref.step);
+        let default_contents = Contents::new([(ANY_CHANNEL, &message.content)]);
+        let renderer = renderer(message, &inputs, &step_ref.event);
+        let localiser = Localiser::new(&inputs);
         let content = localiser
             .content(&default_contents, &message.variants, channel)
             .ok_or(StepTextError::StepRemoved)?;
@@ -69,8 +70,8 @@ impl Customer {
     ) -> Option<MessageSample> {
         let (journey, _, message) = turn.active.playbook.message_step(key)?;
         let inputs = self.step_inputs(journey, &message.purpose, request, turn);
-        let (renderer, default_contents) =
-            (renderer(message, &inputs, &[]), Contents::new([(ANY_CHANNEL, &message.content)]));
+        let renderer = renderer(message, &inputs, &[]);
+        let default_contents = Contents::new([(ANY_CHANNEL, &message.content)]);
         let sample = |content| {
             let (content, mut missing) = renderer.preview(content);
             missing.retain(|name| name.starts_with("t."));
@@ -108,8 +109,9 @@ impl Customer {
             (_, Some(name)) => StepTextError::Unrenderable(RenderError::Unknown(name)),
             _ if content.is_blank() => StepTextError::Unrenderable(RenderError::Missing),
             _ => {
-                let (channel, purpose, subject) =
-                    (Some(request.channel.clone()), step.purpose.clone(), journey.id.clone());
+                let channel = Some(request.channel.clone());
+                let purpose = step.purpose.clone();
+                let subject = journey.id.clone();
                 let message =
                     MessageToSend { key: key.to_owned(), channel, purpose, subject, content, origin: None };
                 return self

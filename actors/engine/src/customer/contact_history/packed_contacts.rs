@@ -230,7 +230,8 @@ impl PackedContacts {
 /// Does not copy the cache.
 impl Clone for PackedContacts {
     fn clone(&self) -> Self {
-        let (kinds, records) = (self.kinds.clone(), self.records.clone());
+        let kinds = self.kinds.clone();
+        let records = self.records.clone();
         PackedContacts { kinds, records, unpacked: OnceLock::new() }
     }
 }
@@ -238,7 +239,8 @@ impl Clone for PackedContacts {
 impl ContactKind {
     fn new(template: Contact) -> Self {
         let (id, decision_id) = packable_digits(&template);
-        let (id_bytes, decision_id_bytes) = (id.len() / 2, decision_id.len() / 2);
+        let id_bytes = id.len() / 2;
+        let decision_id_bytes = decision_id.len() / 2;
         ContactKind { template, id_bytes, decision_id_bytes }
     }
 }
@@ -286,7 +288,8 @@ fn write_uint(bytes: &mut [u8], number: i64) -> Option<()> {
 
 /// The hex digits of the contact id and the decision id, if both fit in a record. All generated ids do.
 fn packable_digits(contact: &Contact) -> (&str, &str) {
-    let (id, decision_id) = (digits(&contact.id), digits(&contact.decision_id));
+    let id = digits(&contact.id);
+    let decision_id = digits(&contact.decision_id);
     match id.len() + decision_id.len() <= 2 * DIGITS.len() {
         true => (id, decision_id),
         false => ("", ""),

@@ -171,7 +171,8 @@ fn update_register(ranks: &mut Vec<(i64, u8)>, bucket: i64, rank: u8) {
 
 fn estimate(registers: &[Vec<(i64, u8)>], first: i64) -> f64 {
     let count = REGISTERS as f64;
-    let (mut sum, mut empty) = (0.0, 0);
+    let mut sum = 0.0;
+    let mut empty = 0;
     for ranks in registers {
         // Ranks grow with age: the oldest inside the window is the highest.
         let rank = ranks.iter().rev().find(|(bucket, _)| *bucket >= first).map_or(0, |(_, rank)| *rank);

@@ -115,10 +115,12 @@ mod tests {
     /// Above the limit of exact counting, merging two states gives the same estimate as recording all values in one.
     #[test]
     fn merged_sketches_equal_a_single_sketch() {
-        let (week, now) = (Some(7 * DAY_MS), Timestamp::from_ms(20 * DAY_MS));
+        let week = Some(7 * DAY_MS);
+        let now = Timestamp::from_ms(20 * DAY_MS);
         let hash = |n: u32| xxhash_rust::xxh3::xxh3_64(&n.to_le_bytes());
         for (ours, theirs) in [(2_000, 2_000), (2_000, 50), (50, 2_000), (100, 100)] {
-            let (mut first, mut second) = (Distinct::new(week, now), Distinct::new(week, now));
+            let mut first = Distinct::new(week, now);
+            let mut second = Distinct::new(week, now);
             let mut all = Distinct::new(week, now);
             let mut record = |distinct: &mut Distinct, n: u32| {
                 let at = now.plus_ms(-i64::from(n % 100) * 1_000_000);

@@ -48,7 +48,8 @@ pub(super) fn pack_personal(facts: &[Fact]) -> Vec<u8> {
 }
 
 pub(super) fn unpack_bodies(packed: &[u8]) -> Result<Vec<u8>, Unreadable> {
-    let (mut input, mut out) = (Input::new(packed, "facts"), Vec::with_capacity(packed.len() * 5));
+    let mut input = Input::new(packed, "facts");
+    let mut out = Vec::with_capacity(packed.len() * 5);
     let count = input.count()?;
     put_header(&mut out, MSGPACK_LIST, count);
     for _ in 0..count {

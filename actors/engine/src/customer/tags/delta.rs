@@ -67,7 +67,9 @@ impl DirtyTags {
         if self.numbers.is_empty() && !self.any_stamp {
             return Some(Vec::new());
         }
-        let (tags, mut written, mut delta) = (open(current).ok()?, TagVector::default(), Delta::default());
+        let tags = open(current).ok()?;
+        let mut written = TagVector::default();
+        let mut delta = Delta::default();
         for number in self.numbers.iter().copied().map(TagNumber) {
             match tags.stored_entry(number) {
                 Some(entry) => written.put(number, entry.value.clone(), entry.as_of, tags.source(entry)),

@@ -93,7 +93,8 @@ impl TagVector {
 
 fn put_blocks(out: &mut Vec<u8>, blocks: &[Block]) {
     put_unsigned(out, blocks.len() as u64);
-    let (mut bodies, mut previous) = (BODIES.take(), 0);
+    let mut bodies = BODIES.take();
+    let mut previous = 0;
     for block in blocks {
         let start = bodies.len();
         block.write(&mut bodies);

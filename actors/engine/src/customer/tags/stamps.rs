@@ -106,7 +106,8 @@ pub(super) fn take_changes(
 
 fn changes(entries: &[TagEntry], base: Stamp) -> Vec<StampChange> {
     let mut changes = Vec::new();
-    let (mut current, mut gap) = (base, 0);
+    let mut current = base;
+    let mut gap = 0;
     for (ix, entry) in entries.iter().enumerate() {
         let stamp = Stamp::from_entry(entry);
         if stamp == current {

@@ -292,7 +292,8 @@ fn time_dependent_values_shadow_stored_ones_and_are_not_written() {
 
 #[test]
 fn merge_equals_sequential_writes() {
-    let (mut merged, mut written) = (TagVector::default(), TagVector::default());
+    let mut merged = TagVector::default();
+    let mut written = TagVector::default();
     for round in 0..60_u32 {
         let random = |salt: u32| xxhash_rust::xxh3::xxh3_64_with_seed(&salt.to_le_bytes(), round.into());
         let as_of = Timestamp::from_ms(i64::from(round / 4) + (random(1_000) % 3) as i64);

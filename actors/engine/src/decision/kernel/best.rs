@@ -227,7 +227,8 @@ fn add_floor(floors: &mut Vec<f32>, bound: f32, top_k: usize) -> f32 {
 
 /// The amount that the arm's levers add to the logarithm of an offer's lever. An indeterminate value prunes nothing.
 fn lever_shift(cx: &DecisionContext<'_>, offer: &Offer) -> f32 {
-    let (base, effective) = (offer.lever_factor(), cx.lever(offer));
+    let base = offer.lever_factor();
+    let effective = cx.lever(offer);
     if base == effective {
         return 0.0;
     }

@@ -63,7 +63,8 @@ impl Customer {
             }
             return Vec::new();
         }
-        let (chain, tags) = (&mut *self.log_chain, has_written.then(|| &*self.tags));
+        let chain = &mut *self.log_chain;
+        let tags = has_written.then(|| &*self.tags);
         // A decision may have seen the tags before or after any write of this turn.
         let add_writes = |chain: &mut LogChain| tags.into_iter().for_each(|tags| chain.tags.add_writes(tags));
         add_writes(chain);
@@ -78,7 +79,8 @@ impl Customer {
 }
 
 fn append(chain: &mut LogChain, logged: &LoggedDecision, serial: u64) -> Frame {
-    let (decision, at_ms) = (&*logged.decision, logged.decision.at.ms());
+    let decision = &*logged.decision;
+    let at_ms = logged.decision.at.ms();
     let mut out = Vec::with_capacity(1024);
     // Timestamps never decrease within a chain, so the store can find its frames with a range query.
     let is_in_span = (chain.last_ms..=chain.first_ms + CHAIN_SPAN_MS).contains(&at_ms);
@@ -90,7 +92,8 @@ fn append(chain: &mut LogChain, logged: &LoggedDecision, serial: u64) -> Frame {
     put_signed(&mut out, decision.expires_at.ms() - at_ms);
     put_text(&mut out, &decision.decision_id, "d-");
 
-    let (seed, previous_hashes) = (chain.first_ms as u64, std::mem::take(&mut chain.part_hashes));
+    let seed = chain.first_ms as u64;
+    let previous_hashes = std::mem::take(&mut chain.part_hashes);
     let mut put_part = |out: &mut Vec<u8>, part: &[u8], seed: u64| {
         let hash = (part.len() >= HASHED_BYTES_MIN).then(|| xxh3_64_with_seed(part, seed).to_le_bytes());
         let slot = hash.and_then(|hash| {
@@ -192,7 +195,8 @@ struct DecodedFrame {
 
 /// Decodes the last of the frames that follow [`CHAIN_VERSION`].
 pub(super) fn decode(frames: &[u8]) -> Result<LoggedDecision, Unreadable> {
-    let (mut input, mut last) = (Input::new(frames, FORMAT_NAME), DecodedFrame::default());
+    let mut input = Input::new(frames, FORMAT_NAME);
+    let mut last = DecodedFrame::default();
     while !input.is_at_end() {
         last.advance(&mut input)?;
     }

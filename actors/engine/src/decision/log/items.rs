@@ -26,8 +26,10 @@ const REASON_REFERENCE_BASE: usize = 2;
 /// Writes the items. Returns their fingerprints, to be passed as `previous` to the next call.
 pub(super) fn put_items(out: &mut Vec<u8>, items: &[Item], previous: &[u8], seed: u64) -> Vec<u8> {
     let previous = previous.as_chunks::<8>().0.as_chunks::<2>().0;
-    let (mut fingerprints, mut scratch) = (Vec::with_capacity(items.len() * 16), Vec::with_capacity(512));
-    let (mut all_flags, mut trend) = (Vec::with_capacity(items.len()), Trend::default());
+    let mut fingerprints = Vec::with_capacity(items.len() * 16);
+    let mut scratch = Vec::with_capacity(512);
+    let mut all_flags = Vec::with_capacity(items.len());
+    let mut trend = Trend::default();
     for (position, item) in items.iter().enumerate() {
         scratch.clear();
         put_common_fields(&mut scratch, item);
@@ -35,8 +37,8 @@ pub(super) fn put_items(out: &mut Vec<u8>, items: &[Item], previous: &[u8], seed
             &mut scratch,
             &(&item.offer, item.value, item.stored_content(), &item.script, &item.reasons),
         );
-        let (hash, propensity) =
-            (xxh3_64_with_seed(&scratch, seed).to_le_bytes(), item.propensity.to_le_bytes());
+        let hash = xxh3_64_with_seed(&scratch, seed).to_le_bytes();
+        let propensity = item.propensity.to_le_bytes();
         fingerprints.extend_from_slice([hash, propensity].as_flattened());
         let slot = previous.iter().take(SLOT.into()).position(|[previous_hash, _]| *previous_hash == hash);
         let flag = |flag: u8, is_set: bool| if is_set { flag } else { 0 };
@@ -58,7 +60,8 @@ pub(super) fn put_items(out: &mut Vec<u8>, items: &[Item], previous: &[u8], seed
     let flagged = || items.iter().zip(all_flags.iter().copied());
     let repeated = || flagged().filter(|(_, flags)| flags & SLOT != 0).map(|(item, _)| item);
     let mut reasons: Vec<&ReasonText> = repeated().flat_map(|item| &item.reasons).collect();
-    let (blank, mut trend) = (blank(), Trend::default());
+    let blank = blank();
+    let mut trend = Trend::default();
     let mut neighbour = repeated().next().unwrap_or(&blank);
     for (item, flags) in flagged() {
         if flags & SLOT == 0 {
@@ -95,7 +98,9 @@ pub(super) fn take_items(input: &mut Input<'_>, previous: &[Item]) -> Result<Vec
     }
     let repeated = || flagged.iter().filter_map(|(item, _)| *item);
     let mut reasons: Vec<ReasonText> = repeated().flat_map(|item| item.reasons.iter().cloned()).collect();
-    let (blank, mut trend, mut items) = (blank(), Trend::default(), Vec::<Item>::new());
+    let blank = blank();
+    let mut trend = Trend::default();
+    let mut items = Vec::<Item>::new();
     for &(referenced, flags) in &flagged {
         let neighbour = items.last().or_else(|| repeated().next()).unwrap_or(&blank);
         let mut item = match referenced {
@@ -168,7 +173,8 @@ fn take_new(
     let (kind, action, contact_id, context_weight, lever, price, partner_pays, plan) =
         common.read().map_err(unreadable)?;
     let effect = if common.is_at_end() { None } else { Some(common.read().map_err(unreadable)?) };
-    let (value, header) = (input.number(neighbour.value)?, input.index()?);
+    let value = input.number(neighbour.value)?;
+    let header = input.index()?;
     let content = match text_fields(neighbour.stored_content()).filter(|_| header & 1 != 0) {
         Some(fields) => {
             let field = |(name, text): (&str, &str)| Ok((name.to_owned(), Value::Text(input.text(text)?)));
@@ -196,7 +202,11 @@ fn take_new(
         script += &item_reasons.iter().map(|reason| &*reason.text).collect::<Vec<_>>().join("; ");
         script.push('.');
     }
-    let (rank, propensity, priority, shown_probability, reasons) = (0, 0.0, 0.0, 0.0, item_reasons);
+    let rank = 0;
+    let propensity = 0.0;
+    let priority = 0.0;
+    let shown_probability = 0.0;
+    let reasons = item_reasons;
     Ok(Item {
         rank,
         offer,

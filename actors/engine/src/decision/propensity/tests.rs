@@ -225,7 +225,8 @@ fn every_model_adds_up() {
         assert_eq!(p, model.propensity(offer), "{} replays", model.id());
     }
     let playbook = playbook();
-    let (usage, prepaid) = (number_tag(&playbook, "usage"), number_tag(&playbook, "prepaid"));
+    let usage = number_tag(&playbook, "usage");
+    let prepaid = number_tag(&playbook, "prepaid");
     let priors = PriorTable::from_evidence(&playbook, &evidence("app", 100, 10));
     for (mb, is_prepaid) in [(None, None), (Some(0.0), Some(true)), (Some(9_000.0), Some(true))] {
         let facts = facts(&playbook, mb, is_prepaid);

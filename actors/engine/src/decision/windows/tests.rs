@@ -138,7 +138,8 @@ fn quiet_hours_follow_the_clock_when_it_goes_back_and_when_it_goes_forward() {
         let found = quiet_until(&quiet(&[local], &[], &[]), at(now), &zone(name));
         assert_eq!(found, expected.map(at), "{name} {local:?} {now}");
     };
-    let (berlin, howe) = ("Europe/Berlin", "Australia/Lord_Howe");
+    let berlin = "Europe/Berlin";
+    let howe = "Australia/Lord_Howe";
     // 25 October 2026: three o'clock becomes two o'clock again. The night is an hour longer.
     let night = (21 * 60, 8 * 60);
     check(berlin, night, "2026-10-24T19:00:00Z", Some("2026-10-25T07:00:00Z"));
@@ -178,7 +179,8 @@ fn shown(hours: &QuietHours, at: Timestamp, zone: &TimeZone) -> (bool, bool) {
     let on = |date: Date| {
         hours.days.is_empty() || hours.days.contains(&(date.weekday().to_monday_zero_offset() as u8))
     };
-    let (today, yesterday) = (local.date(), local.date().yesterday().expect("a day"));
+    let today = local.date();
+    let yesterday = local.date().yesterday().expect("a day");
     let inside = |(from, to): &(u16, u16)| match to > from {
         true => on(today) && (*from..*to).contains(&minute),
         false => (on(today) && minute >= *from) || (on(yesterday) && minute < *to),
@@ -199,7 +201,8 @@ fn follows_the_clock(
         quiet(&[(23 * 60 + 15, 45), (2 * 60, 3 * 60)], &[], &[]),
     ];
     for zone in ZONES.map(zone) {
-        let (first, last) = (at("2026-09-01T00:00:00Z"), at("2027-09-01T00:00:00Z"));
+        let first = at("2026-09-01T00:00:00Z");
+        let last = at("2027-09-01T00:00:00Z");
         let changes: Vec<_> = zone
             .following(first.to_jiff())
             .map(|transition| Timestamp::from(transition.timestamp()))

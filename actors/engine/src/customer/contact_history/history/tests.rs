@@ -68,7 +68,8 @@ fn any_step() -> impl Strategy<Value = Step> {
 fn loaded(history: &ContactHistory) -> Result<ContactHistory, Unreadable> {
     let mut bytes = Vec::new();
     history.encode_section(&mut bytes);
-    let (length, snapshot) = (bytes.len(), Arc::from(bytes));
+    let length = bytes.len();
+    let snapshot = Arc::from(bytes);
     ContactHistory::decode_section(&SectionBytes::new(&snapshot, 0..length))
 }
 

@@ -32,7 +32,8 @@ pub(in crate::customer::snapshot) fn decode(bytes: &[u8]) -> Result<TagVector, U
         (0..source_count).map(|_| input.text().map(Into::into)).collect::<Result<Vec<Name>, _>>()?;
     let entry_count = input.count(4)?;
     let mut tags = TagVector::default();
-    let (mut number, mut as_of) = (0u32, 0i64);
+    let mut number = 0u32;
+    let mut as_of = 0i64;
     for ix in 0..entry_count {
         let step = u32::try_from(input.unsigned()?).map_err(|_| unreadable("a tag number is too large"))?;
         if ix > 0 && step == 0 {
