@@ -230,7 +230,8 @@ impl DiagnosticSink {
 
     /// An empty collector for the same files, to check a part of them separately.
     pub fn fork(&self) -> DiagnosticSink {
-        let (is_errors_only, unknown_name_severity) = (self.is_errors_only, self.unknown_name_severity);
+        let is_errors_only = self.is_errors_only;
+        let unknown_name_severity = self.unknown_name_severity;
         DiagnosticSink {
             files: self.files.clone(),
             is_errors_only,

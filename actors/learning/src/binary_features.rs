@@ -215,7 +215,8 @@ mod tests {
             }
             tags(&values)
         };
-        let (app, customers) = (Name::from("app"), (0..80).map(customer_tags).collect::<Vec<_>>());
+        let app = Name::from("app");
+        let customers = (0..80).map(customer_tags).collect::<Vec<_>>();
         let inputs: Vec<FeatureInputs<'_>> = customers.iter().map(|tags| (Some(&app), &tags[..])).collect();
         let features = derive_features(&inputs, FEATURES_MAX);
         let tests_for_tag = |tag: u32| -> Vec<&TagTest> {

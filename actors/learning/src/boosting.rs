@@ -164,7 +164,8 @@ impl Tree {
     /// Whether all feature and child indices are valid, which a stored table does not guarantee.
     pub fn is_valid(&self, feature_count: usize) -> bool {
         let is_valid_node = |(ix, node): (usize, &TreeNode)| {
-            let (left, feature) = (usize::from(node.left), usize::from(node.feature));
+            let left = usize::from(node.left);
+            let feature = usize::from(node.feature);
             node.value.is_finite()
                 && (left == 0 || left > ix && left + 1 < self.0.len() && feature < feature_count)
         };
@@ -216,7 +217,8 @@ mod tests {
         let truth = |row: &FeatureSet| if row.contains(0) && !row.contains(1) { 3.0 } else { -1.0 };
         let params =
             TreeParams { depth: 2, learning_rate: 0.5, ridge: 1.0, child_weight_min: 5.0, gain_min: 0.0 };
-        let (mut predicted, mut trees) = (vec![0.0; rows.len()], Vec::new());
+        let mut predicted = vec![0.0; rows.len()];
+        let mut trees = Vec::new();
         for _ in 0..20 {
             let residual = |(row, predicted): (&FeatureSet, &f64)| Residual {
                 slope: truth(row) - predicted,

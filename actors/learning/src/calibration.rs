@@ -29,7 +29,8 @@ impl Calibration {
         for example in training_examples {
             let index = EDGES.partition_point(|edge| *edge <= example.predicted);
             weights[index] += example.weight;
-            let (bin, share) = (&mut bins[index], example.weight / weights[index]);
+            let bin = &mut bins[index];
+            let share = example.weight / weights[index];
             bin.outcomes = weights[index].round() as u64;
             bin.predicted += (example.predicted - bin.predicted) * share;
             bin.observed += (f64::from(example.accepted) - bin.observed) * share;

@@ -105,8 +105,8 @@ impl CentralPolicy {
         }
         pairs.shared_sort_by_key(|(decision, _)| decision.at);
         let training_len = pairs.len() - pairs.len() / HOLDOUT_DIVISOR;
-        let (features, families) =
-            (select_features(&pairs[..training_len]), ActionFamilies::from_pairs(&pairs[..training_len]));
+        let features = select_features(&pairs[..training_len]);
+        let families = ActionFamilies::from_pairs(&pairs[..training_len]);
         let state = |decision: &OutboundDecision| {
             active_features_of(&features, &decision.channel, &decision.inputs).into_iter().collect()
         };
@@ -136,7 +136,8 @@ impl CentralPolicy {
             PolicyTrial { decision, state: step.state, td_error }
         };
         let trials: Vec<PolicyTrial<'_>> = decisions_and_steps().skip(training_len).map(trial).collect();
-        let (training_count, holdout_count) = (training_len as u64, trials.len() as u64);
+        let training_count = training_len as u64;
+        let holdout_count = trials.len() as u64;
         let policy = CentralPolicy {
             features,
             families,

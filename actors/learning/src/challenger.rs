@@ -74,7 +74,9 @@ impl ScoreHistogram {
     }
 
     fn auc(&self, scale: f64) -> Option<f64> {
-        let (mut rejections, mut acceptances, mut concordant) = (0.0, 0.0, 0.0);
+        let mut rejections = 0.0;
+        let mut acceptances = 0.0;
+        let mut concordant = 0.0;
         for [rejected, accepted] in self.0.values() {
             concordant += accepted * (rejections + rejected / 2.0);
             (rejections, acceptances) = (rejections + rejected, acceptances + accepted);
@@ -142,7 +144,8 @@ pub struct ChallengerCheck {
 impl ChallengerCheck {
     /// Resumes from the previous verdict.
     pub fn new(passes_check: bool) -> ChallengerCheck {
-        let (gains, rewards) = (DecayingSums::default(), DecayingSums::default());
+        let gains = DecayingSums::default();
+        let rewards = DecayingSums::default();
         ChallengerCheck {
             scale: 1.0,
             gains,

@@ -134,7 +134,8 @@ impl OutcomeCounts {
 
     /// Merges into a bucket, up to its capacity. Returns the number of dropped outcomes.
     pub fn merge_bounded(&mut self, mut other: OutcomeCounts) -> u64 {
-        let (mut free_slots, mut dropped) = (BUCKET_PAIRS_MAX.saturating_sub(self.pairs.len()), 0);
+        let mut free_slots = BUCKET_PAIRS_MAX.saturating_sub(self.pairs.len());
+        let mut dropped = 0;
         other.pairs.retain(|key, outcomes| {
             let is_new = !self.pairs.contains_key(key);
             if is_new && free_slots == 0 {

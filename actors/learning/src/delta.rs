@@ -19,7 +19,8 @@ pub fn encode_delta(name: &str, base: &[u8], target: &[u8]) -> Vec<u8> {
     let mut out = vec![DELTA_MARKER];
     write_length(&mut out, name.len());
     out.extend(name.as_bytes());
-    let (mut base_pos, mut target_pos) = (0, 0);
+    let mut base_pos = 0;
+    let mut target_pos = 0;
     while target_pos < target.len() {
         let copied = base[base_pos..].iter().zip(&target[target_pos..]).take_while(|(a, b)| a == b).count();
         (base_pos, target_pos) = (base_pos + copied, target_pos + copied);
@@ -47,10 +48,13 @@ pub fn apply_delta(base: &[u8], delta: &[u8]) -> Result<Vec<u8>, Unreadable> {
     let mut rest = &delta[1..];
     read_length(&mut rest);
     rest = &rest[name.len()..];
-    let (mut target, mut base_pos) = (Vec::with_capacity(base.len()), 0_usize);
+    let mut target = Vec::with_capacity(base.len());
+    let mut base_pos = 0_usize;
     while !rest.is_empty() {
         let mut length = || read_length(&mut rest).filter(|length| *length <= BYTES_MAX).ok_or_else(damaged);
-        let (copied, skipped, added) = (length()?, length()?, length()?);
+        let copied = length()?;
+        let skipped = length()?;
+        let added = length()?;
         target.extend(base.get(base_pos..).and_then(|rest| rest.get(..copied)).ok_or_else(damaged)?);
         base_pos += copied + skipped;
         let (literal, after) = rest.split_at_checked(added).ok_or_else(damaged)?;

@@ -121,8 +121,10 @@ fn find_change(
     let dispersion = variance / (unit * unit);
     let mean_weight = rows.iter().map(|row| row.weight).sum::<f64>() / rows.len() as f64;
     let add = |side: &mut Side, ix: usize, sign: f64| {
-        let ((residual, curvature), weight) = (residual(ix), rows[ix].weight / mean_weight);
-        let (x, signed) = (model.held_out[ix] / unit, sign * weight);
+        let (residual, curvature) = residual(ix);
+        let weight = rows[ix].weight / mean_weight;
+        let x = model.held_out[ix] / unit;
+        let signed = sign * weight;
         side.count += sign;
         side.weight += signed;
         side.information.iter_mut().zip([1.0, x, x * x]).for_each(|(sum, x)| *sum += signed * curvature * x);
@@ -131,7 +133,8 @@ fn find_change(
     };
     let mut order: Vec<usize> = (0..rows.len()).filter(|ix| Some(times[*ix]) >= since).collect();
     order.shared_sort_by_key(|ix| times[*ix]);
-    let (mut before, mut after) = (Side::default(), Side::default());
+    let mut before = Side::default();
+    let mut after = Side::default();
     order.iter().for_each(|ix| add(&mut after, *ix, 1.0));
     let mut best = (STATISTIC_MIN, None);
     for pair in order.windows(2) {
@@ -175,9 +178,12 @@ impl Side {
 
     /// The test statistic of the difference, and the squared bias of an earlier example in units of the noise.
     fn compare(&self, after: &Side) -> (f64, f64) {
-        let ([mean, level, slope, spread], later) = (self.line(), after.line());
-        let (distance, slope_variance) = (later[0] - mean, self.dispersion() / spread);
-        let (level, slope) = (later[1] - level - slope * distance, later[2] - slope);
+        let [mean, level, slope, spread] = self.line();
+        let later = after.line();
+        let distance = later[0] - mean;
+        let slope_variance = self.dispersion() / spread;
+        let level = later[1] - level - slope * distance;
+        let slope = later[2] - slope;
         let level_variance = self.dispersion() / self.information[0]
             + after.dispersion() / after.information[0]
             + distance * distance * slope_variance;

@@ -54,7 +54,8 @@ pub struct Experience<'a> {
 impl<'a> Experience<'a> {
     /// Actions are numbered from 0, up to [`ACTIONS_MAX`].
     pub fn new(steps: &'a [Transition], feature_count: usize, actions: usize) -> Self {
-        let (mut states, mut index_by_state) = (Vec::new(), HashMap::new());
+        let mut states = Vec::new();
+        let mut index_by_state = HashMap::new();
         let mut intern = |state: FeatureSet| {
             *index_by_state.entry(state).or_insert_with(|| {
                 states.push(state);
@@ -102,13 +103,15 @@ impl<'a> Experience<'a> {
     fn evaluate(&self, discount: f64, policy: Option<&ActionValues>) -> ActionValues {
         let by_state =
             |values: &ActionValues| self.states.iter().map(|state| values.predict(state)).collect::<Vec<_>>();
-        let (policy, rewards) = (policy.map(by_state), || self.steps.iter().map(|step| step.reward));
+        let policy = policy.map(by_state);
+        let rewards = || self.steps.iter().map(|step| step.reward);
         // Trees can predict anything for unvisited states, so values are clamped to the feasible range.
         let [min_value, max_value] =
             [f64::min, f64::max].map(|extremum| rewards().fold(0.0, extremum) / (1.0 - discount));
         let mut values = self.fit(rewards());
         for _ in 0..(TAIL_WEIGHT.log(discount) as usize).min(ROUNDS_MAX) {
-            let (q_values, mut squares) = (by_state(&values), 0.0);
+            let q_values = by_state(&values);
+            let mut squares = 0.0;
             let chosen = |state: usize, available| {
                 best_action(&policy.as_ref().unwrap_or(&q_values)[state], available).0
             };
@@ -213,8 +216,8 @@ mod tests {
             reward: (random(n, 2) % 21) as f64 - 10.0,
             next: Some((state(random(n, 3)), 0b1111)),
         };
-        let (steps, states): (Vec<_>, Vec<_>) =
-            ((0..4_000).map(step).collect(), (0..16).map(state).collect());
+        let steps: Vec<_> = (0..4_000).map(step).collect();
+        let states: Vec<_> = (0..16).map(state).collect();
         let experience = Experience::new(&steps, 4, 4);
         let values = experience.iterate(0.8);
         let in_sample =
@@ -226,7 +229,8 @@ mod tests {
     /// Picking a fruit yields 1 while it is green and 5 once it is ripe; waiting lets it ripen.
     #[test]
     fn values_are_those_of_bellmans_equation() {
-        let (green, ripe) = (FeatureSet::default(), FeatureSet::from_iter([0]));
+        let green = FeatureSet::default();
+        let ripe = FeatureSet::from_iter([0]);
         let steps =
             [(green, 0, 0.0, ripe), (green, 1, 1.0, green), (ripe, 0, 0.0, ripe), (ripe, 1, 5.0, green)];
         let steps = steps

@@ -165,7 +165,9 @@ mod tests {
     #[test]
     fn trees_predict_preferences_from_interacting_tags() {
         let example = |n: usize| {
-            let (young, prepaid, offer) = (n & 1 == 1, n & 2 == 2, ["a", "b"][n >> 2 & 1]);
+            let young = n & 1 == 1;
+            let prepaid = n & 2 == 2;
+            let offer = ["a", "b"][n >> 2 & 1];
             let preferred = if young && prepaid { "a" } else { "b" };
             TrainingExample {
                 offer: offer.into(),
@@ -188,8 +190,8 @@ mod tests {
             let logit = example.prior_logit
                 + forest.contributions(&feature_set, |_, contribution| customer_effect += contribution)
                 + customer_effect;
-            let (predicted, expected) =
-                (1.0 / (1.0 + (-logit).exp()), if example.accepted { 0.1 } else { 0.9 });
+            let predicted = 1.0 / (1.0 + (-logit).exp());
+            let expected = if example.accepted { 0.1 } else { 0.9 };
             // The first eight examples are among the 10 % with a flipped label.
             assert!((predicted - expected).abs() < 0.04, "{predicted} for {expected}");
         }

@@ -114,7 +114,8 @@ impl ImpressionStats {
         let std_dev = variance.sqrt();
         let skew = (cubes - 3.0 * mean * variance - mean.powi(3)) / std_dev.powi(3);
         let root = (skew * skew + 4.0).sqrt();
-        let (above, below) = (f64::midpoint(skew, root), f64::midpoint(skew, -root));
+        let above = f64::midpoint(skew, root);
+        let below = f64::midpoint(skew, -root);
         let share = -below / (above - below);
         [(mean + std_dev * above, share), (mean + std_dev * below, 1.0 - share)]
     }

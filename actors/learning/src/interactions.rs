@@ -183,8 +183,8 @@ pub(crate) fn fit(
     let (intercept, shared) = quantize(&model.shared);
     upper.outcomes_by_offer = top_offers.iter().map(|(_, (count, _))| count.round() as u32).collect();
     (upper.report.importance, upper.report.examined, upper.drift) = (model.importance, model.examined, drift);
-    let (learned_from, check_result) =
-        (online.map_or(training_examples.len() as u64, |online| online.rows), ChallengerResult::default());
+    let learned_from = online.map_or(training_examples.len() as u64, |online| online.rows);
+    let check_result = ChallengerResult::default();
     let features = model.features;
     (
         InteractionBody {

@@ -133,7 +133,8 @@ mod tests {
             state = state.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1_442_695_040_888_963_407);
             (state >> 33) as f64 / f64::from(1u32 << 31)
         };
-        let (mut false_positives, mut false_positives_at_half_width) = (0, 0);
+        let mut false_positives = 0;
+        let mut false_positives_at_half_width = 0;
         for _ in 0..600 {
             let mut simulate_arm = || arm(400, (0..400).filter(|_| uniform() < 0.2).count() as u64);
             let lift = Lift::from_counts(&simulate_arm(), &simulate_arm()).expect("enough acceptances");

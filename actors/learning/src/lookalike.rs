@@ -115,7 +115,8 @@ fn satisfies(feature_set: &FeatureSet, group: &[Literal]) -> bool {
 
 fn best_group(mut members: Vec<(FeatureSet, bool)>, feature_count: usize) -> (Vec<Literal>, SeedCount) {
     let population = SeedCount::from_rows(&members);
-    let (mut group, mut count) = (Vec::new(), population);
+    let mut group = Vec::new();
+    let mut count = population;
     while group.len() < CONDITIONS_MAX {
         let mut active = vec![SeedCount::default(); feature_count];
         members

@@ -264,8 +264,9 @@ fn count_outcomes_by_offer(playbook: &Playbook, table: &InteractionTable) -> Box
 /// Rows of weights, and which row each offer of the playbook has.
 fn weight_rows(playbook: &Playbook, body: &InteractionBody) -> (Vec<WeightRow>, Box<[u32]>) {
     let mut rows = vec![row(body, &[])];
-    let (mut row_by_id, mut families, mut groups) =
-        (BTreeMap::new(), BTreeMap::<&Name, Vec<&Name>>::new(), BTreeMap::<&Name, Vec<&Name>>::new());
+    let mut row_by_id = BTreeMap::new();
+    let mut families = BTreeMap::<&Name, Vec<&Name>>::new();
+    let mut groups = BTreeMap::<&Name, Vec<&Name>>::new();
     for offer in playbook.offers.iter().filter(|offer| body.offers.contains_key(&offer.id)) {
         row_by_id.insert(&offer.id, rows.len() as u32);
         rows.push(row(body, &[&offer.id]));
@@ -279,7 +280,8 @@ fn weight_rows(playbook: &Playbook, body: &InteractionBody) -> (Vec<WeightRow>, 
         };
         relatives.iter().map(&mut add).collect()
     };
-    let (families, groups) = (mean(&families), mean(&groups));
+    let families = mean(&families);
+    let groups = mean(&groups);
     let row_of = |offer: &Offer| {
         let related = || families.get(&offer.family).or_else(|| groups.get(&offer.group));
         row_by_id.get(&offer.id).or_else(related).copied().unwrap_or(0)

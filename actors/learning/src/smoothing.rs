@@ -31,7 +31,8 @@ pub fn learned_logit(prior: f64, strength: f64, counts: PairCounts<'_>) -> f64 {
     if shifts[1].1 == 0.0 {
         return logit(rate) - shifts[0].0;
     }
-    let (mut low, mut high) = (-LOGIT_MAX, LOGIT_MAX);
+    let mut low = -LOGIT_MAX;
+    let mut high = LOGIT_MAX;
     for _ in 0..BISECTION_STEPS {
         let middle = f64::midpoint(low, high);
         if expected(middle) < rate { low = middle } else { high = middle }

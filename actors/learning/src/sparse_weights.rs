@@ -17,7 +17,8 @@ pub(crate) struct SparseWeights {
 impl SparseWeights {
     /// Each row has a weight for every feature. Channel weights are skipped.
     pub fn new<'a>(features: &[BinaryFeature], rows: impl Iterator<Item = &'a [f32]>) -> SparseWeights {
-        let (mut tags, mut starts) = (Vec::<(TagNumber, Vec<f64>, Vec<TagValue>)>::new(), Vec::new());
+        let mut tags = Vec::<(TagNumber, Vec<f64>, Vec<TagValue>)>::new();
+        let mut starts = Vec::new();
         for (ix, feature) in features.iter().enumerate() {
             match (feature, tags.last_mut()) {
                 (BinaryFeature::Tag(tag, TagTest::Known), _) => {

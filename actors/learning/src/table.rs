@@ -82,7 +82,8 @@ mod tests {
 
     #[test]
     fn a_table_with_the_wrong_id_is_rejected() {
-        let (first, second) = (EvidenceTable::freeze(counts(5)), EvidenceTable::freeze(counts(6)));
+        let first = EvidenceTable::freeze(counts(5));
+        let second = EvidenceTable::freeze(counts(6));
         assert!(EvidenceTable::read(first.id(), second.bytes()).is_err());
         let mut damaged = first.bytes().to_vec();
         *damaged.last_mut().expect("bytes") ^= 1;

@@ -92,7 +92,8 @@ impl Scorer {
             (_, Some(table), None) => table,
         };
         let upper = &table.upper;
-        let (has_trees, has_touchpoints) = (upper.forest.is_some(), !upper.touchpoints.is_empty());
+        let has_trees = upper.forest.is_some();
+        let has_touchpoints = !upper.touchpoints.is_empty();
         let or_interactions = |is_available: bool, scorer: Scorer| match is_available {
             true => (scorer, None),
             false => (Scorer::Interactions, Some(Fallback { tier: choice, fault: TierFault::Missing })),

@@ -96,7 +96,8 @@ impl Training<'_> {
         upper.calibration = Calibration::from_examples(recent());
         upper.calibration_by_offer =
             playbook.models.iter().filter_map(|model| model.offer.as_ref()).map(offer_calibration).collect();
-        let (touchpoint, trees) = (checks.touchpoint.result(), checks.trees.result());
+        let touchpoint = checks.touchpoint.result();
+        let trees = checks.trees.result();
         body.check_result = checks.interactions.result();
         upper.check_results = UpperCheckResults {
             touchpoint: touchpoint.passes_check,

@@ -126,14 +126,16 @@ impl EffectModel {
         let weight =
             |trial: &TrialExample| trial.weight * (-latest.since_ms(trial.at) as f64 / HALF_LIFE_MS).exp2();
         let weights: Vec<f64> = trials.iter().map(weight).collect();
-        let (predictions, mut check) = (cross_validate(trials, &weights), EffectCheck::default());
+        let predictions = cross_validate(trials, &weights);
+        let mut check = EffectCheck::default();
         for ((trial, weight), prediction) in trials.iter().zip(&weights).zip(&predictions) {
             let mut trial_check = EffectCheck::default();
             trial_check.record(trial, *prediction);
             trial_check.decay(weight / trial.weight);
             check.add(&trial_check);
         }
-        let (untagged, all_rows) = (Table::new(trials, &[]), Vec::from_iter(0..trials.len()));
+        let untagged = Table::new(trials, &[]);
+        let all_rows = Vec::from_iter(0..trials.len());
         let table = Table::new(trials, &relevant_tags(trials, &all_rows, &weights));
         let learner = Learner { trials, weights: &weights, table: &table };
         let (fit, observed, _) = learner.fit(&all_rows);
@@ -188,7 +190,8 @@ pub fn with_effects(
 
 impl Estimate {
     fn weighted_mean(values: &[f64], weights: &[f64]) -> Estimate {
-        let (total, pairs) = (weights.iter().sum::<f64>(), || values.iter().zip(weights));
+        let total = weights.iter().sum::<f64>();
+        let pairs = || values.iter().zip(weights);
         let mean = pairs().map(|(value, weight)| value * weight).sum::<f64>() / total;
         let squares: f64 = pairs().map(|(value, weight)| (weight * (value - mean)).powi(2)).sum();
         Estimate { mean, error: squares.sqrt() / total }
@@ -222,8 +225,8 @@ impl Learner<'_> {
         let treated_model = table.fit(&treated, &worths, weights, Vec::new());
         let untreated_model = table.fit(&untreated, &worths, weights, treated_model.terms.clone());
         let observe = |(row, trial): (usize, &TrialExample)| {
-            let (if_treated, if_untreated) =
-                (treated_model.predict(table, row), untreated_model.predict(table, row));
+            let if_treated = treated_model.predict(table, row);
+            let if_untreated = untreated_model.predict(table, row);
             let correction = match trial.is_treated {
                 true => (trial.worth - if_treated) / trial.probability,
                 false => (if_untreated - trial.worth) / (1.0 - trial.probability),
@@ -274,7 +277,8 @@ fn relevant_tags(trials: &[TrialExample], rows: &[usize], weights: &[f64]) -> Ve
     if all.len() <= TAGS_MAX {
         return all;
     }
-    let (treated, untreated) = (Name::from("treated"), Name::from("untreated"));
+    let treated = Name::from("treated");
+    let untreated = Name::from("untreated");
     let rows = rows.iter().map(|row| (&trials[*row], &weights[*row])).map(|(trial, weight)| Row {
         customer: trial.customer,
         inputs: (None, &trial.tags[..]),
@@ -294,7 +298,8 @@ fn relevant_tags(trials: &[TrialExample], rows: &[usize], weights: &[f64]) -> Ve
 /// that are ranked behind it, less a half. Ties share their rank.
 fn qini(trials: &[TrialExample], predictions: &[Prediction], weights: &[f64]) -> Estimate {
     let net = |(trial, prediction): (&TrialExample, &Prediction)| {
-        let (effect, treated) = (prediction.effect.unwrap_or(0.0), f64::from(trial.is_treated));
+        let effect = prediction.effect.unwrap_or(0.0);
+        let treated = f64::from(trial.is_treated);
         let correction =
             (trial.worth - prediction.baseline - treated * effect) / (treated + trial.probability - 1.0);
         (effect - trial.cost, effect + correction - trial.cost)
@@ -305,7 +310,9 @@ fn qini(trials: &[TrialExample], predictions: &[Prediction], weights: &[f64]) ->
         Estimate::weighted_mean(&held_out.iter().map(|effects| effects.1).collect::<Vec<_>>(), weights).mean;
     let mut order: Vec<usize> = (0..held_out.len()).collect();
     order.shared_sort_by(|a, b| held_out[*a].0.total_cmp(&held_out[*b].0));
-    let (total, mut share_below, mut terms) = (weights.iter().sum::<f64>(), 0.0, vec![0.0; held_out.len()]);
+    let total = weights.iter().sum::<f64>();
+    let mut share_below = 0.0;
+    let mut terms = vec![0.0; held_out.len()];
     for tied in order.chunk_by(|a, b| held_out[*a].0 == held_out[*b].0) {
         let share = tied.iter().map(|row| weights[*row]).sum::<f64>() / total;
         for row in tied {

@@ -212,7 +212,8 @@ mod tests {
 
     #[test]
     fn shown_probabilities_match_an_exhaustive_count() {
-        let (share, pool) = (0.25, 5);
+        let share = 0.25;
+        let pool = 5;
         for ranked_at in 0..pool {
             for shown_at in 0..pool {
                 let expected: f64 = (0..pool)
@@ -257,7 +258,8 @@ mod tests {
             }
         };
         let arms = shares.iter().enumerate().map(arm).collect();
-        let (id, salt) = ("x".into(), "x-2026".into());
+        let id = "x".into();
+        let salt = "x-2026".into();
         Experiment { id, salt, ramp_buckets, enabled: true, arms, ..Experiment::default() }
     }
 

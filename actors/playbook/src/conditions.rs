@@ -30,7 +30,8 @@ pub fn tokens(text: &str) -> Vec<Token<'_>> {
         let mut copied = 0;
         for (start, _) in literal.match_indices("{%") {
             let Some(tag @ Token::Tag { source, .. }) = read_tag(&literal[start..]) else { continue };
-            let (before, after) = (&literal[copied..start], &literal[start + source.len()..]);
+            let before = &literal[copied..start];
+            let after = &literal[start + source.len()..];
             let before = if source.starts_with("{%-") { before.trim_end() } else { before };
             let after = if source.ends_with("-%}") { after.trim_start() } else { after };
             tokens.extend([Token::Piece(Piece::Literal(before)), tag]);
@@ -54,7 +55,8 @@ pub fn select_branches<'a>(
     text: &'a str,
     evaluate: &mut dyn FnMut(&str) -> Option<bool>,
 ) -> Option<Vec<Piece<'a>>> {
-    let (mut selected, mut open) = (Vec::new(), Vec::<OpenCondition>::new());
+    let mut selected = Vec::new();
+    let mut open = Vec::<OpenCondition>::new();
     for token in tokens(text) {
         let is_active = open.last().is_none_or(|condition| condition.is_active);
         match token {

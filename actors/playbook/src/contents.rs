@@ -273,7 +273,8 @@ mod tests {
 
     #[test]
     fn content_round_trips_per_channel() {
-        let (app, desk) = (map("title", "App"), map("title", ""));
+        let app = map("title", "App");
+        let desk = map("title", "");
         let contents = Contents::new([("app", &app), ("desk", &desk), ("", &Value::Null)]);
         let found = |channel| contents.get(channel).map(Content::value);
         assert_eq!(found("app"), Some(app));
@@ -281,7 +282,8 @@ mod tests {
         assert_eq!((found(""), found("ap"), found("sms")), (Some(Value::Null), None, None));
         assert_eq!(contents.keys().collect::<Vec<_>>(), ["app", "desk", ""]);
         assert!(Contents::default().get("app").is_none());
-        let (plain, templated) = (map("title", "App"), map("title", "{{ t.a }}"));
+        let plain = map("title", "App");
+        let templated = map("title", "{{ t.a }}");
         let contents = Contents::new([("app", &plain), ("desk", &templated)]);
         let has_placeholders =
             ["app", "desk"].map(|channel| contents.get(channel).map(Content::may_have_placeholders));

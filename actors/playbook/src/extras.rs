@@ -163,8 +163,10 @@ impl GeoCircle {
     /// Great-circle distance in metres (haversine formula).
     #[inline]
     pub fn distance_m(&self, lat: f64, lon: f64) -> f64 {
-        let (from, to) = (lat.to_radians(), self.lat.to_radians());
-        let (delta_lat, delta_lon) = (to - from, (self.lon - lon).to_radians());
+        let from = lat.to_radians();
+        let to = self.lat.to_radians();
+        let delta_lat = to - from;
+        let delta_lon = (self.lon - lon).to_radians();
         let haversine =
             (delta_lat / 2.0).sin().powi(2) + from.cos() * to.cos() * (delta_lon / 2.0).sin().powi(2);
         2.0 * EARTH_RADIUS_M * haversine.sqrt().min(1.0).asin()

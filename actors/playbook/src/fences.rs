@@ -193,7 +193,8 @@ mod tests {
             });
             points.map(|(lat, lon)| fences.candidates(lat, lon).count()).max().unwrap_or(0)
         };
-        let (few, many) = (max_candidates(&grid(10), 10), max_candidates(&grid(100), 100));
+        let few = max_candidates(&grid(10), 10);
+        let many = max_candidates(&grid(100), 100);
         assert!(many <= few + 2 && many < 20, "{few} candidates among 100 geofences, {many} among 10,000");
     }
 }

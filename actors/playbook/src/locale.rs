@@ -132,7 +132,8 @@ impl<'a> Locale<'a> {
 
     /// Formats as `strftime` does, with this language's names.
     pub fn format_date(&self, at: &Zoned, format: &str) -> Option<String> {
-        let (month, weekday) = (at.month() - 1, at.weekday().to_monday_zero_offset());
+        let month = at.month() - 1;
+        let weekday = at.weekday().to_monday_zero_offset();
         let mut format = format.replace("%%", "\0");
         for (directives, lists, index) in
             [(["%B", "%b"], self.months, month), (["%A", "%a"], self.weekdays, weekday)]
@@ -149,7 +150,8 @@ impl<'a> Locale<'a> {
         let mut next = || cells.next().expect("the table has all columns");
         let [language, thousands, decimal, grouping, date, money_by_currency] =
             std::array::from_fn(|_| next());
-        let (months, weekdays) = ([next(), next()], [next(), next()]);
+        let months = [next(), next()];
+        let weekdays = [next(), next()];
         (
             language,
             Locale { thousands, decimal, grouping, date, money: None, money_by_currency, months, weekdays },

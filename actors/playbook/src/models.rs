@@ -205,8 +205,8 @@ impl fmt::Display for ModelTreeNode {
         match *self {
             ModelTreeNode::Leaf(value) => write!(f, "{value:?}"),
             ModelTreeNode::Split { input, threshold, missing_left, zero_missing } => {
-                let (side, zero) =
-                    (if missing_left { "l" } else { "r" }, if zero_missing { "z" } else { "" });
+                let side = if missing_left { "l" } else { "r" };
+                let zero = if zero_missing { "z" } else { "" };
                 write!(f, "{input}<={threshold:?}:{side}{zero}")
             }
             ModelTreeNode::AnyOf { ref inputs, missing_left } => {

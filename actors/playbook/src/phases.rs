@@ -216,7 +216,9 @@ impl PhaseCause {
 
 impl Definition {
     fn new(experiment: &Experiment, playbook: &Playbook) -> Self {
-        let (mut shares, mut treatment, mut offer_content) = (Vec::new(), Vec::new(), Vec::new());
+        let mut shares = Vec::new();
+        let mut treatment = Vec::new();
+        let mut offer_content = Vec::new();
         for arm in &experiment.arms {
             msgpack::write(&mut shares, &(&arm.id, arm.upto_bucket));
             msgpack::write(&mut treatment, &(arm.explore, &arm.list));

@@ -223,7 +223,8 @@ impl Audience {
     pub fn compile(text: &str, scope: &Scope<'_>) -> Result<Audience, Vec<RuleError>> {
         let tree = parse::parse(text).map_err(|error| vec![error])?;
         let expr = check::condition(&tree, scope)?;
-        let (reads, mut size) = (RuleDependencies::from_expr(&expr, scope), 0);
+        let reads = RuleDependencies::from_expr(&expr, scope);
+        let mut size = 0;
         expr.visit(&mut |_| size += 1);
         let (message, fix) = match reads.context.first() {
             Some(path) => {
@@ -494,7 +495,8 @@ impl RuleDependencies {
     fn from_expr(expr: &expr::Expr, scope: &Scope<'_>) -> RuleDependencies {
         let mut tags = Vec::new();
         let mut context = Vec::new();
-        let (mut products, mut responses) = (false, false);
+        let mut products = false;
+        let mut responses = false;
         expr.visit(&mut |node| {
             tags.extend(node.direct_tag());
             products |= matches!(node, expr::Expr::Owns(_));

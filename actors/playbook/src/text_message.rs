@@ -28,7 +28,8 @@ impl TextMessageLength {
     pub fn from_text(text: &str) -> Self {
         let non_gsm_char = text.chars().find(|ch| !BASIC.contains(*ch) && !EXTENDED.contains(*ch));
         let coding = if non_gsm_char.is_some() { Coding::Ucs2 } else { Coding::Gsm };
-        let (characters, parts) = (coding.length(text), coding.split(text).count());
+        let characters = coding.length(text);
+        let parts = coding.split(text).count();
         TextMessageLength { characters, parts, non_gsm_char }
     }
 
@@ -65,7 +66,8 @@ impl Coding {
         let part_max = if self.length(text) <= single_part_max { single_part_max } else { part_max };
         let mut rest = Some(text);
         std::iter::from_fn(move || {
-            let (text, mut filled) = (rest.take()?, 0);
+            let text = rest.take()?;
+            let mut filled = 0;
             let overflow = text.char_indices().find(|(_, ch)| {
                 filled += self.char_length(*ch);
                 filled > part_max

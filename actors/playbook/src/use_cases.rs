@@ -91,7 +91,8 @@ mod tests {
         // No sequence of transitions reaches all customers without a pilot.
         let mut rng_state = 1u64;
         for _ in 0..200 {
-            let (mut current, mut piloted) = (None, false);
+            let mut current = None;
+            let mut piloted = false;
             for _ in 0..20 {
                 rng_state = rng_state.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1);
                 let next = RolloutStage::ALL[(rng_state >> 60) as usize % 3];
@@ -116,7 +117,8 @@ mod tests {
             (0..2_000).filter(|n| use_case(upto).is_rolled_out_to(&format!("customer {n}"))).collect()
         };
         assert!(enrolled(0).is_empty());
-        let (small, large) = (enrolled(500), enrolled(2_000));
+        let small = enrolled(500);
+        let large = enrolled(2_000);
         assert!(
             (60..140).contains(&small.len()) && (320..480).contains(&large.len()),
             "{} {}",

@@ -86,7 +86,8 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn queue_limit_follows_the_recent_send_rate() {
-        let (backlog, sms) = (Arc::new(Backlog::default()), Name::from("sms"));
+        let backlog = Arc::new(Backlog::default());
+        let sms = Name::from("sms");
         let fill = || -> Vec<BacklogEntry> {
             (0..2_000).map_while(|_| backlog.busy_for(&sms).is_zero().then(|| backlog.enter(&sms))).collect()
         };

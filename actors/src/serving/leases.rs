@@ -116,7 +116,8 @@ impl Leases {
         if !self.has_sold_out.load(Ordering::Relaxed) {
             return Vec::new();
         }
-        let (state, now_ms) = (self.state(), self.uptime.ms());
+        let state = self.state();
+        let now_ms = self.uptime.ms();
         let is_used_up = |lease: &Lease| lease.units <= 0 && lease.is_exhausted(now_ms) == Some(true);
         let names = state.sold_out.iter().filter(|name| state.totals.get(*name).is_some_and(is_used_up));
         names.map(|name| UnitsLeft { name: Name::clone(name), units: 0 }).collect()
@@ -134,7 +135,8 @@ impl Leases {
         {
             needs.entry(total.unit.name()).or_insert((0, total)).0 += count;
         }
-        let (mut state, now_ms) = (self.state(), self.uptime.ms());
+        let mut state = self.state();
+        let now_ms = self.uptime.ms();
         let mut shortages = Vec::new();
         for (name, (needed, total)) in &needs {
             let lease = state.lease(name, &total.unit);
@@ -162,7 +164,8 @@ impl Leases {
     /// Waits until [`Leases::take`] is worth retrying: units were granted, or the store reported whether any are left.
     pub async fn refill(self: &Arc<Self>, shortage: Shortage) -> Result<(), StoreError> {
         let request_lock = Arc::clone(&self.state().lease(&shortage.name, &shortage.total.unit).request_lock);
-        let (guard, leases) = (request_lock.lock_owned().await, Arc::clone(self));
+        let guard = request_lock.lock_owned().await;
+        let leases = Arc::clone(self);
         // Spawned, so that granted units are not lost if the turn is cancelled.
         let request = tokio::task::spawn_local(async move { leases.request(&shortage, guard).await });
         request.await.map_err(|error| StoreError::Unavailable(error.to_string()))?.map(drop)
@@ -192,7 +195,8 @@ impl Leases {
 
     async fn request_once(&self, shortage: &Shortage) -> Result<(), StoreError> {
         let Shortage { name, total, needed, .. } = shortage;
-        let (limit, spare_max) = (u64::from(total.limit), self.spare_max(total.limit));
+        let limit = u64::from(total.limit);
+        let spare_max = self.spare_max(total.limit);
         let units = {
             let mut state = self.state();
             let lease = state.lease(name, &total.unit);
@@ -231,8 +235,8 @@ impl Leases {
             return 0;
         }
         let placement = self.ownership.placement();
-        let (owned_shards, shard_count) =
-            (placement.count_owned_by(self.ownership.node()), placement.shard_count().get());
+        let owned_shards = placement.count_owned_by(self.ownership.node());
+        let shard_count = placement.shard_count().get();
         (u64::from(limit) * owned_shards as u64 / (SPARE_DIVISOR * u64::from(shard_count))).min(SPARE_MAX)
     }
 
@@ -247,7 +251,8 @@ impl Leases {
     pub async fn release(self: &Arc<Self>, units: &[Unit]) {
         self.add(units, 1);
         for unit in units {
-            let (name, leases) = (unit.name(), Arc::clone(self));
+            let name = unit.name();
+            let leases = Arc::clone(self);
             let excess = self.state().lease(&name, unit).take_excess();
             // Spawned, so that cancelling the turn does not lose the units.
             let _ = tokio::task::spawn_local(async move { leases.return_units(name, excess).await }).await;
@@ -306,7 +311,8 @@ impl Leases {
     }
 
     fn evict_idle(&self, now: Timestamp) {
-        let (mut state, now_ms) = (self.state(), self.uptime.ms());
+        let mut state = self.state();
+        let now_ms = self.uptime.ms();
         let State { totals, sold_out } = &mut *state;
         totals.retain(|_, lease| {
             let is_open = lease.window_end.is_none_or(|end| now.since_ms(end) < TOTAL_RETENTION_MS);

@@ -131,7 +131,8 @@ impl TurnMetrics {
             Some(TurnError::Corrupt(_)) => 6,
         };
         let register_counter = || {
-            let (command, outcome) = (self.command, OUTCOMES[outcome]);
+            let command = self.command;
+            let outcome = OUTCOMES[outcome];
             metrics::counter!(TURNS, "command" => command, "outcome" => outcome)
         };
         self.outcomes[outcome].get_or_init(register_counter).increment(1);

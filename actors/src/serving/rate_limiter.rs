@@ -49,7 +49,8 @@ impl RateLimiter {
 
     /// Takes the next slot and returns the time until it begins. The slot is spent even if the caller does not wait.
     pub fn reserve(&self, now: Duration, per_second: f64) -> Duration {
-        let (now_ns, interval_ns) = (nanos(now), interval_ns(per_second));
+        let now_ns = nanos(now);
+        let interval_ns = interval_ns(per_second);
         let take_slot = |next_ns| Some(self.slot_start(next_ns, now_ns).saturating_add(interval_ns));
         let (Ok(next_ns) | Err(next_ns)) =
             self.next_ns.fetch_update(Ordering::AcqRel, Ordering::Acquire, take_slot);
@@ -58,7 +59,8 @@ impl RateLimiter {
 
     /// Takes a slot if the credit covers it. A refusal costs nothing.
     pub fn try_acquire(&self, now: Duration, per_second: u32) -> Allowance {
-        let (now_ns, limit) = (nanos(now), per_second.max(1));
+        let now_ns = nanos(now);
+        let limit = per_second.max(1);
         let interval_ns = interval_ns(f64::from(limit));
         let slot_end = |next_ns| self.slot_start(next_ns, now_ns) + interval_ns;
         let take_slot = |next_ns| Some(slot_end(next_ns)).filter(|end_ns| *end_ns <= now_ns);
@@ -138,7 +140,9 @@ mod tests {
 
     /// Counts the operations in one second under constant demand, with every timer delayed by `timer_lag`.
     fn count_in_a_second(per_second: f64, timer_lag: Duration) -> u64 {
-        let (limiter, mut now, mut count) = (RateLimiter::new(ms(10)), Duration::ZERO, 0);
+        let limiter = RateLimiter::new(ms(10));
+        let mut now = Duration::ZERO;
+        let mut count = 0;
         while now < SECOND && count < 100_000 {
             limiter.reserve(now, per_second);
             count += 1;

@@ -71,7 +71,8 @@ pub async fn retain(store: &dyn Store, id: &Name, now: Timestamp) -> Result<(), 
 
 /// The ids of a table and its bases; empty if it is missing.
 async fn chain_ids(store: &dyn Store, id: &Name) -> Result<Vec<Name>, StoreError> {
-    let (mut ids, mut next) = (Vec::new(), Some(Name::clone(id)));
+    let mut ids = Vec::new();
+    let mut next = Some(Name::clone(id));
     while let Some(table_id) = next.take().filter(|_| ids.len() <= CHAIN_LENGTH_MAX) {
         if let Some(stored) = store.evidence_table(&table_id).await? {
             next = base_of(&stored).map(Name::from);
@@ -201,9 +202,11 @@ mod tests {
 
     #[tokio::test]
     async fn tables_are_stored_as_deltas_while_decisions_may_reference_them() {
-        let (store, mut chain) = (Memory::default(), DeltaChain::default());
+        let store = Memory::default();
+        let mut chain = DeltaChain::default();
         for hour in 0..60 {
-            let (id, now) = (format!("t{hour}").into(), at(100 + hour as i64 / 24));
+            let id = format!("t{hour}").into();
+            let now = at(100 + hour as i64 / 24);
             chain.put(&store, &id, &table(hour), now).await.expect("stored");
         }
         let mut bytes = 0;

@@ -63,7 +63,8 @@ fn texted(playbook: &str) -> (Subject, Decision) {
 }
 
 fn event(kind: &str, amount: f64, at: Timestamp) -> Event {
-    let (id, data) = (format!("{kind} {amount} {at}").into(), map(&[("amount", Value::Number(amount))]));
+    let id = format!("{kind} {amount} {at}").into();
+    let data = map(&[("amount", Value::Number(amount))]);
     Event { id, source: "/test".into(), kind: kind.into(), at: Some(at), data }
 }
 

@@ -168,8 +168,11 @@ impl World<'_> {
             }
             Step::Show => self.show(crashes)?,
             Step::Use => {
-                let (id, data) = (format!("e{}", self.count), map(&[("mb", Value::Int(1))]));
-                let (source, kind, at) = ("/test".into(), "usage".into(), Some(self.ann.now));
+                let id = format!("e{}", self.count);
+                let data = map(&[("mb", Value::Int(1))]);
+                let source = "/test".into();
+                let kind = "usage".into();
+                let at = Some(self.ann.now);
                 self.apply(&Command::Events(vec![Event { id: id.into(), source, kind, at, data }]), crashes)?;
             }
             Step::Gateway(which, how) => self.gateway(which, how),
@@ -273,12 +276,16 @@ impl World<'_> {
             let named = Response { contact_id: id, ..response(ResponseKind::Seen) };
             self.take(named, &message.offer, &message.channel);
         }
-        let (contact_id, attempt, at) = (message.contact_id, message.attempt, self.ann.now);
+        let contact_id = message.contact_id;
+        let attempt = message.attempt;
+        let at = self.ann.now;
         self.reports.extend(result.map(|result| DispatchReport { contact_id, attempt, result, at }));
     }
 
     fn take(&mut self, named: Response, offer: &str, channel: &str) {
-        let (offer, channel, at) = (offer.to_owned(), channel.to_owned(), self.ann.now);
+        let offer = offer.to_owned();
+        let channel = channel.to_owned();
+        let at = self.ann.now;
         self.in_hand.push(ReceivedMessage { named, offer, channel, at, was_answered: false });
     }
 

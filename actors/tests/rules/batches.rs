@@ -51,7 +51,8 @@ fn everyone(count: usize, event: &str) -> Vec<(String, String)> {
 }
 
 async fn compare(batches: Vec<Vec<(u8, u8)>>) {
-    let (together, alone) = (bench(), bench());
+    let together = bench();
+    let alone = bench();
     for lot in batches {
         // A customer is in a lot once.
         let mut events: Vec<(String, String)> = Vec::new();

@@ -212,7 +212,8 @@ impl Model {
         match cap.window {
             // Contacts only ever leave a rolling window while time goes on: halve the way to the answer.
             Span::Rolling(length_ms) => {
-                let (mut taken, mut free) = (query.now.ms(), query.now.ms() + length_ms + 60 * DAY_MS);
+                let mut taken = query.now.ms();
+                let mut free = query.now.ms() + length_ms + 60 * DAY_MS;
                 while free - taken > 1 {
                     let middle = taken + (free - taken) / 2;
                     match full(Timestamp::from_ms(middle)) {

@@ -426,7 +426,8 @@ pub fn units_left(rng: &mut SeededRng) -> Vec<UnitsLeft> {
 fn override_something(rng: &mut SeededRng, subject: &mut Subject, offer: Name) {
     let action = if rng.happens_percent(60) { OverrideAction::Pin } else { OverrideAction::Block };
     let expires_at = subject.now.plus_ms((1 + rng.below(72) as i64) * HOUR_MS);
-    let (reason, by) = ("because".into(), "desk".into());
+    let reason = "because".into();
+    let by = "desk".into();
     subject.apply(&Command::PutOverride(Override { offer, action, reason, by, at: subject.now, expires_at }));
 }
 
@@ -523,12 +524,14 @@ fn tags(rng: &mut SeededRng) -> Vec<(String, Value)> {
         put(rng, tag, Value::Number(value));
     }
     let text = |text: &str| Value::Text(text.to_owned());
-    let (e0, e1, s0) =
-        (rng.pick(&["x", "y", "z"]), rng.pick(&["u", "v"]), rng.pick(&["red", "blue", "pink"]));
+    let e0 = rng.pick(&["x", "y", "z"]);
+    let e1 = rng.pick(&["u", "v"]);
+    let s0 = rng.pick(&["red", "blue", "pink"]);
     put(rng, "e0", text(e0));
     put(rng, "e1", text(e1));
     put(rng, "s0", text(s0));
-    let (b0, b1) = (rng.happens_percent(50), rng.happens_percent(50));
+    let b0 = rng.happens_percent(50);
+    let b1 = rng.happens_percent(50);
     put(rng, "b0", Value::Bool(b0));
     put(rng, "b1", Value::Bool(b1));
     let d0 = rng.pick(&["2026-11-01T00:00:00Z", "2026-10-01T00:00:00Z", "2027-01-01T00:00:00Z"]);

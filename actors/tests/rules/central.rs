@@ -35,7 +35,8 @@ fn new_subject(n: usize, active: &PlaybookState) -> Subject {
 /// Histories of customers who take an offer with the first chance, and with the second when they got one the time before.
 fn play(active: &PlaybookState, customers: usize, probabilities: [f64; 2]) -> Vec<Vec<OutboundDecision>> {
     let history = |n| {
-        let (mut subject, mut is_tired) = (new_subject(n, active), false);
+        let mut subject = new_subject(n, active);
+        let mut is_tired = false;
         let step = |step: usize| {
             subject.wait(4 * DAY_MS);
             let sent = subject.decide("sms", Direction::Outbound).items.pop();
@@ -71,12 +72,14 @@ fn trained(probabilities: [f64; 2]) -> PlaybookState {
 #[test]
 #[ignore = "needs --long"]
 fn fatigued_customer_is_contacted_less_and_buys_more() {
-    let (chances, greedy) = ([0.6, 0.03], world("auto", "marketing", 0.0));
+    let chances = [0.6, 0.03];
+    let greedy = world("auto", "marketing", 0.0);
     let central = trained(chances);
     let brought = |active: &PlaybookState| {
         play(active, 20, chances).iter().flatten().map(|occasion| occasion.reward).sum::<f64>()
     };
-    let (ours, without) = (brought(&central), brought(&central.clone().with_fault(TierFault::Broken)));
+    let ours = brought(&central);
+    let without = brought(&central.clone().with_fault(TierFault::Broken));
     assert!(ours > 3.0 * without, "{ours} beside {without}");
 
     // So many contacts that the log keeps only what was found in them.

@@ -35,7 +35,8 @@ fn ann() -> Subject {
 fn waits(ann: &mut Subject, outcome: &Outcome) -> OutboundMessage {
     let [message] = &outcome.dispatches[..] else { panic!("{outcome:?}") };
     let result = DispatchResult::NotSent { reason: "connection refused".into(), not_before: None };
-    let (contact_id, attempt) = (message.contact_id.clone(), message.attempt);
+    let contact_id = message.contact_id.clone();
+    let attempt = message.attempt;
     ann.apply(&Command::Dispatched(DispatchReport { contact_id, attempt, result, at: ann.now }));
     message.clone()
 }

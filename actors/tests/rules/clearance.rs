@@ -205,7 +205,8 @@ fn records_agree(records: &[ConsentRecord], seed: u64, defect: Defect) -> Result
         for record in order {
             ann.apply(&Command::PutConsents(vec![record.clone()]));
         }
-        let (customer, now) = (ann.customer(), ann.now);
+        let customer = ann.customer();
+        let now = ann.now;
         for purpose in ["marketing", "telesales", "location"] {
             for channel in ["sms", "desk"] {
                 let expected = granted(records, (purpose, channel), now, defect);
@@ -223,7 +224,8 @@ fn records_agree(records: &[ConsentRecord], seed: u64, defect: Defect) -> Result
 fn dispatch_agrees(records: &[ConsentRecord], defect: Defect) -> Result<(), TestCaseError> {
     let mut ann = Subject::consenting(playbook());
     let contact = reserved(&mut ann);
-    let (first, began) = (at("2026-11-01T00:00:00Z"), ann.now);
+    let first = at("2026-11-01T00:00:00Z");
+    let began = ann.now;
     // Days become hours.
     let shifted = |time: Timestamp| began.plus_ms(time.since_ms(first) / 24);
     let submitted = records.iter().map(|record| ConsentRecord {

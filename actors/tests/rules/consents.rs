@@ -88,7 +88,8 @@ fn unknown_consent_permits_only_service_and_notices() {
     let mut ann = Subject::new(playbook());
     ann.consent_all();
     for is_explicit in [false, true] {
-        let (customer, now) = (ann.customer(), ann.now);
+        let customer = ann.customer();
+        let now = ann.now;
         for (purpose, expected) in [
             ("marketing", !is_explicit),
             ("telesales", false),
@@ -142,10 +143,8 @@ fn context_and_owned_products_count_without_profiling() {
 fn any_record() -> impl Strategy<Value = ConsentRecord> {
     use ConsentState::{Denied, Granted, Unknown, Withdrawn};
     let state = proptest::sample::select(vec![Granted, Denied, Withdrawn, Unknown]);
-    let (purpose, channel) = (
-        proptest::sample::select(vec!["marketing", "telesales"]),
-        proptest::sample::select(vec!["any", "sms"]),
-    );
+    let purpose = proptest::sample::select(vec!["marketing", "telesales"]);
+    let channel = proptest::sample::select(vec!["any", "sms"]);
     (purpose, channel, state, 0..9i64, "[a-z]{0,3}").prop_map(|(purpose, channel, state, day, text)| {
         ConsentRecord {
             purpose: purpose.into(),

@@ -47,10 +47,12 @@ fn change(rng: &mut ReplayRng) -> Command {
 
 #[test]
 fn a_chain_of_frames_decodes_to_the_decisions_that_were_taken() {
-    let (mut rng, mut continued) = (ReplayRng(0x5eed_c4a1), 0);
+    let mut rng = ReplayRng(0x5eed_c4a1);
+    let mut continued = 0;
     for _ in 0..12 {
         let mut ann = Subject::consenting(playbook(&mut rng));
-        let (mut chain, mut results) = (Vec::new(), Vec::new());
+        let mut chain = Vec::new();
+        let mut results = Vec::new();
         for step in 0..100 {
             // The clock also stands still and steps back.
             ann.wait((rng.below(12) as i64 - 1) * HOUR_MS);
@@ -108,8 +110,10 @@ fn a_chain_of_frames_decodes_to_the_decisions_that_were_taken() {
 #[actix::test]
 async fn decisions_replay_after_failed_saves_retention_and_a_transfer() {
     let mut rng = ReplayRng(0x5eed_7e7e);
-    let (playbook, start) = (playbook(&mut rng), at("2026-11-10T12:00:00Z"));
-    let (ann, stored) = (id("ann"), Arc::new(Memory::default()) as Arc<dyn Store>);
+    let playbook = playbook(&mut rng);
+    let start = at("2026-11-10T12:00:00Z");
+    let ann = id("ann");
+    let stored = Arc::new(Memory::default()) as Arc<dyn Store>;
     let key = CustomerKey { hash: ann.hash64(), id: ann.to_arc() };
     let snapshot = Subject::consenting(Arc::clone(&playbook)).snapshot.into();
     let first = Save { snapshot, ..empty_save(&key) };

@@ -241,7 +241,8 @@ fn a_control_group_gets_service_only_and_its_ghost_is_logged() {
 #[test]
 fn exploring_decisions_are_the_stated_share_and_log_their_probability() {
     let playbook = playbook_with(&[("explore: {start: 0, steady: 0", "explore: {start: 0.2, steady: 0.2")]);
-    let (mut explored, mut best_first) = (0, 0);
+    let mut explored = 0;
+    let mut best_first = 0;
     for n in 0..2_000 {
         let mut ann = Subject::named(&format!("customer {n}"), playbook.clone());
         ann.consent_all();

@@ -59,7 +59,8 @@ fn sent_out(outcome: &Outcome) -> &OutboundMessage {
 }
 
 fn report(subject: &mut Subject, dispatch: &OutboundMessage, result: DispatchResult) -> Outcome {
-    let (contact_id, attempt) = (dispatch.contact_id.clone(), dispatch.attempt);
+    let contact_id = dispatch.contact_id.clone();
+    let attempt = dispatch.attempt;
     subject.apply(&Command::Dispatched(DispatchReport { contact_id, attempt, result, at: subject.now }))
 }
 

@@ -147,7 +147,9 @@ impl World {
             _ if known => Some(DispatchResult::Sent),
             _ => Some(DispatchResult::Refused { reason: reason() }),
         };
-        let (contact_id, attempt, at) = (dispatch.contact_id, dispatch.attempt, self.ann.now);
+        let contact_id = dispatch.contact_id;
+        let attempt = dispatch.attempt;
+        let at = self.ann.now;
         self.reports.extend(result.map(|result| DispatchReport { contact_id, attempt, result, at }));
     }
 
@@ -161,7 +163,9 @@ impl World {
             while let Some(dispatch) = self.on_the_way.pop() {
                 if self.ann.now < dispatch.begin_by {
                     self.take(&dispatch);
-                    let (contact_id, attempt, at) = (dispatch.contact_id, dispatch.attempt, self.ann.now);
+                    let contact_id = dispatch.contact_id;
+                    let attempt = dispatch.attempt;
+                    let at = self.ann.now;
                     let result = DispatchResult::Sent;
                     self.apply(&Command::Dispatched(DispatchReport { contact_id, attempt, result, at }));
                 }
@@ -223,7 +227,9 @@ fn check_detects_a_false_gateway_result() {
     let dispatch = world.on_the_way.remove(0);
     world.take(&dispatch);
     let result = DispatchResult::Refused { reason: "no".into() };
-    let (contact_id, attempt, at) = (dispatch.contact_id, dispatch.attempt, world.ann.now);
+    let contact_id = dispatch.contact_id;
+    let attempt = dispatch.attempt;
+    let at = world.ann.now;
     world.apply(&Command::Dispatched(DispatchReport { contact_id, attempt, result, at }));
     world.run_until_idle();
     world.check();

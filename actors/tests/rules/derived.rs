@@ -260,8 +260,8 @@ proptest! {
 fn check_detects_a_merge_that_does_not_add_up() {
     let now = at("2026-11-20T12:00:00Z");
     let used = |n: usize| event(n, &Activity::Used(80, n as u8), now.plus_ms(n as i64 * MINUTE_MS - HOUR_MS));
-    let (mut both, mut newer) =
-        (with_events("all", &[used(1), used(2)], now), with_events("bob", &[used(2)], now));
+    let mut both = with_events("all", &[used(1), used(2)], now);
+    let mut newer = with_events("bob", &[used(2)], now);
     let seen = differences(&values(&mut newer), &values(&mut both));
     for tag in ["mb_30d", "mb_ever", "mb_month", "mb_recent", "cells_30d"] {
         assert!(seen.iter().any(|difference| difference.starts_with(tag)), "{tag}: {seen:?}");
@@ -407,6 +407,7 @@ fn a_state_does_not_grow_with_the_history() {
         ann.customer().derivations.encode_section(&mut bytes);
         sizes.push(bytes.len());
     }
-    let (early, late) = (sizes[3], sizes[5]);
+    let early = sizes[3];
+    let late = sizes[5];
     assert!(late < early + early / 10, "{sizes:?}");
 }

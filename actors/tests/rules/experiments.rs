@@ -171,7 +171,9 @@ fn a_use_case_is_held_out_of_its_own_group_and_the_rest_goes_on() {
     let groups = "[{id: universal, share: 0.3, salt: u}, {id: no-growth, share: 0.5, salt: g, match: \"c.group == 'growth'\"}, \
                   {id: no-coupons, share: 0.3, salt: c, match: \"c.offer == 'coupon'\"}]";
     let playbook = playbook(&groups.replace("\\\n", ""), ARMS);
-    let (mut universal, mut growth, mut free) = (0, 0, 0);
+    let mut universal = 0;
+    let mut growth = 0;
+    let mut free = 0;
     for n in 0..60 {
         let name = format!("customer {n}");
         let mut subject = subject(&name, &playbook);
@@ -184,7 +186,8 @@ fn a_use_case_is_held_out_of_its_own_group_and_the_rest_goes_on() {
             assert_eq!((decision.arm, shows("coupon"), shows("bill-help")), (Arm::Control, false, true));
             continue;
         }
-        let (no_growth, no_coupons) = (is_in("g", 5_000), is_in("c", 3_000));
+        let no_growth = is_in("g", 5_000);
+        let no_coupons = is_in("c", 3_000);
         assert_eq!(shows("data-xl"), !no_growth, "{name}");
         assert_eq!(shows("coupon"), !no_coupons, "{name}");
         assert_eq!(decision.experiment.is_none(), no_growth || no_coupons, "{name}");
@@ -214,7 +217,8 @@ fn arm_outcomes_are_counted_per_customer() {
         ("holdouts: []", &changed),
         ("learning: {enabled: false}", "learning: {enabled: true}"),
     ]);
-    let (mut dealt, mut controls) = (0, 0);
+    let mut dealt = 0;
+    let mut controls = 0;
     for n in 0..30 {
         let mut subject = subject(&format!("customer {n}"), &playbook);
         let decision = subject.decide("app", Direction::Inbound);

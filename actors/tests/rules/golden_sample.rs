@@ -148,7 +148,8 @@ fn hold_a_plan(ann: &mut Subject) {
     let mut customer = ann.customer();
     customer.plans.mark_presented(&terms("p-1"), "d-1", "own");
     customer.plans.accept("d-1", "own", &ann.id, ann.now, ResponseBy::Customer);
-    let (instance, at) = ("p-1".into(), ann.now.plus_ms(DAY_MS));
+    let instance = "p-1".into();
+    let at = ann.now.plus_ms(DAY_MS);
     customer.plans.cancel(CancelledPlan {
         instance,
         at,

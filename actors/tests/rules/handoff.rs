@@ -129,7 +129,8 @@ impl Node {
         playbook: &Arc<Playbook>,
         options: RegionOptions,
     ) -> Node {
-        let (id, released) = (node_id(name), Released::default());
+        let id = node_id(name);
+        let released = Released::default();
         let lease = Arc::new(Lease::until(u64::MAX, 0));
         let intake = Box::new(Confirmations(Arc::clone(&released)));
         let ownership = Handle::from_parts(view(&id, state), lease, Policy::default(), Some(intake));
@@ -252,10 +253,12 @@ async fn hold(node: &Node, gate: &Gate) -> tokio::task::JoinHandle<Result<CallRe
 #[actix::test]
 async fn a_moving_shard_finishes_its_turns_parks_new_calls_and_nobody_else_waits() {
     let mut bench = Bench::new();
-    let (shard, gate) = (shard_of("ann"), Gate::new());
+    let shard = shard_of("ann");
+    let gate = Gate::new();
     let held = hold(&bench.nodes[0], &gate).await;
     let epoch = bench.begin(shard);
-    let (n1, n2) = (&bench.nodes[0], &bench.nodes[1]);
+    let n1 = &bench.nodes[0];
+    let n2 = &bench.nodes[1];
     let region = Arc::clone(&n1.region);
     let parked = actix::spawn(async move {
         let deadline = Instant::now() + Duration::from_secs(20);
@@ -281,7 +284,8 @@ async fn a_moving_shard_finishes_its_turns_parks_new_calls_and_nobody_else_waits
     assert!(matches!(n2.call("ann", usage("early")).await, Err(TurnError::NotOwner { .. })));
 
     bench.commit(&Step::CompleteHandovers(vec![(shard, epoch)]));
-    let (n1, n2) = (&bench.nodes[0], &bench.nodes[1]);
+    let n1 = &bench.nodes[0];
+    let n2 = &bench.nodes[1];
     assert!(matches!(parked.await.expect("no panic"), Err(TurnError::NotOwner { .. })), "to be forwarded");
     n2.call("ann", usage("parked")).await.expect("served by the next owner");
     assert_eq!(n2.count("ann").await, Value::Int(2));
@@ -324,7 +328,8 @@ async fn cancelled_handover_serves_parked_calls_locally() {
 #[actix::test]
 async fn a_turn_in_flight_when_the_shard_is_lost_is_not_acknowledged() {
     let mut bench = Bench::new();
-    let (shard, gate) = (shard_of("ann"), Gate::new());
+    let shard = shard_of("ann");
+    let gate = Gate::new();
     let held = hold(&bench.nodes[0], &gate).await;
     let epoch = bench.epoch(shard);
     bench.commit(&Step::Lost { node: node_id("n1"), incarnation: Incarnation(1) });
@@ -430,7 +435,8 @@ async fn moved(bench: &mut Bench, shard: ShardId) {
 #[actix::test]
 async fn a_timer_under_an_alias_fires_for_a_customer_on_another_node() {
     let mut bench = Bench::new();
-    let (ann, alias) = ("ann", elsewhere("ann"));
+    let ann = "ann";
+    let alias = elsewhere("ann");
     moved(&mut bench, shard_of(ann)).await;
     let linked = add_alias(&Everywhere(&bench), &id(ann), &id(&alias), None).await.expect("asked");
     linked.expect("an alias of ann's");

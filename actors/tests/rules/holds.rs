@@ -47,7 +47,9 @@ fn deliver(subject: &mut Subject) -> OutboundMessage {
 
 /// The node's last look stopped the attempt.
 fn stopped(subject: &mut Subject, message: &OutboundMessage) {
-    let (contact_id, attempt, at) = (message.contact_id.clone(), message.attempt, subject.now);
+    let contact_id = message.contact_id.clone();
+    let attempt = message.attempt;
+    let at = subject.now;
     let result = DispatchResult::NotSent { reason: "held".into(), not_before: None };
     subject.apply(&Command::Dispatched(DispatchReport { contact_id, attempt, result, at }));
 }
@@ -144,7 +146,8 @@ fn outbound_decisions_report_holds_and_inbound_ones_are_unaffected() {
         }));
         assert_eq!(held_candidates.count() > 0, held);
     };
-    let (out, inbound) = (Direction::Outbound, Direction::Inbound);
+    let out = Direction::Outbound;
+    let inbound = Direction::Inbound;
     check(&[], "sms", out, Some("data-s"), false);
     check(&[(HoldScope::All, "")], "sms", out, None, true);
     check(&[(HoldScope::Channel, "sms")], "sms", out, None, true);
@@ -225,7 +228,9 @@ fn clearance_reports_a_hold_to_external_senders() {
 fn an_abandoned_message_is_not_resent_during_a_hold() {
     let mut ann = ann();
     let message = deliver(&mut ann);
-    let (contact_id, attempt, at) = (message.contact_id.clone(), message.attempt, ann.now);
+    let contact_id = message.contact_id.clone();
+    let attempt = message.attempt;
+    let at = ann.now;
     let result = DispatchResult::Refused { reason: "no such number".into() };
     ann.apply(&Command::Dispatched(DispatchReport { contact_id: contact_id.clone(), attempt, result, at }));
     hold(&mut ann, &[(HoldScope::Channel, "sms")]);

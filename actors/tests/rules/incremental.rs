@@ -62,7 +62,8 @@ fn with_known_effects(active: PlaybookState) -> PlaybookState {
     let playbook = Arc::clone(&active.playbook);
     let dormant = playbook.tag("dormant").expect("declared").number;
     trained(active, |n| {
-        let ((offer, effect), is_dormant) = ([("discount", 3.0), ("bundle", 6.0)][n % 2], n % 8 < 2);
+        let (offer, effect) = [("discount", 3.0), ("bundle", 6.0)][n % 2];
+        let is_dormant = n % 8 < 2;
         let effect = if is_dormant { effect - 16.0 } else { effect };
         (playbook.offer_ix(offer).expect("declared"), vec![(dormant, TagValue::Bool(is_dormant))], effect)
     })
@@ -171,7 +172,8 @@ fn trials_are_treated_as_often_as_their_logged_probability_says() {
             assert_share(trials.len(), 200, with_trial);
             assert_share(trials.iter().filter(|is_treated| **is_treated).count(), trials.len(), expected);
         };
-    let (plain, any) = (with_known_effects(world(INCREMENTAL, 0.6)), request("sms", Direction::Outbound));
+    let plain = with_known_effects(world(INCREMENTAL, 0.6));
+    let any = request("sms", Direction::Outbound);
     check(&plain, &any, false, [1.0, 0.7]);
     check(&plain, &any, true, [1.0, 0.3]);
 
@@ -206,7 +208,8 @@ fn trials_are_treated_as_often_as_their_logged_probability_says() {
 
 #[test]
 fn offers_are_withheld_independently_and_nothing_takes_their_place() {
-    let (active, mut counts) = (with_known_effects(world(INCREMENTAL, 1.0)), [0; 4]);
+    let active = with_known_effects(world(INCREMENTAL, 1.0));
+    let mut counts = [0; 4];
     for n in 0..200 {
         let mut subject = new_subject(n, &active, false);
         let [discount, bundle] =
@@ -259,13 +262,14 @@ fn the_central_policy_is_rewarded_with_the_net_worth() {
 /// The file has six customers' chains of two decisions as an earlier release stored them, each after its length.
 #[test]
 fn decisions_from_before_withholding_per_offer_replay_by_their_own_rules() {
-    let (active, mut changed) = (world(INCREMENTAL, 1.0), 0);
+    let active = world(INCREMENTAL, 1.0);
+    let mut changed = 0;
     let mut rest = &include_bytes!("decisions-revision-0.bin")[..];
     for n in 0..6 {
         let chain;
         (chain, rest) = rest[2..].split_at(usize::from(u16::from_le_bytes([rest[0], rest[1]])));
-        let (logged, id) =
-            (LoggedDecision::decode(chain).expect("readable"), crate::fixture::id(&format!("c{n}")));
+        let logged = LoggedDecision::decode(chain).expect("readable");
+        let id = crate::fixture::id(&format!("c{n}"));
         let matches = |logged: &LoggedDecision| {
             logged.explain(&id, &active.playbook, &active.priors).expect("readable").replay_matches
         };

@@ -148,7 +148,8 @@ impl World {
             }
         }
         if how != 1 {
-            let (contact_id, attempt) = (message.contact_id, message.attempt);
+            let contact_id = message.contact_id;
+            let attempt = message.attempt;
             let report = DispatchReport { contact_id, attempt, result, at: self.now() };
             self.done(Command::Dispatched(report)).await;
         }
@@ -200,7 +201,8 @@ impl World {
         let now = self.now();
         self.bench.ownership.lease().revoke();
         self.epoch += 1;
-        let (stored, playbook) = (Arc::clone(&self.stored), Arc::clone(&self.playbook));
+        let stored = Arc::clone(&self.stored);
+        let playbook = Arc::clone(&self.playbook);
         self.bench = Bench::with(options(&self.on_the_way), stored, playbook, now, Epoch(self.epoch));
     }
 

@@ -177,7 +177,9 @@ fn an_offer_held_for_its_text_is_sent_with_the_corrected_one() {
         ..crate::fixture::request("sms", Direction::Outbound)
     };
     let sent = ann.apply(&Command::Decide(Box::new(decision_request))).dispatches.remove(0);
-    let (subject, reason, by) = ("sms".into(), "wrong price".into(), "ops".into());
+    let subject = "sms".into();
+    let reason = "wrong price".into();
+    let by = "ops".into();
     let hold = Hold {
         scope: HoldScope::Channel,
         subject,
@@ -191,7 +193,9 @@ fn an_offer_held_for_its_text_is_sent_with_the_corrected_one() {
     ann.active.holds = Arc::new(Holds::new(vec![hold]));
     let result =
         engine::command::dispatch_report::DispatchResult::NotSent { reason: "held".into(), not_before: None };
-    let (contact_id, attempt, at) = (sent.contact_id.clone(), sent.attempt, ann.now);
+    let contact_id = sent.contact_id.clone();
+    let attempt = sent.attempt;
+    let at = ann.now;
     let report = engine::command::dispatch_report::DispatchReport { contact_id, attempt, result, at };
     ann.apply(&Command::Dispatched(report));
     assert!(fire_timer(&mut ann).dispatches.is_empty());

@@ -76,10 +76,9 @@ fn weights(rng: &mut SeededRng, playbook: &Playbook) -> InteractionTable {
     let weights = (0..features.len()).map(|_| (rng.below(400) as i16) - 200).collect();
     let touchpoint = Touchpoint { intercept: 70, weights, outcomes: 50 };
     let training_examples: Vec<TrainingExample> = (0..200).map(|_| example(rng, playbook)).collect();
-    let (leads, standings) = (
-        rng.below(3) > 0,
-        UpperCheckResults { touchpoint: rng.below(2) > 0, trees: true, ..UpperCheckResults::default() },
-    );
+    let leads = rng.below(3) > 0;
+    let standings =
+        UpperCheckResults { touchpoint: rng.below(2) > 0, trees: true, ..UpperCheckResults::default() };
     let body = InteractionBody {
         intercept: start,
         shared,
@@ -167,15 +166,18 @@ proptest! {
 
 #[test]
 fn the_kernel_ranks_by_effect_as_the_scan_does() {
-    let (mut effects, mut silences) = (0, 0);
+    let mut effects = 0;
+    let mut silences = 0;
     for seed in 0..12 {
         let mut draw = SeededRng::seeded(seed);
         let mut playbook = compiled(&playbook_text(&mut draw, if seed % 3 == 0 { 300 } else { 20 }));
         playbook.objective = Objective::Incremental { window_ms: 86_400_000 };
-        let (tag, playbook) = (playbook.tag("n0").expect("declared").number, Arc::new(playbook));
+        let tag = playbook.tag("n0").expect("declared").number;
+        let playbook = Arc::new(playbook);
         let learned =
             crate::incremental::trained(PlaybookState::new(Arc::clone(&playbook), Timestamp::MIN), |n| {
-                let (offer, value) = (n % 6, (n / 6 % 4) as f64);
+                let offer = n % 6;
+                let value = (n / 6 % 4) as f64;
                 (offer, vec![(tag, TagValue::Number(value))], 4.0 * value + offer as f64 - 7.0)
             });
         let alone = learned.interactions.expect("a table");
@@ -206,8 +208,14 @@ fn the_kernel_ranks_by_effect_as_the_scan_does() {
 #[ignore = "needs --long"]
 fn random_cases_meet_every_reason() {
     let mut met = BTreeSet::new();
-    let (mut items, mut ghosts, mut lineages) = (0, 0, 0);
-    let (mut pins, mut plans, mut dealt, mut levers, mut totals) = (0, 0, 0, 0, 0);
+    let mut items = 0;
+    let mut ghosts = 0;
+    let mut lineages = 0;
+    let mut pins = 0;
+    let mut plans = 0;
+    let mut dealt = 0;
+    let mut levers = 0;
+    let mut totals = 0;
     for seed in 0..180 {
         let text = playbook_text(&mut SeededRng::seeded(!seed), 30);
         run_history(seed, compiled(&text), (3, 4), |seen| {
@@ -328,8 +336,8 @@ fn kernel_and_scan_agree_on_offers_with_sendable_content() {
         subject.tag("speaks", Value::Text(language.into()));
         let decision_request =
             DecisionRequest { delivery: Delivery::Outbox, ..request(channel, Direction::Outbound) };
-        let (customer, moment) =
-            (subject.customer(), crate::tiers::moment(&subject.active, subject.now, "d".into()));
+        let customer = subject.customer();
+        let moment = crate::tiers::moment(&subject.active, subject.now, "d".into());
         let scanned = decide_with(&mut FullScan, &customer, &playbook, &decision_request, &moment).decision;
         assert_eq!(&*scanned.withheld[0].code, "no_text");
         assert_eq!(

@@ -265,7 +265,8 @@ fn interaction_model_decides_replays_and_adds_up() {
         assert!(logged.explain(&ann.subject.id, &active.playbook, &without).is_err(), "another model");
         decision.items[0].clone()
     };
-    let (old, young) = (first(50), first(20));
+    let old = first(50);
+    let young = first(20);
     assert_eq!(&*old.offer, "data-s");
     assert!(old.propensity > 0.7, "{old:?}");
     assert!(young.propensity < 0.2, "{young:?}");

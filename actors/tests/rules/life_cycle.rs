@@ -234,7 +234,8 @@ fn merged_customers_have_gone_through_the_stages_of_both() {
         Some(Value::Text(stage)) => stage,
         other => panic!("{other:?}"),
     };
-    let (mut ann, mut bob) = (named("ann"), named("bob"));
+    let mut ann = named("ann");
+    let mut bob = named("bob");
     ann.event("stayed", &[]);
     bob.wait(MINUTE_MS);
     bob.event("left", &[("sure", Value::Bool(true))]);

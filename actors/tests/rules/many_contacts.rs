@@ -95,7 +95,8 @@ fn the_row_of_a_decision_is_as_large_with_thousands_of_contacts_as_with_few() {
         assert_eq!(caps[0].used, contacts as u32);
         logged.encode().len()
     };
-    let (few, many) = (row(3), row(3_000));
+    let few = row(3);
+    let many = row(3_000);
     assert!(many <= few, "{many} bytes instead of {few}");
 }
 

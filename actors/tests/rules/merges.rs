@@ -133,7 +133,8 @@ async fn two_merged_customers_are_one_under_both_ids() {
     world.refuse("bob", "data-xl").await.expect("refused");
     world.record_again("bob", 900).await.expect("heard");
     add_alias(&world, &id("bob"), &id("msisdn:1"), None).await.expect("added").expect("not refused");
-    let (ours, theirs) = (world.protection("ann").await, world.protection("bob").await);
+    let ours = world.protection("ann").await;
+    let theirs = world.protection("bob").await;
     assert_eq!(world.merge("ann", "bob", "m1").await, Ok("done".into()));
     for name in ["ann", "bob", "msisdn:1"] {
         assert_eq!(world.view(name).await.customer, id("ann"), "{name}");

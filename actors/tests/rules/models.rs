@@ -26,7 +26,8 @@ fn a_propensity_follows_events_and_time_and_replays() {
     let check = |subject: &mut Subject, place: usize, expected: f64| {
         let item = &subject.decide("app", Direction::Inbound).items[place];
         assert!(*item.offer == *"stay" && (item.propensity - expected).abs() < 1e-12, "{item:?}");
-        let (logged, active) = (subject.logged.last().expect("logged"), &subject.active);
+        let logged = subject.logged.last().expect("logged");
+        let active = &subject.active;
         assert!(
             logged
                 .explain_exactly(&subject.id, &active.playbook, &active.priors)

@@ -65,7 +65,8 @@ fn shown(ann: &mut Subject) -> String {
 }
 
 fn acceptance(ann: &Subject, decision_id: &str) -> Command {
-    let (decision_id, offer) = (Some(decision_id.to_owned()), Some("pass-7".to_owned()));
+    let decision_id = Some(decision_id.to_owned());
+    let offer = Some("pass-7".to_owned());
     Command::Respond(Response { decision_id, offer, at: Some(ann.now), ..response(ResponseKind::Accepted) })
 }
 
@@ -81,7 +82,8 @@ fn only(outcome: &Outcome) -> &OutboundMessage {
 }
 
 fn dispatched(ann: &mut Subject, dispatch: &OutboundMessage, result: DispatchResult) -> Outcome {
-    let (contact_id, attempt) = (dispatch.contact_id.clone(), dispatch.attempt);
+    let contact_id = dispatch.contact_id.clone();
+    let attempt = dispatch.attempt;
     ann.apply(&Command::Dispatched(DispatchReport { contact_id, attempt, result, at: ann.now }))
 }
 
@@ -198,7 +200,8 @@ fn rejected_unacknowledged_or_unreported_order_fails_visibly() {
     );
 
     accept(&mut ann);
-    let (made_at, mut attempts) = (ann.now, 1);
+    let made_at = ann.now;
+    let mut attempts = 1;
     while last(&ann).state == OrderState::Waiting {
         attempts += fire_timer(&mut ann).dispatches.len();
         assert!(attempts < 20, "it ends");
@@ -251,7 +254,8 @@ fn journey_branches_on_the_order_result() {
     report(&mut ann, &order.key, false, None);
     assert_eq!(reported_value(&mut ann), Some(Value::Text("failed".into())));
     ann.wait(MINUTE_MS);
-    let (second, third) = (begin(&mut ann, "t-2"), begin(&mut ann, "t-3"));
+    let second = begin(&mut ann, "t-2");
+    let third = begin(&mut ann, "t-3");
     report(&mut ann, &third.key, true, None);
     assert_eq!(reported_value(&mut ann), Some(Value::Text("done".into())));
     assert_eq!(ann.customer().journeys.running().count(), 1, "the other one waits for its own");
@@ -307,9 +311,11 @@ fn order_beyond_the_queue_limit_fails_immediately() {
 
 #[test]
 fn a_merge_takes_orders_over_and_loses_none() {
-    let (mut ann, mut bob) = (ann(), Subject::named("bob", playbook_of(PLAYBOOK)));
+    let mut ann = ann();
+    let mut bob = Subject::named("bob", playbook_of(PLAYBOOK));
     bob.consent_all();
-    let (hers, his) = (accept(&mut ann), accept(&mut bob));
+    let hers = accept(&mut ann);
+    let his = accept(&mut bob);
     ann.absorb(&bob);
     let keys: Vec<String> = ann.customer().orders().all().iter().map(|order| order.key.to_string()).collect();
     assert_eq!(keys, [only(&hers).contact_id.clone(), only(&his).contact_id.clone()]);

@@ -129,7 +129,8 @@ fn in_a_control_group_a_pinned_service_offer_leads_and_the_arm_stays_control() {
 #[test]
 fn a_blocked_offer_is_shown_nowhere_and_the_explanation_says_who_and_why() {
     let mut subject = customer(playbook_with(&[]));
-    let (decided, until) = (subject.top_offer("sms"), subject.now.plus_ms(DAY_MS));
+    let decided = subject.top_offer("sms");
+    let until = subject.now.plus_ms(DAY_MS);
     assert_eq!(decided, "data-xl");
     assert_eq!(put(&mut subject, "data-xl", OverrideAction::Block, DAY_MS), APPLIED);
     for channel in ["sms", "desk", "app"] {
@@ -185,13 +186,15 @@ fn newer_override_wins_in_a_merge() {
         at: subject.now.plus_ms(hours * HOUR_MS),
         ..manual_override(&subject, offer, action, DAY_MS)
     };
-    let (mut left, mut right) = (Overrides::default(), Overrides::default());
+    let mut left = Overrides::default();
+    let mut right = Overrides::default();
     left.put(word("a", OverrideAction::Pin, 2));
     left.put(word("b", OverrideAction::Pin, 0));
     right.put(word("a", OverrideAction::Block, 1));
     right.put(word("b", OverrideAction::Block, 0));
     right.put(word("c", OverrideAction::Block, 0));
-    let (mut first, mut second) = (left.clone(), right.clone());
+    let mut first = left.clone();
+    let mut second = right.clone();
     first.absorb(&right);
     second.absorb(&left);
     assert_eq!(first, second);
@@ -203,8 +206,8 @@ fn newer_override_wins_in_a_merge() {
 fn contact_reserved_before_a_block_is_not_sent() {
     let mut subject = customer(playbook_with(&[]));
     let decision = subject.decide("sms", Direction::Outbound);
-    let (offer, contact) =
-        (first(&decision).to_owned(), decision.items[0].contact_id.clone().expect("reserved"));
+    let offer = first(&decision).to_owned();
+    let contact = decision.items[0].contact_id.clone().expect("reserved");
     let codes = |subject: &mut Subject| match subject.apply(&Command::Clearance(contact.clone())).reply {
         Reply::Clearance(objections) => objections.iter().map(|objection| objection.code).collect::<Vec<_>>(),
         other => panic!("{other:?}"),

@@ -18,7 +18,8 @@ const OFFERS: [(&str, &str, &str, &str); 5] = [
 ];
 
 fn covers(scope: SuppressScope, refused: usize, other: usize) -> bool {
-    let (refused, other) = (OFFERS[refused], OFFERS[other]);
+    let refused = OFFERS[refused];
+    let other = OFFERS[other];
     match scope {
         SuppressScope::Offer => refused.0 == other.0,
         SuppressScope::Family => refused.1 == other.1,

@@ -121,7 +121,8 @@ fn add_override(subject: &mut Subject, rng: &mut ReplayRng) {
     let action = if rng.below(2) == 0 { OverrideAction::Pin } else { OverrideAction::Block };
     let expires_at = subject.now.plus_ms((1 + rng.below(30) as i64) * HOUR_MS);
     let offer = format!("o{}", rng.below(9)).into();
-    let (reason, by) = ("because".into(), "desk".into());
+    let reason = "because".into();
+    let by = "desk".into();
     subject.apply(&Command::PutOverride(Override { offer, action, reason, by, at: subject.now, expires_at }));
 }
 
@@ -155,8 +156,11 @@ fn check(logged: &LoggedDecision, subject: &Subject) -> usize {
 #[test]
 fn thousands_of_logged_decisions_replay_to_the_byte() {
     let mut rng = ReplayRng(0x5eed_0fa1_1d1c);
-    let (mut decisions, mut items) = (0, 0);
-    let (mut pins, mut plans, mut dealt) = (0, 0, 0);
+    let mut decisions = 0;
+    let mut items = 0;
+    let mut pins = 0;
+    let mut plans = 0;
+    let mut dealt = 0;
     for _ in 0..17 * crate::fixture::effort() {
         let playbook = playbook(&mut rng);
         for name in 0..20 {

@@ -167,7 +167,8 @@ fn response_is_accepted_for_a_remembered_or_logged_decision() {
         offer: offer.map(str::to_owned),
         ..response(ResponseKind::Seen)
     };
-    let (first_offer, second_offer) = (Some(&*first.items[0].offer), Some(&*first.items[1].offer));
+    let first_offer = Some(&*first.items[0].offer);
+    let second_offer = Some(&*first.items[1].offer);
     assert_eq!(says(about(&first.decision_id, first_offer)), "applied", "the top recommendation that stands");
     assert_eq!(says(about(&first.decision_id, None)), "applied", "the top recommendation that stands");
     assert_eq!(

@@ -148,7 +148,8 @@ fn acceptance_is_credited_to_its_offer_at_any_rank() {
 #[test]
 fn held_out_customer_counts_for_the_withheld_offer() {
     let playbook = playbook("holdouts: [{id: universal, share: 0.5, salt: u}]");
-    let (mut held, mut shown) = (0, 0);
+    let mut held = 0;
+    let mut shown = 0;
     for n in 0..40 {
         let mut subject = subject(&format!("customer {n}"), &playbook);
         let facts = decide(&mut subject, "sms");
@@ -188,8 +189,10 @@ fn outcomes_are_credited_to_the_campaign_run() {
 
 #[test]
 fn without_outcomes_a_customer_keeps_its_bytes() {
-    let (with, without) = (playbook("holdouts: []"), playbook_with(&[]));
-    let (mut ann, mut bob) = (subject("ann", &with), subject("ann", &without));
+    let with = playbook("holdouts: []");
+    let without = playbook_with(&[]);
+    let mut ann = subject("ann", &with);
+    let mut bob = subject("ann", &without);
     decide(&mut ann, "sms");
     assert_eq!(counts(&decide(&mut bob, "sms")), Vec::<String>::new());
     assert!(bob.customer().experiments.results.is_empty() && !ann.customer().experiments.results.is_empty());
@@ -242,8 +245,11 @@ fn a_stopped_experiment_takes_nobody_and_its_decisions_replay() {
     let playbook = playbook(&format!("holdouts: []\n{EXPERIMENT}"));
     let mut ann = subject("ann", &playbook);
     assert!(ann.decide("app", Direction::Inbound).experiment.is_some());
-    let (reason, by) = ("harmful".into(), "its rule".into());
-    let (scope, subject, at) = (HoldScope::Journey, "push".into(), ann.now);
+    let reason = "harmful".into();
+    let by = "its rule".into();
+    let scope = HoldScope::Journey;
+    let subject = "push".into();
+    let at = ann.now;
     let stop = Hold {
         scope,
         subject,
@@ -343,7 +349,8 @@ channels: {{{name}: {{{keys}, to: t.phone, cost: 0.25}}}}",
         let run = Some(Box::new(RunParams { budgets: vec![("run:r".into(), 9)], ..RunParams::default() }));
         let request = DecisionRequest { run, ..crate::fixture::request(name, Direction::Outbound) };
         let decided = ann.apply(&Command::Decide(Box::new(request)));
-        let (contact, cost) = (&decided.contacts[0], 0.25 * f64::from(parts));
+        let contact = &decided.contacts[0];
+        let cost = 0.25 * f64::from(parts);
         assert_eq!(contact.charge, Some(Charge { parts, cost, offer_cost: None }), "{keys}");
         let taken =
             |cap: &str| decided.units.taken.iter().filter(|claim| *claim.unit.cap == *cap).count() as u32;

@@ -37,7 +37,9 @@ fn send_text(ann: &mut Subject, text: &str, purpose: &str) -> Outcome {
 }
 
 fn report(ann: &mut Subject, sent: &OutboundMessage, result: DispatchResult) -> Outcome {
-    let (contact_id, attempt, at) = (sent.contact_id.clone(), sent.attempt, ann.now);
+    let contact_id = sent.contact_id.clone();
+    let attempt = sent.attempt;
+    let at = ann.now;
     ann.apply(&Command::Dispatched(DispatchReport { contact_id, attempt, result, at }))
 }
 
@@ -144,7 +146,9 @@ fn held_message_does_not_block_others() {
     let mut ann = ann();
     let first = send_text(&mut ann, "first", "service").dispatches.remove(0);
     report(&mut ann, &first, not_sent());
-    let (subject, reason, by) = ("notice".into(), "wrong text".into(), "ops".into());
+    let subject = "notice".into();
+    let reason = "wrong text".into();
+    let by = "ops".into();
     let hold = Hold {
         scope: HoldScope::Journey,
         subject,

@@ -300,7 +300,8 @@ fn undated_grant_does_not_undo_a_withdrawal() {
     let denied = consent("marketing", "push", ConsentState::Denied, &ann);
     ann.apply(&Command::PutConsents(vec![denied]));
     ann.wait(HOUR_MS);
-    let (shop, crm) = (undated("marketing", "push", "shop", &ann), undated("marketing", "push", "crm", &ann));
+    let shop = undated("marketing", "push", "shop", &ann);
+    let crm = undated("marketing", "push", "crm", &ann);
     assert_eq!(outweighed(&mut ann, shop), 1);
     assert!(!permits(&ann, "marketing", "push"));
     assert_eq!(outweighed(&mut ann, crm), 0);

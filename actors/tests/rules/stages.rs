@@ -166,7 +166,8 @@ fn a_shop_is_in_reach_and_open_or_not_offered() {
         let candidate = explain_offer(&mut ann, ask, "shop");
         assert_eq!((candidate.code, candidate.next_free_at), (code, free_at.map(at)), "{now}");
     };
-    let (tuesday_noon, tuesday_night) = ("2026-11-10T13:00:00Z", "2026-11-10T19:00:00Z");
+    let tuesday_noon = "2026-11-10T13:00:00Z";
+    let tuesday_night = "2026-11-10T19:00:00Z";
     check(tuesday_noon, at_place(52.53, 13.405), "shown", None);
     check(tuesday_noon, at_place(52.54, 13.405), "out_of_reach", None);
     check(tuesday_noon, at_place(91.0, 13.405), "place_unknown", None);
@@ -427,7 +428,8 @@ fn a_use_case_reaches_nobody_then_few_then_all() {
         (0..200).filter(gets).collect()
     };
     assert!(reached("stage: draft").is_empty());
-    let (few, more) = (reached("stage: pilot, share: 0.1"), reached("stage: scale, share: 0.5"));
+    let few = reached("stage: pilot, share: 0.1");
+    let more = reached("stage: scale, share: 0.5");
     assert!((5..40).contains(&few.len()) && (70..130).contains(&more.len()), "{} {}", few.len(), more.len());
     assert!(few.iter().all(|n| more.contains(n)), "who is in stays in");
     assert_eq!(reached("stage: scale").len(), 200);

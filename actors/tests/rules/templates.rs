@@ -224,7 +224,8 @@ fn a_60_kb_mail_stores_less_than_1_kb_more_per_recipient() {
         assert!(replayed == **decision);
         ann.snapshot.len() + frame.bytes.len() + format!("{:?}", (&outcome.facts, &outcome.contacts)).len()
     };
-    let (short, long) = (stored_bytes(1), stored_bytes(600));
+    let short = stored_bytes(1);
+    let long = stored_bytes(600);
     assert!(long < short + 500, "{short} and {long} bytes");
 }
 

@@ -33,7 +33,8 @@ fn ann() -> Subject {
 fn sent(ann: &mut Subject, channel: &str) -> String {
     let outcome = ann.apply(&Command::Decide(Box::new(to_deliver(channel))));
     let dispatch = outcome.dispatches.first().expect("sent").clone();
-    let (contact_id, attempt) = (dispatch.contact_id.clone(), dispatch.attempt);
+    let contact_id = dispatch.contact_id.clone();
+    let attempt = dispatch.attempt;
     let report = DispatchReport { contact_id, attempt, result: DispatchResult::Sent, at: ann.now };
     ann.apply(&Command::Dispatched(report));
     dispatch.contact_id

@@ -111,7 +111,8 @@ fn predictions_are_calibrated_after_twenty_thousand_outcomes() {
         [("interactions", Scorer::Interactions), ("touchpoint", Scorer::Touchpoint), ("trees", Scorer::Trees)]
     {
         let playbook = world(OFFERS, &format!("model: {model}"), 0.1);
-        let (mut calibration_error, mut predicted_sum) = (0.0, 0.0);
+        let mut calibration_error = 0.0;
+        let mut predicted_sum = 0.0;
         for n in 30_000..30_200 {
             let (mut subject, known) = new_subject(&playbook, n);
             subject.active = subject.active.clone().with_models(Arc::clone(&table));
@@ -135,7 +136,8 @@ fn a_table_with_hundreds_of_tags_scores_like_a_small_one() {
     let playbook = world(OFFERS, "model: touchpoint", 0.0);
     let small = learned(&playbook, 600, ChallengerResult::default(), UpperTiers::default());
     let propensities = |unused: u32, n: usize| {
-        let (mut body, mut upper) = (small.body.clone(), small.upper.clone());
+        let mut body = small.body.clone();
+        let mut upper = small.upper.clone();
         body.features.extend((0..unused).map(|tag| BinaryFeature::Tag(TagNumber(100 + tag), TagTest::Known)));
         let rows = body.offers.values_mut().map(|own| &mut own.1).chain([&mut body.shared]);
         rows.for_each(|weights| weights.resize(body.features.len(), 0));
@@ -159,7 +161,8 @@ fn every_offer_is_shown_with_its_logged_probability() {
     let table = learned(&playbook, 2_000, ChallengerResult::default(), UpperTiers::default());
     let (mut subject, _) = new_subject(&playbook, 1);
     subject.active = subject.active.clone().with_models(table);
-    let (mut customer, decision_request) = (subject.customer(), request("app", Direction::Inbound));
+    let mut customer = subject.customer();
+    let decision_request = request("app", Direction::Inbound);
     customer.refresh(&playbook, subject.now);
     let mut stands_for = vec![0.0; playbook.offers.len()];
     let mut spread = vec![0.0; playbook.offers.len()];
@@ -188,7 +191,8 @@ fn an_offer_with_few_outcomes_is_drawn_more_often_and_an_earlier_table_draws_as_
         let (mut subject, _) = new_subject(&playbook, 1);
         subject.active =
             subject.active.clone().with_models(Arc::new(InteractionTable::freeze(table.body.clone(), upper)));
-        let (mut customer, decision_request) = (subject.customer(), request("app", Direction::Inbound));
+        let mut customer = subject.customer();
+        let decision_request = request("app", Direction::Inbound);
         customer.refresh(&playbook, subject.now);
         let first = |n| {
             let moment = moment(&subject.active, subject.now, format!("d-{n}"));
@@ -198,8 +202,9 @@ fn an_offer_with_few_outcomes_is_drawn_more_often_and_an_earlier_table_draws_as_
         let firsts: Vec<(bool, f64)> = (0..500).map(first).collect();
         (firsts.iter().filter(|(is_other, _)| *is_other).count(), firsts)
     };
-    let (earlier, certain, few) =
-        (of_others(vec![]), of_others(vec![u32::MAX; OFFERS]), of_others(vec![1; OFFERS]));
+    let earlier = of_others(vec![]);
+    let certain = of_others(vec![u32::MAX; OFFERS]);
+    let few = of_others(vec![1; OFFERS]);
     assert_eq!(earlier, certain, "by inverse gaps alone");
     assert!(few.0 > 2 * certain.0, "{} beside {}", few.0, certain.0);
 }

@@ -68,7 +68,8 @@ impl World {
         let store = Arc::new(Memory::new());
         let (faulty, region) = start(&store, 1);
         let draws = SeededRng(seed.wrapping_mul(0x9e37_79b9_7f4a_7c15) | 1);
-        let (contacts, requests) = (Vec::new(), 0);
+        let contacts = Vec::new();
+        let requests = 0;
         let world = World { store, faulty, region, epoch: 1, draws, faults_percent, contacts, requests };
         for customer in 0..CUSTOMERS {
             let consent = ConsentRecord {
@@ -103,7 +104,8 @@ impl World {
 
     /// From now on some calls to the store fail, applied or not.
     fn begin_faults(&self) {
-        let (mut draws, percent) = (self.draws.clone(), self.faults_percent);
+        let mut draws = self.draws.clone();
+        let percent = self.faults_percent;
         self.faulty.set_fault_policy(move |call| {
             let counted =
                 matches!(call.operation, Operation::Save | Operation::LeaseTotal | Operation::ReleaseTotal);

@@ -119,7 +119,8 @@ async fn threads_that_take_their_own_turns_share_a_customer_with_those_that_do_n
     let bench = Arc::new(bench());
     let threads: Vec<Arbiter> = (0..3).map(|_| Arbiter::new()).collect();
     let served = threads.iter().enumerate().map(|(number, thread)| {
-        let (bench, (done_tx, served)) = (Arc::clone(&bench), oneshot::channel());
+        let bench = Arc::clone(&bench);
+        let (done_tx, served) = oneshot::channel();
         thread.spawn(async move {
             if number > 0 {
                 run_turns_on_current_thread();

@@ -69,7 +69,8 @@ fn the_view_shows_responses_and_an_acceptance_is_not_a_refusal() {
     assert!(ann.respond(yes).applied);
     ann.wait(HOUR_MS);
     let sent = ann.decide("sms", Direction::Outbound);
-    let (offer, contact_id) = (&sent.items[0].offer, sent.items[0].contact_id.clone().expect("reserved"));
+    let offer = &sent.items[0].offer;
+    let contact_id = sent.items[0].contact_id.clone().expect("reserved");
     assert_ne!(&**offer, "coupon");
     ann.receipt(&contact_id, ResponseKind::Rejected);
 

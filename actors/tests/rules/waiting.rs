@@ -31,7 +31,8 @@ fn wait_reason_follows_the_last_attempts_result() {
         let sent = ann.apply(&Command::Decide(Box::new(to_deliver("sms")))).dispatches.remove(0);
         ann.wait(1_000);
         if let Some(result) = result.clone() {
-            let (contact_id, attempt) = (sent.contact_id.clone(), sent.attempt);
+            let contact_id = sent.contact_id.clone();
+            let attempt = sent.attempt;
             let report = DispatchReport { contact_id, attempt, result, at: ann.now };
             ann.apply(&Command::Dispatched(report));
         }

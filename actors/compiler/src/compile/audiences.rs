@@ -67,7 +67,8 @@ pub fn labels(source: &Source) -> BTreeMap<Name, AudienceLabel> {
 }
 
 fn audience(raw: &Raw, cx: &mut CompileContext<'_>) -> Option<Audience> {
-    let (id, label) = (&raw.id, format!("audience {}", raw.id.value));
+    let id = &raw.id;
+    let label = format!("audience {}", raw.id.value);
     let is_allowed = |ch: char| ch.is_ascii_alphanumeric() || "_-.".contains(ch);
     if id.value.len() > ID_BYTES_MAX || id.value.starts_with('.') || !id.value.chars().all(is_allowed) {
         let fix = format!("use at most {ID_BYTES_MAX} letters, digits, _, - and ., and no . first");

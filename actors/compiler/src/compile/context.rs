@@ -276,7 +276,8 @@ impl<'a> CompileContext<'a> {
             let mut seen = HashSet::new();
             texts.map(|text| text.value.as_str()).filter(|text| seen.insert(*text)).collect()
         };
-        let (rules, formulas) = (distinct(&mut { rules }), distinct(&mut { formulas }));
+        let rules = distinct(&mut { rules });
+        let formulas = distinct(&mut { formulas });
         let scope = &self.scope;
         self.rules.extend(compile_all(&rules, |text| Rule::compile(text, scope)));
         self.formulas.extend(compile_all(&formulas, |text| Formula::number(text, scope)));

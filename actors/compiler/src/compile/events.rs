@@ -289,7 +289,8 @@ impl<'a> UpdateCompiler<'a> {
             let compiled = Formula::number(&text.value, &cx.scope().with_data(self.data));
             cx.ok_or_report(compiled, text, &self.label)
         };
-        let (lat, lon) = (degrees("lat"), degrees("lon"));
+        let lat = degrees("lat");
+        let lon = degrees("lon");
         Some(EventChange::Location { tag, lat: lat?, lon: lon? })
     }
 
@@ -309,7 +310,8 @@ impl<'a> UpdateCompiler<'a> {
                 "near takes the type of the event that the counted events must be close to",
             );
         };
-        let (mut key, mut cause_key) = (None, None);
+        let mut key = None;
+        let mut cause_key = None;
         if let Some(on) = self.raw.terms.get("on") {
             let compiled_key = Formula::any_type(&on.value, &cx.scope().with_data(self.data));
             key = Some(cx.ok_or_report(compiled_key, on, &self.label)?);

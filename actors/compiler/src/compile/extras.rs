@@ -73,15 +73,16 @@ pub fn fit_rules(source: &Source, cx: &mut CompileContext<'_>) -> Vec<FitRule> {
             }
             None => default,
         };
-        let (times_min, times_max) =
-            (ratio_or(&rule.min, 0.0, "min"), ratio_or(&rule.max, FIT_MAX_DEFAULT, "max"));
+        let times_min = ratio_or(&rule.min, 0.0, "min");
+        let times_max = ratio_or(&rule.max, FIT_MAX_DEFAULT, "max");
         if times_min > times_max {
             let message = format!("{label}: min {times_min} is above max {times_max}");
             cx.error(rule.usage.at, message, "give a min that is not above max (1.5 when left out)");
         }
         if let Some(usage) = usage {
             let to_name = |text: &Option<Text>| text.as_ref().map(|text| Name::from(text.value.as_str()));
-            let (family, group) = (to_name(&rule.family), to_name(&rule.group));
+            let family = to_name(&rule.family);
+            let group = to_name(&rule.group);
             rules.push(FitRule { family, group, usage, times_min, times_max });
         }
     }
@@ -197,7 +198,9 @@ fn fit(
                 .is_none_or(|required| offer.group.as_ref().is_some_and(|group| **required == *group.value))
     };
     let rule = fit_rules.iter().find(applies)?;
-    let (usage, times_min, times_max) = (rule.usage.clone(), rule.times_min, rule.times_max);
+    let usage = rule.usage.clone();
+    let times_min = rule.times_min;
+    let times_max = rule.times_max;
     Some(VolumeFit { volume, usage, times_min, times_max })
 }
 

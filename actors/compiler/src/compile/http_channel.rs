@@ -63,7 +63,9 @@ pub fn compile(address: Name, raw: &Raw, label: &str, cx: &mut CompileContext<'_
         channel.receipts = keys.receipts.as_ref().and_then(|fields| compiler.receipts(fields, keys));
         channel.replies = keys.replies.as_ref().and_then(|fields| {
             let fields = &compiler.generalise_list_paths(fields);
-            let (address, text, id) = (get(fields, "address")?, get(fields, "text")?, get(fields, "id"));
+            let address = get(fields, "address")?;
+            let text = get(fields, "text")?;
+            let id = get(fields, "id");
             Some(ReplyMapping {
                 list_path: get(fields, "each"),
                 address,
@@ -202,7 +204,8 @@ impl Compiler<'_, '_> {
             "basic" => Some(Auth::Basic { user: require("user")? }),
             "bearer" => Some(Auth::Bearer),
             _ => {
-                let (token_url, client_id) = (require("token_url")?, require("client_id")?);
+                let token_url = require("token_url")?;
+                let client_id = require("client_id")?;
                 if !token_url.starts_with("https://") && !token_url.starts_with("http://") {
                     self.error(auth.at, "token_url is not a URL", "begin with http:// or https://");
                 }
@@ -275,7 +278,8 @@ impl Compiler<'_, '_> {
             Some((Name::from(status.as_str()), self.cx.keyword(response, self.label, &choices)?))
         };
         let statuses = keys.statuses.iter().filter_map(mapped).collect();
-        let (status, response) = (get(fields, "status")?, get(fields, "response").unwrap_or_default());
+        let status = get(fields, "status")?;
+        let response = get(fields, "response").unwrap_or_default();
         Some(ReceiptMapping {
             list_path: get(fields, "each"),
             customer,

@@ -205,8 +205,8 @@ fn saved_event_fields(
     for step in steps {
         match &step.action {
             Action::Message(message) => {
-                let (key, default_contents) =
-                    (step_key(journey, &step.id), Contents::new([("", &message.content)]));
+                let key = step_key(journey, &step.id);
+                let default_contents = Contents::new([("", &message.content)]);
                 let arm_contents = dependencies
                     .experiments
                     .iter()
@@ -596,7 +596,8 @@ impl JourneyCompiler<'_, '_> {
             let message = format!("{label}: on_capped lacks after");
             return cx.fail(raw.then.at, message, "write {after: 1d, then: STEP}");
         };
-        let (after_ms, then) = (cx.duration(after, label)?, self.target(&raw.then, cx)?);
+        let after_ms = cx.duration(after, label)?;
+        let then = self.target(&raw.then, cx)?;
         Some(Some(DelayedTransition { after_ms, then }))
     }
 

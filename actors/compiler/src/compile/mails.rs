@@ -51,7 +51,8 @@ pub fn apply_offer_layouts<'a>(offer: &'a Offer, cx: &mut CompileContext<'_>) ->
     if !contents.any(|content| is_mail(&content.value)) {
         return Cow::Borrowed(offer);
     }
-    let (purpose, mut offer) = (cx.purpose_of(offer), offer.clone());
+    let purpose = cx.purpose_of(offer);
+    let mut offer = offer.clone();
     let variants = offer.extras.iter_mut().flat_map(|extras| &mut extras.variants);
     let translated = variants.map(|variant| (variant.language.as_ref(), &mut variant.content));
     for (language, contents) in translated.chain([(None, &mut offer.content)]) {
@@ -95,7 +96,8 @@ pub fn apply_layout(
             "name one of layouts, or write layout: builtin",
         );
     }
-    let (html, mut texts) = (content.value.at("html"), Vec::new());
+    let html = content.value.at("html");
+    let mut texts = Vec::new();
     collect_texts(html.unwrap_or(&content.value), &mut texts);
     let has_link = texts
         .into_iter()

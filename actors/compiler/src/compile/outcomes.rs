@@ -83,7 +83,8 @@ fn outcome(
         let compiled = Formula::number(&text.value, &cx.scope().with_data(&kind.data));
         cx.ok_or_report(compiled, text, &label).map(Some)
     };
-    let (amount, worth) = (formula(&raw.amount)?, formula(&raw.worth)?);
+    let amount = formula(&raw.amount)?;
+    let worth = formula(&raw.worth)?;
     let within_ms =
         optional(&raw.within, |text| cx.duration(text, &label))?.unwrap_or(DEFAULT_OUTCOME_WINDOW_MS);
     if let Some(text) = raw.within.as_ref().filter(|_| !(1..=WITHIN_MS_MAX).contains(&within_ms)) {
@@ -97,6 +98,7 @@ fn outcome(
     if let Some(text) = raw.score.as_ref().filter(|_| amount.is_none()) {
         cx.error(text.at, format!("{label} has a score and no amount"), "add amount, such as data.answer");
     }
-    let (id, on) = (cx.intern(&raw.id.value), Name::clone(on));
+    let id = cx.intern(&raw.id.value);
+    let on = Name::clone(on);
     Some(OutcomeDefinition { id, on, when, amount, worth, within_ms, desired_direction: direction, score })
 }

@@ -307,7 +307,8 @@ fn suppression(raw: &RawSuppress, cx: &mut CompileContext<'_>) -> Option<Suppres
 
 pub fn calendar(source: &Source, zone: &TimeZone, cx: &mut CompileContext<'_>) -> Vec<CalendarEntry> {
     cx.check_unique(source.calendar.iter().map(|entry| &entry.id), "calendar entry");
-    let (mut entries, mut positions) = (Vec::new(), Vec::new());
+    let mut entries = Vec::new();
+    let mut positions = Vec::new();
     for raw in &source.calendar {
         let label = format!("calendar entry {}", raw.id.value);
         let from = parse_time(&raw.from, DayBound::Start, zone, &label, cx);
@@ -332,7 +333,8 @@ pub fn holdouts(source: &Source, cx: &mut CompileContext<'_>) -> Vec<Holdout> {
         let share = cx.check_range(&raw.share, 0.0, 1.0, format_args!("share of holdout {}", raw.id.value));
         if let Some(share) = share {
             let buckets = (share * 10_000.0).round() as u32;
-            let (id, salt) = (raw.id.value.as_str().into(), raw.salt.value.as_str().into());
+            let id = raw.id.value.as_str().into();
+            let salt = raw.salt.value.as_str().into();
             let use_case_rule =
                 raw.use_case.as_ref().and_then(|text| rule_for_use_case(text, raw, source, cx));
             let matches = use_case_rule.as_ref().or(raw.matches.as_ref());

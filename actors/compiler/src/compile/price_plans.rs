@@ -169,7 +169,8 @@ fn bounded_number(
         None => Some(default),
         Some(number) => to_fixed_point(number, decimals, key, label, cx),
     };
-    let (min, max) = (bound(&raw.min, min_default, "min")?, bound(&raw.max, MINOR_UNITS_MAX, "max")?);
+    let min = bound(&raw.min, min_default, "min")?;
+    let max = bound(&raw.max, MINOR_UNITS_MAX, "max")?;
     if min > max {
         let at = raw.min.as_ref().or(raw.max.as_ref()).map_or(raw.formula.at, |bound| bound.at);
         cx.error(at, format!("{label}: min is above max"), "swap them");

@@ -149,8 +149,8 @@ pub fn smtp(raw: &Raw, label: &str, cx: &mut CompileContext<'_>) -> Option<Desti
     let fix = "write news@telco.example or \"Telco <news@telco.example>\", with the address in ASCII";
     let mailbox = |text: &str| Mailbox::parse(text).filter(|mailbox| mailbox.address.is_ascii());
     let from = settings.required("from", fix, mailbox);
-    let (reply_to, return_path) =
-        (settings.optional("reply_to", fix, mailbox), settings.optional("return_path", fix, mailbox));
+    let reply_to = settings.optional("reply_to", fix, mailbox);
+    let return_path = settings.optional("return_path", fix, mailbox);
     let user = settings.optional("user", "give the name of the account at the relay", |text| {
         (!text.is_empty() && !text.contains(char::is_control)).then(|| Name::from(text))
     });
@@ -161,7 +161,8 @@ pub fn smtp(raw: &Raw, label: &str, cx: &mut CompileContext<'_>) -> Option<Desti
             "set tls to starttls or implicit",
         );
     }
-    let (host, from) = (host?, from?);
+    let host = host?;
+    let from = from?;
     let user = user.unwrap_or_else(|| from.address.clone());
     let return_path = return_path.unwrap_or_else(|| from.clone()).address;
     Some(Destination::Smtp(Arc::new(Smtp { host, port, tls, user, from, reply_to, return_path })))

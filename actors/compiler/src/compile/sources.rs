@@ -133,8 +133,9 @@ fn record_mapping(
         let text = text.as_ref()?;
         field_path(&text.value, text.at, &format!("{label}: {key} of its mapping"), cx)
     };
-    let (customer, id, time) =
-        (path(&raw.customer, "customer"), path(&raw.id, "id"), path(&raw.time, "time"));
+    let customer = path(&raw.customer, "customer");
+    let id = path(&raw.id, "id");
+    let time = path(&raw.time, "time");
     let source = raw.source.as_ref().map(|text| Name::from(text.value.as_str()));
     let label = format!("{label}: data of its mapping");
     let data = match raw.data.as_ref().map(|data| (&data.value, data.at)) {
@@ -230,7 +231,10 @@ offers: [{id: a, kind: info, channels: [app], value: {clv: \"1\"}}]
             assert_eq!(warnings, Vec::<String>::new(), "{mapping}");
         };
         let name = |text: &str| Some(Name::from(text));
-        let (customer, id, time, source) = (None, None, None, None);
+        let customer = None;
+        let id = None;
+        let time = None;
+        let source = None;
         let kind = RecordType::Fixed("telco.usage".into());
         let bare = RecordMapping { kind, customer, id, time, source, data: RecordData::Whole };
         check("type: telco.usage", &bare);

@@ -22,7 +22,8 @@ pub fn life_cycle(
 ) -> Option<LifeCycle> {
     let raw = source.lifecycle.as_ref()?;
     if raw.stages.is_empty() || raw.stages.len().max(raw.moves.len()) > STAGES_MAX {
-        let (stages, moves) = (raw.stages.len(), raw.moves.len());
+        let stages = raw.stages.len();
+        let moves = raw.moves.len();
         let message = format!("{LABEL} has {stages} stages and {moves} moves");
         return cx.fail(
             raw.tag.at,

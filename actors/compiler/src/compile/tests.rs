@@ -664,7 +664,8 @@ fn number_that_is_set_and_incremented_is_replayed_in_order() {
         let tag = playbook.tag("recent_mb").expect("declared");
         (tag.derived == Some(Derived::Ledger), tag.is_accumulated)
     };
-    let (add, set) = ("{tag: recent_mb, add: data.mb}", "{tag: recent_mb, set: data.mb}");
+    let add = "{tag: recent_mb, add: data.mb}";
+    let set = "{tag: recent_mb, set: data.mb}";
     assert_eq!(how(add), (false, true));
     assert_eq!(how(set), (false, false));
     assert_eq!(how("{tag: recent_mb, max: data.mb}"), (false, true));

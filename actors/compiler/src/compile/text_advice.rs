@@ -91,7 +91,8 @@ pub fn advise_journey(
     dependencies: &JourneyDependencies<'_>,
     cx: &mut CompileContext<'_>,
 ) {
-    let (channels, preferred) = (dependencies.channels, dependencies.preferred_channel);
+    let channels = dependencies.channels;
+    let preferred = dependencies.preferred_channel;
     let is_guaranteed =
         |tag: TagNumber| journey.entry.when.as_ref().is_some_and(|when| when.requires_tag(tag));
     let linter = TextLinter { is_guaranteed: &is_guaranteed, events, unit_chars: 0 };

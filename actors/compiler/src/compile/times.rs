@@ -162,7 +162,8 @@ pub fn span(text: &Text, label: &str, cx: &mut CompileContext<'_>) -> Option<(u1
 /// Like [`span`], but without reporting an error.
 pub fn span_minutes(text: &str) -> Option<(u16, u16)> {
     let (from, to) = text.split_once('-')?;
-    let (from, to) = (minute_of_day(from)?, minute_of_day(to)?);
+    let from = minute_of_day(from)?;
+    let to = minute_of_day(to)?;
     (from != to).then_some((from, to))
 }
 
@@ -175,7 +176,8 @@ fn minute_of_day(text: &str) -> Option<u16> {
     {
         return None;
     }
-    let (hour, minute): (u16, u16) = (hour.parse().ok()?, minute.parse().ok()?);
+    let hour: u16 = hour.parse().ok()?;
+    let minute: u16 = minute.parse().ok()?;
     let minutes = hour * 60 + minute;
     (minute < 60 && minutes <= 24 * 60).then_some(minutes)
 }

@@ -20,9 +20,12 @@ pub(super) fn channels(node: &Node, diagnostics: &RefCell<DiagnosticSink>) -> BT
     let read_entry = |(name, node): &(String, Node)| {
         let mut fields = Fields::open(node, &format!("channel {name}"), &keys::CHANNEL, diagnostics)?;
         let (to, to_alias) = address_source(node, &mut fields);
-        let (delivery, http) = (fields.text("delivery"), super::http_channel::read(&mut fields));
-        let (connections, bounces_max) = (fields.int("connections"), fields.number("bounces_max"));
-        let (server, tlvs) = (server(&mut fields), fields.expressions("tlvs"));
+        let delivery = fields.text("delivery");
+        let http = super::http_channel::read(&mut fields);
+        let connections = fields.int("connections");
+        let bounces_max = fields.number("bounces_max");
+        let server = server(&mut fields);
+        let tlvs = fields.expressions("tlvs");
         let sms = fields.flag("sms");
         Some((
             name.clone(),
@@ -82,9 +85,12 @@ fn address_source(channel: &Node, fields: &mut Fields<'_>) -> (Option<Text>, Opt
 }
 
 pub(super) fn blocklist(fields: &mut Fields<'_>) -> Option<Blocklist> {
-    let (id, kind, country) = (fields.id("id", "blocklist"), fields.text("kind"), fields.text("country"));
-    let (channels, purposes, max_age) =
-        (fields.texts("channels"), fields.texts("purposes"), fields.text("max_age"));
+    let id = fields.id("id", "blocklist");
+    let kind = fields.text("kind");
+    let country = fields.text("country");
+    let channels = fields.texts("channels");
+    let purposes = fields.texts("purposes");
+    let max_age = fields.text("max_age");
     Some(Blocklist { id: id?, kind: kind?, country, channels, purposes, max_age })
 }
 
@@ -107,8 +113,11 @@ pub(super) fn default_bases(node: &Node, diagnostics: &RefCell<DiagnosticSink>) 
 /// Reads one of `channels`, or `billing`, which supports the same transports.
 pub(super) fn channel(mut fields: Fields<'_>) -> Option<Channel> {
     let transport = read_transport(&mut fields);
-    let (provider, in_flight, rate) = (fields.text("provider"), fields.int("in_flight"), fields.int("rate"));
-    let (give_up_after, cost) = (fields.text("give_up_after"), fields.number("cost"));
+    let provider = fields.text("provider");
+    let in_flight = fields.int("in_flight");
+    let rate = fields.int("rate");
+    let give_up_after = fields.text("give_up_after");
+    let cost = fields.number("cost");
     fields.close();
     Some(Channel { provider, in_flight, give_up_after, rate, cost, ..transport? })
 }
@@ -116,19 +125,26 @@ pub(super) fn channel(mut fields: Fields<'_>) -> Option<Channel> {
 /// One of `feeds`. It sends in order and never gives up, so it lacks some keys of a channel.
 pub(super) fn feed(fields: &mut Fields<'_>) -> Option<Feed> {
     let id = fields.id("id", "feed");
-    let (types, transport) = (fields.texts("types"), read_transport(fields));
-    let (parallel, every) = (fields.flag("parallel"), fields.text("every"));
+    let types = fields.texts("types");
+    let transport = read_transport(fields);
+    let parallel = fields.flag("parallel");
+    let every = fields.text("every");
     Some(Feed { id: id?, types, way: transport?, parallel, every })
 }
 
 /// Reads the destination, timeout and retry keys that channels and feeds share.
 fn read_transport(fields: &mut Fields<'_>) -> Option<Channel> {
     let kind = fields.text("kind");
-    let (url, path) = (fields.text("url"), fields.text("path"));
-    let (brokers, topic) = (fields.text("brokers"), fields.text("topic"));
-    let (tls, user, mechanism) = (fields.expression("tls"), fields.text("user"), fields.text("mechanism"));
+    let url = fields.text("url");
+    let path = fields.text("path");
+    let brokers = fields.text("brokers");
+    let topic = fields.text("topic");
+    let tls = fields.expression("tls");
+    let user = fields.text("user");
+    let mechanism = fields.text("mechanism");
     let timeout = fields.text("timeout");
-    let (retry_first, retry_most) = (fields.text("retry_first"), fields.text("retry_most"));
+    let retry_first = fields.text("retry_first");
+    let retry_most = fields.text("retry_most");
     Some(Channel {
         kind: kind?,
         url,
@@ -161,7 +177,8 @@ pub(super) fn event_source(fields: &mut Fields<'_>) -> Option<EventSource> {
         .chain([("skip_lines", skip_lines)])
         .filter_map(|(key, text)| Some((key.to_owned(), text?)))
         .collect();
-    let (id, kind) = (id?, kind?);
+    let id = id?;
+    let kind = kind?;
     Some(EventSource {
         id,
         kind,
@@ -221,8 +238,9 @@ pub(super) fn replies(node: &Node, diagnostics: &RefCell<DiagnosticSink>) -> BTr
 pub(super) fn best_hour(node: &Node, diagnostics: &RefCell<DiagnosticSink>) -> Option<BestHour> {
     let mut fields = Fields::section(node, "best_hour", diagnostics)?;
     let matches = fields.expression("match");
-    let (looks_min, within, otherwise) =
-        (fields.int("looks_min"), fields.text("within"), fields.int("otherwise"));
+    let looks_min = fields.int("looks_min");
+    let within = fields.text("within");
+    let otherwise = fields.int("otherwise");
     fields.close();
     Some(BestHour { matches: matches?, looks_min, within, otherwise })
 }
@@ -230,13 +248,15 @@ pub(super) fn best_hour(node: &Node, diagnostics: &RefCell<DiagnosticSink>) -> O
 pub(super) fn off_limits(node: &Node, diagnostics: &RefCell<DiagnosticSink>) -> Option<OffLimits> {
     let mut fields = Fields::section(node, "off_limits", diagnostics)?;
     let matches = fields.expression("match");
-    let (lasts, engaged_for) = (fields.text("for"), fields.text("engaged_for"));
+    let lasts = fields.text("for");
+    let engaged_for = fields.text("engaged_for");
     fields.close();
     Some(OffLimits { matches, lasts: lasts?, engaged_for })
 }
 
 pub(super) fn preferred_channel(mut fields: Fields<'_>) -> PreferredChannel {
-    let (tag, order) = (fields.text("tag"), fields.texts("order"));
+    let tag = fields.text("tag");
+    let order = fields.texts("order");
     fields.close();
     PreferredChannel { tag, order }
 }

@@ -101,72 +101,92 @@ fn answer_within(fields: &mut Fields<'_>) -> BTreeMap<String, Text> {
 
 fn accepted_by(fields: &mut Fields<'_>) -> Option<AcceptedBy> {
     let mut rule = fields.inner("accepted_by")?;
-    let (event, within) = (rule.text("event"), rule.text("within"));
-    let (when, sum, at_least) =
-        (rule.expression("when"), rule.expression("sum"), rule.expression("at_least"));
-    let (reversed_by, on_reversal) = (rule.text("reversed_by"), rule.text("on_reversal"));
+    let event = rule.text("event");
+    let within = rule.text("within");
+    let when = rule.expression("when");
+    let sum = rule.expression("sum");
+    let at_least = rule.expression("at_least");
+    let reversed_by = rule.text("reversed_by");
+    let on_reversal = rule.text("on_reversal");
     rule.close();
     Some(AcceptedBy { event: event?, when, sum, at_least, within: within?, reversed_by, on_reversal })
 }
 
 fn place(fields: &mut Fields<'_>) -> Option<Place> {
     let mut place = fields.inner("place")?;
-    let (lat, lon) = (place.number("lat"), place.number("lon"));
-    let (within_m, zone) = (place.number("within_m"), place.text("zone"));
+    let lat = place.number("lat");
+    let lon = place.number("lon");
+    let within_m = place.number("within_m");
+    let zone = place.text("zone");
     place.close();
     Some(Place { lat: lat?, lon: lon?, within_m: within_m?, zone })
 }
 
 fn open_hours(fields: &mut Fields<'_>) -> Option<OpenHours> {
-    let (local, days, holidays) = (fields.texts("local"), fields.texts("days"), fields.texts("holidays"));
+    let local = fields.texts("local");
+    let days = fields.texts("days");
+    let holidays = fields.texts("holidays");
     Some(OpenHours { local, days, holidays, place: Located { value: (), at: fields.position() } })
 }
 
 fn trigger(fields: &mut Fields<'_>) -> Option<Trigger> {
     let mut trigger = fields.inner("trigger")?;
-    let (at, lives) = (trigger.text("at"), trigger.text("lives"));
+    let at = trigger.text("at");
+    let lives = trigger.text("lives");
     trigger.close();
     Some(Trigger { at: at?, lives: lives? })
 }
 
 fn variant(fields: &mut Fields<'_>) -> Option<Variant> {
-    let (language, tone, title) = (fields.text("language"), fields.text("tone"), fields.text("title"));
+    let language = fields.text("language");
+    let tone = fields.text("tone");
+    let title = fields.text("title");
     let position = Located { value: (), at: fields.position() };
     Some(Variant { language, tone, title, content: fields.values("content"), place: position })
 }
 
 pub(super) fn fit(fields: &mut Fields<'_>) -> Option<Fit> {
     let usage = fields.expression("usage");
-    let (min, max) = (fields.number("min"), fields.number("max"));
-    let (family, group) = (fields.text("family"), fields.text("group"));
+    let min = fields.number("min");
+    let max = fields.number("max");
+    let family = fields.text("family");
+    let group = fields.text("group");
     Some(Fit { usage: usage?, min, max, family, group })
 }
 
 pub(super) fn price_plan(fields: &mut Fields<'_>) -> Option<PricePlan> {
     let id = fields.id("id", "price plan");
     let unit = fields.text("unit");
-    let (volume, price) = (measure("volume", fields), measure("price", fields));
-    let (lasts, accept_within) = (fields.text("lasts"), fields.text("accept_within"));
+    let volume = measure("volume", fields);
+    let price = measure("price", fields);
+    let lasts = fields.text("lasts");
+    let accept_within = fields.text("accept_within");
     Some(PricePlan { id: id?, unit: unit?, volume: volume?, price: price?, lasts: lasts?, accept_within })
 }
 
 fn measure(key: &'static str, fields: &mut Fields<'_>) -> Option<Measure> {
     let mut inner = fields.inner(key)?;
     let formula = inner.expression("formula");
-    let (step, round) = (inner.number("step"), inner.text("round"));
-    let (min, max, outside) = (inner.number("min"), inner.number("max"), inner.text("outside"));
+    let step = inner.number("step");
+    let round = inner.text("round");
+    let min = inner.number("min");
+    let max = inner.number("max");
+    let outside = inner.text("outside");
     inner.close();
     Some(Measure { formula: formula?, step, round, min, max, outside })
 }
 
 pub(super) fn partner(fields: &mut Fields<'_>) -> Option<Partner> {
     let id = fields.id("id", "partner");
-    let (tags, audience_min) = (fields.texts("tags"), fields.int("audience_min"));
+    let tags = fields.texts("tags");
+    let audience_min = fields.int("audience_min");
     Some(Partner { id: id?, tags, audience_min })
 }
 
 pub(super) fn languages(mut fields: Fields<'_>) -> Languages {
-    let (tag, tone_tag, default) = (fields.text("tag"), fields.text("tone_tag"), fields.text("default"));
+    let tag = fields.text("tag");
+    let tone_tag = fields.text("tone_tag");
+    let default = fields.text("default");
     let read = |mut fields: Fields<'_>| {
         let phrases = Words {
             why_this: fields.text("why_this"),

@@ -37,7 +37,8 @@ impl<'a> Fields<'a> {
             diagnostics.borrow_mut().error(node.at, message, "write a map: {key: value}");
             return None;
         };
-        let (label, at) = (label.to_owned(), node.at);
+        let label = label.to_owned();
+        let at = node.at;
         Some(Fields {
             label,
             at,

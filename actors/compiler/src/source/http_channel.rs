@@ -56,7 +56,8 @@ fn texts(fields: Option<Fields<'_>>, keys: &[&'static str]) -> Option<TextMap> {
 
 fn rule(mut fields: Fields<'_>) -> ResponseRule {
     let status = fields.texts("status");
-    let (body_contains, body_lacks) = (fields.text("body_contains"), fields.text("body_lacks"));
+    let body_contains = fields.text("body_contains");
+    let body_lacks = fields.text("body_lacks");
     fields.close();
     ResponseRule { status, body_contains, body_lacks }
 }

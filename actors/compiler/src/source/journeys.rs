@@ -70,20 +70,25 @@ pub(super) fn journey(fields: &mut Fields<'_>) -> Option<Journey> {
     let entry = match fields.inner("entry") {
         Some(mut entry) => {
             let position = Located { value: (), at: entry.position() };
-            let (when, on) = (entry.expression("when"), entry.text("on"));
-            let (reentry, key) = (entry.text("reentry"), entry.expression("key"));
+            let when = entry.expression("when");
+            let on = entry.text("on");
+            let reentry = entry.text("reentry");
+            let key = entry.expression("key");
             let within = entry.text("within");
             entry.close();
             Entry { when, on, reentry, key, within, position }
         }
         None => Entry::default(),
     };
-    let (group, worth, purpose) = (fields.text("group"), fields.expression("worth"), fields.text("purpose"));
+    let group = fields.text("group");
+    let worth = fields.expression("worth");
+    let purpose = fields.text("purpose");
     let steps = fields.nested("steps", "a step", step);
     if steps.is_empty() {
         fields.report_missing("steps");
     }
-    let (migrate, use_case) = (fields.expressions("migrate"), fields.text("use_case"));
+    let migrate = fields.expressions("migrate");
+    let use_case = fields.text("use_case");
     let archived = fields.flag("archived");
     Some(Journey { id: id?, entry, path: steps, group, worth, purpose, migrate, use_case, archived })
 }
@@ -95,18 +100,23 @@ fn step(fields: &mut Fields<'_>) -> Option<Step> {
         Some(Located { value: action.to_owned(), at: node.at })
     });
     let actions: Vec<Text> = actions.collect();
-    let (then, otherwise) = (fields.text("then"), fields.text("else"));
-    let (offer, send) = (fields.text("offer"), fields.text("send"));
+    let then = fields.text("then");
+    let otherwise = fields.text("else");
+    let offer = fields.text("offer");
+    let send = fields.text("send");
     let [on_accept, on_reject, on_ignore, on_capped] =
         ["on_accept", "on_reject", "on_ignore", "on_capped"].map(|key| after(fields, key));
     let wait = fields.inner("wait").map(wait);
     let branch = fields.nested("branch", "a branch", |branch| {
-        let (when, then) = (branch.expression("when"), branch.text("then"));
+        let when = branch.expression("when");
+        let then = branch.text("then");
         Some(Branch { when, then: then? })
     });
     let message = fields.inner("message").and_then(message);
     let tags = fields.values("set_tag");
-    let (order, goal, exit) = (fields.text("order"), fields.text("goal"), fields.text("exit"));
+    let order = fields.text("order");
+    let goal = fields.text("goal");
+    let exit = fields.text("exit");
     Some(Step {
         id: id?,
         does: actions,
@@ -133,7 +143,9 @@ fn after(fields: &mut Fields<'_>, key: &'static str) -> Option<After> {
     match &fields.node(key)?.kind {
         NodeKind::Map(_) => {
             let mut inner = fields.inner(key)?;
-            let (after, then, max) = (inner.text("after"), inner.text("then"), inner.int("max"));
+            let after = inner.text("after");
+            let then = inner.text("then");
+            let max = inner.int("max");
             inner.close();
             Some(After { after, then: then?, max })
         }
@@ -143,18 +155,23 @@ fn after(fields: &mut Fields<'_>, key: &'static str) -> Option<After> {
 
 fn wait(mut wait: Fields<'_>) -> Wait {
     let position = Located { value: (), at: wait.position() };
-    let (length, until) = (wait.text("for"), wait.expression("until"));
-    let (event, when, timeout) = (wait.text("event"), wait.expression("when"), wait.text("timeout"));
+    let length = wait.text("for");
+    let until = wait.expression("until");
+    let event = wait.text("event");
+    let when = wait.expression("when");
+    let timeout = wait.text("timeout");
     wait.close();
     Wait { length, until, event, when, timeout, place: position }
 }
 
 fn message(mut message: Fields<'_>) -> Option<Message> {
-    let (channel, purpose) = (message.text("channel"), message.text("purpose"));
+    let channel = message.text("channel");
+    let purpose = message.text("purpose");
     let content = message.value("content");
     let only_while = message.expression("while");
     let variants = message.nested("variants", "a variant", |variant| {
-        let (language, content) = (variant.text("language"), variant.value("content"));
+        let language = variant.text("language");
+        let content = variant.value("content");
         Some(Translation { language: language?, content: content? })
     });
     message.close();

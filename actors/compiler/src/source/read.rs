@@ -222,10 +222,16 @@ fn tag(fields: &mut Fields<'_>) -> Option<Tag> {
     let values = fields.texts("values");
     let max_age = fields.text("max_age");
     let private = fields.flag("private").is_some_and(|flag| flag.value);
-    let (money, learn) = (fields.flag("money"), fields.flag("learn"));
-    let (range, group, owner_team) = (fields.range("range"), fields.text("group"), fields.text("owner_team"));
-    let (basis, consent, purposes) = (fields.text("basis"), fields.text("consent"), fields.texts("purposes"));
-    let (text, reason) = (fields.text("text"), fields.text("reason"));
+    let money = fields.flag("money");
+    let learn = fields.flag("learn");
+    let range = fields.range("range");
+    let group = fields.text("group");
+    let owner_team = fields.text("owner_team");
+    let basis = fields.text("basis");
+    let consent = fields.text("consent");
+    let purposes = fields.texts("purposes");
+    let text = fields.text("text");
+    let reason = fields.text("reason");
     let translations =
         fields.maps("translations").into_iter().map(|(language, fields)| (language, tag_translation(fields)));
     let translations: BTreeMap<String, TagWords> = translations.collect();
@@ -252,9 +258,13 @@ fn tag(fields: &mut Fields<'_>) -> Option<Tag> {
 
 fn model(fields: &mut Fields<'_>) -> Option<Model> {
     let id = fields.id("id", "model");
-    let (offer, since) = (fields.text("for"), fields.text("since"));
-    let (base, sigmoid, bits) = (fields.number("base"), fields.number("sigmoid"), fields.int("bits"));
-    let (inputs, trees) = (fields.texts("inputs"), fields.texts("trees"));
+    let offer = fields.text("for");
+    let since = fields.text("since");
+    let base = fields.number("base");
+    let sigmoid = fields.number("sigmoid");
+    let bits = fields.int("bits");
+    let inputs = fields.texts("inputs");
+    let trees = fields.texts("trees");
     Some(Model { id: id?, offer, since, inputs, base, sigmoid, bits, trees })
 }
 
@@ -301,12 +311,15 @@ fn read_expressions(names: &[&'static str], fields: &mut Fields<'_>) -> BTreeMap
 
 fn offer(fields: &mut Fields<'_>) -> Option<Offer> {
     let id = fields.id("id", "offer");
-    let (mut valid_from, mut valid_to) = (None, None);
+    let mut valid_from = None;
+    let mut valid_to = None;
     if let Some(mut valid) = fields.inner("valid") {
         (valid_from, valid_to) = (valid.text("from"), valid.text("to"));
         valid.close();
     }
-    let (mut eligible, mut applicable, mut suitable) = (None, None, None);
+    let mut eligible = None;
+    let mut applicable = None;
+    let mut suitable = None;
     if let Some(mut rules) = fields.inner("rules") {
         eligible = rules.expression("eligible");
         applicable = rules.expression("applicable");
@@ -341,7 +354,9 @@ fn offer(fields: &mut Fields<'_>) -> Option<Offer> {
 
 fn layout(fields: &mut Fields<'_>) -> Option<super::Layout> {
     let id = fields.id("id", "layout");
-    let (html, logo, footer) = (fields.text("html"), fields.text("logo"), fields.text("footer"));
+    let html = fields.text("html");
+    let logo = fields.text("logo");
+    let footer = fields.text("footer");
     Some(super::Layout { id: id?, html, logo, footer })
 }
 
@@ -362,7 +377,8 @@ fn order(fields: &mut Fields<'_>) -> Option<Order> {
     }
     let to = fields.text("to");
     let data = fields.expressions("data");
-    let (done_when, report_within) = (fields.text("done_when"), fields.text("report_within"));
+    let done_when = fields.text("done_when");
+    let report_within = fields.text("report_within");
     (to.is_some() || voucher.is_some()).then_some(Order {
         id: id?,
         to,
@@ -379,8 +395,11 @@ fn voucher(fields: &mut Fields<'_>) -> Option<Voucher> {
 }
 
 fn affinity(fields: &mut Fields<'_>) -> Option<Affinity> {
-    let (tag, weight) = (fields.text("tag"), fields.number("weight"));
-    let (center, scale, mean) = (fields.number("center"), fields.number("scale"), fields.number("mean"));
+    let tag = fields.text("tag");
+    let weight = fields.number("weight");
+    let center = fields.number("center");
+    let scale = fields.number("scale");
+    let mean = fields.number("mean");
     let equals = fields.value("equals");
     Some(Affinity { tag: tag?, weight: weight?, center, scale, mean, equals })
 }

@@ -12,8 +12,11 @@ use std::cell::RefCell;
 pub(crate) const SHARED_TAG_PREFIX: &str = "t.";
 
 pub(super) fn context_weight(fields: &mut Fields<'_>) -> Option<ContextWeight> {
-    let (when, weight) = (fields.expression("when"), fields.number("weight"));
-    let (group, family, offer) = (fields.text("group"), fields.text("family"), fields.text("offer"));
+    let when = fields.expression("when");
+    let weight = fields.number("weight");
+    let group = fields.text("group");
+    let family = fields.text("family");
+    let offer = fields.text("offer");
     Some(ContextWeight { when: when?, group, family, offer, weight: weight? })
 }
 
@@ -22,7 +25,8 @@ pub(super) fn cap(fields: &mut Fields<'_>) -> Option<Cap> {
     let matches = fields.expression("match");
     let subject = subject(fields);
     let limit = fields.int("limit");
-    let (mut calendar, mut rolling) = (None, None);
+    let mut calendar = None;
+    let mut rolling = None;
     match fields.inner("window") {
         Some(mut window) => {
             (calendar, rolling) = (window.text("calendar"), window.text("rolling"));
@@ -32,7 +36,8 @@ pub(super) fn cap(fields: &mut Fields<'_>) -> Option<Cap> {
         None if subject.is_some() => {}
         None => fields.report_missing("window"),
     }
-    let (counts, reserve) = (fields.text("counts"), fields.number("reserve"));
+    let counts = fields.text("counts");
+    let reserve = fields.number("reserve");
     Some(Cap { id: id?, matches: matches?, subject, limit: limit?, calendar, rolling, counts, reserve })
 }
 
@@ -54,22 +59,30 @@ fn subject(fields: &mut Fields<'_>) -> Option<Text> {
 }
 
 pub(super) fn suppress(fields: &mut Fields<'_>) -> Option<Suppress> {
-    let (on, scope, then) = (fields.text("on"), fields.text("scope"), fields.text("then"));
-    let (count, within, channels) = (fields.int("count"), fields.text("within"), fields.texts("channels"));
+    let on = fields.text("on");
+    let scope = fields.text("scope");
+    let then = fields.text("then");
+    let count = fields.int("count");
+    let within = fields.text("within");
+    let channels = fields.texts("channels");
     let by = fields.text("by");
     Some(Suppress { on: on?, by, count, within, scope: scope?, channels, then: then? })
 }
 
 pub(super) fn quiet_hours(fields: &mut Fields<'_>) -> Option<QuietHours> {
     let matches = fields.expression("match");
-    let (local, days, holidays) = (fields.texts("local"), fields.texts("days"), fields.texts("holidays"));
-    let (on_hit, expire) = (fields.text("on_hit"), fields.text("expire"));
+    let local = fields.texts("local");
+    let days = fields.texts("days");
+    let holidays = fields.texts("holidays");
+    let on_hit = fields.text("on_hit");
+    let expire = fields.text("expire");
     Some(QuietHours { matches: matches?, local, days, holidays, on_hit, expire })
 }
 
 pub(super) fn calendar_entry(fields: &mut Fields<'_>) -> Option<CalendarEntry> {
     let id = fields.id("id", "calendar entry");
-    let (from, to) = (fields.text("from"), fields.text("to"));
+    let from = fields.text("from");
+    let to = fields.text("to");
     let segment = fields.expression("segment");
     let exclusive = fields.flag("exclusive").is_some_and(|flag| flag.value);
     Some(CalendarEntry { id: id?, segment, from: from?, to: to?, exclusive })
@@ -77,7 +90,8 @@ pub(super) fn calendar_entry(fields: &mut Fields<'_>) -> Option<CalendarEntry> {
 
 pub(super) fn life_cycle(node: &Node, diagnostics: &RefCell<DiagnosticSink>) -> Option<LifeCycle> {
     let mut fields = Fields::section(node, "lifecycle", diagnostics)?;
-    let (tag, stages) = (fields.text("tag"), fields.texts("stages"));
+    let tag = fields.text("tag");
+    let stages = fields.texts("stages");
     let moves = fields.nested("moves", "a move", read_move);
     fields.close();
     Some(LifeCycle { tag: tag?, stages, moves })
@@ -90,64 +104,86 @@ fn read_move(fields: &mut Fields<'_>) -> Option<Move> {
         _ => fields.text("from").into_iter().collect(),
     };
     let to = fields.text("to");
-    let (on, when) = (fields.text("on"), fields.expression("when"));
+    let on = fields.text("on");
+    let when = fields.expression("when");
     Some(Move { from, to: to?, on, when })
 }
 
 pub(super) fn pause(fields: &mut Fields<'_>) -> Option<Pause> {
     let id = fields.id("id", "pause");
-    let (when, purposes) = (fields.expression("when"), fields.texts("purposes"));
+    let when = fields.expression("when");
+    let purposes = fields.texts("purposes");
     Some(Pause { id: id?, when: when?, purposes })
 }
 
 pub(super) fn fence(fields: &mut Fields<'_>) -> Option<Fence> {
     let id = fields.id("id", "fence");
-    let (lat, lon) = (fields.number("lat"), fields.number("lon"));
-    let (radius_m, group) = (fields.number("radius_m"), fields.text("group"));
+    let lat = fields.number("lat");
+    let lon = fields.number("lon");
+    let radius_m = fields.number("radius_m");
+    let group = fields.text("group");
     Some(Fence { id: id?, lat: lat?, lon: lon?, radius_m: radius_m?, group })
 }
 
 pub(super) fn holdout(fields: &mut Fields<'_>) -> Option<Holdout> {
-    let (id, share, salt) = (fields.text("id"), fields.number("share"), fields.expression("salt"));
-    let (matches, use_case) = (fields.expression("match"), fields.text("use_case"));
+    let id = fields.text("id");
+    let share = fields.number("share");
+    let salt = fields.expression("salt");
+    let matches = fields.expression("match");
+    let use_case = fields.text("use_case");
     Some(Holdout { id: id?, share: share?, salt: salt?, matches, use_case })
 }
 
 pub(super) fn use_case(fields: &mut Fields<'_>) -> Option<UseCase> {
-    let (id, stage, share) = (fields.text("id"), fields.text("stage"), fields.number("share"));
+    let id = fields.text("id");
+    let stage = fields.text("stage");
+    let share = fields.number("share");
     let tags = fields.texts("tags");
     Some(UseCase { id: id?, stage: stage?, share, tags })
 }
 
 pub(super) fn alias(fields: &mut Fields<'_>) -> Option<Alias> {
-    let (kind, country) = (fields.text("kind"), fields.text("country"));
+    let kind = fields.text("kind");
+    let country = fields.text("country");
     Some(Alias { kind: kind?, country })
 }
 
 pub(super) fn experiment(fields: &mut Fields<'_>) -> Option<Experiment> {
     let id = fields.id("id", "experiment");
     let salt = fields.expression("salt");
-    let (ramp, enabled) = (fields.number("ramp"), fields.flag("enabled"));
+    let ramp = fields.number("ramp");
+    let enabled = fields.flag("enabled");
     let arms = fields.nested("arms", "an arm", |arm| {
-        let (id, share) = (arm.text("id"), arm.number("share"));
-        let (explore, list) = (arm.number("explore"), arm.texts("list"));
+        let id = arm.text("id");
+        let share = arm.number("share");
+        let explore = arm.number("explore");
+        let list = arm.texts("list");
         let levers = arm.nested("levers", "a lever", |lever| {
             let percent = lever.number("lever");
-            let (group, family, offer) = (lever.text("group"), lever.text("family"), lever.text("offer"));
+            let group = lever.text("group");
+            let family = lever.text("family");
+            let offer = lever.text("offer");
             Some(ArmLever { lever: percent?, group, family, offer })
         });
         let content = arm.values("content");
         let variants = arm.nested("variants", "a variant", |variant| {
-            let (language, content) = (variant.text("language"), variant.values("content"));
+            let language = variant.text("language");
+            let content = variant.values("content");
             Some(ArmTranslation { language: language?, content })
         });
         Some(ExperimentArm { id: id?, share: share?, explore, list, levers, content, variants })
     });
-    let (share, hypothesis, kpi) = (fields.number("share"), fields.text("hypothesis"), fields.text("kpi"));
-    let (until, segment) = (fields.text("until"), fields.expression("segment"));
-    let (contacts_max, budget) = (fields.int("contacts_max"), fields.number("budget"));
-    let (stop, measure) = (fields.text("stop"), fields.text("measure"));
-    let (margin, guardrails) = (fields.number("margin"), fields.texts("guardrails"));
+    let share = fields.number("share");
+    let hypothesis = fields.text("hypothesis");
+    let kpi = fields.text("kpi");
+    let until = fields.text("until");
+    let segment = fields.expression("segment");
+    let contacts_max = fields.int("contacts_max");
+    let budget = fields.number("budget");
+    let stop = fields.text("stop");
+    let measure = fields.text("measure");
+    let margin = fields.number("margin");
+    let guardrails = fields.texts("guardrails");
     Some(Experiment {
         id: id?,
         salt: salt?,
@@ -170,8 +206,12 @@ pub(super) fn experiment(fields: &mut Fields<'_>) -> Option<Experiment> {
 
 pub(super) fn outcome(fields: &mut Fields<'_>) -> Option<Outcome> {
     let id = fields.id("id", "outcome");
-    let (on, when, amount) = (fields.text("on"), fields.expression("when"), fields.expression("amount"));
-    let (within, better, score) = (fields.text("within"), fields.text("better"), fields.text("score"));
+    let on = fields.text("on");
+    let when = fields.expression("when");
+    let amount = fields.expression("amount");
+    let within = fields.text("within");
+    let better = fields.text("better");
+    let score = fields.text("score");
     let worth = fields.expression("worth");
     Some(Outcome { id: id?, on: on?, when, amount, within, better, score, worth })
 }
@@ -183,15 +223,18 @@ pub(super) fn segment(fields: &mut Fields<'_>) -> Option<Segment> {
 }
 
 pub(super) fn audience(fields: &mut Fields<'_>) -> Option<super::Audience> {
-    let (id, matches) = (fields.id("id", "audience"), fields.expression("match"));
+    let id = fields.id("id", "audience");
+    let matches = fields.expression("match");
     let list = fields.flag("list").is_some_and(|flag| flag.value);
-    let (title, archived) = (fields.text("title"), fields.flag("archived"));
+    let title = fields.text("title");
+    let archived = fields.flag("archived");
     Some(super::Audience { id: id?, matches, list, title, archived })
 }
 
 pub(super) fn explore(node: &Node, diagnostics: &RefCell<DiagnosticSink>) -> Option<Explore> {
     let mut fields = Fields::section(node, "explore", diagnostics)?;
-    let (start, steady) = (fields.number("start"), fields.number("steady"));
+    let start = fields.number("start");
+    let steady = fields.number("steady");
     let ramp = fields.text("ramp");
     fields.close();
     Some(Explore { start: start?, steady: steady?, ramp: ramp? })

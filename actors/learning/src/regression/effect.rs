@@ -117,13 +117,15 @@ impl Prior {
 
     /// The pool's mean is left free throughout, so an effect explains only differences among its rows.
     fn slab(&self, feature: &Feature, Histogram { gradient, curvature }: &Histogram) -> Slab {
-        let (zeros, bins): (ByBin, _) = (smallvec![0.0; gradient.len()], 0..gradient.len());
+        let zeros: ByBin = smallvec![0.0; gradient.len()];
+        let bins = 0..gradient.len();
         let mut slab =
             Slab { log_scale: f64::MIN, counts: Prior::default(), sum: zeros.clone(), squares: zeros };
         let is_possible = [!feature.trend.is_empty(), true, feature.used_bins() > 2];
         let shapes: [f64; 3] =
             normalised(std::array::from_fn(|ix| self.shapes[ix] * f64::from(is_possible[ix])));
-        let (total_gradient, total_curvature) = (gradient.iter().sum::<f64>(), curvature.iter().sum::<f64>());
+        let total_gradient = gradient.iter().sum::<f64>();
+        let total_curvature = curvature.iter().sum::<f64>();
         let dot = |a: &[f64], b: &[f64]| a.iter().zip(b).map(|(a, b)| a * b).sum::<f64>();
         let centre = |values: &mut ByBin| {
             let mean = dot(values, curvature) / total_curvature;
@@ -135,7 +137,8 @@ impl Prior {
             let information: f64 = direction.iter().zip(curvature).map(|(x, weight)| x * x * weight).sum();
             for (ix, scale) in SCALES.into_iter().enumerate() {
                 let variance = 1.0 / (information + 1.0 / (scale * scale));
-                let (mean, prior) = (score * variance, prior * self.scales[ix] * variance.sqrt() / scale);
+                let mean = score * variance;
+                let prior = prior * self.scales[ix] * variance.sqrt() / scale;
                 let moments = direction.iter().map(|x| (mean * x, variance * x * x));
                 slab.add((shape, ix), prior, score * mean / 2.0, moments);
             }
@@ -152,7 +155,8 @@ impl Prior {
             let prior_variance = scale * scale;
             let shrinkage: ByBin =
                 curvature.iter().map(|bin_curvature| 1.0 / (1.0 + prior_variance * bin_curvature)).collect();
-            let (score, information) = (dot(gradient, &shrinkage), dot(curvature, &shrinkage));
+            let score = dot(gradient, &shrinkage);
+            let information = dot(curvature, &shrinkage);
             let bin_mean = |bin: usize| {
                 prior_variance * shrinkage[bin] * (gradient[bin] - curvature[bin] * score / information)
             };

@@ -218,7 +218,8 @@ impl Feature {
         self.splits = used.skip(repeated).map(|bin| (bin, end(bin))).collect();
         self.trend.clear();
         if self.is_number() && self.tests.len() > 1 {
-            let (non_missing, mut below) = (self.counts[FIRST_BIN..].iter().sum::<f64>(), 0.0);
+            let non_missing = self.counts[FIRST_BIN..].iter().sum::<f64>();
+            let mut below = 0.0;
             self.trend.push(0.0);
             for count in &self.counts[FIRST_BIN..] {
                 self.trend.push(logit((below + count / 2.0 + 0.5) / (non_missing + 1.0)) / 1.6);

@@ -143,7 +143,8 @@ impl<'a> Solver<'a> {
 
     /// The curvature of the likelihood, and the variance of its gradient.
     fn noise(&self) -> [f64; 2] {
-        let (mut expected, mut observed) = (0.0, 0.0);
+        let mut expected = 0.0;
+        let mut observed = 0.0;
         for point in &self.points {
             let squared = self.loss.residual(point.target, point.prediction).0.powi(2) + 1e-3;
             expected += point.weight * if self.loss == Loss::Logistic { squared } else { 1.0 };
@@ -239,7 +240,8 @@ impl<'a> Solver<'a> {
         };
         // Merging the bins of a trend loses about the inverse of their number.
         let loss = |term: &Term| {
-            let (size, has_trend) = (term.feature.bin_count() as f64, !term.feature.trend.is_empty());
+            let size = term.feature.bin_count() as f64;
+            let has_trend = !term.feature.trend.is_empty();
             term.explained / size * if has_trend { 2.0 / size } else { 1.0 }
         };
         while terms.iter().map(|term| size(term).saturating_sub(1)).sum::<usize>() > self.features_max {
@@ -260,8 +262,8 @@ impl<'a> Solver<'a> {
         let histogram = |(ix, pool): (usize, &Pool<'_>)| {
             let mut sums = [(0.0, 1e-9); BINS_MAX];
             for row in &pool.rows {
-                let (point, sum) =
-                    (&self.points[*row as usize], &mut sums[usize::from(term.feature.bins[*row as usize])]);
+                let point = &self.points[*row as usize];
+                let sum = &mut sums[usize::from(term.feature.bins[*row as usize])];
                 *sum = (sum.0 + point.gradient, sum.1 + point.curvature);
             }
             term.add_cells(&pool.cells, &self.cells, &mut sums);
@@ -390,7 +392,8 @@ impl<'a> Solver<'a> {
 
     /// Fits the shift of all predictions and the slope of the effects by alternating Newton steps.
     fn calibrate(&self, held_out: &[(f64, f64)]) -> (f64, f64) {
-        let (mut shift, mut slope) = (0.0, 1.0);
+        let mut shift = 0.0;
+        let mut slope = 1.0;
         for iteration in 0..4 * SWEEPS {
             let is_slope = iteration % 2 == 0;
             let (mut gradient, mut curvature) =

@@ -146,7 +146,8 @@ fn a_number_is_predicted_on_any_scale_and_a_constant_too() {
 
 #[test]
 fn offers_with_one_example_each_learn_from_their_family() {
-    let (world, families) = (World::new(20_000, 2, 20_000), ["a", "b"].map(Name::from));
+    let world = World::new(20_000, 2, 20_000);
+    let families = ["a", "b"].map(Name::from);
     let truth = |n: usize| if (uniform(n, 1) < 0.5) == n.is_multiple_of(2) { 0.5 } else { 0.1 };
     let mut rows = world.responses(truth);
     rows.iter_mut().enumerate().for_each(|(n, row)| row.pools[1] = Some(&families[n % 2]));
@@ -192,7 +193,8 @@ fn accumulate(sums: &mut OnlineRegression, rows: &[Row<'_>], batch: usize, day: 
 fn sums_detect_effects_across_batches_in_constant_space() {
     let truth = |n: usize| probability(0.7 * uniform(n, [2, 5][n % 2]) - 1.5);
     let world = World::new(24_000, 8, 2);
-    let (rows, mut sums) = (world.responses(truth), OnlineRegression::default());
+    let rows = world.responses(truth);
+    let mut sums = OnlineRegression::default();
     let [early, late] = [&rows[..600], &rows[600..]].map(|part| {
         accumulate(&mut sums, part, 600, 0);
         (error(&sums.model(), &rows, 20_000, truth), msgpack::to_vec(&sums).len())
@@ -215,7 +217,8 @@ fn copies_of_a_tag_share_its_accumulated_effect() {
     for (n, tags) in world.tags.iter_mut().enumerate() {
         tags.iter_mut().for_each(|tag| tag.1 = TagValue::Number(uniform(n, 0)));
     }
-    let (rows, mut sums) = (world.responses(truth), OnlineRegression::default());
+    let rows = world.responses(truth);
+    let mut sums = OnlineRegression::default();
     accumulate(&mut sums, &rows, 600, 0);
     let error = error(&sums.model(), &rows, 10_000, truth);
     assert!(error < 0.015, "{error}");
@@ -228,7 +231,8 @@ fn sums_follow_drift_in_preferences_level_and_scale() {
         let truth = |n: usize| if n < 5_000 { before(n) } else { after(n) };
         let mut world = World::new(8_000, 2, 1);
         (5_000..8_000).for_each(|n| world.tags[n][1].1 = TagValue::Number(scale * uniform(n, 1)));
-        let (rows, mut sums) = (world.responses(truth), OnlineRegression::default());
+        let rows = world.responses(truth);
+        let mut sums = OnlineRegression::default();
         accumulate(&mut sums, &rows[..5_000], 2_500, 0);
         accumulate(&mut sums, &rows[5_000..], 1_000, day);
         let error = error(&sums.model(), &rows, 5_000, truth);
@@ -253,8 +257,8 @@ fn sums_halve_in_thirty_days_and_keep_no_text_of_few_customers() {
         };
         tags[0].1 = TagValue::Text(text.into());
     }
-    let (mut rows, mut sums) =
-        (world.responses(|n| if n % 100 < 19 { 0.9 } else { 0.1 }), OnlineRegression::default());
+    let mut rows = world.responses(|n| if n % 100 < 19 { 0.9 } else { 0.1 });
+    let mut sums = OnlineRegression::default();
     rows.iter_mut().for_each(|row| row.customer %= 100);
     accumulate(&mut sums, &rows[..500], 500, 0);
     accumulate(&mut sums, &rows[500..], 500, 30);
@@ -265,9 +269,11 @@ fn sums_halve_in_thirty_days_and_keep_no_text_of_few_customers() {
 
 #[test]
 fn offers_beyond_the_limit_of_the_sums_learn_from_their_family() {
-    let (world, families) = (World::new(22_000, 1, 22_000), ["a", "b"].map(Name::from));
+    let world = World::new(22_000, 1, 22_000);
+    let families = ["a", "b"].map(Name::from);
     let truth = |n: usize| if (uniform(n, 0) < 0.5) == n.is_multiple_of(2) { 0.5 } else { 0.1 };
-    let (mut rows, mut sums) = (world.responses(truth), OnlineRegression::default());
+    let mut rows = world.responses(truth);
+    let mut sums = OnlineRegression::default();
     rows.iter_mut().enumerate().for_each(|(n, row)| row.pools[1] = Some(&families[n % 2]));
     rows.chunks(21_000).for_each(|batch| sums.add(batch, Timestamp::MIN, Loss::Logistic, FEATURES_MAX));
     let error = error(&sums.model(), &rows, 21_000, truth);

@@ -40,7 +40,8 @@ struct EffectMoments {
 impl EffectCheck {
     /// Evaluates a matured trial.
     pub fn record(&mut self, trial: &TrialExample, prediction: Prediction) {
-        let (effect, treated) = (prediction.effect.unwrap_or(0.0), f64::from(u8::from(trial.is_treated)));
+        let effect = prediction.effect.unwrap_or(0.0);
+        let treated = f64::from(u8::from(trial.is_treated));
         let overlap = trial.probability * (1.0 - trial.probability);
         let residual = trial.worth - prediction.baseline - treated * effect;
         let value = trial.weight * (effect + residual * (treated - trial.probability) / overlap - trial.cost);
@@ -167,9 +168,11 @@ mod tests {
 
     #[test]
     fn daily_checks_rarely_give_a_false_positive() {
-        let (mut seed, mut false_positives) = (1, [0, 0]);
+        let mut seed = 1;
+        let mut false_positives = [0, 0];
         for _ in 0..100 {
-            let (mut check, mut has_passed) = (EffectCheck::default(), [false; 2]);
+            let mut check = EffectCheck::default();
+            let mut has_passed = [false; 2];
             for _ in 0..120 {
                 simulate_day(&mut check, &mut seed, 0.0, -1.0);
                 has_passed = [has_passed[0] || check.passes(false), has_passed[1] || check.passes(true)];
@@ -187,7 +190,8 @@ mod tests {
         for (effect, z_score, expected) in
             [(0.0, 3.0, [false, true]), (0.0, 6.0, [true; 2]), (9.0, 6.0, [false; 2])]
         {
-            let (mut check, mut seed) = (EffectCheck::default(), 3);
+            let mut check = EffectCheck::default();
+            let mut seed = 3;
             (0..60).for_each(|_| simulate_day(&mut check, &mut seed, effect, 1.0 - effect));
             let qini = Estimate { mean: z_score, error: 1.0 };
             assert_eq!(
@@ -200,7 +204,9 @@ mod tests {
 
     #[test]
     fn a_model_is_demoted_when_evidence_decays_or_it_causes_a_loss() {
-        let (mut check, mut seed, mut passes) = (EffectCheck::default(), 2, false);
+        let mut check = EffectCheck::default();
+        let mut seed = 2;
+        let mut passes = false;
         let phases =
             [(90, -8.0, -8.0, true), (300, 0.0, -8.0, false), (120, 9.0, 9.0, true), (60, 9.0, -1.0, false)];
         for (days, effect, predicted, expected) in phases {

@@ -151,7 +151,8 @@ impl Table {
 impl Column {
     /// Values with the same key have the same condition.
     fn categorical<K: Ord>(values: impl Iterator<Item = Option<(K, Condition)>>) -> Column {
-        let (mut code_by_key, mut conditions) = (BTreeMap::new(), Vec::new());
+        let mut code_by_key = BTreeMap::new();
+        let mut conditions = Vec::new();
         let mut code = |(key, condition)| {
             *code_by_key.entry(key).or_insert_with(|| {
                 conditions.push(condition);
@@ -252,10 +253,14 @@ impl Problem<'_> {
     /// target.
     fn solve(&self, rounds: usize) -> Fit {
         let size = self.terms.len() + 1;
-        let (mut gram, mut moments, mut active) = (vec![0.0; size * size], vec![0.0; size], Vec::new());
-        let (mut total, mut squares) = (ResidualSums::default(), 0.0);
+        let mut gram = vec![0.0; size * size];
+        let mut moments = vec![0.0; size];
+        let mut active = Vec::new();
+        let mut total = ResidualSums::default();
+        let mut squares = 0.0;
         for row in self.rows {
-            let (weight, target) = (self.weights[*row], self.target[*row]);
+            let weight = self.weights[*row];
+            let target = self.target[*row];
             active.clear();
             active.extend(
                 (0..size - 1)
@@ -280,7 +285,8 @@ impl Problem<'_> {
         }
         // The variance of a weighted sum of residuals, per unit of weight.
         let noise = variance * total.ww / total.w;
-        let (mut priors, mut weights) = (vec![variance; size], Vec::new());
+        let mut priors = vec![variance; size];
+        let mut weights = Vec::new();
         for _ in 0..=rounds {
             let mut inverse = gram.clone();
             (0..size).for_each(|term| inverse[term * (size + 1)] += noise / priors[term]);
@@ -310,7 +316,8 @@ impl Problem<'_> {
             row_sums[*row] =
                 ResidualSums::from_row(self.weights[*row], self.target[*row] - fit.predict(self.table, *row));
         }
-        let (mut best, mut tried) = ((0.0, None), 0.0_f64);
+        let mut best = (0.0, None);
+        let mut tried = 0.0_f64;
         for (parent, members) in
             self.members.iter().enumerate().filter(|(term, _)| self.terms[*term].len() < CONDITIONS_MAX)
         {

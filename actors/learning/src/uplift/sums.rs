@@ -47,7 +47,8 @@ impl OnlineUplift {
     /// Adds a batch of trials.
     pub fn add(&mut self, mut trials: Vec<TrialExample>) {
         let Some(at) = trials.iter().map(|trial| trial.at).max() else { return };
-        let (decay, is_first) = (self.effect.decay_until(at), self.effect.rows == 0);
+        let decay = self.effect.decay_until(at);
+        let is_first = self.effect.rows == 0;
         for trial in &mut trials {
             self.counts[usize::from(trial.is_treated)] += 1;
             self.counts[2] += u64::from(trial.has_outcome);
@@ -68,7 +69,8 @@ impl OnlineUplift {
         };
         self.check.decay(decay);
         trials.iter().zip(&predictions).for_each(|(trial, prediction)| self.check.record(trial, *prediction));
-        let (batch, [weight, sum, variance]) = (qini(&trials, &predictions, &weights), self.qini);
+        let batch = qini(&trials, &predictions, &weights);
+        let [weight, sum, variance] = self.qini;
         self.qini = [
             decay * weight + total,
             decay * sum + total * batch.mean,
@@ -88,8 +90,8 @@ impl OnlineUplift {
         let mut rows: Vec<Row<'_>> = trials.iter().map(row).collect();
         self.worth.add(&rows, at, Loss::Squared, RULES_MAX - 1);
         for ((row, trial), prediction) in rows.iter_mut().zip(&trials).zip(&predictions) {
-            let (treatment, effect) =
-                (f64::from(trial.is_treated) - trial.probability, prediction.effect.unwrap_or(0.0));
+            let treatment = f64::from(trial.is_treated) - trial.probability;
+            let effect = prediction.effect.unwrap_or(0.0);
             row.target = (trial.worth - prediction.baseline - trial.probability * effect) / treatment;
             row.weight *= treatment * treatment;
             row.offset = if is_first { 0.0 } else { effect };
@@ -103,7 +105,8 @@ impl OnlineUplift {
 
     /// The model of all trials so far.
     pub fn model(&self, previous: Option<&EffectModel>, now: Timestamp) -> EffectModel {
-        let (mut fit, [untreated, treated, with_outcome]) = (self.effect.model(), self.counts);
+        let mut fit = self.effect.model();
+        let [untreated, treated, with_outcome] = self.counts;
         fit.shared.intercept -= self.slope() * self.expected_mean;
         let rules = Rules::from_regression(&fit, &self.conjunctions, self.slope());
         let weight = self.qini[0].max(f64::MIN_POSITIVE);
@@ -148,23 +151,22 @@ impl OnlineUplift {
             let sums = means.entry(&trial.pools[2]).or_default();
             *sums = (sums.0 + row.weight * trial.expected, sums.1 + row.weight);
         }
-        let (slope, [gradient, curvature, variance]) = (self.slope(), self.slope);
+        let slope = self.slope();
+        let [gradient, curvature, variance] = self.slope;
         self.slope = [decay * gradient, decay * curvature, decay * decay * variance];
         for (row, trial) in rows.iter().zip(trials) {
             let (sum, weight) = means[&trial.pools[2]];
             let centred = trial.expected - sum / weight;
-            let (gradient, curvature) =
-                (row.weight * centred * (row.target - row.offset), row.weight * centred * centred);
+            let gradient = row.weight * centred * (row.target - row.offset);
+            let curvature = row.weight * centred * centred;
             let addends = [gradient + curvature * slope, curvature, gradient * gradient];
             self.slope.iter_mut().zip(addends).for_each(|(sum, addend)| *sum += addend);
         }
     }
 
     fn predict(&self, trials: &[TrialExample]) -> Vec<Prediction> {
-        let (worth, model) = (
-            Rules::from_regression(&self.worth.model(), &self.conjunctions, 0.0),
-            self.model(None, Timestamp::MIN),
-        );
+        let worth = Rules::from_regression(&self.worth.model(), &self.conjunctions, 0.0);
+        let model = self.model(None, Timestamp::MIN);
         let predict = |trial: &TrialExample| {
             let effect =
                 if trial.tags.is_empty() { &model.without_tags } else { &model.rules }.predict_trial(trial);

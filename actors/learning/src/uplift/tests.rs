@@ -43,7 +43,8 @@ fn trials(
 
 /// The effect of a new offer of a family on a customer whose first two tags have these values.
 fn effect(rules: &Rules, tags: [f64; 2], family: &str) -> f64 {
-    let (tags, other) = (tags.map(TagValue::Number), TagValue::Number(0.5));
+    let tags = tags.map(TagValue::Number);
+    let other = TagValue::Number(0.5);
     let matching = rules.matching("sms", &|tag| Some(tags.get(tag.0 as usize).unwrap_or(&other)));
     rules.effect(matching, [&"all".into(), &family.into(), &"new".into()], 1.0)
 }
@@ -176,7 +177,8 @@ fn accumulated_trials_without_an_effect_seldom_give_the_lead() {
 
 #[test]
 fn accumulated_trials_without_outcomes_give_no_model() {
-    let (mut sums, all) = (OnlineUplift::default(), trials("none", 600, 1, |_, _| [0.5, 0.0, 0.0]));
+    let mut sums = OnlineUplift::default();
+    let all = trials("none", 600, 1, |_, _| [0.5, 0.0, 0.0]);
     sums.add(all.into_iter().map(|trial| TrialExample { worth: 0.0, has_outcome: false, ..trial }).collect());
     let model = sums.model(None, NOW);
     assert!(model.is_valid() && model.fault() == Some(TierFault::Missing), "{model:?}");

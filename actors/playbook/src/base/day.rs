@@ -75,7 +75,8 @@ impl Period {
 /// `2026-03`, `2026-Q1` or `2026`.
 impl fmt::Display for Period {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let (year, month) = (self.first.year(), self.first.month());
+        let year = self.first.year();
+        let month = self.first.month();
         match self.months {
             1 => write!(f, "{year:04}-{month:02}"),
             3 => write!(f, "{year:04}-Q{}", month / 3 + 1),

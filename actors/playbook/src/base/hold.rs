@@ -274,7 +274,8 @@ mod tests {
 
     fn hold(scope: HoldScope, subject: &str) -> Hold {
         let at = Timestamp::from_ms(0);
-        let (reason, by) = ("wrong price".into(), "ops".into());
+        let reason = "wrong price".into();
+        let by = "ops".into();
         Hold {
             scope,
             subject: subject.into(),

@@ -52,7 +52,8 @@ fn char_mask(word: &str) -> u64 {
 /// Edit distance with transpositions. Returns at least `limit + 1` if it exceeds `limit`.
 fn distance(from: &str, to: &str, limit: usize) -> usize {
     let lowercase = |word: &str| -> Vec<char> { word.chars().map(|ch| ch.to_ascii_lowercase()).collect() };
-    let (from, to) = (lowercase(from), lowercase(to));
+    let from = lowercase(from);
+    let to = lowercase(to);
     if from.len() > 64 || to.len() > 64 {
         return limit + 1;
     }

@@ -92,7 +92,9 @@ struct Scanner<'a> {
 impl<'a> Scanner<'a> {
     fn scan(mut self) -> Result<(), ScanError> {
         // `column`: where the line's last key or list item begins. A block scalar is indented further.
-        let (mut line_start, mut column, mut is_value) = (0, 0, false);
+        let mut line_start = 0;
+        let mut column = 0;
+        let mut is_value = false;
         while let Some(first) = self.rest().chars().next() {
             let rest = self.rest();
             let stands_alone =
@@ -162,8 +164,10 @@ impl<'a> Scanner<'a> {
 
     /// A scalar that was closed by a typographic quote runs on to the next opening quote, or to the end.
     fn scan_quoted(&mut self, quote: char) -> Result<(), ScanError> {
-        let (start, body) = (self.offset, &self.rest()[1..]);
-        let (mut chars, mut end) = (body.char_indices().peekable(), None);
+        let start = self.offset;
+        let body = &self.rest()[1..];
+        let mut chars = body.char_indices().peekable();
+        let mut end = None;
         while let Some((at, ch)) = chars.next() {
             if ch == '\\' && quote == '"' {
                 chars.next();
@@ -200,7 +204,8 @@ impl<'a> Scanner<'a> {
     }
 
     fn scan_plain(&mut self, is_value: bool) -> Result<(), ScanError> {
-        let (start, rest) = (self.offset, self.rest().as_bytes());
+        let start = self.offset;
+        let rest = self.rest().as_bytes();
         let ends_here = |at: &usize| match rest[*at] {
             b'\n' | b'\r' => true,
             b':' => rest.get(at + 1).is_none_or(u8::is_ascii_whitespace),
@@ -218,7 +223,8 @@ impl<'a> Scanner<'a> {
 
 /// Checks an unquoted scalar, returning a message and a fix. `is_value` is whether it follows a key's colon.
 fn check_plain_scalar(scalar: &str, is_value: bool) -> Option<(String, &'static str)> {
-    let (first, last) = (scalar.chars().next()?, scalar.chars().next_back()?);
+    let first = scalar.chars().next()?;
+    let last = scalar.chars().next_back()?;
     let after_first = &scalar[first.len_utf8()..];
     let is_spaced = after_first.starts_with(char::is_whitespace);
     if scalar.starts_with("```") {

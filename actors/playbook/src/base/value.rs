@@ -61,7 +61,8 @@ impl Value {
     /// Follows a dotted path through maps: `place.lat`.
     #[inline]
     pub fn at(&self, path: &str) -> Option<&Value> {
-        let (mut value, mut rest) = (self, path);
+        let mut value = self;
+        let mut rest = path;
         loop {
             let Value::Map(fields) = value else { return None };
             // Paths are short, so a byte loop is faster than `str::find`.

@@ -69,7 +69,8 @@ fn parse_offset_zone(text: &str) -> Option<TimeZone> {
         None => (digits, "0"),
     };
     let number = |text: &str| text.parse::<u8>().ok().map(i32::from);
-    let (hours, minutes) = (number(hours)?, number(minutes).filter(|minutes| *minutes < 60)?);
+    let hours = number(hours)?;
+    let minutes = number(minutes).filter(|minutes| *minutes < 60)?;
     // Kiribati is fourteen hours ahead.
     let seconds = (hours <= 14).then_some(sign * (hours * 3_600 + minutes * 60))?;
     Offset::from_seconds(seconds).ok().map(TimeZone::fixed)

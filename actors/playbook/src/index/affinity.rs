@@ -250,7 +250,8 @@ impl AffinityIndex {
 
 /// Deduplicates features by transform. Returns each feature's index among the representatives, and the representatives.
 fn distinct(features: &[Feature]) -> (Box<[u32]>, Box<[Feature]>) {
-    let (mut indices, mut distinct) = (HashMap::new(), Vec::new());
+    let mut indices = HashMap::new();
+    let mut distinct = Vec::new();
     let index_of = |feature: &Feature| {
         *indices.entry(format!("{:?}", feature.transform)).or_insert_with(|| {
             distinct.push(feature.clone());
@@ -305,7 +306,8 @@ fn slack(
     let offer_slack = |offer: u32| {
         // An upper bound on the magnitude of any prior's log-odds, learned or not.
         let mut magnitude = logit(PROBABILITY_MIN).abs();
-        let (mut by_rows, mut by_postings) = (0.0, 0.0);
+        let mut by_rows = 0.0;
+        let mut by_postings = 0.0;
         let range = rows.range(offer);
         for (position, (feature, weight)) in range.clone().zip(&terms[range.clone()]) {
             let strength = features[*feature as usize].strength_max();
@@ -328,7 +330,8 @@ mod tests {
 
     /// Uses few distinct tags and numbers, so that offers share features or have nearly equal ones.
     fn affinity() -> impl Strategy<Value = Affinity> {
-        let (tag, weight) = (0..4u32, prop_oneof![Just(0.25), Just(-1.5), -3.0..3.0f64]);
+        let tag = 0..4u32;
+        let weight = prop_oneof![Just(0.25), Just(-1.5), -3.0..3.0f64];
         let number = prop_oneof![Just(0.5), Just(2.0), Just(-0.0), Just(0.0)];
         let value = prop_oneof![
             (0..2i64).prop_map(TagValue::Int),

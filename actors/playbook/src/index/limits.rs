@@ -63,7 +63,8 @@ impl LimitSide {
 impl RangeIndex {
     /// Builds the index from upper bounds and negated lower bounds.
     pub fn new(upper: Vec<(f64, u32)>, lower: Vec<(f64, u32)>, offers: usize) -> RangeIndex {
-        let (upper, lower) = (LimitSide::new(upper), LimitSide::new(lower));
+        let upper = LimitSide::new(upper);
+        let lower = LimitSide::new(lower);
         // Adding an interval's set costs about as much as inserting this many offers. With this step, the sets take about 20 bytes per
         // limit.
         let step = (offers.div_ceil(64) * 2 / 5).max(64);
@@ -77,8 +78,8 @@ impl RangeIndex {
             let ends = edges.iter().copied().chain([f64::INFINITY]);
             let starts = [f64::NEG_INFINITY].into_iter().chain(edges.iter().copied());
             for (from, to) in starts.zip(ends) {
-                let (upper_count, lower_count) =
-                    (upper.exceeded(from), lower.limits.partition_point(|limit| *limit <= -to));
+                let upper_count = upper.exceeded(from);
+                let lower_count = lower.limits.partition_point(|limit| *limit <= -to);
                 let mut fail = Bits::empty(offers);
                 upper.insert(upper_count, &mut fail);
                 lower.insert(lower_count, &mut fail);
@@ -95,7 +96,8 @@ impl RangeIndex {
 
     /// Adds the offers whose limit the number violates. NaN violates none.
     pub fn add_failing(&self, number: f64, fail: &mut Bits) {
-        let (mut upper, mut lower) = (0, 0);
+        let mut upper = 0;
+        let mut lower = 0;
         let interval_ix = self.edges.partition_point(|edge| *edge <= number);
         if let Some(interval) = self.intervals.get(interval_ix).filter(|_| !number.is_nan()) {
             fail.union_with(&interval.fail);

@@ -113,7 +113,8 @@ fn is_auto_reply(text: &str) -> bool {
 
 /// Whether a sentence has a stop phrase, and otherwise only courtesy words, filler and numbers.
 fn is_stop_sentence(words: &[String], is_stop_phrase: &impl Fn(&str) -> bool) -> bool {
-    let (mut at, mut has_stop) = (0, false);
+    let mut at = 0;
+    let mut has_stop = false;
     while at < words.len() {
         let longest = PHRASE_WORDS_MAX.min(words.len() - at);
         let phrase = (1..=longest).rev().find(|length| is_stop_phrase(&words[at..at + length].join(" ")));

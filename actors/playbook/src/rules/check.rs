@@ -219,8 +219,10 @@ impl Checker<'_> {
     }
 
     fn comparison(&mut self, comparison: Comparison, left: &RuleTree, right: &RuleTree) -> Option<Expr> {
-        let (left_inferred, right_inferred) = (self.infer(left), self.infer(right));
-        let ((left_expr, left_type), (right_expr, right_type)) = (left_inferred?, right_inferred?);
+        let left_inferred = self.infer(left);
+        let right_inferred = self.infer(right);
+        let (left_expr, left_type) = left_inferred?;
+        let (right_expr, right_type) = right_inferred?;
         match (left_type, right_type) {
             (ExprType::Enum(tag), _) => return self.enum_comparison(tag, comparison, left, right),
             (_, ExprType::Enum(tag)) => return self.enum_comparison(tag, comparison, right, left),
@@ -350,9 +352,10 @@ impl Checker<'_> {
     }
 
     fn arithmetic(&mut self, operation: Operation, left: &RuleTree, right: &RuleTree) -> Option<Expr> {
-        let (left, right_expr) =
-            (self.check_as(left, ExprType::Number), self.check_as(right, ExprType::Number));
-        let (left, right_expr) = (left?, right_expr?);
+        let left = self.check_as(left, ExprType::Number);
+        let right_expr = self.check_as(right, ExprType::Number);
+        let left = left?;
+        let right_expr = right_expr?;
         let is_zero = || matches!(constant(&right_expr), Some(Some(number)) if number == 0.0);
         if operation == Operation::Divide && is_zero() {
             return self.fail("a division by zero".into(), "divide by something else");

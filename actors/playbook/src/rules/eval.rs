@@ -171,7 +171,8 @@ fn apply_arithmetic<'a>(operation: Operation, left: Scalar<'_>, right: Scalar<'_
             return Some(Scalar::Int(exact));
         }
     }
-    let (left, right) = (left.as_number()?, right.as_number()?);
+    let left = left.as_number()?;
+    let right = right.as_number()?;
     let result = match operation {
         Operation::Add => left + right,
         Operation::Subtract => left - right,

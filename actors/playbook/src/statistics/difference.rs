@@ -122,12 +122,14 @@ impl ObservedDifference {
         let [mean, baseline] = self.means;
         let lift = mean - baseline;
         let widening = options.design_effect.sqrt();
-        let (error, customers) = (self.standard_error * widening, self.customers / options.design_effect);
+        let error = self.standard_error * widening;
+        let customers = self.customers / options.design_effect;
         let widened = |end: f64| end + (end - lift) * (widening - 1.0);
         let interval = Interval { low: widened(self.interval.low), high: widened(self.interval.high) };
         let detectable_effect_at =
             |growth: f64| (half_width(customers * growth, ALPHA) + Z_80) * error / growth.sqrt();
-        let (bound, detectable_effect) = (half_width(customers, ALPHA) * error, detectable_effect_at(1.0));
+        let bound = half_width(customers, ALPHA) * error;
+        let detectable_effect = detectable_effect_at(1.0);
         let tolerated = options.margin.unwrap_or(DEFAULT_EQUIVALENCE_MARGIN) * baseline.abs();
         let is_same = match options.margin {
             // The whole confidence sequence lies within the margin.

@@ -30,7 +30,8 @@ pub fn check(group: GroupSize, other: GroupSize) -> Option<SizeCheck> {
         let is_known = size.customers > 0 && size.inverse_probability_sum > 0.0;
         is_known.then(|| size.customers as f64 / size.inverse_probability_sum)
     };
-    let (group_probability, other_probability) = (probability(group)?, probability(other)?);
+    let group_probability = probability(group)?;
+    let other_probability = probability(other)?;
     let total = (group.customers + other.customers) as f64;
     let share = group_probability / (group_probability + other_probability);
     let expected = total * share;

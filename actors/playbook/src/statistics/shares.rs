@@ -24,7 +24,9 @@ impl Share {
         if self.total == 0 {
             return Interval { low: 0.0, high: 1.0 };
         }
-        let (n, p, z2) = (self.total as f64, self.rate(), Z_95 * Z_95);
+        let n = self.total as f64;
+        let p = self.rate();
+        let z2 = Z_95 * Z_95;
         let center = (p + z2 / (2.0 * n)) / (1.0 + z2 / n);
         let half_width = Z_95 * (p * (1.0 - p) / n + z2 / (4.0 * n * n)).sqrt() / (1.0 + z2 / n);
         let low = if self.count == 0 { 0.0 } else { (center - half_width).max(0.0) };
@@ -35,8 +37,10 @@ impl Share {
 
 /// Newcombe's interval of the difference between a group's share and another's.
 pub fn difference_interval(group: Share, other: Share) -> Interval {
-    let (group_interval, other_interval) = (group.interval(), other.interval());
-    let (p, q) = (group.rate(), other.rate());
+    let group_interval = group.interval();
+    let other_interval = other.interval();
+    let p = group.rate();
+    let q = other.rate();
     let lift = p - q;
     Interval {
         low: lift - ((p - group_interval.low).powi(2) + (other_interval.high - q).powi(2)).sqrt(),
@@ -56,7 +60,8 @@ mod tests {
     /// The example of Newcombe's paper: 56 of 70 against 48 of 80.
     #[test]
     fn intervals_match_published_values() {
-        let (group, other) = (Share { count: 56, total: 70 }, Share { count: 48, total: 80 });
+        let group = Share { count: 56, total: 70 };
+        let other = Share { count: 48, total: 80 };
         check(difference_interval(group, other), 0.0524, 0.3339);
         check(Share { count: 0, total: 10 }.interval(), 0.0, 0.2775);
         check(Share { count: 10, total: 10 }.interval(), 0.7225, 1.0);

@@ -41,10 +41,13 @@ struct Tally {
 
 /// Two groups that grow from look to look; a verdict stands once it is said.
 fn compare(lift: f64, customers: u64, seed: u64) -> Tally {
-    let (mut tally, mut draws) = (Tally::default(), TestRng(seed));
+    let mut tally = Tally::default();
+    let mut draws = TestRng(seed);
     for _ in 0..RUNS {
-        let (mut group, mut control) = (Share::default(), Share::default());
-        let (mut first_verdict, mut last) = (None, None);
+        let mut group = Share::default();
+        let mut control = Share::default();
+        let mut first_verdict = None;
+        let mut last = None;
         for _ in 0..LOOKS {
             group.total += customers;
             control.total += customers;
@@ -108,7 +111,8 @@ fn the_minimum_detectable_effect_has_the_stated_power() {
 /// Few spend much: the hardest case for means.
 #[test]
 fn false_positives_stay_rare_for_skewed_amounts() {
-    let (mut wrong, mut draws) = (0, TestRng(9));
+    let mut wrong = 0;
+    let mut draws = TestRng(9);
     for _ in 0..RUNS {
         let mut groups = [AmountStats::default(); 2];
         let mut was_significant = false;

@@ -22,7 +22,8 @@ pub async fn erase<E: EntryRouter>(
     customer: &CustomerId,
 ) -> IdentityChange<CallResponse, E::Error> {
     let mut response = call(router, customer, Arc::new(Command::Erase)).await?;
-    let (mut cleared_link_numbers, mut removed) = (Vec::new(), [0; 4]);
+    let mut cleared_link_numbers = Vec::new();
+    let mut removed = [0; 4];
     let mut caller_alias = None;
     for round in 0.. {
         let links = match &mut response.reply {

@@ -43,8 +43,8 @@ impl Region {
         let count = batch.len();
         let Some(deadline) = batch.iter().map(|(call, _)| call.deadline).max() else { return Vec::new() };
         let deadline = deadline + Duration::from_millis(DEADLINE_GRACE_MS);
-        let ((sender, receiver), (done_sender, done_receiver)) =
-            (mpsc::sync_channel(count), oneshot::channel());
+        let (sender, receiver) = mpsc::sync_channel(count);
+        let (done_sender, done_receiver) = oneshot::channel();
         let replies = Arc::new(BatchReplies { results: sender, _done_sender: done_sender });
         let mut results: BatchResults = (0..count).map(|_| None).collect();
         let mut in_flight = Vec::with_capacity(count);

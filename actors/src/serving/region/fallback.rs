@@ -78,7 +78,8 @@ impl Region {
     /// Resolves an id to its customer's last saved state and its line. `None` if they are unavailable.
     async fn read_last_saved(&self, requested_id: &CustomerId) -> Option<(Customer, Option<Name>)> {
         let _permit = self.fallbacks.read_permits.try_acquire().ok()?;
-        let (mut id, mut line) = (requested_id.clone(), None);
+        let mut id = requested_id.clone();
+        let mut line = None;
         let mut alternative_ids =
             self.shared.playbook.current().playbook.possible_ids(requested_id.as_str()).into_iter();
         for _ in 0..HOPS_MAX + alternative_ids.len() {

@@ -147,15 +147,15 @@ mod tests {
 
     #[actix::test]
     async fn a_stale_epoch_replaces_no_shard_state() {
-        let (node, shards) =
-            (NodeId::new("n1").expect("a name"), ShardCount::new(1).expect("a power of two"));
+        let node = NodeId::new("n1").expect("a name");
+        let shards = ShardCount::new(1).expect("a power of two");
         let ownership = Handle::new(
             node.clone(),
             Placement::single_owner(&node, Epoch(1), shards),
             Lease::never_expiring(),
         );
-        let (options, now) =
-            (RegionOptions { thread_count: 0, ..RegionOptions::default() }, Timestamp::from_ms(0));
+        let options = RegionOptions { thread_count: 0, ..RegionOptions::default() };
+        let now = Timestamp::from_ms(0);
         let text = "tags:\n  - {id: t, type: int}\noffers:\n  - {id: o, value: {clv: 1}}\n".to_owned();
         let compiled = compile(&[("p.yaml".to_owned(), text)], &Dictionary::default()).expect("a playbook");
         let active = ActivePlaybook::new(PlaybookState::new(Arc::new(compiled.playbook), now));

@@ -68,7 +68,8 @@ impl Region {
     }
 
     async fn fire_loop<E: EntryRouter>(&self, new_router: impl Fn() -> E) {
-        let (mut ticker, mut round) = (poll_ticker(), TimerRound::default());
+        let mut ticker = poll_ticker();
+        let mut round = TimerRound::default();
         let mut rows = Vec::new().into_iter();
         let mut firing = FuturesUnordered::new();
         while !self.is_stopping() {
@@ -142,7 +143,8 @@ impl Region {
         if !self.may_fire() {
             return;
         }
-        let (placement, local_node) = (self.shared.ownership.placement(), self.shared.ownership.node());
+        let placement = self.shared.ownership.placement();
+        let local_node = self.shared.ownership.node();
         self.timers().update_ownership(|shard| placement.owned_epoch(shard, local_node));
         let shards = self.timers().take_reads((self.shared.clock)().ms(), READS_PER_ROUND);
         let mut shards = shards.into_iter();
@@ -222,7 +224,8 @@ impl EntryRouter for LocalRouter<'_> {
 
     async fn run_turn(&self, request: EntryRequest) -> Result<CallResponse, TurnError> {
         let EntryRequest { customer, via, command } = request;
-        let (deadline, priority) = (self.deadline, CallPriority::Bulk);
+        let deadline = self.deadline;
+        let priority = CallPriority::Bulk;
         self.region.call(CustomerCall { customer, via, traceparent: None, command, deadline, priority }).await
     }
 }

@@ -25,7 +25,8 @@ impl Shard {
         call: &CustomerCall,
         active: &ActiveCustomer,
     ) -> Result<(Outcome, EntryUpdate), TurnError> {
-        let (mut units_left, mut rounds) = (self.shared.leases.sold_out(), 0);
+        let mut units_left = self.shared.leases.sold_out();
+        let mut rounds = 0;
         let mut addresses = TurnAddresses::default();
         let mut definitions = TurnDefinitions::default();
         loop {

@@ -476,7 +476,8 @@ pub fn decision_rows(outcome: &Outcome) -> Vec<DecisionRow> {
     assert_eq!(outcome.decisions.len(), outcome.frames.len(), "every decision is logged");
     let row = |(logged, frame): (&LoggedDecision, &Frame)| {
         let link = ChainLink { chain_ms: frame.chain_ms, serial: frame.chain_serial, index: frame.index };
-        let (decision_id, at_ms) = (logged.decision.decision_id.clone(), logged.decision.at.ms());
+        let decision_id = logged.decision.decision_id.clone();
+        let at_ms = logged.decision.at.ms();
         DecisionRow { decision_id, at_ms, body: link.encode_body(at_ms, &frame.bytes, frame.inputs_at) }
     };
     outcome.decisions.iter().zip(&outcome.frames).map(row).collect()

@@ -358,7 +358,8 @@ mod tests {
         let failing: Vec<Row> = (0..2 * ROWS_PER_READ as u32).map(|n| row(0, 1, n)).collect();
         store.0.extend(failing.iter().cloned());
         store.0.insert(row(0, 2, 99_999));
-        let (mut failed_attempts, mut fired) = (0, Vec::new());
+        let mut failed_attempts = 0;
+        let mut fired = Vec::new();
         for second in 0..600 {
             let now_ms = second * 1_000;
             for read in queue.take_reads(now_ms, 9) {
@@ -404,7 +405,8 @@ mod tests {
             for n in 0..ROWS as u32 {
                 stored[(n % SHARDS) as usize].insert(row(n % SHARDS, at_ms(n), n));
             }
-            let (mut reads, mut fired) = (0, Vec::new());
+            let mut reads = 0;
+            let mut fired = Vec::new();
             while fired.len() < ROWS {
                 for read in queue.take_reads(0, SHARDS as usize) {
                     reads += 1;

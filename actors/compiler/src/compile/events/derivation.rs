@@ -57,8 +57,10 @@ impl UpdateCompiler<'_> {
         let parameter = |name: &str| self.raw.terms.get(name);
         let label = &self.label;
         if operation == "near" {
-            let (within, window) = (parameter("within")?, parameter("window")?);
-            let (within_ms, window_ms) = (cx.duration(within, label), cx.duration(window, label));
+            let within = parameter("within")?;
+            let window = parameter("window")?;
+            let within_ms = cx.duration(within, label);
+            let window_ms = cx.duration(window, label);
             return Some(Some(Derived::Near { window_ms: window_ms?, within_ms: within_ms? }));
         }
         if operation == "dwell" {

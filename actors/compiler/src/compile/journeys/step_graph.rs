@@ -31,7 +31,8 @@ fn reachable_from(
     journey: &Journey,
     transitions: impl Fn(&JourneyStep) -> Vec<StepTarget>,
 ) -> BTreeSet<usize> {
-    let (mut reachable, mut stack) = (BTreeSet::from([start]), vec![start]);
+    let mut reachable = BTreeSet::from([start]);
+    let mut stack = vec![start];
     while let Some(ix) = stack.pop() {
         for next in transitions(&journey.steps[ix]).into_iter().flatten() {
             if reachable.insert(next) {

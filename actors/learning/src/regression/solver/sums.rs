@@ -98,7 +98,8 @@ impl OnlineRegression {
     /// The model of all rows so far.
     pub fn model(&self) -> Regression {
         let terms = self.terms.iter().filter(|term| term.is_in_model || term.feature.tag.is_none());
-        let (terms, means) = (terms.cloned().collect(), self.means.clone());
+        let terms = terms.cloned().collect();
+        let means = self.means.clone();
         let mut snapshot = OnlineRegression { terms, means, ..OnlineRegression::default() };
         let (solver, _) = snapshot.restore(&[], &self.cells, Loss::Squared);
         let examined = self.terms.iter().filter(|term| term.feature.used_bins() > 1);
@@ -146,7 +147,8 @@ impl OnlineRegression {
     /// Returns a solver at the last solution, and each row's total tag effect at that solution.
     fn restore<'a>(&mut self, rows: &[Row<'a>], cells: &'a [Cell], loss: Loss) -> (Solver<'a>, Vec<f64>) {
         let point = |row: &Row<'_>| {
-            let (target, prediction) = (row.target / self.unit, row.offset / self.unit);
+            let target = row.target / self.unit;
+            let prediction = row.offset / self.unit;
             Point { target, prediction, weight: row.weight, ..Point::default() }
         };
         let mut solver = Solver::new(rows, rows.iter().map(point).collect(), cells, loss, self.terms.len());
@@ -187,7 +189,8 @@ impl OnlineRegression {
                 let sums = &mut term.sums[*target_cell];
                 sums.resize(term.feature.bin_count(), [0.0; 2]);
                 for row in rows {
-                    let (sum, point) = (&mut sums[usize::from(bins[*row])], &solver.points[*row]);
+                    let sum = &mut sums[usize::from(bins[*row])];
+                    let point = &solver.points[*row];
                     *sum = [sum[0] + point.gradient as f32, sum[1] + point.curvature as f32];
                 }
             }
@@ -278,13 +281,15 @@ impl Solver<'_> {
         effects: &[f64],
         decay: f64,
     ) -> bool {
-        let (mut changed, mut total) = (0.0, 0.0);
+        let mut changed = 0.0;
+        let mut total = 0.0;
         for (ix, cell) in self.cells.iter_mut().enumerate() {
             let rows = members.get(&cell.pools()).cloned().unwrap_or_default();
             let sum = |summand: &dyn Fn(&Point, f64) -> f64| {
                 rows.iter().map(|row| summand(&self.points[*row], effects[*row])).sum::<f64>()
             };
-            let (gradient, curvature) = (sum(&|point, _| point.gradient), sum(&|point, _| point.curvature));
+            let gradient = sum(&|point, _| point.gradient);
+            let curvature = sum(&|point, _| point.curvature);
             let variance =
                 curvature.max(sum(&|point, _| point.gradient.powi(2))) + curvature.powi(2) / cell.curvature;
             if variance > 0.0 {
@@ -332,7 +337,8 @@ impl Term {
     pub(super) fn shift_cells(&mut self, members: &[u32], cells: &mut [Cell], steps: &[f64]) {
         for ix in members.iter().map(|ix| *ix as usize) {
             let Some(sums) = self.sums.get_mut(ix) else { break };
-            let (mut weighted_step, mut total_curvature) = (0.0, 1e-9);
+            let mut weighted_step = 0.0;
+            let mut total_curvature = 1e-9;
             for ([gradient, curvature], step) in sums.iter_mut().zip(steps) {
                 *gradient -= *curvature * *step as f32;
                 (weighted_step, total_curvature) =
