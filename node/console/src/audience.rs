@@ -147,7 +147,8 @@ fn status(audience: &AudienceAnswer, is_used: bool) -> (&'static str, Tone) {
 }
 
 fn actions(context: &PageContext, audience: &AudienceAnswer) -> Markup {
-    let (id, path) = (&audience.id, path(&audience.id));
+    let id = &audience.id;
+    let path = path(&audience.id);
     let (verb, label) = if audience.archived { ("restore", "Restore") } else { ("archive", "Archive") };
     let rule = audience
         .rule
@@ -176,7 +177,8 @@ async fn page(
     outcome: &Markup,
 ) -> Result<HttpResponse, ApiError> {
     let audience = find(context, id).await?;
-    let (title, path) = (title(context, id), path(id));
+    let title = title(context, id);
+    let path = path(id);
     let uses = used_by::load(context, UsedSection::Audiences, Some(id)).await?;
     let (status, tone) = status(&audience, uses.get(id).is_some());
     let with_audience = |page: &str| format!("{CONSOLE_PREFIX}/{page}/new?audience={}", encode(id));

@@ -19,7 +19,8 @@ pub struct Point {
 pub fn columns(title: &str, points: &[Point], format: &dyn Fn(f64) -> String) -> Markup {
     let values = points.iter().flat_map(|point| point.interval.into_iter().flatten().chain([point.value]));
     let ticks = ticks(values.fold([0.0, 0.0], |[low, high], value| [value.min(low), value.max(high)]));
-    let (bottom, top) = (ticks[0], ticks[ticks.len() - 1]);
+    let bottom = ticks[0];
+    let top = ticks[ticks.len() - 1];
     let y = |value: f64| to_percentage((top - value) / (top - bottom));
     let slot = 1.0 / points.len().max(1) as f64;
     let width = (slot * 0.7).min(0.12);
@@ -50,7 +51,8 @@ pub fn columns(title: &str, points: &[Point], format: &dyn Fn(f64) -> String) ->
 pub fn scatter([x_label, y_label]: [&str; 2], dots: &[(String, [f64; 2])]) -> Markup {
     let ticks = ticks([0.0, dots.iter().flat_map(|dot| dot.1).fold(0.0, f64::max)]);
     let top = ticks[ticks.len() - 1];
-    let (x, y) = (|value: f64| to_percentage(value / top), |value: f64| to_percentage(1.0 - value / top));
+    let x = |value: f64| to_percentage(value / top);
+    let y = |value: f64| to_percentage(1.0 - value / top);
     let labels = Vec::from_iter(dots.iter().map(|dot| &*dot.0)).join("; ");
     html! {
         figure.chart.agreement role="img" aria-label=(labels) {

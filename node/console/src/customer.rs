@@ -70,7 +70,8 @@ async fn render(
     customer: &CustomerAnswer,
     failure: Option<&ApiError>,
 ) -> Result<HttpResponse, ApiError> {
-    let (dry_run_path, decisions_path) = (api_path(context, "/looks")?, api_path(context, "/decisions")?);
+    let dry_run_path = api_path(context, "/looks")?;
+    let decisions_path = api_path(context, "/decisions")?;
     // Unless one offer is named, the API explains all of them.
     let offer =
         context.formatter.playbook().and_then(|playbook| Some(Name::clone(&playbook.offers.first()?.id)));
@@ -83,8 +84,8 @@ async fn render(
         privacy::personal_data(context, customer),
     )
     .await;
-    let (decisions, title) =
-        (decisions.map(|page| page.decisions).unwrap_or_default(), display_name(customer));
+    let decisions = decisions.map(|page| page.decisions).unwrap_or_default();
+    let title = display_name(customer);
     let history = Box::pin(history::section(context, customer, &decisions)).await;
     let why_not = Box::pin(why_not::section(context, &dry_run_path)).await;
     let body = html! {

@@ -136,7 +136,8 @@ impl Form {
     /// Records an error of a field, or of the whole form if `name` is empty.
     #[allow(clippy::needless_pass_by_value, reason = "takes literals and temporary strings")]
     pub fn fail(&self, name: &str, message: impl ToString) {
-        let (error, mut errors) = ((name.to_owned(), message.to_string()), self.errors.borrow_mut());
+        let error = (name.to_owned(), message.to_string());
+        let mut errors = self.errors.borrow_mut();
         if !errors.contains(&error) {
             errors.push(error);
         }

@@ -135,8 +135,9 @@ async fn apply(
     form: &mut Form,
 ) -> Result<Option<HttpResponse>, ApiError> {
     let Columns { mapping, aliases, created } = columns::read(upload, &subject(context, form, &[]), form);
-    let (file, parsed, subject) =
-        (upload.clone(), Mapping::parse(&mapping), subject(context, form, &created));
+    let file = upload.clone();
+    let parsed = Mapping::parse(&mapping);
+    let subject = subject(context, form, &created);
     let check = move || file.table(&parsed.map_err(TableError::Format)?, &subject);
     if !form.is_valid() || run_blocking(form, "", check).await.is_none() {
         return Ok(None);
@@ -181,10 +182,12 @@ async fn alias_table(
     (id_column, alias_column): (usize, usize),
     imported: &ImportAnswer,
 ) -> Option<String> {
-    let (upload, playbook) = (upload.clone(), context.core.node.playbook()?.playbook);
+    let upload = upload.clone();
+    let playbook = context.core.node.playbook()?.playbook;
     let rejected: HashSet<String> = imported.rejected.iter().filter_map(|row| row.customer.clone()).collect();
     run_blocking(form, "", move || {
-        let (mut records, mut table) = (upload.records(), "customer,alias\n".to_owned());
+        let mut records = upload.records();
+        let mut table = "customer,alias\n".to_owned();
         while let Some(record) = records.next_record()? {
             let TableRecord::Cells { cells, .. } = record else { continue };
             let id = bare_id(cells.get(id_column));

@@ -42,7 +42,8 @@ pub async fn scan(
     mut cursor: Option<String>,
     mut read_page: impl AsyncFnMut(Option<String>) -> Result<(usize, Option<String>), ApiError>,
 ) -> Result<(SampleCoverage, Option<String>), ApiError> {
-    let (mut scanned, started) = (0, Instant::now());
+    let mut scanned = 0;
+    let started = Instant::now();
     loop {
         let (page_scanned, next) = read_page(cursor).await?;
         (scanned, cursor) = (scanned + page_scanned as u64, next);

@@ -53,7 +53,8 @@ pub async fn show(request: HttpRequest, query: web::Query<SignInQuery>) -> Resul
 pub async fn sign_in(request: HttpRequest, payload: web::Payload) -> Result<HttpResponse, ApiError> {
     let context = PageContext::new(&request)?;
     let submitted = context.read_form(payload).await?;
-    let (token, return_path) = (submitted.text("token"), submitted.text("to"));
+    let token = submitted.text("token");
+    let return_path = submitted.text("to");
     let message = match token.len() {
         0 => "Paste your token first.",
         TOKEN_BYTES_MAX.. => {
@@ -110,7 +111,8 @@ pub async fn start_login(
         return Ok(layout::redirect_to(&format!("{CONSOLE_PREFIX}/sign-in")));
     };
     let secret = || new_secret().map_err(|error| ApiError::internal(&error));
-    let (state, code_verifier) = (secret()?, secret()?);
+    let state = secret()?;
+    let code_verifier = secret()?;
     let response = match sign_on.sign_in_url(&redirect_uri(&context), &state, &code_verifier).await {
         Ok(url) => layout::redirect_to(&url),
         Err(error) => return Ok(failure_response(&context, return_path, TokenError::Unavailable(error))),
@@ -130,7 +132,8 @@ pub async fn handle_callback(
     let context = PageContext::new(&request)?;
     let login_cookie = cookie(request.headers(), SIGN_ON_COOKIE).unwrap_or_default().to_owned();
     let mut parts = login_cookie.splitn(3, '.');
-    let (state, code_verifier) = (parts.next().unwrap_or_default(), parts.next().unwrap_or_default());
+    let state = parts.next().unwrap_or_default();
+    let code_verifier = parts.next().unwrap_or_default();
     let return_path = parts.next().and_then(percent_decoded).unwrap_or_default();
     let CallbackQuery { code, state: returned_state, error, error_description } = query.into_inner();
     let session = match (code, &context.core.sign_on, error) {

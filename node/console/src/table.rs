@@ -63,7 +63,8 @@ impl<'a, T> Table<'a, T> {
 
     /// A column of badges, and a filter by them.
     pub fn status(mut self, title: &str, status: impl Fn(&T) -> (&'static str, Tone) + 'a) -> Self {
-        let (rows, status) = (self.rows, Rc::new(status));
+        let rows = self.rows;
+        let status = Rc::new(status);
         let filter_status = Rc::clone(&status);
         self.grid.status = Some(Box::new(move |index| filter_status(&rows[index]).0));
         self.column(title, move |row| {
@@ -158,7 +159,8 @@ impl Grid<'_> {
         }
         let page_rows = if path.is_some() { PAGE_ROWS } else { UNPAGED_ROWS_MAX };
         let page = view.get("page").parse().unwrap_or(1).clamp(1, count.div_ceil(page_rows).max(1));
-        let (start, end) = ((page - 1) * page_rows, count.min(page * page_rows));
+        let start = (page - 1) * page_rows;
+        let end = count.min(page * page_rows);
         self.sort(&mut rows, view.sort(), end);
         html! {
             section.card.table id={ "t-" (self.id) } {
@@ -188,7 +190,8 @@ impl Grid<'_> {
     fn filter(&self, search: &str, status_filter: &str) -> (Vec<usize>, Vec<(&'static str, u64)>) {
         let search = search.to_lowercase();
         let words: Vec<&str> = search.split(' ').collect();
-        let (mut rows, mut statuses) = (Vec::new(), Vec::<(&'static str, u64)>::new());
+        let mut rows = Vec::new();
+        let mut statuses = Vec::<(&'static str, u64)>::new();
         for index in 0..self.row_count {
             if !search.is_empty() && !self.columns.is_empty() {
                 let cell = self.key_cell(0, index);
@@ -251,7 +254,8 @@ impl Grid<'_> {
     }
 
     fn toolbar(&self, view: &View<'_>, statuses: &[(&str, u64)]) -> Markup {
-        let (selected, path) = (view.get("status"), view.path.filter(|_| self.row_count > 0));
+        let selected = view.get("status");
+        let path = view.path.filter(|_| self.row_count > 0);
         let unarchived_count: u64 = statuses
             .iter()
             .filter(|status_count| status_count.0 != ARCHIVED)

@@ -40,7 +40,8 @@ pub struct Upload {
 impl Upload {
     /// Reads the newly uploaded file, or the one that the form carries. Returns `None` after recording an error on the field `file`.
     pub async fn read(form: &Form, subject: TableSubject) -> Option<Upload> {
-        let (name, packed) = (form.text("file").to_owned(), form.text(CONTENTS_FIELD).to_owned());
+        let name = form.text("file").to_owned();
+        let packed = form.text(CONTENTS_FIELD).to_owned();
         let uploaded = form.file("file").map(|(_, bytes)| Bytes::copy_from_slice(bytes));
         run_blocking(form, "file", move || match uploaded {
             Some(bytes) => Upload::open(name, pack(&bytes)?, bytes, &subject),
@@ -139,7 +140,8 @@ fn pack(bytes: &[u8]) -> Result<String, TableError> {
 
 fn unpack(packed: &str) -> Result<Bytes, TableError> {
     let damaged = || TableError::Format("the form's copy of the file is damaged. Choose it again".to_owned());
-    let (packed, mut bytes) = (BASE64_URL_SAFE_NO_PAD.decode(packed).map_err(|_| damaged())?, Vec::new());
+    let packed = BASE64_URL_SAFE_NO_PAD.decode(packed).map_err(|_| damaged())?;
+    let mut bytes = Vec::new();
     match ZlibDecoder::new(&packed[..]).take(FILE_BYTES_MAX).read_to_end(&mut bytes) {
         Ok(count) if (count as u64) < FILE_BYTES_MAX => Ok(bytes.into()),
         _ => Err(damaged()),

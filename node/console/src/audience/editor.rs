@@ -26,7 +26,8 @@ const OFFERS_MAX: usize = 500;
 /// `GET /console/audiences/new[?from=ID|?rule=RULE|?kind=list]`, `GET /console/audiences/id/{id}/edit`
 pub(super) async fn open(context: PageContext) -> Result<HttpResponse, ApiError> {
     context.require(Right::Count)?;
-    let (id, mut form) = (context.request.match_info().get("id"), context.query());
+    let id = context.request.match_info().get("id");
+    let mut form = context.query();
     if let Some(source) = id.or(Some(form.text("from")).filter(|from| !from.is_empty())).map(str::to_owned) {
         let item = change::item(&context, None, SECTION, &source).await?;
         // The members of a list are not copied: its duplicate is a rule that names it.
@@ -44,7 +45,8 @@ pub(super) async fn open(context: PageContext) -> Result<HttpResponse, ApiError>
 /// `POST /console/audiences/new`, `POST /console/audiences/id/{id}/edit`
 pub(super) async fn save(context: PageContext, payload: web::Payload) -> Result<HttpResponse, ApiError> {
     context.require(Right::Count)?;
-    let (id, form) = (context.request.match_info().get("id"), context.read_form(payload).await?);
+    let id = context.request.match_info().get("id");
+    let form = context.read_form(payload).await?;
     let rule = RuleField::from_form(&context, "rule", &form);
     if let ("lookalikes", Ok(Some(rule))) = (form.text("do"), rule.rule()) {
         return Ok(redirect_to(&lookalikes::path(&rule)));
@@ -65,7 +67,8 @@ async fn submit(
     form: &Form,
     rule: &RuleField,
 ) -> Result<Option<HttpResponse>, ApiError> {
-    let (name, is_list) = (form.required("title"), form.text("kind") == "list");
+    let name = form.required("title");
+    let is_list = form.text("kind") == "list";
     let is_duplicate =
         |(id, title): &(String, String)| Some(id.as_str()) != edited && title.eq_ignore_ascii_case(name);
     if super::choices(context).iter().any(is_duplicate) {
@@ -125,7 +128,8 @@ pub(super) async fn apply_action(
     route: web::Path<ActionPath>,
     payload: web::Payload,
 ) -> Result<HttpResponse, ApiError> {
-    let (ActionPath { id, verb }, form) = (route.into_inner(), context.read_form(payload).await?);
+    let ActionPath { id, verb } = route.into_inner();
+    let form = context.read_form(payload).await?;
     let mut item = change::item(&context, Some(&form), SECTION, &id).await?;
     let mut edits = Vec::new();
     match (verb.as_str(), item.as_object_mut()) {
@@ -158,8 +162,10 @@ async fn page(
     rule: &RuleField,
     base: Markup,
 ) -> HttpResponse {
-    let (list, new) = (format!("{CONSOLE_PREFIX}/audiences"), format!("{CONSOLE_PREFIX}/audiences/new"));
-    let (is_list, may_save) = (form.text("kind") == "list", context.may(Right::Draft));
+    let list = format!("{CONSOLE_PREFIX}/audiences");
+    let new = format!("{CONSOLE_PREFIX}/audiences/new");
+    let is_list = form.text("kind") == "list";
+    let may_save = context.may(Right::Draft);
     let heading = id.map_or("New audience".to_owned(), |id| format!("Edit {}", title(context, id)));
     let header = match id {
         Some(id) => Header::new(&heading).back(&title(context, id), &path(id)),

@@ -23,8 +23,8 @@ pub(super) async fn show(context: PageContext) -> Result<HttpResponse, ApiError>
     let rule = context.query().text("rule").to_owned();
     let request = AlikeQuestion { segment: Some(rule.clone()), customers: None };
     let result: AlikeAnswer = context.api.post("/v1/learning/alike", &request).await?;
-    let (coverage, seed_count) =
-        (SampleCoverage { scanned: result.walked, share: result.share }, result.these);
+    let coverage = SampleCoverage { scanned: result.walked, share: result.share };
+    let seed_count = result.these;
     let builder = |rule: &str| format!("{CONSOLE_PREFIX}/audiences/new?rule={}", encode(rule));
     let description = html! { "Customers who resemble these: " bdi { (rules::sentence(&context, &rule)) } };
     let body = html! {

@@ -26,7 +26,9 @@ const SCAN_MAX: Duration = Duration::from_secs(2);
 
 /// `GET /console/audiences/id/{id}/members[?cursor=CURSOR]`
 pub(super) async fn show(context: PageContext, id: web::Path<String>) -> Result<HttpResponse, ApiError> {
-    let (started, mut cursor, mut members) = (Instant::now(), context.query().raw("cursor"), Vec::new());
+    let started = Instant::now();
+    let mut cursor = context.query().raw("cursor");
+    let mut members = Vec::new();
     loop {
         let page = read(&context, &id, cursor).await?;
         members.extend(page.customers);

@@ -235,10 +235,8 @@ mod tests {
 
     #[test]
     fn a_list_shows_its_exact_size_and_no_estimate_exceeds_it() {
-        let (totals, coverage) = (
-            ReachPage { customers: 2, ..ReachPage::default() },
-            SampleCoverage { scanned: 300, share: Some(0.1) },
-        );
+        let totals = ReachPage { customers: 2, ..ReachPage::default() };
+        let coverage = SampleCoverage { scanned: 300, share: Some(0.1) };
         let sample = Sample { totals, coverage, rule: None, list_size: Some(4) };
         assert_eq!([sample.format_audience_size(), sample.format_estimate(1)], ["4", "about 2 (1 to 4)"]);
     }

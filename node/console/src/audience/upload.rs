@@ -64,11 +64,13 @@ pub(super) async fn submit(
     payload: web::Payload,
 ) -> Result<HttpResponse, ApiError> {
     context.require(Right::LoadAudiences)?;
-    let (mut form, subject) = (context.read_form(payload).await?, TableSubject::plain(RowKind::Customers));
+    let mut form = context.read_form(payload).await?;
+    let subject = TableSubject::plain(RowKind::Customers);
     let Some(upload) = Upload::read(&form, subject.clone()).await else {
         return page(&context, &id, &form, &html! {}).await;
     };
-    let (file, column) = (upload.clone(), form.text("column").to_owned());
+    let file = upload.clone();
+    let column = form.text("column").to_owned();
     if form.file("file").is_some() {
         if let Ok(Ok(table)) = web::block(move || file.table(&Mapping::default(), &subject)).await {
             form.set("column", table.id_column());
@@ -101,7 +103,8 @@ fn preview(context: &PageContext, id: &str, form: &Form, upload: &Upload) -> Htt
 fn parse(upload: &Upload, column: &str) -> Result<IdFile, TableError> {
     let mapping = Mapping { customer: (!column.is_empty()).then(|| column.to_owned()), ..Mapping::default() };
     let table = upload.table(&mapping, &TableSubject::plain(RowKind::Customers))?;
-    let (name, column) = (upload.name.clone(), table.id_column().to_owned());
+    let name = upload.name.clone();
+    let column = table.id_column().to_owned();
     let mut file = IdFile { name, column, ids: Vec::new(), unreadable: Vec::new() };
     for row in table.rows(upload.reader()) {
         match row? {
@@ -139,7 +142,9 @@ async fn apply(context: &PageContext, id: &str, mode: &str, file: &IdFile) -> Re
         }
         _ => None,
     };
-    let (mut matched, mut changed, mut unknown) = (0, 0, Vec::new());
+    let mut matched = 0;
+    let mut changed = 0;
+    let mut unknown = Vec::new();
     for rows in file.ids.chunks(REQUEST_IDS_MAX) {
         let ids = rows.iter().map(|(_, id)| id.clone()).collect();
         let (add, remove) = if mode == "remove" { (Vec::new(), ids) } else { (ids, Vec::new()) };

@@ -17,7 +17,8 @@ use playbook::Playbook;
 /// The budget fields: in money if the channel has a price, otherwise in message parts. A budget that was set in the other unit stays
 /// visible.
 pub(super) fn fields(form: &Form, playbook: &Playbook, body: &CampaignBody) -> Markup {
-    let (price, currency) = (price(playbook, body), &playbook.tenant.currency);
+    let price = price(playbook, body);
+    let currency = &playbook.tenant.currency;
     let hint = format!(
         "For messages. 1,000 message parts cost {currency} {}.",
         format_number(price.unwrap_or(0.0) * 1_000.0)
@@ -65,7 +66,8 @@ pub(super) async fn change(
     id: web::Path<String>,
     payload: web::Payload,
 ) -> Result<HttpResponse, ApiError> {
-    let (form, run) = (context.read_form(payload).await?, load(&context, &id).await?);
+    let form = context.read_form(payload).await?;
+    let run = load(&context, &id).await?;
     // These identify the run. The API keeps every setting that is left out.
     let CampaignBody { segment, audience, channel, purpose, offers, use_case, .. } = plan::to_body(&run);
     let mut body = CampaignBody {
@@ -95,7 +97,8 @@ pub(super) async fn change(
 }
 
 fn page(context: &PageContext, run: &CampaignAnswer, form: &Form) -> Result<HttpResponse, ApiError> {
-    let (fields, back) = (fields(form, active_playbook(context)?, &plan::to_body(run)), path(&run.run));
+    let fields = fields(form, active_playbook(context)?, &plan::to_body(run));
+    let back = path(&run.run);
     let body = html! {
         (Header::new("Change budget").back(&title(run), &back))
         form.card.narrow method="post" action=(context.request.path()) {

@@ -23,7 +23,8 @@ const ROUNDS_MAX: usize = 3_660;
 
 /// `GET /console/campaigns/calendar?month=2027-01`
 pub(super) async fn show(context: PageContext) -> Result<HttpResponse, ApiError> {
-    let (today, zone) = (context.formatter.now().date(), context.formatter.now().time_zone());
+    let today = context.formatter.now().date();
+    let zone = context.formatter.now().time_zone();
     let requested = format!("{}-01", context.query().text("month")).parse::<Date>();
     let first = requested.unwrap_or_else(|_| today.first_of_month());
     let monday = first.saturating_sub(first.weekday().to_monday_zero_offset().days());
@@ -94,7 +95,8 @@ fn round_days(run: &CampaignAnswer, zone: &TimeZone, first: Date, last: Date) ->
     // The round that an ended run was waiting for has not taken place.
     let ended = (run.state == "ended")
         .then(|| run.round_at.0.plus_ms(-i64::from(run.round > 1 && run.progress == Some(0.0))));
-    let (start, end) = (run.start.unwrap_or(run.round_at).0, run.end.map(|end| end.0.plus_ms(-1)));
+    let start = run.start.unwrap_or(run.round_at).0;
+    let end = run.end.map(|end| end.0.plus_ms(-1));
     let starts = start.to_jiff().to_zoned(zone.clone()).datetime().series(step).take(ROUNDS_MAX);
     let limit = ended.into_iter().chain(end).min().map(|at| zone.to_datetime(at.to_jiff()));
     let starts = starts.take_while(|at| at.date() <= last && limit.is_none_or(|limit| *at <= limit));

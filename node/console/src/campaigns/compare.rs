@@ -14,7 +14,8 @@ use node_api::campaign::CampaignAnswer;
 
 /// `GET /console/campaigns/compare?first=RUN&second=RUN`
 pub(super) async fn show(context: PageContext) -> Result<HttpResponse, ApiError> {
-    let (runs, query) = (all_runs(&context).await?, context.query());
+    let runs = all_runs(&context).await?;
+    let query = context.query();
     let comparison = match ["first", "second"].map(|name| runs.iter().find(|run| run.run == query.text(name)))
     {
         [Some(first), Some(second)] => {

@@ -205,8 +205,8 @@ fn named_offers<'a>(body: &'a CampaignBody, playbook: &'a Playbook) -> impl Iter
 
 /// The offers that a campaign may send.
 fn offers<'a>(body: &'a CampaignBody, playbook: &'a Playbook) -> impl Iterator<Item = &'a Offer> {
-    let (is_unrestricted, purpose) =
-        (body.offers.is_none() && body.use_case.is_none(), body.purpose.as_deref());
+    let is_unrestricted = body.offers.is_none() && body.use_case.is_none();
+    let purpose = body.purpose.as_deref();
     let candidates =
         playbook.offers.iter().take_while(move |_| is_unrestricted).chain(named_offers(body, playbook));
     candidates.filter(move |offer| *offer.purpose == *purpose.unwrap_or("marketing"))

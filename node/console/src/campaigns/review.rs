@@ -29,7 +29,9 @@ use playbook::channels::PREFERRED;
 use serde_json::json;
 
 pub(super) async fn respond(wizard: &Wizard<'_>, form: &Form) -> Result<HttpResponse, ApiError> {
-    let (context, playbook, plan) = (wizard.context, wizard.playbook, &wizard.plan);
+    let context = wizard.context;
+    let playbook = wizard.playbook;
+    let plan = &wizard.plan;
     let body = &plan.body;
     let summary = ui::properties(&plan::settings(context, body));
     let channel = body.channel.clone().filter(|channel_id| **channel_id != *PREFERRED);
@@ -91,7 +93,8 @@ pub(super) async fn respond(wizard: &Wizard<'_>, form: &Form) -> Result<HttpResp
 }
 
 fn buttons(wizard: &Wizard<'_>, form: &Form, review_digest: &str) -> Markup {
-    let (context, action) = (wizard.context, drafts::step_path(&wizard.id, REVIEW));
+    let context = wizard.context;
+    let action = drafts::step_path(&wizard.id, REVIEW);
     let is_submitted = wizard.draft.as_ref().is_some_and(|draft| draft.submitted);
     let launch = match (is_submitted, wizard.plan.body.start.is_some()) {
         (true, true) => "Approve and schedule",
@@ -124,7 +127,9 @@ async fn handle_action(
     form: &Form,
     review_digest: &str,
 ) -> Result<Option<HttpResponse>, ApiError> {
-    let (context, plan, draft) = (wizard.context, &wizard.plan, drafts::api_path(&wizard.id));
+    let context = wizard.context;
+    let plan = &wizard.plan;
+    let draft = drafts::api_path(&wizard.id);
     Ok(match form.text("do") {
         "launch" if form.text("reviewed") != review_digest => {
             form.fail(
@@ -208,7 +213,8 @@ fn forecast(
     sample: &Sample,
     texts: &[MessagePreviewAnswer],
 ) -> Markup {
-    let (totals, body) = (&sample.totals, &plan.body);
+    let totals = &sample.totals;
+    let body = &plan.body;
     let size = sample.format_audience_size();
     let (size, interval) = size.split_at(size.find(" (").unwrap_or(size.len()));
     let audience = ui::figure("Audience", size, format!("customers{interval}"));
@@ -228,7 +234,8 @@ fn forecast(
     let price = budget::price(playbook, body);
     let affordable_parts =
         body.budget_amount.zip(price).map_or(f64::INFINITY, |(amount, price)| amount / price);
-    let (needed, budget) = (treated(parts), body.budget.map_or(affordable_parts, |parts| parts as f64));
+    let needed = treated(parts);
+    let budget = body.budget.map_or(affordable_parts, |parts| parts as f64);
     let billed_parts = needed.min(budget);
     let messages = treated(totals.gets_now + deferred) * billed_parts / needed.max(1.0);
     let prefix = if sample.is_complete() && body.control_share.is_none() { "" } else { "about " };

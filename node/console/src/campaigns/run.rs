@@ -48,7 +48,8 @@ pub(super) async fn show(context: PageContext, id: web::Path<String>) -> Result<
             p.quiet.small { (pluralize(run.counts.not_looked_at, "more customer")) " could not be matched without consent to profiling." }
         }
     };
-    let ((state, tone), title) = (status(&run), title(&run));
+    let (state, tone) = status(&run);
+    let title = title(&run);
     let refresh_s = REFRESH_S[usize::from(["Scheduled", "Paused"].contains(&state))];
     let messages = Box::pin(crate::playbook::message::campaign_previews(&context, &run)).await;
     let lookup = deliveries::customer_lookup(&context, &id).await;
@@ -101,7 +102,8 @@ fn funnel(run: &CampaignAnswer) -> Markup {
 }
 
 fn figures(context: &PageContext, run: &CampaignAnswer, totals: &Figures) -> Markup {
-    let (counts, done) = (&run.counts, run.progress.unwrap_or(0.0));
+    let counts = &run.counts;
+    let done = run.progress.unwrap_or(0.0);
     let progress = html! {
         (ui::progress("Progress", done, 1.0))
         @if run.ranking { "Ranking customers" }
@@ -174,7 +176,8 @@ pub(super) async fn change(
     id: web::Path<String>,
     payload: web::Payload,
 ) -> Result<HttpResponse, ApiError> {
-    let (form, page) = (context.read_form(payload).await?, path(&id));
+    let form = context.read_form(payload).await?;
+    let page = path(&id);
     let verb = form.text("do");
     let (next, message) = match verb {
         "pause" => (&*page, "The campaign is paused. Messages that are already queued are still sent."),
@@ -182,7 +185,8 @@ pub(super) async fn change(
         "cancel" if form.is_confirmed() => (&*page, "The campaign is cancelled."),
         "cancel" => {
             let body = html! { p { "Nobody else is contacted, and unsent messages are dropped. It can't be resumed." } };
-            let (title, button) = ("Cancel this campaign?", "Cancel campaign");
+            let title = "Cancel this campaign?";
+            let button = "Cancel campaign";
             return Ok(context.confirm(
                 &form,
                 MenuItem::Campaigns,

@@ -45,7 +45,8 @@ pub(super) async fn audience_step(context: &PageContext, form: &Form, rule: &Rul
 }
 
 pub(super) fn content_step(context: &PageContext, form: &Form, playbook: &Playbook) -> Markup {
-    let (channels, now) = (plan::channels(playbook), (context.core.clock)());
+    let channels = plan::channels(playbook);
+    let now = (context.core.clock)();
     let can_be_sent = |offer: &&Offer| {
         let has_channel = offer.channels.is_empty()
             || offer.channels.iter().any(|channel_id| channels.contains(&&**channel_id));
@@ -62,7 +63,8 @@ pub(super) fn content_step(context: &PageContext, form: &Form, playbook: &Playbo
     );
     let journeys =
         options("None", form.text("journey"), playbook.journeys.iter().map(|journey| to_option(&journey.id)));
-    let (offer, chosen) = (form.field("offer", "Offer"), form.all("offer"));
+    let offer = form.field("offer", "Offer");
+    let chosen = form.all("offer");
     let fields = html! {
         @if chosen.len() > 1 { (offer.checkboxes(chosen.iter().map(|id| (id, context.formatter.offer(id))))) }
         @else if offers.len() > DROPDOWN_OPTIONS_MAX { (offer.hint("Its name or ID. Leave it empty for each customer's best offer.").text()) }

@@ -94,8 +94,10 @@ impl<'a> Wizard<'a> {
 
     async fn load(context: &'a PageContext) -> Result<Self, ApiError> {
         let missing = || Problem::conflict("no_playbook", "publish a playbook with an offer first");
-        let (playbook, query) = (context.formatter.playbook().ok_or_else(missing)?, context.query());
-        let (id, runs) = (query.text("draft").to_owned(), all_runs(context).await?);
+        let playbook = context.formatter.playbook().ok_or_else(missing)?;
+        let query = context.query();
+        let id = query.text("draft").to_owned();
+        let runs = all_runs(context).await?;
         let draft = drafts::load(context).await?.into_iter().find(|draft| draft.id == id);
         let run = runs.iter().find(|run| run.run == id);
         let body = match (&draft, run) {
@@ -180,7 +182,8 @@ impl<'a> Wizard<'a> {
     }
 
     async fn step_page(&self, form: &Form) -> HttpResponse {
-        let (context, playbook) = (self.context, self.playbook);
+        let context = self.context;
+        let playbook = self.playbook;
         let fields = match self.step {
             0 => steps::audience_step(context, form, &RuleField::from_form(context, "rule", form)).await,
             1 => steps::content_step(context, form, playbook),

@@ -36,11 +36,14 @@ pub(super) async fn perform(
     if let Some(step) = confirmation(context, form, customer) {
         return Ok(context.confirm(form, MenuItem::Customers, &step));
     }
-    let (path, offer, now) = (api_path(context, "")?, Name::from(form.text("offer")), (context.core.clock)());
+    let path = api_path(context, "")?;
+    let offer = Name::from(form.text("offer"));
+    let now = (context.core.clock)();
     let [overrides, consents, erasure] =
         ["overrides", "consents", "erasure-request"].map(|rest| format!("{path}/{rest}"));
     let put_override = async |action, reason: &str, days: i64| {
-        let (by, expires_at) = (context.caller.name().into(), Time(now.plus_ms(days * DAY_MS)));
+        let by = context.caller.name().into();
+        let expires_at = Time(now.plus_ms(days * DAY_MS));
         let body = OverrideBody { offer: offer.clone(), action, reason: reason.into(), by, expires_at };
         context.api.send(Method::PUT, &overrides, &body).await
     };
@@ -57,7 +60,8 @@ pub(super) async fn perform(
         };
         context.api.send(Method::PUT, &consents, &[record]).await
     };
-    let (purpose, channel) = (form.text("purpose"), form.text("channel"));
+    let purpose = form.text("purpose");
+    let channel = form.text("channel");
     let (result, message) = match form.text("do") {
         "accepted" => (respond(context, form, ResponseWord::Accepted).await, "The acceptance is recorded."),
         "rejected" => (respond(context, form, ResponseWord::Rejected).await, "The rejection is recorded."),
@@ -100,7 +104,8 @@ pub(super) async fn perform(
 
 /// The confirmation step for an irreversible action; `None` once it is confirmed, and for other actions.
 fn confirmation<'a>(context: &'a PageContext, form: &Form, customer: &CustomerAnswer) -> Option<Confirm<'a>> {
-    let (action, id) = (form.text("do"), form.text("offer"));
+    let action = form.text("do");
+    let id = form.text("offer");
     if form.is_confirmed() {
         if action != "rejected" || form.has("reason") {
             return None;
@@ -160,7 +165,8 @@ fn price(form: &Form) -> Option<f64> {
 /// Records the customer's response. The page showed only a dry run, so a real decision is made now. It is limited to this offer, so that
 /// the others count neither against caps nor as impressions.
 async fn respond(context: &PageContext, form: &Form, response: ResponseWord) -> Result<(), ApiError> {
-    let (offer, idempotency_key) = (form.text("offer"), form.idempotency_key().to_owned());
+    let offer = form.text("offer");
+    let idempotency_key = form.idempotency_key().to_owned();
     let request = DecisionQuestion {
         channel: DESK.into(),
         offers: Some(vec![offer.into()]),

@@ -64,8 +64,8 @@ fn offer(
     is_first: bool,
 ) -> Markup {
     let quoted = item.price.map(|price| price.to_string()).unwrap_or_default();
-    let (offer_fields, priced_fields) =
-        ([("offer", &*item.offer)], [("offer", &*item.offer), ("price", &*quoted)]);
+    let offer_fields = [("offer", &*item.offer)];
+    let priced_fields = [("offer", &*item.offer), ("price", &*quoted)];
     let script = item.content["script"].as_str().unwrap_or(&item.script);
     html! {
         @if is_first { h3 { bdi { (context.formatter.offer_title(&item.offer, item.title.as_deref())) } (price(context, item)) } }

@@ -59,7 +59,8 @@ pub(super) fn summary(context: &PageContext, customer: &CustomerAnswer) -> Marku
 
 /// The customer's products and orders.
 pub(super) fn products_and_orders(context: &PageContext, customer: &CustomerAnswer) -> Markup {
-    let (products, orders) = (&customer.products, &customer.orders);
+    let products = &customer.products;
+    let orders = &customer.orders;
     html! {
         section.card {
             h2 { "Products and orders" }

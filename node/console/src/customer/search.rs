@@ -34,7 +34,8 @@ pub(super) async fn page(context: PageContext) -> Result<HttpResponse, ApiError>
 
 /// Resolves the id in the URL to a customer. Otherwise returns a redirect, a list of matches, or the search page.
 pub(super) async fn resolve(context: &PageContext) -> Result<Result<CustomerAnswer, HttpResponse>, ApiError> {
-    let (path, matches) = (api_path(context, "")?, api_path(context, "/matches")?);
+    let path = api_path(context, "")?;
+    let matches = api_path(context, "/matches")?;
     let (customer, MatchesAnswer { customers }) =
         try_join(context.api.get::<CustomerAnswer>(&path), context.api.get::<MatchesAnswer>(&matches))
             .await?;

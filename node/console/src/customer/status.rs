@@ -19,9 +19,11 @@ pub(super) fn upcoming(
     customer: &CustomerAnswer,
     preview: Option<&ExplanationAnswer>,
 ) -> Markup {
-    let (formatter, outbox) = (&context.formatter, &customer.outbox);
+    let formatter = &context.formatter;
+    let outbox = &customer.outbox;
     let journeys = &customer.journeys;
-    let (queued, deferred) = (&outbox.waiting, &outbox.deferred);
+    let queued = &outbox.waiting;
+    let deferred = &outbox.deferred;
     let next_free_at = preview.and_then(|preview| preview.decision.next_free_at);
     html! {
         section.card {
@@ -54,7 +56,9 @@ pub(super) fn upcoming(
 
 /// Pins, blocks, and the suppressions that follow from the customer's responses.
 pub(super) fn overrides(context: &PageContext, customer: &CustomerAnswer) -> Markup {
-    let (formatter, overrides, refusals) = (&context.formatter, &customer.overrides, &customer.refusals);
+    let formatter = &context.formatter;
+    let overrides = &customer.overrides;
+    let refusals = &customer.refusals;
     if overrides.is_empty() && refusals.is_empty() {
         return html! {};
     }

@@ -94,7 +94,8 @@ fn response_label(context: &PageContext, candidate: &CandidateAnswer, preview: &
 
 /// Describes the unmet requirement without rule syntax.
 fn condition(context: &PageContext, candidate: &CandidateAnswer) -> Option<String> {
-    let (needed, actual) = (candidate.needed.as_deref()?, candidate.actual.as_deref().unwrap_or_default());
+    let needed = candidate.needed.as_deref()?;
+    let actual = candidate.actual.as_deref().unwrap_or_default();
     let describe = |text: &str| {
         let describe_token = |token: &str| match token.split_once('.') {
             Some(("t", id)) => context.formatter.tag(id),

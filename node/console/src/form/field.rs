@@ -19,7 +19,9 @@ pub struct Field<'a> {
 
 impl<'a> Field<'a> {
     pub(super) fn new(form: &'a Form, name: &'a str, label: &'a str) -> Self {
-        let (hint, placeholder, unit) = (None, None, None);
+        let hint = None;
+        let placeholder = None;
+        let unit = None;
         Field { form, name, label, hint, placeholder, unit, is_required: false }
     }
 

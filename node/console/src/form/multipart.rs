@@ -9,12 +9,14 @@ const FIELDS_MAX: usize = 10_000;
 
 /// Parses the body, skipping a part without a closing boundary.
 pub(super) fn read(boundary: &str, body: &Bytes) -> Form {
-    let (mut form, mut start) = (Form::default(), 0);
+    let mut form = Form::default();
+    let mut start = 0;
     for end in memmem::find_iter(body, &format!("\r\n--{boundary}")).take(FIELDS_MAX) {
         let part = body.slice(start..end);
         start = end;
         let Some(head_bytes) = memmem::find(&part, b"\r\n\r\n") else { continue };
-        let (head, contents) = (String::from_utf8_lossy(&part[..head_bytes]), part.slice(head_bytes + 4..));
+        let head = String::from_utf8_lossy(&part[..head_bytes]);
+        let contents = part.slice(head_bytes + 4..);
         let parameter = |key: &str| head.split_once(key)?.1.split('"').next();
         match (parameter("; name=\""), parameter("; filename=\"")) {
             (None, _) | (_, Some("")) => {}

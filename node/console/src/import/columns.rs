@@ -60,7 +60,9 @@ pub(super) fn prefill(context: &PageContext, upload: &Upload, subject: &TableSub
 pub(super) fn read(upload: &Upload, subject: &TableSubject, form: &Form) -> Columns {
     let formats = ["decimal", "dates"].into_iter().filter(|key| form.has(key));
     let mut mapping: Json = formats.map(|key| (key, form.text(key))).collect();
-    let (mut rules, mut created, mut customer) = (Map::new(), Vec::<NewAttribute>::new(), None);
+    let mut rules = Map::new();
+    let mut created = Vec::<NewAttribute>::new();
+    let mut customer = None;
     for (index, name) in mappable(upload) {
         let field = field(index);
         let choice = form.required(&field);

@@ -8,7 +8,8 @@ use maud::{Markup, html};
 use node_api::node_status::ClusterAnswer;
 
 pub fn show(context: &PageContext, cluster: &ClusterAnswer) -> Markup {
-    let (members, gateways) = (&cluster.agreed.members, &cluster.gateways);
+    let members = &cluster.agreed.members;
+    let gateways = &cluster.gateways;
     let nodes_up = format!("{} of {}", members.iter().filter(|member| !member.down).count(), members.len());
     let gateways_up =
         format!("{} of {}", gateways.iter().filter(|gateway| gateway.up).count(), gateways.len());

@@ -28,7 +28,8 @@ pub async fn pause(context: PageContext, payload: web::Payload) -> Result<HttpRe
     let reason = form.required("reason").into();
     match serde_json::from_value(scope.into()) {
         Ok(scope) if form.is_valid() => {
-            let (id, by) = ((!id.is_empty()).then(|| id.into()), Some(context.caller.name().into()));
+            let id = (!id.is_empty()).then(|| id.into());
+            let by = Some(context.caller.name().into());
             match context.api.send(Method::POST, "/v1/holds", &HoldBody { scope, id, reason, by }).await {
                 Ok(()) => {
                     return Ok(context.redirect_with_notice(&return_path(&form), "The pause is in effect."));

@@ -71,7 +71,8 @@ pub(super) async fn list(context: PageContext) -> Result<HttpResponse, ApiError>
 
 /// The inbox entries, newest first.
 async fn entries(context: &PageContext) -> Result<Vec<Entry>, ApiError> {
-    let (drafts, mut entries) = (drafts::load(context).await?, Vec::new());
+    let drafts = drafts::load(context).await?;
+    let mut entries = Vec::new();
     if context.formatter.playbook().is_some() {
         let ProposalsAnswer { proposals, offers } = context.api.get("/v1/proposals").await?;
         let files = proposals.iter().filter(|proposal| proposal.state != ProposalState::InForce);
@@ -101,8 +102,9 @@ async fn entries(context: &PageContext) -> Result<Vec<Entry>, ApiError> {
             {
                 let path =
                     format!("{CONSOLE_PREFIX}/approvals/proposals/{}", proposal::subpath(partner, offer));
-                let (kind, status, author) =
-                    ("Partner proposal", State::Waiting.badge(), partner.to_string());
+                let kind = "Partner proposal";
+                let status = State::Waiting.badge();
+                let author = partner.to_string();
                 entries.push(Entry { title, kind, path, status, author, at, rejection: reason.clone() });
             }
         }
@@ -193,7 +195,8 @@ pub(super) async fn update(
     id: web::Path<String>,
     payload: web::Payload,
 ) -> Result<HttpResponse, ApiError> {
-    let (mut form, version) = (context.read_form(payload).await?, find(&context, &id).await?);
+    let mut form = context.read_form(payload).await?;
+    let version = find(&context, &id).await?;
     let from = ChangesQuery { from: version.entry.began_from.clone() };
     let changes: ChangesAnswer =
         context.api.query(&format!("/v1/playbooks/{}/changes", encode(&id)), &from).await?;
@@ -217,7 +220,9 @@ pub(super) async fn update(
 
 async fn page(context: &PageContext, id: &str, form: &Form) -> Result<HttpResponse, ApiError> {
     let version = find(context, id).await?;
-    let (entry, state, path) = (&version.entry, version.state, context.request.path());
+    let entry = &version.entry;
+    let state = version.state;
+    let path = context.request.path();
     let active = context
         .formatter
         .playbook()
@@ -311,7 +316,8 @@ pub(super) async fn estimate_impact(context: &PageContext, id: &str) -> Result<I
 }
 
 fn decision(context: &PageContext, version: &Version, form: &Form, acknowledgement: &Markup) -> Markup {
-    let (entry, user) = (&version.entry, context.caller.name());
+    let entry = &version.entry;
+    let user = context.caller.name();
     let has_agreed = entry.handed_in_by.as_deref() == Some(user)
         || entry.approved_by.iter().any(|approval| *approval.who == *user);
     let next = match (version.state, entry.approvals_missing) {

@@ -100,7 +100,8 @@ fn base(context: &PageContext, form: Option<&Form>) -> String {
 
 /// The version that a new form shows. A draft that is behind the active playbook has outdated copies of the items that it does not edit.
 fn version_to_edit(context: &PageContext) -> String {
-    let (active, copied) = (active_id(context), context.query().text("from").to_owned());
+    let active = active_id(context);
+    let copied = context.query().text("from").to_owned();
     let id = context.request.match_info().get("id").and_then(percent_decoded).unwrap_or(copied);
     let section = context.request.match_info().get("section").unwrap_or_default();
     let is_about_item = |edit: &ItemEdit| edit.id == id || edit.id == section;
@@ -148,7 +149,8 @@ pub(crate) async fn submit(
 }
 
 async fn send(context: &PageContext, form: &Form, change: Change) -> Result<HttpResponse, ApiError> {
-    let (action, Change { summary, edits, success_path }) = (form.text("do"), change);
+    let action = form.text("do");
+    let Change { summary, edits, success_path } = change;
     let base_id = Some(base(context, Some(form)));
     if matches!(action, "draft" | "submit") {
         // A new draft takes the form's idempotency key as its id, so that a double click creates only one draft.

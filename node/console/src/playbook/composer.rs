@@ -54,7 +54,8 @@ impl Composer {
             Vec::from_iter(keys(medium, template).into_iter().map(|key| input(playbook, &slot, key)));
         inputs.iter().for_each(|input| input.prefill(form));
         let format = (medium == Medium::Mail && !template.is_string()).then(|| format_of(template));
-        let (channel, before) = (slot.channel.to_owned(), slot.content.clone());
+        let channel = slot.channel.to_owned();
+        let before = slot.content.clone();
         let composer =
             Composer { name: slot.name, channel, language: slot.language, medium, before, inputs, format };
         if let Some(format) = format.filter(|_| !form.has(&composer.format_field())) {
@@ -66,7 +67,8 @@ impl Composer {
 
     /// The message with the form's changes; null if it is empty.
     pub(crate) fn content(&self, form: &Form) -> Json {
-        let (mut content, format) = (self.before.clone(), form.text(&self.format_field()));
+        let mut content = self.before.clone();
+        let format = form.text(&self.format_field());
         for input in &self.inputs {
             if self.formats_of(input).is_none_or(|formats| formats.contains(format)) {
                 input.apply(form, &mut content);

@@ -80,10 +80,13 @@ pub(super) async fn handle_action(
     id: web::Path<String>,
     payload: web::Payload,
 ) -> Result<HttpResponse, ApiError> {
-    let (form, draft_path, list) =
-        (context.read_form(payload).await?, path(&id), format!("{CONSOLE_PREFIX}/drafts"));
-    let (action, version) = (form.text("do"), encode(form.text("version")));
-    let (section, item) = (form.text("section"), form.text("item"));
+    let form = context.read_form(payload).await?;
+    let draft_path = path(&id);
+    let list = format!("{CONSOLE_PREFIX}/drafts");
+    let action = form.text("do");
+    let version = encode(form.text("version"));
+    let section = form.text("section");
+    let item = form.text("item");
     let mut calls = Vec::new();
     if form.has("approve") {
         calls.push((Method::POST, format!("/v1/playbooks/{version}/approve")));

@@ -51,8 +51,8 @@ pub(super) async fn archive(
     path: web::Path<ArchivePath>,
     payload: web::Payload,
 ) -> Result<HttpResponse, ApiError> {
-    let (ArchivePath { section, id, action }, mut form) =
-        (path.into_inner(), context.read_form(payload).await?);
+    let ArchivePath { section, id, action } = path.into_inner();
+    let mut form = context.read_form(payload).await?;
     let mut item = change::item(&context, Some(&form), &section, &id).await?;
     let now = context.formatter.now();
     if !form.has("at") {

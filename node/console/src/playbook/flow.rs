@@ -43,7 +43,11 @@ pub(super) fn lay_out(sizes: Vec<Size>, links: Vec<Link>) -> Option<GraphLayout>
         let label = EdgeLabel { width, height, labelpos: LabelPos::Center, ..EdgeLabel::default() };
         graph.set_edge(names[from].as_str(), names[to].as_str(), Some(label), None);
     }
-    let (nodesep, edgesep, ranksep, marginx, marginy) = (20.0, 14.0, 44.0, MARGIN, MARGIN);
+    let nodesep = 20.0;
+    let edgesep = 14.0;
+    let ranksep = 44.0;
+    let marginx = MARGIN;
+    let marginy = MARGIN;
     let options = LayoutOptions {
         nodesep,
         edgesep,
@@ -75,10 +79,12 @@ pub(super) fn lay_out(sizes: Vec<Size>, links: Vec<Link>) -> Option<GraphLayout>
         let bends = route.points.get(1..route.points.len().checked_sub(1)?)?;
         let half = (nodes[link.to].1 - nodes[link.from].1).signum() / 2.0;
         let port = |node: usize, towards: f64| {
-            let ((x, y), max_offset) = (nodes[node], sizes[node].0 / 2.0 - 24.0);
+            let (x, y) = nodes[node];
+            let max_offset = sizes[node].0 / 2.0 - 24.0;
             (x + ((towards - x) / 2.0).clamp(-max_offset, max_offset), y)
         };
-        let (start, end) = (port(link.from, bends.first()?.x), port(link.to, bends.last()?.x));
+        let start = port(link.from, bends.first()?.x);
+        let end = port(link.to, bends.last()?.x);
         let mut last = (start.0, start.1 + half * sizes[link.from].1);
         let mut path = format!("M{:.0} {:.0}", last.0, last.1);
         let rows = bends

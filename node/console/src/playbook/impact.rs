@@ -14,7 +14,8 @@ pub(super) fn section(context: &PageContext, impact: &ImpactAnswer) -> Markup {
 
 fn describe(context: &PageContext, impact: &ImpactAnswer) -> Markup {
     let coverage = SampleCoverage { scanned: impact.walked, share: impact.share };
-    let (offers, steps) = (&impact.offers, &impact.steps);
+    let offers = &impact.offers;
+    let steps = &impact.steps;
     let active = context.core.node.playbook();
     let is_new = |id: &str| active.as_ref().is_none_or(|active| active.playbook.offer(id).is_none());
     let customers_at_steps: u64 = steps.iter().map(|step| step.people).sum();

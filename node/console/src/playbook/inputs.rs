@@ -55,7 +55,8 @@ impl Input {
             _ => plain_text(value).trim().to_owned(),
         };
         let unit = if matches!(kind, Kind::Percent) { "%" } else { "" }.to_owned();
-        let (name, label) = (path.join("."), label(item, path));
+        let name = path.join(".");
+        let label = label(item, path);
         Input {
             name,
             path: path.iter().map(|key| (*key).to_owned()).collect(),
@@ -122,7 +123,8 @@ impl Input {
     pub(super) fn apply(&self, form: &Form, item: &mut Json) {
         let mut submitted = form.raw(&self.name);
         if matches!(self.kind, Kind::Checks(_)) {
-            let (mut ticked, before) = (form.all(&self.name), self.initial_values());
+            let mut ticked = form.all(&self.name);
+            let before = self.initial_values();
             ticked.retain(|value| !value.is_empty());
             ticked.sort_by_key(|value| {
                 before.iter().position(|initial| initial == value).unwrap_or(usize::MAX)
@@ -197,7 +199,8 @@ pub(super) fn label(item: &Json, path: &[&str]) -> String {
     }
     let fixed_label = match path {
         [prefix @ .., "blocks", index, key] => {
-            let (block_label, number) = (label(item, &[prefix, &["block"]].concat()), label(item, &[*index]));
+            let block_label = label(item, &[prefix, &["block"]].concat());
+            let number = label(item, &[*index]);
             return format!("{block_label} {number}: {}", if *key == "alt" { "description" } else { *key });
         }
         ["affinity", index, key] => {

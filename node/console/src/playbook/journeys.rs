@@ -143,8 +143,11 @@ async fn run(
 }
 
 async fn page(context: &PageContext, id: &str, form: &Form) -> Result<HttpResponse, ApiError> {
-    let (journey, playbook) = (find(context, id)?, active_playbook(context)?);
-    let (title, path, state) = (capitalize(&humanize(id)), journey_path(id), status(context, &journey));
+    let journey = find(context, id)?;
+    let playbook = active_playbook(context)?;
+    let title = capitalize(&humanize(id));
+    let path = journey_path(id);
+    let state = status(context, &journey);
     let item = compiled::to_item(playbook, &journey);
     let mut dry_run = DryRun::new(context, playbook, &item, form);
     if form.text("do") == "run" {

@@ -82,7 +82,8 @@ pub(super) async fn save(context: PageContext, payload: web::Payload) -> Result<
         // The review page sends the id back, so that a second click on Publish creates no second offer.
         form.set("new_id", &editor.id);
         editor.validate(&form);
-        let (verb, name) = (if editor.is_new { "Create" } else { "Change" }, form.text("title"));
+        let verb = if editor.is_new { "Create" } else { "Change" };
+        let name = form.text("title");
         let summary = format!("{verb} offer {}", if name.is_empty() { editor.id.as_str() } else { name });
         let mut edits = vec![editor.edit(&form)];
         edits.extend(editor.control_edit(&form).await?);
@@ -124,7 +125,8 @@ struct Editor<'a> {
 impl<'a> Editor<'a> {
     /// Loads the offer, and prefills the fields that the form does not have yet.
     async fn open(context: &'a PageContext, form: &mut Form) -> Result<Self, ApiError> {
-        let (is_partner, is_first_load) = (context.caller.partner().is_some(), !form.has(form::TOKEN_FIELD));
+        let is_partner = context.caller.partner().is_some();
+        let is_first_load = !form.has(form::TOKEN_FIELD);
         let (playbook, partner_offers) = match context.formatter.playbook().filter(|_| is_partner) {
             Some(playbook) => (playbook, partner::offers(context).await?),
             None => (context.require(Right::Draft).and_then(|()| active_playbook(context))?, Vec::new()),
@@ -199,8 +201,8 @@ impl<'a> Editor<'a> {
             (_, "") => form::unique_slug(name, is_taken),
             (_, id) => id.to_owned(),
         };
-        let (is_new, rules) =
-            (edited_id.is_none(), RULES.map(|path| rule_field(context, &path, form, &item)));
+        let is_new = edited_id.is_none();
+        let rules = RULES.map(|path| rule_field(context, &path, form, &item));
         let id = edited_id.unwrap_or_else(new_id);
         let has_rules =
             !partner_offers.iter().any(|offer: &PartnerOffer| offer.id == id && offer.has_locked_rules);
@@ -257,7 +259,8 @@ impl<'a> Editor<'a> {
 
     /// Builds the edit from the form's values. Records field errors in the form.
     fn edit(&self, form: &Form) -> ItemEdit {
-        let (mut item, selected_channels) = (self.item.clone(), form.all("channels"));
+        let mut item = self.item.clone();
+        let selected_channels = form.all("channels");
         let texts = self.texts.iter().filter(|(placement, _)| {
             !is_channel(placement) || selected_channels.contains(&placement.as_str())
         });
@@ -340,8 +343,8 @@ impl<'a> Editor<'a> {
             |inputs: &[Input]| html! { div.fields { @for input in inputs { (input.render(form)) } } };
         let review = html! { button.primary name="do" value="review" { (if self.is_partner { "Send proposal" } else { "Review" }) } };
         let [eligible, applicable, suitable] = &self.rules;
-        let (eligibility, preview) =
-            (eligible.show_with_reach(context, "Eligibility").await, self.preview(form).await);
+        let eligibility = eligible.show_with_reach(context, "Eligibility").await;
+        let preview = self.preview(form).await;
         let control_hint = "They never get the offer, so that reports can show what it adds.";
         let body = html! {
             form.offer-editor method="post" action=(context.request.path()) {

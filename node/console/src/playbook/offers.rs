@@ -79,7 +79,8 @@ fn best_first<'a>(
     playbook: &'a Playbook,
     figures: &'a BTreeMap<String, Figures>,
 ) -> Vec<(&'a Offer, Option<&'a Figures>)> {
-    let (mut rows, mut has_figures) = (Vec::new(), vec![false; playbook.offers.len()]);
+    let mut rows = Vec::new();
+    let mut has_figures = vec![false; playbook.offers.len()];
     for (offer_ix, totals) in figures.iter().filter_map(|(id, totals)| Some((playbook.offer_ix(id)?, totals)))
     {
         has_figures[offer_ix] = true;

@@ -106,8 +106,10 @@ pub(super) async fn list(context: &PageContext) -> Result<HttpResponse, ApiError
 /// `GET /console/offers/id/{id}`
 pub(super) async fn show(context: &PageContext, id: &str) -> Result<HttpResponse, ApiError> {
     let offers = offers(context).await?;
-    let (offer, path) = (find(&offers, id)?, offer_path(id));
-    let (item, (label, tone)) = (&offer.item, status(offer.state));
+    let offer = find(&offers, id)?;
+    let path = offer_path(id);
+    let item = &offer.item;
+    let (label, tone) = status(offer.state);
     let lead_counts: PartnerLeadsAnswer = context.api.get(&api_path(context, "/leads")).await?;
     let rule = combined_rule(item);
     let size = if offer.has_locked_rules {
@@ -218,7 +220,8 @@ pub(super) async fn withdraw(
     request: HttpRequest,
     payload: web::Payload,
 ) -> Result<HttpResponse, ApiError> {
-    let (form, list) = (context.read_form(payload).await?, format!("{CONSOLE_PREFIX}/offers"));
+    let form = context.read_form(payload).await?;
+    let list = format!("{CONSOLE_PREFIX}/offers");
     if !form.is_confirmed() {
         let body =
             html! { p { "What you have proposed is deleted. Offers that are published stay as they are." } };

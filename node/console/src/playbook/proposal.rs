@@ -95,7 +95,8 @@ async fn respond(context: &PageContext, target: &Target, mut form: Form) -> Resu
             context.redirect_with_notice(&inbox, "This proposal has already been decided or withdrawn.")
         );
     };
-    let (playbook, id) = (active_playbook(context)?, draft_id(&target.partner, proposal.proposed_at));
+    let playbook = active_playbook(context)?;
+    let id = draft_id(&target.partner, proposal.proposed_at);
     let offer_edit = proposal.edits.first().filter(|_| target.offer.is_some());
     let publisher_inputs = offer_edit
         .and_then(|edit| edit.item.as_ref())

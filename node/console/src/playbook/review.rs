@@ -182,7 +182,8 @@ type Difference<'a> = (Vec<String>, [&'a Json; 2]);
 
 /// The fields that differ, with the order and labels of their form.
 fn rows(context: &PageContext, section: &str, before_after: [&Json; 2]) -> Vec<Row> {
-    let (views, mut diffs) = (before_after.map(|item| view::from_item(section, item)), Vec::new());
+    let views = before_after.map(|item| view::from_item(section, item));
+    let mut diffs = Vec::new();
     collect_differences(&mut Vec::new(), views.each_ref(), &mut diffs);
     if before_after.iter().any(|item| item.is_null()) {
         diffs

@@ -91,7 +91,8 @@ impl Setting {
         if let (["kind"], Some(kind)) = (path, view["kind"].as_str()) {
             return Some((0, "Type".to_owned(), kind_label(kind).to_owned()));
         }
-        let (row, key) = (path.iter().find_map(|key| key.parse::<usize>().ok()).unwrap_or(0), path.join("."));
+        let row = path.iter().find_map(|key| key.parse::<usize>().ok()).unwrap_or(0);
+        let key = path.join(".");
         let mut fields = self.groups(view).iter().flat_map(|group| group.1).enumerate();
         let (index, (_, label, control, hint)) = fields.find(|(_, field)| numbered(field.0, row) == key)?;
         let text = control.format_value(context, super::inputs::value_at(view, path))?;
@@ -172,7 +173,8 @@ impl Options {
             let option = |tag: &Tag| (format!("{prefix} {}", tag.text), format!("t.{}", tag.id));
             BTreeSet::from_iter(playbook.tags.values().filter(|tag| tag.kind == TagKind::Text).map(option))
         };
-        let (vocabulary, offers) = (&playbook.vocabulary, playbook.offers.iter());
+        let vocabulary = &playbook.vocabulary;
+        let offers = playbook.offers.iter();
         let by_label: BTreeSet<(String, String)> = match self {
             Options::Fixed(_) => BTreeSet::new(),
             Options::Channels => {

@@ -99,7 +99,8 @@ pub(super) async fn list(context: PageContext) -> Result<HttpResponse, ApiError>
 }
 
 fn actions(context: &PageContext, experiment: &Experiment, report: Option<&ResultsAnswer>) -> Markup {
-    let (path, id) = (report_path("experiment", &experiment.id), encode(&experiment.id));
+    let path = report_path("experiment", &experiment.id);
+    let id = encode(&experiment.id);
     html! { @if context.may(Right::Draft) {
         a.button href={ (CONSOLE_PREFIX) "/settings/edit/experiments/" (id) } { "Edit" }
         @if experiment.is_content_test() { a.button href={ (CONSOLE_PREFIX) "/experiments/new?from=" (id) } { "Duplicate" } }
@@ -110,8 +111,8 @@ fn actions(context: &PageContext, experiment: &Experiment, report: Option<&Resul
 
 /// The comparisons on the success metric: the experiment's `kpi` and `measure`, or else the acceptance rate.
 fn success_metric_lifts<'a>(report: &ResultsAnswer, groups: &'a [GroupAnswer]) -> Vec<Lift<'a>> {
-    let (metric, is_rate) =
-        (report.decided_by.as_deref().unwrap_or("accepted"), report.measure.as_deref() != Some("amount"));
+    let metric = report.decided_by.as_deref().unwrap_or("accepted");
+    let is_rate = report.measure.as_deref() != Some("amount");
     Lift::all(report, groups)
         .into_iter()
         .filter(|comparison| comparison.metric == metric && comparison.is_rate == is_rate)
@@ -129,7 +130,8 @@ fn breaches(report: &ResultsAnswer) -> Vec<Lift<'_>> {
 
 /// The headline, and the winner if there is one. A variant that harms a guardrail can't win.
 fn conclusion(report: &ResultsAnswer, is_running: bool) -> (String, Tone, Option<&str>) {
-    let (lifts, breaches) = (success_metric_lifts(report, &report.groups), breaches(report));
+    let lifts = success_metric_lifts(report, &report.groups);
+    let breaches = breaches(report);
     let with_verdict =
         |verdict: ResultWord| lifts.iter().filter(move |comparison| comparison.verdict.kind == verdict);
     let all_variants_are =
@@ -163,7 +165,8 @@ pub(super) async fn show(context: PageContext, id: web::Path<String>) -> Result<
     let has_ended =
         report.phases.iter().any(|phase| Some(phase.phase) == report.phase && phase.ended_at.is_some());
     let experiment = experiments.find(|experiment| *experiment.id == **id && !has_ended);
-    let (title, baseline) = (label(&id), report.against.as_deref().filter(|_| report.phase.is_some()));
+    let title = label(&id);
+    let baseline = report.against.as_deref().filter(|_| report.phase.is_some());
     let mut header = Header::new(&title).back("Experiments", &format!("{CONSOLE_PREFIX}/experiments"));
     if let Some(experiment) = experiment {
         let (status_label, tone) = status(&context, experiment, Some(&report));
@@ -247,9 +250,10 @@ fn days_needed(lifts: &[Lift<'_>], is_running: bool, has_winner: bool) -> (Strin
 
 fn result_card(context: &PageContext, experiment: &Experiment, report: &ResultsAnswer) -> Markup {
     let is_running = is_running(context, experiment, Some(report));
-    let ((headline, _, winner), breaches) = (conclusion(report, is_running), breaches(report));
-    let (lifts, baseline) =
-        (success_metric_lifts(report, &report.groups), label(report.against.as_deref().unwrap_or_default()));
+    let (headline, _, winner) = conclusion(report, is_running);
+    let breaches = breaches(report);
+    let lifts = success_metric_lifts(report, &report.groups);
+    let baseline = label(report.against.as_deref().unwrap_or_default());
     let bar = |name: String, comparison: &Lift<'_>, value: f64| (name, value, comparison.format_value(value));
     let first =
         lifts.first().map(|comparison| bar(baseline.clone(), comparison, comparison.value - comparison.lift));
@@ -362,7 +366,8 @@ pub(super) async fn end(
     path: web::Path<ActionPath>,
     payload: web::Payload,
 ) -> Result<HttpResponse, ApiError> {
-    let (ActionPath { id, verb }, form) = (path.into_inner(), context.read_form(payload).await?);
+    let ActionPath { id, verb } = path.into_inner();
+    let form = context.read_form(payload).await?;
     let mut item = change::item(&context, Some(&form), "experiments", &id).await?;
     item["enabled"] = false.into();
     let (edit, return_path) = match verb.as_str() {

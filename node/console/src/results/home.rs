@@ -29,7 +29,8 @@ const RANKING_IMPRESSIONS_MIN: u64 = 20;
 /// `GET /console/home`
 pub(super) async fn show(context: PageContext) -> Result<HttpResponse, ApiError> {
     context.require(Right::Report)?;
-    let (query, today) = (context.query(), context.formatter.now().date());
+    let query = context.query();
+    let today = context.formatter.now().date();
     let requested_period = CALENDAR.iter().copied().find(|key| *key == query.text("period"));
     let mut period = Period::from_key(requested_period.unwrap_or("this-month"), today);
     let mut overview = load(&context, &period).await;
@@ -153,7 +154,8 @@ fn headline(context: &PageContext, overview: &OverviewAnswer) -> Markup {
         return html! { h2 { "Net incremental value" } p.quiet { (reason) } };
     };
     let point = |month: &ProgrammeAnswer| {
-        let (net, label) = (month.net_value.as_ref()?, format_day(&format!("{}-01", month.period), "%b %Y"));
+        let net = month.net_value.as_ref()?;
+        let label = format_day(&format!("{}-01", month.period), "%b %Y");
         Some(Point { label, value: net.total, interval: Some([net.low, net.high]) })
     };
     let points = Vec::from_iter(overview.months.iter().filter_map(point));
@@ -182,7 +184,8 @@ fn headline(context: &PageContext, overview: &OverviewAnswer) -> Markup {
 }
 
 fn tiles(context: &PageContext, overview: &OverviewAnswer) -> Markup {
-    let (current, previous) = (&overview.current.activity, &overview.previous.activity);
+    let current = &overview.current.activity;
+    let previous = &overview.previous.activity;
     let comparison = |change: Option<(String, Tone)>, previous_text: String| match change {
         Some((text, tone)) => html! { (ui::change(&text, tone)) " from " (previous_text) },
         None if previous.decisions == 0 => html! { "No figure for the previous period" },
@@ -197,7 +200,8 @@ fn tiles(context: &PageContext, overview: &OverviewAnswer) -> Markup {
         (_, true) => Tone::Bad,
         _ => Tone::Neutral,
     };
-    let (share, earlier) = (current.acceptance_rate, previous.acceptance_rate);
+    let share = current.acceptance_rate;
+    let earlier = previous.acceptance_rate;
     let points = format!("{}\u{a0}pp", signed((share.rate - earlier.rate) * 100.0, 1));
     let points =
         (previous.offered > 0).then(|| (points, tone(share.low > earlier.high, share.high < earlier.low)));
@@ -226,7 +230,8 @@ fn tiles(context: &PageContext, overview: &OverviewAnswer) -> Markup {
         div { "All messages and accepted offers" }
     };
     let [opt_outs, earlier_opt_outs] = [current, previous].map(|totals| totals.opt_outs as f64);
-    let (increase, noise) = (opt_outs - earlier_opt_outs, 2.0 * (opt_outs + earlier_opt_outs).sqrt());
+    let increase = opt_outs - earlier_opt_outs;
+    let noise = 2.0 * (opt_outs + earlier_opt_outs).sqrt();
     let opt_outs_note = comparison(
         relative(opt_outs, earlier_opt_outs, tone(increase < -noise, increase > noise)),
         format_number(earlier_opt_outs),
@@ -280,8 +285,10 @@ fn best_and_worst(context: &PageContext, offers: &[KpiAnswer], period_key: &str)
 fn summary(context: &PageContext, overview: &OverviewAnswer) -> Markup {
     let currency = overview.currency.as_deref().unwrap_or_default();
     let row = |period: &PeriodAnswer| {
-        let (total, share) = (&period.activity, period.activity.acceptance_rate);
-        let (net, without_interval) = (net_value(period), |value: f64| vec![value]);
+        let total = &period.activity;
+        let share = period.activity.acceptance_rate;
+        let net = net_value(period);
+        let without_interval = |value: f64| vec![value];
         let percents = (total.offered > 0)
             .then(|| [share.rate, share.low, share.high].map(|fraction| fraction * 100.0).to_vec());
         [

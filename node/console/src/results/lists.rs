@@ -90,7 +90,8 @@ fn treated_net(groups: &[GroupAnswer]) -> Option<NetValueAnswer> {
 async fn comparison_table(context: &PageContext, kind: &str, items: &[(&str, String)]) -> Body {
     let ids = Vec::from_iter(items.iter().map(|(id, _)| *id));
     let reports = reports(context, kind, &ids, &Period::from_query(context, RECENT)).await?;
-    let (query, noun) = (Period::query(context), label(kind));
+    let query = Period::query(context);
+    let noun = label(kind);
     let mut rows = Vec::from_iter(items.iter().map(|(id, title)| {
         let report = reports.get(*id);
         (*id, title, report.map(Figures::from_report), report.and_then(|report| treated_net(&report.groups)))
@@ -130,11 +131,12 @@ pub(super) async fn segments(
     context: PageContext,
     kind: web::Path<String>,
 ) -> Result<HttpResponse, ApiError> {
-    let (tab, is_audiences_tab) = (label(&kind), *kind == "audiences");
+    let tab = label(&kind);
+    let is_audiences_tab = *kind == "audiences";
     let body = async {
         let period = Period::from_query(&context, CALENDAR);
-        let (activity, report) =
-            (load_kpis(&context, &period, "segment").await?, programme_report(&context, &period).await?);
+        let activity = load_kpis(&context, &period, "segment").await?;
+        let report = programme_report(&context, &period).await?;
         let declared =
             context.formatter.playbook().into_iter().flat_map(|playbook| &playbook.results.segments);
         let ids =

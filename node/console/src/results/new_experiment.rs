@@ -77,8 +77,8 @@ impl TextTest {
                     translation(&mut initial, language)["content"] = text.clone();
                 }
             }
-            let (channel, name) =
-                (tested_text::channel(context, &key, &content_channel), format!("v{number}."));
+            let channel = tested_text::channel(context, &key, &content_channel);
+            let name = format!("v{number}.");
             variants.push((
                 number,
                 TranslatedMessage::new(playbook, &initial, channel, Location::Single(&name), form),
@@ -89,7 +89,8 @@ impl TextTest {
 
     /// An arm with those texts of a variant that differ from the current ones.
     fn arm(&self, form: &Form, texts: &TranslatedMessage) -> Json {
-        let (mut edited, mut arm) = (self.current.clone(), json!({}));
+        let mut edited = self.current.clone();
+        let mut arm = json!({});
         texts.apply(form, &mut edited);
         for ((language, content), (_, current)) in by_language(&edited).zip(by_language(&self.current)) {
             if content != current && !content.is_null() {
@@ -125,7 +126,8 @@ impl TextTest {
 /// `GET /console/experiments/new`: the choice of a text, the form for `offer` and `channel`, or a copy of `from`.
 pub(super) async fn show(context: PageContext) -> Result<HttpResponse, ApiError> {
     context.require(Right::Draft)?;
-    let (playbook, query) = (active_playbook(&context)?, context.query());
+    let playbook = active_playbook(&context)?;
+    let query = context.query();
     let mut form = Form::from_pairs(&[("kpi", "accepted"), ("share", "100"), ("stop", "harmful")]);
     ["offer", "channel"].into_iter().for_each(|name| form.set(name, query.text(name)));
     let mut arms = Vec::new();
@@ -158,7 +160,8 @@ fn prefill_from(source: &Experiment, form: &mut Form) {
 /// `POST /console/experiments/new`
 pub(super) async fn submit(context: PageContext, payload: web::Payload) -> Result<HttpResponse, ApiError> {
     context.require(Right::Draft)?;
-    let (playbook, mut form) = (active_playbook(&context)?, context.read_form(payload).await?);
+    let playbook = active_playbook(&context)?;
+    let mut form = context.read_form(payload).await?;
     let Some(text_test) = TextTest::open(&context, &mut form, &[]).await? else {
         return Ok(choice_page(&context, playbook, &form));
     };
@@ -175,7 +178,8 @@ pub(super) async fn submit(context: PageContext, payload: web::Payload) -> Resul
         // The review page sends the id back, so that a second click on Publish starts no second experiment.
         form.set("new_id", form::unique_slug(form.text("name"), |id| taken.contains(&id)));
     }
-    let (id, summary) = (form.text("new_id"), format!("Start the experiment {}", form.required("name")));
+    let id = form.text("new_id");
+    let summary = format!("Start the experiment {}", form.required("name"));
     let edits = vec![ItemEdit::create("experiments", id, build_item(&form, &text_test, id))];
     if form.is_valid() {
         match change::submit(
@@ -209,7 +213,8 @@ pub(super) async fn submit(context: PageContext, payload: web::Payload) -> Resul
 
 /// Builds the experiment from the form's values. Records field errors in the form.
 fn build_item(form: &Form, text_test: &TextTest, id: &str) -> Json {
-    let (count, share) = (text_test.variants.len(), form.number("share").unwrap_or(100.0));
+    let count = text_test.variants.len();
+    let share = form.number("share").unwrap_or(100.0);
     if share <= 0.0 || share > 100.0 {
         form.fail("share", "Enter a share above 0 and up to 100.");
     }

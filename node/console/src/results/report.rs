@@ -23,7 +23,8 @@ use node_web::page_session::CONSOLE_PREFIX;
 /// `GET /console/reports`
 pub(super) async fn programme(context: PageContext) -> Result<HttpResponse, ApiError> {
     context.require(Right::Report)?;
-    let (query, period) = (context.query(), Period::from_query(&context, CALENDAR));
+    let query = context.query();
+    let period = Period::from_query(&context, CALENDAR);
     let segment = Some(query.text("segment")).filter(|id| !id.is_empty());
     let group_by = if segment.is_some() { "segment" } else { "channel" };
     let (report, days, breakdown) = join3(
@@ -117,7 +118,9 @@ pub(super) async fn show(
     context: PageContext,
     path: web::Path<ReportPath>,
 ) -> Result<HttpResponse, ApiError> {
-    let (kind, id, period) = (path.kind.replace('-', "_"), &path.id, Period::from_query(&context, LIFETIME));
+    let kind = path.kind.replace('-', "_");
+    let id = &path.id;
+    let period = Period::from_query(&context, LIFETIME);
     let (title, tab) = match kind.as_str() {
         "offer" => (context.formatter.offer(id), "offers"),
         "campaign" => {

@@ -165,9 +165,11 @@ pub(super) async fn show(context: PageContext) -> Result<HttpResponse, ApiError>
 /// `POST /console/settings/strategy`
 pub(super) async fn submit(context: PageContext, payload: web::Payload) -> Result<HttpResponse, ApiError> {
     context.require(Right::Draft)?;
-    let (playbook, mut form) = (active_playbook(&context)?, context.read_form(payload).await?);
+    let playbook = active_playbook(&context)?;
+    let mut form = context.read_form(payload).await?;
     add_lever(playbook, &mut form);
-    let (changes, is_what_if) = (changes(playbook, &form), form.text("do") == "what-if");
+    let changes = changes(playbook, &form);
+    let is_what_if = form.text("do") == "what-if";
     if changes.is_empty() && form.is_valid() && form.text("do") == "publish" {
         // Publish was clicked twice, and the change is already active.
         return Ok(redirect_to(PATH));
@@ -203,7 +205,8 @@ pub(super) async fn submit(context: PageContext, payload: web::Payload) -> Resul
 
 /// Turns the "Another offer" row into a lever field for the chosen offer.
 fn add_lever(playbook: &Playbook, form: &mut Form) {
-    let (id, lever) = (form.text("new_offer").to_owned(), form.text("new_lever").to_owned());
+    let id = form.text("new_offer").to_owned();
+    let lever = form.text("new_lever").to_owned();
     if id.is_empty() && lever.is_empty() {
         return;
     }
@@ -219,7 +222,8 @@ fn add_lever(playbook: &Playbook, form: &mut Form) {
 
 fn page(context: &PageContext, mut form: Form) -> Result<HttpResponse, ApiError> {
     let playbook = active_playbook(context)?;
-    let (levers, mut sizes) = (group_levers(playbook), BTreeMap::<&str, u64>::new());
+    let levers = group_levers(playbook);
+    let mut sizes = BTreeMap::<&str, u64>::new();
     for offer in playbook.offers.iter().filter(|offer| !offer.group.is_empty()) {
         *sizes.entry(&offer.group).or_default() += 1;
     }

@@ -72,7 +72,8 @@ pub(super) async fn editable(
     playbook: &Playbook,
     form: &Form,
 ) -> Result<Option<Json>, ApiError> {
-    let (key, channel) = (form.text("offer"), form.text("channel"));
+    let key = form.text("offer");
+    let channel = form.text("channel");
     let Some(texts) = current_texts(playbook, key, channel) else { return Ok(None) };
     let (section, id, step) = locate(playbook, key);
     let has_source = step.is_some() || playbook.declares_offer(id);

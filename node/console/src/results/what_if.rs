@@ -30,12 +30,14 @@ const CHANGED: &str = "With the change";
 
 /// `GET /console/settings/strategy/what-if/{id}`. The query holds the changed fields of the strategy.
 pub(super) async fn show(context: PageContext, id: web::Path<String>) -> Result<HttpResponse, ApiError> {
-    let (playbook, query) = (active_playbook(&context)?, context.query());
+    let playbook = active_playbook(&context)?;
+    let query = context.query();
     let response = match context.api.get::<WhatIfAnswer>(&format!("/v1/what-ifs/{}", encode(&id))).await {
         Err(error) if error.status == 404 => None,
         response => Some(response?),
     };
-    let (changes, mut fields) = (changes(playbook, &query), Form::default());
+    let changes = changes(playbook, &query);
+    let mut fields = Form::default();
     changes.iter().for_each(|(name, _)| fields.set(name, query.text(name)));
     let is_running = response.as_ref().is_some_and(|what_if| what_if.state == WhatIfState::Running);
     let published = context.core.node.require_playbook().map_err(node_web::error::Problem::from)?.playbook;

@@ -161,7 +161,8 @@ impl Rows {
 
     fn apply(&mut self, verb: &str, index: usize) {
         let Some(row) = self.0.get(index) else { return };
-        let (end, depth) = (self.end(index), row.depth + 1);
+        let end = self.end(index);
+        let depth = row.depth + 1;
         let can_grow = row.subject == GROUP && self.0.len() + 2 <= ROWS_MAX;
         let operator = if row.operator == "all" { "any" } else { "all" };
         let empty = |depth| Row { depth, ..Row::default() };
@@ -259,7 +260,8 @@ impl<'a> RuleVocabulary<'a> {
         operands: &'t [RuleTree],
         is_conjunction: bool,
     ) -> Vec<Result<Row, &'t RuleTree>> {
-        let (mut rows, mut rest) = (Vec::new(), operands);
+        let mut rows = Vec::new();
+        let mut rest = operands;
         while let Some(operand) = rest.first() {
             let range = rest.get(..2).filter(|_| is_conjunction).and_then(|pair| self.range(pair));
             rest = &rest[if range.is_some() { 2 } else { 1 }..];
@@ -270,7 +272,8 @@ impl<'a> RuleVocabulary<'a> {
 
     fn range(&self, pair: &[RuleTree]) -> Option<Row> {
         let [from @ RuleTree::Compare(..), to @ RuleTree::Compare(..)] = pair else { return None };
-        let (from, to) = (self.row(from)?, self.row(to)?);
+        let from = self.row(from)?;
+        let to = self.row(to)?;
         if from.subject != to.subject || from.operator != ">=" || to.operator != "<=" {
             return None;
         }
@@ -339,7 +342,8 @@ impl<'a> RuleVocabulary<'a> {
 
     /// Translates a row to the rule language, or returns its error message.
     fn code(&self, row: &Row) -> Result<String, String> {
-        let (subject, operator) = (row.subject.as_str(), row.operator.as_str());
+        let subject = row.subject.as_str();
+        let operator = row.operator.as_str();
         let negation = if operator.starts_with('!') { "!" } else { "" };
         let selected_id =
             |noun: &str| row.values.first().map(|id| quoted(id)).ok_or_else(|| format!("Choose {noun}."));
@@ -350,7 +354,8 @@ impl<'a> RuleVocabulary<'a> {
             PRODUCT => Ok(format!("{negation}{PRODUCT}({})", selected_id("a product")?)),
             RESPONSE => {
                 let offer = quoted(row.values.first().map_or(ANY_OFFER, String::as_str));
-                let (kind, days) = (operator.trim_start_matches('!'), numbers::parse_whole(&row.limit)?);
+                let kind = operator.trim_start_matches('!');
+                let days = numbers::parse_whole(&row.limit)?;
                 Ok(format!("{negation}{RESPONSE}('{kind}', {offer}, {days})"))
             }
             _ => {
@@ -362,7 +367,8 @@ impl<'a> RuleVocabulary<'a> {
 }
 
 fn tag_code(tag: &Tag, row: &Row, negation: &str) -> Result<String, String> {
-    let (subject, value) = (&row.subject, row.value());
+    let subject = &row.subject;
+    let value = row.value();
     let operand = if tag.kind == TagKind::Time { format!("days_since({subject})") } else { subject.clone() };
     let to_literal = |text: &str| match tag.kind {
         TagKind::Int => numbers::parse_whole(text).map(|number| number.to_string()),

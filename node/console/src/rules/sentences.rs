@@ -85,7 +85,8 @@ impl RuleVocabulary<'_> {
     }
 
     fn describe_row(&self, row: &Row) -> String {
-        let (label, value) = (self.label(row).unwrap_or_default(), row.value());
+        let label = self.label(row).unwrap_or_default();
+        let value = row.value();
         let offer = || match self.playbook.offer(value) {
             _ if value == ANY_OFFER => "any offer".to_owned(),
             Some(offer) => format!("“{}”", offer.title),
@@ -106,7 +107,8 @@ impl RuleVocabulary<'_> {
 }
 
 fn describe_tag_row(tag: &Tag, row: &Row, label: &str) -> String {
-    let (name, value) = (&tag.text, row.value());
+    let name = &tag.text;
+    let value = row.value();
     let format_value = |text: &str| match (tag.kind, numbers::parse(text)) {
         (TagKind::Enum, _) => humanize(text),
         (TagKind::Int | TagKind::Number, Ok(parsed))

@@ -18,7 +18,8 @@ const DEPTH_MAX: usize = 3;
 type Options = Vec<(String, String)>;
 
 pub fn builder(context: &PageContext, field: &RuleField, legend: &str) -> Markup {
-    let (name, vocabulary) = (&field.name, RuleVocabulary::from_context(context));
+    let name = &field.name;
+    let vocabulary = RuleVocabulary::from_context(context);
     let button = |action: &str, class: &str, label: &str| {
         html! { button class=(class) name={ (name) ".do" } value=(action) formnovalidate { (label) } }
     };

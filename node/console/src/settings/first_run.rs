@@ -93,7 +93,8 @@ pub async fn setup_middleware(
 }
 
 async fn placeholder_page(context: PageContext) -> Option<HttpResponse> {
-    let (menu_item, path) = (layout::current_menu_item(&context)?, context.request.path());
+    let menu_item = layout::current_menu_item(&context)?;
+    let path = context.request.path();
     if menu_item != MenuItem::Operations && context.core.node.check_loaded().is_err() {
         let body = html! { (Header::new("Starting")) p { "This node is loading its playbook. Try again in a moment." } };
         let mut page = context.page("Starting", menu_item, &body);
@@ -147,7 +148,8 @@ pub async fn checklist(context: &PageContext) -> Markup {
             [true, has_channel, has_decided || has_customers(context).await, has_decided]
         }
     };
-    let (next, count) = (done.iter().position(|done| !done), done.iter().filter(|done| **done).count());
+    let next = done.iter().position(|done| !done);
+    let count = done.iter().filter(|done| **done).count();
     html! {
         section.card.narrow {
             div.card-head { h2 { "Get started" } span.quiet { (count) " of " (STEPS.len()) " steps done" } }

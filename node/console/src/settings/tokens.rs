@@ -47,7 +47,8 @@ pub fn configure(pages: &mut web::ServiceConfig) {
 }
 
 async fn list(context: PageContext) -> Result<HttpResponse, ApiError> {
-    let (TokensAnswer { tokens }, now) = (context.api.get(API).await?, (context.core.clock)());
+    let TokensAnswer { tokens } = context.api.get(API).await?;
+    let now = (context.core.clock)();
     let table = Table::new("tokens", &tokens)
         .column("Name", |token| Cell::text(&token.name).note(&token.id))
         .column("Role", |token| Cell::text(capitalize(&token.role.replace(':', " "))))
@@ -96,8 +97,8 @@ fn form_page(context: &PageContext, form: &Form) -> Result<HttpResponse, ApiErro
 async fn create(context: PageContext, payload: web::Payload) -> Result<HttpResponse, ApiError> {
     let form = context.read_form(payload).await?;
     let end = |days: u16| Time((context.core.clock)().plus_ms(i64::from(days) * DAY_MS));
-    let (team, expires_at) =
-        (form.has("team").then(|| form.text("team")), form.text("days").parse().ok().map(end));
+    let team = form.has("team").then(|| form.text("team"));
+    let expires_at = form.text("days").parse().ok().map(end);
     let spec =
         json!({"name": form.text("name"), "role": form.text("role"), "team": team, "expires_at": expires_at});
     let created: MadeTokenAnswer = match context.api.post(API, &spec).await {

@@ -35,7 +35,8 @@ impl TranslatedMessage {
             Location::Single(field_prefix) => (vec!["content"], field_prefix, String::new()),
         };
         let mut new_composer = |path: &[&str], language: String| {
-            let (content, original) = (inputs::value_at(owner, path), inputs::value_at(owner, &content_path));
+            let content = inputs::value_at(owner, path);
+            let original = inputs::value_at(owner, &content_path);
             let slot = Slot {
                 name: format!("{field_prefix}{}", path.join(".")),
                 channel,

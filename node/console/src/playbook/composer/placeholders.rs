@@ -13,7 +13,8 @@ const LINKS: [(&str, &str); 2] =
     [("Unsubscribe link", "unsubscribe_url"), ("Preferences link", "preferences_url")];
 
 pub(crate) fn picker(context: &PageContext, playbook: &Playbook, extra: &[(&str, &str)]) -> Markup {
-    let (mask, form) = (TagMask::from_request(&context.request, &context.core), Form::default());
+    let mask = TagMask::from_request(&context.request, &context.core);
+    let form = Form::default();
     let tags = playbook.tags.values().filter(|tag| !tag.private && !mask.hides(tag));
     let mut attributes = Vec::from_iter(tags.map(|tag| {
         (

@@ -51,8 +51,8 @@ impl<'a> Diagram<'a> {
 
     pub(super) async fn draw(&self) -> Markup {
         let (nodes, edges) = self.graph();
-        let (sizes, links) =
-            (nodes.iter().map(|node| node.0).collect(), edges.iter().map(|edge| edge.link).collect());
+        let sizes = nodes.iter().map(|node| node.0).collect();
+        let links = edges.iter().map(|edge| edge.link).collect();
         let layout = self.context.core.blocking_pool.run(move || flow::lay_out(sizes, links)).await;
         let outgoing_edges =
             |node: usize| edges.iter().enumerate().filter(move |(_, edge)| edge.link.from == node);
@@ -151,7 +151,8 @@ impl<'a> Diagram<'a> {
         description: Result<String, &str>,
         is_visited: bool,
     ) -> Markup {
-        let (has_error, description) = (description.is_err(), description.unwrap_or_else(str::to_owned));
+        let has_error = description.is_err();
+        let description = description.unwrap_or_else(str::to_owned);
         let step = (kind != "entry").then(|| text(id));
         let content = html! {
             span.head {

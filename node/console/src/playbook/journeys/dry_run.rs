@@ -34,7 +34,8 @@ pub(super) struct DryRun<'a> {
 
 impl<'a> DryRun<'a> {
     pub(super) fn new(context: &'a PageContext, playbook: &'a Playbook, item: &'a Json, form: &Form) -> Self {
-        let (all_steps, source) = (steps::all(item), item.to_string());
+        let all_steps = steps::all(item);
+        let source = item.to_string();
         let tokens = Vec::from_iter(source.split(|ch: char| !ch.is_alphanumeric() && !"_.".contains(ch)));
         let offers = all_steps.iter().filter_map(|step| playbook.offer(step["offer"].as_str()?));
         let rules = offers.flat_map(|offer| [&offer.eligible, &offer.applicable, &offer.suitable]).flatten();

@@ -45,7 +45,9 @@ struct Editor<'a> {
 
 /// `GET /console/journeys/new`, `GET /console/journeys/id/{id}/edit`
 pub(super) async fn show(context: PageContext) -> Result<HttpResponse, ApiError> {
-    let (mut editor, query, mut form) = (Editor::new(&context)?, context.query(), Form::default());
+    let mut editor = Editor::new(&context)?;
+    let query = context.query();
+    let mut form = Form::default();
     if let Some(id) = &editor.id {
         editor.item = change::item(&context, None, "journeys", id).await?;
     } else if query.has("from") {
@@ -65,7 +67,8 @@ pub(super) async fn show(context: PageContext) -> Result<HttpResponse, ApiError>
 
 /// `POST` to the same addresses.
 pub(super) async fn save(context: PageContext, payload: web::Payload) -> Result<HttpResponse, ApiError> {
-    let (mut editor, mut form) = (Editor::new(&context)?, context.read_form(payload).await?);
+    let mut editor = Editor::new(&context)?;
+    let mut form = context.read_form(payload).await?;
     let is_journey = |item: &Json| {
         item["steps"]
             .as_array()
@@ -190,7 +193,8 @@ impl<'a> Editor<'a> {
         if !next_form.is_valid() {
             return Ok(None);
         }
-        let (id, item) = (self.id(form), self.item.clone());
+        let id = self.id(form);
+        let item = self.item.clone();
         let (verb, edit) = match self.id {
             Some(_) => ("Change", ItemEdit::replace("journeys", &id, item)),
             None => ("Create", ItemEdit::create("journeys", &id, item)),
@@ -247,7 +251,8 @@ impl<'a> Editor<'a> {
     }
 
     async fn page(&self, mut form: Form) -> HttpResponse {
-        let (context, is_test) = (self.context, self.panel == "test");
+        let context = self.context;
+        let is_test = self.panel == "test";
         let fields = self.fields(&mut form);
         let edited = fields.as_ref().map(|fields| fields.apply(&form.clone())).unwrap_or_default();
         let preview = Box::pin(self.preview(&edited, &form)).await;

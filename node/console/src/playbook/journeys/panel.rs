@@ -68,8 +68,8 @@ impl<'a> Panel<'a> {
             None => panel.add_entry_fields(form),
         }
         if let Some(index) = step.filter(|index| item["steps"][*index]["message"].is_object()) {
-            let (message, prefix) =
-                (&mut panel.item["steps"][index]["message"], format!("steps.{index}.message."));
+            let message = &mut panel.item["steps"][index]["message"];
+            let prefix = format!("steps.{index}.message.");
             languages::add(message, form);
             panel.texts = Some(TranslatedMessage::new(
                 playbook,
@@ -137,7 +137,8 @@ impl<'a> Panel<'a> {
     }
 
     fn add_step_fields(&mut self, step: &Json, form: &Form) {
-        let (playbook, kind) = (self.playbook, steps::kind(self.context, step));
+        let playbook = self.playbook;
+        let kind = steps::kind(self.context, step);
         match kind {
             "message" => self.add_message_fields(),
             "offer" => {
@@ -212,7 +213,8 @@ impl<'a> Panel<'a> {
                 for tag in
                     step["set_tag"].as_object().into_iter().flatten().filter_map(|(id, _)| playbook.tag(id))
                 {
-                    let (label, hint) = (capitalize(&tag.text), "Without a value, the attribute is cleared.");
+                    let label = capitalize(&tag.text);
+                    let hint = "Without a value, the attribute is cleared.";
                     let control = value_kind(tag.kind, playbook.dictionary.enum_values(tag.number));
                     self.add_input(&format!("set_tag.{}", tag.id), &label, hint, control).button =
                         Some((format!("remove-attribute:{}", tag.id), "Leave unchanged".to_owned()));
@@ -309,7 +311,8 @@ impl<'a> Panel<'a> {
     /// Adds a rule builder, or a code field for a rule on event data, which the builder does not support.
     fn add_rule(&mut self, key: &str, legend: &str, form: &Form) {
         let path = self.path(key);
-        let (name, rule) = (path.join("-"), text(value_at(&self.item, &path)));
+        let name = path.join("-");
+        let rule = text(value_at(&self.item, &path));
         if !rule.is_empty() && Rule::compile(&rule, &self.playbook.scope()).is_err() {
             self.add_input(key, legend, "Conditions on an event's data are written as code.", Kind::Lines);
             return;
@@ -368,7 +371,8 @@ impl<'a> Panel<'a> {
         if !form.is_valid() {
             return item;
         }
-        let (before, step) = (&self.item["steps"][index], &mut item["steps"][index]);
+        let before = &self.item["steps"][index];
+        let step = &mut item["steps"][index];
         if !before["wait"]["timeout"].is_null() && step["wait"]["timeout"].is_null() {
             inputs::set(step, &["else"], Json::Null);
         }

@@ -104,7 +104,8 @@ pub(super) fn describe_entry(context: &PageContext, item: &Json) -> Option<Strin
 
 /// Summarises a step in one line.
 pub(super) fn describe(context: &PageContext, step: &Json) -> String {
-    let (wait, message) = (&step["wait"], &step["message"]);
+    let wait = &step["wait"];
+    let message = &step["message"];
     let until = text(&wait["until"]);
     match kind(context, step) {
         "message" => {

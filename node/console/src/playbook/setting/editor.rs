@@ -80,7 +80,8 @@ impl<'a> Editor<'a> {
     async fn open(context: &'a PageContext, target: &'a Target, form: &mut Form) -> Result<Self, ApiError> {
         context.require(Right::Draft)?;
         let missing = || Problem::not_found("not_found", "the playbook has no such setting");
-        let (section, id) = (target.section.as_str(), target.id.as_deref());
+        let section = target.section.as_str();
+        let id = target.id.as_deref();
         let setting = Setting::from_section(section).ok_or_else(missing)?;
         let section_item = match section {
             "channels" | "quiet_hours" | "suppress" => {
@@ -118,7 +119,8 @@ impl<'a> Editor<'a> {
     }
 
     fn add_cards(&mut self, form: &Form) -> Result<(), ApiError> {
-        let (playbook, view) = (active_playbook(self.context)?, &self.view);
+        let playbook = active_playbook(self.context)?;
+        let view = &self.view;
         let input = |path: &[&str], label: String, hint: &str, kind: Kind| {
             let mut input = Input::new(view, path, kind);
             (input.label, input.hint) = (label, hint.to_owned());
@@ -204,8 +206,9 @@ impl<'a> Editor<'a> {
 
     /// `None` if the form has errors.
     fn change(&self, form: &Form) -> Option<Change> {
-        let (section, id, mut section_item) =
-            (self.setting.section, self.item_id(form), self.section_item.clone());
+        let section = self.setting.section;
+        let id = self.item_id(form);
+        let mut section_item = self.section_item.clone();
         let item = (!form.has("remove") || self.id.is_none()).then(|| self.edited_item(form));
         let before_after =
             [self.id.map(|_| &self.item), item.as_ref()].map(|side| side.unwrap_or(&Json::Null));
@@ -270,7 +273,8 @@ impl<'a> Editor<'a> {
     }
 
     fn page(&self, form: &Form, result: &Markup) -> HttpResponse {
-        let (context, Setting { section, noun, .. }) = (self.context, self.setting);
+        let context = self.context;
+        let Setting { section, noun, .. } = self.setting;
         let title = match self.id {
             Some(id) => format!("Edit {}", review::subject(section, id, &self.item)),
             None => format!("New {noun}"),

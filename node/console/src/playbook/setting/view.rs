@@ -123,7 +123,8 @@ fn split_rule(rule: &str) -> Json {
     let texts = Vec::from_iter(rule.split("&&").map(str::trim));
     let trees: Option<Vec<_>> = texts.iter().map(|text| parse(text).ok()).collect();
     let is_conjunction = trees.is_some() && parse(rule).ok() == trees.map(RuleTree::All);
-    let (mut facets, mut rest) = (json!({}), Vec::new());
+    let mut facets = json!({});
+    let mut rest = Vec::new();
     for text in if is_conjunction { texts } else { vec![rule] } {
         match facet(text).filter(|(name, _)| facets.get(name).is_none()) {
             Some((name, value)) => facets[name] = value,

@@ -56,7 +56,8 @@ async fn create(context: &PageContext, form: &Form, id: &str) -> Result<(), ApiE
         form.fail("id", "This customer exists already. Choose another ID.");
         return Ok(());
     }
-    let (mut cells, mut aliases) = (Map::new(), Vec::new());
+    let mut cells = Map::new();
+    let mut aliases = Vec::new();
     for tag in tags(context) {
         let name = format!("tag-{}", tag.id);
         let text = match tag.kind {
@@ -106,7 +107,8 @@ async fn exists(context: &PageContext, id: &str) -> Result<bool, ApiError> {
 fn page(context: &PageContext, form: &Form) -> HttpResponse {
     let tags = tags(context);
     let field = |tag: &Tag| {
-        let (name, label) = (format!("tag-{}", tag.id), capitalize(&context.formatter.tag(&tag.id)));
+        let name = format!("tag-{}", tag.id);
+        let label = capitalize(&context.formatter.tag(&tag.id));
         let values = context
             .formatter
             .playbook()

@@ -43,8 +43,8 @@ async fn request_decision(context: &PageContext, form: &Form) -> Result<Markup, 
     if !form.is_valid() {
         return Ok(html! {});
     }
-    let (path, mut body) =
-        (customer_path(&id, "/decisions"), json!({"channel": form.text("channel"), "limit": 1}));
+    let path = customer_path(&id, "/decisions");
+    let mut body = json!({"channel": form.text("channel"), "limit": 1});
     let call = format!("POST {path}\ncontent-type: application/json\n\n{body}");
     body["request_id"] = form.idempotency_key().into();
     let decision: DecisionAnswer = context.api.post(&path, &body).await?;

@@ -28,7 +28,8 @@ pub(super) async fn publish(context: PageContext, payload: web::Payload) -> Resu
     if !needs_setup(&context) {
         form.fail("", "This node is not ready. Operations shows why.");
     }
-    let (zone, currency) = (TimeZone::get(form.text("zone")).ok(), form.text("currency").to_uppercase());
+    let zone = TimeZone::get(form.text("zone")).ok();
+    let currency = form.text("currency").to_uppercase();
     let zone = zone.as_ref().and_then(TimeZone::iana_name);
     if zone.is_none() {
         form.fail("zone", "Enter a time zone such as Europe/Berlin.");
