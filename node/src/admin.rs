@@ -91,7 +91,8 @@ pub async fn cluster(core: web::Data<Core>) -> JsonResponse<ClusterAnswer> {
         crate::playbook_failure::warnings(&core)
     );
     let node = &core.node;
-    let (ownership, residency) = (node.ownership(), node.residency());
+    let ownership = node.ownership();
+    let residency = node.residency();
     let count = ownership.shard_count();
     let epochs = (0..count.get()).filter_map(|shard| ownership.owned_epoch(cluster::ShardId(shard)));
     let clocks = Clocks { uptime_ms: node.uptime_ms(), now: (core.clock)() };

@@ -43,12 +43,13 @@ pub(crate) fn warnings(core: &Core) -> Vec<String> {
 }
 
 fn endpoint_mismatch(core: &Core) -> Option<String> {
-    let (peers, members) = (core.router.peers()?, core.node.ownership().status().members);
+    let peers = core.router.peers()?;
+    let members = core.node.ownership().status().members;
     let others = members.iter().filter(|status| {
         status.member.phase != Phase::Left && peers.handshake().has_other_endpoints(&status.node)
     });
-    let (this_node, others) =
-        (&core.options.node_id, Vec::from_iter(others.map(|status| status.node.as_str())).join(", "));
+    let this_node = &core.options.node_id;
+    let others = Vec::from_iter(others.map(|status| status.node.as_str())).join(", ");
     (!others.is_empty()).then(|| {
         format!(
             "the options staging and endpoints differ between {this_node} and {others}; give all nodes the same"

@@ -119,7 +119,8 @@ impl TestCluster {
     ) -> Result<BackgroundNode, NodeError> {
         // Each node needs its own handle, because a handle has only one change listener.
         let store = Some(Arc::new(Faulty::new(Arc::clone(store))) as Arc<dyn Store>);
-        let (clock, network) = (clock.clock(), Some(network.clone()));
+        let clock = clock.clock();
+        let network = Some(network.clone());
         BackgroundNode::start_in(options, Environment { clock, store, network, ..Environment::system() })
     }
 }

@@ -94,7 +94,9 @@ impl Node {
         if options.has_peer_options() && !is_member {
             warn!("this node is standalone: a cluster member needs both --peer and --store scylla");
         }
-        let (wait, jobs, routes) = (StartWait::default(), Jobs::default(), Arc::clone(&ROUTES));
+        let wait = StartWait::default();
+        let jobs = Jobs::default();
+        let routes = Arc::clone(&ROUTES);
         let gate = StartGate::new(node_header(&options)?, wait.clone());
         let tls = ApiTls::from_options(&options)?;
         let server = serve_http(&options, listener, &gate, Arc::clone(&routes), tls.clone())?;
@@ -103,8 +105,9 @@ impl Node {
             Some(store) => NodeStore::Provided(Arc::clone(store)),
             None => NodeStore::open(&options, &wait).await?,
         };
-        let (store, clock, mut states) =
-            (node_store.as_dyn(), Arc::clone(&environment.clock), States::default());
+        let store = node_store.as_dyn();
+        let clock = Arc::clone(&environment.clock);
+        let mut states = States::default();
         let finalized =
             version::adopt_store_version(&*store).await.map_err(|error| node_store.error(error))?;
         states.insert(recorder);
@@ -206,7 +209,8 @@ impl Node {
     pub async fn stop(self) -> Result<(), NodeError> {
         let drain_ms = self.core.options.drain_ms;
         let deadline = Instant::now() + Duration::from_millis(drain_ms);
-        let (jobs, call_timeout) = (&self.core.jobs, Duration::from_millis(self.core.options.deadline_ms));
+        let jobs = &self.core.jobs;
+        let call_timeout = Duration::from_millis(self.core.options.deadline_ms);
         jobs.stop(StopPhase::BeforeHandover, deadline).await;
         if let Some(member) = &self.member {
             member.hand_over_shards(&self.core.node, deadline).await;
@@ -272,7 +276,9 @@ fn node_state(
         definitions: Some(states.get::<Playbooks>().definitions()),
         ..RegionOptions::default()
     };
-    let (store, clock, region_ownership) = (Arc::clone(store), Arc::clone(clock), ownership.clone());
+    let store = Arc::clone(store);
+    let clock = Arc::clone(clock);
+    let region_ownership = ownership.clone();
     let link_prefix_chars = states.get::<Gateway>().links.prefix_chars();
     let start_region: StartRegion = Box::new(move |playbook| {
         playbook.set_link_prefix_chars(link_prefix_chars);
@@ -351,7 +357,8 @@ fn print_admin_token(token: &str) {
 pub fn run(options: NodeOptions) -> Result<(), NodeError> {
     rt::System::new().block_on(async move {
         let handle = |kind| signal(kind).map_err(|error| NodeError::system("a signal handler", &error));
-        let (terminate, interrupt) = (handle(SignalKind::terminate())?, handle(SignalKind::interrupt())?);
+        let terminate = handle(SignalKind::terminate())?;
+        let interrupt = handle(SignalKind::interrupt())?;
         // With a handler, exceeding the file size limit fails the write instead of killing the process.
         let _file_size_handler = handle(SignalKind::from_raw(SIGXFSZ))?;
         let stop_requested = wait_for_signal(terminate, interrupt);

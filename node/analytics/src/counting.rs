@@ -79,7 +79,8 @@ async fn count_log(core: &Core, job: &JobContext, log: u32) -> JobResult {
         let mut consumer =
             Consumer::for_log(COUNTER_JOB, log, progress.position(log)).reporting_to(job, &core.clock);
         let mut submission = loop {
-            let (active, now) = (core.node.require_playbook()?, (core.clock)());
+            let active = core.node.require_playbook()?;
+            let now = (core.clock)();
             match Submission::read(store, &mut consumer, log, &active.playbook, now).await? {
                 Some(submission) => break submission,
                 None => job.idle().await,
@@ -106,7 +107,8 @@ async fn count_log(core: &Core, job: &JobContext, log: u32) -> JobResult {
 async fn merge(core: &Core, job: &JobContext) -> JobResult {
     loop {
         let zone = core.node.require_playbook()?.playbook.tenant.zone.clone();
-        let (store, days) = (Arc::clone(&core.store), core.options.reports_days);
+        let store = Arc::clone(&core.store);
+        let days = core.options.reports_days;
         if let Some(merger) = Merger::open(store, days, &zone, (core.clock)()).await? {
             merge_until_superseded(core, job, merger).await?;
         }
@@ -116,9 +118,11 @@ async fn merge(core: &Core, job: &JobContext) -> JobResult {
 
 async fn merge_until_superseded(core: &Core, job: &JobContext, mut merger: Merger) -> JobResult {
     let mut publisher = Publisher::open(&*core.store).await?;
-    let (mut busy_since, mut next_round) = (Instant::now(), Instant::now());
+    let mut busy_since = Instant::now();
+    let mut next_round = Instant::now();
     // `Merger::open` may have completed a round.
-    let (mut has_deltas, mut has_merged) = (true, true);
+    let mut has_deltas = true;
+    let mut has_merged = true;
     loop {
         let started = Instant::now();
         if has_deltas && (started >= next_round || core.jobs.is_expedited()) {

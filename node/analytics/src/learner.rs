@@ -64,12 +64,14 @@ pub(crate) fn start_jobs(core: &Arc<Core>) {
         store: Arc::clone(&core.store),
         clock: Arc::clone(&core.clock),
     };
-    let (trainer, follower) = (learner(core), learner(core));
+    let trainer = learner(core);
+    let follower = learner(core);
     let job = |name, key| Job::periodic(name, FALLBACK_INTERVAL).watching(key).retry_after(RETRY_AFTER);
     core.jobs.singleton(job(LEARNER, MERGED_KEY), &core.node, async move |job| {
         Ok(trainer.run_training(job).await?)
     });
-    let (logged_fallback, retried_at) = (Cell::new(None), Cell::new(Instant::now()));
+    let logged_fallback = Cell::new(None);
+    let retried_at = Cell::new(Instant::now());
     core.jobs.on_every_node(job("models", LEARNER), async move |job| {
         let mut is_stale = true;
         loop {
@@ -233,7 +235,8 @@ impl<'a> TrainingSession<'a> {
 
     /// Returns when learning is disabled or another node has published.
     async fn run(&mut self, job: &JobContext) -> Result<(), StoreError> {
-        let (mut is_stale, mut next_read) = (true, Instant::now());
+        let mut is_stale = true;
+        let mut next_read = Instant::now();
         while let Some(active) = self.learner.learning_playbook() {
             let is_outdated = |(playbook, since): &mut (Arc<Playbook>, Instant)| {
                 !Arc::ptr_eq(playbook, &active.playbook) || since.elapsed() >= CACHE_TTL
@@ -291,7 +294,8 @@ impl<'a> TrainingSession<'a> {
     }
 
     fn is_due(&self, job: &JobContext) -> bool {
-        let (size, waited) = (self.entries.len() as u64, self.trained_at.elapsed());
+        let size = self.entries.len() as u64;
+        let waited = self.trained_at.elapsed();
         let has_enough_new_data = schedule::is_worth_training(self.new_entries as u64, size, waited);
         self.new_entries > 0 && (has_enough_new_data && waited >= self.pause || job.is_awaited())
     }
@@ -305,10 +309,8 @@ impl<'a> TrainingSession<'a> {
         let store = &*self.learner.store;
         let effects = match active.playbook.objective.window_ms().and(self.stats.effects.clone()) {
             Some(stats) => {
-                let (before, now) = (
-                    active.interactions.as_ref().and_then(|table| table.upper.effects.clone()),
-                    self.matured_at,
-                );
+                let before = active.interactions.as_ref().and_then(|table| table.upper.effects.clone());
+                let now = self.matured_at;
                 Some(run_blocking(move || stats.model(before.as_ref(), now)).await?)
             }
             None => self.trials.train(store, &self.entries, active, self.matured_at).await?,
@@ -328,7 +330,9 @@ impl<'a> TrainingSession<'a> {
 
     /// Trains the next table. Returns `None` if the sample is too small.
     async fn train(&mut self, active: &PlaybookState) -> Result<Option<InteractionTable>, StoreError> {
-        let (store, now, before) = (&*self.learner.store, self.matured_at, active.interactions.clone());
+        let store = &*self.learner.store;
+        let now = self.matured_at;
+        let before = active.interactions.clone();
         let size =
             self.entries.iter().filter(|entry| entry.pointer.stratum == Stratum::Decisions).count() as u64;
         let recent =
@@ -363,13 +367,15 @@ impl<'a> TrainingSession<'a> {
             if is_complete { 0 } else { table.body.outcomes + new.count() as u64 }
         });
         let outcomes = outcomes.max(stats.as_ref().map_or(0, |stats| stats.rows));
-        let (outcomes, playbook) =
-            (outcomes.max(training_examples.len() as u64), Arc::clone(&active.playbook));
+        let outcomes = outcomes.max(training_examples.len() as u64);
+        let playbook = Arc::clone(&active.playbook);
         let upper = UpperTiers { central, ..UpperTiers::default() };
-        let (mut checks, last) = (self.checks.clone(), before.clone());
+        let mut checks = self.checks.clone();
+        let last = before.clone();
         let (table, checks) = run_blocking(move || {
-            let (training_examples, stats, before) =
-                (&training_examples[..], stats.as_ref(), last.as_deref());
+            let training_examples = &training_examples[..];
+            let stats = stats.as_ref();
+            let before = last.as_deref();
             (
                 Training {
                     training_examples,

@@ -298,11 +298,11 @@ impl ReachBody {
     pub fn validate(self) -> Result<(CampaignTargeting, ScanPage), FieldError> {
         let page = parse_page(self.limit, self.cursor.as_ref())?;
         // Without a name, the control group has the right size but other members.
-        let (run, control_share) =
-            (self.run.clone().unwrap_or_else(|| "unnamed".to_owned()), self.control_share);
+        let run = self.run.clone().unwrap_or_else(|| "unnamed".to_owned());
+        let control_share = self.control_share;
         let campaign = CampaignBody { control_share, ..self.into_campaign(run) };
-        let (mut targeting, control_buckets) =
-            (campaign.targeting()?, campaign.control_buckets()?.unwrap_or(0));
+        let mut targeting = campaign.targeting()?;
+        let control_buckets = campaign.control_buckets()?.unwrap_or(0);
         let run_params = RunParams { run: campaign.run.into(), control_buckets, ..RunParams::default() };
         targeting.request.run = Some(Box::new(run_params));
         Ok((targeting, page))

@@ -113,7 +113,8 @@ impl DecisionQuestion {
             Some(_) => return Err(FieldError::new("bad_request", "context.line must be a line's name")),
         };
         let line = self.line.or(context_line);
-        let (deliver, is_precomputed) = (self.deliver == Some(true), self.precomputed == Some(true));
+        let deliver = self.deliver == Some(true);
+        let is_precomputed = self.precomputed == Some(true);
         if is_precomputed && (deliver || matches!(self.direction, Some(DirectionWord::Outbound))) {
             let detail = "precomputed applies only to inbound requests without deliver";
             return Err(FieldError::new("bad_request", detail));

@@ -10,7 +10,8 @@ pub fn extrapolate(sample_count: u64, share: f64) -> u64 {
 /// The 95 % confidence interval, rounded outwards so that it loses no coverage.
 pub fn bounds(sample_count: u64, share: f64, count_max: Option<u64>) -> (u64, u64) {
     // The base size is unknown too. Each of the N matching customers is sampled with probability `share`; this is the score interval for N.
-    let (sample_count, spread) = (sample_count as f64, Z_95 * Z_95 * (1.0 - share) / 2.0);
+    let sample_count = sample_count as f64;
+    let spread = Z_95 * Z_95 * (1.0 - share) / 2.0;
     let margin = (2.0 * sample_count * spread + spread * spread).sqrt();
     let upper_limit = count_max.map_or(f64::INFINITY, |count| count as f64);
     let [low, high] = [-margin, margin]

@@ -74,7 +74,8 @@ impl<'de> Deserialize<'de> for CloudEvent {
 
             fn visit_map<A: MapAccess<'de>>(self, mut access: A) -> Result<CloudEvent, A::Error> {
                 let mut event = CloudEvent::default();
-                let (mut seen, mut extensions) = ([false; 9], BTreeSet::new());
+                let mut seen = [false; 9];
+                let mut extensions = BTreeSet::new();
                 while let Some(AttributeName(name)) = access.next_key()? {
                     let duplicate_error =
                         || A::Error::custom("the attribute is given twice; keep one of them");
@@ -180,7 +181,9 @@ impl CloudEvent {
                 Ok(validated) => validated,
                 Err(error) => return Err((self.id.map(String::from), error)),
             };
-        let (id, source, kind) = (self.id, self.source, self.kind);
+        let id = self.id;
+        let source = self.source;
+        let kind = self.kind;
         let [id, source, kind] = [id, source, kind].map(Option::unwrap_or_default);
         Ok((customer, Event { id, source, kind, at, data: self.data }))
     }

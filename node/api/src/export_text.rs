@@ -22,7 +22,8 @@ const SECTIONS: [(&str, &str); 12] = [
 pub fn render(export: &Json) -> String {
     let mut rest = export.clone();
     let mut take = |path: &str| rest.pointer_mut(path).map(Json::take).unwrap_or_default();
-    let (customer, at) = (scalar(&take("/customer")), scalar(&take("/exported_at")));
+    let customer = scalar(&take("/customer"));
+    let at = scalar(&take("/exported_at"));
     let mut sections: Vec<(String, Json)> =
         SECTIONS.iter().map(|(path, heading)| ((*heading).to_owned(), take(path))).collect();
     let adapters = take("/adapters");

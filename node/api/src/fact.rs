@@ -222,7 +222,8 @@ mod tests {
         };
         let facts = [(FactKind::Decision, "a"), (FactKind::Contact, "b"), (FactKind::Contact, "c")];
         let (body, personal) = encode(&facts.map(|(kind, label)| fact(kind, label)));
-        let (body, personal) = (body.into(), personal.into());
+        let body = body.into();
+        let personal = personal.into();
         StoredFacts { offset: FactOffset { at_us, log }, customer: Some("c".into()), personal, body }
     }
 

@@ -75,7 +75,8 @@ pub struct JourneyPositionAnswer {
 impl JourneyPositionAnswer {
     /// Describes a customer's position in a journey.
     pub fn new(customer: &str, instance: &JourneyInstance) -> Self {
-        let (version, step) = (Name::clone(&instance.version), Name::clone(&instance.step));
+        let version = Name::clone(&instance.version);
+        let step = Name::clone(&instance.step);
         JourneyPositionAnswer { customer: customer.to_owned(), version, step, since: Time(instance.since) }
     }
 }

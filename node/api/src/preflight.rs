@@ -282,7 +282,8 @@ impl TagGroupsAnswer {
                 let [shown, first] = counts.map(|count| count as f64 / group.customers as f64);
                 OfferRateAnswer { offer: Name::clone(offer), shown, first }
             };
-            let (customers, underserved) = (group.customers, group.underserved);
+            let customers = group.customers;
+            let underserved = group.underserved;
             TagGroupAnswer {
                 value: value.clone(),
                 customers,

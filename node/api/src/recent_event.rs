@@ -62,7 +62,8 @@ pub struct RecentEvent {
 impl RecentEvent {
     /// An event that could not be read.
     pub fn unreadable(at: Time, node: &str, id: Option<String>, code: &str, detail: &str) -> Self {
-        let (code, detail) = (Some(code.to_owned()), Some(elide_middle(detail.to_owned())));
+        let code = Some(code.to_owned());
+        let detail = Some(elide_middle(detail.to_owned()));
         RecentEvent { at, node: node.to_owned(), id, kind: None, customer: None, code, detail }
     }
 }

@@ -43,7 +43,8 @@ impl<'a> SegmentEnvelope<'a> {
 /// `NaN` and infinite numbers become `{}`, which holds no value: `null` would unset a tag.
 pub fn repair_json(body: &[u8]) -> Vec<u8> {
     let text = String::from_utf8_lossy(body);
-    let (mut rest, mut out) = (text.as_bytes(), Vec::with_capacity(text.len()));
+    let mut rest = text.as_bytes();
+    let mut out = Vec::with_capacity(text.len());
     let is_token_byte = |byte: &&u8| byte.is_ascii_alphanumeric() || b"+-.".contains(byte);
     while let Some(first) = rest.first() {
         if *first == b'"' {

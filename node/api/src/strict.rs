@@ -71,7 +71,9 @@ pub fn items(text: &[u8], items_max: usize) -> Result<Option<Vec<&RawValue>>, Js
 
 /// Whether the lists and maps of a document have more than `items_max` items, down to `depth_max`. Does not allocate, and stops early.
 fn has_more_items(text: &[u8], items_max: usize, depth_max: usize) -> bool {
-    let (mut offset, mut depth, mut count) = (0, 0_usize, 1);
+    let mut offset = 0;
+    let mut depth = 0_usize;
+    let mut count = 1;
     while let Some(byte) = text.get(offset) {
         offset += 1;
         match byte {
@@ -349,7 +351,8 @@ impl<'de> Visitor<'de> for ValueVisitor {
 const KEYS_SCANNED_MAX: usize = 16;
 
 fn entries<'de, A: MapAccess<'de>>(mut access: A) -> Result<ValueMap, A::Error> {
-    let (mut entries, mut later_keys) = (Vec::<(ShortText, Value)>::new(), BTreeSet::new());
+    let mut entries = Vec::<(ShortText, Value)>::new();
+    let mut later_keys = BTreeSet::new();
     while let Some(key) = access.next_key::<ShortText>()? {
         let is_among_first = entries.iter().take(KEYS_SCANNED_MAX).any(|(existing, _)| *existing == key);
         if is_among_first || (entries.len() >= KEYS_SCANNED_MAX && !later_keys.insert(key.clone())) {

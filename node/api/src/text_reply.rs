@@ -121,7 +121,8 @@ impl From<TextOutcome> for ReplyAnswer {
         let consent = |(purpose, channel)| WithdrawnConsent { purpose, channel };
         let withdrawn = withdrawn.map(consent);
         let restored = restored.into_iter().flatten().map(consent).collect();
-        let (means, code) = (meaning.as_str().into(), code.map(Into::into));
+        let means = meaning.as_str().into();
+        let code = code.map(Into::into);
         ReplyAnswer {
             means,
             applied,

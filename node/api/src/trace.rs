@@ -127,7 +127,8 @@ impl TraceStepAnswer {
     }
 
     fn from_step(step: &TraceStep) -> Self {
-        let (event, at) = (step.event.as_str().into(), Some(Time(step.at)));
+        let event = step.event.as_str().into();
+        let at = Some(Time(step.at));
         TraceStepAnswer { event, at, times: step.times, detail: step.note.clone() }
     }
 }

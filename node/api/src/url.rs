@@ -42,7 +42,8 @@ mod tests {
     #[test]
     fn a_query_has_only_the_fields_that_are_set() {
         assert_eq!(with_query("/p", &AuditQuery::default()), "/p");
-        let (from, who) = (Some(Time(Timestamp::from_ms(0))), Some("a&b +c".to_owned()));
+        let from = Some(Time(Timestamp::from_ms(0)));
+        let who = Some("a&b +c".to_owned());
         let query = AuditQuery { from, who, limit: Some(5), ..AuditQuery::default() };
         assert_eq!(with_query("/p", &query), "/p?from=1970-01-01T00%3A00%3A00Z&who=a%26b+%2Bc&limit=5");
     }

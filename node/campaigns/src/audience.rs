@@ -58,7 +58,9 @@ pub struct Selector {
 impl Selector {
     /// `None` for a customer outside the audience.
     pub fn examine(&self, mut customer: Customer) -> Option<Selection> {
-        let (run, playbook, now) = (&self.run, &self.active.playbook, self.now);
+        let run = &self.run;
+        let playbook = &self.active.playbook;
+        let now = self.now;
         customer.refresh(playbook, now);
         let ids: Vec<CustomerId> = customer.ids().collect();
         let was_evaluated_as = |id: &CustomerId| {

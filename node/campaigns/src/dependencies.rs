@@ -43,7 +43,8 @@ pub(crate) async fn warnings(
     if run.state == RunState::Ended {
         return Vec::new();
     }
-    let (run, playbook) = (run.clone(), Arc::clone(playbook));
+    let run = run.clone();
+    let playbook = Arc::clone(playbook);
     // This fails only while the node stops.
     let problems = web::block(move || run.problems(&playbook, now)).await.unwrap_or_default();
     problems.into_iter().map(|Breakage { code, text, .. }| CampaignWarning { code, text }).collect()

@@ -53,7 +53,8 @@ pub async fn save(
         ));
     }
     let is_full = all_keys(&*core.store, PREFIX).await?.len() >= DRAFTS_MAX;
-    let (author, updated_at) = (caller.name().to_owned(), Time((core.clock)()));
+    let author = caller.name().to_owned();
+    let updated_at = Time((core.clock)());
     let draft = CampaignDraft { id, campaign, author, updated_at, submitted: false, rejection: None };
     let save = |stored: &mut Option<CampaignDraft>| {
         let saved = match stored.take() {
@@ -80,7 +81,8 @@ pub async fn submit(
     caller: Caller,
     DraftPath(id): DraftPath,
 ) -> ApiResult<CampaignDraft> {
-    let (author, now) = (caller.name(), Time((core.clock)()));
+    let author = caller.name();
+    let now = Time((core.clock)());
     let submit = |draft: &mut CampaignDraft| {
         (draft.submitted, draft.rejection) = (true, None);
         (draft.author, draft.updated_at) = (author.to_owned(), now);

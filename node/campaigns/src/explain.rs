@@ -53,7 +53,8 @@ pub async fn explain(
     {
         return Ok(reply::customer_json(served_by, &logged));
     }
-    let (active, now) = (core.node.require_playbook()?, (core.clock)());
+    let active = core.node.require_playbook()?;
+    let now = (core.clock)();
     let customer = load_customer(&core, &view.customer).await?;
     let rule = audience_rule(run.spec.audience.as_deref(), run.spec.segment.as_deref());
     let rule = rule.map(|text| read_stored_segment(&text, &active)).transpose()?;
@@ -123,7 +124,8 @@ fn current_exclusion_reason(
     active: &PlaybookState,
     now: Timestamp,
 ) -> String {
-    let (playbook, channel) = (&active.playbook, &run.spec.channel);
+    let playbook = &active.playbook;
+    let channel = &run.spec.channel;
     customer.refresh(playbook, now);
     if let Some(rule) = rule.filter(|rule| !is_member(rule, &customer, playbook, channel, now)) {
         let lacks_consent = lacks_profiling_consent(rule, &customer, playbook, channel, now);

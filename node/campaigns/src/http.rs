@@ -180,7 +180,8 @@ pub async fn change(
         let detail = format!("unknown action {verb}; use pause, resume, end, cancel, archive or unarchive");
         return Err(Problem::not_found("unknown_verb", detail));
     }
-    let (active, now) = (core.node.require_playbook()?, (core.clock)());
+    let active = core.node.require_playbook()?;
+    let now = (core.clock)();
     let edit = |run: &mut CampaignRun| {
         match verb {
             "end" => run.stop(now),
@@ -259,7 +260,8 @@ pub(crate) fn validate_definition(
         is_requested && (allows_any_channel || offer.channels.contains(&request.channel))
     };
     if !offers.is_empty() && !playbook.offers.iter().any(is_sendable) {
-        let (purpose, channel) = (request.purpose.as_deref().unwrap_or_default(), &request.channel);
+        let purpose = request.purpose.as_deref().unwrap_or_default();
+        let channel = &request.channel;
         let detail = format!("offers: none of {} is for {purpose} by {channel}", offers.join(", "));
         return Err(Problem::bad_request("bad_campaign", detail));
     }
@@ -300,7 +302,8 @@ pub(crate) fn parse_settings(body: &CampaignBody, playbook: &Playbook) -> Result
         };
         text.as_ref().map(parse).transpose()
     };
-    let (starts_at, mut ends_at) = (time("start", &body.start)?, time("end", &body.end)?);
+    let starts_at = time("start", &body.start)?;
+    let mut ends_at = time("end", &body.end)?;
     let local = |text: &String| {
         Timestamp::parse_in(text, &TimeZone::UTC).filter(|_| Timestamp::parse(text).is_none())
     };
@@ -373,7 +376,8 @@ async fn to_response(
     mut run: CampaignRun,
 ) -> Result<CampaignAnswer, RunError> {
     let rounding = rounding_of(&run, mask);
-    let (now, scan) = ((core.clock)(), count_pass(core, &mut run).await?);
+    let now = (core.clock)();
+    let scan = count_pass(core, &mut run).await?;
     let warnings = crate::dependencies::warnings(&run, &active.playbook, now).await;
     let state = match (run.state, rounds::step(core, &run)) {
         // Report an ended run as running until its scan finishes, because only then are its counts final.
@@ -400,7 +404,8 @@ async fn to_response(
         .blocking_hold(&core.node.holds(), &active.playbook)
         .filter(|_| run.state != RunState::Ended)
         .map(Hold::id);
-    let (next_start, job) = (run.next_start(now, &active.playbook.tenant.zone), run.scan_id());
+    let next_start = run.next_start(now, &active.playbook.tenant.zone);
+    let job = run.scan_id();
     let messages = origin_totals::read(&*core.store, &campaign_key(&run.run)).await?;
     let resumable = run.would_resume_with(Some(u64::MAX)) && run.settings.ends_at.is_none_or(|end| now < end);
     let legacy = !run.has_origins && run.has_evaluated();

@@ -79,7 +79,8 @@ async fn run_part(core: &Core, part: &mut ScanPart) -> JobResult {
     let name = run_of(part.scan()).to_owned();
     let outcome = async { Worker::new(core, part, &name).await?.work(part).await }.await;
     if let Err(error) = &outcome {
-        let (message, now) = (error.to_string(), (core.clock)());
+        let message = error.to_string();
+        let now = (core.clock)();
         let record = |run: &mut CampaignRun| {
             let since = run.failure.as_ref().map_or(now, |failure| failure.since);
             run.failure = Some(RunFailure { message: message.clone(), since });
@@ -108,7 +109,8 @@ impl<'a> Worker<'a> {
     }
 
     async fn work(&self, part: &mut ScanPart) -> JobResult {
-        let (limiter, started) = (RateLimiter::new(CATCH_UP), Instant::now());
+        let limiter = RateLimiter::new(CATCH_UP);
+        let started = Instant::now();
         // Skip the first rate limiter slot, so that the nodes do not all evaluate their first customer at the same moment.
         let _first = limiter.reserve(Duration::ZERO, self.rate(part.node_share()));
         if let Some(unread) = &self.run().unread {
@@ -128,7 +130,8 @@ impl<'a> Worker<'a> {
                 }
                 RunStep::Wait(_) => self.job.idle().await,
                 RunStep::Evaluate => {
-                    let (share, page_started) = (part.node_share(), Instant::now());
+                    let share = part.node_share();
+                    let page_started = Instant::now();
                     let target_members =
                         (self.rate(share) * PAGE_SECONDS).clamp(PAGE_MEMBERS.0, PAGE_MEMBERS.1);
                     let rows = ((target_members / density) as usize).min(PAGE_ROWS_MAX);
@@ -151,7 +154,8 @@ impl<'a> Worker<'a> {
 
     /// After the run has ended, counts the customers past the checkpoint who were evaluated, and records the others' tokens as unread.
     async fn count_interrupted_page(&self, part: &mut ScanPart) -> JobResult {
-        let (run, active) = (self.run(), self.core.node.require_playbook()?);
+        let run = self.run();
+        let active = self.core.node.require_playbook()?;
         // The run must end even if its rule no longer compiles.
         let rule = validate_spec(&run.spec, &active.playbook).unwrap_or_default();
         let examine = || {
@@ -215,7 +219,8 @@ impl<'a> Worker<'a> {
     }
 
     fn selector(&self, active: PlaybookState, rule: Option<Arc<playbook::Rule>>) -> Selector {
-        let (links, now) = (Arc::clone(&self.core.state::<Gateway>().links), (self.core.clock)());
+        let links = Arc::clone(&self.core.state::<Gateway>().links);
+        let now = (self.core.clock)();
         Selector {
             run: self.run(),
             rule,
@@ -228,7 +233,8 @@ impl<'a> Worker<'a> {
     /// Whether deduplication may have expired for the next page, and the scan counters that carry this over to later pages.
     fn deduplication(&self, part: &ScanPart) -> (Deduplication, ScanCounters) {
         let counter = |name: &str| part.counters().get(name).copied().unwrap_or(0);
-        let (scanned, recheck_until) = (counter("walked"), counter(RECHECK_UNTIL));
+        let scanned = counter("walked");
+        let recheck_until = counter(RECHECK_UNTIL);
         let progressed_at_ms =
             if scanned == 0 { self.run().progressed_at.ms() } else { part.committed_at_ms() };
         if (self.core.clock)().ms() - progressed_at_ms >= DEDUP_WINDOW_MS {
@@ -273,7 +279,8 @@ impl<'a> Worker<'a> {
 
     /// Evaluates a customer, retrying transient failures. Returns `None` if the run has stopped meanwhile.
     async fn evaluate(&self, member: &Member, dedup: Deduplication) -> JobResult<Option<EvaluationOutcome>> {
-        let (started, mut pause) = (Instant::now(), RETRY_AFTER.0);
+        let started = Instant::now();
+        let mut pause = RETRY_AFTER.0;
         loop {
             let run = self.run();
             match self.evaluator.evaluate(&run, member, dedup).await {

@@ -189,7 +189,9 @@ impl DryRun {
 
     /// Returns `None` outside the segment, and an empty reach if the segment may not read this customer's tags.
     fn evaluate(&self, customer: &mut Customer) -> Option<Reach> {
-        let (channel, playbook, now) = (&self.request.channel, &self.active.playbook, self.now);
+        let channel = &self.request.channel;
+        let playbook = &self.active.playbook;
+        let now = self.now;
         customer.refresh(playbook, now);
         let mut reach = Reach::default();
         if let Some(rule) =
@@ -199,8 +201,8 @@ impl DryRun {
         }
         if let Some(entry) = &self.entry {
             let exclusion_reason = customer.entry_refusal_code(entry, &self.active, now);
-            let (could_get, enters) =
-                (u64::from(exclusion_reason != Some(ENTRY_CONDITION)), u64::from(exclusion_reason.is_none()));
+            let could_get = u64::from(exclusion_reason != Some(ENTRY_CONDITION));
+            let enters = u64::from(exclusion_reason.is_none());
             reach.excluded.extend(exclusion_reason.map(|code| (code.to_owned(), 1)));
             return Some(Reach { customers: 1, could_get, would_get: enters, gets_now: enters, ..reach });
         }

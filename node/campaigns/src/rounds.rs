@@ -42,7 +42,8 @@ pub fn registry(core: &Core) -> RunRegistry {
 
 /// A run's next step on this node. Also waits while a hold applies or no playbook is active.
 pub fn step(core: &Core, run: &CampaignRun) -> RunStep {
-    let (now, holds) = ((core.clock)(), core.node.holds());
+    let now = (core.clock)();
+    let holds = core.node.holds();
     let Some(active) = core.node.playbook() else { return RunStep::Wait(now) };
     match run.next_step(now, &active.playbook) {
         RunStep::Evaluate if run.blocking_hold(&holds, &active.playbook).is_some() => RunStep::Wait(now),
@@ -70,7 +71,8 @@ pub async fn announce(core: &Core, run: &CampaignRun) -> Result<(), RunError> {
 
 /// Ends a run if it is due to end according to its stored settings, which may be newer than the caller's.
 pub async fn end_if_due(core: &Core, run: &str) -> JobResult<CampaignRun> {
-    let (active, now) = (core.node.require_playbook()?, (core.clock)());
+    let active = core.node.require_playbook()?;
+    let now = (core.clock)();
     let end = |run: &mut CampaignRun| {
         if let RunStep::End(reason) = run.next_step(now, &active.playbook) {
             run.end(reason);
@@ -82,7 +84,8 @@ pub async fn end_if_due(core: &Core, run: &str) -> JobResult<CampaignRun> {
 
 /// Applies the result of a finished scan to its run.
 pub async fn finish_pass(core: &Core, scan: &Scan) -> JobResult {
-    let (active, now) = (core.node.require_playbook()?, (core.clock)());
+    let active = core.node.require_playbook()?;
+    let now = (core.clock)();
     let finish = |run: &mut CampaignRun| {
         run.finish_pass(scan, now, &active.playbook.tenant.zone);
         Ok(())
@@ -109,7 +112,8 @@ async fn start_rounds(core: &Core, job: &JobContext, name: &str) -> JobResult {
             return Ok(());
         }
         if let Some(id) = run.scan_id() {
-            let (params, after) = (json!({"run": name}), run.cursor.clone().map(ScanCursor::from));
+            let params = json!({"run": name});
+            let after = run.cursor.clone().map(ScanCursor::from);
             let scan = scan::start(core, NewScan { id: &id, kind: KIND.name, params, after }).await?;
             if scan.state != ScanState::Running {
                 finish_pass(core, &scan).await?;
@@ -133,7 +137,8 @@ fn run_is_due(core: &Core, run: &CampaignRun) -> bool {
 }
 
 async fn begin_round(core: &Core, name: &str) -> JobResult {
-    let (active, now) = (core.node.require_playbook()?, (core.clock)());
+    let active = core.node.require_playbook()?;
+    let now = (core.clock)();
     let begin = |run: &mut CampaignRun| {
         match run.next_step(now, &active.playbook) {
             RunStep::Evaluate if run.pass.is_none() => run.begin_round(),

@@ -377,7 +377,8 @@ impl CampaignRun {
         now: Timestamp,
         zone: &TimeZone,
     ) -> Result<(), RunError> {
-        let (mut settings, before) = (requested.clone().or(&self.settings), self.settings.clone());
+        let mut settings = requested.clone().or(&self.settings);
+        let before = self.settings.clone();
         if self.has_evaluated() {
             settings.apply_budget_change(&before);
         }
@@ -396,8 +397,8 @@ impl CampaignRun {
                 "control_share can't change once customers have been evaluated; start another run",
             ));
         }
-        let (has_new_start, has_new_budget) =
-            (settings.starts_at != before.starts_at, settings.budget != before.budget);
+        let has_new_start = settings.starts_at != before.starts_at;
+        let has_new_budget = settings.budget != before.budget;
         let restricted_changes = [
             (has_new_start, "its start".to_owned()),
             (settings.best_first != before.best_first, "best_first".to_owned()),

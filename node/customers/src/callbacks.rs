@@ -80,7 +80,8 @@ pub async fn record_reply(core: &Core, mut report: ReplyReport) -> Result<ReplyA
     {
         return Err(Problem::invalid("undecodable_text", report_undecodable()));
     }
-    let (address, text) = (required_address(report.address.as_deref(), &playbook)?, report.into_reply()?);
+    let address = required_address(report.address.as_deref(), &playbook)?;
+    let text = report.into_reply()?;
     let (_, outcome) = apply_reply_from_address(core, &playbook, &address, None, text).await?;
     Ok(ReplyAnswer { matched: Some(outcome.matched), ..outcome.into() })
 }
@@ -120,7 +121,8 @@ async fn apply_receipt(
         CustomerId::new(&id)
             .ok_or_else(|| Problem::bad_request("bad_customer_id", "the customer's id is not valid"))
     });
-    let (mut customer, mut contact_id) = (customer.transpose()?, field(&mapping.contact_id)?);
+    let mut customer = customer.transpose()?;
+    let mut contact_id = field(&mapping.contact_id)?;
     let address = field(&mapping.address)?;
     if let Some(id) = field(&mapping.message_id)? {
         (customer, contact_id) = Some(find_message(core, callback, &id).await?).unzip();

@@ -87,8 +87,8 @@ async fn count(core: &Core, part: &mut ScanPart) -> JobResult {
         scan::cancel(core, &part.scan().id).await?;
         return Ok(());
     };
-    let (channel, now) =
-        (channel.unwrap_or_else(|| "".into()), Timestamp::from_ms(part.scan().started_at_ms));
+    let channel = channel.unwrap_or_else(|| "".into());
+    let now = Timestamp::from_ms(part.scan().started_at_ms);
     let segment = Arc::new(Segment { rule, playbook: active.playbook, channel, now });
     loop {
         let segment = Arc::clone(&segment);

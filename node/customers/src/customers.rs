@@ -39,7 +39,8 @@ pub async fn show(core: web::Data<Core>, caller: Caller, customer: CustomerId) -
 /// `GET /v1/customers/{id}/consents`
 pub async fn consents(core: web::Data<Core>, customer: CustomerId) -> ApiResult<ConsentsAnswer> {
     let (origin, view) = load_view(&core, &customer).await?;
-    let (stored, now) = (load_customer(&core, &view.customer).await?, (core.clock)());
+    let stored = load_customer(&core, &view.customer).await?;
+    let now = (core.clock)();
     let permitted = |playbook: &Playbook| {
         let channels = playbook.channels.iter().filter(|(_, channel)| !channel.orders_only);
         let channels: Vec<Name> = channels.map(|(id, _)| id.clone()).chain([ANY_CHANNEL.into()]).collect();

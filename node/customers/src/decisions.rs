@@ -56,7 +56,8 @@ pub async fn decide(
     if params.request_id.is_none() && params.look != Some(true) {
         params.request_id = request::idempotency_key(&request);
     }
-    let (is_dry_run, may_fall_back) = (params.look == Some(true), params.fallback == Some(true));
+    let is_dry_run = params.look == Some(true);
+    let may_fall_back = params.fallback == Some(true);
     let decision_request = params.into_request()?;
     require_channel(&caller, &decision_request.channel)?;
     let mask = TagMask::from_request(&request, &core);

@@ -30,7 +30,8 @@ pub async fn list(
     query: web::Query<PageQuery>,
     customer: CustomerId,
 ) -> ApiResult<DeliveriesPage> {
-    let (page, now) = (query.page()?, (core.clock)());
+    let page = query.page()?;
+    let now = (core.clock)();
     let (served_by, view) = load_view(&core, &customer).await?;
     let customer = load_customer(&core, &view.customer).await?;
     let waiting = waiting_dispatches(&core, &customer);

@@ -129,7 +129,8 @@ async fn dry_run_with_draft(
         return Err(CallError::from(overloaded).into());
     };
     let compiled = core.state::<Playbooks>().check_with_catalogue(files).await?;
-    let (usage, draft) = (draft_hidden_tag_usage(core, &mask, &compiled).await?, compiled.playbook);
+    let usage = draft_hidden_tag_usage(core, &mask, &compiled).await?;
+    let draft = compiled.playbook;
     let (origin, view) = load_view(core, requested_id).await?;
     let link = view.links.iter().find(|link| link.alias == *requested_id);
     let line = request.line.clone().or_else(|| link?.pointer.line.clone());

@@ -143,7 +143,8 @@ pub async fn apply(core: &Core, change: &ErasureRequestChange) -> Result<(), Pro
 
 /// Withdraws consent for every messaging purpose, unless an earlier request did so and nothing has been granted since.
 async fn stop_marketing(core: &Core, view: &CustomerView) -> Result<(), Problem> {
-    let (playbook, now) = (core.node.require_playbook()?.playbook, (core.clock)());
+    let playbook = core.node.require_playbook()?.playbook;
+    let now = (core.clock)();
     let mut withdrawals = Vec::new();
     for purpose in &playbook.vocabulary.messaging_purposes {
         let withdrawal = ConsentRecord::withdrawal(purpose, ANY_CHANNEL, SOURCE, now);

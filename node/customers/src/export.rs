@@ -54,7 +54,8 @@ pub async fn export(
         true => serde_json::Value::Null,
         false => state_to_json(&export.state).map_err(|error| serialization_error(&error))?,
     };
-    let (ids, mut adapters) = (ids_of(&customer, view), serde_json::Map::new());
+    let ids = ids_of(&customer, view);
+    let mut adapters = serde_json::Map::new();
     let hooks = core.routes.features().iter().filter_map(|feature| feature.export);
     for (name, export) in hooks.filter(|_| !mask.hides_any()) {
         adapters.insert(name.to_owned(), export(&core, &ids).await?);

@@ -38,7 +38,8 @@ pub async fn add_alias(
     let body = request::parse_body(&core, body, parse).await?;
     let line = body.into_line()?;
     let admitted = core.router.admit(Priority::Event)?;
-    let (customer, alias) = (admitted.resolve_id(&customer).await?, admitted.resolve_id(&alias).await?);
+    let customer = admitted.resolve_id(&customer).await?;
+    let alias = admitted.resolve_id(&alias).await?;
     let added = actors::serving::identity::add_alias(&admitted, &customer, &alias, line).await??;
     Ok(alias_response(&added, &alias))
 }
@@ -126,7 +127,8 @@ pub async fn merge(
     let body = body.read(&core).await?;
     let (from, merge_id) = body.into_merge()?;
     let admitted = core.router.admit(Priority::Event)?;
-    let (customer, from) = (admitted.resolve_id(&customer).await?, admitted.resolve_id(&from).await?);
+    let customer = admitted.resolve_id(&customer).await?;
+    let from = admitted.resolve_id(&from).await?;
     let merged = actors::serving::identity::merge(&admitted, &customer, &from, merge_id.clone()).await??;
     Ok(merge_response(&merged, merge_id))
 }

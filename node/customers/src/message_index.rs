@@ -119,7 +119,8 @@ impl Index {
         let resumed = after.into_iter().filter_map(|(bucket, hash)| Some((bucket, hash.checked_add(1)?)));
         let mut starts = resumed.chain(later_buckets.into_iter().map(|bucket| (bucket, 0))).peekable();
         // One bucket may fill the page, so concurrency starts at 1 and grows while the page has room.
-        let (mut ids, mut concurrency) = (Vec::new(), 1);
+        let mut ids = Vec::new();
+        let mut concurrency = 1;
         while starts.peek().is_some() {
             let group: Vec<Position> = starts.by_ref().take(concurrency).collect();
             let reads = group.iter().map(|start| self.read_bucket(core, *start, limit - ids.len()));
@@ -153,7 +154,8 @@ impl Index {
                 .filter_map(|row| CustomerId::new(&row.customer))
                 .collect(),
             Index::Unsent => {
-                let (partition, from) = (unsent_index::partition(bucket), format!("{from:016x}"));
+                let partition = unsent_index::partition(bucket);
+                let from = format!("{from:016x}");
                 let range = RowRange { from: &from, limit, ..RowRange::all(&partition) };
                 let rows = core.store.rows(range, (core.clock)().ms()).await?;
                 rows.iter().filter_map(|row| CustomerId::new(std::str::from_utf8(&row.value).ok()?)).collect()

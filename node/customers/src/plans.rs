@@ -35,7 +35,8 @@ pub async fn rate(
     customer: CustomerId,
 ) -> ApiResult<RatesAnswer> {
     let response = core.router.call(&customer, Command::Plans, Priority::Event).await?;
-    let (origin, customer) = (ReplyOrigin::from(&response), response.customer);
+    let origin = ReplyOrigin::from(&response);
+    let customer = response.customer;
     let plans = match response.reply {
         Reply::Plans(plans) => plans,
         other => return Err(reply::into_problem(other)),

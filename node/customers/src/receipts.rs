@@ -77,7 +77,8 @@ pub(crate) async fn record_address_response(
     report: &ResponseReport,
     mut response: Response,
 ) -> Result<ResponseAnswer, Problem> {
-    let (playbook, cause) = (core.node.require_playbook()?.playbook, suppression_cause(report));
+    let playbook = core.node.require_playbook()?.playbook;
+    let cause = suppression_cause(report);
     let reported_address = report
         .address
         .as_deref()
@@ -95,7 +96,8 @@ pub(crate) async fn record_address_response(
     let contact_address = view
         .zip(contact)
         .and_then(|(view, contact)| view.addresses.for_contact(&contact.channel, contact.at));
-    let (address, mut is_suppressed) = (reported_address.as_deref().or(contact_address), false);
+    let address = reported_address.as_deref().or(contact_address);
+    let mut is_suppressed = false;
     match (cause, address, &customer) {
         (Some(cause), Some(address), _) => {
             is_suppressed = Addresses::from_core(core).suppress(&core.router, address, cause).await?;

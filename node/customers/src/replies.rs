@@ -61,7 +61,8 @@ pub async fn post_by_address(
 ) -> ApiResult<ReplyAnswer> {
     let report = body.read(&core).await?;
     let playbook = core.node.require_playbook()?.playbook;
-    let (address, text) = (required_address(report.address.as_deref(), &playbook)?, report.into_reply()?);
+    let address = required_address(report.address.as_deref(), &playbook)?;
+    let text = report.into_reply()?;
     require_channel(&caller, &text.channel)?;
     let (origin, outcome) = apply_reply_from_address(&core, &playbook, &address, None, text).await?;
     Ok(json_response(origin, &ReplyAnswer { matched: Some(outcome.matched), ..outcome.into() }))
@@ -148,7 +149,8 @@ async fn update_suppression(
     outcome: &mut TextOutcome,
 ) -> Result<(), Problem> {
     let Some(address) = &outcome.address else { return Ok(()) };
-    let (addresses, is_repeated) = (Addresses::from_core(core), outcome.code.is_some());
+    let addresses = Addresses::from_core(core);
+    let is_repeated = outcome.code.is_some();
     outcome.applied |= match outcome.meaning {
         ReplyIntent::Stop
             if is_repeated

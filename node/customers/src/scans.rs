@@ -65,7 +65,8 @@ pub async fn segment(
     let (matches, scanned, next_cursor) = scan.await?;
     let without_consent_count = matches.iter().filter(|customer| customer.is_none()).count();
     let mut customers: Vec<String> = matches.into_iter().flatten().collect();
-    let (count, rounded) = (rounding.apply(customers.len() as u64) as usize, rounding.is_rounded());
+    let count = rounding.apply(customers.len() as u64) as usize;
+    let rounded = rounding.is_rounded();
     if !may_list {
         customers.clear();
     }
@@ -83,7 +84,8 @@ pub async fn segment(
 /// them.
 pub async fn engaged(core: web::Data<Core>, query: web::Query<EngagedQuery>) -> ApiResult<EngagedPage> {
     let active = core.node.require_playbook()?;
-    let (now, playbook) = ((core.clock)(), Arc::clone(&active.playbook));
+    let now = (core.clock)();
+    let playbook = Arc::clone(&active.playbook);
     let scan = scan_page(&core, query.page()?, move |customer: Customer| {
         let until = customer.engaged_until(&playbook, now)?;
         Some(EngagedCustomer { customer: customer.id().to_owned(), engaged_until: Time(until) })
@@ -141,14 +143,16 @@ pub async fn unsent(core: web::Data<Core>, query: web::Query<EngagedQuery>) -> A
 pub async fn waiting(core: web::Data<Core>, query: web::Query<WaitingQuery>) -> ApiResult<WaitingPage> {
     let query = query.into_inner();
     let active = core.node.require_playbook()?;
-    let (now, playbook) = ((core.clock)(), Arc::clone(&active.playbook));
+    let now = (core.clock)();
+    let playbook = Arc::clone(&active.playbook);
     let page = IndexPage::new(Index::Timers, query.limit, query.cursor.as_ref())?;
     if let Some(channel) = query.channel.as_deref().filter(|name| playbook.adapter(name).is_none()) {
         let senders: Vec<&str> = playbook.adapters().map(|(name, _)| name).collect();
         let detail = format!("channel {channel} can't send; these can: {}", senders.join(", "));
         return Err(Problem::bad_request("bad_query", detail));
     }
-    let (gateways, holds) = (core.state::<Gateway>().health.statuses(&playbook, now), core.node.holds());
+    let gateways = core.state::<Gateway>().health.statuses(&playbook, now);
+    let holds = core.node.holds();
     let scan = page.read(&core, move |customer: Customer| {
         let holds = holds_for_customer(&customer, &playbook, &holds);
         let pending = customer.pending_dispatches(&playbook, now);
@@ -175,8 +179,10 @@ pub async fn waiting(core: web::Data<Core>, query: web::Query<WaitingQuery>) -> 
 /// The queued dispatches of one customer.
 pub(super) fn waiting_dispatches(core: &Core, customer: &Customer) -> Vec<WaitingDispatch> {
     let Some(active) = core.node.playbook() else { return Vec::new() };
-    let (playbook, now) = (&active.playbook, (core.clock)());
-    let (gateways, holds) = (core.state::<Gateway>().health.statuses(playbook, now), core.node.holds());
+    let playbook = &active.playbook;
+    let now = (core.clock)();
+    let gateways = core.state::<Gateway>().health.statuses(playbook, now);
+    let holds = core.node.holds();
     let holds = holds_for_customer(customer, playbook, &holds);
     let pending = customer.pending_dispatches(playbook, now).into_iter();
     pending

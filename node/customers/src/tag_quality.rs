@@ -23,7 +23,8 @@ pub async fn tag_quality(
 ) -> ApiResult<TagQualityPage> {
     let query = query.into_inner();
     let active = core.node.require_playbook()?;
-    let (now, playbook) = ((core.clock)(), Arc::clone(&active.playbook));
+    let now = (core.clock)();
+    let playbook = Arc::clone(&active.playbook);
     let scan = scan_page(&core, query.page()?, move |mut customer: Customer| {
         customer.refresh(&playbook, now);
         Some(customer.tag_quality(&playbook, now))

@@ -28,7 +28,9 @@ pub async fn export_customers(
     let (hidden, visible): (Vec<&Tag>, _) = playbook.tags.values().partition(|tag| mask.hides(tag));
     let hidden_tags = hidden.iter().map(|tag| tag.id.clone()).collect();
     let tags: BTreeMap<_, _> = visible.iter().map(|tag| (tag.id.clone(), tag.kind.as_str().into())).collect();
-    let (key, now, visible) = (SubjectKey::load_or_create(&*core.store).await?, (core.clock)(), tags.clone());
+    let key = SubjectKey::load_or_create(&*core.store).await?;
+    let now = (core.clock)();
+    let visible = tags.clone();
     let scan = scan_page(&core, page, move |mut customer: Customer| {
         customer.refresh(&playbook, now);
         let view = customer.view(&playbook, now);

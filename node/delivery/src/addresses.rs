@@ -109,8 +109,8 @@ impl Addresses {
         add: &[String],
         remove: &[String],
     ) -> Result<(), Problem> {
-        let (latest_load, secret) =
-            (state.loading.unwrap_or(state.active), self.key.get(&*self.store).await?);
+        let latest_load = state.loading.unwrap_or(state.active);
+        let secret = self.key.get(&*self.store).await?;
         let add: Vec<String> = add.iter().map(|address| comparison_key(address)).collect();
         let remove: Vec<String> = remove.iter().flat_map(|address| equivalent_forms(address)).collect();
         let removed = (remove, REMOVED, self.next_version(latest_load));
@@ -320,7 +320,8 @@ fn partition(secret: &[u8], address: &str) -> String {
 
 /// A customer's current addresses, and those that earlier messages went to. `ids` are the ids passed to a privacy hook.
 pub async fn customer_addresses(core: &Core, ids: &[CustomerId]) -> Result<Vec<String>, Problem> {
-    let (active, mut addresses) = (core.node.playbook(), Vec::new());
+    let active = core.node.playbook();
+    let mut addresses = Vec::new();
     // The other ids are only aliases of this one, which has absorbed the addresses of merged customers.
     if let Some(id) = ids.last() {
         let customer = load_customer(core, id).await?;
@@ -348,7 +349,8 @@ pub(crate) async fn erase(core: &Core, ids: &[CustomerId]) -> Result<(), Problem
 
 /// A customer's addresses, each with the blocklists that it is on.
 pub(crate) async fn export(core: &Core, ids: &[CustomerId]) -> Result<Json, Problem> {
-    let (playbook, mut exported) = (core.node.require_playbook()?.playbook, Vec::new());
+    let playbook = core.node.require_playbook()?.playbook;
+    let mut exported = Vec::new();
     for address in customer_addresses(core, ids).await? {
         let lists = Addresses::from_core(core).read(&address, &playbook).await?.blocklist_status.lists;
         exported.push(json!({"address": address, "blocklists": lists}));

@@ -129,7 +129,8 @@ impl Gateway {
     pub(crate) fn new(setup: &Setup<'_>) -> Gateway {
         let (inbox_sender, inbox) = message_queue(INBOX_MAX);
         let (unsent, unsent_inbox) = queue_full::queue();
-        let (test_sender, overflow) = (TestSender(inbox_sender.clone()), unsent.clone());
+        let test_sender = TestSender(inbox_sender.clone());
+        let overflow = unsent.clone();
         let pending = Arc::new(());
         let weak = Arc::downgrade(&pending);
         let backlog = Arc::<Backlog>::default();
@@ -150,7 +151,8 @@ impl Gateway {
         });
         sink.backlog = backlog;
         let links = Arc::new(MessageLinks::new(Arc::clone(setup.store), setup.options));
-        let (inbox, unsent_inbox) = (Mutex::new(inbox), Mutex::new(unsent_inbox));
+        let inbox = Mutex::new(inbox);
+        let unsent_inbox = Mutex::new(unsent_inbox);
         Gateway { health: Arc::default(), links, test_sender, sink, inbox, unsent, unsent_inbox, pending }
     }
 
@@ -208,7 +210,8 @@ pub(crate) fn start_jobs(core: &Arc<Core>) {
 
 /// Sends until the node stops, and then waits for the attempts in flight. Customers dispatch the remaining messages again.
 async fn deliver(core: &Arc<Core>, job: &JobContext) -> JobResult {
-    let (gateway, attempts) = (core.state::<Gateway>(), AttemptCounter::default());
+    let gateway = core.state::<Gateway>();
+    let attempts = AttemptCounter::default();
     let context = Arc::new(GatewayContext {
         router: Arc::clone(&core.router),
         clock: Arc::clone(&core.clock),
@@ -227,7 +230,8 @@ async fn deliver(core: &Arc<Core>, job: &JobContext) -> JobResult {
             sleep(DRAIN_POLL_INTERVAL).await;
         }
     };
-    let (mut inbox, mut unsent) = (gateway.inbox.lock().await, gateway.unsent_inbox.lock().await);
+    let mut inbox = gateway.inbox.lock().await;
+    let mut unsent = gateway.unsent_inbox.lock().await;
     tokio::select! {
         () = drained => {}
         () = fill_queues(&mut inbox, &context) => {}
@@ -246,7 +250,8 @@ pub(crate) async fn erase_from_files(core: &Core, ids: &[CustomerId]) -> Result<
 /// Moves each message to its channel's queue, which is created on first use. The queues run within this future, so that the supervisor sees
 /// a panic in any of them.
 async fn fill_queues(inbox: &mut MessageQueue, context: &Arc<GatewayContext>) {
-    let (mut queues, mut send_loops) = (HashMap::<Name, ChannelQueue>::new(), FuturesUnordered::new());
+    let mut queues = HashMap::<Name, ChannelQueue>::new();
+    let mut send_loops = FuturesUnordered::new();
     loop {
         tokio::select! {
             queued = inbox.next() => {

@@ -71,7 +71,9 @@ pub async fn find(core: &Core, channel: &str, id: &str) -> Result<Option<SentMes
     let rows = core.store.rows(RowRange::single(&partition, KEY), (core.clock)().ms()).await?;
     Ok(rows.first().and_then(|row| {
         let mut fields = std::str::from_utf8(&row.value).ok()?.split('\t');
-        let (contact_id, customer, to) = (fields.next()?, fields.next()?, fields.next()?);
+        let contact_id = fields.next()?;
+        let customer = fields.next()?;
+        let to = fields.next()?;
         let parts = fields.next().and_then(|attempt| attempt.parse().ok().zip(fields.next()?.parse().ok()));
         Some(SentMessage {
             customer: CustomerId::new(customer)?,

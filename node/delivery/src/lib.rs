@@ -26,7 +26,8 @@ pub const FEATURE: Feature = Feature {
         setup.states.insert(Gateway::new(setup));
         setup.states.insert(gateway::bounce_surge::BounceCounts::new((setup.clock)()));
         setup.states.insert(kinds::ChannelKindRegistry::built_in());
-        let (store, clock) = (Arc::clone(setup.store), Arc::clone(setup.clock));
+        let store = Arc::clone(setup.store);
+        let clock = Arc::clone(setup.clock);
         setup.states.insert(vouchers::VoucherPools::new(store, &setup.options.node_id, clock));
         setup.states.insert(HoldRegistry::new(Arc::clone(setup.store)));
         setup.states.insert(Arc::new(addresses::Addresses::new(setup.store, setup.clock)));

@@ -87,7 +87,8 @@ impl VoucherPools {
     /// # Errors
     /// Store errors, and [`StoreError::Unavailable`] while other nodes hold the last codes. The order is then retried.
     pub async fn issue(&self, pool: &str, order: CodeRequest<'_>) -> Result<Option<String>, StoreError> {
-        let (stored, local) = (self.stored(pool), self.local(pool));
+        let stored = self.stored(pool);
+        let local = self.local(pool);
         let mut local = local.lock().await;
         let claim = format!("{} {}", order.created_at.ms(), order.key);
         for skips in 0..SKIPS_MAX {
@@ -144,7 +145,8 @@ impl VoucherPools {
     /// The store failed. The call is safe to repeat.
     pub async fn mark_issued(&self, pool: &str, codes: &[String]) -> Result<u64, StoreError> {
         self.level(pool).await?;
-        let (stored, mut marked) = (self.stored(pool), 0);
+        let stored = self.stored(pool);
+        let mut marked = 0;
         for chunk in codes.chunks(STORE_CONCURRENCY) {
             let keys: Vec<String> = chunk.iter().map(|code| stored.claim_key(code)).collect();
             let created =
@@ -216,8 +218,8 @@ impl VoucherPools {
         };
         local.level = Some(level);
         if let Some(lease) = lease {
-            let (ends_at, unclaimed) =
-                (Instant::now() + LEASE_TERM, stored.codes(&lease.numbers).await?.into());
+            let ends_at = Instant::now() + LEASE_TERM;
+            let unclaimed = stored.codes(&lease.numbers).await?.into();
             local.held_lease = Some(HeldLease { lease, ends_at, unclaimed, claimed: Vec::new() });
         }
         Ok(level)

@@ -114,7 +114,8 @@ impl FeedAttempt<'_> {
                 send_individually(facts, &send).await
             }
             Destination::Webhook { url } => {
-                let (key, body) = (batch_key(facts), to_ndjson(facts));
+                let key = batch_key(facts);
+                let body = to_ndjson(facts);
                 let attempt = self.attempt(NDJSON, &key, &body, secret);
                 apply_result(transport.post(url, self.timeout(), &attempt).await.0, facts)
             }

@@ -162,7 +162,8 @@ impl Hub {
     }
 
     fn notification(&self, fact: &FactAnswer) -> Option<Json> {
-        let (customer, (event_type, kind)) = (fact.subject.as_deref()?, self.fact_subscription()?);
+        let customer = fact.subject.as_deref()?;
+        let (event_type, kind) = self.fact_subscription()?;
         let text = |name: &str| fact.data.get(name)?.as_str();
         let (resource, name, state) = match kind {
             "consent" => ("partyPrivacyProfile", "consent", ("status", "agreed")),

@@ -86,14 +86,16 @@ pub(crate) fn node_destination(core: &Core, feed: &Feed) -> Destination {
     let (Destination::File { path }, None) = (&feed.destination, feed.parquet_every_ms) else {
         return feed.destination.clone();
     };
-    let (path, node) = (Path::new(&**path), core.node.ownership().node());
+    let path = Path::new(&**path);
+    let node = core.node.ownership().node();
     let extension =
         path.extension().map_or_else(|| node.to_string(), |last| format!("{node}.{}", last.display()));
     Destination::File { path: (&*path.with_extension(extension).to_string_lossy()).into() }
 }
 
 async fn parallel_streams(core: &Core) -> JobResult<BTreeMap<String, (Feed, u32)>> {
-    let (active, mut streams) = (core.node.playbook(), BTreeMap::new());
+    let active = core.node.playbook();
+    let mut streams = BTreeMap::new();
     for feed in active.iter().flat_map(|active| &active.playbook.feeds).filter(|feed| feed.is_parallel) {
         let feed = Feed { destination: node_destination(core, feed), ..feed.clone() };
         for log in assigned_logs(&*core.store, &core.router).await? {
@@ -157,7 +159,8 @@ impl LagGauge<'_> {
     }
 
     fn set(&self, lag_ms: i64) {
-        let (id, mut lags_ms) = (&self.0.feed.id, self.1.lags_ms.lock());
+        let id = &self.0.feed.id;
+        let mut lags_ms = self.1.lags_ms.lock();
         lags_ms.insert((id.clone(), self.0.log), lag_ms);
         lags_ms.retain(|_, lag_ms| *lag_ms > 0);
         let feed_lags = lags_ms.iter().filter(|((feed, _), _)| feed == id).map(|(_, lag_ms)| *lag_ms);

@@ -61,7 +61,8 @@ pub async fn add(core: &Core, hub: &Hub, mut notice: HubNotice) -> Result<(), St
     };
     let mut writes = RowWrites::new(core, 0);
     writes.expires_at_ms = Some((core.clock)().ms() + RETENTION_MS);
-    let (partition, key) = (partition(hub, writes.version), key_at(writes.version) + &notice.id);
+    let partition = partition(hub, writes.version);
+    let key = key_at(writes.version) + &notice.id;
     writes.put_shared(&notice.customers, &partition, &key, value);
     writes.commit().await?;
     notify_sender(core, hub);
@@ -96,7 +97,8 @@ pub(crate) async fn send(core: &Core, sender: &FeedSender, hub: &Hub) -> Result<
     let position = || Document::<i64>::new(&*core.store, &format!("tmf-notices-{}", hub.slot));
     let oldest_ms = ((core.clock)().ms() - RETENTION_MS).max(hub.since.map_or(0, Timestamp::ms));
     let mut from_us = position().get_or_default().await?.max(oldest_ms * 1_000 - LATENESS_MAX_US);
-    let (mut backoff, mut attempt) = (sender.new_backoff(), 1);
+    let mut backoff = sender.new_backoff();
+    let mut attempt = 1;
     loop {
         let before_us = from_us;
         let rows = oldest_pending(core, hub, &mut from_us).await?;
@@ -127,7 +129,8 @@ pub(crate) async fn send(core: &Core, sender: &FeedSender, hub: &Hub) -> Result<
 async fn oldest_pending(core: &Core, hub: &Hub, from_us: &mut i64) -> Result<Vec<Row>, StoreError> {
     let now_ms = (core.clock)().ms();
     for number in *from_us / PARTITION_US..=now_ms * 1_000 / PARTITION_US {
-        let (partition, from) = (partition(hub, number * PARTITION_US), key_at(*from_us));
+        let partition = partition(hub, number * PARTITION_US);
+        let from = key_at(*from_us);
         let range = RowRange { from: &from, limit: BATCH_MAX, ..RowRange::all(&partition) };
         let rows = core.store.rows(range, now_ms).await?;
         let empty_until_us = rows.first().map_or((number + 1) * PARTITION_US, |first| first.version);
@@ -146,7 +149,8 @@ async fn deliver(
     rows: &[Row],
     attempt: u32,
 ) -> Result<DeliveryOutcome, StoreError> {
-    let (mut lines, mut customers) = (Vec::new(), Vec::new());
+    let mut lines = Vec::new();
+    let mut customers = Vec::new();
     for row in rows {
         let notice: HubNotice = match row.value.first() {
             Some(&ENCRYPTED) => decode(&decrypt(core, row).await?)?,

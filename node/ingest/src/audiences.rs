@@ -67,7 +67,8 @@ pub async fn members(
     AudiencePath(id): AudiencePath,
 ) -> ApiResult<AudienceMembersPage> {
     let page = query.page()?;
-    let (list, playbook) = (find_list(&id, &core)?, core.node.require_playbook()?.playbook);
+    let list = find_list(&id, &core)?;
+    let playbook = core.node.require_playbook()?.playbook;
     let member =
         move |customer: Customer| customer.lists(&playbook).contains(&list).then(|| customer.id().to_owned());
     let (customers, _, next_cursor) = scan::scan_page(&core, page, member).await?;

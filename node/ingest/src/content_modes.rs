@@ -124,7 +124,8 @@ fn attribute_text(value: &HeaderValue) -> Option<String> {
 
 /// Unescapes the text up to the closing quote, which must be the last character.
 fn unquote(quoted: &str) -> Option<String> {
-    let (mut text, mut chars) = (String::new(), quoted.chars());
+    let mut text = String::new();
+    let mut chars = quoted.chars();
     loop {
         match chars.next()? {
             '"' => return chars.next().is_none().then_some(text),

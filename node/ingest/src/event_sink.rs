@@ -47,10 +47,12 @@ pub async fn post(
             return batch_result(tally);
         }
     };
-    let (recent, now) = (core.state::<RecentEvents>(), (core.clock)());
+    let recent = core.state::<RecentEvents>();
+    let now = (core.clock)();
     let result = match event.event {
         Ok((customer, event)) => {
-            let (id, kind) = (event.id.clone(), event.kind.clone());
+            let id = event.id.clone();
+            let kind = event.kind.clone();
             let result = match check_type(&caller, &event) {
                 Ok(()) => apply_event(&core, &customer, event).await,
                 Err(error) => Err(Problem::forbidden("forbidden", error.detail)),

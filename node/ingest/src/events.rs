@@ -248,7 +248,8 @@ impl LineFormat for EventLines {
 
 /// Describes an invalid event.
 fn rejected_event(index: u64, id: Option<String>, code: &str, detail: String) -> RejectedEvent {
-    let (id, detail) = (id.map(elide_middle), elide_middle(detail));
+    let id = id.map(elide_middle);
+    let detail = elide_middle(detail);
     RejectedEvent { index, id, code: code.to_owned(), detail, retryable: false }
 }
 
@@ -343,7 +344,8 @@ impl EventResults {
 impl EventResults {
     /// Reports the outcomes to the node's sample of recent events.
     fn record_recent(&self, core: &Core, customer: &CustomerId) {
-        let (recent, now) = (core.state::<RecentEvents>(), (core.clock)());
+        let recent = core.state::<RecentEvents>();
+        let now = (core.clock)();
         let failure = match &self.failure {
             Some(EventFailure::Refused { code, detail }) => Some((*code, detail.clone())),
             Some(EventFailure::Call(error)) => Some((error.code(), error.to_string())),

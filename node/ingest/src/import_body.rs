@@ -44,7 +44,8 @@ impl SniffedBody {
     /// Reads enough to detect the format. `has_ndjson_type` is true if the content type is NDJSON.
     pub async fn read(payload: web::Payload, core: &Core, has_ndjson_type: bool) -> Result<Self, Problem> {
         let mut body = BodyReader::stream(payload, &core.options);
-        let (mut prefix, mut is_eof) = (BytesMut::new(), false);
+        let mut prefix = BytesMut::new();
+        let mut is_eof = false;
         while !reveals_format(&prefix) && !is_eof {
             match body.next_chunk().await? {
                 Some(bytes) => prefix.extend_from_slice(&bytes),
@@ -87,7 +88,9 @@ impl SniffedBody {
             Problem::new(StatusCode::INSUFFICIENT_STORAGE, "no_room_on_disk", detail)
         };
         let file = core.blocking_pool.run(move || tempfile::tempfile_in(folder)).await?;
-        let (mut file, mut hash, mut length) = (file.map_err(disk_problem)?, Context::new(&SHA256), 0);
+        let mut file = file.map_err(disk_problem)?;
+        let mut hash = Context::new(&SHA256);
+        let mut length = 0;
         while !block.is_empty() {
             hash.update(&block);
             length += block.len() as u64;
@@ -226,7 +229,8 @@ impl Read for FileReader {
 
 /// The hash that identifies a source file in the store. Blocks.
 pub fn hash_of(bytes: &mut dyn Read) -> io::Result<String> {
-    let (mut hash, mut buffer) = (Context::new(&SHA256), vec![0; MEMORY_BYTES]);
+    let mut hash = Context::new(&SHA256);
+    let mut buffer = vec![0; MEMORY_BYTES];
     loop {
         match bytes.read(&mut buffer)? {
             0 => return Ok(hex::encode(&hash.finish().as_ref()[..16])),

@@ -84,7 +84,8 @@ pub(super) async fn distribute(
     if core.router.peers().is_none() {
         return tally.apply(core, lines).await;
     }
-    let (format, ownership) = (tally.format(), core.node.ownership());
+    let format = tally.format();
+    let ownership = core.node.ownership();
     let field = if matches!(format, ImportFormat::Events) { IdField::Subject } else { IdField::Customer };
     let mut by_node = BTreeMap::<_, Vec<Line>>::new();
     for line in lines {

@@ -120,7 +120,8 @@ impl ImportRows {
     /// Reads the next batch, and returns it with the remaining rows.
     pub async fn next_batch(mut self) -> Result<(RowBatch, ImportRows), Problem> {
         let task = web::block(move || {
-            let (mut batch, mut length) = (RowBatch::default(), 0);
+            let mut batch = RowBatch::default();
+            let mut length = 0;
             while batch.lines.len() + batch.rejected.len() < BATCH_ROWS && length < BATCH_BYTES {
                 match self.rows.next().transpose()? {
                     Some(Ok(line)) => {

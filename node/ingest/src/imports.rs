@@ -179,7 +179,8 @@ async fn import_rows(
     let is_plain_table = !body.is_ndjson && !body.is_gzip;
     if is_plain_table && kind != RowKind::Consents && mapping.fully_specifies_format() {
         let body = body.into_stream(core).await?;
-        let (prefix, rest) = (body.prefix, body.rest);
+        let prefix = body.prefix;
+        let rest = body.rest;
         let rows = ImportRows::from_stream(&prefix, rest, &mapping, &schema).map_err(unclear_table)?;
         let (result, ()) = join(apply_all(core, rows, tally), body.pump).await;
         return result.map(|()| None);
@@ -390,7 +391,8 @@ impl BadLine {
 }
 
 fn rejected_line(index: u64, customer: Option<String>, code: &str, detail: String) -> RejectedLine {
-    let (customer, detail) = (customer.map(elide_middle), elide_middle(detail));
+    let customer = customer.map(elide_middle);
+    let detail = elide_middle(detail);
     RejectedLine { index, customer, code: code.to_owned(), detail, retryable: false }
 }
 

@@ -72,8 +72,8 @@ impl LineReader {
         options: &NodeOptions,
         budget: &Arc<BufferBudget>,
     ) -> Self {
-        let (splitter, reservation) =
-            (LineSplitter::new(options.line_bytes_max), BufferReservation::empty(budget));
+        let splitter = LineSplitter::new(options.line_bytes_max);
+        let reservation = BufferReservation::empty(budget);
         LineReader { body, splitter, reservation, prefix, is_eof: false }
     }
 
@@ -124,7 +124,8 @@ impl LineReader {
 
 /// Takes the next batch of in-memory lines, with the same limits as for a stream.
 pub fn take_batch(lines: &mut Peekable<vec::IntoIter<Line>>) -> Vec<Line> {
-    let (mut batch, mut length) = (Vec::new(), 0);
+    let mut batch = Vec::new();
+    let mut length = 0;
     while batch.len() < BATCH_LINES && length < BATCH_BYTES {
         let Some(line) = lines.next() else { break };
         length += line.length();
@@ -174,7 +175,9 @@ fn parse_and_group<F: LineFormat>(
     lines: Vec<Line>,
     listed_max: usize,
 ) -> ParsedLines<F::Parsed, F::Rejected> {
-    let (mut valid, mut rejected, mut unlisted_count) = (Vec::with_capacity(lines.len()), Vec::new(), 0);
+    let mut valid = Vec::with_capacity(lines.len());
+    let mut rejected = Vec::new();
+    let mut unlisted_count = 0;
     for line in lines {
         let index = line.index;
         if rejected.len() < listed_max {
@@ -194,7 +197,8 @@ fn parse_and_group<F: LineFormat>(
 
 /// Splits a complete buffer into lines.
 pub fn split_lines(bytes: &[u8], line_bytes_max: usize) -> Vec<Line> {
-    let (mut splitter, mut lines) = (LineSplitter::new(line_bytes_max), Vec::new());
+    let mut splitter = LineSplitter::new(line_bytes_max);
+    let mut lines = Vec::new();
     splitter.push(bytes, &mut lines);
     splitter.finish(&mut lines);
     lines
@@ -280,7 +284,8 @@ mod tests {
     use tokio::time::sleep;
 
     fn split(chunks: &[&str], line_bytes_max: usize) -> Vec<(u64, Option<String>)> {
-        let (mut splitter, mut lines) = (LineSplitter::new(line_bytes_max), Vec::new());
+        let mut splitter = LineSplitter::new(line_bytes_max);
+        let mut lines = Vec::new();
         chunks.iter().for_each(|chunk| splitter.push(chunk.as_bytes(), &mut lines));
         splitter.finish(&mut lines);
         let text = |line: Line| line.text.ok().map(|text| String::from_utf8(text.to_vec()).unwrap());
@@ -327,7 +332,8 @@ mod tests {
         let request = TestRequest::default().to_http_request();
         let payload = web::Payload::from_request(&request, &mut payload).await.unwrap();
         let budget = Arc::new(BufferBudget::new(&options));
-        let (mut lines, mut batches) = (LineReader::new(payload, &options, &budget), Vec::new());
+        let mut lines = LineReader::new(payload, &options, &budget);
+        let mut batches = Vec::new();
         loop {
             match lines.next_batch().await {
                 Ok(Some(batch)) => batches.push(batch.len()),

@@ -87,7 +87,8 @@ impl RecentEvents {
         event: (&str, &str),
         error: (&str, &str),
     ) {
-        let (code, detail) = (Some(error.0.to_owned()), Some(error.1.to_owned()));
+        let code = Some(error.0.to_owned());
+        let detail = Some(error.1.to_owned());
         self.push(RecentEvent { code, detail, ..self.event(now, customer, event.0, event.1) });
     }
 
@@ -109,7 +110,8 @@ impl RecentEvents {
     }
 
     fn push(&self, event: RecentEvent) {
-        let (mut buffer, kind) = (self.lock_buffer(), usize::from(event.code.is_some()));
+        let mut buffer = self.lock_buffer();
+        let kind = usize::from(event.code.is_some());
         if let Some(code) = &event.code {
             *buffer.codes.entry(code.clone()).or_default() += 1;
         }
@@ -149,7 +151,8 @@ impl EventBuffer {
             .iter()
             .filter(|(_, member)| member.phase.is_up())
             .count();
-        let (ring_size, mut by_key) = ((STORED_MAX / nodes.max(1)).clamp(1, BUFFERED_MAX), BTreeMap::new());
+        let ring_size = (STORED_MAX / nodes.max(1)).clamp(1, BUFFERED_MAX);
+        let mut by_key = BTreeMap::new();
         let key = core.audit.pseudonyms.key().await?;
         for (kind, events) in self.events.iter().enumerate() {
             for (number, event) in events {
@@ -181,12 +184,14 @@ pub(crate) fn start_job(core: &Arc<Core>) {
 }
 
 async fn store_new(core: &Core) -> Result<(), Box<dyn std::error::Error>> {
-    let (recent, now) = (core.state::<RecentEvents>(), (core.clock)());
+    let recent = core.state::<RecentEvents>();
+    let now = (core.clock)();
     let buffer = recent.snapshot(now);
     if buffer.events.iter().all(VecDeque::is_empty) {
         return Ok(());
     }
-    let (events, version) = (buffer.by_key(core).await?, recent.versions.next(now.ms(), 0));
+    let events = buffer.by_key(core).await?;
+    let version = recent.versions.next(now.ms(), 0);
     let mut rows = vec![row(COUNTS, &recent.node, version, serde_json::to_vec(&buffer.codes)?, now)];
     for (key, event) in &events {
         rows.push(row(EVENTS, key, version, serde_json::to_vec(event)?, event.at.0));
@@ -220,7 +225,8 @@ async fn erased_keys(core: &Core, events: &BTreeMap<String, RecentEvent>) -> Res
 
 /// Removes a customer's events on all nodes, in at most three store requests.
 pub(crate) async fn erase(core: &Core, ids: &[CustomerId]) -> Result<(), Problem> {
-    let (recent, now) = (core.state::<RecentEvents>(), (core.clock)());
+    let recent = core.state::<RecentEvents>();
+    let now = (core.clock)();
     // An event that could not be read has no customer, but its id or the error may name one.
     let mentions = |event: &RecentEvent| {
         let mut texts = event.id.iter().chain(&event.detail).filter(|_| event.customer.is_none());
@@ -269,12 +275,14 @@ pub async fn list(
     core: web::Data<Core>,
     query: web::Query<RecentEventsQuery>,
 ) -> ApiResult<RecentEventsAnswer> {
-    let (limit, now) = (query.limit()?, (core.clock)());
+    let limit = query.limit()?;
+    let now = (core.clock)();
     let recent = core.state::<RecentEvents>();
     let buffer = recent.snapshot(now);
     let local = buffer.by_key(&core).await?;
     let erased = erased_keys(&core, &local).await?;
-    let (mut merged, mut refused) = (BTreeMap::new(), buffer.codes);
+    let mut merged = BTreeMap::new();
+    let mut refused = buffer.codes;
     if core.router.peers().is_some() {
         merged.extend(
             read::<RecentEvent>(&core, EVENTS).await?.into_iter().map(|(row, event)| (row.key, event)),
@@ -308,7 +316,8 @@ mod tests {
 
     #[test]
     fn all_rejections_are_counted_and_the_latest_are_kept_for_an_hour() {
-        let (recent, ann) = (RecentEvents::new("n1"), CustomerId::new("ann").expect("an id"));
+        let recent = RecentEvents::new("n1");
+        let ann = CustomerId::new("ann").expect("an id");
         let at = Timestamp::from_ms;
         for index in 0..300 {
             recent.record_accepted(at(1_000), &ann, &format!("a{index}"), "usage");

@@ -86,7 +86,8 @@ pub async fn post(
     let playbook = core.node.require_playbook()?.playbook;
     let translator = Arc::new(Translator::new(playbook, sender, shared, (core.clock)()));
     for (first, chunk) in (0..).step_by(CALLS_PER_CHUNK).zip(calls.chunks(CALLS_PER_CHUNK)) {
-        let (translator, chunk) = (Arc::clone(&translator), chunk.to_vec());
+        let translator = Arc::clone(&translator);
+        let chunk = chunk.to_vec();
         let translate = move |_: &Bytes| {
             Ok((first..).zip(&chunk).map(|(index, call)| translator.translate(index, call)).collect())
         };
@@ -98,7 +99,8 @@ pub async fn post(
 /// `GET /segment/v1/projects/{key}/settings`: points the browser SDK at this node.
 pub async fn settings(request: HttpRequest, KeyPath(key): KeyPath) -> ApiResult<JsonObject> {
     let connection = request.connection_info();
-    let (host, protocol) = (format!("{}/segment/{key}/v1", connection.host()), connection.scheme());
+    let host = format!("{}/segment/{key}/v1", connection.host());
+    let protocol = connection.scheme();
     let integrations = json!({"Segment.io": {"apiKey": key, "apiHost": host, "protocol": protocol}});
     let plan =
         json!({"track": {"__default": {"enabled": true}}, "identify": {"__default": {"enabled": true}}});

@@ -93,7 +93,8 @@ pub(crate) fn start_job(core: &Arc<Core>) {
     let shared_core = Arc::clone(core);
     let context = SourceContext {
         apply: Arc::new(move |source, events| {
-            let (id, policy) = (Name::clone(&source.id), source.unknown_subjects);
+            let id = Name::clone(&source.id);
+            let policy = source.unknown_subjects;
             let core = Arc::clone(&shared_core);
             Box::pin(async move { subjects::apply(&core, &id, policy, events).await.0 })
         }),
@@ -169,7 +170,9 @@ impl Reader {
     #[cfg(feature = "kafka")]
     fn start(source: &EventSource, context: &SourceContext) -> Reader {
         let stop_requested = Arc::new(AtomicBool::new(false));
-        let (owned_source, context, stop) = (source.clone(), context.clone(), Arc::clone(&stop_requested));
+        let owned_source = source.clone();
+        let context = context.clone();
+        let stop = Arc::clone(&stop_requested);
         let health = Arc::clone(&context.health);
         let thread = std::thread::Builder::new().name(format!("source {}", source.id));
         let thread = thread.spawn(move || reader::read_source(&owned_source, &context, &stop));

@@ -249,7 +249,8 @@ fn resolve(path: &Path) -> PathBuf {
             }
         }
     }
-    let (mut resolved, mut links_left) = (std::env::current_dir().unwrap_or_default(), LINKS_MAX);
+    let mut resolved = std::env::current_dir().unwrap_or_default();
+    let mut links_left = LINKS_MAX;
     follow(&mut resolved, path, &mut links_left);
     resolved
 }
@@ -262,7 +263,8 @@ mod tests {
     #[test]
     fn a_path_is_checked_after_resolving_it() {
         let dir = tempfile::tempdir().unwrap();
-        let (data, lake) = (dir.path().join("data"), dir.path().join("lake"));
+        let data = dir.path().join("data");
+        let lake = dir.path().join("lake");
         std::fs::create_dir(&data).unwrap();
         for (target, name) in [("..", "up"), ("store.db", "link"), ("loop", "loop")] {
             symlink(target, data.join(name)).unwrap();

@@ -222,10 +222,8 @@ mod tests {
         let dir = tempfile::tempdir().expect("a directory");
         let file = dir.path().join("authority.pem");
         std::fs::write(&file, pem).expect("written");
-        let (empty_store, trusted) = (
-            CertificateAuthorities::default(),
-            CertificateAuthorities::read(Some(&file)).expect("an authority"),
-        );
+        let empty_store = CertificateAuthorities::default();
+        let trusted = CertificateAuthorities::read(Some(&file)).expect("an authority");
         let check = |channels: &str, authorities: &CertificateAuthorities, expected: &[&str]| {
             let text = format!(
                 "tags: [{{id: age, type: int}}]\nkpi: {{active: clv}}\n\

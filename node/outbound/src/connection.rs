@@ -92,7 +92,8 @@ impl EncodedRequest {
             head.headers.insert(CONTENT_LENGTH, body.len().into());
         }
         let mut call = Call::new(Request::from_parts(head, ())).map_err(invalid)?.proceed();
-        let (mut bytes, mut lines) = (Vec::new(), [0; LINE_BYTES_MAX]);
+        let mut bytes = Vec::new();
+        let mut lines = [0; LINE_BYTES_MAX];
         while !call.can_proceed() {
             let length = call.write(&mut lines).map_err(invalid)?;
             bytes.extend_from_slice(&lines[..length]);

@@ -36,7 +36,8 @@ pub fn append_whole_lines(path: &Path, lines: &[u8]) -> DispatchResult {
     let _guard = WRITE_LOCK.lock();
     let append = || {
         let (folder, mut file) = open(path)?;
-        let (length, intact_length) = (file.metadata()?.len(), end_of_last_line(&file)?);
+        let length = file.metadata()?.len();
+        let intact_length = end_of_last_line(&file)?;
         if intact_length < length {
             file.set_len(intact_length)?;
         }
@@ -60,7 +61,8 @@ pub fn check_writable(path: &Path, _: &[u8]) -> DispatchResult {
 
 /// The offset after the last newline.
 fn end_of_last_line(file: &File) -> io::Result<u64> {
-    let (mut end, mut buffer) = (file.metadata()?.len(), [0; 4096]);
+    let mut end = file.metadata()?.len();
+    let mut buffer = [0; 4096];
     while end > 0 {
         let begin = end.saturating_sub(buffer.len() as u64);
         let chunk = &mut buffer[..(end - begin) as usize];
@@ -83,7 +85,9 @@ pub fn erase_lines(path: &Path, customers: &[CustomerId]) -> io::Result<usize> {
         Err(error) => return Err(error),
     };
     let mut lines = BufReader::new(&file);
-    let (mut offset, mut count, mut line) = (0, 0, Vec::new());
+    let mut offset = 0;
+    let mut count = 0;
+    let mut line = Vec::new();
     while lines.read_until(b'\n', &mut line)? > 0 {
         let text = line.strip_suffix(b"\n").unwrap_or(&line);
         let should_erase = match serde_json::from_slice(text) {
@@ -168,7 +172,8 @@ mod tests {
     #[test]
     fn lines_stay_separate_after_a_rename_or_a_torn_line() {
         let dir = tempfile::tempdir().expect("a directory");
-        let (path, rotated) = (dir.path().join("pilot.ndjson"), dir.path().join("pilot.1"));
+        let path = dir.path().join("pilot.ndjson");
+        let rotated = dir.path().join("pilot.1");
         let append = |body: &str| assert_eq!(append_line(&path, body.as_bytes()), DispatchResult::Sent);
         append("1");
         append("2");

@@ -45,7 +45,8 @@ impl DeliveryAttempt<'_> {
     pub fn http_headers(&self) -> impl Iterator<Item = (&'static str, String)> {
         let standard = self.secret.map(|secret| {
             // Full stops separate the parts of the signed text.
-            let (id, seconds) = (self.key.replace('.', "_"), self.now.ms().div_euclid(1_000).to_string());
+            let id = self.key.replace('.', "_");
+            let seconds = self.now.ms().div_euclid(1_000).to_string();
             let signature = sign_standard(secret, &id, &seconds, self.body);
             [("webhook-id", id), ("webhook-timestamp", seconds), ("webhook-signature", signature)]
         });

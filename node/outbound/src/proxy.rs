@@ -63,7 +63,8 @@ impl Proxies {
                 }
             }
         };
-        let (http, https) = (proxy("http", "HTTP_PROXY"), proxy("https", "HTTPS_PROXY"));
+        let http = proxy("http", "HTTP_PROXY");
+        let https = proxy("https", "HTTPS_PROXY");
         let direct = look_up("NO_PROXY").map(|(text, _)| text).unwrap_or_default();
         let direct = direct.split(',').map(|host| host.trim().to_lowercase());
         Proxies { http, https, direct: direct.filter(|host| !host.is_empty()).collect() }
@@ -72,7 +73,8 @@ impl Proxies {
     /// The proxy for an address; `None`: it is reached directly.
     pub(super) fn for_endpoint(&self, endpoint: &Endpoint) -> Option<&Proxy> {
         let proxy = if endpoint.is_tls { &self.https } else { &self.http };
-        let (proxy, host) = (proxy.as_ref()?, endpoint.host.as_str());
+        let proxy = proxy.as_ref()?;
+        let host = endpoint.host.as_str();
         let address: Option<IpAddr> = host.parse().ok();
         let is_loopback = host == "localhost" || address.is_some_and(|address| address.is_loopback());
         let is_direct = is_loopback || self.direct.iter().any(|pattern| covers(pattern, host, address));

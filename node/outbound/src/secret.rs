@@ -33,7 +33,8 @@ pub fn how_to_set(name: &str) -> String {
 /// # Errors
 /// The password is missing, or its file can't be read. The message explains how to set it.
 pub fn read_for_source(source: &str, secrets_dir: Option<&Path>) -> Result<Vec<u8>, String> {
-    let (variable, file) = (env_var_name(SOURCE_ENV_PREFIX, source), format!("source-{source}"));
+    let variable = env_var_name(SOURCE_ENV_PREFIX, source);
+    let file = format!("source-{source}");
     let password = find(&variable, &file, secrets_dir)
         .map_err(|error| format!("the password of source {source} can't be read: {error}"))?;
     let missing = || {

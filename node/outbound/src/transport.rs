@@ -68,7 +68,8 @@ impl Transport {
         let Some(dir) = self.settings.options.secrets_dir.clone() else {
             return secret::read_for_channel(name, None);
         };
-        let (name, _permit) = (name.to_owned(), self.secret_reads.acquire().await);
+        let name = name.to_owned();
+        let _permit = self.secret_reads.acquire().await;
         spawn_blocking(move || secret::read_for_channel(&name, Some(&dir)))
             .await
             .map_err(|error| error.to_string())?
@@ -81,7 +82,8 @@ impl Transport {
         bytes: Vec<u8>,
         write: fn(&Path, &[u8]) -> DispatchResult,
     ) -> DispatchResult {
-        let (settings, path) = (Arc::clone(&self.settings), path.to_owned());
+        let settings = Arc::clone(&self.settings);
+        let path = path.to_owned();
         // A playbook of an earlier release may name one of the node's own files.
         let task = spawn_blocking(move || match settings.options.allowlist.usable_path(&path) {
             Ok(path) => write(&path, &bytes),
@@ -111,8 +113,11 @@ impl Transport {
 
     /// Asks the brokers for a topic's partitions.
     pub async fn test_topic(&self, topic: &Topic<'_>, secret: Option<Vec<u8>>) -> Result<(), String> {
-        let (kafka, brokers, timeout) = (Arc::clone(&self.kafka), topic.brokers.clone(), topic.timeout);
-        let (name, password) = (topic.name.to_owned(), secret.filter(|_| brokers.user.is_some()));
+        let kafka = Arc::clone(&self.kafka);
+        let brokers = topic.brokers.clone();
+        let timeout = topic.timeout;
+        let name = topic.name.to_owned();
+        let password = secret.filter(|_| brokers.user.is_some());
         let test =
             move || kafka.test(&Topic { brokers: &brokers, name: &name, timeout }, password.as_deref());
         blocking::run(test).await.map_err(|error| error.to_string())?
@@ -135,12 +140,17 @@ impl Transport {
         customer: &str,
         attempt: &DeliveryAttempt<'_>,
     ) -> DispatchResult {
-        let (kafka, brokers, timeout) = (Arc::clone(&self.kafka), topic.brokers.clone(), topic.timeout);
+        let kafka = Arc::clone(&self.kafka);
+        let brokers = topic.brokers.clone();
+        let timeout = topic.timeout;
         let [name, customer, key] = [topic.name, customer, attempt.key].map(str::to_owned);
-        let (body, secret) = (attempt.body.to_vec(), attempt.secret.map(<[u8]>::to_vec));
+        let body = attempt.body.to_vec();
+        let secret = attempt.secret.map(<[u8]>::to_vec);
         let DeliveryAttempt { content_type, epoch, attempt, is_test, now, .. } = *attempt;
         let task = blocking::run(move || {
-            let (key, body, secret) = (key.as_str(), body.as_slice(), secret.as_deref());
+            let key = key.as_str();
+            let body = body.as_slice();
+            let secret = secret.as_deref();
             let attempt = DeliveryAttempt { content_type, key, epoch, attempt, is_test, now, body, secret };
             kafka.send(&Topic { brokers: &brokers, name: &name, timeout }, &customer, &attempt)
         });

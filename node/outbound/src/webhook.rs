@@ -204,7 +204,8 @@ mod tests {
         std::thread::spawn(move || run_gateway(&listener, &server_connections));
         let client = client();
         for n in 0..5 {
-            let (key, now) = (format!("c-{n}"), Timestamp::from_ms(0));
+            let key = format!("c-{n}");
+            let now = Timestamp::from_ms(0);
             let attempt = DeliveryAttempt {
                 content_type: JSON,
                 key: &key,

@@ -16,7 +16,8 @@ fn a_record_leaves_by_tls_only_to_a_trusted_broker_and_with_the_right_password()
     let brokers = BrokerAccess { addresses: variable("RAPPORT_TEST_TLS_KAFKA").into(), tls: true, user };
     let send = |authority: &str, password: Option<&str>, timeout_s| {
         let kafka = Kafka::new(Some(&PathBuf::from(variable("RAPPORT_TEST_TLS")).join(authority)));
-        let (now, secret) = (Timestamp::from_ms(0), password.map(str::as_bytes));
+        let now = Timestamp::from_ms(0);
+        let secret = password.map(str::as_bytes);
         let attempt = DeliveryAttempt {
             content_type: JSON,
             key: "c-1",

@@ -265,8 +265,8 @@ mod tests {
     use storage::{Memory, PlaybookRow, PlaybookStore};
 
     fn standalone_cluster() -> Handle {
-        let (node, shards) =
-            (NodeId::new("n1").expect("a name"), ShardCount::new(4).expect("a power of two"));
+        let node = NodeId::new("n1").expect("a name");
+        let shards = ShardCount::new(4).expect("a power of two");
         Handle::new(node.clone(), Placement::single_owner(&node, Epoch(1), shards), Lease::never_expiring())
     }
 
@@ -292,7 +292,8 @@ mod tests {
     #[actix_web::test]
     async fn result_matches_the_history_or_reports_an_unknown_outcome() {
         let unavailable = || Fault::FailBefore(StoreError::Unavailable("down".into()));
-        let (read, write) = (Operation::Activations, Operation::Activate);
+        let read = Operation::Activations;
+        let write = Operation::Activate;
         for ambiguous_fault in [Fault::ApplyThenUnknown, Fault::SkipThenUnknown] {
             let (result, recorded) = set_first_with_faults(&[(write, ambiguous_fault.clone())]).await;
             assert!(

@@ -87,7 +87,8 @@ pub(crate) async fn run_requested(core: &Core) -> JobResult {
             .filter(|finding| finding.severity != "note" && should_log(&finding.code))
             .take(LOGGED_FINDINGS_MAX)
         {
-            let (playbook, offer) = (&*completed.playbook, finding.offer.as_deref());
+            let playbook = &*completed.playbook;
+            let offer = finding.offer.as_deref();
             warn!(playbook, offer, code = %finding.code, finding = finding.text, "the preflight found a problem in the active playbook");
         }
     }

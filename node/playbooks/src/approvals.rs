@@ -204,7 +204,8 @@ impl Playbooks {
         if ids.last() != Some(&active_id) {
             ids.push(active_id);
         }
-        let (mut needed, mut seen) = (0, HashSet::new());
+        let mut needed = 0;
+        let mut seen = HashSet::new();
         while let Some(id) = ids.pop() {
             if seen.insert(id) {
                 needed = needed.max(self.approvals_required_by(id).await?);

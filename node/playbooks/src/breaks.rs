@@ -34,8 +34,9 @@ pub(crate) async fn find_breakages(core: &Core, candidate: Candidate<'_>) -> Res
     let Some((active, phases)) = core.node.playbook().map(|active| (active.playbook, active.phases)) else {
         return Ok(Vec::new());
     };
-    let (playbooks, dependents, now) =
-        (core.state::<Playbooks>(), dependents::read_all(core).await?, (core.clock)());
+    let playbooks = core.state::<Playbooks>();
+    let dependents = dependents::read_all(core).await?;
+    let now = (core.clock)();
     if dependents.is_empty() && active.journeys.is_empty() && phases.is_empty() {
         return Ok(Vec::new());
     }

@@ -81,7 +81,8 @@ impl Catalogue {
         for _ in 0..ATTEMPTS_MAX {
             let head = self.log.head().await?;
             self.catch_up(&mut cached, &head.0).await?;
-            let (request, version) = (Arc::clone(&request), Arc::clone(&cached));
+            let request = Arc::clone(&request);
+            let version = Arc::clone(&cached);
             let evaluate =
                 move || request.0.iter().map(|change| change.evaluate(&version, &request.1)).collect();
             let outcomes: Vec<ChangeOutcome> = spawn_blocking(evaluate).await.map_err(corruption_error)?;

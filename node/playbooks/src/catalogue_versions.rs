@@ -104,7 +104,8 @@ impl Playbooks {
         canonical: Arc<[u8]>,
         version: Arc<CatalogueVersion>,
     ) -> Result<Arc<Playbook>, PlaybookError> {
-        let (id, (_, dictionary)) = (Name::from(id), self.dictionary().await?);
+        let id = Name::from(id);
+        let (_, dictionary) = self.dictionary().await?;
         let compile = move || {
             let source = Source::from_canonical(&canonical).map_err(|error| error.to_string())?;
             let combined = add_offerings(source, &version, &dictionary)

@@ -47,7 +47,8 @@ pub(crate) async fn read(store: &dyn Store, hashes: &[String]) -> Result<Vec<u8>
 
 /// Decodes base64 and gzip.
 pub(crate) fn unpack(text: &str) -> io::Result<Vec<u8>> {
-    let (packed, mut bytes) = (BASE64_STANDARD.decode(text).map_err(io::Error::other)?, Vec::new());
+    let packed = BASE64_STANDARD.decode(text).map_err(io::Error::other)?;
+    let mut bytes = Vec::new();
     GzDecoder::new(packed.as_slice()).read_to_end(&mut bytes)?;
     Ok(bytes)
 }
@@ -82,7 +83,8 @@ async fn read_chunk(store: &dyn Store, hash: &str) -> Result<Vec<u8>, PlaybookEr
 fn split(mut value: Bytes) -> Vec<(String, Bytes)> {
     let mut chunks = Vec::new();
     while !value.is_empty() {
-        let (max_len, mut rolling_hash) = (value.len().min(CHUNK_BYTES_MAX), 0_u64);
+        let max_len = value.len().min(CHUNK_BYTES_MAX);
+        let mut rolling_hash = 0_u64;
         let boundary = value[..max_len].iter().skip(CHUNK_BYTES_MIN).position(|byte| {
             let mixed = (u64::from(*byte) + 1).wrapping_mul(0x9E37_79B9_7F4A_7C15);
             rolling_hash = (rolling_hash << 1).wrapping_add(mixed.wrapping_mul(mixed >> 29));

@@ -50,8 +50,8 @@ impl DestinationPolicy {
 
     fn diagnose(&self, next: &Playbook, active: Option<&Playbook>, files: &PlaybookFiles) -> Vec<Diagnostic> {
         let targets = |playbook| self.violations(playbook).into_iter().map(|(_, _, target, _)| target);
-        let (violations, mut inherited) =
-            (self.violations(next), active.into_iter().flat_map(targets).collect::<Vec<_>>());
+        let violations = self.violations(next);
+        let mut inherited = active.into_iter().flat_map(targets).collect::<Vec<_>>();
         if violations.iter().any(|(_, _, target, _)| !inherited.contains(target)) {
             inherited.extend(self.refused_in_directory().unwrap_or_default());
         }

@@ -20,7 +20,8 @@ fn describe_section(key: &str, left: Option<&Json>, right: Option<&Json>) -> Str
 
 /// The ids of the list items that were added, changed or removed.
 pub fn changed_items<'a>(left: &'a Json, right: &'a Json) -> Vec<&'a str> {
-    let (left, right) = (by_id(left), by_id(right));
+    let left = by_id(left);
+    let right = by_id(right);
     let ids: BTreeSet<&str> = left.keys().chain(right.keys()).copied().collect();
     ids.into_iter().filter(|id| left.get(id) != right.get(id)).collect()
 }
@@ -85,7 +86,9 @@ fn keys<const N: usize>(objects: [&Json; N]) -> BTreeSet<&str> {
 }
 
 fn items_undone<'a>([base, newer, next]: [&'a Json; 3], criterion: UndoCriterion) -> Vec<&'a str> {
-    let (base_items, newer_items, next_items) = (by_id(base), by_id(newer), by_id(next));
+    let base_items = by_id(base);
+    let newer_items = by_id(newer);
+    let next_items = by_id(next);
     let item = |list: &BTreeMap<&str, &'a Json>, id: &str| list.get(id).copied().unwrap_or(&Json::Null);
     let mut ids = changed_items(base, newer);
     ids.retain(|id| {

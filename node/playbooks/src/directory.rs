@@ -75,7 +75,8 @@ fn collect_files(root: &Path, subdir: &Path, directory: &mut Directory) -> Resul
     }
     for entry in fs::read_dir(&dir).map_err(|error| read_error(&dir, &error))? {
         let entry = entry.map_err(|error| read_error(&dir, &error))?;
-        let (path, name) = (entry.path(), subdir.join(entry.file_name()));
+        let path = entry.path();
+        let name = subdir.join(entry.file_name());
         if !is_hidden(&entry.file_name().to_string_lossy()) && path.is_dir() {
             collect_files(root, &name, directory)?;
         } else if is_playbook_file(&name.to_string_lossy()) {

@@ -106,7 +106,8 @@ pub(crate) async fn rebase(
     current: PlaybookFiles,
 ) -> Result<Result<Vec<ItemEdit>, String>, Problem> {
     check_base(core, base).await?;
-    let (base, edits) = (load_files(core, base).await?, edits.to_vec());
+    let base = load_files(core, base).await?;
+    let edits = edits.to_vec();
     core.blocking_pool
         .run(move || edits.into_iter().map(|edit| rebase_edit(edit, &base, &current)).collect())
         .await
@@ -221,8 +222,9 @@ fn rebase_edit(
     base_files: &PlaybookFiles,
     current: &PlaybookFiles,
 ) -> Result<ItemEdit, String> {
-    let (base, edited, current) =
-        (find_target_item(&edit, base_files), desired_item(&edit), find_target_item(&edit, current));
+    let base = find_target_item(&edit, base_files);
+    let edited = desired_item(&edit);
+    let current = find_target_item(&edit, current);
     if is_same_item(base.as_ref(), current.as_ref()) {
         return Ok(edit);
     }
@@ -242,7 +244,8 @@ fn rebase_edit(
 
 fn apply(files: &mut PlaybookFiles, edit: &ItemEdit) -> Result<(), Problem> {
     let ItemEdit { section, id, .. } = edit;
-    let (existing, desired) = (find_item(files, section, id), desired_item(edit));
+    let existing = find_item(files, section, id);
+    let desired = desired_item(edit);
     if is_same_item(existing.as_ref().map(|(_, item)| item), desired.as_ref()) {
         return Ok(());
     }
@@ -334,7 +337,8 @@ pub(crate) fn item_changes(before: &PlaybookFiles, after: &PlaybookFiles) -> Vec
     let changed = keys.into_iter().filter(|key| !is_same_item(old.get(*key), new.get(*key)));
     let change = |key: &(String, String)| {
         let (section, id) = key.clone();
-        let (before, item) = (old.get(key).cloned(), new.get(key).cloned());
+        let before = old.get(key).cloned();
+        let item = new.get(key).cloned();
         let price = |item: &Option<Json>| item.as_ref().filter(|_| section == "offers")?["price"].as_f64();
         let prices = price(&before).zip(price(&item)).filter(|(old, new)| old != new);
         ItemChange {
@@ -404,7 +408,8 @@ pub(crate) async fn locate_problem(
     files: PlaybookFiles,
     edits: &[ItemEdit],
 ) -> Problem {
-    let (mut diagnostics, edits) = (problem.to_document().mistakes, edits.to_vec());
+    let mut diagnostics = problem.to_document().mistakes;
+    let edits = edits.to_vec();
     if diagnostics.is_empty() {
         return problem;
     }

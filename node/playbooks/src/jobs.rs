@@ -28,7 +28,8 @@ const BACKFILL_EVERY: Duration = Duration::from_secs(5);
 pub(crate) fn start(core: &Arc<Core>) {
     let job = Job::periodic(schedule::JOB, SCHEDULE_INTERVAL).watching(schedule::KEY);
     core.on_every_node(job, async |core, job| {
-        let (playbooks, mut scheduled) = (core.state::<Playbooks>(), Vec::new());
+        let playbooks = core.state::<Playbooks>();
+        let mut scheduled = Vec::new();
         loop {
             if job.record_may_have_changed() {
                 scheduled = playbooks.scheduled().await?;
@@ -49,7 +50,8 @@ pub(crate) fn start(core: &Arc<Core>) {
         // The active playbook at the start of the last successful pass. A playbook activated since may have an older catalogue version.
         let mut checked = None;
         loop {
-            let (started, active) = (Instant::now(), active_id());
+            let started = Instant::now();
+            let active = active_id();
             if job.record_may_have_changed() || checked.as_ref() != Some(&active) {
                 checked = match core.state::<Playbooks>().apply_catalogue(&core.node).await {
                     // An outage of the store is reported by other jobs, and needs no long pause.

@@ -359,7 +359,8 @@ impl Playbooks {
         &self,
         files: PlaybookFiles,
     ) -> Result<AcceptedPlaybook, PlaybookError> {
-        let (files, mut attempts) = (Arc::new(files), 1);
+        let files = Arc::new(files);
+        let mut attempts = 1;
         loop {
             let (version, dictionary) = self.dictionary().await?;
             let before = dictionary.encode();

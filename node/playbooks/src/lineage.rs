@@ -38,7 +38,8 @@ impl Playbooks {
             None => self.root_ancestor(id).await?,
         };
         let changed = self.difference(id, &from).await?;
-        let (before, after) = (self.uploaded_files(&from).await?, self.uploaded_files(id).await?);
+        let before = self.uploaded_files(&from).await?;
+        let after = self.uploaded_files(id).await?;
         let compare = move || {
             let files = before.zip(after).map(|(before, after)| (before.files, after.files));
             files.map(|(before, after)| (patch(&before, &after), item_changes(&before, &after))).unzip()
@@ -61,7 +62,8 @@ impl Playbooks {
                 if root == active {
                     return Ok(());
                 }
-                let (root, newer) = (self.document(&root).await?, self.document(&active).await?);
+                let root = self.document(&root).await?;
+                let newer = self.document(&active).await?;
                 let next = self.document(next).await?;
                 match run_blocking(move || undone_changes(&root, &newer, &next, UndoCriterion::Reverted))
                     .await?
@@ -74,7 +76,8 @@ impl Playbooks {
     }
 
     async fn difference(&self, left: &str, right: &str) -> Result<Vec<String>, PlaybookError> {
-        let (left, right) = (self.document(left).await?, self.document(right).await?);
+        let left = self.document(left).await?;
+        let right = self.document(right).await?;
         run_blocking(move || difference(&left, &right)).await
     }
 
@@ -114,6 +117,7 @@ pub async fn draft_hidden_tag_usage(
         return Ok(HiddenTagUsage::default());
     };
     let before = core.state::<Playbooks>().document(&active.playbook.id).await?;
-    let (after, mask) = (canonical_to_json(Arc::clone(&draft.canonical)).await?, mask.clone());
+    let after = canonical_to_json(Arc::clone(&draft.canonical)).await?;
+    let mask = mask.clone();
     run_blocking(move || mask.hidden_tag_usage(&before, &after)).await
 }

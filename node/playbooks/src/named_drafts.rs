@@ -109,7 +109,8 @@ impl Playbooks {
         if draft.base == active {
             return Ok(Vec::new());
         }
-        let (base, active) = (self.require_files(&draft.base).await?, self.require_files(active).await?);
+        let base = self.require_files(&draft.base).await?;
+        let active = self.require_files(active).await?;
         let edits = draft.edits.clone();
         run_blocking(move || conflicts(&edits, &base, &active)).await
     }
@@ -134,7 +135,8 @@ impl Playbooks {
         base: &str,
     ) -> Result<PlaybookFiles, PlaybookError> {
         self.check_conflicts(draft, base).await?;
-        let (files, edits) = (self.require_files(base).await?, draft.edits.clone());
+        let files = self.require_files(base).await?;
+        let edits = draft.edits.clone();
         Ok(run_blocking(move || apply_all(files, &edits)).await??)
     }
 

@@ -104,7 +104,8 @@ impl Playbooks {
     ) -> Result<(), PlaybookError> {
         let mut bytes = 0;
         for pair in activations.windows(2).rev().take(FORMER_PLAYBOOKS_MAX) {
-            let (id, period) = (&pair[0].playbook_id, [pair[0].at_ms, pair[1].at_ms].map(Timestamp::from_ms));
+            let id = &pair[0].playbook_id;
+            let period = [pair[0].at_ms, pair[1].at_ms].map(Timestamp::from_ms);
             let Some(row) = self.store.playbook(id).await? else { continue };
             bytes += row.body.len();
             if bytes > FORMER_BYTES_MAX {

@@ -118,7 +118,8 @@ pub async fn start(
     active: PlaybookState,
     settings: (ScanBudget, FailureThresholds),
 ) -> Result<Task<PreflightOutput>, Problem> {
-    let (playbook, ran_under) = (Name::clone(&active.playbook.id), active_id(&core));
+    let playbook = Name::clone(&active.playbook.id);
+    let ran_under = active_id(&core);
     let output = PreflightOutput { playbook, active_playbook_id: ran_under, ..PreflightOutput::default() };
     let work =
         async move |core: &Core, output: &Mutex<PreflightOutput>| scan(core, active, settings, output).await;
@@ -143,7 +144,8 @@ pub fn to_response(task: &Task<PreflightOutput>) -> PreflightAnswer {
         TaskState::Failed(detail) => ("failed", Some(detail.clone()), None),
         TaskState::Done => ("done", None, task.output.report.clone()),
     };
-    let (preflight, playbook) = (task.id.clone(), Name::clone(&task.output.playbook));
+    let preflight = task.id.clone();
+    let playbook = Name::clone(&task.output.playbook);
     let PreflightOutput { customers, unreadable, .. } = task.output;
     PreflightAnswer { preflight, playbook, state: state.into(), detail, customers, unreadable, report }
 }
@@ -165,18 +167,21 @@ pub async fn scan(
     (budget, limits): (ScanBudget, FailureThresholds),
     output: &Mutex<PreflightOutput>,
 ) -> Result<(), Problem> {
-    let (started, playbook) = (Instant::now(), Arc::clone(&active.playbook));
-    let (mut state, mut cursor) =
-        (Box::new((Preflight::new(active).with_limits(limits.counts), ScanStats::default())), None);
+    let started = Instant::now();
+    let playbook = Arc::clone(&active.playbook);
+    let mut state = Box::new((Preflight::new(active).with_limits(limits.counts), ScanStats::default()));
+    let mut cursor = None;
     let customers_max = budget.customers_max.unwrap_or(u64::MAX);
     loop {
         let rows_max = (customers_max - state.1.customers).min(PAGE_ROWS as u64) as usize;
-        let (page, now) = (ScanPage::full_range(cursor, rows_max), (core.clock)());
+        let page = ScanPage::full_range(cursor, rows_max);
+        let now = (core.clock)();
         (state, cursor) =
             fold_rows(core, page, state, move |state, id, stored| evaluate_customer(state, id, stored, now))
                 .await?;
         let ScanStats { customers, unreadable, .. } = state.1;
-        let (playbook, ran_under) = (Name::clone(&playbook.id), active_id(core));
+        let playbook = Name::clone(&playbook.id);
+        let ran_under = active_id(core);
         *output.lock() = PreflightOutput {
             playbook,
             customers,

@@ -43,9 +43,11 @@ pub fn with_placeholder(text: &str, price: f64) -> String {
 
 /// The byte ranges at which a text mentions this amount, with a decimal point or comma.
 fn mentions(text: &str, price: f64) -> Vec<Range<usize>> {
-    let (mut spans, mut end) = (Vec::new(), 0);
+    let mut spans = Vec::new();
+    let mut end = 0;
     while let Some(skipped) = text[end..].find(|ch: char| ch.is_ascii_digit()) {
-        let (start, rest) = (end + skipped, &text[end + skipped..]);
+        let start = end + skipped;
+        let rest = &text[end + skipped..];
         let after = rest.trim_start_matches(|ch: char| ch.is_ascii_digit() || ".,".contains(ch));
         let number = rest[..rest.len() - after.len()].trim_end_matches(['.', ',']);
         end = start + number.len();

@@ -94,7 +94,8 @@ impl Playbooks {
         files: PlaybookFiles,
         active: &Playbook,
     ) -> Result<(Proposal, ValidProposal), PlaybookError> {
-        let (name, uploaded) = (partner.to_owned(), files.clone());
+        let name = partner.to_owned();
+        let uploaded = files.clone();
         let dictionary = Arc::clone(&active.dictionary);
         let validation =
             self.with_source(&active.id, move |source| propose(&name, source, &uploaded, &dictionary));
@@ -115,7 +116,8 @@ impl Playbooks {
     ) -> Result<Option<(Proposal, bool)>, PlaybookError> {
         let stored = partial::skip_unreadable(self.proposal_document(partner).get().await)?;
         let Some(proposal) = stored.flatten() else { return Ok(None) };
-        let (name, files) = (partner.to_owned(), proposal.files.clone());
+        let name = partner.to_owned();
+        let files = proposal.files.clone();
         let compare = move |source: Source| is_published(&name, &source, &files);
         let is_published = self.with_source(&active.id, compare).await?;
         Ok(Some((proposal, is_published)))

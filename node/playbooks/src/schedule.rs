@@ -59,7 +59,8 @@ impl Playbooks {
         at: Timestamp,
         node: &NodeState,
     ) -> Result<(), PlaybookError> {
-        let (id, base) = (authored_id(id), self.last_committed(node.ownership()).await?);
+        let id = authored_id(id);
+        let base = self.last_committed(node.ownership()).await?;
         check_build(&*self.by_id(id).await?)?;
         let change = |list: &mut Vec<ScheduledPlaybook>| {
             list.retain(|entry| entry.id != id);
@@ -101,8 +102,8 @@ impl Playbooks {
             Some(base) => Some(base.clone()),
             // Earlier releases did not record the base.
             None => {
-                let (stored_at_ms, activations) =
-                    (self.load_row(&scheduled.id).await?.stored_at_ms, self.store.activations().await?);
+                let stored_at_ms = self.load_row(&scheduled.id).await?.stored_at_ms;
+                let activations = self.store.activations().await?;
                 activations
                     .into_iter()
                     .rfind(|activation| activation.at_ms < stored_at_ms)
@@ -115,7 +116,8 @@ impl Playbooks {
             Some(base) => self.document(&base).await?,
             None => Json::Null,
         };
-        let (newer, next) = (self.document(active).await?, self.document(&scheduled.id).await?);
+        let newer = self.document(active).await?;
+        let next = self.document(&scheduled.id).await?;
         run_blocking(move || undone_changes(&base_document, &newer, &next, UndoCriterion::Overwritten)).await
     }
 
@@ -175,7 +177,8 @@ impl Playbooks {
             }
             return Box::pin(self.publish_draft(&draft, node)).await;
         }
-        let (active, mut to_rebase) = (self.last_committed(node.ownership()).await?, Vec::new());
+        let active = self.last_committed(node.ownership()).await?;
+        let mut to_rebase = Vec::new();
         for other in self.scheduled().await? {
             match &active {
                 Some(active) if other == *due || !self.overwritten_by(&other, active).await?.is_empty() => {}

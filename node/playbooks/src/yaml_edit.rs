@@ -57,7 +57,8 @@ impl<'a> YamlFile<'a> {
         let mut stack: Vec<(Node, Option<Key>)> = Vec::new();
         for event in Parser::new_from_str(body) {
             let (event, span) = event.ok()?;
-            let (start, end) = (byte_offset(span.start.index()), byte_offset(span.end.index()));
+            let start = byte_offset(span.start.index());
+            let end = byte_offset(span.end.index());
             let new_node = |span, shape, is_flow| Node { span, shape, is_flow, children: Vec::new() };
             let node = match event {
                 Event::SequenceStart(..) | Event::MappingStart(..) => {
@@ -118,7 +119,8 @@ impl<'a> YamlFile<'a> {
             return None;
         }
         replacements.sort_by_key(|(span, _)| (span.start, span.end));
-        let (mut text, mut copied) = (String::with_capacity(self.text.len()), 0);
+        let mut text = String::with_capacity(self.text.len());
+        let mut copied = 0;
         let newline = if self.text.contains("\r\n") { "\r\n" } else { "\n" };
         for (span, new) in replacements {
             text += self.text.get(copied..span.start)?;
@@ -133,7 +135,8 @@ impl<'a> YamlFile<'a> {
     pub(crate) fn path_at(&self, line: usize) -> Vec<String> {
         let start: usize = self.text.split_inclusive('\n').take(line.saturating_sub(1)).map(str::len).sum();
         let end = self.line_end(start);
-        let (mut node, mut path) = (&self.root, Vec::new());
+        let mut node = &self.root;
+        let mut path = Vec::new();
         loop {
             let is_on_line =
                 |(_, child): &(usize, &Child)| child.start() <= end && child.value.span.end > start;
@@ -159,7 +162,8 @@ impl<'a> YamlFile<'a> {
                 (children.iter().map(|child| fields.get(child.name())).collect(), added.collect())
             }
             (Shape::List, Json::Array(items)) if indices.is_some() => {
-                let (mut new_values, mut before) = (vec![None; children.len()], 0);
+                let mut new_values = vec![None; children.len()];
+                let mut before = 0;
                 for (item, matched) in items.iter().zip(indices.into_iter().flatten()) {
                     match matched {
                         Some(index) => (new_values[index], before) = (Some(item), index + 1),
@@ -183,12 +187,13 @@ impl<'a> YamlFile<'a> {
             _ => return false,
         };
         let Some(last_kept) = new_values.iter().rposition(Option::is_some) else { return false };
-        let (indent, first_kept) =
-            (self.indent_of(node), new_values.iter().take_while(|value| value.is_none()).count());
+        let indent = self.indent_of(node);
+        let first_kept = new_values.iter().take_while(|value| value.is_none()).count();
         let line_prefix = &self.text[self.line_start(node.span.start)..node.span.start];
         let follows_dash = matches!(node.shape, Shape::Map) && line_prefix.contains('-');
         for (index, (child, target)) in children.iter().zip(new_values).enumerate() {
-            let (start, end) = (child.start(), child.value.span.end);
+            let start = child.start();
+            let end = child.value.span.end;
             let shares_line = node.is_flow || follows_dash && index < first_kept;
             let removed = match target {
                 Some(target) => {
@@ -322,7 +327,8 @@ impl Node {
     }
 
     fn equals(&self, target: &Json) -> bool {
-        let (count, mut children) = (self.children.len(), self.children.iter());
+        let count = self.children.len();
+        let mut children = self.children.iter();
         match (&self.shape, target) {
             (Shape::Scalar(value), _) => json_equals(value, target),
             (Shape::List, Json::Array(items)) => {
@@ -355,7 +361,8 @@ fn scalar_end(text: &str, span: Range<usize>, style: ScalarStyle) -> usize {
         ScalarStyle::SingleQuoted => (b'\'', b'\''),
         _ => return text[..span.end].trim_end().len().max(span.start),
     };
-    let (bytes, mut offset) = (text.as_bytes(), span.start + 1);
+    let bytes = text.as_bytes();
+    let mut offset = span.start + 1;
     while offset < span.end {
         if bytes[offset] == escape && (escape != quote || bytes.get(offset + 1) == Some(&quote)) {
             offset += 1;

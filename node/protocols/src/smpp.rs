@@ -79,7 +79,8 @@ impl SmppChannel {
     }
 
     async fn submit(&self, outgoing: &Outgoing<'_>) -> Result<SendOutcome, SendOutcome> {
-        let (message, start_deadline) = (outgoing.message, Instant::now() + outgoing.timeout() / 2);
+        let message = outgoing.message;
+        let start_deadline = Instant::now() + outgoing.timeout() / 2;
         let parts = self.parts(outgoing)?;
         let bind = loop {
             let binds = self.usable_binds().map_err(SendOutcome::not_sent)?;
@@ -118,7 +119,8 @@ impl SmppChannel {
 
     /// The bodies of a message's `submit_sm` PDUs.
     fn parts(&self, outgoing: &Outgoing<'_>) -> Result<Vec<Bytes>, SendOutcome> {
-        let (message, smpp) = (outgoing.message, &*self.smpp);
+        let message = outgoing.message;
+        let smpp = &*self.smpp;
         let active = self.core.node.playbook();
         let country = active.as_ref().and_then(|active| active.playbook.phone_country());
         let to = message.to.as_deref().unwrap_or(message.customer.as_str());
@@ -178,7 +180,8 @@ impl SmppChannel {
     /// This node's binds that are up. Empty while they are still connecting, and an error if there is none to wait for.
     fn usable_binds(&self) -> Result<Vec<Arc<Bind>>, String> {
         self.core.node.check_ready().map_err(|reason| format!("this node holds no bind now: {reason}"))?;
-        let (mut usable, mut failure) = (self.core.state::<Binds>().for_account(&self.smpp.account), None);
+        let mut usable = self.core.state::<Binds>().for_account(&self.smpp.account);
+        let mut failure = None;
         usable.retain(|bind| match &*bind.state.borrow() {
             State::Bound(_) => true,
             State::Connecting => false,

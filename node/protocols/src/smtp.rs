@@ -50,8 +50,8 @@ impl ChannelKind for SmtpChannel {
 
     fn test_connection<'a>(&'a self, probe: &'a Probe) -> LocalBoxFuture<'a, Result<String, String>> {
         Box::pin(async move {
-            let (password, deadline) =
-                (probe.transport.secret(&probe.channel).await?, Instant::now() + probe.timeout);
+            let password = probe.transport.secret(&probe.channel).await?;
+            let deadline = Instant::now() + probe.timeout;
             let check_sender = async {
                 let mut session =
                     Session::open(&self.connector, &self.smtp, password.as_deref(), deadline).await?;
@@ -83,7 +83,8 @@ impl SmtpChannel {
     }
 
     async fn send_mail(&self, outgoing: &Outgoing<'_>) -> Result<SendOutcome, SendOutcome> {
-        let (message, deadline) = (outgoing.message, Instant::now() + outgoing.timeout());
+        let message = outgoing.message;
+        let deadline = Instant::now() + outgoing.timeout();
         let to = Mailbox::parse(message.to.as_deref().unwrap_or(message.customer.as_str()));
         let to = to.ok_or_else(|| {
             SendOutcome::refused("its address is not an e-mail address; check the channel's to")
@@ -107,7 +108,8 @@ impl SmtpChannel {
         let attempt = if rcpt_reply.code / 100 == 2 {
             let ready = with_deadline(deadline, session.command("DATA")).await;
             ready.and_then(|reply| reply.require(3, "DATA")).map_err(not_sent)?;
-            let (contact_id, content) = (&*message.contact_id, &message.content);
+            let contact_id = &*message.contact_id;
+            let content = &message.content;
             let unsubscribe_url = outgoing.unsubscribe_url.as_deref();
             let mail =
                 Mail { smtp: &self.smtp, to: &to, contact_id, content, unsubscribe_url, at: outgoing.now };

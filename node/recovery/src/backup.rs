@@ -39,7 +39,8 @@ pub fn back_up_store(data_dir: &Path, out: &Path) -> Result<(), String> {
 fn copy(data_dir: &Path, partial: &Path, out: &Path) -> Result<(), Box<dyn Error>> {
     Embedded::back_up(data_dir, partial)?;
     // Copy the ownership file after the store, so that its epoch is not below that of any customer.
-    let (ownership, copied) = (data_dir.join(cluster::solo::FILE), partial.join(cluster::solo::FILE));
+    let ownership = data_dir.join(cluster::solo::FILE);
+    let copied = partial.join(cluster::solo::FILE);
     if ownership.exists() {
         fs::copy(ownership, &copied)?;
         File::open(copied)?.sync_all()?;

@@ -73,7 +73,8 @@ impl CustomerPass {
                 StoredEntry::Alias(_) => (timer, None, false, snapshot.bytes().to_vec()),
                 StoredEntry::Customer(mut customer) => {
                     let chain = customer.open_log_chain(self.now.ms()).map(|chain| {
-                        let (chain_ms, serial) = (chain.first_ms, chain.serial);
+                        let chain_ms = chain.first_ms;
+                        let serial = chain.serial;
                         (ChainLink { chain_ms, serial, index: chain.frames - 1 }, chain.last_ms)
                     });
                     customer.end_log_chain();

@@ -94,7 +94,8 @@ impl Keyspace {
     }
 
     fn repair(&self, options: &RecoveryOptions, reason: &str) -> Result<KeyspaceReport, String> {
-        let (owner, clock) = (run(self.store.last_owner())?, wall());
+        let owner = run(self.store.last_owner())?;
+        let clock = wall();
         let pass = CustomerPass { repair_epoch: Some(owner.next_epoch), ..self.prepare_pass(&owner)? };
         let store = Arc::clone(&self.store) as Arc<dyn Store>;
         run(self.store.begin_recovery(&owner, clock().ms()))?;

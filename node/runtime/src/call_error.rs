@@ -211,7 +211,8 @@ mod tests {
 
     #[test]
     fn a_call_is_retried_only_if_unapplied_or_idempotent() {
-        let (idempotent, non_idempotent) = (Command::View, Command::Erase);
+        let idempotent = Command::View;
+        let non_idempotent = Command::Erase;
         assert!(idempotent.is_idempotent() && !non_idempotent.is_idempotent());
         let check = |error: CallError, retries_idempotent: bool, retries_non_idempotent: bool| {
             let actual = (error.is_safe_to_retry(&idempotent), error.is_safe_to_retry(&non_idempotent));

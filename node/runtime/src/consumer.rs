@@ -27,7 +27,8 @@ pub fn per_log(
     node: &Arc<NodeState>,
     run: impl AsyncFn(&JobContext, &u32) -> JobResult + 'static,
 ) {
-    let (store, list_router) = (Arc::clone(store), Arc::clone(router));
+    let store = Arc::clone(store);
+    let list_router = Arc::clone(router);
     let list = async move || {
         Ok(assigned_logs(&*store, &list_router)
             .await?
@@ -48,7 +49,8 @@ pub async fn assigned_logs(store: &dyn Store, router: &Router) -> Result<Vec<u32
 
 /// All logs, each with the node that consumes it.
 pub async fn log_consumers(store: &dyn Store, router: &Router) -> Result<Vec<(u32, String)>, StoreError> {
-    let (logs, cluster) = (store.fact_logs().await?, ClusterView::new(router));
+    let logs = store.fact_logs().await?;
+    let cluster = ClusterView::new(router);
     Ok(logs.iter().map(|log| (log.log, log.consumer(&cluster))).collect())
 }
 
@@ -274,7 +276,8 @@ mod tests {
 
     #[tokio::test]
     async fn turns_of_a_log_that_is_ahead_are_skipped() {
-        let (store, mut checkpoint) = (store().await, Checkpoint::default());
+        let store = store().await;
+        let mut checkpoint = Checkpoint::default();
         checkpoint.advance_log(offset_at(3, 0));
         let mut consumer = Consumer::new("test", checkpoint);
         for expected in [&[4][..], &[5], &[]] {

@@ -83,7 +83,8 @@ impl Job {
     /// A job that waits for its own input, such as a queue. It is finished when it returns `Ok`, and [`Jobs::catch_up`] does not wait
     /// for it.
     pub fn continuous(name: &'static str) -> Job {
-        let (retry, phase) = (RETRY_RANGE.0, StopPhase::AfterHandover);
+        let retry = RETRY_RANGE.0;
+        let phase = StopPhase::AfterHandover;
         Job { name, interval: None, retry, record: None, phase, drains: false, is_local: false }
     }
 
@@ -202,7 +203,9 @@ impl Jobs {
         list: impl AsyncFn() -> JobResult<BTreeMap<String, T>> + 'static,
         run: impl AsyncFn(&JobContext, &T) -> JobResult + 'static,
     ) {
-        let (jobs, node, run) = (self.clone(), Arc::clone(node), Rc::new(run));
+        let jobs = self.clone();
+        let node = Arc::clone(node);
+        let run = Rc::new(run);
         let running = RefCell::new(BTreeMap::<String, (T, Arc<Instance>)>::new());
         let listed = RefCell::new(BTreeMap::new());
         self.on_every_node(job, async move |context| {
@@ -221,7 +224,8 @@ impl Jobs {
             for (key, settings) in desired {
                 running.entry(key).or_insert_with_key(|key| {
                     let placement = Placement { key: key.clone(), node: Arc::clone(&node) };
-                    let (run, instance_settings) = (Rc::clone(&run), settings.clone());
+                    let run = Rc::clone(&run);
+                    let instance_settings = settings.clone();
                     let run = boxed(async move |context: &JobContext| run(context, &instance_settings).await);
                     (settings, jobs.start(job, JobScope::PerKey, Some(placement), run))
                 });

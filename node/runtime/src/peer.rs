@@ -200,7 +200,8 @@ impl Peers {
         deadline: Instant,
     ) -> Result<Vec<CallOutcome>, PeerError> {
         let remaining = deadline.saturating_duration_since(Instant::now());
-        let (count, timeout_ms) = (calls.len(), u64::try_from(remaining.as_millis()).unwrap_or(u64::MAX));
+        let count = calls.len();
+        let timeout_ms = u64::try_from(remaining.as_millis()).unwrap_or(u64::MAX);
         self.exchange(address, to, count, deadline, |id| Frame::Request { id, timeout_ms, calls }).await
     }
 

@@ -44,7 +44,8 @@ fn read_zones(dir: &Path, prefix: &str, depth_left: usize, zones: &mut Vec<(Stri
     let Ok(entries) = fs::read_dir(dir) else { return };
     for entry in entries.flatten() {
         let Ok(file) = entry.file_name().into_string() else { continue };
-        let (path, name) = (entry.path(), format!("{prefix}{file}"));
+        let path = entry.path();
+        let name = format!("{prefix}{file}");
         if path.is_dir() {
             if depth_left > 1 && !SKIPPED_DIRS.contains(&name.as_str()) {
                 read_zones(&path, &format!("{name}/"), depth_left - 1, zones);

@@ -42,7 +42,8 @@ impl BackgroundNode {
         let run = move || {
             rt::System::new().block_on(async move {
                 let node = Node::start(options, environment).await?;
-                let (core, system) = (Arc::downgrade(&node.core), rt::System::current());
+                let core = Arc::downgrade(&node.core);
+                let system = rt::System::current();
                 // If the receiver was dropped, so was the stop sender, and the node stops.
                 let _ = started_tx.send((node.address(), node.core.jobs.clone(), core, system));
                 node.serve_until(async { drop(stopped.await) }).await

@@ -19,7 +19,8 @@ pub(super) async fn resume_playbook(
     member: Option<&Membership>,
     wait: &StartWait,
 ) -> Result<bool, NodeError> {
-    let (playbooks, cluster) = (core.state::<Playbooks>(), core.node.ownership());
+    let playbooks = core.state::<Playbooks>();
+    let cluster = core.node.ownership();
     let previous = playbooks.last_committed(cluster).await.map_err(playbook_error)?;
     let initial = match (&previous, &core.options.playbook_dir) {
         (Some(previous), _) => Some(previous.clone()),

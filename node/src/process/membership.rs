@@ -351,7 +351,8 @@ impl Membership {
 /// Keeps the agreed playbook active.
 async fn follow_playbook(core: &Core, changed: &Notify) -> JobResult {
     let handle = core.node.ownership();
-    let (mut followed_version, mut is_view_stable) = (None, false);
+    let mut followed_version = None;
+    let mut is_view_stable = false;
     loop {
         let state = Arc::clone(&handle.view().state);
         if let Some(agreed_id) = state.playbook.as_deref() {
@@ -402,7 +403,8 @@ async fn release_unserved_shards(state: &NodeState, changed: &Notify) {
 async fn watch_store(store: &storage::Scylla, state: &NodeState) -> JobResult {
     let handle = state.ownership();
     let node = handle.node().to_string();
-    let (mut was_healthy, mut recorded_epoch) = (true, 0);
+    let mut was_healthy = true;
+    let mut recorded_epoch = 0;
     loop {
         let epoch = handle.placement().owners().map(|(_, _, epoch)| epoch.0).max().unwrap_or(0);
         let probe = async {

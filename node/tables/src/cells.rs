@@ -28,7 +28,8 @@ impl Cells {
 
     /// The rest of a record after its first `count` cells.
     pub fn after(record: &str, separator: char, count: usize) -> &str {
-        let (mut cells, mut rest) = (Cells::default(), record);
+        let mut cells = Cells::default();
+        let mut rest = record;
         for _ in 0..count {
             match cells.take_cell(rest, separator) {
                 Some(Some(next)) => rest = next,
@@ -105,7 +106,8 @@ pub fn csv_line(row: &Value) -> String {
 /// Puts `'` before every character that could start a formula. A spreadsheet that expects another separator ignores our quotes, so a cell
 /// may also start after a semicolon, a tab or a line break.
 fn without_formulas(text: &str) -> String {
-    let (mut safe, mut is_cell_start) = (String::with_capacity(text.len()), true);
+    let mut safe = String::with_capacity(text.len());
+    let mut is_cell_start = true;
     for ch in text.chars() {
         if is_cell_start && "=+-@＝＋－＠".contains(ch) {
             safe.push('\'');

@@ -136,7 +136,8 @@ impl ColumnPlan {
     pub fn new(header: &[String], mapping: &Mapping, subject: &TableSubject) -> Result<Self, String> {
         let header: Vec<String> = header.iter().map(|name| mapping.name_of(name).to_owned()).collect();
         let customer = id_column_index(&header, mapping, subject)?;
-        let (mut columns, mut nameless) = (Vec::new(), Vec::new());
+        let mut columns = Vec::new();
+        let mut nameless = Vec::new();
         for (index, name) in header.iter().enumerate().filter(|(index, _)| *index != customer) {
             let rule = match (name.is_empty(), &mapping.columns) {
                 _ if subject.kind == RowKind::Customers => continue,
@@ -248,8 +249,11 @@ impl ColumnPlan {
         write_text(&mut row, self.kind.customer_field());
         row.push(b':');
         write_text(&mut row, customer);
-        let (mut set, mut data, mut unset) = (Vec::new(), Vec::new(), Vec::new());
-        let (mut overridden_defaults, mut is_grant) = (0_u32, false);
+        let mut set = Vec::new();
+        let mut data = Vec::new();
+        let mut unset = Vec::new();
+        let mut overridden_defaults = 0_u32;
+        let mut is_grant = false;
         for column in &self.columns {
             let value = column.read(cells.get(column.index), &self.booleans);
             let is_usable = match &value {
@@ -348,7 +352,8 @@ impl PlannedColumn {
             CellType::Bool => FieldKind::Bool,
         };
         let rule = ValueColumn { target: target.to_owned(), ..rule };
-        let (decimal, dates) = (Decimal::default(), DateStyle::default());
+        let decimal = Decimal::default();
+        let dates = DateStyle::default();
         Ok(PlannedColumn {
             index,
             name: name.to_owned(),

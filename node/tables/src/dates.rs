@@ -116,7 +116,8 @@ impl DateStyle {
         if let Some((month, day)) = named_month {
             return Some((year, month, number(day)?));
         }
-        let (first_number, second) = (number(first)?, number(second)?);
+        let first_number = number(first)?;
+        let second = number(second)?;
         // Dates with dots always start with the day.
         let is_day_first = self.order == DateOrder::DayFirst || text[first.len()..].starts_with('.');
         let (day, month) = if is_day_first { (first_number, second) } else { (second, first_number) };
@@ -138,7 +139,9 @@ fn expand_compact(cell: &str) -> Option<String> {
     };
     // Reject other long numbers, such as phone numbers.
     let is_recent = day.starts_with("19") || day.starts_with("20");
-    let (year, month, day) = (&day[..4], &day[4..6], &day[6..]);
+    let year = &day[..4];
+    let month = &day[4..6];
+    let day = &day[6..];
     is_recent.then(|| format!("{year}-{month}-{day} {}:{}:{seconds}{offset}", &clock[..2], &clock[2..4]))
 }
 
@@ -157,7 +160,8 @@ fn parse_time_of_day(text: &str) -> Option<(String, bool)> {
         _ => (upper.as_str(), None),
     };
     let end = text.find(['Z', '+', '-', ' ']).unwrap_or(text.len());
-    let (clock, offset) = (&text[..end], text[end..].trim());
+    let clock = &text[..end];
+    let offset = text[end..].trim();
     let has_offset = !offset.is_empty();
     let offset = match offset {
         "" | "Z" | "UTC" | "GMT" => "Z".to_owned(),

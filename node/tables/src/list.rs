@@ -26,7 +26,8 @@ impl ListCounts {
 
     /// Checks that these rows may replace a list whose last file had `previous` entries.
     pub fn check_replacement(&self, kind: RowKind, previous: Option<u64>) -> Result<(), String> {
-        let (ListCounts { accepted, unknown, rejected }, rows) = (*self, self.rows());
+        let ListCounts { accepted, unknown, rejected } = *self;
+        let rows = self.rows();
         let tolerated = if kind == RowKind::Addresses { rows.div_ceil(ROWS_PER_INVALID_ADDRESS) } else { 0 };
         if rows == 0 {
             return Err("the file has no rows".to_owned());

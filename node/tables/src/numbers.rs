@@ -136,7 +136,9 @@ fn strip_grouping(whole: &str, group: char) -> Option<String> {
         return Some(whole.to_owned());
     };
     let groups: Vec<&str> = whole.split(separator).collect();
-    let (first, last, middle) = (groups[0], groups[groups.len() - 1], &groups[1..groups.len() - 1]);
+    let first = groups[0];
+    let last = groups[groups.len() - 1];
+    let middle = &groups[1..groups.len() - 1];
     let middle_has_length = |length: usize| middle.iter().all(|digits| digits.len() == length);
     let is_valid = [group, ' ', '\''].contains(&separator)
         && groups.iter().all(|digits| is_digits(digits))

@@ -42,7 +42,8 @@ pub struct Reject {
 impl Reject {
     /// Creates a rejection without a customer, original text or tag.
     pub fn new(line: u64, code: &str, detail: impl Into<String>) -> Self {
-        let (code, detail) = (code.to_owned(), detail.into());
+        let code = code.to_owned();
+        let detail = detail.into();
         Reject { line, customer: None, code, detail, raw: String::new(), tag: None }
     }
 }

@@ -87,7 +87,8 @@ impl Table {
 
     /// Iterates over the rows. `bytes` must be the content that was used for detection.
     pub fn rows(&self, bytes: Box<dyn Read + Send>) -> impl Iterator<Item = io::Result<Row>> + Send + use<> {
-        let (mut records, table) = (self.records(bytes), self.clone());
+        let mut records = self.records(bytes);
+        let table = self.clone();
         let rounds = std::iter::from_fn(move || {
             let convert = |batch: Vec<RawRecord>| -> Vec<io::Result<Row>> {
                 batch.into_iter().map(|record| Ok(table.row(record))).collect()
@@ -209,7 +210,8 @@ impl Table {
             let TableRecord::Cells { line, cells, .. } = record.parse(&self.layout) else { continue };
             if let Some(index) = self.plan.nameless.iter().find(|index| !cells.get(**index).trim().is_empty())
             {
-                let (column, cell) = (index + 1, truncate_for_display(cells.get(*index)));
+                let column = index + 1;
+                let cell = truncate_for_display(cells.get(*index));
                 let detail = format!(
                     "column {column} has no name, but `{cell}` in line {line}; name it in line {}",
                     self.layout.header_line
@@ -346,7 +348,8 @@ impl AmbiguousColumn<'_> {
         interpretations: Option<(String, String)>,
         hint: &str,
     ) -> TableError {
-        let (name, examples) = (&self.column.name, self.evidence.description());
+        let name = &self.column.name;
+        let examples = self.evidence.description();
         TableError::Format(match interpretations.filter(|_| self.evidence.verdict() == Verdict::Ambiguous) {
             Some((first, second)) => format!("column {name}: {examples} is {first} or {second}; {hint}"),
             None => format!(

@@ -90,7 +90,8 @@ impl TableLayout {
                 let header = index.map(|index| (lines[index].0, cells[index]));
                 Ok(match header {
                     Some((header_line, name)) => {
-                        let (header, columns) = (quoted(name, layout.separator), vec![name.to_owned()]);
+                        let header = quoted(name, layout.separator);
+                        let columns = vec![name.to_owned()];
                         TableLayout { header_line, header, columns, ..layout }
                     }
                     None => {
@@ -380,7 +381,8 @@ impl TableReader {
         if let Some(cells) = Cells::split(self.layout.strip_reject_columns(text), self.layout.separator) {
             return Ok(self.layout.check_width(&logical_line, cells));
         }
-        let (first_length, mut continuation_lines) = (logical_line.bytes.len(), Vec::new());
+        let first_length = logical_line.bytes.len();
+        let mut continuation_lines = Vec::new();
         let mut quote = QuoteState::default().advance(&logical_line.bytes, self.layout.separator);
         while quote == QuoteState::Open
             && continuation_lines.len() < LINES_PER_RECORD_MAX
@@ -430,7 +432,8 @@ impl TableLayout {
 
     /// Validates the cell count, ignoring empty cells after the last column.
     fn check_width(&self, logical_line: &FileLine, cells: Cells) -> TableRecord {
-        let (line, columns) = (logical_line.number, self.columns.len());
+        let line = logical_line.number;
+        let columns = self.columns.len();
         let raw = String::from_utf8_lossy(&logical_line.bytes);
         let raw = self.strip_reject_columns(&raw).to_owned();
         if cells.count() < columns || cells.filled_width() > columns {

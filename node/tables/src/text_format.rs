@@ -98,7 +98,9 @@ impl TextFormat {
     fn guess_encoding(self, bytes: Box<dyn Read + Send>) -> Result<TextFormat, TableError> {
         let mut lines =
             FileLines::new(Box::new(BufReader::with_capacity(READ_BYTES, bytes)), self.line_end, None);
-        let (mut valid_lines, mut invalid_lines, mut sample) = (0_u64, 0_u64, Vec::new());
+        let mut valid_lines = 0_u64;
+        let mut invalid_lines = 0_u64;
+        let mut sample = Vec::new();
         while let Some(FileLine { bytes, .. }) = lines.next_line()? {
             if bytes.is_ascii() {
                 continue;
@@ -224,7 +226,8 @@ fn encoding_from_bom(head: &[u8]) -> Result<Option<&'static Encoding>, TableErro
 /// Detects UTF-16 without a byte-order mark: in Latin letters, digits and separators, every other byte is zero.
 fn detect_utf16(head: &[u8]) -> Option<&'static Encoding> {
     let zeros = |first: usize| head.iter().skip(first).step_by(2).filter(|byte| **byte == 0).count();
-    let (even, odd) = (zeros(0), zeros(1));
+    let even = zeros(0);
+    let odd = zeros(1);
     let threshold = head.len() / 8;
     match (even > threshold, odd > threshold) {
         (true, false) => Some(UTF_16BE),

@@ -17,7 +17,8 @@ pub fn start_with_auth(
     playbook: &str,
     more: impl FnOnce(&mut node::NodeOptions),
 ) -> (BackgroundNode, Client) {
-    let (playbook_dir, token) = (dir.join("playbook"), dir.join("admin-token"));
+    let playbook_dir = dir.join("playbook");
+    let token = dir.join("admin-token");
     std::fs::create_dir_all(&playbook_dir).unwrap();
     std::fs::write(playbook_dir.join("all.yaml"), playbook).unwrap();
     std::fs::write(&token, ADMIN).unwrap();
@@ -274,7 +275,8 @@ fn private_tags_are_visible_to_admins_and_the_owning_team() {
     };
     assert_eq!(code(&segment(&publisher, "t.income%20%3E%204000")), "forbidden");
     assert_eq!(segment(ADMIN, "t.income%20%3E%204000").status, 200);
-    let (listed, counted) = (segment(&publisher, "true").json(), segment(&marketer, "true").json());
+    let listed = segment(&publisher, "true").json();
+    let counted = segment(&marketer, "true").json();
     assert_eq!((&listed["customers"], &listed["count"]), (&json!(["ann"]), &json!(1)));
     assert_eq!(
         (&counted["customers"], &counted["count"]),
@@ -309,7 +311,8 @@ fn a_marketer_stores_a_draft_and_a_publisher_activates_it() {
     // Who did it, what was there before, and what did not happen.
     let audit = call_with_token(&client, ADMIN, "GET", "/v1/audit", &Json::Null).json();
     let entries = audit["entries"].as_array().unwrap();
-    let (done, refused) = (&entries[0], &entries[1]);
+    let done = &entries[0];
+    let refused = &entries[1];
     assert_eq!(
         (&done["who"], &done["role"], &done["what"]),
         (&json!("pub"), &json!("publisher"), &json!("activatePlaybook"))

@@ -295,7 +295,8 @@ fn best_first_reaches_nine_tenths_of_the_possible_gain_and_spends_the_whole_budg
         until("the messages arrive", || (tenant.message_count() == BUDGET).then_some(()));
         let chosen: f64 = tenant.received().keys().map(|id| score(id[1..].parse().unwrap())).sum();
         scores.sort_by(|a, b| b.total_cmp(a));
-        let (best, random) = (scores[..BUDGET].iter().sum::<f64>(), scores.iter().sum::<f64>() / 10.0);
+        let best = scores[..BUDGET].iter().sum::<f64>();
+        let random = scores.iter().sum::<f64>() / 10.0;
         println!("{:.3} of the possible gain", (chosen - random) / (best - random));
         assert!(chosen - random >= 0.9 * (best - random), "{chosen} between {random} and {best}");
         tenant.stop();

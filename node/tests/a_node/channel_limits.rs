@@ -50,14 +50,16 @@ struct Setup {
 
 impl Setup {
     fn start(keys: &str) -> Setup {
-        let (dir, listener) = (tempfile::tempdir().unwrap(), TcpListener::bind("127.0.0.1:0").unwrap());
+        let dir = tempfile::tempdir().unwrap();
+        let listener = TcpListener::bind("127.0.0.1:0").unwrap();
         let text = format!(
             "tags: [{{id: age, type: int}}]\n\
              offers: [{{id: notice, purpose: service, kind: service, value: {{clv: 1}}, content: {{mail: {{text: Hi}}}}}}]\n\
              channels: {{mail: {{kind: webhook, url: 'http://{}/', to: {{alias: email}}, {keys}}}}}",
             listener.local_addr().unwrap()
         );
-        let (playbook, gateway) = (dir.path().join("playbook"), Arc::<Gateway>::default());
+        let playbook = dir.path().join("playbook");
+        let gateway = Arc::<Gateway>::default();
         std::fs::create_dir(&playbook).unwrap();
         std::fs::write(playbook.join("all.yaml"), text).unwrap();
         let shared = Arc::clone(&gateway);

@@ -37,7 +37,8 @@ fn feed_made_parallel_continues_in_a_per_node_file_with_revisions() {
     clock.advance(Duration::from_secs(1));
     consent(client, "ann", "withdrawn");
     consent(client, "bob", "granted");
-    let (ann, bob) = (|revision: u64| (json!("ann"), json!(revision)), (json!("bob"), json!(1)));
+    let ann = |revision: u64| (json!("ann"), json!(revision));
+    let bob = (json!("bob"), json!(1));
     assert_eq!(written("facts.n0.ndjson"), [ann(2), bob.clone()]);
     assert_eq!(client.get("/v1/feeds").json()["feeds"][0]["behind_seconds"], 0.0);
 

@@ -210,7 +210,8 @@ fn new_cluster_with_authentication_needs_peer_tls() {
     assert!(start(&|options| options.access = AccessMode::Open).is_ok());
 
     // These run already, as a cluster from an earlier release does.
-    let (dir, store) = (tempfile::tempdir().unwrap(), Arc::new(Memory::default()) as Arc<dyn Store>);
+    let dir = tempfile::tempdir().unwrap();
+    let store = Arc::new(Memory::default()) as Arc<dyn Store>;
     let options = NodeOptions { shard_count: 16, log: "error".into(), ..NodeOptions::default() };
     let clock = TestClock::at((Environment::system().clock)());
     let cluster = TestCluster::start(2, dir.path(), &options, &store, &clock).unwrap();

@@ -151,8 +151,8 @@ fn an_approval_outlasts_other_drafts_but_no_edit_of_its_own() {
     let (node, client) = start_with_auth(dir.path(), &format!("{PLAYBOOK}approvals: 1\n"), |_| {});
     let mia = User::new(&client, "mia", "marketer");
     let [ann, pat] = ["ann", "pat"].map(|name| User::new(&client, name, "publisher"));
-    let (first_draft, second_draft) =
-        (ann.rename("one", "data-m", "Medium"), mia.rename("two", "data-s", "Small"));
+    let first_draft = ann.rename("one", "data-m", "Medium");
+    let second_draft = mia.rename("two", "data-s", "Small");
     assert_eq!([&mia.publish("two")["code"], &pat.publish("two")["code"]], ["forbidden", "not_approved"]);
     assert_eq!([pat.approve(&first_draft).status, pat.approve(&second_draft).status], [200; 2]);
 
@@ -206,7 +206,8 @@ fn scheduled_drafts_survive_a_restart_and_keep_later_changes() {
 fn a_proposed_offer_is_refused_withdrawn_or_published_with_the_operators_terms() {
     let dir = tempfile::tempdir().unwrap();
     let (node, client) = start_with_auth(dir.path(), PLAYBOOK, |_| {});
-    let (beans, pat) = (User::new(&client, "beans", "partner:beans"), User::new(&client, "pat", "publisher"));
+    let beans = User::new(&client, "beans", "partner:beans");
+    let pat = User::new(&client, "pat", "publisher");
     let propose = |id: &str, item: Json| {
         beans.send("PUT", &format!("proposals/beans/offers/{id}"), &json!({"item": item}))
     };

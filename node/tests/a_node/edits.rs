@@ -27,7 +27,8 @@ fn read(client: &Client, path: &str) -> Json {
 
 /// The edit that sets one key of an item, as a page makes it.
 fn setting(client: &Client, path: &str, key: &str, value: Json) -> Json {
-    let (mut found, (section, id)) = (read(client, path), path.split_once('/').unwrap());
+    let mut found = read(client, path);
+    let (section, id) = path.split_once('/').unwrap();
     found["item"][key] = value;
     let edit = json!({"section": section, "id": id, "action": "replace", "item": found["item"]});
     json!({"edits": [edit], "began_from": found["playbook"], "summary": format!("Change {id}")})
@@ -160,7 +161,8 @@ fn an_unpublished_offer_is_previewed_in_each_language_and_sent_as_a_test() {
     });
     let edits = json!([{"section": "offers", "id": "new", "action": "create", "item": item}]);
     let answer = client.json("POST", "/v1/message-previews", &json!({"offer": "new", "edits": edits})).json();
-    let (own, german) = (&answer["messages"][0], &answer["messages"][1]);
+    let own = &answer["messages"][0];
+    let german = &answer["messages"][1];
     assert_eq!(own["content"]["text"], "At [Age] for 1,234.50", "{answer}");
     assert_eq!((&own["missing"], &own["parts"]), (&json!(["t.age"]), &json!(1)));
     assert_eq!(

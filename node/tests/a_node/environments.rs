@@ -32,7 +32,8 @@ fn a_cluster_reports_a_missing_journal_and_nodes_with_other_endpoints() {
 fn a_node_that_is_loading_its_playbook_returns_503() {
     let Setup { cluster, store, clock, _dir: dir, .. } = start(1);
     cluster.stop().unwrap();
-    let (store, gate) = (Arc::new(Faulty::new(store)), Gate::new());
+    let store = Arc::new(Faulty::new(store));
+    let gate = Gate::new();
     // The first read comes before the routes open.
     store.queue(Operation::Activations, Fault::Pass);
     store.queue(Operation::Activations, Fault::HoldBefore(gate.clone()));

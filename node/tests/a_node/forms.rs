@@ -27,8 +27,9 @@ fn no_form_is_applied_twice_by_back_reload_or_a_second_click() {
     let site = Site::start();
     let first = ["/console/home", "/console/customers/ann"];
     let mut pages = VecDeque::from_iter(first.map(str::to_owned));
-    let (mut seen, mut presses, mut applied) =
-        (BTreeSet::new(), VecDeque::<Submission>::new(), BTreeSet::new());
+    let mut seen = BTreeSet::new();
+    let mut presses = VecDeque::<Submission>::new();
+    let mut applied = BTreeSet::new();
     for _ in 0..STEPS_MAX {
         if let Some(path) = pages.pop_front() {
             let (path, page) = site.open(&path);
@@ -60,7 +61,8 @@ fn no_form_is_applied_twice_by_back_reload_or_a_second_click() {
 #[test]
 fn simultaneous_submissions_share_one_result_that_is_private_and_expires() {
     let site = Site::start();
-    let (path, body) = ("/console/offers/id/pack", "form=f&once=1&do=test&test_to=%2B491701234567");
+    let path = "/console/offers/id/pack";
+    let body = "form=f&once=1&do=test&test_to=%2B491701234567";
     let clients = &site.setup.clients;
     let results = std::thread::scope(|scope| {
         let post = |at: usize| scope.spawn(move || clients[at].send("POST", path, &HEADERS, body.as_bytes()));
@@ -190,8 +192,8 @@ fn submissions_in(page: &str, html: &str) -> Vec<Submission> {
             form.split("<button").skip(1).filter(|it| attribute(it, "type").as_deref() != Some("button"))
         {
             let [name, value] = ["name", "value"].map(|key| attribute(button, key).unwrap_or_default());
-            let (verb, is_confirmation) =
-                (value.split(':').next().unwrap(), form.contains("name=\"confirmed\""));
+            let verb = value.split(':').next().unwrap();
+            let is_confirmation = form.contains("name=\"confirmed\"");
             presses.push(Submission {
                 name: format!("{} {:?} {verb} {step:?} {is_confirmation}", shape(&action), text_of(button)),
                 page: page.to_owned(),
@@ -207,7 +209,8 @@ fn submissions_in(page: &str, html: &str) -> Vec<Submission> {
 
 /// What the control at the start of `rest` submits. Fields that an action needs get a value.
 fn field(rest: &str) -> Option<String> {
-    let (tag, name) = (rest.split('>').next()?, attribute(rest, "name")?);
+    let tag = rest.split('>').next()?;
+    let name = attribute(rest, "name")?;
     let is_choice = tag.contains("type=\"radio\"") || tag.contains("type=\"checkbox\"");
     let value = match tag.split(' ').next()? {
         "input" if is_choice && name == "channel" => "sms".to_owned(),

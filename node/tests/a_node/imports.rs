@@ -44,7 +44,8 @@ struct Setup {
 /// Nodes with even shares, at noon of 10 March 2031. `more` are further keys of the source.
 fn start(count: usize, more: &str) -> Setup {
     let dir = tempfile::tempdir().unwrap();
-    let (playbook_dir, folder) = (dir.path().join("playbook"), dir.path().join("incoming"));
+    let playbook_dir = dir.path().join("playbook");
+    let folder = dir.path().join("incoming");
     for made in [&playbook_dir, &folder] {
         fs::create_dir(made).unwrap();
     }
@@ -118,7 +119,8 @@ fn an_import_is_parsed_by_the_owners_and_the_same_one_again_writes_no_customer()
         setup.clients[0].send("POST", &path, &[("content-type", "text/csv")], table.as_bytes()).json()
     };
     let rows: String = (0..300).map(|n| format!("c{n},{}\n", n % 90)).collect::<Vec<_>>().concat();
-    let (table, as_of) = (format!("customer,age\n{rows}"), "as_of=2031-03-10T10:00:00Z");
+    let table = format!("customer,age\n{rows}");
+    let as_of = "as_of=2031-03-10T10:00:00Z";
     let first = import("tags", as_of, &table);
     assert_eq!([&first["applied"], &first["created"]], [300, 300]);
     let metrics = String::from_utf8(setup.clients[0].get("/metrics").body).unwrap();
@@ -151,8 +153,8 @@ fn an_import_is_parsed_by_the_owners_and_the_same_one_again_writes_no_customer()
     assert!((0..20).all(|n| setup.view(&format!("c{n}"))["tags"]["age"]["value"] == 2));
 
     let events = (0..30).map(|n| format!("c{n},e{n},5\n")).collect::<Vec<_>>().concat();
-    let (events, mapping) =
-        (format!("subject,id,amount\n{events}"), "mapping=constants:%20%7Btype:%20recharge%7D");
+    let events = format!("subject,id,amount\n{events}");
+    let mapping = "mapping=constants:%20%7Btype:%20recharge%7D";
     assert_eq!(import("events", mapping, &events)["accepted"], 30);
     assert_eq!(import("events", mapping, &events)["duplicate"], 30);
     let opt_outs = (290..320).map(|n| format!("c{n}\n")).collect::<Vec<_>>().concat();
@@ -233,7 +235,8 @@ fn a_list_audience_is_replaced_and_follows_its_customers() {
     let segment = setup.clients[0].get("/v1/customers?segment=in_audience('vip')").json();
     assert_eq!(segment["customers"].as_array().map(Vec::len), Some(3), "{segment}");
 
-    let (abandoned, newest) = (load("loads")["load"].clone(), load("loads")["load"].clone());
+    let abandoned = load("loads")["load"].clone();
+    let newest = load("loads")["load"].clone();
     assert_eq!(load(&format!("loads/{abandoned}/commit"))["code"], "unknown_load");
     post("audiences/vip", json!({"add": ["bob", "cat"], "load": newest}));
     assert_eq!(members().len(), 4, "nobody leaves before the commit");

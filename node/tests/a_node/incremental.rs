@@ -76,8 +76,8 @@ fn visit(client: &Client, number: usize) -> Json {
 }
 
 fn visit_in(client: &Client, number: usize, request: &Json) -> Json {
-    let (path, is_dormant) =
-        (|rest: &str| format!("/v1/customers/c{number}/{rest}"), number.is_multiple_of(2));
+    let path = |rest: &str| format!("/v1/customers/c{number}/{rest}");
+    let is_dormant = number.is_multiple_of(2);
     let consents = ["marketing", "profiling"]
         .map(|purpose| json!({"purpose": purpose, "channel": "any", "state": "granted"}));
     call(client, "PUT", &path("consents"), &json!(consents));
@@ -109,7 +109,8 @@ fn report(client: &Client, kind: &str, numbers: impl Iterator<Item = usize>) {
 #[test]
 fn customers_with_negative_uplift_are_not_contacted_once_outcomes_mature() {
     let site = Site::new(PLAYBOOK, 400);
-    let (clock, start) = (&site.clock, || site.start());
+    let clock = &site.clock;
+    let start = || site.start();
     let card = |client: &Client| client.get("/v1/learning/models/incremental").json();
     let (cluster, client) = start();
 
@@ -256,8 +257,8 @@ fn the_sums_take_each_example_of_the_log_once_and_survive_a_restart() {
     let site = Site::new(&playbook, 400);
     let (cluster, client) = site.start();
     let play = |client: &Client, number: usize| {
-        let (decision, accepted) =
-            (visit_in(client, number, &json!({"channel": "app"})), [1, 2, 3].contains(&(number % 10)));
+        let decision = visit_in(client, number, &json!({"channel": "app"}));
+        let accepted = [1, 2, 3].contains(&(number % 10));
         let propensity = decision["items"][0]["propensity"].as_f64()?;
         if accepted {
             let response =

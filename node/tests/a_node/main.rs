@@ -256,7 +256,8 @@ fn a_stop_under_load_is_quick_and_forgets_nothing_it_acknowledged() {
         let sum =
             client.get(&format!("/v1/customers/w{writer}")).json()["tags"]["usage_mb_30d"]["value"].as_f64();
         // The last event may have been applied but not acknowledged.
-        let (least, most) = (count as f64, (count + 1) as f64);
+        let least = count as f64;
+        let most = (count + 1) as f64;
         assert!(sum.is_some_and(|sum| sum >= least && sum <= most), "{sum:?} of {count}");
     }
     node.stop().unwrap();
@@ -625,7 +626,8 @@ fn response_must_refer_to_this_customers_decision_or_contact() {
         decision.json()
     };
     let of = |decision: &Json| decision["decision_id"].as_str().unwrap().to_owned();
-    let (mine, theirs) = (ask("ann", "inbound"), ask("bob", "inbound"));
+    let mine = ask("ann", "inbound");
+    let theirs = ask("bob", "inbound");
     let sent = ask("ann", "outbound");
     let say = |customer: &str, what: Json| {
         let mut response = json!({"response": "seen"});

@@ -261,7 +261,8 @@ fn scores_are_the_same_for_two_who_differ_only_in_a_hidden_tag() {
 #[test]
 fn a_draft_neither_prints_nor_tests_a_hidden_tag() {
     let setup = start();
-    let (publisher, marketer) = (setup.token("publisher", None), setup.token("marketer", None));
+    let publisher = setup.token("publisher", None);
+    let marketer = setup.token("marketer", None);
     let look = |token: &str, changes: &[(&str, &str)]| {
         setup.post(token, "/v1/customers/twin/looks", &json!({"channel": "desk", "files": draft(changes)}))
     };
@@ -331,14 +332,16 @@ fn a_what_if_is_rounded_and_only_for_its_author() {
 #[test]
 fn a_preflight_shows_the_groups_of_a_private_tag_only_to_those_who_may_see_it() {
     let setup = start();
-    let (marketer, path) = (setup.token("marketer", None), "/v1/playbooks/preflight");
+    let marketer = setup.token("marketer", None);
+    let path = "/v1/playbooks/preflight";
     // The draft also tries to make the tag public.
     let draft =
         PLAYBOOK.replace("private: true", "learn: false").replace("type: int}", "type: int, learn: false}");
     assert_eq!(setup.post(ADMIN, path, &json!({"files": [{"name": "p.yaml", "text": draft}]})).status, 200);
     crate::jobs::wait_until("the preflight ends", || setup.get(ADMIN, path).json()["state"] == "done");
     let bias = |token: &str| setup.get(token, path).json()["report"]["bias"].take();
-    let (all, masked) = (bias(ADMIN), bias(&marketer));
+    let all = bias(ADMIN);
+    let masked = bias(&marketer);
     assert_eq!(
         (&all[1]["tag"], &all[0]["groups"][0]["offers"][0]["offer"]),
         (&json!("income"), &json!("gold"))
@@ -378,7 +381,8 @@ fn a_run_over_a_private_tag_has_rounded_counts_cost_and_report() {
         assert_eq!(show(&marketer, "one")[field], show(&marketer, "none")[field], "{field}");
     }
     assert_eq!([report("one")["groups"].take(), report("none")["groups"].take()], [json!([]), json!([])]);
-    let (many, group) = (show(&marketer, "many"), report("many")["groups"][0].take());
+    let many = show(&marketer, "many");
+    let group = report("many")["groups"][0].take();
     let asked = many["counts"]["asked"].as_f64().unwrap();
     assert!([20.0, 30.0].contains(&asked) && many["rounded"] == true, "{many}");
     let figures = [&many["counts"]["parts"], &group["customers"], &many["messages"]["cost"], &group["cost"]];

@@ -31,7 +31,8 @@ fn publish(setup: &Setup, experiments: &str) -> Json {
 
 /// Decides for everybody, lets the customers of these arms buy, and returns how many did.
 fn play(setup: &Setup, round: &str, buying_arms: &[&str]) -> u64 {
-    let (client, mut purchases) = (&setup.clients[0], 0);
+    let client = &setup.clients[0];
+    let mut purchases = 0;
     for customer in (0..CUSTOMERS).map(|n| format!("c{n}")) {
         let decision = client
             .json("POST", &format!("/v1/customers/{customer}/decisions"), &json!({"channel": "app"}))

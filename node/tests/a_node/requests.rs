@@ -152,7 +152,8 @@ fn invalid_cursor_is_a_client_error() {
             assert_eq!(refused(&reply), (400, "bad_cursor".into()), "{path}{cursor}");
         }
     }
-    let (mut found, mut cursor) = (0, String::new());
+    let mut found = 0;
+    let mut cursor = String::new();
     loop {
         let page = client.get(&format!("/v1/customers?limit=1.0{cursor}")).json();
         found += page["customers"].as_array().unwrap().len();

@@ -41,7 +41,8 @@ impl Cluster {
         let dir = tempfile::tempdir().unwrap();
         std::fs::create_dir(dir.path().join("playbook")).unwrap();
         std::fs::write(dir.path().join("playbook/all.yaml"), PLAYBOOK).unwrap();
-        let (store, network) = (Arc::new(store), InProcessNetwork::default());
+        let store = Arc::new(store);
+        let network = InProcessNetwork::default();
         let mut cluster = Cluster { nodes: Vec::new(), store, network, is_alone: count == 1, dir };
         (0..count).for_each(|_| cluster.add());
         wait_until("all nodes are ready and have their shards", || {
@@ -141,8 +142,11 @@ fn wait<T>(work: impl Future<Output = T>) -> T {
 async fn copy(from: &dyn CustomerStore, id: &str, to: &Memory, new_id: &str) {
     let key = |id: &str| CustomerKey { hash: CustomerId::hash_of(id), id: id.into() };
     let snapshot = from.load(&key(id)).await.unwrap().unwrap().snapshot;
-    let (contacts, decisions, plans) = (Vec::new(), Vec::new(), Vec::new());
-    let (customer, fence) = (key(new_id), Fence(0));
+    let contacts = Vec::new();
+    let decisions = Vec::new();
+    let plans = Vec::new();
+    let customer = key(new_id);
+    let fence = Fence(0);
     let save = Save {
         customer,
         fence,
@@ -159,7 +163,9 @@ async fn copy(from: &dyn CustomerStore, id: &str, to: &Memory, new_id: &str) {
 
 /// The items of all pages, and the customers that were read for them.
 fn all_pages(client: &Client, path: &str, field: &str) -> (Vec<Json>, u64) {
-    let (mut items, mut scanned, mut cursor) = (Vec::new(), 0, String::new());
+    let mut items = Vec::new();
+    let mut scanned = 0;
+    let mut cursor = String::new();
     for _ in 0..1_000 {
         let page = ok(&client.get(&format!("{path}{cursor}"))).json();
         items.extend(page[field].as_array().unwrap().iter().cloned());
@@ -239,7 +245,8 @@ fn twenty_counts_stay_exact_when_nodes_come_and_go() {
 
 #[test]
 fn a_count_is_joined_listed_and_cancelled_and_leaves_no_checkpoints() {
-    let (cluster, gate) = (Cluster::start(1, Memory::default()), Gate::new());
+    let cluster = Cluster::start(1, Memory::default());
+    let gate = Gate::new();
     let client = cluster.client(0);
     cluster.fill(30);
     cluster.hold_pages(0, &gate);

@@ -57,7 +57,8 @@ pub struct Site {
 impl Site {
     pub fn start() -> Site {
         let dir = tempfile::tempdir().unwrap();
-        let (playbook, token) = (dir.path().join("playbook"), dir.path().join("admin-token"));
+        let playbook = dir.path().join("playbook");
+        let token = dir.path().join("admin-token");
         std::fs::create_dir_all(&playbook).unwrap();
         std::fs::write(playbook.join("all.yaml"), PLAYBOOK).unwrap();
         std::fs::write(&token, ADMIN).unwrap();

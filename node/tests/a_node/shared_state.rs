@@ -75,10 +75,13 @@ fn count(
     customers: std::ops::Range<usize>,
     call: impl Fn(&Client, usize) -> bool + Sync,
 ) -> usize {
-    let (next, succeeded) = (AtomicUsize::new(customers.start), AtomicUsize::new(0));
+    let next = AtomicUsize::new(customers.start);
+    let succeeded = AtomicUsize::new(0);
     std::thread::scope(|scope| {
         for caller in 0..64 {
-            let (next, succeeded, call) = (&next, &succeeded, &call);
+            let next = &next;
+            let succeeded = &succeeded;
+            let call = &call;
             scope.spawn(move || {
                 let take =
                     || Some(next.fetch_add(1, Ordering::Relaxed)).filter(|number| *number < customers.end);
@@ -120,7 +123,8 @@ fn a_stock_that_counts_acceptances_is_sold_exactly() {
         client.json("POST", &format!("/v1/customers/c{customer}/responses"), &yes).json()
     };
     let sold = count(&clients, 0..120, |client, customer| {
-        let (first, again) = (accept(client, customer), accept(client, customer));
+        let first = accept(client, customer);
+        let again = accept(client, customer);
         let orders =
             client.get(&format!("/v1/customers/c{customer}")).json()["orders"].as_array().map_or(0, Vec::len);
         let is_sold = first["applied"] == true;

@@ -46,7 +46,8 @@ impl Provider {
         let listener = TcpListener::bind("127.0.0.1:0").unwrap();
         let path = if shape == Shape::Keycloak { "realms/telco" } else { "tenant/v2.0" };
         let issuer = format!("http://{}/{path}", listener.local_addr().unwrap());
-        let (random, algorithm) = (SystemRandom::new(), &ECDSA_P256_SHA256_FIXED_SIGNING);
+        let random = SystemRandom::new();
+        let algorithm = &ECDSA_P256_SHA256_FIXED_SIGNING;
         let key = EcdsaKeyPair::generate_pkcs8(algorithm, &random).unwrap();
         let key = EcdsaKeyPair::from_pkcs8(algorithm, key.as_ref(), &random).unwrap();
         let provider =
@@ -162,7 +163,8 @@ struct Setup {
 
 impl Setup {
     fn start(shape: Shape, change: impl FnOnce(&mut NodeOptions, &Provider)) -> Setup {
-        let (dir, clock) = (tempfile::tempdir().unwrap(), TestClock::at((Environment::system().clock)()));
+        let dir = tempfile::tempdir().unwrap();
+        let clock = TestClock::at((Environment::system().clock)());
         let provider = Provider::start(shape, clock.clock());
         std::fs::create_dir(dir.path().join("playbook")).unwrap();
         std::fs::write(dir.path().join("playbook/all.yaml"), crate::PLAYBOOK).unwrap();

@@ -7,7 +7,8 @@ use std::time::Duration;
 const PREFLIGHT: &str = "/v1/playbooks/preflight";
 
 fn add_customer(client: &Client, id: &str) {
-    let (path, tags) = (format!("/v1/customers/{id}/tags"), json!({"source": "crm", "set": {"age": 31}}));
+    let path = format!("/v1/customers/{id}/tags");
+    let tags = json!({"source": "crm", "set": {"age": 31}});
     wait_until("the customer is stored", || client.json("PATCH", &path, &tags).status == 200);
 }
 

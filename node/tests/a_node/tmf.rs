@@ -60,8 +60,8 @@ impl Site {
             deadline_ms: 30_000,
             ..NodeOptions::default()
         };
-        let (clock, store) =
-            (TestClock::at(Timestamp::parse(START).unwrap()), Arc::new(Faulty::new(Arc::new(store))));
+        let clock = TestClock::at(Timestamp::parse(START).unwrap());
+        let store = Arc::new(Faulty::new(Arc::new(store)));
         let shared: Arc<dyn Store> = store.clone();
         let cluster = TestCluster::start(1, dir.path(), &options, &shared, &clock).unwrap();
         let client = Client(cluster.nodes[0].address());
@@ -160,7 +160,8 @@ fn products_without_an_id_are_distinguished_by_content() {
         sim["productSerialNumber"] = json!(serial);
         site.call("POST", PRODUCTS, &sim)["id"].clone()
     };
-    let (first, second) = (post("1", "active"), post("2", "active"));
+    let first = post("1", "active");
+    let second = post("2", "active");
     assert_ne!(first, second);
     assert_eq!((post("1", "active"), post("1", "terminated")), (first.clone(), first));
     assert_eq!(site.listed(PRODUCTS, "relatedParty.id", "ann").len(), 2);

@@ -196,7 +196,8 @@ fn a_url_in_a_tag_never_becomes_a_link_of_ours() {
 #[test]
 fn an_ingest_token_in_a_browser_keeps_its_rights_and_is_flagged_until_revoked() {
     let site = Site::start();
-    let (exposed, web) = (site.token("ingest"), site.token("web"));
+    let exposed = site.token("ingest");
+    let web = site.token("web");
     let send = |token: &Json, headers: &[(&str, &str)]| {
         let path = format!("/segment/{}/v1/i", token["token"].as_str().unwrap());
         let call = json!({"anonymousId": "browser", "traits": {"city": "Ulm"}}).to_string();
@@ -229,7 +230,8 @@ fn a_channel_token_sends_only_the_events_that_it_lists() {
         "/v1/access/tokens",
         &json!({"name": "app", "role": "channel", "events": ["shop.viewed"]}),
     );
-    let (app, plain) = (made["token"].as_str().unwrap(), site.token("channel"));
+    let app = made["token"].as_str().unwrap();
+    let plain = site.token("channel");
     let event = |id: &str, kind: &str| json!({"specversion": "1.0", "id": id, "source": "app", "type": kind, "subject": "ann"});
     assert_eq!(
         site.call_with_token(

@@ -46,7 +46,8 @@ pub async fn show(
     KindPath(kind): KindPath,
     id: Result<IdPath, Problem>,
 ) -> ApiResult<Json> {
-    let (kind, id) = (parse_kind(&kind)?, id?.0);
+    let kind = parse_kind(&kind)?;
+    let id = id?.0;
     let view = CatalogueView::load(&request, &core, kind).await?;
     responses::single_or_not_found(view.find(&id).as_ref(), &query, (kind.as_str(), &id))
 }
@@ -73,7 +74,8 @@ pub async fn update(
     id: Result<IdPath, Problem>,
     body: Body<Map<String, Json>>,
 ) -> ApiResult<Json> {
-    let (kind, id) = (parse_kind(&kind)?, id?.0.into());
+    let kind = parse_kind(&kind)?;
+    let id = id?.0.into();
     let edit = ResourceEdit::Merge(body.read(&core).await?);
     Ok(reply::json(&apply_change(&request, &core, CatalogueChange { kind, id, edit, event: None }).await?))
 }
@@ -85,7 +87,8 @@ pub async fn remove(
     KindPath(kind): KindPath,
     id: Result<IdPath, Problem>,
 ) -> Result<(), Problem> {
-    let (kind, id) = (parse_kind(&kind)?, id?.0.into());
+    let kind = parse_kind(&kind)?;
+    let id = id?.0.into();
     apply_change(&request, &core, CatalogueChange { kind, id, edit: ResourceEdit::Delete, event: None })
         .await?;
     Ok(())
@@ -134,7 +137,9 @@ pub(super) async fn load_change_context(core: &Core) -> Result<ChangeContext, Pr
 
 /// Applies a change, notifies the hubs, and returns the resulting resource.
 async fn apply_change(request: &HttpRequest, core: &Core, change: CatalogueChange) -> Result<Json, Problem> {
-    let (kind, id, context) = (change.kind, Name::clone(&change.id), load_change_context(core).await?);
+    let kind = change.kind;
+    let id = Name::clone(&change.id);
+    let context = load_change_context(core).await?;
     let is_small = context.playbook.offers.len() + context.playbook.catalogue_offers.rejected.len()
         <= SYNC_ACTIVATION_OFFERS_MAX;
     let outcome = core.state::<Playbooks>().catalogue().apply_changes(vec![change], context).await?.remove(0);
@@ -152,7 +157,8 @@ async fn apply_change(request: &HttpRequest, core: &Core, change: CatalogueChang
     })?;
     let [before, after] =
         [applied.before, applied.after].map(|version| version.map(|resource| view.with_href(resource)));
-    let (before, after) = (before.as_ref(), after.as_ref());
+    let before = before.as_ref();
+    let after = after.as_ref();
     audit_change(request, before.map(|_| id.to_string()), after.map(|_| id.to_string()));
     ResourceChange { collection: &collection(kind), customers: &[], before, after }.notify(core).await;
     Ok(current.or_else(|| after.cloned()).unwrap_or_default())

@@ -30,8 +30,8 @@ pub fn parse_consents(
     profile: &Map<String, Json>,
 ) -> Result<Vec<ConsentRecord>, Problem> {
     let now = (core.clock)();
-    let (at, expires_at) =
-        (validity_bound(profile, "startDateTime")?, validity_bound(profile, "endDateTime")?);
+    let at = validity_bound(profile, "startDateTime")?;
+    let expires_at = validity_bound(profile, "endDateTime")?;
     let Some(characteristics) = profile.get(CHARACTERISTICS) else { return Ok(Vec::new()) };
     let Some(characteristics) = characteristics.as_array() else {
         return Err(Problem::bad_request("bad_consents", format!("{CHARACTERISTICS} must be a list")));

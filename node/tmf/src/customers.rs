@@ -219,8 +219,8 @@ async fn store_resource(
             characteristic["name"].as_str().is_none_or(|name| playbook.tag(name).is_none())
         });
     }
-    let (holder, index) =
-        (existing.map_or_else(|| party.holder(), |existing| existing.holder.clone()), party_index_key(&body));
+    let holder = existing.map_or_else(|| party.holder(), |existing| existing.holder.clone());
+    let index = party_index_key(&body);
     CUSTOMERS
         .put(core, Resource { index, ..Resource::new(holder, NAME, (core.clock)().ms(), body) }, existing)
         .await

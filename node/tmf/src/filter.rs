@@ -14,7 +14,8 @@ pub fn page(resources: impl IntoIterator<Item = Json>, query: &ResourceQuery) ->
         });
         matches.truncate(end);
     };
-    let (mut matches, mut total) = (Vec::new(), 0);
+    let mut matches = Vec::new();
+    let mut total = 0;
     for resource in resources
         .into_iter()
         .filter(|resource| query.conditions.iter().all(|condition| matches_condition(condition, resource)))
@@ -112,7 +113,8 @@ fn compare(value: &Json, operand: &str) -> Option<Ordering> {
 
 /// Resources without the attribute sort last.
 fn compare_by_key(key: &SortKey, a: &Json, b: &Json) -> Ordering {
-    let (a, b) = (first_value(a, &key.path), first_value(b, &key.path));
+    let a = first_value(a, &key.path);
+    let b = first_value(b, &key.path);
     let (Some(a), Some(b)) = (a, b) else { return b.is_some().cmp(&a.is_some()) };
     let other = b.as_str().map_or_else(|| b.to_string(), str::to_owned);
     let order = compare(a, &other).unwrap_or(Ordering::Equal);

@@ -148,7 +148,8 @@ async fn run(core: &Core, id: &str, url: String, mut job: Json) {
     };
     let JobProgress { changed, unchanged, errors } = progress;
     if changed > 0 {
-        let (collection, after) = ("productCatalogManagement/v4/catalog", &json!({"id": "catalogue"}));
+        let collection = "productCatalogManagement/v4/catalog";
+        let after = &json!({"id": "catalogue"});
         let change = ResourceChange { collection, customers: &[], before: None, after: Some(after) };
         change.notify_as(core, "Batch").await;
     }

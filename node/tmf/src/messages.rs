@@ -177,8 +177,8 @@ pub async fn update(
     }
     let stored = load(&core, &id).await?;
     let after = if let Some(before) = join_parts(&request, &stored) {
-        let (after, mut change) =
-            (merged(before, &patch), MessageChange::from_stored(&stored, patch.contains_key("state")));
+        let after = merged(before, &patch);
+        let mut change = MessageChange::from_stored(&stored, patch.contains_key("state"));
         check_size(&after)?;
         if patch.contains_key("receiver") {
             change.parts = split_by_holder(&core, &after, change.name).await?;
@@ -260,7 +260,8 @@ impl<'a> MessageChange<'a> {
             holder: resource.holder.clone(),
             receivers: resource.body["receiver"].as_array().cloned().unwrap_or_default(),
         };
-        let (name, fingerprint) = (&*stored[0].name, stored[0].fingerprint.as_deref());
+        let name = &*stored[0].name;
+        let fingerprint = stored[0].fingerprint.as_deref();
         MessageChange { name, fingerprint, stored, parts: stored.iter().map(part).collect(), is_new_state }
     }
 
@@ -287,8 +288,8 @@ impl<'a> MessageChange<'a> {
                 report_state_if_known(core, caller, holder, self.name, &message["state"]).await?;
             }
         }
-        let (after, mut writes) =
-            (self.resources(&message, (core.clock)().ms()), writes_after(core, self.stored));
+        let after = self.resources(&message, (core.clock)().ms());
+        let mut writes = writes_after(core, self.stored);
         for removed in
             self.stored.iter().filter(|resource| after.iter().all(|part| part.holder != resource.holder))
         {
@@ -298,8 +299,8 @@ impl<'a> MessageChange<'a> {
             MESSAGES.stage(core, &mut writes, part.clone(), stored_part(&part.holder));
         }
         MESSAGES.commit(core, writes).await?;
-        let (mut before, message) =
-            (join_parts(request, self.stored), join_parts(request, &after).unwrap_or_default());
+        let mut before = join_parts(request, self.stored);
+        let message = join_parts(request, &after).unwrap_or_default();
         let customers: Vec<CustomerId> = after.into_iter().map(|part| part.holder).collect();
         if let Some(before) = before.as_mut().filter(|_| customers.iter().any(is_customer)) {
             // State changes of a contact are notified through its facts.
@@ -326,8 +327,8 @@ impl<'a> MessageChange<'a> {
         let resource = |(part, MessagePart { holder, receivers }): (usize, &MessagePart)| {
             let mut body = common.clone();
             body["receiver"] = json!(receivers);
-            let (index, fingerprint) =
-                ((!id_contains_holder).then(|| digest(self.name)), self.fingerprint.map(str::to_owned));
+            let index = (!id_contains_holder).then(|| digest(self.name));
+            let fingerprint = self.fingerprint.map(str::to_owned);
             Resource { part, index, fingerprint, ..Resource::new(holder.clone(), self.name, at_ms, body) }
         };
         self.parts.iter().enumerate().map(resource).collect()
@@ -437,8 +438,8 @@ async fn with_other_parts(core: &Core, part: Resource) -> Result<Vec<Resource>, 
 /// Reassembles a message from its parts. Returns `None` if there are none or the message was deleted.
 fn join_parts(request: &HttpRequest, parts: &[Resource]) -> Option<Json> {
     let first = parts.first().filter(|first| first.exists())?;
-    let (mut message, id) =
-        (first.body.clone(), message_id(parts.iter().map(|part| &part.holder), &first.name));
+    let mut message = first.body.clone();
+    let id = message_id(parts.iter().map(|part| &part.holder), &first.name);
     message["receiver"] =
         parts.iter().filter_map(|part| part.body["receiver"].as_array()).flatten().cloned().collect();
     (message["href"], message["id"]) = (json!(ids::href(request, COLLECTION, &id)), json!(id));

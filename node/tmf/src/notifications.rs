@@ -69,7 +69,8 @@ impl ResourceChange<'_> {
         for hub in hubs::all(&*core.store).await?.iter().filter(|hub| hub.event_types.contains(&event_type)) {
             let payload = resource.as_object().into_iter().flatten().filter(|(name, _)| is_visible(name));
             let payload: Json = payload.map(|(name, value)| (name.clone(), value.clone())).collect();
-            let (id, at) = (ids::generate("e")?, (core.clock)());
+            let id = ids::generate("e")?;
+            let at = (core.clock)();
             let notice = HubNotice {
                 hub: hub.id.clone(),
                 resource: resource["id"].as_str().unwrap_or_default().to_owned(),

@@ -115,10 +115,8 @@ impl CatalogueView {
 
     /// Reports whether this node uses an offering in decisions.
     fn decisioning(&self, entry: &CatalogueEntry) -> Json {
-        let (added, is_applied) = (
-            &self.playbook.catalogue_offers,
-            parse_catalogue_version(&self.playbook.id) >= Some(entry.version),
-        );
+        let added = &self.playbook.catalogue_offers;
+        let is_applied = parse_catalogue_version(&self.playbook.id) >= Some(entry.version);
         let (state, reason) = match added.rejected.get(&entry.id) {
             _ if !entry.is_on_sale && !added.accepted.contains(&entry.id) => ("notOnSale", None),
             _ if !is_applied => ("pending", None),
@@ -151,7 +149,8 @@ impl CatalogueView {
     }
 
     fn offering(&self, offer: &Offer) -> Json {
-        let (from, to) = (offer.valid.from(), offer.valid.to());
+        let from = offer.valid.from();
+        let to = offer.valid.to();
         let status = match (from, to) {
             (_, Some(to)) if to <= self.now => "Retired",
             (Some(from), _) if from > self.now => "Launched",

@@ -80,14 +80,16 @@ pub async fn apply_change(
 ) -> Result<(), Problem> {
     let mut effects = Vec::new();
     if let (Some(party), Some(offering)) = (owner, offering_of(product)) {
-        let (status, event_id) = (status_of(product), event_id.to_owned());
+        let status = status_of(product);
+        let event_id = event_id.to_owned();
         effects.push(Effect { party, resource: after, offering, status, pricing_product: product, event_id });
     }
     let previous_owner;
     if let Some(before) = before.filter(|before| is_customer(&before.holder) && !has_ended(&before.body))
         && let Some(offering) = offering_of(&before.body)
     {
-        let (status, event_id) = (STATUSES_BY_RANK[0], format!("{event_id}-l"));
+        let status = STATUSES_BY_RANK[0];
+        let event_id = format!("{event_id}-l");
         match owner.filter(|owner| owner.ids.contains(&before.holder)) {
             Some(_) if offering_of(product) == Some(offering) => {}
             // Use the new product's price and term, so that the playbook rejects both events or neither.
@@ -99,7 +101,8 @@ pub async fn apply_change(
             }
             None => {
                 previous_owner = Party::resolve(core, &before.holder).await?;
-                let (party, pricing_product) = (&previous_owner, &before.body);
+                let party = &previous_owner;
+                let pricing_product = &before.body;
                 effects.push(Effect { party, resource: before, offering, status, pricing_product, event_id });
             }
         }
@@ -113,7 +116,8 @@ pub async fn apply_change(
             .await?;
         observed.push(siblings);
     }
-    let (old_row, new_row) = (before.and_then(in_use_row), in_use_row(after));
+    let old_row = before.and_then(in_use_row);
+    let new_row = in_use_row(after);
     if let Some((holder, key)) = old_row.filter(|old| Some(old) != new_row.as_ref()) {
         writes.put(holder, key, Vec::new());
     }
@@ -169,8 +173,9 @@ pub async fn transfer_products(core: &Core, ids: &[CustomerId]) -> Result<(), Pr
 
 impl Effect<'_> {
     async fn load_siblings(&self, core: &Core) -> Result<SiblingProducts, Problem> {
-        let (from, own_digest, mut siblings) =
-            (prefix(self.offering), digest(&self.resource.name), SiblingProducts::default());
+        let from = prefix(self.offering);
+        let own_digest = digest(&self.resource.name);
+        let mut siblings = SiblingProducts::default();
         let to = format!("{from}\u{7f}");
         for id in &self.party.ids {
             let partition = customer_partition(id.as_str());
@@ -252,7 +257,8 @@ impl SiblingProducts {
 
 /// Holder and key of a product's row under its offering, if it is in use.
 fn in_use_row(product: &Resource) -> Option<(&CustomerId, String)> {
-    let (offering, rank) = (offering_of(&product.body)?, rank(status_of(&product.body)));
+    let offering = offering_of(&product.body)?;
+    let rank = rank(status_of(&product.body));
     let key = format!("{}{rank}{}", prefix(offering), digest(&product.name));
     (rank > 0 && is_customer(&product.holder)).then_some((&product.holder, key))
 }

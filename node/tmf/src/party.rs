@@ -58,7 +58,8 @@ pub async fn erase(core: &Core, ids: &[CustomerId]) -> Result<(), Problem> {
 
 /// A customer's resources, by kind. Kinds without any are left out.
 pub async fn export(core: &Core, ids: &[CustomerId]) -> Result<Json, Problem> {
-    let (holders, mut kinds) = ([ids, &address_holders(core, ids).await?].concat(), Map::new());
+    let holders = [ids, &address_holders(core, ids).await?].concat();
+    let mut kinds = Map::new();
     for kind in ALL {
         let resources = kind.list_for_holders(core, &holders, usize::MAX).await?;
         let bodies: Vec<Json> =

@@ -168,7 +168,8 @@ async fn withdrawals(
     source: &str,
 ) -> Result<Vec<ConsentRecord>, Problem> {
     let at = until.unwrap_or_else(&*core.clock);
-    let (playbook, (_, view)) = (core.node.require_playbook()?.playbook, load_view(core, customer).await?);
+    let playbook = core.node.require_playbook()?.playbook;
+    let (_, view) = load_view(core, customer).await?;
     let is_affected = |record: &&ConsentRecord| {
         // A deletion hides the opt-outs too.
         let needs_withdrawal = if source == DELETION_SOURCE {
@@ -197,7 +198,8 @@ pub(super) async fn record_profile(
     full_profile: &Map<String, Json>,
     at: Option<Timestamp>,
 ) -> Result<(), Problem> {
-    let (playbook, now) = (core.node.require_playbook()?.playbook, (core.clock)());
+    let playbook = core.node.require_playbook()?.playbook;
+    let now = (core.clock)();
     let mut records = parse_consents(core, &playbook.vocabulary, submitted)?;
     for opt_out in records.iter_mut().filter(|record| record.state.is_opt_out()) {
         // Do not backdate to the profile's start: a grant may have been recorded since.

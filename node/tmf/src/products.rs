@@ -396,7 +396,8 @@ async fn list_for_customer(
     core: &Core,
     party: &Party,
 ) -> Result<Vec<Resource>, Problem> {
-    let (customer, view) = (&party.holder(), &party.view);
+    let customer = &party.holder();
+    let view = &party.view;
     let mut products = PRODUCTS.list_for_holders(core, &party.ids, RESOURCES_PER_HOLDER_MAX).await?;
     let active = core.node.playbook();
     let currency = active.as_ref().map_or("EUR", |active| &*active.playbook.tenant.currency);

@@ -73,7 +73,8 @@ impl ResourceQuery {
         let mut query = ResourceQuery { limit: PAGE_MAX, ..ResourceQuery::default() };
         for part in text.split('&').filter(|part| !part.is_empty()) {
             let (name, value) = part.split_once('=').unwrap_or((part, ""));
-            let (name, decoded_value) = (decode_component(name)?, decode_component(value)?);
+            let name = decode_component(name)?;
+            let decoded_value = decode_component(value)?;
             match name.as_str() {
                 "fields" => query.fields.get_or_insert_default().extend(parse_fields(&decoded_value)),
                 "offset" => (query.offset, query.is_paged) = (parse_number("offset", &decoded_value)?, true),

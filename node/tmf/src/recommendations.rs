@@ -146,7 +146,9 @@ async fn recommend_for_visitor(
 
 /// Adds a reference to the logged decision to the list of latest recommendations.
 fn add_to_latest(core: &web::Data<Core>, customer: &CustomerId, decision_id: &str) {
-    let (core, customer, decision_id) = (core.clone(), customer.clone(), decision_id.to_owned());
+    let core = core.clone();
+    let customer = customer.clone();
+    let decision_id = decision_id.to_owned();
     // Best effort, off the decision path: a failure only leaves the entry out of the list.
     rt::spawn(async move {
         let mut writes = expiring_writes(&core);

@@ -53,7 +53,8 @@ pub async fn split_by_holder(core: &Core, message: &Json, name: &str) -> Result<
         .is_some_and(|kind| ["email", "mail"].iter().any(|mail| is_same_name(kind, mail)));
     let fields = if is_mail { ["email", "phoneNumber"] } else { ["phoneNumber", "email"] };
     let address_of = |receiver: &Json| fields.iter().find_map(|field| non_blank_string(&receiver[*field]));
-    let (mut identified, mut unidentified) = (Vec::<(Receiver, Vec<Json>)>::new(), Vec::new());
+    let mut identified = Vec::<(Receiver, Vec<Json>)>::new();
+    let mut unidentified = Vec::new();
     for receiver in receivers {
         let id = match ids::parse_party(receiver.get("party"), "receiver.party")? {
             Some(id) => Some(id),

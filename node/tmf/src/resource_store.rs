@@ -82,8 +82,11 @@ pub struct Resource {
 impl Resource {
     /// Creates an unindexed resource.
     pub fn new(holder: CustomerId, name: &str, at_ms: i64, body: Json) -> Self {
-        let (name, events) = (name.to_owned(), Vec::new());
-        let (index, fingerprint, latest_key) = (None, None, None);
+        let name = name.to_owned();
+        let events = Vec::new();
+        let index = None;
+        let fingerprint = None;
+        let latest_key = None;
         Resource {
             holder,
             name,
@@ -194,7 +197,8 @@ impl ResourceStore {
         limit: usize,
     ) -> Result<Vec<Resource>, Problem> {
         ensure_upgraded(core).await?;
-        let (prefix, mut resources) = (format!("tmf/{}/", self.0), Vec::new());
+        let prefix = format!("tmf/{}/", self.0);
+        let mut resources = Vec::new();
         for holder in holders {
             for row in read_prefix(core, &customer_partition(holder.as_str()), &prefix, limit).await? {
                 resources.extend(partial::skip_unreadable(Resource::from_row(&row))?);
@@ -291,8 +295,8 @@ impl ResourceStore {
         holder: &CustomerId,
         name: &str,
     ) -> Option<String> {
-        let (mut list_state, now) =
-            (self.latest_list_state(core), Duration::from_millis((core.clock)().ms().unsigned_abs()));
+        let mut list_state = self.latest_list_state(core);
+        let now = Duration::from_millis((core.clock)().ms().unsigned_abs());
         if !list_state.limiter.try_acquire(now, LATEST_ENTRIES_PER_SECOND).is_allowed {
             return None;
         }

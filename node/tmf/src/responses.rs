@@ -187,7 +187,8 @@ pub fn convert_error_response(response: ServiceResponse<BoxBody>) -> ServiceResp
 }
 
 fn tmf_error(problem: &Json, status: StatusCode) -> Option<Json> {
-    let (code, detail) = (problem.get("code")?, problem.get("detail")?);
+    let code = problem.get("code")?;
+    let detail = problem.get("detail")?;
     Some(json!({"code": code, "reason": detail, "status": status.as_u16().to_string(), "@type": "Error"}))
 }
 

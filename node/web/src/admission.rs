@@ -208,7 +208,9 @@ pub fn require(caller: &Caller, right: Right) -> Result<(), Problem> {
         return Ok(());
     }
     metrics::count_refused_access("forbidden");
-    let (role, right_name, allowed_roles) = (caller.role(), right.as_str(), right.allowed_roles());
+    let role = caller.role();
+    let right_name = right.as_str();
+    let allowed_roles = right.allowed_roles();
     let hint = match role {
         NO_ROLE => ": it names no role of this node in the claim that oidc_role_claim names",
         _ => "",

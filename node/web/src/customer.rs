@@ -80,7 +80,8 @@ pub async fn erase_from_files(
         Destination::File { path } => core.outbound.options().allowlist.usable_path(path).ok(),
         _ => None,
     };
-    let (files, ids): (Vec<PathBuf>, _) = (destinations.into_iter().filter_map(file).collect(), ids.to_vec());
+    let files: Vec<PathBuf> = destinations.into_iter().filter_map(file).collect();
+    let ids = ids.to_vec();
     let erased = web::block(move || {
         files.iter().try_for_each(|file| {
             erase_lines(file, &ids).map(drop).map_err(|error| format!("{}: {error}", file.display()))

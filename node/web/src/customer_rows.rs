@@ -169,7 +169,8 @@ mod tests {
             vec![row(8, "e", 1), row(7, "b", 1), row(2, "f", 1)],
         ];
         for rows_max in 1..8 {
-            let (mut after, mut collected) = (None::<(i64, String)>, Vec::new());
+            let mut after = None::<(i64, String)>;
+            let mut collected = Vec::new();
             loop {
                 let page = |rows: &Vec<ContactRow>| -> Vec<ContactRow> {
                     let is_after_cursor = |row: &&ContactRow| {

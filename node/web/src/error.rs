@@ -33,7 +33,8 @@ pub struct Problem {
 impl Problem {
     /// `code` is one of the documented error codes; `detail` says what to do.
     pub fn new(status: StatusCode, code: &'static str, detail: impl Into<String>) -> Self {
-        let (diagnostics, rejected) = (Vec::new(), Vec::new());
+        let diagnostics = Vec::new();
+        let rejected = Vec::new();
         Problem { status, code, detail: detail.into(), retry_after_s: Some(1), diagnostics, rejected }
     }
 

@@ -113,7 +113,8 @@ pub async fn begin_erasure(core: &Core, ids: &[CustomerId]) -> Result<Vec<Name>,
 pub async fn complete_erasure(core: &Core, hashes: &[Name]) -> Result<(), StoreError> {
     let now_ms = (core.clock)().ms();
     let row = |hash: &Name| {
-        let (partition, version) = (partition(hash), now_ms * 1_000);
+        let partition = partition(hash);
+        let version = now_ms * 1_000;
         Row { partition, key: ERASED_KEY.into(), version, value: vec![1], expires_at_ms: None }
     };
     if hashes.is_empty() {

@@ -248,7 +248,8 @@ impl Core {
         list: impl AsyncFn(&Core) -> JobResult<BTreeMap<String, T>> + 'static,
         run: impl AsyncFn(&Core, &JobContext, &T) -> JobResult + 'static,
     ) {
-        let (list_core, run_core) = (Arc::clone(self), Arc::clone(self));
+        let list_core = Arc::clone(self);
+        let run_core = Arc::clone(self);
         let list = async move || list(&list_core).await;
         self.jobs
             .per_key(job, &self.node, list, async move |job, settings| run(&run_core, job, settings).await);

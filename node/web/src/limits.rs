@@ -250,8 +250,8 @@ mod tests {
     fn values_items_and_depth_are_counted_across_chunks() {
         let check = |body: &str, expected: Option<&str>| {
             for split in 0..body.len() {
-                let (mut shape, (first, second)) =
-                    (ShapeCheck::json(200, 3, DEPTH_MAX), body.as_bytes().split_at(split));
+                let mut shape = ShapeCheck::json(200, 3, DEPTH_MAX);
+                let (first, second) = body.as_bytes().split_at(split);
                 let scanned = shape.scan(first).and_then(|()| shape.scan(second));
                 assert_eq!(scanned.err().map(|problem| problem.code()), expected, "{body} cut at {split}");
             }

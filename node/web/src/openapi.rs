@@ -222,7 +222,8 @@ fn group_of(path: &str) -> &'static str {
 
 /// Only the first JSON content type is exposed to generators, since some produce broken clients when there are several.
 fn request_body(route: &Route, writers: &mut SchemaWriters) -> Json {
-    let (mut content, mut alternatives) = (Map::new(), Map::new());
+    let mut content = Map::new();
+    let mut alternatives = Map::new();
     for (content_type, write_schema) in route.request_bodies {
         let is_alternative = !matches!(*content_type, NDJSON | OCTET_STREAM) && !content.is_empty();
         let bodies = if is_alternative { &mut alternatives } else { &mut content };

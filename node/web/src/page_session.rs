@@ -28,8 +28,8 @@ pub struct ProviderOutage(pub String);
 pub fn refreshable(request: &HttpRequest) -> Option<Session> {
     let refreshed = request.extensions().get::<Session>().cloned();
     refreshed.or_else(|| {
-        let (token, refresh_token) =
-            (cookie(request.headers(), SESSION_COOKIE)?, cookie(request.headers(), REFRESH_COOKIE)?);
+        let token = cookie(request.headers(), SESSION_COOKIE)?;
+        let refresh_token = cookie(request.headers(), REFRESH_COOKIE)?;
         Some(Session { token: token.to_owned(), refresh_token: percent_decoded(refresh_token)? })
     })
 }
@@ -41,7 +41,8 @@ pub fn replace(request: &HttpRequest, session: Session) {
 
 /// Refreshes a session whose token has expired, and returns the token to use instead: an empty one if the provider has ended it.
 pub(crate) async fn refresh(core: &Core, request: &HttpRequest) -> Option<String> {
-    let (sign_on, session) = (core.sign_on.as_ref()?, refreshable(request)?);
+    let sign_on = core.sign_on.as_ref()?;
+    let session = refreshable(request)?;
     if !sign_on.needs_refresh(&session.token).await {
         return None;
     }

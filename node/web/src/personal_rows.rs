@@ -91,7 +91,8 @@ pub async fn read_prefix(
     prefix: &str,
     limit: usize,
 ) -> Result<Vec<Row>, StoreError> {
-    let (to, mut rows) = (format!("{prefix}\u{7f}"), Vec::<Row>::new());
+    let to = format!("{prefix}\u{7f}");
+    let mut rows = Vec::<Row>::new();
     loop {
         let from = rows.last().map_or_else(|| prefix.to_owned(), |last| format!("{}\u{1}", last.key));
         let page_size = PAGE_ROWS.min(limit - rows.len());
@@ -107,7 +108,8 @@ pub async fn read_prefix(
 
 /// The shared rows that name these customers, in partitions with this prefix.
 pub async fn read_shared(core: &Core, ids: &[CustomerId], prefix: &str) -> Result<Vec<Row>, StoreError> {
-    let (prefix, mut rows) = (format!("{REFERENCE_PREFIX}{prefix}"), Vec::new());
+    let prefix = format!("{REFERENCE_PREFIX}{prefix}");
+    let mut rows = Vec::new();
     for id in ids {
         let references = read_prefix(core, &customer_partition(id.as_str()), &prefix, usize::MAX).await?;
         for (partition, key) in references.iter().filter_map(target_of) {
@@ -128,7 +130,9 @@ pub async fn erase(core: &Core, ids: &[CustomerId]) -> Result<(), StoreError> {
         let Some(newest) = rows.iter().map(|row| row.version).max() else { return Ok(()) };
         let deletion = |reference: &Row| {
             let (partition, key) = target_of(reference)?;
-            let (partition, key, version) = (partition.to_owned(), key.to_owned(), reference.version + 1);
+            let partition = partition.to_owned();
+            let key = key.to_owned();
+            let version = reference.version + 1;
             Some(Row { partition, key, version, value: Vec::new(), expires_at_ms: None })
         };
         let deletions: Vec<Row> = rows.iter().filter_map(deletion).collect();

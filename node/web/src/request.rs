@@ -246,7 +246,8 @@ async fn read_part(
     bytes_max: usize,
 ) -> Result<Bytes, Problem> {
     // Most bodies come in one chunk, which need not be copied.
-    let (mut first, mut joined) = (Bytes::new(), BytesMut::new());
+    let mut first = Bytes::new();
+    let mut joined = BytesMut::new();
     while first.len().max(joined.len()) <= PART_BYTES
         && let Some(bytes) = body.next_chunk().await?
     {

@@ -171,7 +171,8 @@ impl Route {
 
     /// Takes a body of one of these content types. With [`NDJSON`] among them, its limits are [`Limits::RECORDS`].
     pub const fn accepts(self, request_bodies: &'static [(&'static str, SchemaWriter)]) -> Route {
-        let (mut limits, mut rest) = (self.limits, request_bodies);
+        let mut limits = self.limits;
+        let mut rest = request_bodies;
         while let [(content_type, _), tail @ ..] = rest {
             if content_type.as_bytes().eq_ignore_ascii_case(NDJSON.as_bytes()) {
                 limits = Limits::RECORDS;
@@ -212,7 +213,8 @@ async fn respond_partially(call: ResponseFuture) -> HttpResponse {
 
 /// Whether `path` contains `{name}`. Written out, because `str::contains` is not `const`.
 const fn has_parameter(path: &str, name: &str) -> bool {
-    let (mut path, name) = (path.as_bytes(), name.as_bytes());
+    let mut path = path.as_bytes();
+    let name = name.as_bytes();
     while let [first, rest @ ..] = path {
         let mut matched = 0;
         while matched < name.len() && matched < rest.len() && rest[matched] == name[matched] {

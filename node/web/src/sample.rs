@@ -36,7 +36,8 @@ pub async fn fold_for<T: Send + 'static>(
     mut state: T,
     accumulate: fn(&mut T, &Customer, Timestamp),
 ) -> Result<(T, Option<f64>), Problem> {
-    let (started, now) = (Instant::now(), (core.clock)());
+    let started = Instant::now();
+    let now = (core.clock)();
     let mut after: Option<ScanCursor> = None;
     while should_continue(started.elapsed(), sample_time, after.as_ref().and_then(ScanCursor::progress)) {
         let playbook = Arc::clone(playbook);

@@ -62,7 +62,8 @@ pub async fn fold_rows<S: Send + 'static>(
     mut state: S,
     mut visit: impl Fn(&mut S, &str, &StoredCustomer) + Send + 'static,
 ) -> Result<(S, Option<ScanCursor>), Problem> {
-    let (mut after, mut rows_left) = (scan.after, scan.rows_max);
+    let mut after = scan.after;
+    let mut rows_left = scan.rows_max;
     loop {
         let rows = rows_left.min(core.scan_throttle.slice_rows(scan.rows_max));
         let slot = core.scan_throttle.take_slot().await;

@@ -35,7 +35,8 @@ pub fn serve_http(
     routes: Arc<RouteTable>,
     tls: Option<ApiTls>,
 ) -> Result<ServerHandle, NodeError> {
-    let (gate, stall_timeout) = (gate.clone(), Duration::from_millis(options.stall_ms));
+    let gate = gate.clone();
+    let stall_timeout = Duration::from_millis(options.stall_ms);
     let server = Server::build()
         .workers(options.thread_count)
         .backlog(BACKLOG)
@@ -44,7 +45,8 @@ pub fn serve_http(
     let stopping = server.graceful_shutdown_signal();
     let service_factory = move || {
         run_turns_on_current_thread();
-        let (node, stopping) = (gate.node(), stopping.clone());
+        let node = gate.node();
+        let stopping = stopping.clone();
         let app = App::new()
             .app_data(Rc::new(ThreadGate::new(gate.clone())))
             .configure(|app| {
@@ -66,7 +68,9 @@ pub fn serve_http(
             .finish(map_config(app, |()| AppConfig::default()));
         let tls = tls.clone();
         let accept = move |stream: TcpStream| {
-            let (peer, node, tls) = (stream.peer_addr().ok(), node.clone(), tls.clone());
+            let peer = stream.peer_addr().ok();
+            let node = node.clone();
+            let tls = tls.clone();
             async move {
                 let stream = ClientStream::accept(stream, tls, node).await.map_err(DispatchError::Io)?;
                 Ok((stream, Protocol::Http1, peer))

@@ -77,7 +77,8 @@ impl BufferReservation {
     /// The budget is exhausted. The reservation is unchanged.
     pub fn try_resize(&mut self, bytes: usize) -> Result<(), TurnError> {
         if bytes > self.bytes {
-            let (additional, limit) = (bytes - self.bytes, self.budget.limit_for(bytes));
+            let additional = bytes - self.bytes;
+            let limit = self.budget.limit_for(bytes);
             let add_if_fits = |used: usize| used.checked_add(additional).filter(|used| *used <= limit);
             let result = self.budget.used.fetch_update(Ordering::AcqRel, Ordering::Acquire, add_if_fits);
             result.map_err(|_| self.budget.overloaded())?;

@@ -88,7 +88,9 @@ impl<T: Clone + Send + Sync + Serialize + DeserializeOwned + 'static> TaskKind<T
         }
         admitted?;
         let task = Task { id: id.clone(), state: TaskState::Running, output: output.clone() };
-        let (jobs, work, output) = (core.jobs.clone(), Cell::new(Some(work)), Mutex::new(output));
+        let jobs = core.jobs.clone();
+        let work = Cell::new(Some(work));
+        let output = Mutex::new(output);
         // After a panic or a store error the supervisor restarts the job, which then only stores the outcome.
         let outcome = Mutex::new(TaskState::Failed("internal error; see the node's log".to_owned()));
         jobs.on_demand(Job::continuous(self.name).draining(), async move |job: &JobContext| {
@@ -100,7 +102,8 @@ impl<T: Clone + Send + Sync + Serialize + DeserializeOwned + 'static> TaskKind<T
                 };
                 *outcome.lock() = state;
             }
-            let (state, last) = (outcome.lock().clone(), output.lock().clone());
+            let state = outcome.lock().clone();
+            let last = output.lock().clone();
             self.save(&core, &id, last).await?;
             self.set_state(&core, &id, &state).await?;
             info!(kind = self.name, id = id.as_str(), ?state, "a task ended");

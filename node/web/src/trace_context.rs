@@ -50,13 +50,14 @@ impl RequestTrace {
         request: LocalBoxFuture<'_, Result<ServiceResponse, actix_web::Error>>,
     ) -> Result<ServiceResponse, actix_web::Error> {
         let stopwatch = Stopwatch::start();
-        let (trace_id, traceparent) = (&self.traceparent[3..35], &*self.traceparent);
+        let trace_id = &self.traceparent[3..35];
+        let traceparent = &*self.traceparent;
         let request = TRACEPARENT.scope(Name::clone(&self.traceparent), request);
         let mut response = request.instrument(info_span!("request", trace_id)).await?;
-        let (route, status) =
-            (response.request().match_name().unwrap_or("unmatched"), response.status().as_u16());
-        let (method, elapsed_ms) =
-            (response.request().method().as_str(), stopwatch.elapsed().as_millis() as u64);
+        let route = response.request().match_name().unwrap_or("unmatched");
+        let status = response.status().as_u16();
+        let method = response.request().method().as_str();
+        let elapsed_ms = stopwatch.elapsed().as_millis() as u64;
         if self.is_logged {
             info!(trace_id, traceparent, method, route, status, elapsed_ms, "served a traced request");
         } else {
@@ -78,7 +79,10 @@ fn parse(text: &str) -> Option<Name> {
     let [version, trace, parent, flags] =
         FIELD_LENGTHS.map(|length| fields.next().filter(|field| field.len() == length).filter(is_hex));
     let is_set = |id: &&str| id.bytes().any(|digit| digit != b'0');
-    let (version, trace, parent, flags) = (version?, trace.filter(is_set)?, parent.filter(is_set)?, flags?);
+    let version = version?;
+    let trace = trace.filter(is_set)?;
+    let parent = parent.filter(is_set)?;
+    let flags = flags?;
     // Later versions may add fields.
     let is_valid = version != "ff" && (version != "00" || fields.next().is_none());
     is_valid.then(|| format!("00-{trace}-{parent}-{flags}").into())

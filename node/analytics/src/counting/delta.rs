@@ -170,7 +170,9 @@ impl Submission {
         now: Timestamp,
     ) -> Result<Option<Submission>, StoreError> {
         let from = consumer.position_us().unwrap_or(0);
-        let (mut delta, mut sampled, mut count) = (Delta::default(), Vec::new(), 0);
+        let mut delta = Delta::default();
+        let mut sampled = Vec::new();
+        let mut count = 0;
         let is_full = loop {
             let turns = consumer.poll(store, TURNS_PER_READ).await?;
             turns.iter().for_each(|turn| delta.add_turn(turn, &playbook.tenant.zone));

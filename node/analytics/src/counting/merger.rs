@@ -146,8 +146,11 @@ impl Merger {
 
     /// The sum and the keys of the next round's deltas: those that were `planned`, or else one for each log.
     async fn read_inbox(&self, planned: Option<&[String]>) -> Result<(Delta, Vec<String>), StoreError> {
-        let (mut sum, mut keys, mut last_log) = (Delta::default(), Vec::new(), None);
-        let (partition, progress) = (inbox_partition(self.progress.round + 1), &self.progress);
+        let mut sum = Delta::default();
+        let mut keys = Vec::new();
+        let mut last_log = None;
+        let partition = inbox_partition(self.progress.round + 1);
+        let progress = &self.progress;
         let range = RowRange { limit: LARGE_ROWS_PER_PAGE, ..RowRange::all(&partition) };
         for_each_row(&*self.store, range, &mut |row| {
             let log_range =
@@ -210,7 +213,8 @@ impl Merger {
                 *version = round;
                 actors::serving::metrics::record_evidence_dropped(bucket.merge_bounded(added));
                 bucket.settle(now);
-                let (partition, value) = (OUTCOMES_PARTITION.to_owned(), bucket.encode());
+                let partition = OUTCOMES_PARTITION.to_owned();
+                let value = bucket.encode();
                 rows.push(Row { partition, key, version: round, value, expires_at_ms: None });
             }
         }
@@ -255,7 +259,8 @@ impl Round<'_> {
             }
             let mut total: T = stored.as_ref().map(decode).transpose()?.unwrap_or_default();
             total.add_all(sums);
-            let (value, expires_at_ms) = (msgpack::to_vec_named(&total), Some(self.expires_at_ms));
+            let value = msgpack::to_vec_named(&total);
+            let expires_at_ms = Some(self.expires_at_ms);
             self.store
                 .write_rows(
                     vec![Row { partition, key, version: self.number, value, expires_at_ms }],

@@ -75,7 +75,8 @@ impl Publisher {
         now: Timestamp,
         job: &JobContext,
     ) -> Result<bool, StoreError> {
-        let (changes, bytes) = (merger.outcome_changes(), self.last.bytes().len() as u64);
+        let changes = merger.outcome_changes();
+        let bytes = self.last.bytes().len() as u64;
         let closed_windows = u64::from(self.next_window_close.is_some_and(|at| at <= now));
         let new_changes = changes.saturating_sub(self.last.counts().changes()) + closed_windows;
         let since_ms = self.published_at.elapsed().as_millis() as u64;

@@ -69,7 +69,9 @@ impl Progress {
     }
 
     pub(super) async fn write(&self, store: &dyn Store) -> Result<(), StoreError> {
-        let (partition, key, value) = (PARTITION.to_owned(), KEY.to_owned(), msgpack::to_vec_named(self));
+        let partition = PARTITION.to_owned();
+        let key = KEY.to_owned();
+        let value = msgpack::to_vec_named(self);
         store
             .write_rows(
                 vec![Row { partition, key, version: self.round, value, expires_at_ms: None }],

@@ -44,7 +44,8 @@ pub async fn report(
             Problem::bad_request("bad_cursor", "cursor must be the next_cursor of the previous page")
         })?,
     };
-    let (page, playbook) = (ScanPage::full_range(progress.position(), PAGE_ROWS), Arc::clone(&playbook));
+    let page = ScanPage::full_range(progress.position(), PAGE_ROWS);
+    let playbook = Arc::clone(&playbook);
     let report_id = phases.report_id(&experiment.id);
     let visit = move |progress: &mut _, customer| {
         count(&customer, &playbook.experiments[index], &report_id, progress);

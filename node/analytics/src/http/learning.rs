@@ -66,7 +66,8 @@ pub async fn show(core: web::Data<Core>, query: web::Query<LearningQuery>) -> Ap
 fn learned_model(active: &PlaybookState) -> LearnedModelAnswer {
     let priors = &active.priors;
     let active_tier = priors.model().map_or(ModelChoice::Bayes, |model| model.scorer().tier());
-    let (fallback, choice) = (priors.fallback(), active.playbook.learning.model());
+    let fallback = priors.fallback();
+    let choice = active.playbook.learning.model();
     // A table may hold the incremental model alone.
     let scoring = active.interactions.as_ref().filter(|table| table.body.training_size > 0);
     let reason = match (active.playbook.learning, fallback.map(|fallback| fallback.fault), scoring) {
@@ -105,7 +106,8 @@ fn learned_model(active: &PlaybookState) -> LearnedModelAnswer {
         ..LearnedModelAnswer::default()
     };
     let Some(table) = &active.interactions else { return response };
-    let (body, evaluation) = (&table.body, &table.body.check_result);
+    let body = &table.body;
+    let evaluation = &table.body.check_result;
     LearnedModelAnswer {
         table: Some(table.id().clone()),
         learned_at: Some(Time(body.learned_at)),

@@ -116,9 +116,10 @@ async fn phase_report(
     let stop = active.experiment_stop(id).filter(|_| phase.ended_at.is_none());
     report.stopped = stop.map(|hold| hold.reason.clone());
     if let [_, .., latest] = phases {
-        let (day, reason) =
-            (Day::from_timestamp(phase.started_at, &playbook.tenant.zone), phase.cause.description());
-        let (number, latest) = (phase.number, latest.number);
+        let day = Day::from_timestamp(phase.started_at, &playbook.tenant.zone);
+        let reason = phase.cause.description();
+        let number = phase.number;
+        let latest = latest.number;
         report
             .told
             .push(format!("This is phase {number} of {latest}. It started on {day}, because {reason}."));
@@ -142,7 +143,8 @@ pub async fn kpis(
     let days = read_days(&*core.store, from, to.since(from) + 1).await?;
     let active = core.node.playbook();
     let playbook = active.as_ref().map(|active| &*active.playbook);
-    let ((total, mut items), activity) = (compute_kpis(&days, by, playbook), kpis::total_of(&days));
+    let (total, mut items) = compute_kpis(&days, by, playbook);
+    let activity = kpis::total_of(&days);
     if by == KpisBy::Origin {
         items = without_rounded_runs(&core, &TagMask::from_request(&request, &core), items).await?;
     }
@@ -166,7 +168,8 @@ async fn without_rounded_runs(
     mask: &TagMask,
     items: Vec<KpiAnswer>,
 ) -> Result<Vec<KpiAnswer>, Problem> {
-    let (prefix, mut visible) = (campaign_key(""), Vec::new());
+    let prefix = campaign_key("");
+    let mut visible = Vec::new();
     for item in items {
         if let Some(run) = item.id.strip_prefix(&prefix)
             && mask.rounding_for_stored_run(&*core.store, &run_key(run)).await?.is_rounded()

@@ -54,7 +54,8 @@ impl ModelStats {
     /// Loads the statistics. Corrupt ones are discarded, to be rebuilt from the sample.
     pub async fn load(store: &dyn Store, checkpoint: Option<&Checkpoint>) -> Result<ModelStats, StoreError> {
         let Some(Checkpoint { id, .. }) = checkpoint.cloned() else { return Ok(ModelStats::default()) };
-        let (mut bytes, end) = (Vec::new(), format!("{id}0"));
+        let mut bytes = Vec::new();
+        let end = format!("{id}0");
         let range = RowRange { from: &id, to: Some(&end), limit: 8, ..RowRange::all(PARTITION) };
         for_each_row(store, range, &mut |row| {
             bytes.extend(row.value);
@@ -85,7 +86,8 @@ impl ModelStats {
         let (id, bytes) = run_blocking(encode).await?;
         let version = (now.ms() * 1_000).max(last.map_or(0, |last| last.version) + 1);
         for (ix, value) in bytes.chunks(ROW_BYTES).enumerate() {
-            let (partition, key) = (PARTITION.to_owned(), format!("{id}/{ix:04}"));
+            let partition = PARTITION.to_owned();
+            let key = format!("{id}/{ix:04}");
             store
                 .write_rows(
                     vec![Row { partition, key, version, value: value.to_vec(), expires_at_ms: None }],
@@ -117,13 +119,15 @@ impl ModelStats {
     ) -> Result<bool, StoreError> {
         let playbook = &*active.playbook;
         // An impression must not be added before its acceptance is in the sample.
-        let (logs, progress) = (store.fact_logs().await?, Progress::read_for_totals(store).await?);
+        let logs = store.fact_logs().await?;
+        let progress = Progress::read_for_totals(store).await?;
         let positions = logs.iter().map(|info| (progress.position(info.log).unwrap_or(0), info.last_us));
         let counted_ms = positions
             .filter(|(at_us, last_us)| at_us < last_us)
             .fold(now.ms(), |until, (at_us, _)| until.min(at_us / 1_000));
         let size = batch_size(playbook.tags.values().filter(|tag| tag.is_learnable()).count());
-        let (backlog, first_hours) = (Backlog::read(store, now).await?, self.next_hours);
+        let backlog = Backlog::read(store, now).await?;
+        let first_hours = self.next_hours;
         for _ in 0..STEPS_MAX {
             let [impression_hour, trial_hour] = self.next_hours;
             let hours = impression_hour..settled_hour(counted_ms);

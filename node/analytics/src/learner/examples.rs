@@ -107,8 +107,10 @@ impl Examples {
     ) -> Result<Vec<TrainingExample>, StoreError> {
         let learned_at = active.interactions.as_ref().map(|table| table.body.learned_at);
         let presented: Vec<&Example> = examples.iter().filter(|example| example.offer.is_some()).collect();
-        let (mut cached, mut training_examples, mut held_out, mut tag_count) =
-            (std::mem::take(&mut self.training_examples), Vec::new(), Vec::new(), 0);
+        let mut cached = std::mem::take(&mut self.training_examples);
+        let mut training_examples = Vec::new();
+        let mut held_out = Vec::new();
+        let mut tag_count = 0;
         for chunk in presented.chunks(LOOKUP_CONCURRENCY) {
             let missing: Vec<&Example> =
                 chunk.iter().copied().filter(|example| !cached.contains_key(&example.decision_id)).collect();
@@ -208,8 +210,9 @@ mod tests {
             compile(&[("playbook.yaml".to_owned(), text)], &Dictionary::default()).unwrap().playbook;
         let check =
             async |strata: &[Stratum], level: u32, offer: Option<&str>, expected: (f64, bool, bool)| {
-                let (mut examples, mut entries, at) =
-                    (Examples::default(), Vec::new(), Timestamp::from_ms(0));
+                let mut examples = Examples::default();
+                let mut entries = Vec::new();
+                let at = Timestamp::from_ms(0);
                 for stratum in strata {
                     let pointer = Pointer { position: FactOffset::default(), index: 0, stratum: *stratum };
                     let sampled = SampledDecision {

@@ -155,10 +155,8 @@ impl Histories {
             .min()
             .unwrap_or(now);
         let matured = decisions().filter(|decision| decision.at < until);
-        let (count, new_count) = (
-            matured.clone().count(),
-            matured.filter(|decision| Some(decision.at) >= self.learned_until).count(),
-        );
+        let count = matured.clone().count();
+        let new_count = matured.filter(|decision| Some(decision.at) >= self.learned_until).count();
         if count < TRANSITIONS_MIN || new_count * RETRAIN_DIVISOR < count {
             return Ok(None);
         }
@@ -189,9 +187,11 @@ impl Histories {
         store: &dyn Store,
         active: &PlaybookState,
     ) -> Result<Vec<Vec<OutboundDecision>>, StoreError> {
-        let (mut histories, mut tag_count) = (Vec::new(), 0);
+        let mut histories = Vec::new();
+        let mut tag_count = 0;
         for ((_, customer), steps) in &self.by_customer {
-            let (mut rows, active) = (Vec::new(), active.clone());
+            let mut rows = Vec::new();
+            let active = active.clone();
             for step in steps {
                 let row = load_decision(store, customer, &step.decision.decision_id).await?;
                 rows.extend(row.map(|row| (row, step.accepted.clone(), step.reward)));

@@ -20,7 +20,8 @@ pub(crate) fn start_job(core: &Arc<Core>) {
         if is_first.replace(false) {
             return Ok(());
         }
-        let (store, clock) = (core.store.for_bulk().unwrap_or_else(|| Arc::clone(&core.store)), &core.clock);
+        let store = core.store.for_bulk().unwrap_or_else(|| Arc::clone(&core.store));
+        let clock = &core.clock;
         let active = core.node.playbook();
         let evidence = active.as_ref().and_then(|active| active.evidence.as_ref()).map(|table| table.id());
         let learned = active.as_ref().and_then(|active| active.interactions.as_ref()).map(|table| table.id());

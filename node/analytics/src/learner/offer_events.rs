@@ -180,7 +180,8 @@ pub(super) async fn turn_at(
 fn to_decision_event(fact: DecodedFact<ImpressionFact>, playbook: &Playbook) -> Option<DecisionEvent> {
     let direction = fact.body.direction();
     let offer = fact.body.offers.first().and_then(|shown| playbook.offer(&shown.offer));
-    let (at, channel) = (fact.at, fact.body.channel?);
+    let at = fact.at;
+    let channel = fact.body.channel?;
     Some(DecisionEvent {
         decision_id: fact.personal?.decision_id?,
         at,

@@ -140,9 +140,8 @@ impl HourCounts {
 
     /// The sampling levels including extra rows, given the level of impressions.
     fn extra_levels(&self, impressions: u32) -> Levels {
-        let (mut levels, positives_level) = (self.levels(Levels::default()), |stratum: Stratum| {
-            level_for(self.counts[stratum as usize], POSITIVES_MAX)
-        });
+        let mut levels = self.levels(Levels::default());
+        let positives_level = |stratum: Stratum| level_for(self.counts[stratum as usize], POSITIVES_MAX);
         levels[Stratum::Decisions as usize] = impressions;
         levels[Stratum::Accepted as usize] = positives_level(Stratum::Accepted).min(impressions);
         levels[Stratum::Outcomes as usize] = positives_level(Stratum::Outcomes);
@@ -314,7 +313,8 @@ impl Backlog {
         let all_due = self.hours.iter().flat_map(|(hour, counts)| counts.due(*hour, kind));
         let mut due: Vec<(i64, u64)> = all_due.filter(|(hour, _)| hours.contains(hour)).collect();
         due.sort_unstable();
-        let (first, mut total) = (due.first()?.0, 0);
+        let first = due.first()?.0;
+        let mut total = 0;
         for (hour, count) in due {
             total += count as usize;
             if total >= batch {
@@ -339,8 +339,8 @@ impl Backlog {
             if !counts.due(*hour, kind).iter().any(|(due, _)| step.contains(due)) {
                 continue;
             }
-            let (base_levels, [impressions, accepted, ..]) =
-                (counts.levels(Levels::default()), counts.counts);
+            let base_levels = counts.levels(Levels::default());
+            let [impressions, accepted, ..] = counts.counts;
             let levels = if has_extras {
                 counts.extra_levels(impression_level(impressions, accepted))
             } else {
@@ -365,7 +365,9 @@ impl Backlog {
 
 /// Returns the first hour of the learner's window, and the lowest sampling levels that keep it within its size limits.
 fn window(hours: &BTreeMap<i64, HourCounts>, now: Timestamp) -> (i64, Levels) {
-    let (mut total, mut first_hour, mut last_matured) = (HourCounts::default(), i64::MAX, None);
+    let mut total = HourCounts::default();
+    let mut first_hour = i64::MAX;
+    let mut last_matured = None;
     for (hour, counts) in hours.iter().rev() {
         let Some((_, last_maturity)) = counts.maturity_range.filter(|range| range.0 <= now) else { continue };
         if last_maturity <= now {
@@ -396,7 +398,8 @@ fn partition(hour: i64, stratum: Stratum, extra_level: Option<u32>) -> String {
 }
 
 async fn read_hours(store: &dyn Store, first: i64) -> Result<BTreeMap<i64, HourCounts>, StoreError> {
-    let (mut hours, from) = (BTreeMap::new(), hour_key(first.max(0)));
+    let mut hours = BTreeMap::new();
+    let from = hour_key(first.max(0));
     for_each_row(
         store,
         RowRange { from: &from, limit: 5_000, ..RowRange::all(HOURS_PARTITION) },
@@ -446,11 +449,14 @@ mod tests {
 
     /// Stores the sample of a steady stream of impressions, of which one in fifty is accepted, as the merger and one log would.
     async fn simulate(per_second: i64, hours: i64) -> Memory {
-        let (store, mut counts) = (Memory::new(), BTreeMap::<i64, HourCounts>::new());
+        let store = Memory::new();
+        let mut counts = BTreeMap::<i64, HourCounts>::new();
         for minute in 0..hours * 60 {
-            let (mut candidates, now) = (Vec::new(), Timestamp::from_ms((minute + 1) * 60_000));
+            let mut candidates = Vec::new();
+            let now = Timestamp::from_ms((minute + 1) * 60_000);
             for number in minute * 60 * per_second..(minute + 1) * 60 * per_second {
-                let (at_us, level) = (number * 1_000_000 / per_second, level_of(&number.to_string()));
+                let at_us = number * 1_000_000 / per_second;
+                let level = level_of(&number.to_string());
                 let at = Timestamp::from_ms(at_us / 1_000);
                 let pointer =
                     Pointer { position: FactOffset { at_us, log: 0 }, index: 0, stratum: Stratum::Decisions };
@@ -464,7 +470,8 @@ mod tests {
                 }
             }
             counts.add_all(&store_rows(&store, &candidates, now).await.unwrap());
-            let (key, value) = (hour_key(minute / 60), msgpack::to_vec_named(&counts[&(minute / 60)]));
+            let key = hour_key(minute / 60);
+            let value = msgpack::to_vec_named(&counts[&(minute / 60)]);
             let row = Row {
                 partition: HOURS_PARTITION.to_owned(),
                 key,
@@ -501,8 +508,10 @@ mod tests {
 
     #[tokio::test]
     async fn backlog_yields_every_acceptance_of_a_busy_hour_once() {
-        let (store, now) = (Memory::new(), Timestamp::from_ms(0));
-        let (mut total, numbers) = (HourCounts::default(), Vec::from_iter(0..54_000));
+        let store = Memory::new();
+        let now = Timestamp::from_ms(0);
+        let mut total = HourCounts::default();
+        let numbers = Vec::from_iter(0..54_000);
         for (chunk, version) in numbers.chunks(9_000).zip(1..) {
             // A fifth are acceptances, and half of all mature five hours later.
             let candidate = |number: &i64| {
@@ -518,7 +527,8 @@ mod tests {
             total.add_all(
                 &store_rows(&store, &chunk.iter().map(candidate).collect::<Vec<_>>(), now).await.unwrap()[&0],
             );
-            let (key, value) = (hour_key(0), msgpack::to_vec_named(&total));
+            let key = hour_key(0);
+            let value = msgpack::to_vec_named(&total);
             store
                 .write_rows(
                     vec![Row {
@@ -533,7 +543,8 @@ mod tests {
                 .await
                 .unwrap();
         }
-        let (backlog, kind) = (Backlog::read(&store, now.plus_ms(DAY_MS)).await.unwrap(), Stratum::Decisions);
+        let backlog = Backlog::read(&store, now.plus_ms(DAY_MS)).await.unwrap();
+        let kind = Stratum::Decisions;
         assert_eq!(
             [0..24, 1..5, 1..24, 6..24].map(|hours| backlog.next_step(kind, hours, 15_000, true)),
             [Some(0..1), None, Some(5..6), None]
@@ -576,17 +587,20 @@ mod tests {
 
     #[tokio::test]
     async fn trials_mature_with_the_outcome_window_and_rare_ones_are_all_kept() {
-        let (store, at) = (Memory::new(), Timestamp::from_ms(HOUR_MS / 2));
+        let store = Memory::new();
+        let at = Timestamp::from_ms(HOUR_MS / 2);
         let trial = |number: i64| {
             let stratum = if number % 100 == 0 { Stratum::Untreated } else { Stratum::Treated };
             let pointer = Pointer { position: FactOffset { at_us: number, log: 0 }, index: 0, stratum };
             Candidate { pointer, level: level_of(&number.to_string()), at, matures_at: at }
         };
         let counts = store_rows(&store, &(0..40_000).map(trial).collect::<Vec<_>>(), at).await.unwrap();
-        let (key, value) = (hour_key(0), msgpack::to_vec_named(&counts[&0]));
+        let key = hour_key(0);
+        let value = msgpack::to_vec_named(&counts[&0]);
         let row = Row { partition: HOURS_PARTITION.to_owned(), key, version: 1, value, expires_at_ms: None };
         store.write_rows(vec![row], 0).await.unwrap();
-        let (mut sample, matures_at) = (Sample::default(), at.plus_ms(DAY_MS));
+        let mut sample = Sample::default();
+        let matures_at = at.plus_ms(DAY_MS);
         assert!(Sample::default().read(&store, matures_at, None).await.unwrap().is_empty());
         assert!(sample.read(&store, matures_at.plus_ms(-1), Some(DAY_MS)).await.unwrap().is_empty());
         assert_eq!(sample.next_matures_at, Some(matures_at));

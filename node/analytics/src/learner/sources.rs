@@ -107,7 +107,8 @@ pub fn sources_of(turn: &StoredFacts, playbook: &Playbook) -> Vec<SampleSource> 
     let mut sources = Vec::new();
     for change in changes {
         let about_offer = facts.iter().filter(|fact| fact.body.first_offer() == Some(&change.offer));
-        let (id, [shown, _, accepted]) = (about_offer.filter_map(id_of).next(), change.outcomes.signed());
+        let id = about_offer.filter_map(id_of).next();
+        let [shown, _, accepted] = change.outcomes.signed();
         if let Some((decision_id, at)) = id.clone().zip(change.impression.decided_at).filter(|_| shown > 0) {
             let direction =
                 if change.impression.is_outbound { Direction::Outbound } else { Direction::Inbound };
@@ -185,7 +186,8 @@ impl SampleSource {
             None => row,
         };
         Ok(row.and_then(|row| {
-            let (decision, offer) = (&row.decision, first_offer(&row));
+            let decision = &row.decision;
+            let offer = first_offer(&row);
             let matures_at =
                 maturity_time(playbook, offer.as_ref()?, &decision.channel, decision.direction, decision.at);
             Some(SampledDecision {

@@ -94,7 +94,9 @@ impl Trials {
         playbook: &Playbook,
         window_ms: i64,
     ) -> Result<Vec<TrialExample>, StoreError> {
-        let (mut cached, mut examples, mut tag_count) = (std::mem::take(&mut self.examples), Vec::new(), 0);
+        let mut cached = std::mem::take(&mut self.examples);
+        let mut examples = Vec::new();
+        let mut tag_count = 0;
         for chunk in levels.chunks(LOOKUP_CONCURRENCY) {
             let missing: Vec<&TrialKey> =
                 chunk.iter().map(|(key, _)| key).filter(|key| !cached.contains_key(key)).collect();
@@ -136,9 +138,11 @@ async fn read_trial(
     playbook: &Playbook,
     window_ms: i64,
 ) -> Result<Option<TrialExample>, StoreError> {
-    let (key, ends_ms) = (customer_key(customer), at.ms() + window_ms);
+    let key = customer_key(customer);
+    let ends_ms = at.ms() + window_ms;
     let mut before = FactOffset { at_us: (ends_ms + LATE_OUTCOME_MS) * 1_000, log: 0 };
-    let (mut worth, mut has_outcome) = (0.0, false);
+    let mut worth = 0.0;
+    let mut has_outcome = false;
     for _ in 0..PAGES_MAX {
         let turns = store.customer_facts(&key, Some(before), TURNS_PER_PAGE).await?;
         for turn in &turns {

@@ -151,7 +151,8 @@ fn replay_decision(
     row: &[u8],
     accepted: &HashSet<(String, Name)>,
 ) -> Option<()> {
-    let (customer, logged) = (CustomerId::new(customer)?, LoggedDecision::decode(row).ok()?);
+    let customer = CustomerId::new(customer)?;
+    let logged = LoggedDecision::decode(row).ok()?;
     let decision = &logged.decision;
     let first = decision.items.first().map(|item| Name::clone(&item.offer));
     let is_accepted = first.is_some_and(|first| accepted.contains(&(decision.decision_id.clone(), first)));

@@ -281,8 +281,8 @@ impl GroupCounts {
             increment.unknown_probabilities = -f64::from(entry.retracted && inverse.is_none());
         } else {
             let (sum, total) = entry.amount.zip(entry.total).unwrap_or_default();
-            let (customers, events) =
-                (u64::from(entry.first), entry.events.map_or(1, |events| events as u64));
+            let customers = u64::from(entry.first);
+            let events = entry.events.map_or(1, |events| events as u64);
             let count =
                 ResultCount { customers, events, sum, squares: growth(total, sum), worth: entry.worth };
             increment.tallies.insert(entry.metric.clone(), count);
@@ -515,7 +515,8 @@ impl Activity {
             }
             "outcome" => {
                 let Some(id) = &body.outcome else { return false };
-                let (sum, worth) = (body.amount.unwrap_or(0.0), body.worth.unwrap_or(0.0));
+                let sum = body.amount.unwrap_or(0.0);
+                let worth = body.worth.unwrap_or(0.0);
                 let count = ResultCount { customers: 0, events: 1, sum, squares: sum.powi(2), worth };
                 let increment = Outcomes::from([(id.to_string(), count)]);
                 merge_outcomes(&mut self.outcomes, &increment);
@@ -554,8 +555,8 @@ impl Activity {
     }
 
     fn add_feedback(&mut self, body: &CountedBody) {
-        let (is_agent, is_at_desk) =
-            (body.by.as_deref() == Some("agent"), body.channel.as_deref() == Some("desk"));
+        let is_agent = body.by.as_deref() == Some("agent");
+        let is_at_desk = body.channel.as_deref() == Some("desk");
         let is_followed = match body.response.as_deref() {
             Some("rejected" | "ignored") if is_agent => false,
             Some("accepted" | "rejected") if is_agent || is_at_desk => true,

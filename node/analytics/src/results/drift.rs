@@ -18,7 +18,8 @@ const ALPHA: f64 = 0.001;
 /// Returns the rates that have drifted since a day.
 pub fn find_drifts(days: &[(String, Activity)], since: Day) -> Vec<DriftAnswer> {
     let since = since.to_string();
-    let (mut old, mut new) = (Activity::default(), Activity::default());
+    let mut old = Activity::default();
+    let mut new = Activity::default();
     for (day, activity) in days {
         if *day < since { old.merge(activity) } else { new.merge(activity) }
     }
@@ -32,9 +33,11 @@ pub fn find_drifts(days: &[(String, Activity)], since: Day) -> Vec<DriftAnswer> 
                 let count = count(&counts);
                 Share { count, total: counts.offered.max(count) }
             };
-            let (before, now) = (share(before), share(*now));
+            let before = share(before);
+            let now = share(*now);
             if has_drifted(before, now) {
-                let (by, id) = (by.to_owned(), id.to_owned());
+                let by = by.to_owned();
+                let id = id.to_owned();
                 drifts.push(DriftAnswer {
                     by,
                     id,

@@ -48,7 +48,8 @@ pub fn compute_kpis(
             days.iter().map(|(day, activity)| overall_row(day, activity)).collect(),
         );
     }
-    let (mut items, mut rest_outcomes) = (Vec::new(), total.outcomes.clone());
+    let mut items = Vec::new();
+    let mut rest_outcomes = total.outcomes.clone();
     let mut attributed = ActivityCounts::default();
     for name in BTreeSet::from_iter(total.breakdown.keys().chain(total.outcome_breakdown.keys())) {
         let Some(id) = name.strip_prefix(by.as_str()).and_then(|name| name.strip_prefix(':')) else {
@@ -78,7 +79,8 @@ pub fn compute_kpis(
 /// Agent feedback on recommendations, by offer.
 pub fn feedback(total: &Activity) -> BTreeMap<String, FeedbackAnswer> {
     let to_response = |count: &FeedbackCount| {
-        let (followed, dismissed) = (count.followed, count.dismissed.values().sum::<u64>());
+        let followed = count.followed;
+        let dismissed = count.dismissed.values().sum::<u64>();
         let follow_rate = Share { count: followed, total: followed + dismissed }.into();
         FeedbackAnswer { followed, dismissed, follow_rate, reasons: count.dismissed.clone() }
     };

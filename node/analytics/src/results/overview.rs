@@ -27,7 +27,8 @@ pub async fn build_overview(
     today: Day,
 ) -> Result<OverviewAnswer, Problem> {
     let period = period.map_or(Ok(Period::containing(today)[0]), |text| parse_period(text, today))?;
-    let (before, is_running) = (period_before(period), today <= period.last());
+    let before = period_before(period);
+    let is_running = today <= period.last();
     let last = today.min(period.last());
     let last_before = match is_running {
         true => before.last().min(before.first().plus(today.since(period.first()))),
@@ -37,7 +38,8 @@ pub async fn build_overview(
 
     let mut holdouts = playbook.iter().flat_map(|playbook| &playbook.holdouts);
     let holdout = holdouts.find(|holdout| holdout.matches.is_none()).map(|holdout| &holdout.id);
-    let (kind, id) = (ReportKind::Experiment, holdout.map_or("", |id| &**id));
+    let kind = ReportKind::Experiment;
+    let id = holdout.map_or("", |id| &**id);
     let assigned = read_groups(store, kind.as_str(), id, &Span::default()).await?;
     let all_time = sum_groups(&assigned, &Span::default(), Filter::default());
     let churn = playbook.and_then(|playbook| churn_outcome(playbook, &all_time));
@@ -46,7 +48,8 @@ pub async fn build_overview(
         let groups = programme_groups(store, id, &assigned, Some(period)).await?;
         Ok::<_, StoreError>(effect(&subject, &groups, period, churn.as_deref()))
     };
-    let (mut months, mut month) = (Vec::new(), Period::containing(last)[0]);
+    let mut months = Vec::new();
+    let mut month = Period::containing(last)[0];
     for _ in 0..TREND_MONTHS {
         months.extend(effect_in(month).await?);
         month = period_before(month);

@@ -32,7 +32,8 @@ pub async fn build_report(
     today: Day,
     rounding: Rounding,
 ) -> Result<ResultsAnswer, Problem> {
-    let (from, to) = (parse_day("from", query.from.as_deref())?, parse_day("to", query.to.as_deref())?);
+    let from = parse_day("from", query.from.as_deref())?;
+    let to = parse_day("to", query.to.as_deref())?;
     let mut holdouts = playbook.iter().flat_map(|playbook| &playbook.holdouts);
     let is_programme = kind == ReportKind::Experiment
         && query.legacy != Some(true)
@@ -194,7 +195,8 @@ pub(super) async fn programme_groups(
     let filter = Filter { legacy: Some(false), channel: None };
     let mut groups = sum_groups(assigned, &span, filter);
     if let Some(period) = period.filter(|_| !groups.is_empty()) {
-        let (kind, id) = (ReportKind::Experiment.as_str(), period_id(holdout, period));
+        let kind = ReportKind::Experiment.as_str();
+        let id = period_id(holdout, period);
         let results = sum_groups(&read_groups(store, kind, &id, &span).await?, &span, filter);
         for (id, counts) in &mut groups {
             keep_customers_only(counts);

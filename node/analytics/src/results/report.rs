@@ -208,8 +208,8 @@ impl ReportSubject<'_> {
         let sizes = pair.control.and_then(|control| group_sizes::check(size(group).0, size(control).0));
         let [sent, delivered, opened] =
             ["sent", "delivered", "opened"].map(|stage| group.tally(stage).events);
-        let (accepted, cost) =
-            (group.tally("accepted").customers, cost_of(group) + group.tally(LATE_COST).sum);
+        let accepted = group.tally("accepted").customers;
+        let cost = cost_of(group) + group.tally(LATE_COST).sum;
         let mut response = GroupAnswer {
             id: id.to_owned(),
             customers: group.customers,
@@ -282,7 +282,9 @@ impl ReportSubject<'_> {
     }
 
     fn outcome(&self, name: &str, pair: Pair<'_>) -> OutcomeAnswer {
-        let (rule, tally, margin) = (self.rule_of(name), pair.group.tally(name), self.margin_of(name));
+        let rule = self.rule_of(name);
+        let tally = pair.group.tally(name);
+        let margin = self.margin_of(name);
         let comparison =
             pair.comparison(rule.map_or(DesiredDirection::More, |rule| rule.desired_direction), margin);
         let share = |counts: &GroupCounts| Share {
@@ -332,7 +334,8 @@ impl ReportSubject<'_> {
             let answers = if counts.is_legacy() { events } else { respondents };
             AmountStats { customers: if is_score { answers } else { counts.customers }, sum, squares }
         };
-        let (group, control) = (amounts(pair.group), pair.control.map(amounts));
+        let group = amounts(pair.group);
+        let control = pair.control.map(amounts);
         let has_amount = match is_score {
             true => group.customers > 0,
             false => group.squares > 0.0 || control.is_some_and(|control| control.squares > 0.0),

@@ -71,7 +71,8 @@ pub async fn read_groups(
     id: &str,
     span: &Span,
 ) -> Result<GroupsByDay, StoreError> {
-    let (partition, end) = (groups_partition(kind, id), span.to.as_ref().map(|to| format!("{to}~")));
+    let partition = groups_partition(kind, id);
+    let end = span.to.as_ref().map(|to| format!("{to}~"));
     let from = span.from.as_deref().unwrap_or_default();
     let range =
         RowRange { partition: &partition, from, to: end.as_deref(), descending: false, limit: DAYS_PER_PAGE };

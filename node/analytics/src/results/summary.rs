@@ -81,14 +81,18 @@ fn describe_rate(group: &GroupAnswer, outcome: &OutcomeAnswer, against: &str) ->
         }
         _ => verdict,
     };
-    let (rate, customers) = (outcome.rate * 100.0, group.customers);
+    let rate = outcome.rate * 100.0;
+    let customers = group.customers;
     Some(format!(
         "{rate:.2} % of {customers} customers, {lift:+.2} points against {against} ({low:+.2} to {high:+.2}): {verdict}"
     ))
 }
 
 fn describe_amount(money: &MoneyAnswer, against: &str, currency: Option<&str>) -> Option<String> {
-    let (mean, lift, low, high) = (money.mean, money.lift?, money.low?, money.high?);
+    let mean = money.mean;
+    let lift = money.lift?;
+    let low = money.low?;
+    let high = money.high?;
     let unit = money.unit.as_deref().map_or("amount", |unit| unit_label(unit, currency));
     let verdict = describe_verdict(money.verdict, money.days_needed);
     Some(format!(

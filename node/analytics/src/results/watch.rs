@@ -72,8 +72,11 @@ impl DriftWatch {
         metrics::set_drifted_rates(drifts.len());
         let name = |drift: &DriftAnswer| [drift.by.clone(), drift.id.clone(), drift.rate.clone()];
         for drift in drifts.iter().filter(|drift| !self.0.contains(&name(drift))) {
-            let (by, id, rate) = (&*drift.by, &*drift.id, &*drift.rate);
-            let (before, now) = (drift.before.rate, drift.now.rate);
+            let by = &*drift.by;
+            let id = &*drift.id;
+            let rate = &*drift.rate;
+            let before = drift.before.rate;
+            let now = drift.now.rate;
             warn!(by, id, rate, before, now, "a rate deviates from its baseline: see `rapport report kpis`");
         }
         let drifted: BTreeSet<_> = drifts.iter().map(name).collect();
@@ -156,7 +159,8 @@ pub async fn reason_to_stop(
     experiment: &Experiment,
     active: &PlaybookState,
 ) -> Result<Option<String>, StoreError> {
-    let (kind, id) = (ReportKind::Experiment, &*experiment.id);
+    let kind = ReportKind::Experiment;
+    let id = &*experiment.id;
     let days =
         read_groups(store, kind.as_str(), &active.phases.report_id(&experiment.id), &Span::default()).await?;
     // Counts under the legacy exposure rule may be biased, so they must not stop an experiment.
@@ -231,8 +235,8 @@ mod tests {
             assert_eq!(reason(StopRule::Harmful).as_deref(), harmful, "{verdicts:?}");
             assert_eq!(reason(StopRule::Decided).as_deref(), decided, "{verdicts:?}");
         };
-        let (better, worse) =
-            ("purchase is better in arm-1 than in arm-0", "purchase is worse in arm-2 than in arm-0");
+        let better = "purchase is better in arm-1 than in arm-0";
+        let worse = "purchase is worse in arm-2 than in arm-0";
         let same = "purchase is the same in all arms, within the margin of 5.0 %";
         check(&[], None, None, None);
         check(&[ResultWord::TooEarly], None, None, None);

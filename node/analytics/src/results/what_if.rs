@@ -79,8 +79,10 @@ async fn run(
     playbooks: [PlaybookState; 2],
     rounding: Rounding,
 ) -> Result<(), Problem> {
-    let (now, started) = ((core.clock)(), Instant::now());
-    let (mut comparison, mut cursor) = (PlaybookComparison::new(playbooks.clone()), None);
+    let now = (core.clock)();
+    let started = Instant::now();
+    let mut comparison = PlaybookComparison::new(playbooks.clone());
+    let mut cursor = None;
     loop {
         let count = move |comparison: &mut PlaybookComparison, customer| comparison.count(customer, now);
         let (counted, _, next) =

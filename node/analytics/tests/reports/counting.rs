@@ -145,7 +145,8 @@ fn shown(counts: &OutcomeCounts) -> [u64; 2] {
 async fn counts_equal_a_recount_with_two_counters_for_each_log_two_mergers_and_failing_writes() {
     const TURNS: i64 = 1_200;
     let inner: Arc<dyn Store> = Arc::new(Memory::default());
-    let (faulty, mut faults) = (Arc::new(Faulty::new(Arc::clone(&inner))), TestRng(12));
+    let faulty = Arc::new(Faulty::new(Arc::clone(&inner)));
+    let mut faults = TestRng(12);
     faulty.set_fault_policy(move |call| {
         let is_write = matches!(
             call.operation,
@@ -157,10 +158,13 @@ async fn counts_equal_a_recount_with_two_counters_for_each_log_two_mergers_and_f
             _ => Fault::Pass,
         }
     });
-    let (store, playbook, mut draws): (Arc<dyn Store>, _, _) = (faulty, playbook(), TestRng(11));
+    let store: Arc<dyn Store> = faulty;
+    let playbook = playbook();
+    let mut draws = TestRng(11);
     let mut mergers = [begin(&inner, time(0)).await.unwrap(), None];
     let mut submissions: [Option<Submission>; 2 * LOGS as usize] = Default::default();
-    let (mut failures, mut rounds) = (0, 0);
+    let mut failures = 0;
+    let mut rounds = 0;
     for n in 0..TURNS {
         inner.restore_facts(vec![turn(n)]).await.unwrap();
         let counter = draws.below(submissions.len() as u64) as usize;
@@ -196,7 +200,8 @@ async fn counts_equal_a_recount_with_two_counters_for_each_log_two_mergers_and_f
 async fn a_round_takes_one_compare_and_set_and_the_same_writes_for_fifty_logs_as_for_five() {
     let writes_of_round = async |logs: u32| {
         let faulty = Arc::new(Faulty::new(Arc::new(Memory::default())));
-        let (store, playbook) = (Arc::clone(&faulty) as Arc<dyn Store>, playbook());
+        let store = Arc::clone(&faulty) as Arc<dyn Store>;
+        let playbook = playbook();
         let in_log =
             |n: i64| StoredFacts { offset: FactOffset { log: n as u32 % logs, ..place(n) }, ..turn(n) };
         store.restore_facts((0..200).map(in_log).collect()).await.unwrap();
@@ -218,7 +223,8 @@ async fn a_round_takes_one_compare_and_set_and_the_same_writes_for_fifty_logs_as
 #[tokio::test]
 async fn a_merger_that_was_paused_in_a_round_changes_nothing_afterwards() {
     let inner: Arc<dyn Store> = Arc::new(Memory::default());
-    let (faulty, gate) = (Arc::new(Faulty::new(Arc::clone(&inner))), Gate::new());
+    let faulty = Arc::new(Faulty::new(Arc::clone(&inner)));
+    let gate = Gate::new();
     let mut paused = begin(&(Arc::clone(&faulty) as Arc<dyn Store>), time(0)).await.unwrap().unwrap();
     inner.restore_facts((0..50).map(turn).collect()).await.unwrap();
     submit_all(&*inner).await;
@@ -266,7 +272,8 @@ async fn released_counts_are_moved_once_even_if_a_row_was_ahead_and_the_move_is_
         let first_table = load_initial_evidence(&*inner, time(0)).await.unwrap();
         assert!(Progress::read_for_totals(&*inner).await.is_err(), "no empty report before the move");
 
-        let (faulty, mut writes) = (Faulty::new(Arc::clone(&inner)), 0);
+        let faulty = Faulty::new(Arc::clone(&inner));
+        let mut writes = 0;
         faulty.set_fault_policy(move |call| {
             let is_write = matches!(call.operation, Operation::WriteRows | Operation::WriteRecord);
             writes += usize::from(is_write);

@@ -62,7 +62,8 @@ struct World {
 impl World {
     fn new(seed: u64, customers: u32, strengths: [f64; 4]) -> World {
         let playbooks = [active(PLAYBOOK), active(&PLAYBOOK.replace("active: clv", "active: cash"))];
-        let (tenant, random) = (Tenant::new(PLAYBOOK), Random(seed.wrapping_mul(0x2545_f491_4f6c_dd1d)));
+        let tenant = Tenant::new(PLAYBOOK);
+        let random = Random(seed.wrapping_mul(0x2545_f491_4f6c_dd1d));
         let mut world =
             World { tenant, playbooks, random, strengths, reach: [[0.0; 2]; 4], recount: BTreeMap::new() };
         (0..customers).for_each(|n| world.simulate_customer(&format!("{seed}-{n}")));
@@ -98,7 +99,8 @@ impl World {
     }
 
     fn simulate_customer(&mut self, id: &str) {
-        let (mood, age) = (self.random.unit(), 20 + (40.0 * self.random.unit()) as i64);
+        let mood = self.random.unit();
+        let age = 20 + (40.0 * self.random.unit()) as i64;
         let mut life = Life { mood, age, has_visited: false, is_in_experiment: false };
         self.advance_to(1.0);
         let mut person = self.tenant.person(id, age);
@@ -231,7 +233,8 @@ async fn simulate(seeds: std::ops::Range<u64>, strengths: [f64; 4]) -> [Score; R
             score.wrong += u32::from(is_wrong || treated.fair == Some(false));
             score.placebo_lifts.extend(placebos[1].lift);
             let Some(effect) = effect else { continue };
-            let (planted, truth) = (&treated.outcomes[PLANTED[effect]], world.true_lift(effect));
+            let planted = &treated.outcomes[PLANTED[effect]];
+            let truth = world.true_lift(effect);
             score.covered +=
                 u32::from(planted.low.expect("compared") <= truth && Some(truth) <= planted.high);
             score.found += u32::from(planted.verdict == Some(ResultWord::Better));

@@ -170,7 +170,8 @@ impl Tenant {
         }
         let has_receipts = self.has_receipts;
         for message in outcome.dispatches.iter().filter(|_| has_receipts) {
-            let (contact_id, attempt) = (message.contact_id.clone(), message.attempt);
+            let contact_id = message.contact_id.clone();
+            let attempt = message.attempt;
             let report = DispatchReport { contact_id, attempt, result: DispatchResult::Sent, at: self.now };
             self.apply(person, &Command::Dispatched(report));
         }
@@ -182,7 +183,8 @@ impl Tenant {
     }
 
     pub fn event_at(&mut self, person: &mut Person, kind: &str, x: Value, at: Timestamp) -> Outcome {
-        let (id, data) = (self.serial.to_string().into(), Value::Map([("x".to_owned(), x)].into()));
+        let id = self.serial.to_string().into();
+        let data = Value::Map([("x".to_owned(), x)].into());
         let event = Event { id, source: "/test".into(), kind: kind.into(), at: Some(at), data };
         self.apply(person, &Command::Events(vec![event]))
     }
@@ -248,7 +250,8 @@ impl Tenant {
             return;
         }
         self.store.restore_facts(std::mem::take(&mut self.uncounted)).await.expect("a store");
-        let (store, now) = (&*self.store, self.now);
+        let store = &*self.store;
+        let now = self.now;
         let merger = Merger::open(Arc::clone(&self.store), 1_830, &TimeZone::UTC, now).await;
         let mut merger = merger.expect("a store").expect("the only merger");
         let position = Progress::read_for_totals(store).await.expect("a store").position(0);

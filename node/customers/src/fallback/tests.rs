@@ -34,7 +34,9 @@ fn core(store: &Arc<Faulty>) -> web::Data<Core> {
     let clock: Clock = Arc::new(move || now);
     let shared: Arc<dyn Store> = Arc::clone(store) as _;
     let node = test_node::with_playbook(&shared, &clock, PLAYBOOK);
-    let (jobs, routes, states) = (Jobs::default(), Arc::new(RouteTable::new(&[])), States::default());
+    let jobs = Jobs::default();
+    let routes = Arc::new(RouteTable::new(&[]));
+    let states = States::default();
     let parts =
         CoreDependencies { options, node, store: shared, clock, jobs, routes, states, is_loopback: true };
     web::Data::new(Core::new(parts).expect("default options").0)

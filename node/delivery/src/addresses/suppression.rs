@@ -167,10 +167,8 @@ mod tests {
 
     #[test]
     fn lifts_are_bounded_and_merge_where_they_overlap() {
-        let (lift, mut lifts) = (
-            |from_ms, to_ms| SuppressionLift { cause: SuppressionCause::Bounced, from_ms, to_ms },
-            Vec::new(),
-        );
+        let lift = |from_ms, to_ms| SuppressionLift { cause: SuppressionCause::Bounced, from_ms, to_ms };
+        let mut lifts = Vec::new();
         let added = (0..300).filter(|n| lift(10 * n, 10 * n + 5).add_to(&mut lifts).is_ok()).count();
         assert_eq!(added, LIFTS_MAX);
         assert!(lift(12, 9_000).add_to(&mut lifts).is_ok());

@@ -100,7 +100,8 @@ mod tests {
 
     #[test]
     fn open_period_is_capped_by_retry_most() {
-        let (mut breaker, mut now_ms) = (open_breaker(), 0);
+        let mut breaker = open_breaker();
+        let mut now_ms = 0;
         for _ in 0..12 {
             breaker.limit_to(2_000, now_ms);
             let wait_ms = breaker.admit(now_ms).expect_err("open");

@@ -162,8 +162,8 @@ impl QueueWorker {
     fn route(&self) -> Option<Route> {
         let node = self.context.router.node();
         let adapter = node.playbook()?.playbook.adapter(&self.channel)?.clone();
-        let (kind, ownership) =
-            (adapter.destination.as_ref().and_then(|to| self.kind_for(to)), node.ownership());
+        let kind = adapter.destination.as_ref().and_then(|to| self.kind_for(to));
+        let ownership = node.ownership();
         let slots = kind.as_ref().map_or(adapter.in_flight_max, |kind| kind.concurrency(&adapter));
         let sessions = kind.as_ref().map(|kind| kind.session_keys()).filter(|keys| !keys.is_empty());
         let keys = sessions.unwrap_or_else(|| {
@@ -285,7 +285,8 @@ impl QueueWorker {
 
     /// Passes a message to one of the channel's senders. That node sends it, and reports to the customer.
     async fn relay(&self, queued: &QueuedMessage, sessions: &[String]) {
-        let (message, router) = (&queued.message, &self.context.router);
+        let message = &queued.message;
+        let router = &self.context.router;
         let hash = CustomerId::hash_of(&message.contact_id).wrapping_add(message.attempt.into());
         let Some(key) = CustomerId::new(&sessions[(hash % sessions.len() as u64) as usize]) else { return };
         let relay = Command::Relay(Box::new(message.clone()), queued.epoch);
@@ -381,7 +382,8 @@ impl QueueWorker {
             return SendOutcome::not_sent("this node can't send by this kind of channel");
         };
         let active = self.context.router.node().playbook();
-        let (links, mut message) = (&self.context.links, Box::new(queued.message.clone()));
+        let links = &self.context.links;
+        let mut message = Box::new(queued.message.clone());
         if let Err(problem) = expand_content(&self.context.core, &mut message.content).await {
             return SendOutcome::not_sent(format!("its content could not be read: {problem}"));
         }
@@ -425,7 +427,8 @@ impl QueueWorker {
     /// delivery).
     async fn report(&self, queued: &QueuedMessage, result: DispatchResult, at: Timestamp) {
         self.context.health.record_result(&queued.message, &result);
-        let (contact_id, attempt) = (queued.message.contact_id.clone(), queued.message.attempt);
+        let contact_id = queued.message.contact_id.clone();
+        let attempt = queued.message.attempt;
         let is_essential = result == DispatchResult::Sent || queued.message.is_at_most_once;
         let tries = if is_essential { REPORT_TRIES_MAX } else { 1 };
         let command = Command::Dispatched(DispatchReport { contact_id, attempt, result, at });

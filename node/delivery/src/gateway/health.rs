@@ -233,7 +233,8 @@ mod tests {
 
     #[test]
     fn a_gateway_is_down_after_consecutive_failures_or_a_timeout() {
-        let (health, playbook) = (GatewayHealth::default(), playbook(SMS));
+        let health = GatewayHealth::default();
+        let playbook = playbook(SMS);
         let sms = Name::from("sms");
         let down_since = |seconds| health.statuses(&playbook, at(seconds))[&sms].down_since;
         health.record_attempt(&sms, at(1), &failed());
@@ -253,7 +254,8 @@ mod tests {
 
     #[test]
     fn each_health_change_is_reported_once_with_the_backlog() {
-        let (health, playbook) = (GatewayHealth::default(), playbook(SMS));
+        let health = GatewayHealth::default();
+        let playbook = playbook(SMS);
         let sms = Name::from("sms");
         let adapter = playbook.adapter("sms").expect("an adapter");
         for n in 0..6 {
@@ -277,7 +279,8 @@ mod tests {
 
     #[test]
     fn a_message_stays_in_the_backlog_while_it_is_retried() {
-        let (health, playbook) = (GatewayHealth::default(), playbook(SMS));
+        let health = GatewayHealth::default();
+        let playbook = playbook(SMS);
         let adapter = playbook.adapter("sms").expect("an adapter");
         let waiting = |seconds| health.statuses(&playbook, at(seconds))[&Name::from("sms")].waiting;
         health.record_dispatch(&message("c-1", 1, 0), adapter);

@@ -335,8 +335,8 @@ mod tests {
     use storage::faulty::{Fault, Faulty, Operation};
 
     fn node() -> NodeState {
-        let (name, shards) =
-            (NodeId::new("n1").expect("a name"), ShardCount::new(4).expect("a power of two"));
+        let name = NodeId::new("n1").expect("a name");
+        let shards = ShardCount::new(4).expect("a power of two");
         let handle = Handle::new(
             name.clone(),
             Placement::single_owner(&name, Epoch(1), shards),
@@ -350,7 +350,8 @@ mod tests {
     }
 
     fn hold(subject: &str, by: &str) -> Hold {
-        let (reason, at) = ("wrong price".into(), Timestamp::from_ms(0));
+        let reason = "wrong price".into();
+        let at = Timestamp::from_ms(0);
         Hold {
             scope: HoldScope::Channel,
             subject: subject.into(),
@@ -366,8 +367,10 @@ mod tests {
     #[tokio::test]
     async fn two_nodes_agree_on_what_is_held() {
         let store: Arc<dyn Store> = Arc::new(Memory::default());
-        let (first, second) = (HoldRegistry::new(Arc::clone(&store)), HoldRegistry::new(store));
-        let (n1, n2) = (node(), node());
+        let first = HoldRegistry::new(Arc::clone(&store));
+        let second = HoldRegistry::new(store);
+        let n1 = node();
+        let n2 = node();
         first.hold(&hold("sms", "ann"), &n1).await.expect("held");
         second.hold(&hold("email", "bob"), &n2).await.expect("held");
         let duplicate = second.hold(&hold("sms", "bob"), &n2).await.expect("held already");
@@ -386,7 +389,8 @@ mod tests {
         // `[{scope: Channel, subject: sms, reason: "wrong price", by: ann, at: 0}]`, as the releases encoded it.
         let migrated = "9185A573636F7065A74368616E6E656CA77375626A656374A3736D73A6726561736F6EAB77726F6E67207072696365A26279A3616E6EA2617400";
         assert_eq!(store.compare_and_set(HOLDS_KEY, None, migrated).await, Ok(true));
-        let (registry, n1) = (HoldRegistry::new(Arc::clone(&store)), node());
+        let registry = HoldRegistry::new(Arc::clone(&store));
+        let n1 = node();
         assert_eq!(*registry.refresh(&n1).await.expect("read"), Holds::new(vec![hold("sms", "ann")]));
         registry.hold(&hold("email", "bob"), &n1).await.expect("held");
         assert_eq!(
@@ -405,7 +409,8 @@ mod tests {
     #[tokio::test]
     async fn a_change_with_a_lost_response_is_applied_once() {
         let store = Arc::new(Faulty::new(Arc::new(Memory::default())));
-        let (registry, node) = (HoldRegistry::new(Arc::clone(&store) as _), node());
+        let registry = HoldRegistry::new(Arc::clone(&store) as _);
+        let node = node();
         for fault in [Fault::ApplyThenUnknown, Fault::SkipThenUnknown] {
             store.queue(Operation::WriteRecord, fault.clone());
             registry.hold(&hold("sms", "ann"), &node).await.expect("held");
@@ -422,7 +427,8 @@ mod tests {
         let nodes = [(); 2].map(|()| (HoldRegistry::new(Arc::clone(&store)), node()));
         let (registry, node) = &nodes[0];
         let import = Hold { scope: HoldScope::All, marketing_only: true, ..hold("import-1", "ops") };
-        let (id, now) = (import.id(), Timestamp::from_ms(1));
+        let id = import.id();
+        let now = Timestamp::from_ms(1);
         let upload = async |node_index: usize, offset, keys: &[u64], is_last| {
             let chunk =
                 CustomerListChunk { offset, id_count: keys.len() as u64, keys: keys.to_vec(), is_last };

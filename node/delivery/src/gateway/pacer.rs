@@ -40,7 +40,8 @@ mod tests {
         for rate in [1, 20, 500] {
             let pacer = Pacer::new();
             sleep(Duration::from_secs(60)).await;
-            let (started, mut count) = (Instant::now(), 0);
+            let started = Instant::now();
+            let mut count = 0;
             while started.elapsed() < Duration::from_millis(999) && count <= rate {
                 pacer.take(f64::from(rate));
                 count += 1;

@@ -40,7 +40,8 @@ pub fn queue() -> (UnsentQueue, UnsentInbox) {
 impl UnsentQueue {
     /// Reports to the customer of a message that it was not sent.
     pub fn push(&self, message: &OutboundMessage) {
-        let (customer, contact_id) = (message.customer.clone(), message.contact_id.clone());
+        let customer = message.customer.clone();
+        let contact_id = message.contact_id.clone();
         if self.0.try_send(UnsentAttempt { customer, contact_id, attempt: message.attempt }).is_err() {
             metrics::count_message("unheard");
         }

@@ -104,8 +104,8 @@ impl ResolvedBlocklist {
 
 /// `GET /v1/blocklists`
 pub async fn list(core: web::Data<Core>) -> ApiResult<BlocklistsAnswer> {
-    let (playbook, states) =
-        (core.node.require_playbook()?.playbook, Addresses::from_core(&core).lists.read().await?);
+    let playbook = core.node.require_playbook()?.playbook;
+    let states = Addresses::from_core(&core).lists.read().await?;
     let to_response = |declared| {
         let list = ResolvedBlocklist { playbook: Arc::clone(&playbook), declared };
         list.to_response(states.get(list.id()).copied().unwrap_or_default(), (core.clock)())
@@ -129,7 +129,8 @@ pub async fn change(
 ) -> ApiResult<BlocklistChangeAnswer> {
     let list = ResolvedBlocklist::find(&id, &core)?;
     let body = body.read(&core).await?;
-    let (count, load) = (body.add.len() + body.remove.len(), body.load);
+    let count = body.add.len() + body.remove.len();
+    let load = body.load;
     if !(1..=ADDRESSES_MAX).contains(&count) {
         return Err(Problem::bad_request(
             "bad_request",
@@ -145,8 +146,9 @@ pub async fn change(
     let worker_list = list.clone();
     let (add, remove, rejected) =
         core.blocking_pool.run(move || normalize_change(&worker_list, &body)).await?;
-    let (addresses, state, applied) =
-        (Addresses::from_core(&core), list.state(&core).await?, count - rejected.len());
+    let addresses = Addresses::from_core(&core);
+    let state = list.state(&core).await?;
+    let applied = count - rejected.len();
     match load {
         Some(load) if state.loading == Some(load) => {
             addresses.load(list.id(), &state, load, &add).await?;
@@ -176,7 +178,9 @@ fn normalize_change(
     list: &ResolvedBlocklist,
     body: &BlocklistChange,
 ) -> (Vec<String>, Vec<String>, Vec<RejectedAddress>) {
-    let (mut add, mut remove, mut rejected) = (Vec::new(), Vec::new(), Vec::new());
+    let mut add = Vec::new();
+    let mut remove = Vec::new();
+    let mut rejected = Vec::new();
     for (index, input) in body.add.iter().chain(&body.remove).enumerate() {
         let is_addition = index < body.add.len();
         let address = if is_addition { list.normalize_addition(input) } else { list.normalize(input) };
@@ -197,7 +201,8 @@ pub async fn begin_load(
     core: web::Data<Core>,
     BlocklistPath(id): BlocklistPath,
 ) -> ApiResult<BlocklistLoadAnswer> {
-    let (list, addresses) = (ResolvedBlocklist::find(&id, &core)?, Addresses::from_core(&core));
+    let list = ResolvedBlocklist::find(&id, &core)?;
+    let addresses = Addresses::from_core(&core);
     if list.declared.is_none() {
         return Err(Problem::bad_request(
             "bad_request",
@@ -218,7 +223,8 @@ pub async fn commit_load(
     BlocklistPath(id): BlocklistPath,
     load: Result<LoadPath, Problem>,
 ) -> ApiResult<BlocklistAnswer> {
-    let (list, now) = (ResolvedBlocklist::find(&id, &core)?, (core.clock)());
+    let list = ResolvedBlocklist::find(&id, &core)?;
+    let now = (core.clock)();
     let load = load?.0.parse::<i64>().ok().filter(|load| *load > 0);
     let load = load.ok_or_else(|| {
         Problem::bad_request("bad_id", "the load must be the number that was returned when it was started")

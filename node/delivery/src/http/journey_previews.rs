@@ -61,11 +61,13 @@ pub async fn preview(
     body: Body<JourneyPreview>,
 ) -> ApiResult<JourneyPreviewAnswer> {
     let params = body.read(&core).await?;
-    let (id, now) = (params.customer()?, (core.clock)());
+    let id = params.customer()?;
+    let now = (core.clock)();
     if id.is_some() {
         require(&caller, Right::Look)?;
     }
-    let (mut active, mut hidden_tag_usage) = (core.node.require_playbook()?, HiddenTagUsage::default());
+    let mut active = core.node.require_playbook()?;
+    let mut hidden_tag_usage = HiddenTagUsage::default();
     if !params.edits.is_empty() {
         require(&caller, Right::Draft)?;
         let draft = Box::pin(try_edits(&core, &params.edits)).await?;
@@ -128,9 +130,11 @@ struct DryRun {
 impl DryRun {
     fn run(mut self) -> Result<JourneyPreviewAnswer, Problem> {
         self.enter()?;
-        let (horizon, mut handled_steps) = (self.now.plus_ms(HORIZON_MS), 0);
+        let horizon = self.now.plus_ms(HORIZON_MS);
+        let mut handled_steps = 0;
         for _ in 0..TIMERS_MAX {
-            let (step_count, has_ended) = (self.response.steps.len(), self.response.end.is_some());
+            let step_count = self.response.steps.len();
+            let has_ended = self.response.end.is_some();
             if step_count == 0
                 || step_count >= STEPS_MAX
                 || has_ended && self.customer.outbox.next_message_at().is_none()
@@ -294,7 +298,8 @@ impl DryRun {
                     true => DispatchResult::Refused { reason: "dry run".to_owned() },
                     false => DispatchResult::Sent,
                 };
-                let (contact_id, attempt) = (message.contact_id.clone(), message.attempt);
+                let contact_id = message.contact_id.clone();
+                let attempt = message.attempt;
                 commands.push_back(Command::Dispatched(DispatchReport {
                     contact_id,
                     attempt,
@@ -330,8 +335,11 @@ impl DryRun {
             match (body.text("event").map(|event| &**event), body.text("step").cloned()) {
                 _ if self.response.end.is_some() => {}
                 (Some("entered" | "step"), Some(step)) => {
-                    let (at, sent_at, channel, content, blocked_reason) =
-                        (Time(self.now), None, None, None, None);
+                    let at = Time(self.now);
+                    let sent_at = None;
+                    let channel = None;
+                    let content = None;
+                    let blocked_reason = None;
                     self.response.steps.push(PreviewedStep {
                         step,
                         at,
@@ -351,7 +359,8 @@ impl DryRun {
     /// Records why a message was withheld. That fact directly follows the fact of its message step.
     fn record_withheld(&mut self, body: &FactFields) {
         let Some(last) = self.response.steps.last_mut() else { return };
-        let (journey, step) = (Name::clone(&self.journey.id), Name::clone(&last.step));
+        let journey = Name::clone(&self.journey.id);
+        let step = Name::clone(&last.step);
         let is_message = self
             .journey
             .step(&step)
@@ -363,7 +372,8 @@ impl DryRun {
     }
 
     fn record_message(&mut self, message: &OutboundMessage) {
-        let (journey, last) = (&self.journey, self.response.steps.len().saturating_sub(1));
+        let journey = &self.journey;
+        let last = self.response.steps.len().saturating_sub(1);
         let is_source_step = |(index, step): &(usize, &mut PreviewedStep)| match journey
             .step(&step.step)
             .map(|definition| &definition.action)
@@ -394,7 +404,8 @@ fn turn<'a>(active: &'a PlaybookState, now: Timestamp, before: &'a [u8]) -> Turn
 
 /// Builds a nested map from values and their dotted paths.
 fn nested(fields: Vec<(&str, Value)>) -> Value {
-    let (mut top_level, mut inner) = (BTreeMap::new(), BTreeMap::<_, Vec<_>>::new());
+    let mut top_level = BTreeMap::new();
+    let mut inner = BTreeMap::<_, Vec<_>>::new();
     for (path, value) in fields {
         match path.split_once('.') {
             Some((key, rest)) => inner.entry(key).or_default().push((rest, value)),

@@ -95,7 +95,8 @@ fn render_previews(
     params: &MessagePreview,
     link_chars: u16,
 ) -> Result<MessagePreviewAnswer, Problem> {
-    let (playbook, offer) = (&renderer.active.playbook, renderer.find_source(&params.offer)?);
+    let playbook = &renderer.active.playbook;
+    let offer = renderer.find_source(&params.offer)?;
     let channels = match &params.channel {
         None => playbook
             .offer(&params.offer)
@@ -113,7 +114,8 @@ fn render_previews(
         let translated = channels.iter().filter(|channel| has_content(channel) || has_content(ANY_CHANNEL));
         combinations.extend(translated.map(|channel| (variant.language.clone(), channel)));
     }
-    let (mut messages, mut warnings) = (Vec::new(), BTreeSet::new());
+    let mut messages = Vec::new();
+    let mut warnings = BTreeSet::new();
     for (language, channel) in combinations.into_iter().take(PREVIEWED_MAX) {
         let request = renderer.request(channel, language.as_deref());
         let MessageSample { content, missing, .. } =
@@ -175,7 +177,8 @@ pub async fn send(
     if requested_id.as_str() != BLANK_CUSTOMER || origin.revision() > 0 {
         test_recipients::require_customer(&core, &caller, &requested_id).await?;
     }
-    let (playbook, offer) = (&renderer.active.playbook, renderer.find_source(&test.offer)?);
+    let playbook = &renderer.active.playbook;
+    let offer = renderer.find_source(&test.offer)?;
     let channel = choose_channel(playbook, &offer, test.channel.as_ref())?;
     test.to = test_recipients::destination(&core, &caller, &channel, &test.to).await?;
     let address = test.address()?;
@@ -191,7 +194,8 @@ pub async fn send(
         customer_address.is_some_and(|stored| stored.normalized == playbook.normalize_address(&test.to).0);
     let recipient = if is_to_customer { renderer.customer.customer_id() } else { &address };
     let link = core.state::<Gateway>().links.preferences_url(recipient, "").await?;
-    let (now, number) = (renderer.now, TEST_SEQUENCE.fetch_add(1, Ordering::Relaxed));
+    let now = renderer.now;
+    let number = TEST_SEQUENCE.fetch_add(1, Ordering::Relaxed);
     let contact_id = format!("test-{}-{:x}-{number:x}", core.options.node_id, now.ms());
     let deadline_ms = core.options.deadline_ms;
     let adapter_ms = playbook.adapter(&channel).map_or(0, |adapter| adapter.timeout_ms);
@@ -260,7 +264,8 @@ impl MessageRenderer {
         edits: &[ItemEdit],
         id: &CustomerId,
     ) -> Result<Self, Problem> {
-        let (mut active, mut hidden_tags) = (core.node.require_playbook()?, HiddenTagUsage::default());
+        let mut active = core.node.require_playbook()?;
+        let mut hidden_tags = HiddenTagUsage::default();
         if !edits.is_empty() {
             let draft = Box::pin(try_edits(core, edits)).await?;
             hidden_tags = draft_hidden_tag_usage(core, &TagMask::from_request(request, core), &draft).await?;

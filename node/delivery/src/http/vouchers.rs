@@ -57,6 +57,7 @@ pub async fn add(
 
 fn pool_response(id: &str, pool: &VoucherPool, level: PoolLevel) -> VoucherPoolAnswer {
     let PoolLevel { codes, issued } = level;
-    let (left, warn_below) = (level.remaining(), pool.warn_below);
+    let left = level.remaining();
+    let warn_below = pool.warn_below;
     VoucherPoolAnswer { id: id.to_owned(), codes, given: issued, left, warn_below, low: pool.is_low(left) }
 }

@@ -74,7 +74,8 @@ mod tests {
 
     #[tokio::test]
     async fn lines_in_flight_share_one_write_and_its_result() {
-        let (channel, writes) = (FileChannel::default(), RefCell::new(Vec::new()));
+        let channel = FileChannel::default();
+        let writes = RefCell::new(Vec::new());
         for result in [DispatchResult::Doubtful { reason: "the disk is full".into() }, DispatchResult::Sent] {
             let write = |lines: Vec<u8>| {
                 writes.borrow_mut().push(String::from_utf8(lines).unwrap());

@@ -65,7 +65,9 @@ impl ChannelKind for Http {
 
 impl Http {
     async fn call(&self, outgoing: &Outgoing<'_>) -> Result<SendOutcome, SendOutcome> {
-        let (channel, started, json) = (&*self.channel, Instant::now(), outgoing.json()?);
+        let channel = &*self.channel;
+        let started = Instant::now();
+        let json = outgoing.json()?;
         let mut values = PlaceholderValues::default();
         if channel.placeholders().next().is_some() {
             values = PlaceholderValues::from_message(outgoing.message, &json);
@@ -181,7 +183,8 @@ async fn read_secret_text(outgoing: &Outgoing<'_>, name: &str) -> Result<String,
 }
 
 fn classify(channel: &HttpChannel, response: &HttpResponse, outgoing: &Outgoing<'_>) -> DispatchResult {
-    let (status, now) = (response.status.as_u16(), outgoing.now);
+    let status = response.status.as_u16();
+    let now = outgoing.now;
     let reason = format!("the gateway answered {status}");
     if channel.retry.as_ref().is_some_and(|rule| matches(rule, response) == Some(true)) {
         let reason = format!("{reason}, which matches retry");

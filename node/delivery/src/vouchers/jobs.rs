@@ -25,7 +25,8 @@ pub(crate) fn start(core: &Arc<Core>) {
     let job =
         Job::periodic("voucher_leases", LEASE_CHECK_INTERVAL).stops(StopPhase::AfterRequests).draining();
     core.on_every_node(job, async |core, job| {
-        let (pools, mut is_low_by_pool) = (core.state::<VoucherPools>(), BTreeMap::new());
+        let pools = core.state::<VoucherPools>();
+        let mut is_low_by_pool = BTreeMap::new();
         loop {
             pools.return_leases(LeaseSelection::Ended).await?;
             report_levels(pools, &core.node, &mut is_low_by_pool).await?;

@@ -115,8 +115,9 @@ impl StoredPool<'_> {
         for mut range in numbers.ranges() {
             while !range.is_empty() {
                 let end = range.end.min((range.start / PARTITION_CODES + 1) * PARTITION_CODES);
-                let (partition, from, to) =
-                    (self.codes_partition(range.start), row_key(range.start), row_key(end));
+                let partition = self.codes_partition(range.start);
+                let from = row_key(range.start);
+                let to = row_key(end);
                 let row_range = RowRange { from: &from, to: Some(&to), ..RowRange::all(&partition) };
                 let rows = self.store.rows(row_range, (self.clock)().ms()).await?;
                 if rows.len() as u64 != end - range.start {
@@ -146,7 +147,8 @@ impl StoredPool<'_> {
 
     /// Adds all new codes, or none.
     pub async fn add(&self, mut codes: Vec<String>) -> Result<AddedCodes, AddCodesError> {
-        let (requested_count, mut seen) = (codes.len() as u64, HashSet::new());
+        let requested_count = codes.len() as u64;
+        let mut seen = HashSet::new();
         codes.retain(|code| seen.insert(code.clone()));
         let before = self.begin_load(requested_count).await?;
         let write_result = self.write_new(codes, &before).await;
@@ -239,9 +241,12 @@ impl StoredPool<'_> {
         if legacy_record().get().await?.is_none() {
             return Ok(());
         }
-        let (mut state, mut chunks, mut codes) = (PoolState::default(), 0, Vec::new());
+        let mut state = PoolState::default();
+        let mut chunks = 0;
+        let mut codes = Vec::new();
         while let Some(Chunk { codes: chunk_codes, issued_to: issued }) = chunk(chunks).get().await? {
-            let (first, size) = (chunks * LEGACY_CODES_PER_CHUNK, chunk_codes.len() as u64);
+            let first = chunks * LEGACY_CODES_PER_CHUNK;
+            let size = chunk_codes.len() as u64;
             state.free.insert(first + issued.len() as u64..first + size);
             (state.codes, state.next, chunks) = (state.codes + size, first + size, chunks + 1);
             codes.extend((first..).zip(chunk_codes));

@@ -59,7 +59,8 @@ async fn a_code_takes_at_most_two_store_requests_and_a_kilobyte() {
     nodes[0].add("p", codes(0..1_000)).await.unwrap();
     let kinds = [Operation::Record, Operation::WriteRecord, Operation::Rows, Operation::WriteRows];
     let before = kinds.map(|kind| store.calls(kind));
-    let (mut given, mut record_max) = (HashSet::new(), 0);
+    let mut given = HashSet::new();
+    let mut record_max = 0;
     let look = Faulty::new(Arc::clone(&nodes[0].store));
     for number in 0..ISSUED {
         let key = format!("o-{number:032x}");
@@ -68,7 +69,8 @@ async fn a_code_takes_at_most_two_store_requests_and_a_kilobyte() {
     }
     let calls: Vec<usize> =
         kinds.iter().zip(before).map(|(kind, before)| (store.calls(*kind) - before) as usize).collect();
-    let (reads, requests) = (calls[0] - ISSUED, calls.iter().sum::<usize>() - ISSUED);
+    let reads = calls[0] - ISSUED;
+    let requests = calls.iter().sum::<usize>() - ISSUED;
     // A code moves its claim, its row and its order's row. A read of the pool's record is followed by a write with two copies of it.
     let stored = nodes[0].stored("p");
     let claim = store.value(&stored.claim_key("C0")).await.unwrap().unwrap();
@@ -97,7 +99,8 @@ async fn the_codes_of_a_dead_node_return_and_its_orders_keep_theirs() {
 #[tokio::test(start_paused = true)]
 async fn a_pool_whose_last_codes_are_leased_is_not_empty_and_a_stop_returns_them() {
     let store = store();
-    let (first, second) = (node(&store, "n1", 0), node(&store, "n2", 0));
+    let first = node(&store, "n1", 0);
+    let second = node(&store, "n2", 0);
     first.add("p", codes(0..8)).await.unwrap();
     for (number, pools) in [&first, &second, &second, &second, &second, &second, &second].iter().enumerate() {
         assert!(pools.issue("p", order(&format!("o-{number}"), false)).await.unwrap().is_some());
@@ -110,7 +113,8 @@ async fn a_pool_whose_last_codes_are_leased_is_not_empty_and_a_stop_returns_them
 #[tokio::test(start_paused = true)]
 async fn no_failure_of_the_store_loses_or_repeats_a_code() {
     for every in [5, 7, 11] {
-        let (store, mut calls) = (store(), 0);
+        let store = store();
+        let mut calls = 0;
         let pools = node(&store, "n1", 0);
         store.queue(Operation::WriteRows, Fault::ApplyThenUnknown);
         assert!(pools.add("p", codes(0..60)).await.is_err());

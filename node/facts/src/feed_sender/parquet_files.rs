@@ -94,8 +94,8 @@ impl FeedRun<'_> {
             let log = sender.log.map_or_else(|| "all".to_owned(), |log| log.to_string());
             let feed = sender.feed.id.replace(|char: char| !char.is_ascii_alphanumeric(), "-");
             let name = format!("date={date}/facts-{first_id}-{last_id}-{log}-{feed}.parquet");
-            let (options, node) =
-                (sender.transport.options().clone(), sender.node.ownership().node().to_string());
+            let options = sender.transport.options().clone();
+            let node = sender.node.ownership().node().to_string();
             let path = path.to_owned();
             let write_task = spawn_blocking(move || {
                 write_file(&options, &path, (&node, &name), rows).map_err(|error| format!("{path}: {error}"))
@@ -145,8 +145,10 @@ impl FeedRun<'_> {
             .node
             .playbook()
             .ok_or_else(|| Interruption::Transient("no playbook is active".into()))?;
-        let (zone, now) = (&active.playbook.tenant.zone, (self.sender.clock)());
-        let (resumed_count, mut batch) = (self.stored.state.pending_file_facts, None::<Batch>);
+        let zone = &active.playbook.tenant.zone;
+        let now = (self.sender.clock)();
+        let resumed_count = self.stored.state.pending_file_facts;
+        let mut batch = None::<Batch>;
         loop {
             for fact in facts {
                 let date = Day::from_timestamp(recorded_at(&fact), &TimeZone::UTC);
@@ -158,7 +160,9 @@ impl FeedRun<'_> {
                     return Ok(batch);
                 }
                 let batch = batch.get_or_insert_with(|| {
-                    let (first_id, last_id, position) = (fact.id.clone(), String::new(), String::new());
+                    let first_id = fact.id.clone();
+                    let last_id = String::new();
+                    let position = String::new();
                     Batch { rows: RowGroup::new(&COLUMNS), count: 0, date, first_id, last_id, position }
                 });
                 batch.count += 1;
@@ -210,7 +214,8 @@ fn write_file(
 ) -> io::Result<()> {
     let root = options.allowlist.usable_path(path).map_err(io::Error::other)?;
     let _guard = TEMP_FILE_LOCK.lock();
-    let (temporary, target) = (root.join(format!(".{node}.tmp")), root.join(name));
+    let temporary = root.join(format!(".{node}.tmp"));
+    let target = root.join(name);
     let day = target.parent().unwrap_or(&root);
     fs::create_dir_all(day)?;
     parquet::write(&File::create(&temporary)?, &COLUMNS, &mut std::iter::once(rows))?;

@@ -34,16 +34,19 @@ const FOLLOWERS_MAX: usize = 64;
 /// 400 for an invalid query, 410 `position_expired`, 429 if there are too many followers.
 pub async fn facts(query: web::Query<FactsQuery>, core: web::Data<Core>) -> Result<HttpResponse, Problem> {
     let params = query.into_inner();
-    let (position, filter, lines_max) = (params.position()?, params.filter()?, params.lines_max()?);
+    let position = params.position()?;
+    let filter = params.filter()?;
+    let lines_max = params.lines_max()?;
     let reader = FactReader::new(Arc::clone(&core.store), position, filter);
     let mut lines = FactLines { core, reader };
     if params.follow != Some(true) {
         let lines_max = lines_max.unwrap_or(FACTS_PAGE);
-        let (lines, until) = (lines.page(lines_max).await?, lines.reader.position().unwrap_or_default());
+        let page = lines.page(lines_max).await?;
+        let until = lines.reader.position().unwrap_or_default();
         let response = HttpResponse::Ok()
             .content_type(NDJSON)
             .insert_header((POSITION_HEADER, until.encode()))
-            .body(lines);
+            .body(page);
         return Ok(response);
     }
     let permit = FOLLOWERS.try_acquire().map_err(|_| {
@@ -69,7 +72,8 @@ struct FactLines {
 impl FactLines {
     /// Reads up to `lines_left` lines, stopping at the end of the log or the time limit.
     async fn page(&mut self, mut lines_left: u64) -> Result<Vec<u8>, Problem> {
-        let (started, mut lines) = (Instant::now(), Vec::new());
+        let started = Instant::now();
+        let mut lines = Vec::new();
         while lines_left > 0 && started.elapsed() < PAGE_TIME_LIMIT {
             lines.extend(self.read_chunk(&mut lines_left).await?);
             if self.reader.is_at_end() {

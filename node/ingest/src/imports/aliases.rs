@@ -95,7 +95,8 @@ fn validate(AliasLine { customer, alias, line }: AliasLine) -> Result<(CustomerI
 /// Checks for a conflict before anything is written, so that a file with swapped columns creates no customers.
 async fn add(core: &Core, customer: &CustomerId, new: NewAlias) -> IdentityChange<AliasOutcome, CallError> {
     let admitted = core.router.admit_bulk().await?;
-    let (customer, alias) = (admitted.resolve_id(customer).await?, admitted.resolve_id(&new.alias).await?);
+    let customer = admitted.resolve_id(customer).await?;
+    let alias = admitted.resolve_id(&new.alias).await?;
     let target = identity::call(&admitted, &customer, Arc::new(lookup_command())).await?;
     let owner = identity::call(&admitted, &alias, Arc::new(lookup_command())).await?;
     if !is_unknown_id(&owner) && owner.customer != target.customer {

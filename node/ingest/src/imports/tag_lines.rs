@@ -87,7 +87,8 @@ impl LineFormat for TagLines {
     type Rejected = RejectedLine;
 
     fn parse(&self, line: Line) -> Result<(CustomerId, Command), RejectedLine> {
-        let (index, row) = (line.index, self.read_row(&line));
+        let index = line.index;
+        let row = self.read_row(&line);
         let command = row.unwrap_or_else(|| tag_command(read_object(line)?, |tag| self.kind_of(tag)));
         command.map_err(|invalid| invalid.into_rejected(index))
     }

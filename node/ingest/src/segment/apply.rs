@@ -90,8 +90,8 @@ impl<'a> CallApplier<'a> {
 
     /// Records the metrics and returns the response.
     pub fn into_response(mut self) -> SegmentAnswer {
-        let (skipped, rejected) =
-            (self.response.passed_over - self.forbidden_count, self.rejected.len() as u64);
+        let skipped = self.response.passed_over - self.forbidden_count;
+        let rejected = self.rejected.len() as u64;
         metrics::count_segment_calls(self.call_count - skipped - rejected, skipped, rejected);
         self.response.rejected.sort_by_key(|call| call.index);
         self.response
@@ -144,7 +144,8 @@ impl<'a> CallApplier<'a> {
     async fn link(&mut self, call: &Call, customer: &CustomerId, link: &IdLink) -> Result<bool, Problem> {
         let admitted = self.core.router.admit(Priority::Event)?;
         let (IdLink::Anonymous(other) | IdLink::Previous(other)) = link;
-        let (customer, other) = (admitted.resolve_id(customer).await?, admitted.resolve_id(other).await?);
+        let customer = admitted.resolve_id(customer).await?;
+        let other = admitted.resolve_id(other).await?;
         let merge_id = Name::from(call.id.as_str());
         let linked = match link {
             IdLink::Anonymous(_) => sign_in(&admitted, &customer, &other, merge_id).await?,
@@ -224,7 +225,8 @@ impl<'a> CallApplier<'a> {
     /// Records a rejection for the metrics and the recent events.
     fn record_rejection(&mut self, call: &Call, error: &FieldError) {
         self.rejected.insert(call.index);
-        let (recent, now) = (self.core.state::<RecentEvents>(), (self.core.clock)());
+        let recent = self.core.state::<RecentEvents>();
+        let now = (self.core.clock)();
         let detail = elide_middle(error.detail.clone());
         match &call.subject {
             Some((customer, ..)) => {
@@ -236,7 +238,8 @@ impl<'a> CallApplier<'a> {
 
     fn add_rejected(&mut self, index: usize, error: &FieldError) {
         if self.response.rejected.len() < LISTED_MAX {
-            let (code, detail) = (error.code.to_owned(), elide_middle(error.detail.clone()));
+            let code = error.code.to_owned();
+            let detail = elide_middle(error.detail.clone());
             self.response.rejected.push(RejectedCall { index, code, detail });
         }
     }

@@ -70,8 +70,8 @@ pub struct Translator {
 
 impl Translator {
     pub fn new(playbook: Arc<Playbook>, sender: Sender, shared: SharedFields, now: Timestamp) -> Self {
-        let (events, tags) =
-            (NameIndex::new(playbook.events.keys()), NameIndex::new(playbook.tag_numbers.keys()));
+        let events = NameIndex::new(playbook.events.keys());
+        let tags = NameIndex::new(playbook.tag_numbers.keys());
         Translator { playbook, events, tags, sender, shared, now }
     }
 
@@ -245,7 +245,8 @@ impl Translator {
 
 /// Nests dotted field names into maps, so that `cart.total` lies within `cart`.
 fn nested(fields: Vec<(&str, Value)>) -> Value {
-    let (mut leaves, mut inner) = (Vec::new(), BTreeMap::<&str, Vec<_>>::new());
+    let mut leaves = Vec::new();
+    let mut inner = BTreeMap::<&str, Vec<_>>::new();
     for (name, value) in fields {
         match name.split_once('.') {
             Some((outer, rest)) => inner.entry(outer).or_default().push((rest, value)),

@@ -115,7 +115,8 @@ pub fn coerce(json: &Json, kind: TagKind) -> Value {
 /// Converts a Segment trait to a tag value. Enum values match case-insensitively.
 pub fn tag_value(json: &Json, id: &str, playbook: &Playbook) -> Value {
     let Some(tag) = playbook.tag(id) else { return to_value(json) };
-    let (value, dictionary) = (coerce(json, tag.kind), &playbook.dictionary);
+    let value = coerce(json, tag.kind);
+    let dictionary = &playbook.dictionary;
     let variant = value.as_text().and_then(|text| dictionary.enum_value_ignoring_case(tag.number, text));
     let declared = variant.and_then(|variant| dictionary.enum_text(tag.number, variant));
     declared.map_or(value, |text| Value::Text(text.to_string()))

@@ -70,7 +70,8 @@ impl DeadLetterProducer {
 
     fn send(&self, letter: &DeadLetter<'_>, value: Option<&[u8]>) -> KafkaResult<Receiver<KafkaResult<()>>> {
         let DeadLetter { record, reason } = letter;
-        let (partition, offset) = (record.partition.to_string(), record.offset.to_string());
+        let partition = record.partition.to_string();
+        let offset = record.offset.to_string();
         let extra_headers = [
             ("rapport-reason", reason.code),
             ("rapport-detail", &*reason.detail),

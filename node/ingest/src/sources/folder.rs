@@ -114,13 +114,15 @@ async fn read_files(
         return Err(format!("it {}", AllowlistError::NoEndpoint));
     }
     let folder = core.options.data_dir.join(&*source.path);
-    let (path, owned_source) = (folder.clone(), source.clone());
+    let path = folder.clone();
+    let owned_source = source.clone();
     let listing = web::block(move || list(&path, &owned_source))
         .await
         .map_err(io::Error::other)
         .and_then(|listing| listing);
     let listing = listing.map_err(|error| {
-        let (folder, node) = (folder.display(), &core.options.node_id);
+        let folder = folder.display();
+        let node = &core.options.node_id;
         format!("node {node} can't list {folder}: {error}. Create it; in a cluster mount it on every node, or name one with `node`")
     })?;
     let now = (core.clock)();

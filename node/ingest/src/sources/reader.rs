@@ -128,7 +128,8 @@ impl<'a> GroupMember<'a> {
         let consumer: BaseConsumer<GroupEvents> =
             config.create_with_context(GroupEvents::default()).map_err(describe)?;
         consumer.subscribe(&[&source.topic]).map_err(describe)?;
-        let (partitions, commit_at) = (BTreeMap::new(), Instant::now() + COMMIT_INTERVAL);
+        let partitions = BTreeMap::new();
+        let commit_at = Instant::now() + COMMIT_INTERVAL;
         Ok(GroupMember {
             source,
             context,
@@ -159,7 +160,9 @@ impl<'a> GroupMember<'a> {
 
     /// Polls the available records and handles rebalances.
     fn poll_records(&mut self) -> Result<(), String> {
-        let (mut count, mut bytes, mut timeout) = (0, 0, POLL_TIMEOUT);
+        let mut count = 0;
+        let mut bytes = 0;
+        let mut timeout = POLL_TIMEOUT;
         while count < ROUND_RECORDS && bytes < ROUND_BYTES {
             let polled =
                 self.consumer.poll(timeout).map(|message| message.map(|message| read_message(&message)));
@@ -382,8 +385,10 @@ impl<'a> GroupMember<'a> {
     /// Sends the events of these records to their customers.
     fn apply(&self, records: &[&SourceRecord]) -> Vec<RecordStatus> {
         let now = (self.context.clock)();
-        let (topic, mapping) = (&self.source.topic, self.source.mapping.as_ref());
-        let (mut events, mut statuses) = (Vec::new(), Vec::with_capacity(records.len()));
+        let topic = &self.source.topic;
+        let mapping = self.source.mapping.as_ref();
+        let mut events = Vec::new();
+        let mut statuses = Vec::with_capacity(records.len());
         for record in records {
             let size = record.value.as_ref().map_or(0, Vec::len);
             let parsed = match size <= self.context.event_bytes_max {
@@ -460,9 +465,11 @@ impl<'a> GroupMember<'a> {
 
     /// Logs positions and error codes, but not the records' customer data.
     fn log_refused(&self, letters: &[DeadLetter<'_>]) {
-        let (source, topic) = (&self.source.id, &self.source.topic);
+        let source = &self.source.id;
+        let topic = &self.source.topic;
         for DeadLetter { record, reason } in letters.iter().take(REFUSED_LOGGED_MAX) {
-            let (partition, offset) = (record.partition, record.offset);
+            let partition = record.partition;
+            let offset = record.offset;
             warn!(%source, %topic, partition, offset, code = reason.code, "refused a record");
             debug!(%source, partition, offset, detail = reason.detail, "details of the refused record");
         }
@@ -480,7 +487,8 @@ impl<'a> GroupMember<'a> {
     /// Pauses partitions with waiting records, and all partitions while too many bytes are waiting.
     fn pause_and_resume(&mut self) {
         let bytes: usize = self.partitions.values().map(AssignedPartition::waiting_bytes).sum();
-        let (mut pause, mut resume) = (TopicPartitionList::new(), TopicPartitionList::new());
+        let mut pause = TopicPartitionList::new();
+        let mut resume = TopicPartitionList::new();
         for (id, state) in &mut self.partitions {
             let should_pause = state.has_waiting() || bytes > WAITING_BYTES_MAX;
             if should_pause != state.is_paused {

@@ -28,7 +28,8 @@ pub(super) async fn apply(
         UnknownSubjects::Create => HashMap::new(),
         UnknownSubjects::Reject => check_subjects(core, &events).await,
     };
-    let (mut statuses, mut admitted) = (Vec::new(), Vec::new());
+    let mut statuses = Vec::new();
+    let mut admitted = Vec::new();
     for (customer, event) in events {
         let failure = failures.get(&customer).cloned();
         match &failure {

@@ -18,7 +18,8 @@ const OK: &str = "HTTP/1.1 200 OK\r\ncontent-length: 2\r\n\r\nok";
 /// Serves the first `count` connections, each on its own thread. Returns the address.
 fn server(count: usize, serve: impl Fn(TcpStream) + Send + Sync + 'static) -> String {
     let listener = TcpListener::bind("127.0.0.1:0").unwrap();
-    let (address, serve) = (listener.local_addr().unwrap().to_string(), Arc::new(serve));
+    let address = listener.local_addr().unwrap().to_string();
+    let serve = Arc::new(serve);
     std::thread::spawn(move || {
         for socket in listener.incoming().flatten().take(count) {
             socket.set_read_timeout(Some(LIMITS.timeout)).unwrap();
@@ -31,7 +32,8 @@ fn server(count: usize, serve: impl Fn(TcpStream) + Send + Sync + 'static) -> St
 
 /// The next request, head and body.
 fn read_request(stream: &mut impl Read) -> String {
-    let (mut reader, mut text) = (BufReader::new(stream), String::new());
+    let mut reader = BufReader::new(stream);
+    let mut text = String::new();
     while !text.ends_with("\r\n\r\n") && reader.read_line(&mut text).unwrap() > 0 {}
     let length = text.lines().find_map(|line| line.strip_prefix("content-length: "));
     let length = length.map_or(0, |length| length.parse().unwrap());
@@ -95,7 +97,8 @@ async fn a_body_is_read_in_every_framing_and_up_to_its_limit() {
         assert_eq!(got, (status, body.as_bytes(), error), "{response}");
     };
     let chunked = "HTTP/1.1 200 OK\r\ntransfer-encoding: chunked\r\n\r\n2\r\nab\r\n1\r\nc\r\n";
-    let (cut, full) = (Some(ErrorKind::UnexpectedEof), "x".repeat(LIMITS.body_bytes_max));
+    let cut = Some(ErrorKind::UnexpectedEof);
+    let full = "x".repeat(LIMITS.body_bytes_max);
     check(OK, 200, "ok", None).await;
     check(&format!("HTTP/1.1 100 Continue\r\n\r\n{OK}"), 200, "ok", None).await;
     check("HTTP/1.1 204 No Content\r\n\r\n", 204, "", None).await;
@@ -249,7 +252,8 @@ struct SelfSigned {
 
 impl SelfSigned {
     fn new(is_ca: IsCa, last_year: i32) -> SelfSigned {
-        let (pair, mut params) = (KeyPair::generate().unwrap(), CertificateParams::new(Vec::new()).unwrap());
+        let pair = KeyPair::generate().unwrap();
+        let mut params = CertificateParams::new(Vec::new()).unwrap();
         (params.is_ca, params.not_after) = (is_ca, date_time_ymd(last_year, 1, 1));
         let [certificate, key] =
             [params.self_signed(&pair).unwrap().pem(), pair.serialize_pem()].map(|pem| {
@@ -301,7 +305,8 @@ impl SelfSigned {
 async fn a_listed_certificate_is_trusted_until_it_expires() {
     for is_ca in [|| IsCa::NoCa, || IsCa::Ca(BasicConstraints::Unconstrained)] {
         let [valid, other, expired] = [4000, 4000, 2001].map(|year| SelfSigned::new(is_ca(), year));
-        let (both, system) = (valid.listed().with_system(), CertificateAuthorities::read(None).unwrap());
+        let both = valid.listed().with_system();
+        let system = CertificateAuthorities::read(None).unwrap();
         assert_eq!(both.certificates().len(), system.certificates().len() + 1);
         assert_eq!(valid.serve(&both, None).await.unwrap().body, b"ok");
         for (server, listed) in [(&other, &valid), (&expired, &expired)] {

@@ -106,7 +106,8 @@ impl Producer {
             .set("reconnect.backoff.max.ms", RECONNECT_MS_MAX)
             .create_with_context(ProducerEvents::default())
             .map_err(|error| error.to_string())?;
-        let (brokers, password) = (topic.brokers.clone(), password.map(<[u8]>::to_vec));
+        let brokers = topic.brokers.clone();
+        let password = password.map(<[u8]>::to_vec);
         Ok(Producer { brokers, password, topic: topic.name.to_owned(), phase_timeout, inner })
     }
 
@@ -420,7 +421,8 @@ mod tests {
     #[test]
     fn attempts_too_short_for_a_new_producer_get_through_once_it_is_ready() {
         let brokers = brokers();
-        let (address, kafka) = (brokers.bootstrap_servers(), Kafka::default());
+        let address = brokers.bootstrap_servers();
+        let kafka = Kafka::default();
         let topic =
             Topic { brokers: &plaintext_access(&address), name: "sms", timeout: Duration::from_millis(400) };
         let sent = (0..40).any(|_| send_to_topic(&kafka, &topic) == DispatchResult::Sent);

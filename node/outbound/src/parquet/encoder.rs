@@ -36,8 +36,8 @@ fn encode(file: &File, columns: &[Column], groups: &mut dyn Iterator<Item = RowG
 
 fn write_column(writer: &mut ColumnWriter<'_>, values: Values) -> Result<usize> {
     let Values { texts, numbers, definitions, repetitions } = values;
-    let (definitions, repetitions) =
-        (Some(&definitions[..]), (!repetitions.is_empty()).then_some(&repetitions[..]));
+    let definitions = Some(&definitions[..]);
+    let repetitions = (!repetitions.is_empty()).then_some(&repetitions[..]);
     let raw_values = numbers.iter();
     match writer {
         ColumnWriter::ByteArrayColumnWriter(writer) => writer.write_batch(

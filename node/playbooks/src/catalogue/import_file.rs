@@ -83,7 +83,8 @@ impl ImportFile {
 
     /// The changes for the next catalogue version; `None` at the end.
     pub fn next_batch(&mut self) -> Option<Vec<CatalogueChange>> {
-        let (mut batch, mut bytes) = (Vec::new(), 0);
+        let mut batch = Vec::new();
+        let mut bytes = 0;
         while bytes < BATCH_BYTES
             && batch.len() < BATCH_RESOURCES_MAX
             && let Some(((kind, id), item)) = self.items.pop_first()
@@ -130,7 +131,8 @@ impl<'de> Visitor<'de> for KindsVisitor {
     }
 
     fn visit_map<A: MapAccess<'de>>(self, mut fields: A) -> Result<Self::Value, A::Error> {
-        let (mut lists, mut is_resource) = (BTreeMap::new(), false);
+        let mut lists = BTreeMap::new();
+        let mut is_resource = false;
         while let Some((name, list)) = fields.next_entry::<String, &RawValue>()? {
             // An offering has lists of categories and prices too, but also a name or an id.
             is_resource |= name == "name" || name == "id";
@@ -188,7 +190,8 @@ mod tests {
     #[test]
     fn an_oversized_import_keeps_a_bounded_number_of_items_and_errors() {
         let list = |count: usize| format!("[{}0]", "0,".repeat(count - 1));
-        let (text, mut resources) = (list(FILE_RESOURCES_MAX + 10), Vec::new());
+        let text = list(FILE_RESOURCES_MAX + 10);
+        let mut resources = Vec::new();
         let visitor = ListVisitor { kind: ResourceKind::Offering, resources: &mut resources };
         assert!(Deserializer::from_str(&text).deserialize_seq(visitor).is_err());
         assert_eq!(resources.len(), FILE_RESOURCES_MAX + 1);

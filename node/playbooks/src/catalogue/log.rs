@@ -88,7 +88,8 @@ impl Log {
         head: &Batch,
     ) -> Result<bool, StoreError> {
         if last > version.number() + 1 {
-            let (from, to) = (row_key(version.number() + 2), row_key(last + 1));
+            let from = row_key(version.number() + 2);
+            let to = row_key(last + 1);
             let range =
                 RowRange { partition: SNAPSHOTS, from: &from, to: Some(&to), descending: true, limit: 1 };
             if let Some(snapshot) = self.get::<Snapshot>(range).await?.pop() {
@@ -134,7 +135,8 @@ impl Log {
     /// Writes a snapshot of the latest version if one is due, and deletes everything before the last snapshot that is older than
     /// `retention_ms`.
     pub async fn compact(&self, version: &CatalogueVersion, retention_ms: i64) -> Result<(), StoreError> {
-        let (now_ms, number) = ((self.clock)().ms(), version.number());
+        let now_ms = (self.clock)().ms();
+        let number = version.number();
         let snapshots: Vec<Snapshot> = self.get(RowRange::all(SNAPSHOTS)).await?;
         let due_after = SNAPSHOT_AFTER.max(version.all_entries().count() as u64 / ENTRIES_PER_CHANGE);
         if number >= snapshots.last().map_or(0, |last| last.batch.number) + due_after {
@@ -194,7 +196,8 @@ impl Log {
         let mut head = Batch::default();
         while let Some(text) = record(head.number + 1).get().await? {
             let entries: Vec<CatalogueEntry> = serde_json::from_str(&text).map_err(corruption_error)?;
-            let (number, entries) = (head.number + 1, entries.into_iter().map(Arc::new).collect());
+            let number = head.number + 1;
+            let entries = entries.into_iter().map(Arc::new).collect();
             head = self.write(number, format!("change-{number}"), entries).await?;
             self.put(log_partition(number), number, &head).await?;
         }
@@ -212,7 +215,9 @@ impl Log {
 
     /// The changes in `first..end` that are in the partition of `first`.
     async fn changes(&self, first: u64, end: u64) -> Result<Vec<Batch>, StoreError> {
-        let (partition, from, to) = (log_partition(first), row_key(first), row_key(end));
+        let partition = log_partition(first);
+        let from = row_key(first);
+        let to = row_key(end);
         self.get(RowRange { from: &from, to: Some(&to), ..RowRange::all(&partition) }).await
     }
 
@@ -249,7 +254,8 @@ impl Log {
     }
 
     async fn read(&self, batch: &Batch) -> Result<Vec<Arc<CatalogueEntry>>, StoreError> {
-        let (mut entries, mut count) = (Vec::new(), 0);
+        let mut entries = Vec::new();
+        let mut count = 0;
         for partition_ix in 0..batch.rows.div_ceil(ENTRY_PARTITION_ROWS) {
             let rows =
                 self.store.rows(RowRange::all(&batch.partition(partition_ix)), (self.clock)().ms()).await?;

@@ -26,7 +26,8 @@ pub fn add_offerings(
     edition: &CatalogueVersion,
     dictionary: &Dictionary,
 ) -> Result<Playbook, Vec<Diagnostic>> {
-    let (mut offers, mut skipped) = (Vec::new(), Vec::new());
+    let mut offers = Vec::new();
+    let mut skipped = Vec::new();
     for entry in edition.entries(ResourceKind::Offering).filter(|entry| entry.is_on_sale) {
         let id = Name::clone(&entry.id);
         let version = entry.cluster_version.map_or(ClusterVersion::V1, ClusterVersion);
@@ -52,7 +53,8 @@ fn to_offer(offering: &Json, version: &CatalogueVersion, source: &Source) -> Res
         ids(relationships.filter(|relationship| matches_any(&relationship["relationshipType"], kinds)))
     };
     let partner = items(&offering["relatedParty"]).find(|party| matches_any(&party["role"], &["partner"]));
-    let (name, valid) = (&offering["name"], &offering["validFor"]);
+    let name = &offering["name"];
+    let valid = &offering["validFor"];
     let mut offer = json!({
         "id": offering["id"],
         "title": name,

@@ -64,7 +64,8 @@ async fn restored_head_is_aligned_with_the_last_stored_version() {
 #[tokio::test]
 async fn concurrent_changes_are_not_lost() {
     let store = store();
-    let (first, second) = (node(&store, 0), node(&store, 0));
+    let first = node(&store, 0);
+    let second = node(&store, 0);
     tokio::join!(
         rename(&first, ResourceKind::Offering, 1..=10),
         rename(&second, ResourceKind::Category, 1..=10)
@@ -76,7 +77,8 @@ async fn concurrent_changes_are_not_lost() {
 #[tokio::test]
 async fn startup_reads_a_snapshot_and_old_versions_last_as_long_as_decisions() {
     let store = store();
-    let (writer, behind) = (node(&store, 0), node(&store, 0));
+    let writer = node(&store, 0);
+    let behind = node(&store, 0);
     rename(&writer, ResourceKind::Offering, 1..=60).await;
     assert_eq!(behind.latest().await.unwrap().number(), 60);
     rename(&writer, ResourceKind::Category, 61..=70).await;
@@ -85,7 +87,8 @@ async fn startup_reads_a_snapshot_and_old_versions_last_as_long_as_decisions() {
     node(&store, KEPT_MS).compact(KEPT_MS).await.unwrap();
     rename(&writer, ResourceKind::Offering, 141..=143).await;
 
-    let (fresh, reads) = (node(&store, 0), store.calls(Operation::Rows));
+    let fresh = node(&store, 0);
+    let reads = store.calls(Operation::Rows);
     assert_eq!(fresh.latest().await.unwrap().sale_number(), 143);
     assert!(store.calls(Operation::Rows) - reads <= 6);
     for number in [1, 59, 60, 71, 140, 142, 143] {
@@ -108,7 +111,8 @@ async fn the_records_of_the_last_release_are_migrated_with_their_numbers() {
             "is_on_sale": true, "body": {"id": "x", "name": number.to_string()}}]);
         store.compare_and_set(&format!("catalogue/{number}"), None, &entries.to_string()).await.unwrap();
     }
-    let (first, second) = (node(&store, 0), node(&store, 0));
+    let first = node(&store, 0);
+    let second = node(&store, 0);
     assert_eq!(tokio::join!(name_in(&first, 3), name_in(&second, 2)), (Some(3), Some(2)));
     rename(&second, ResourceKind::Offering, 4..=4).await;
     for number in 1..=4 {

@@ -91,7 +91,8 @@ impl CatalogueVersion {
     pub(super) fn advance(&mut self, entries: Vec<Arc<CatalogueEntry>>) {
         self.number += 1;
         for entry in entries {
-            let (kind, is_on_sale) = (entry.kind, entry.is_on_sale);
+            let kind = entry.kind;
+            let is_on_sale = entry.is_on_sale;
             let before = self.entries[kind as usize].insert(Name::clone(&entry.id), entry);
             let was_on_sale = before.is_some_and(|before| before.is_on_sale);
             if is_on_sale || was_on_sale {

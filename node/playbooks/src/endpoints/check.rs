@@ -10,9 +10,11 @@ use serde_json::{Value as Json, json};
 
 /// Warns of destinations that staging has disconnected, and of overrides without effect. `playbook` must have the overrides applied.
 pub fn warnings(options: &NodeOptions, playbook: &Playbook) -> Vec<String> {
-    let (allowlist, mut unused) = (node_web::allowlist(options), named_endpoints(&options.endpoints));
+    let allowlist = node_web::allowlist(options);
+    let mut unused = named_endpoints(&options.endpoints);
     let topics = playbook.sources.iter().map(|source| {
-        let (brokers, topic) = (source.brokers.clone(), source.topic.clone());
+        let brokers = source.brokers.clone();
+        let topic = source.topic.clone();
         (format!("source {}", source.id), Destination::Kafka { brokers, topic })
     });
     let mut warnings = Vec::new();

@@ -34,7 +34,8 @@ fn options(text: &str) -> NodeOptions {
 }
 
 fn apply(text: &str) -> (Arc<Playbook>, Vec<String>) {
-    let (options, files) = (options(text), [("all.yaml".to_owned(), PLAYBOOK.to_owned())]);
+    let options = options(text);
+    let files = [("all.yaml".to_owned(), PLAYBOOK.to_owned())];
     check::validate(&options).unwrap();
     let compiled = compiler::compile::compile(&files, &Dictionary::default()).unwrap();
     let playbook = Overrides { endpoints: options.endpoints.clone(), is_staging: options.staging }

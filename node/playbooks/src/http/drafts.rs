@@ -38,7 +38,8 @@ const CONCURRENT_CHANGE: &str = "somebody has just changed this draft; review it
 /// `GET /v1/drafts`
 pub async fn list(core: web::Data<Core>) -> ApiResult<DraftsAnswer> {
     let playbooks = core.state::<Playbooks>();
-    let (mut drafts, context) = (playbooks.drafts().await?, DraftContext::read(&core).await?);
+    let mut drafts = playbooks.drafts().await?;
+    let context = DraftContext::read(&core).await?;
     drafts.sort_by_key(|draft| std::cmp::Reverse(draft.updated_at));
     Ok(reply::json(&DraftsAnswer {
         drafts: drafts.into_iter().map(|draft| context.to_response(draft)).collect(),
@@ -47,7 +48,8 @@ pub async fn list(core: web::Data<Core>) -> ApiResult<DraftsAnswer> {
 
 /// `GET /v1/drafts/{id}`
 pub async fn show(core: web::Data<Core>, caller: Caller, DraftPath(id): DraftPath) -> ApiResult<DraftAnswer> {
-    let (draft, context) = (core.state::<Playbooks>().draft(&id).await?, DraftContext::read(&core).await?);
+    let draft = core.state::<Playbooks>().draft(&id).await?;
+    let context = DraftContext::read(&core).await?;
     let conflicts = core.state::<Playbooks>().conflicts(&draft, &context.active).await?;
     let breaks = match conflicts.is_empty() && caller.has_right(Right::Report) {
         true => report_breakages(&core, Candidate::Draft(&draft)).await,
@@ -91,7 +93,8 @@ pub(super) async fn with_edits(
 ) -> Result<Draft, Problem> {
     check_sections(edits)?;
     core.node.require_playbook()?;
-    let (active, drafts) = (active_id(core).unwrap_or_default(), core.state::<Playbooks>().drafts().await?);
+    let active = active_id(core).unwrap_or_default();
+    let drafts = core.state::<Playbooks>().drafts().await?;
     let is_full = drafts.len() >= DRAFTS_MAX;
     let mut draft = match drafts.into_iter().find(|draft| draft.id == id) {
         Some(draft) => draft,
@@ -167,7 +170,8 @@ pub async fn remove_item(
     item: Result<ItemPath, Problem>,
 ) -> ApiResult<DraftAnswer> {
     let mut draft = core.state::<Playbooks>().draft(&id).await?;
-    let (section, item) = (section?.0, item?.0);
+    let section = section?.0;
+    let item = item?.0;
     draft.edits.retain(|edit| edit.section != section || edit.id != item);
     if draft.edits.is_empty() {
         return Err(Problem::bad_request(
@@ -240,7 +244,8 @@ pub async fn discard(
     caller: Caller,
     DraftPath(id): DraftPath,
 ) -> ApiResult<DraftsAnswer> {
-    let (draft, playbooks) = (core.state::<Playbooks>().draft(&id).await?, core.state::<Playbooks>());
+    let draft = core.state::<Playbooks>().draft(&id).await?;
+    let playbooks = core.state::<Playbooks>();
     audit_summary(&request, Some(&draft.name));
     ensure_not_scheduled(&core, &draft).await?;
     if !playbooks.swap_draft(&draft.id, Some(&draft.version), None).await? {
@@ -265,12 +270,14 @@ pub async fn publish(
     query: web::Query<PublishQuery>,
     DraftPath(id): DraftPath,
 ) -> ApiResult<DraftAnswer> {
-    let (draft, playbooks) = (core.state::<Playbooks>().draft(&id).await?, core.state::<Playbooks>());
+    let draft = core.state::<Playbooks>().draft(&id).await?;
+    let playbooks = core.state::<Playbooks>();
     audit_summary(&request, Some(&draft.name));
     if query.version.as_ref().is_some_and(|version| *version != draft.version) {
         return Err(concurrent_change_error());
     }
-    let (playbook, context) = (playbooks.by_id(&draft.version).await?, DraftContext::read(&core).await?);
+    let playbook = playbooks.by_id(&draft.version).await?;
+    let context = DraftContext::read(&core).await?;
     audit_new_addresses(&request, &core, &playbook);
     let breaks = report_breakages(&core, Candidate::Draft(&draft)).await;
     if let Some(at) = future_activation_time(&core, &playbook, query.at.as_deref())? {
@@ -282,7 +289,8 @@ pub async fn publish(
         }));
     }
     // Spawn a task, so that a client disconnect cannot cancel publishing midway.
-    let (core, published) = (core.clone(), draft.clone());
+    let core = core.clone();
+    let published = draft.clone();
     let task = rt::spawn(async move {
         let version = Box::pin(core.state::<Playbooks>().publish_draft(&published, &core.node)).await?;
         after_activation(&core, &version).await;
@@ -325,7 +333,8 @@ struct DraftContext {
 
 impl DraftContext {
     async fn read(core: &Core) -> Result<DraftContext, Problem> {
-        let (approvals, scheduled) = (approvals(core).await?, core.state::<Playbooks>().scheduled().await?);
+        let approvals = approvals(core).await?;
+        let scheduled = core.state::<Playbooks>().scheduled().await?;
         Ok(DraftContext { active: active_id(core).unwrap_or_default(), approvals, scheduled })
     }
 

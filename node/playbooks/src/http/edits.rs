@@ -116,7 +116,8 @@ async fn edit(
     }
     let describe = move || {
         locate_diagnostics(&mut playbook.warnings, &after, &edits);
-        let (items, patch) = (item_changes(&before, &after), patch(&before, &after));
+        let items = item_changes(&before, &after);
+        let patch = patch(&before, &after);
         (EditAnswer { playbook, items, patch, impact: None }, after)
     };
     let (mut response, files) = core.blocking_pool.run(describe).await?;

@@ -71,7 +71,8 @@ fn changed_steps(before: &Json, after: &Json) -> Vec<(Name, Name)> {
     };
     let mut steps = Vec::new();
     for id in changed_items(before, after) {
-        let (old, new) = (journey_path(before, id), journey_path(after, id));
+        let old = journey_path(before, id);
+        let new = journey_path(after, id);
         let existed =
             |step: &&str| old.as_array().into_iter().flatten().any(|old_step| old_step["id"] == **step);
         let changed = changed_items(&old, &new);

@@ -39,7 +39,8 @@ pub async fn list(
     let published = published_offers(&core, view).await?;
     let ids: BTreeSet<&String> = published.keys().chain(proposals.keys()).collect();
     let offer = |id: &String| {
-        let (published_item, proposal) = (published.get(id), proposals.get(id));
+        let published_item = published.get(id);
+        let proposal = proposals.get(id);
         let edit = proposal
             .filter(|_| caller.has_right(Right::SeePlaybooks))
             .map(|proposal| to_edit(view, id, published_item, &proposal.item));
@@ -57,7 +58,8 @@ pub async fn put(
     body: Body<OfferProposalBody>,
 ) -> ApiResult<PartnerOffer> {
     let playbook = core.node.require_playbook()?.playbook;
-    let (view, id) = (partner_view(&partner_id?.0, &playbook, &caller)?, offer?.0);
+    let view = partner_view(&partner_id?.0, &playbook, &caller)?;
+    let id = offer?.0;
     let body = body.read(&core).await?;
     let item =
         body.item.ok_or_else(|| Problem::bad_request("bad_request", "item is missing; send the offer"))?;
@@ -78,7 +80,8 @@ pub async fn put(
             if keys.contains(&"rules")
                 && accepted.playbook.offer(&id).is_some_and(|offer| view.has_private_rules(offer)) =>
         {
-            let ((message, fix), severity) = (view.unreadable_tag(), "error".into());
+            let (message, fix) = view.unreadable_tag();
+            let severity = "error".into();
             vec![MistakeAnswer { severity, file: String::new(), line: 1, what: message, fix, path: None }]
         }
         Ok(_) => Vec::new(),
@@ -117,7 +120,8 @@ pub async fn withdraw(
     offer: Result<OfferPath, Problem>,
 ) -> ApiResult<PartnerOffersAnswer> {
     let playbook = core.node.require_playbook()?.playbook;
-    let (view, id) = (partner_view(&partner_id?.0, &playbook, &caller)?, offer?.0);
+    let view = partner_view(&partner_id?.0, &playbook, &caller)?;
+    let id = offer?.0;
     core.state::<Playbooks>()
         .offer_proposals_document(&view.partner.id)
         .update(|proposals| proposals.remove(&id))
@@ -134,7 +138,8 @@ pub async fn refuse(
     body: Body<RefusalBody>,
 ) -> ApiResult<PartnerOffersAnswer> {
     let playbook = core.node.require_playbook()?.playbook;
-    let (view, id) = (partner_view(&partner_id?.0, &playbook, &caller)?, offer?.0);
+    let view = partner_view(&partner_id?.0, &playbook, &caller)?;
+    let id = offer?.0;
     let RefusalBody { reason } = body.read(&core).await?;
     check_name("reason", &reason, 256)?;
     let document = core.state::<Playbooks>().offer_proposals_document(&view.partner.id);
@@ -153,8 +158,8 @@ pub(super) async fn published_offers(
     core: &Core,
     view: PartnerView<'_>,
 ) -> Result<BTreeMap<String, Json>, Problem> {
-    let (files, name) =
-        (load_files(core, &active_id(core).unwrap_or_default()).await?, view.partner.id.clone());
+    let files = load_files(core, &active_id(core).unwrap_or_default()).await?;
+    let name = view.partner.id.clone();
     let mut offers = core.blocking_pool.run(move || items_in_matching_files(&files, "offers", &name)).await?;
     offers.retain(|id, _| view.owns(id));
     Ok(offers)
@@ -171,7 +176,8 @@ pub(super) fn to_response(
     published: Option<&Json>,
     proposal: Option<&OfferProposal>,
 ) -> PartnerOffer {
-    let (keys, full_item) = (view.keys(id), proposal.map(|proposal| &proposal.item).or(published));
+    let keys = view.keys(id);
+    let full_item = proposal.map(|proposal| &proposal.item).or(published);
     PartnerOffer {
         partner: view.partner.id.clone(),
         id: id.to_owned(),

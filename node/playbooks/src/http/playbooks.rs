@@ -97,10 +97,12 @@ pub async fn store(
     }
     let base_id = upload.uploaded.base_id.as_deref().map(|id| authored_id(id).to_owned());
     let accepted = playbooks.accept(upload.uploaded).await?;
-    let (id, mut response) = (&accepted.playbook.id, playbook_response(&accepted, true, false));
+    let id = &accepted.playbook.id;
+    let mut response = playbook_response(&accepted, true, false);
     info!(playbook = %id, "stored a playbook");
     response.breaks = report_breakages(core, Candidate::Stored(id)).await;
-    let (by, at) = (caller.token().map(|token| person(token)), Some((core.clock)()));
+    let by = caller.token().map(|token| person(token));
+    let at = Some((core.clock)());
     let submission =
         Submission { id: id.to_string(), by, at, summary: upload.summary, base_id, ..Submission::default() };
     playbooks.record_submission(&submission).await?;
@@ -212,7 +214,8 @@ pub struct ActivationReport {
 
 /// Activates a stored playbook in a separate task, so that a client disconnect can't cancel it between steps.
 pub async fn activate_playbook(core: &web::Data<Core>, id: &str) -> Result<ActivationReport, Problem> {
-    let (core, id) = (core.clone(), id.to_string());
+    let core = core.clone();
+    let id = id.to_string();
     let task = rt::spawn(async move {
         core.state::<Playbooks>().activate(&id, &core.node, None).await?;
         let preflight = after_activation(&core, &id).await;
@@ -240,7 +243,8 @@ async fn others_scheduled(core: &Core, id: &str) -> Vec<ScheduledEntry> {
 }
 
 async fn scheduled_entries(core: &Core) -> Result<Vec<ScheduledEntry>, PlaybookError> {
-    let (playbooks, mut entries) = (core.state::<Playbooks>(), Vec::new());
+    let playbooks = core.state::<Playbooks>();
+    let mut entries = Vec::new();
     let scheduled = playbooks.scheduled().await?;
     if scheduled.is_empty() {
         return Ok(entries);

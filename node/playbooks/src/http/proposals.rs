@@ -95,7 +95,9 @@ async fn edits(core: &Core, view: PartnerView<'_>, files: PlaybookFiles) -> Resu
 /// `GET /v1/proposals`
 pub async fn list(core: web::Data<Core>, caller: Caller) -> ApiResult<ProposalsAnswer> {
     let playbook = core.node.require_playbook()?.playbook;
-    let (playbooks, mut proposals, mut offers) = (core.state::<Playbooks>(), Vec::new(), Vec::new());
+    let playbooks = core.state::<Playbooks>();
+    let mut proposals = Vec::new();
+    let mut offers = Vec::new();
     for partner in playbook.partners.iter().filter(|partner| caller.may_act_for(&partner.id)) {
         let view = PartnerView { playbook: &playbook, partner };
         if let Some((proposal, is_published)) = playbooks.proposal(&partner.id, &playbook).await? {
@@ -148,7 +150,8 @@ pub async fn audience(
 ) -> ApiResult<AudienceAnswer> {
     let active = core.node.require_playbook()?;
     let view = partner_view(&partner_id?.0, &active.playbook, &caller)?;
-    let (partner, input_words) = (view.partner, words(&query.matches).collect());
+    let partner = view.partner;
+    let input_words = words(&query.matches).collect();
     let bad_segment = |(message, fix)| Problem::invalid("bad_segment", format!("segment: {message}; {fix}"));
     let rule = Rule::compile(&query.matches, &active.playbook.scope()).map_err(|errors| {
         let (mut message, mut fix) =

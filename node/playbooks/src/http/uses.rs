@@ -19,7 +19,8 @@ pub async fn list(
     query: web::Query<UsesQuery>,
     caller: Caller,
 ) -> ApiResult<UsesAnswer> {
-    let (UsesQuery { section, id }, playbook) = (query.into_inner(), core.node.require_playbook()?.playbook);
+    let UsesQuery { section, id } = query.into_inner();
+    let playbook = core.node.require_playbook()?.playbook;
     let dependents =
         if caller.has_right(Right::Report) { dependents::read_all(&core).await? } else { Vec::new() };
     let render = move || {

@@ -193,7 +193,8 @@ impl Bind {
         let BindSettings { key, account, .. } = &self.settings;
         let connector = Connector::new(&core.outbound.options().authorities);
         let role = if command == pdu::BIND_RECEIVER { " as a receiver" } else { "" };
-        let (mut backoff, mut last_logged) = (RECONNECT_BACKOFF.0, [String::new(), String::new()]);
+        let mut backoff = RECONNECT_BACKOFF.0;
+        let mut last_logged = [String::new(), String::new()];
         loop {
             for ((host, port), last_reason) in account.servers().zip(&mut last_logged) {
                 let started = Instant::now();

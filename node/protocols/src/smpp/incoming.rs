@@ -74,7 +74,8 @@ impl Incoming {
             count_smpp("deferred");
             return link.respond(&request, pdu::TRY_LATER);
         };
-        let (incoming, link) = (Rc::clone(self), Arc::clone(link));
+        let incoming = Rc::clone(self);
+        let link = Arc::clone(link);
         drop(actix_web::rt::spawn(async move {
             let has_responded = Cell::new(false);
             let respond = |status| {
@@ -108,7 +109,8 @@ impl Incoming {
     async fn apply_receipt(&self, receipt: &Receipt, acknowledge: &dyn Fn()) -> Result<(), Problem> {
         let Some(state) = receipt.final_state else { return Ok(()) };
         let channels = self.channels(&self.core.node.require_playbook()?.playbook, "");
-        let (started, mut delay) = (Instant::now(), LOOKUP_RETRY_DELAY);
+        let started = Instant::now();
+        let mut delay = LOOKUP_RETRY_DELAY;
         while started.elapsed() < self.timeout {
             for id in &receipt.ids {
                 for channel in &channels {
@@ -120,8 +122,8 @@ impl Incoming {
                         }
                         let status =
                             if state == DELIVERED { ResponseWord::Delivered } else { ResponseWord::Failed };
-                        let (contact_id, reason) =
-                            (Some(sent.contact_id), (state != DELIVERED).then(|| state.to_owned()));
+                        let contact_id = Some(sent.contact_id);
+                        let reason = (state != DELIVERED).then(|| state.to_owned());
                         let report = ResponseReport { contact_id, reason, ..ResponseReport::new(status) };
                         return callbacks::record_receipt(
                             &self.core,
@@ -149,7 +151,8 @@ impl Incoming {
             [CustomerId::hash_of(&message.source) as usize % self.sender_locks.len()]
         .lock()
         .await;
-        let (core, playbook) = (&*self.core, self.core.node.require_playbook()?.playbook);
+        let core = &*self.core;
+        let playbook = self.core.node.require_playbook()?.playbook;
         let international =
             (message.source_type == pdu::INTERNATIONAL).then(|| format!("+{}", message.source));
         let address = international.and_then(|number| AddressKind::Phone.normalize(&number, None));

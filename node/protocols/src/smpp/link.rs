@@ -119,7 +119,8 @@ impl Link {
     }
 
     async fn write(&self, mut writer: impl AsyncWriteExt + Unpin, mut queue: mpsc::Receiver<Pdu>) -> String {
-        let (mut batch, mut bytes) = (Vec::new(), Vec::new());
+        let mut batch = Vec::new();
+        let mut bytes = Vec::new();
         loop {
             queue.recv_many(&mut batch, OUTPUT_MAX).await;
             let is_last = batch.iter().any(|packet| packet.command == pdu::UNBIND | pdu::RESPONSE);

@@ -44,14 +44,16 @@ pub struct PacerPermit<'a>(&'a Pacer);
 impl Pacer {
     /// `rate` is in parts per second. With `None`, only the SMSC's throttling limits it.
     pub fn new(rate: Option<u32>) -> Pacer {
-        let (rate, started) = (rate.unwrap_or(u32::MAX), Instant::now());
+        let rate = rate.unwrap_or(u32::MAX);
+        let started = Instant::now();
         let state = State {
             in_flight: 0,
             completions: VecDeque::new(),
             paused_until: started,
             current_rate: rate.into(),
         };
-        let (spacing, queue) = (RateLimiter::new(BURST), tokio::sync::Mutex::default());
+        let spacing = RateLimiter::new(BURST);
+        let queue = tokio::sync::Mutex::default();
         Pacer { rate: rate as usize, started, spacing, queue, state: Mutex::new(state) }
     }
 
@@ -70,7 +72,8 @@ impl Pacer {
 
     /// Pauses, and halves the rate. The errors of one window count once.
     pub fn slow_down(&self) {
-        let (mut state, now) = (self.state(), Instant::now());
+        let mut state = self.state();
+        let now = Instant::now();
         if now >= state.paused_until {
             let actual_rate = state.current_rate.min((state.completions.len() + state.in_flight) as f64);
             state.current_rate = (actual_rate / 2.0).max(THROTTLED_RATE_MIN).min(self.rate as f64);

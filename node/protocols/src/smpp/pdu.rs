@@ -111,7 +111,8 @@ pub fn describe(status: u32) -> String {
 
 /// The body of a bind request of any kind.
 pub fn bind(account: &SmppAccount, password: &[u8]) -> Bytes {
-    let (system_id, system_type) = (account.system_id.as_bytes(), account.system_type.as_bytes());
+    let system_id = account.system_id.as_bytes();
+    let system_type = account.system_type.as_bytes();
     // Version 3.4, and no address range.
     [system_id, password, system_type, b"\x34\0\0\0"].join(&0).into()
 }
@@ -183,7 +184,8 @@ pub struct Deliver {
 impl Deliver {
     /// Returns `None` if a mandatory field is truncated. A truncated optional parameter is skipped.
     pub fn parse(pdu: &Pdu) -> Option<Deliver> {
-        let (body, mut message) = (&mut pdu.body.clone(), Deliver::default());
+        let body = &mut pdu.body.clone();
+        let mut message = Deliver::default();
         let _service_type = c_string(body);
         (message.source_type, message.source) = (take(body, 2)?[0], c_string(body));
         (_, message.destination) = (take(body, 2)?, c_string(body));

@@ -39,7 +39,8 @@ fn receipts_may_lack_fields_and_their_quoted_text_is_not_read() {
 
 #[test]
 fn a_message_id_alone_does_not_make_a_stop_a_receipt() {
-    let (id, state) = ((0x001E, Bytes::from("af\0")), (0x0427, Bytes::from("\x02")));
+    let id = (0x001E, Bytes::from("af\0"));
+    let state = (0x0427, Bytes::from("\x02"));
     let is_receipt = |text, tlvs| {
         Receipt::parse(&Deliver { esm_class: 0, tlvs, ..receipt(text) }, ReceiptIds::Auto).is_some()
     };
@@ -63,7 +64,8 @@ fn data_coding_0_is_the_alphabet_of_the_smsc() {
 
 #[tokio::test(start_paused = true)]
 async fn no_second_holds_more_parts_than_the_rate_whatever_the_network_delays() {
-    let (pacer, began) = (Pacer::new(Some(200)), Instant::now());
+    let pacer = Pacer::new(Some(200));
+    let began = Instant::now();
     let sender = async |place: u64| {
         let mut arrivals = Vec::new();
         for round in 0..100 {
@@ -83,7 +85,8 @@ async fn no_second_holds_more_parts_than_the_rate_whatever_the_network_delays() 
 async fn throttling_halves_the_rate_for_a_while() {
     let pacer = Pacer::new(Some(200));
     let parts_in_a_second = async || {
-        let (began, mut count) = (Instant::now(), 0);
+        let began = Instant::now();
+        let mut count = 0;
         while began.elapsed() < Duration::from_secs(1) {
             drop(pacer.admit().await);
             count += 1;

@@ -82,7 +82,8 @@ fn encode_header(text: &str) -> String {
     if text.is_ascii() && text.len() <= PLAIN_BYTES_MAX && !text.contains("=?") {
         return text;
     }
-    let (mut rest, mut words) = (text.as_str(), Vec::new());
+    let mut rest = text.as_str();
+    let mut words = Vec::new();
     while !rest.is_empty() {
         let word;
         (word, rest) = rest.split_at(rest.floor_char_boundary(WORD_BYTES));

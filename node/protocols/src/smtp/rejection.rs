@@ -40,7 +40,8 @@ pub enum RejectionKind {
 impl RejectionKind {
     /// Classifies a reply with a code of 400 or above.
     pub fn classify(code: u16, text: &str) -> RejectionKind {
-        let (status, words) = (status_in(text).unwrap_or_default(), normalize_words(text));
+        let status = status_in(text).unwrap_or_default();
+        let words = normalize_words(text);
         let mentions =
             |phrases: &str| phrases.split(", ").any(|phrase| words.contains(&format!(" {phrase}")));
         let is_permanent = code >= 500 && !status.starts_with('4');

@@ -97,7 +97,8 @@ impl Session {
 impl Reply {
     /// Reads one reply, which may span several lines.
     pub async fn read(input: impl AsyncBufRead + Unpin) -> io::Result<Reply> {
-        let (mut input, mut lines) = (input.take(REPLY_BYTES_MAX), Vec::new());
+        let mut input = input.take(REPLY_BYTES_MAX);
+        let mut lines = Vec::new();
         loop {
             let mut bytes = Vec::new();
             if input.read_until(b'\n', &mut bytes).await? == 0 && input.limit() > 0 {

@@ -89,7 +89,9 @@ impl Instance {
             failure_count: 0,
             last_error: None,
         });
-        let (wake, is_stopping, task) = (Notify::new(), watch::Sender::new(false), OnceLock::new());
+        let wake = Notify::new();
+        let is_stopping = watch::Sender::new(false);
+        let task = OnceLock::new();
         let instance = Arc::new(Instance { job, scope, placement, round, progress, wake, is_stopping, task });
         let task = actix_web::rt::spawn(Arc::clone(&instance).supervise(run));
         instance.task.get_or_init(|| task.abort_handle());

@@ -36,7 +36,8 @@ fn counting() -> (Rc<Cell<u32>>, impl AsyncFn(&JobContext) -> JobResult + 'stati
 #[actix_web::test]
 async fn a_job_that_panics_or_fails_is_reported_and_restarted() {
     tokio::time::pause();
-    let (jobs, runs) = (Jobs::default(), Cell::new(0));
+    let jobs = Jobs::default();
+    let runs = Cell::new(0);
     jobs.on_every_node(Job::periodic("flaky", HOUR), async move |_| match runs.replace(runs.get() + 1) {
         0 => panic!("out of range"),
         1 => Err("the store is down".into()),
@@ -56,7 +57,8 @@ async fn a_job_that_panics_or_fails_is_reported_and_restarted() {
 #[actix_web::test]
 async fn a_job_is_woken_by_its_record_and_otherwise_by_its_interval() {
     tokio::time::pause();
-    let (jobs, (passes, run)) = (Jobs::default(), counting());
+    let jobs = Jobs::default();
+    let (passes, run) = counting();
     jobs.on_every_node(Job::periodic("follow", HOUR).watching("tokens"), run);
     let passes_after = async |time: Duration| {
         sleep(time).await;
@@ -73,7 +75,9 @@ async fn a_job_is_woken_by_its_record_and_otherwise_by_its_interval() {
 #[actix_web::test]
 async fn a_watched_record_is_read_after_a_notification_or_a_failure_and_otherwise_once_a_minute() {
     tokio::time::pause();
-    let (jobs, reads, second) = (Jobs::default(), Rc::new(Cell::new(0)), Duration::from_secs(1));
+    let jobs = Jobs::default();
+    let reads = Rc::new(Cell::new(0));
+    let second = Duration::from_secs(1);
     let counted = Rc::clone(&reads);
     jobs.on_every_node(Job::periodic("follow", second).watching("schedule"), async move |job| {
         let fails = job.record_may_have_changed() && counted.replace(counted.get() + 1) == 2;
@@ -94,8 +98,11 @@ async fn a_watched_record_is_read_after_a_notification_or_a_failure_and_otherwis
 #[actix_web::test]
 async fn catching_up_waits_for_a_pass_that_began_after_the_call_and_has_a_deadline() {
     tokio::time::pause();
-    let (jobs, input, output) = (Jobs::default(), Rc::new(Cell::new(1)), Rc::new(Cell::new(0)));
-    let (from, to) = (Rc::clone(&input), Rc::clone(&output));
+    let jobs = Jobs::default();
+    let input = Rc::new(Cell::new(1));
+    let output = Rc::new(Cell::new(0));
+    let from = Rc::clone(&input);
+    let to = Rc::clone(&output);
     jobs.on_every_node(Job::periodic("copy", HOUR), async move |_| {
         let read = from.get();
         sleep(Duration::from_secs(2)).await;
@@ -115,7 +122,9 @@ async fn catching_up_waits_for_a_pass_that_began_after_the_call_and_has_a_deadli
 #[actix_web::test]
 async fn a_singleton_runs_only_while_its_node_is_ready() {
     tokio::time::pause();
-    let (jobs, node, (passes, run)) = (Jobs::default(), ready_node(), counting());
+    let jobs = Jobs::default();
+    let node = ready_node();
+    let (passes, run) = counting();
     jobs.singleton(Job::periodic("purge", Duration::from_secs(1)), &node, run);
     jobs.catch_up(soon()).await.unwrap();
     assert!(passes.get() > 0);
@@ -134,9 +143,11 @@ async fn a_singleton_runs_only_while_its_node_is_ready() {
 #[actix_web::test]
 async fn instances_follow_their_keys_and_outlive_a_failing_list() {
     tokio::time::pause();
-    let (jobs, node) = (Jobs::default(), ready_node());
+    let jobs = Jobs::default();
+    let node = ready_node();
     let keys = Rc::new(RefCell::new(Some(vec![("a", 1), ("b", 2)])));
-    let (listed, started) = (Rc::clone(&keys), Rc::new(RefCell::new(Vec::new())));
+    let listed = Rc::clone(&keys);
+    let started = Rc::new(RefCell::new(Vec::new()));
     let log = Rc::clone(&started);
     jobs.per_key(
         Job::periodic("feeds", HOUR),
@@ -169,7 +180,8 @@ async fn instances_follow_their_keys_and_outlive_a_failing_list() {
 #[actix_web::test]
 async fn a_stop_ends_its_phase_and_lets_draining_jobs_finish_until_the_deadline() {
     tokio::time::pause();
-    let (jobs, is_flushed) = (Jobs::default(), Rc::new(Cell::new(false)));
+    let jobs = Jobs::default();
+    let is_flushed = Rc::new(Cell::new(false));
     let flushed = Rc::clone(&is_flushed);
     jobs.on_every_node(Job::continuous("flush").draining(), async move |job| {
         job.stopping().await;

@@ -72,7 +72,8 @@ impl Handshake {
 
     /// Checks that the sender of `hello` is compatible with this node.
     pub fn check(&self, hello: &Hello) -> Result<(), String> {
-        let (this, other) = (&self.node, &hello.node);
+        let this = &self.node;
+        let other = &hello.node;
         if hello.protocol != PROTOCOL {
             self.seen_protocols.other.store(hello.protocol, Ordering::Release);
             return Err(format!(

@@ -43,7 +43,8 @@ impl InProcessNetwork {
         if is_partitioned(&isolated.borrow()) {
             return Err("the network is partitioned".to_owned());
         }
-        let ((client, mut near), (mut far, server)) = (duplex(BUFFER_BYTES), duplex(BUFFER_BYTES));
+        let (client, mut near) = duplex(BUFFER_BYTES);
+        let (mut far, server) = duplex(BUFFER_BYTES);
         let listener = self.listeners.lock().get(to).cloned();
         listener.and_then(|listener| listener.try_send(Box::new(server)).ok()).ok_or("connection refused")?;
         tokio::spawn(async move {

@@ -196,7 +196,8 @@ async fn read_frames(
                 let permit_count = u32::try_from(calls.len()).unwrap_or(u32::MAX);
                 match Arc::clone(&in_flight).try_acquire_many_owned(permit_count) {
                     Ok(permit) => {
-                        let (context, responses) = (Arc::clone(context), responses.clone());
+                        let context = Arc::clone(context);
+                        let responses = responses.clone();
                         tokio::spawn(async move {
                             let response = serve_calls(&context, id, calls, deadline).await;
                             // Fails only if the peer has disconnected and no longer needs the response.
@@ -215,7 +216,8 @@ async fn read_frames(
             Frame::Relay { id, work } => {
                 // The handler limits its own load and rejects excess work immediately.
                 let result = context.handler.get().map(|handler| handler.serve_relayed(work));
-                let (responses, bytes_max) = (responses.clone(), context.limits.frame_bytes_max);
+                let responses = responses.clone();
+                let bytes_max = context.limits.frame_bytes_max;
                 tokio::spawn(async move {
                     let result = OptionFuture::from(result).await.flatten();
                     let outcome = result.map_or_else(overloaded, CallOutcome::Relayed);

@@ -146,7 +146,8 @@ impl<T: Renewable> CertificateReloader<T> {
         let is_logged = self.logged_at.is_some_and(|at| now.since_ms(at) < DAY_MS);
         let Some(warning) = self.tls.expiry_warning(days_left).filter(|_| !is_logged) else { return };
         self.logged_at = Some(now);
-        let (file, expires_at) = (self.tls.certificate_path().display(), expires_at.to_string());
+        let file = self.tls.certificate_path().display();
+        let expires_at = expires_at.to_string();
         match days_left < URGENT_DAYS {
             true => error!(%file, expires_at, "{warning}"),
             false => warn!(%file, expires_at, "{warning}"),

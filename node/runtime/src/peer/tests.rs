@@ -55,7 +55,8 @@ pub(super) fn call(text: &str) -> PeerCall {
 
 fn successful_outcome() -> CallOutcome {
     let refusal = CommandError { code: "unknown_tag", detail: "none".into() };
-    let (customer, reply) = (customer("ann"), Reply::Refused(refusal));
+    let customer = customer("ann");
+    let reply = Reply::Refused(refusal);
     CallOutcome::from_response(CallResponse {
         customer,
         reply,
@@ -201,7 +202,8 @@ impl PeerHandler for Echo {
             }
             let echo = |RoutedCall { epoch, call }: RoutedCall| {
                 let refusal = CommandError { code: "echo", detail: format!("{:?}", call.command) };
-                let (customer, reply) = (call.customer, Reply::Refused(refusal));
+                let customer = call.customer;
+                let reply = Reply::Refused(refusal);
                 CallOutcome::from_response(CallResponse {
                     customer,
                     reply,
@@ -270,12 +272,14 @@ pub(super) fn assert_not_sent(outcome: &Result<CallOutcome, PeerError>, expected
 
 #[tokio::test]
 async fn call_reaches_the_peer_and_returns_its_reply() {
-    let (a, b) = (peers("a"), peers("b"));
+    let a = peers("a");
+    let b = peers("b");
     let echo = Echo::default();
     let received = Arc::clone(&echo.received);
     b.set_handler(Arc::new(echo));
     let many = (0..8).map(|n| {
-        let (a, b) = (&a, &b);
+        let a = &a;
+        let b = &b;
         async move {
             let text = format!("text {n}");
             let Ok(CallOutcome::Succeeded(answered)) = call_peer(a, b, "b", call(&text)).await else {
@@ -300,7 +304,8 @@ async fn call_reaches_the_peer_and_returns_its_reply() {
 
 #[tokio::test]
 async fn multiplexed_calls_each_get_their_own_reply() {
-    let (a, b) = (peers("a"), peers("b"));
+    let a = peers("a");
+    let b = peers("b");
     b.set_handler(Arc::new(Echo::default()));
     let address = format!("localhost:{}", b.address().expect("TCP").port());
     let batch = |count: u64| -> Vec<RoutedCall> {
@@ -325,7 +330,8 @@ async fn multiplexed_calls_each_get_their_own_reply() {
 
 #[tokio::test]
 async fn an_unexpected_peer_is_refused_with_the_reason() {
-    let (a, b) = (peers("a"), peers("b"));
+    let a = peers("a");
+    let b = peers("b");
     b.set_handler(Arc::new(Echo::default()));
     assert_not_sent(&call_peer(&a, &b, "c", call("x")).await, "node b now has the address of node c");
     let stranger = peers_with("s", 8, None);
@@ -363,7 +369,8 @@ async fn an_incompatible_peer_receives_our_protocol_version() {
 
 #[tokio::test]
 async fn limits_are_enforced_and_oversized_frames_are_not_sent() {
-    let (a, b) = (peers("a"), peers("b"));
+    let a = peers("a");
+    let b = peers("b");
     let held = Arc::new(Notify::new());
     let count = Arc::default();
     b.set_handler(Arc::new(Echo {
@@ -376,7 +383,8 @@ async fn limits_are_enforced_and_oversized_frames_are_not_sent() {
     let address = format!("localhost:{}", b.address().expect("TCP").port());
     let waiting: Vec<_> = (0..8)
         .map(|_| {
-            let (a, address) = (Arc::clone(&full), address.clone());
+            let a = Arc::clone(&full);
+            let address = address.clone();
             tokio::spawn(async move { call_peer_at(&a, &address, "b", call("x")).await })
         })
         .collect();
@@ -395,7 +403,8 @@ async fn limits_are_enforced_and_oversized_frames_are_not_sent() {
 
 #[tokio::test]
 async fn missing_reply_is_lost_and_unreachable_peer_is_not_sent() {
-    let (a, b) = (peers("a"), peers("b"));
+    let a = peers("a");
+    let b = peers("b");
     b.set_handler(Arc::new(Echo { held: Some(Arc::default()), ..Echo::default() }));
     let address = b.address().expect("TCP").to_string();
     let deadline = Instant::now() + Duration::from_millis(100);

@@ -159,7 +159,8 @@ impl Credentials {
         for root in &authorities {
             roots.add(root.clone()).map_err(|error| error_with_path(authority, &error))?;
         }
-        let (roots, provider) = (Arc::new(roots), Arc::new(ring::default_provider()));
+        let roots = Arc::new(roots);
+        let provider = Arc::new(ring::default_provider());
         let verifier =
             WebPkiClientVerifier::builder_with_provider(Arc::clone(&roots), Arc::clone(&provider)).build();
         let verifier = verifier.map_err(|error| error_with_path(authority, &error))?;

@@ -108,7 +108,8 @@ async fn tls_accepts_only_peers_of_the_same_authority() {
 async fn one_sided_tls_is_diagnosed_in_both_directions() {
     let dir = tempfile::tempdir().expect("a directory");
     let tls = Authority::new().sign(dir.path(), "node", 2090).tls();
-    let (with_tls, without_tls) = (start_peer("a", Some(tls)), start_peer("b", None));
+    let with_tls = start_peer("a", Some(tls));
+    let without_tls = start_peer("b", None);
     assert_not_sent(&call_peer(&with_tls, &without_tls, "b", call("x")).await, TLS_ONLY_LOCAL);
     assert_not_sent(&call_peer(&without_tls, &with_tls, "a", call("x")).await, TLS_ONLY_REMOTE);
     wait_until_unreachable(&with_tls, &without_tls, TLS_ONLY_LOCAL).await;

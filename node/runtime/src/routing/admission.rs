@@ -186,8 +186,8 @@ mod tests {
         let admission = Admission::new(100);
         let later = Instant::now() + Duration::from_secs(60);
         let mut held = admission.admit_batch(60, later).await;
-        let (mut first, mut second) =
-            (pin!(admission.admit_batch(20, later)), pin!(admission.admit_batch(5, later)));
+        let mut first = pin!(admission.admit_batch(20, later));
+        let mut second = pin!(admission.admit_batch(5, later));
         assert!(first.as_mut().now_or_never().is_none());
         held.truncate(50);
         assert!(

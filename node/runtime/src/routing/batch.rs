@@ -145,7 +145,8 @@ impl Router {
         let Some((first, _)) = batch.first() else { return Vec::new() };
         let region = Arc::clone(&first.admitted.region);
         let customer_call = |(call, epoch): &(BatchCall<'_>, Epoch)| {
-            let (customer, command) = (call.customer.clone(), Arc::clone(&call.command));
+            let customer = call.customer.clone();
+            let command = Arc::clone(&call.command);
             let AdmittedCall { deadline, priority, .. } = call.admitted;
             (CustomerCall { customer, via: None, traceparent: None, command, deadline, priority }, *epoch)
         };
@@ -162,7 +163,8 @@ impl Router {
         };
         metrics::count_forwarded_calls(batch.len());
         let routed_call = |(call, epoch): &(BatchCall<'_>, Epoch)| {
-            let (customer, command) = (call.customer.clone(), Arc::clone(&call.command));
+            let customer = call.customer.clone();
+            let command = Arc::clone(&call.command);
             RoutedCall { epoch: epoch.0, call: PeerCall { customer, via: None, traceparent: None, command } }
         };
         let calls = batch.iter().map(routed_call).collect();

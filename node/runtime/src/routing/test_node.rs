@@ -22,8 +22,9 @@ pub fn with_playbook(store: &Arc<dyn Store>, clock: &Clock, playbook: &str) -> A
         Placement::single_owner(&name, Epoch(1), shards),
         Lease::until(u64::MAX, 0),
     );
-    let (region_ownership, region_clock, region_store) =
-        (ownership.clone(), Arc::clone(clock), Arc::clone(store));
+    let region_ownership = ownership.clone();
+    let region_clock = Arc::clone(clock);
+    let region_store = Arc::clone(store);
     let start_region = move |playbook| {
         let options = RegionOptions { thread_count: 0, ..RegionOptions::default() };
         Region::start(

@@ -27,7 +27,9 @@ pub(super) fn start_jobs(jobs: &Jobs, store: &Arc<dyn Store>, router: &Arc<Route
     let Some(log) = store.shared_log() else { return };
     log.set_node(router.node().ownership().node().as_str());
     let start = |job: Job, maintain: MaintenanceFn| {
-        let (store, router, clock) = (Arc::clone(store), Arc::clone(router), Arc::clone(clock));
+        let store = Arc::clone(store);
+        let router = Arc::clone(router);
+        let clock = Arc::clone(clock);
         jobs.on_every_node(job.stops(StopPhase::AfterRequests), async move |_| {
             let Some(log) = store.shared_log() else { return Ok(()) };
             let cluster = ClusterView { clock: Some(&clock), ..ClusterView::new(&router) };

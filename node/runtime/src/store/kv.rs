@@ -211,7 +211,8 @@ impl RawDocument<'_> {
     }
 
     async fn replace(&self, revision: &mut Revision, text: String) -> Result<bool, StoreError> {
-        let (expected, value) = (revision.0.as_deref(), Some(&*text));
+        let expected = revision.0.as_deref();
+        let value = Some(&*text);
         let write = storage::RecordWrite { key: &self.key, expected, value, ttl: self.ttl };
         let is_stored = expected == value && self.ttl.is_none()
             || self.store.write_record(write).await?
@@ -308,7 +309,8 @@ mod tests {
 
     #[tokio::test]
     async fn update_retries_after_a_conflict_and_stores_no_empty_list() {
-        let (store, gate) = (Faulty::new(std::sync::Arc::new(Memory::new())), Gate::new());
+        let store = Faulty::new(std::sync::Arc::new(Memory::new()));
+        let gate = Gate::new();
         store.queue(Operation::WriteRecord, Fault::HoldBefore(gate.clone()));
         let other = async {
             gate.wait_for_arrival().await;

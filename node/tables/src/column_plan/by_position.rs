@@ -21,7 +21,8 @@ impl ColumnPlan {
 
     /// `["c1","2026-03-01T00:00:00Z",41,[],null]`: the second tag is left alone, and the third is removed.
     pub(super) fn write_values(&self, customer: &str, cells: &Cells) -> Result<Vec<u8>, CellError> {
-        let (mut as_of, mut values) = (Vec::new(), Vec::with_capacity(8 * self.columns.len()));
+        let mut as_of = Vec::new();
+        let mut values = Vec::with_capacity(8 * self.columns.len());
         for column in &self.columns {
             let cell = cells.get(column.index);
             if column.section == RowSection::TopLevel {

@@ -23,7 +23,8 @@ fn until_metric(tenant: &Tenant, series: &str, is_expected: impl Fn(f64) -> bool
 
 #[test]
 fn an_interrupted_consent_import_ages_its_hold_until_it_is_repeated() {
-    let (tenant, age) = (with_customers(DAY, 1), r#"node_hold_age_seconds{scope="marketing"}"#);
+    let tenant = with_customers(DAY, 1);
+    let age = r#"node_hold_age_seconds{scope="marketing"}"#;
     let row = json!({"customer": "c0", "purpose": "marketing", "channel": "any", "state": "withdrawn"});
     // Only a long file pauses marketing.
     let file = format!("{row}{}\n", " ".repeat(8_000)).repeat(100);
@@ -40,7 +41,8 @@ fn an_interrupted_consent_import_ages_its_hold_until_it_is_repeated() {
 
 #[test]
 fn a_run_without_progress_is_stalled_unless_it_is_paused() {
-    let (tenant, stalled) = (with_customers(DAY, 5), r#"node_campaign_stalled_seconds{run="stuck"}"#);
+    let tenant = with_customers(DAY, 5);
+    let stalled = r#"node_campaign_stalled_seconds{run="stuck"}"#;
     let until_stalled = || {
         until("the run stalls", || {
             tenant.clock.advance(Duration::from_secs(10));
@@ -63,7 +65,8 @@ fn a_run_without_progress_is_stalled_unless_it_is_paused() {
 
 #[test]
 fn a_run_that_cannot_read_customers_is_failing_until_it_makes_progress() {
-    let (tenant, failing) = (with_customers(DAY, 60), r#"node_campaign_failing{run="broken"}"#);
+    let tenant = with_customers(DAY, 60);
+    let failing = r#"node_campaign_failing{run="broken"}"#;
     let advance_until = |series: &str, is_expected: fn(&f64) -> bool| {
         until(series, || {
             tenant.clock.advance(Duration::from_secs(2));

@@ -23,7 +23,8 @@ fn check(channel: &str) {
     let waiting = || tenant.show("later")["waiting"].as_u64().unwrap();
     until("the channel is busy", || (waiting() >= 24).then_some(()));
     std::thread::sleep(Duration::from_millis(700));
-    let (count, run) = (waiting(), tenant.show("slow"));
+    let count = waiting();
+    let run = tenant.show("slow");
     drop(stalled);
     assert!(count < 100 && run["state"] == "running", "{run}");
     let run = tenant.ended("slow");

@@ -19,7 +19,8 @@ fn totals(tenant: &Tenant, run: &str) -> Json {
 /// The state, reason and campaign of each entry, which must be the same in one page as in pages of one.
 fn log(tenant: &Tenant, customer: &str) -> Json {
     let path = format!("/v1/customers/{customer}/deliveries");
-    let (mut entries, mut query) = (Vec::new(), String::new());
+    let mut entries = Vec::new();
+    let mut query = String::new();
     for _ in 0..20 {
         let page = get(tenant, &format!("{path}?limit=1{query}"));
         entries.extend(page["deliveries"].as_array().unwrap().clone());

@@ -12,7 +12,8 @@ fn all_nodes_count_what_the_paged_route_and_the_run_find_with_its_control_group(
     let count = until("the count is complete", || {
         Some(tenant.nodes[2].client.get(&path).json()).filter(|count| count["job"]["state"] == "complete")
     });
-    let (reach, by_node) = (&count["reach"], count["job"]["walked_by_node"].as_object().unwrap());
+    let reach = &count["reach"];
+    let by_node = count["job"]["walked_by_node"].as_object().unwrap();
     assert!(by_node.values().all(|scanned| scanned.as_u64() <= Some(150 * 45 / 100)), "{count}");
     assert!(reach["customers"] == 60 && reach["out"]["holdout"].as_u64() > Some(5), "{count}");
     let mut page = tenant.post("/v1/reach", &body);
@@ -46,7 +47,8 @@ fn a_dry_run_for_a_journey_applies_its_entry_rule_its_reentry_and_the_control_gr
 
 #[test]
 fn dry_runs_are_audited_but_not_listed_as_changes() {
-    let (tenant, body) = (Tenant::start(1, DAY, ""), json!({"run": "spring", "channel": "sms"}));
+    let tenant = Tenant::start(1, DAY, "");
+    let body = json!({"run": "spring", "channel": "sms"});
     tenant.post("/v1/campaigns?dry_run=true", &body);
     tenant.client().json(
         "POST",
@@ -55,7 +57,8 @@ fn dry_runs_are_audited_but_not_listed_as_changes() {
     );
     tenant.client().json("PUT", "/v1/campaign-drafts/spring", &body);
     let entries = |query: &str| tenant.client().get(&format!("/v1/audit{query}")).json()["entries"].take();
-    let (all, changes) = (entries(""), entries("?changes=true"));
+    let all = entries("");
+    let changes = entries("?changes=true");
     assert_eq!(all.as_array().unwrap().iter().filter(|entry| entry["dry_run"] == true).count(), 2, "{all}");
     assert!(changes[0]["what"] == "saveCampaignDraft" && changes[1].is_null(), "{changes}");
     tenant.stop();

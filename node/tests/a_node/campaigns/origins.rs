@@ -128,7 +128,8 @@ fn a_runs_control_group_is_not_charged_at_night_and_stays_the_same_in_every_roun
         tenant.settle(16);
         tenant.advance_to(night);
     }
-    let (received, sent) = (tenant.received(), tenant.message_count());
+    let received = tenant.received();
+    let sent = tenant.message_count();
     assert!(
         received.len() < 16 && BTreeSet::from_iter(received.values().map(BTreeSet::len)) == [2].into(),
         "{received:?}"

@@ -50,12 +50,15 @@ pub struct Tenant {
 impl Tenant {
     /// `more` is added to the playbook.
     pub fn start(node_count: usize, now: &str, more: &str) -> Tenant {
-        let (dir, (url, gateway)) = (tempfile::tempdir().unwrap(), start_gateway());
+        let dir = tempfile::tempdir().unwrap();
+        let (url, gateway) = start_gateway();
         std::fs::create_dir(dir.path().join("playbook")).unwrap();
         let text = format!("{PLAYBOOK}{more}").replace("GATEWAY", &url).replace("FILLER", &"a".repeat(135));
         std::fs::write(dir.path().join("playbook/all.yaml"), text).unwrap();
-        let (clock, store) = (TestClock::at(Timestamp::parse(now).unwrap()), Arc::new(Memory::default()));
-        let (network, is_alone) = (InProcessNetwork::default(), node_count == 1);
+        let clock = TestClock::at(Timestamp::parse(now).unwrap());
+        let store = Arc::new(Memory::default());
+        let network = InProcessNetwork::default();
+        let is_alone = node_count == 1;
         let mut tenant = Tenant { nodes: Vec::new(), clock, store, network, gateway, is_alone, dir };
         (0..node_count).for_each(|_| tenant.add_node());
         for (number, node) in tenant.nodes.iter().enumerate() {

@@ -29,7 +29,8 @@ pub fn check_response(method: &str, path: &str, status: u16, kind: &str, body: &
 }
 
 fn fits(pattern: &str, path: &str) -> bool {
-    let (pattern, path) = (pattern.split('/'), path.split('/'));
+    let pattern = pattern.split('/');
+    let path = path.split('/');
     pattern.clone().count() == path.clone().count()
         && pattern.zip(path).all(|(expected, found)| expected.starts_with('{') || expected == found)
 }

@@ -51,7 +51,8 @@ fn a_table_and_json_lines_give_the_same_customers_and_rejections() {
     let seed = std::env::var("RAPPORT_TEST_SEED").map_or(1, |text| text.parse().unwrap());
     println!("again with RAPPORT_TEST_SEED={seed} ./tests/run --test a_node a_table_and_json_lines");
     let mut runner = TestRunner::new(Config { rng_seed: RngSeed::Fixed(seed), ..Config::default() });
-    let (setup, columns) = (start(3, ""), columns());
+    let setup = start(3, "");
+    let columns = columns();
     setup.publish_with("tags: [", TAGS);
     let times =
         ["2031-03-08T00:00:00Z", "2031-03-09T00:00:00Z", "2031-03-10T00:00:00Z", "2032-01-01T00:00:00Z"];

@@ -121,7 +121,8 @@ fn an_entry_that_an_earlier_release_stored_under_any_form_blocks_until_it_is_rem
     // A removal leaves a row under each form, which reveals the partitions.
     let remove = || site.call("POST", "/v1/blocklists/suppression", &json!({"remove": ["+5215523456789"]}));
     remove();
-    let (rows, runtime) = (stored(&site), tokio::runtime::Builder::new_current_thread().build().unwrap());
+    let rows = stored(&site);
+    let runtime = tokio::runtime::Builder::new_current_thread().build().unwrap();
     assert_eq!(rows.lines().count(), 4, "{rows}");
     for partition in rows.lines().filter_map(|row| row.split(' ').next()) {
         let mut row = runtime.block_on(site.store.rows(RowRange::all(partition), 0)).unwrap().remove(0);
@@ -177,7 +178,8 @@ fn only_outbound_decisions_on_its_channels_read_a_list_and_they_replay_without_i
     let decide_once = |channel: &str, direction: &str| {
         site.catch_up();
         let reads = || site.store.calls(Operation::Rows);
-        let (before, request) = (reads(), json!({"channel": channel, "direction": direction}));
+        let before = reads();
+        let request = json!({"channel": channel, "direction": direction});
         let decision = site.call_for("ann", "POST", "/decisions", &request);
         ((decision["items"].as_array().unwrap().len(), reads() - before), decision)
     };

@@ -36,7 +36,8 @@ fn a_lift_covers_one_period_and_cause_and_never_an_opt_out() {
     reply("started", "START");
     report("later", "bounced");
 
-    let (from, to) = ("2031-03-10T12:30:00Z", "2031-03-10T13:30:00Z");
+    let from = "2031-03-10T12:30:00Z";
+    let to = "2031-03-10T13:30:00Z";
     assert_eq!(lift(json!({"cause": "bounced", "from": from, "to": to})), ["bounced", "started"]);
     assert_eq!(
         lift(json!({"cause": "bounced", "from": from, "to": "2032-01-01T00:00:00Z"})),

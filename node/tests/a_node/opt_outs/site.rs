@@ -76,7 +76,8 @@ pub struct Site {
 impl Site {
     /// At noon of 10 March 2031. `more` is added to the playbook.
     pub fn start(purpose: &'static str, more: &str) -> Site {
-        let (dir, (url, gateway)) = (tempfile::tempdir().unwrap(), start_gateway());
+        let dir = tempfile::tempdir().unwrap();
+        let (url, gateway) = start_gateway();
         let playbook = dir.path().join("playbook");
         std::fs::create_dir(&playbook).unwrap();
         let text = PLAYBOOK.replace("TEXTS", "{sms: {text: Hi}, mail: {text: Hi}, slow: {text: Hi}}");
@@ -253,9 +254,10 @@ pub fn until<T>(description: &str, probe: impl Fn() -> Option<T>) -> T {
 
 /// Its threads end with the test's process.
 pub fn start_gateway() -> (String, Arc<Mutex<GatewayState>>) {
-    let (listener, state) =
-        (TcpListener::bind("127.0.0.1:0").unwrap(), Arc::<Mutex<GatewayState>>::default());
-    let (url, shared) = (format!("http://{}/", listener.local_addr().unwrap()), Arc::clone(&state));
+    let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+    let state = Arc::<Mutex<GatewayState>>::default();
+    let url = format!("http://{}/", listener.local_addr().unwrap());
+    let shared = Arc::clone(&state);
     std::thread::spawn(move || {
         for stream in listener.incoming().flatten() {
             let state = Arc::clone(&shared);

@@ -168,7 +168,8 @@ fn check_table(site: &Site, granted: &[&str]) {
     for (opt_out, sender) in
         OPT_OUTS.iter().flat_map(|opt_out| SENDERS.iter().map(move |sender| (opt_out, sender)))
     {
-        let (id, number) = (format!("{}.{}", opt_out.0, sender.0), format!("+491701{:06}", cases.len()));
+        let id = format!("{}.{}", opt_out.0, sender.0);
+        let number = format!("+491701{:06}", cases.len());
         site.grant(&id, granted);
         site.tag(&id, &json!({"msisdn": number, "gets": "welcome"}));
         let welcome = site.send(&id, "sms");

@@ -85,7 +85,8 @@ fn unanswered_calls(calls: &[CallError], codes: &CodeStatuses) -> String {
         // Requests that are no call of a customer can end with the same code and another status.
         let mut statuses = codes.get(call.code()).cloned().unwrap_or_default();
         statuses.insert(answer.status().as_u16());
-        let (text, remedy) = (call.to_string(), call.remedy().to_owned());
+        let text = call.to_string();
+        let remedy = call.remedy().to_owned();
         [quoted(call.code()), listed(&statuses), text, again.to_owned(), remedy]
     };
     let head = ["Code", "Status", "`detail` begins", "Retry", "If it persists"];

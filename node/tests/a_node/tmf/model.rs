@@ -126,7 +126,8 @@ fn check(cases: u32) {
         rng_seed: RngSeed::Fixed(seed),
         ..Config::default()
     };
-    let (site, count) = (Site::start(), Cell::new(0));
+    let site = Site::start();
+    let count = Cell::new(0);
     let outcome = TestRunner::new(config).run(&prop::collection::vec(operation(), 1..60), |operations| {
         let mut model = Model::new(&site, count.replace(count.get() + 1));
         for operation in &operations {
@@ -303,7 +304,8 @@ impl<'a> Model<'a> {
     }
 
     fn customer(&mut self, method: &str, customer_ix: usize) {
-        let (name, id) = (format!("Name {}", self.step), self.spelled(customer_ix));
+        let name = format!("Name {}", self.step);
+        let id = self.spelled(customer_ix);
         let body = json!({"name": name, "engagedParty": {"id": id}});
         self.site.call(
             method,

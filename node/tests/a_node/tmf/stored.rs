@@ -66,8 +66,9 @@ fn an_erasure_takes_at_most_sixty_store_requests() {
     let site = Site::start();
     let _hubs = add_hubs(&site, &["customerManagement", "productInventory"]);
     let erase = |n: usize| {
-        let (id, merged, number) =
-            (format!("subscriber-{n}"), format!("merged-{n}"), format!("+4917012345{n}0"));
+        let id = format!("subscriber-{n}");
+        let merged = format!("merged-{n}");
+        let number = format!("+4917012345{n}0");
         let customer = path("/v1/customers", &id);
         site.tag(&id, &json!({"msisdn": number}));
         for alias in [&number, &format!("{id}@example.com")] {
@@ -120,8 +121,10 @@ fn a_write_of_a_customer_moves_at_most_a_kilobyte_beside_it() {
 
 #[test]
 fn legacy_data_is_migrated_and_can_be_erased() {
-    let (store, at_ms) = (Memory::default(), Timestamp::parse(START).unwrap().ms() - 1_000);
-    let (spelled, id) = ("0170 1234567", "+491701234567");
+    let store = Memory::default();
+    let at_ms = Timestamp::parse(START).unwrap().ms() - 1_000;
+    let spelled = "0170 1234567";
+    let id = "+491701234567";
     let hub = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
     let kept = |id: &str, customers: &[&str], mut body: Json| {
         if !body.is_null() {

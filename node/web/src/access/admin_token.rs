@@ -139,8 +139,8 @@ mod tests {
 
     #[tokio::test]
     async fn a_file_is_written_once_or_read() {
-        let (dir, store) =
-            (tempfile::tempdir().expect("a directory"), Arc::new(Memory::default()) as Arc<dyn Store>);
+        let dir = tempfile::tempdir().expect("a directory");
+        let store = Arc::new(Memory::default()) as Arc<dyn Store>;
         let file = dir.path().join("admin-token");
         let first = registry(&store).await;
         assert_eq!(ensure_admin_token(&first, Some(&file)).await.expect("written"), None);

@@ -146,7 +146,8 @@ impl AuditLog {
         start_ms: i64,
         now_ms: i64,
     ) -> Result<(Vec<AuditEntry>, Option<String>), StoreError> {
-        let (started, mut entries) = (Instant::now(), Vec::new());
+        let started = Instant::now();
+        let mut entries = Vec::new();
         // Another node's clock may be ahead.
         let mut end_ms = filter
             .id_range()

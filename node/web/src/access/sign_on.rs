@@ -88,7 +88,8 @@ impl SignOn {
 
     /// Verifies a token, or finds it in the cache, and returns its identity.
     pub async fn authenticate(&self, token: &str) -> Result<Arc<LoadedToken>, TokenError> {
-        let (hash, now) = (hash_secret(token), (self.clock)());
+        let hash = hash_secret(token);
+        let now = (self.clock)();
         if let Some(cached) = self.get_cached(&hash, now) {
             cached.record_use(now);
             return Ok(cached);
@@ -104,7 +105,8 @@ impl SignOn {
 
     /// Whether the provider issued this token and it has expired.
     pub(crate) async fn needs_refresh(&self, token: &str) -> bool {
-        let (hash, now) = (hash_secret(token), (self.clock)());
+        let hash = hash_secret(token);
+        let now = (self.clock)();
         let expires_at = match self.get_cached(&hash, now) {
             Some(cached) => cached.stored.expires_at,
             None => self

@@ -181,7 +181,8 @@ mod tests {
 
     #[test]
     fn secrets_are_unique_and_match_only_their_own_hash() {
-        let (first, second) = (new_secret().expect("randomness"), new_secret().expect("randomness"));
+        let first = new_secret().expect("randomness");
+        let second = new_secret().expect("randomness");
         assert!(first.starts_with(SECRET_PREFIX) && first.len() > 40);
         assert_ne!(first, second);
         let stored = StoredToken {

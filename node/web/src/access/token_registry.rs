@@ -268,9 +268,11 @@ impl TokenRegistry {
 
     /// A warning for each valid token that a browser has used although it should be secret.
     pub fn exposure_warnings(&self) -> Vec<String> {
-        let (snapshot, now) = (self.snapshot(), (self.clock)());
+        let snapshot = self.snapshot();
+        let now = (self.clock)();
         let warning = |token: &StoredToken| {
-            let (at, StoredToken { id, name, role, .. }) = (token.seen_in_browser_at?, token);
+            let at = token.seen_in_browser_at?;
+            let StoredToken { id, name, role, .. } = token;
             Some(format!(
                 "the {role} token {name} ({id}) was used from a browser at {at}, where anybody can read it: give the page a token \
                  of the role web, and revoke this one"
@@ -297,7 +299,8 @@ impl TokenRegistry {
         only_first: bool,
     ) -> Result<bool, AccessError> {
         let hash = hash_secret(secret);
-        let (name, role) = (name.into(), super::rights::Role::admin().to_string());
+        let name = name.into();
+        let role = super::rights::Role::admin().to_string();
         let spec =
             TokenSpec { name, role, channels: None, events: None, team: None, rate: None, expires_at: None };
         let stored = self.stored_token(spec, "the start of a node", &hash)?;
@@ -401,15 +404,16 @@ mod tests {
     }
 
     fn spec(role: &str) -> TokenSpec {
-        let (name, role) = ("crm".into(), role.to_owned());
+        let name = "crm".into();
+        let role = role.to_owned();
         TokenSpec { name, role, channels: None, events: None, team: None, rate: None, expires_at: None }
     }
 
     #[tokio::test]
     async fn a_revocation_reaches_other_nodes() {
         let store: Arc<dyn Store> = Arc::new(Memory::default());
-        let (first, second) =
-            (open(&store, AccessMode::Auto, true).await, open(&store, AccessMode::Auto, true).await);
+        let first = open(&store, AccessMode::Auto, true).await;
+        let second = open(&store, AccessMode::Auto, true).await;
         let created = first.create(spec("ingest"), "ann").await.expect("created");
         assert_eq!(
             second.authenticate(&created.secret).err(),
@@ -465,8 +469,8 @@ mod tests {
             registry.create(spec("ingest"), "ann").await.expect("created");
             assert_eq!(open(&old, AccessMode::Auto, is_loopback).await.auth_mode(), AuthMode::Open);
         }
-        let (first, second) =
-            (open(&old, AccessMode::Auto, false).await, open(&old, AccessMode::Auto, false).await);
+        let first = open(&old, AccessMode::Auto, false).await;
+        let second = open(&old, AccessMode::Auto, false).await;
         first.enable_authentication().await.expect("enabled");
         second.refresh().await.expect("read");
         assert_eq!((first.auth_mode(), second.auth_mode()), (AuthMode::Required, AuthMode::Required));

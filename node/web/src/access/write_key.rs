@@ -85,7 +85,8 @@ pub(crate) async fn read_from_body(
 
 /// Flags an `ingest` token the first time that a browser uses it. The request proceeds either way.
 pub(crate) async fn flag_browser_use(core: &Core, request: &ServiceRequest, token: &LoadedToken) {
-    let (stored, headers) = (&token.stored, request.headers());
+    let stored = &token.stored;
+    let headers = request.headers();
     let is_browser = || headers.contains_key(ORIGIN) || headers.contains_key("sec-fetch-site");
     if stored.role != "ingest" || stored.seen_in_browser_at.is_some() || !is_browser() {
         return;

@@ -54,7 +54,8 @@ fn is_change(route: &Route) -> bool {
 
 /// Exports who viewed or changed a customer, newest first. Omits tokens and IP addresses, which are the staff's personal data.
 pub(crate) async fn export(core: &Core, ids: &[CustomerId]) -> Result<Json, Problem> {
-    let (mut entries, mut before) = (Vec::new(), None);
+    let mut entries = Vec::new();
+    let mut before = None;
     loop {
         let customer = Some(ids.to_vec());
         let filter =

@@ -83,7 +83,8 @@ impl TagMask {
     fn hidden_factors(&self, offer: &str, playbook: &Playbook) -> Vec<EnumStr> {
         let hides = |number| self.hides_number(number, playbook);
         let reads_hidden = playbook.offer_ix(offer).map(|ix| {
-            let (offer, affinity) = (&playbook.offers[ix], &playbook.index.affinity);
+            let offer = &playbook.offers[ix];
+            let affinity = &playbook.index.affinity;
             let weights = playbook.context_weights.iter().filter(|weight| {
                 let scope = &weight.scope;
                 let criteria =

@@ -180,7 +180,8 @@ impl ScanPart {
         (number, epoch): (usize, Epoch),
         is_read_only: bool,
     ) -> Result<Option<ScanPart>, StoreError> {
-        let (partition, key) = (partition(scan, number), number.to_string());
+        let partition = partition(scan, number);
+        let key = number.to_string();
         let rows = core.store.rows(RowRange::single(&partition, &key), (core.clock)().ms()).await?;
         let mut checkpoint = match rows.first() {
             Some(row) => Checkpoint::decode(row)?,
@@ -188,8 +189,11 @@ impl ScanPart {
         };
         checkpoint.version = checkpoint.version.max((epoch.0 << SEQUENCE_BITS) as i64);
         checkpoint.node.clone_from(&core.options.node_id);
-        let (core, job, scan) = (Arc::clone(core), job.clone(), Arc::clone(scan));
-        let (stored_at, ranges) = (is_read_only.then(Instant::now), vec![token_range(0, 1)]);
+        let core = Arc::clone(core);
+        let job = job.clone();
+        let scan = Arc::clone(scan);
+        let stored_at = is_read_only.then(Instant::now);
+        let ranges = vec![token_range(0, 1)];
         let part = ScanPart { core, job, scan, epoch, checkpoint, stored_at, ranges };
         Ok((!part.checkpoint.is_done).then_some(part))
     }
@@ -229,13 +233,15 @@ impl ScanPart {
 impl Checkpoint {
     /// The checkpoints of all parts that have stored one.
     pub async fn read_all(core: &Core, scan: &Scan) -> Result<Vec<Checkpoint>, StoreError> {
-        let (partitions, now_ms) = (partitions(scan), (core.clock)().ms());
+        let partitions = partitions(scan);
+        let now_ms = (core.clock)().ms();
         let reads = partitions.iter().map(|partition| core.store.rows(RowRange::all(partition), now_ms));
         try_join_all(reads).await?.iter().flatten().map(Checkpoint::decode).collect()
     }
 
     pub async fn delete_all(core: &Core, scan: &Scan) -> Result<(), StoreError> {
-        let (partitions, now_us) = (partitions(scan), (core.clock)().ms().saturating_mul(1_000));
+        let partitions = partitions(scan);
+        let now_us = (core.clock)().ms().saturating_mul(1_000);
         let deletions = partitions.iter().map(|partition| core.store.delete_partition(partition, now_us));
         try_join_all(deletions).await.map(drop)
     }

@@ -264,7 +264,8 @@ impl Scan {
 
     /// The parts of this node, each with the epoch of its shard.
     pub(super) fn owned_parts(&self, core: &Core) -> Vec<(usize, Epoch)> {
-        let (placement, node) = (core.node.ownership().placement(), core.node.ownership().node());
+        let placement = core.node.ownership().placement();
+        let node = core.node.ownership().node();
         let owned = |(number, shard)| Some((number, placement.owned_epoch(shard_id(core, shard), node)?));
         self.shards.iter().copied().enumerate().filter_map(owned).collect()
     }

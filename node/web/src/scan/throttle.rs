@@ -77,7 +77,8 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn scans_get_a_quarter_of_the_time_beside_live_traffic_and_all_of_it_otherwise() {
         for (calls_per_page, expected_ms, rows) in [(0, 100, 400), (1, 400, 50)] {
-            let (throttle, started) = (ScanThrottle::new(1), Instant::now());
+            let throttle = ScanThrottle::new(1);
+            let started = Instant::now();
             for page in 1..=10 {
                 let slot = throttle.take_slot().await;
                 sleep(Duration::from_millis(10)).await;

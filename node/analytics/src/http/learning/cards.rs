@@ -100,7 +100,9 @@ pub(super) fn comparison(
         ),
         None => format!("not compared with {against} yet"),
     };
-    let (against, unit, verdict) = (against.into(), unit.to_owned(), verdict.into());
+    let against = against.into();
+    let unit = unit.to_owned();
+    let verdict = verdict.into();
     ModelGate {
         against,
         judged: evaluated,
@@ -116,7 +118,8 @@ pub(super) fn comparison(
 
 /// Compares a propensity tier with the next lower tier, and returns the comparison and the tier's AUC.
 pub(super) fn tier_comparison(table: &InteractionTable, tier: ModelChoice) -> (ModelGate, Option<f64>) {
-    let (evaluation, upper) = (&table.body.check_result, table.upper.check_results);
+    let evaluation = &table.body.check_result;
+    let upper = table.upper.check_results;
     let [interactions, touchpoint, trees] = table.upper.report.accuracies;
     let (against, (evaluated, gain), passed, accuracy) = match tier {
         ModelChoice::Touchpoint => ("interactions", upper.touchpoint_gain, upper.touchpoint, touchpoint),
@@ -161,7 +164,9 @@ pub(super) fn unused_tags(playbook: &Playbook, reads: &[Name], examined: &[TagNu
 }
 
 fn learned_cards(active: &PlaybookState, table: &InteractionTable) -> [Option<ModelCard>; 4] {
-    let (playbook, body, upper) = (&*active.playbook, &table.body, &table.upper);
+    let playbook = &*active.playbook;
+    let body = &table.body;
+    let upper = &table.upper;
     let card = |choice, description: &str, features: &[BinaryFeature], learned_from| ModelCard {
         reads: feature_tags(playbook, features),
         since: Some(Time(body.learned_at)),
@@ -170,8 +175,8 @@ fn learned_cards(active: &PlaybookState, table: &InteractionTable) -> [Option<Mo
     };
     let evaluated_card =
         |choice, description: &str, features: &[BinaryFeature], learned_from, shares: &[(TagNumber, f64)]| {
-            let (card, (check, auc)) =
-                (card(choice, description, features, learned_from), tier_comparison(table, choice));
+            let card = card(choice, description, features, learned_from);
+            let (check, auc) = tier_comparison(table, choice);
             // Tables of earlier releases do not say which tags were examined.
             let is_reported = upper.report != Report::default() || features.is_empty();
             let unused = is_reported.then(|| unused_tags(playbook, &card.reads, &upper.report.examined));
@@ -184,8 +189,8 @@ fn learned_cards(active: &PlaybookState, table: &InteractionTable) -> [Option<Mo
                 ..card
             }
         };
-    let (description, shares) =
-        ("Predicts which customers accept which offers.", &upper.report.importance[..]);
+    let description = "Predicts which customers accept which offers.";
+    let shares = &upper.report.importance[..];
     let interactions =
         evaluated_card(ModelChoice::Interactions, description, &body.features, body.training_size, shares);
     let touchpoint =
@@ -207,7 +212,8 @@ fn learned_cards(active: &PlaybookState, table: &InteractionTable) -> [Option<Mo
             "Chooses what to send, or nothing, by its long-term effect. Also uses the contacts of the last \
              30 days.";
         let unit = playbook.objective.window_ms().map_or("units of the KPI", |_| &playbook.tenant.currency);
-        let (unit, error) = (format!("{unit} per decision"), policy.gain_error);
+        let unit = format!("{unit} per decision");
+        let error = policy.gain_error;
         let check =
             comparison("sending the best offer", &unit, policy.evaluated, policy.gain, error, policy.passes_check);
         ModelCard {

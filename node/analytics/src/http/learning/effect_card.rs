@@ -28,8 +28,8 @@ pub(super) fn card(active: &PlaybookState) -> Option<ModelCard> {
     let importance = importance(playbook, &model.rules.importance());
     let mut reads: Vec<Name> = importance.iter().map(|feature| Name::clone(&feature.tag)).collect();
     reads.sort_unstable();
-    let (unit, trials) =
-        (format!("{} per customer", playbook.tenant.currency), model.treated + model.untreated);
+    let unit = format!("{} per customer", playbook.tenant.currency);
+    let trials = model.treated + model.untreated;
     let check = comparison(
         "contacting everybody",
         &unit,
@@ -53,7 +53,8 @@ pub(super) fn card(active: &PlaybookState) -> Option<ModelCard> {
 
 fn describe_status(active: &PlaybookState, model: Option<&EffectModel>) -> String {
     let average = model.filter(|model| model.has_enough_trials()).map_or_else(String::new, |model| {
-        let ([low, high], currency) = (model.average.interval(), &active.playbook.tenant.currency);
+        let [low, high] = model.average.interval();
+        let currency = &active.playbook.tenant.currency;
         format!(
             " Contacting everybody adds {:+.2} {currency} each (95 % interval {low:+.2} to {high:+.2}).",
             model.average.mean

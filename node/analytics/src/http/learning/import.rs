@@ -33,7 +33,8 @@ pub async fn import(
     } else {
         require(&caller, Right::Publish)?;
     }
-    let (playbook, now) = (core.node.require_playbook()?.playbook, (core.clock)());
+    let playbook = core.node.require_playbook()?.playbook;
+    let now = (core.clock)();
     let base_id = Some(playbook.id.to_string());
     let mut files = core
         .state::<Playbooks>()
@@ -58,7 +59,8 @@ pub async fn import(
         core.state::<Playbooks>().check(files).await?;
         return Ok(reply::json(&response));
     }
-    let (uploaded, summary) = (UploadedFiles { files, base_id }, Some("Import a model".to_owned()));
+    let uploaded = UploadedFiles { files, base_id };
+    let summary = Some("Import a model".to_owned());
     let upload = Upload { uploaded, summary, activate: true, at: None, dry_run: false };
     let stored = store(&request, &core, &caller, upload).await?;
     (response.playbook, response.active, response.scheduled) = (stored.id.into(), true, stored.scheduled);
@@ -100,7 +102,8 @@ fn generate_file(
         .filter(|text| before == Some(text));
     let active = unchanged_text.is_some();
     let file = SentFileAnswer { name, text: unchanged_text.unwrap_or_else(|| model.to_yaml(target, now)) };
-    let (inputs, notes) = (model.feature_inputs(), model.notes);
+    let inputs = model.feature_inputs();
+    let notes = model.notes;
     Ok(ImportedModelAnswer {
         id,
         playbook: playbook.id.clone(),

@@ -50,8 +50,8 @@ async fn impression(
     let decision_id = fact.data.get("decision_id").and_then(|id| id.as_str());
     let Some((customer, decision_id)) = fact.subject.zip(decision_id) else { return Ok(None) };
     let Some((id, row)) = load_decision(&*core.store, &customer, decision_id).await? else { return Ok(None) };
-    let (decision, playbook) =
-        (&row.decision, core.state::<Playbooks>().by_id(&row.decision.playbook).await?);
+    let decision = &row.decision;
+    let playbook = core.state::<Playbooks>().by_id(&row.decision.playbook).await?;
     let withheld = match &row.trial {
         Some(trial) => (!trial.is_treated).then_some(&trial.offer),
         None => decision

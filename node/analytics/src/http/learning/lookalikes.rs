@@ -45,7 +45,8 @@ pub async fn find(
 ) -> ApiResult<AlikeAnswer> {
     let params = body.read(&core).await?;
     let ids = params.ids()?;
-    let (active, now) = (core.node.require_playbook()?, (core.clock)());
+    let active = core.node.require_playbook()?;
+    let now = (core.clock)();
     let playbook = Arc::clone(&active.playbook);
     let segment = params.segment.map(|text| compile_active_segment(&text, &active)).transpose()?;
     if let Some(rule) = &segment {

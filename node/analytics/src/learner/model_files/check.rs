@@ -38,8 +38,10 @@ pub fn check(model: &TranslatedModel, playbook: &Playbook, table: &str) -> Resul
     let columns =
         model.features.iter().map(|feature| Column::for_feature(feature, &column_indices, playbook));
     let columns: Vec<Column<'_>> = columns.collect::<Result<_, _>>()?;
-    let (mut records, mut checked, mut mismatches, mut worst) =
-        (format.records(lines()), 0, 0, (0.0, String::new()));
+    let mut records = format.records(lines());
+    let mut checked = 0;
+    let mut mismatches = 0;
+    let mut worst = (0.0, String::new());
     for _ in 0..CHECKED_ROWS_MAX {
         let (line, cells) = match records.next_record().map_err(|error| error.to_string())? {
             None => break,

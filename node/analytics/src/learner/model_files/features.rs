@@ -36,7 +36,8 @@ pub fn bind(
             model.features.join(", ")
         ));
     }
-    let (mut bindings, mut unknown) = (Vec::new(), Vec::new());
+    let mut bindings = Vec::new();
+    let mut unknown = Vec::new();
     for name in &model.features {
         let binding = match overrides.map.get(name) {
             Some(input) => {
@@ -158,7 +159,8 @@ fn resolve_feature_name<'a>(feature: &'a str, playbook: &'a Playbook) -> Option<
         return Some((tag, None));
     }
     feature.rmatch_indices(['_', '=']).take(16).find_map(|(offset, _)| {
-        let (tag, rest) = (playbook.tag(&feature[..offset])?, &feature[offset..]);
+        let tag = playbook.tag(&feature[..offset])?;
+        let rest = &feature[offset..];
         let explicit_value = rest.strip_prefix("__").or_else(|| rest.strip_prefix('='));
         // A single underscore may also be part of a longer name.
         let is_tag_value = |value: &&str| {

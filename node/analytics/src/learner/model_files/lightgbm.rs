@@ -95,7 +95,9 @@ fn parse_tree(block: &str, budget: &mut usize) -> Result<Vec<Node>, String> {
     let node_index = |child: i32| u32::try_from(child).unwrap_or_else(|_| splits as u32 + !child as u32);
     let mut nodes = Vec::with_capacity(splits + leaves.len());
     for index in 0..splits {
-        let (feature, threshold, kind) = (features[index], thresholds[index], kinds[index]);
+        let feature = features[index];
+        let threshold = thresholds[index];
+        let kind = kinds[index];
         let split = if kind & 1 == 1 {
             // The threshold is the index of a bitset. Values outside the set, including missing ones, go right.
             let range = bounds.get(threshold as usize..).and_then(|bounds| bounds.first_chunk::<2>());

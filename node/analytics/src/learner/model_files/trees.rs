@@ -113,7 +113,10 @@ impl<'a> Translator<'a> {
 
     /// Translates a tree into playbook syntax.
     pub fn translate_tree(&mut self, nodes: &[Node]) -> Result<String, String> {
-        let (mut text, mut stack, mut visited, mut max_depth) = (String::new(), vec![(0, 1)], 0, 0);
+        let mut text = String::new();
+        let mut stack = vec![(0, 1)];
+        let mut visited = 0;
+        let mut max_depth = 0;
         while let Some((index, depth)) = stack.pop() {
             visited += 1;
             let node = match nodes.get(index as usize).filter(|_| visited <= nodes.len()).ok_or(DAMAGED)? {
@@ -146,13 +149,15 @@ impl<'a> Translator<'a> {
     /// Returns the translated node, and whether its children are swapped.
     fn translate_split(&mut self, split: &Split) -> Result<(ModelTreeNode, bool), String> {
         let &Split { feature, missing_left, zero_missing, .. } = split;
-        let (input, features) = (feature as usize, self.features);
+        let input = feature as usize;
+        let features = self.features;
         let binary = |zero_left: bool, one_left: bool, missing_left: bool| {
             let threshold = if zero_left == one_left { f64::INFINITY } else { 0.5 };
             let missing_left = missing_left == zero_left;
             (ModelTreeNode::Split { input, threshold, missing_left, zero_missing: false }, !zero_left)
         };
-        let (zero_left, one_left) = (split.goes_left(0), split.goes_left(1));
+        let zero_left = split.goes_left(0);
+        let one_left = split.goes_left(1);
         // The codes that lead to one side; all other values lead to the other.
         let (codes, are_left): (Vec<u32>, bool) =
             match (&features.get(input).ok_or(DAMAGED)?.encoding, &split.test) {

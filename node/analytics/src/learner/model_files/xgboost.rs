@@ -219,12 +219,14 @@ fn categories(saved: Option<&SavedCategories>, version: [u32; 3]) -> Categories 
 
 fn convert_tree(saved: &SavedTree, weight: f32, zero_missing: bool) -> Option<Vec<Node>> {
     let node = |node_index: usize| {
-        let (left, right) = (saved.left_children.0[node_index], *saved.right_children.0.get(node_index)?);
+        let left = saved.left_children.0[node_index];
+        let right = *saved.right_children.0.get(node_index)?;
         let number = saved.split_conditions.0.get(node_index)?.0;
         if left == -1 {
             return Some(Node::Leaf(f64::from(number * weight)));
         }
-        let (feature, children) = (*saved.split_indices.0.get(node_index)?, [left as u32, right as u32]);
+        let feature = *saved.split_indices.0.get(node_index)?;
+        let children = [left as u32, right as u32];
         let missing_left = saved.default_left.0.get(node_index)?.0;
         let Ok(index) = saved.categories_nodes.0.binary_search(&(node_index as u32)) else {
             // XGBoost tests `<`, not `<=`.
@@ -232,7 +234,8 @@ fn convert_tree(saved: &SavedTree, weight: f32, zero_missing: bool) -> Option<Ve
                 Test::AtMost(f64::from(Some(number).filter(|threshold| !threshold.is_nan())?.next_down()));
             return Some(Node::Split(Split { feature, test, missing_left, zero_missing }, children));
         };
-        let (from, count) = (*saved.categories_segments.0.get(index)?, *saved.categories_sizes.0.get(index)?);
+        let from = *saved.categories_segments.0.get(index)?;
+        let count = *saved.categories_sizes.0.get(index)?;
         let mut codes = saved.categories.0.get(from as usize..)?.get(..count as usize)?.to_vec();
         codes.sort_unstable();
         let split =

@@ -103,8 +103,8 @@ impl HoldRegistry {
             }
             // Prefix a marker byte, because an empty value would delete the row.
             let value = [1].into_iter().chain(chunk.keys.iter().flat_map(|key| key.to_le_bytes())).collect();
-            let (partition, expires_at_ms) =
-                (upload.partition(upload.chunk_count), Some(now.ms() + RETENTION_MS));
+            let partition = upload.partition(upload.chunk_count);
+            let expires_at_ms = Some(now.ms() + RETENTION_MS);
             let row = Row { partition, key: ROW.to_owned(), version: now.ms() * 1_000, value, expires_at_ms };
             self.store.write_rows(vec![row], now.ms()).await?;
             upload = Upload {

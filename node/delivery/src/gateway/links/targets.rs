@@ -64,7 +64,8 @@ impl LinkTargets {
                 Ok(self.shared(target_number, now).await?.map(|target| target.url))
             }
             LinkPurpose::PersonalClick { target_number } => {
-                let (partition, key) = (customer_partition(customer.as_str()), target_key(target_number));
+                let partition = customer_partition(customer.as_str());
+                let key = target_key(target_number);
                 Ok(self.store.rows(RowRange::single(&partition, &key), now.ms()).await?.first().map(row_url))
             }
             LinkPurpose::Preferences => Ok(None),
@@ -151,7 +152,8 @@ pub(crate) async fn migrate_legacy_targets(core: &Core) -> JobResult {
 }
 
 async fn move_to_rows(core: &Core) -> Result<(), Problem> {
-    let (store, targets) = (&*core.store, &core.state::<crate::gateway::Gateway>().links.targets);
+    let store = &*core.store;
+    let targets = &core.state::<crate::gateway::Gateway>().links.targets;
     for key in key_value::all_keys(store, "").await? {
         let Some(number) = key.strip_prefix(LEGACY_KEY_PREFIX) else { continue };
         let (Some(url), now) = (store.value(&key).await?, (core.clock)()) else { continue };
@@ -167,7 +169,8 @@ async fn move_to_rows(core: &Core) -> Result<(), Problem> {
 pub(crate) async fn export(core: &Core, ids: &[CustomerId]) -> Result<Json, Problem> {
     let mut urls = std::collections::BTreeSet::new();
     for id in ids {
-        let (partition, mut from) = (customer_partition(id.as_str()), "link/".to_owned());
+        let partition = customer_partition(id.as_str());
+        let mut from = "link/".to_owned();
         loop {
             let range = RowRange {
                 from: &from,

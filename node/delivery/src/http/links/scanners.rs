@@ -20,7 +20,8 @@ pub struct OpenedLinks(Mutex<VecDeque<(Instant, u64, LinkPurpose)>>);
 impl OpenedLinks {
     /// Records that a link was opened, and returns the time.
     pub fn record(&self, link: &SignedLink) -> Instant {
-        let (mut opened, now) = (self.0.lock(), Instant::now());
+        let mut opened = self.0.lock();
+        let now = Instant::now();
         while opened.len() >= OPENED_MAX
             || opened.front().is_some_and(|(at, ..)| now - *at > SCAN_WINDOW * 10)
         {

@@ -76,12 +76,15 @@ pub async fn apply(
     let owned_path = path.to_owned();
     let (body, created_ms) =
         web::block(move || open(&owned_path, stamp, needs_line_end)).await.map_err(transient)??;
-    let (body, modified_ms) = (Arc::new(body), stamp.modified.0.saturating_mul(1_000));
+    let body = Arc::new(body);
+    let modified_ms = stamp.modified.0.saturating_mul(1_000);
     let created_ms = created_ms.unwrap_or(modified_ms);
     let file = IncomingFile { core, source, name: file_name(path), modified_ms, created_ms, body };
     let open_rows = async || -> Result<ImportRows, Failure> {
-        let (body, source, mapping, schema) =
-            (Arc::clone(&file.body), source.clone(), mapping.clone(), schema.clone());
+        let body = Arc::clone(&file.body);
+        let source = source.clone();
+        let mapping = mapping.clone();
+        let schema = schema.clone();
         web::block(move || open_checked_rows(&body, &source, &mapping, &schema)).await.map_err(transient)?
     };
     let has_undated_rows = async || -> Result<bool, Failure> {
@@ -99,7 +102,8 @@ pub async fn apply(
     let mut rows = open_rows().await?;
     progress = file.register(&id, &progress).await?;
     let rejects = path.with_file_name(REJECTS).join(format!("{}.{}.ndjson", progress.name, &id[..8]));
-    let (mut chain, mut rows_read) = (Context::new(&SHA256), 0);
+    let mut chain = Context::new(&SHA256);
+    let mut rows_read = 0;
     chain.update(progress.name.as_bytes());
     while !progress.is_done {
         let row_batch;
@@ -108,7 +112,8 @@ pub async fn apply(
         let mut batch: Vec<_> =
             row_batch.lines.into_iter().map(Ok).chain(row_batch.rejected.into_iter().map(Err)).collect();
         batch.sort_by_key(|row| row.as_ref().map_or_else(|reject| reject.line, |line| line.index + 1));
-        let (settled, bytes_max) = (progress.rows.saturating_sub(rows_read), core.options.line_bytes_max);
+        let settled = progress.rows.saturating_sub(rows_read);
+        let bytes_max = core.options.line_bytes_max;
         rows_read += batch.len() as u64;
         let salt = progress.salt.clone();
         let events;
@@ -123,7 +128,8 @@ pub async fn apply(
         progress.created += created;
         progress.rejected += rejected.len() as u64;
         if !rejected.is_empty() {
-            let (path, offset) = (rejects.clone(), progress.rejects_bytes);
+            let path = rejects.clone();
+            let offset = progress.rejects_bytes;
             let result =
                 web::block(move || write_rejects(&path, offset, &rejected)).await.map_err(transient)?;
             progress.rejects_bytes =
@@ -147,7 +153,8 @@ fn open(path: &Path, stamp: FileStamp, needs_line_end: bool) -> Result<(Buffered
     if !is_unchanged(&file) {
         return Err(Failure::Changed);
     }
-    let (mut first, mut last) = ([0], [0]);
+    let mut first = [0];
+    let mut last = [0];
     file.read_exact_at(&mut first, 0)
         .and_then(|()| file.read_exact_at(&mut last, stamp.length - 1))
         .map_err(refused)?;
@@ -192,8 +199,8 @@ fn open_checked_rows(
 fn last_line(body: &BufferedBody, mapping: &Mapping) -> Result<(u64, String), TableError> {
     let reopen = || body.open();
     check_decompressed_size(&reopen, DISK_BYTES_MAX)?;
-    let (mut lines, mut last) =
-        (TextFormat::detect(&reopen, mapping.encoding)?.lines(reopen()?), (0, Vec::new()));
+    let mut lines = TextFormat::detect(&reopen, mapping.encoding)?.lines(reopen()?);
+    let mut last = (0, Vec::new());
     while let Some(line) = lines.next_line()? {
         if !line.is_blank() {
             last = (line.number, line.bytes);
@@ -263,7 +270,9 @@ async fn apply_events(
     source: &FolderSource,
     rows: Vec<RowEvent>,
 ) -> Result<(Vec<Reject>, u64), Failure> {
-    let (mut waiting, mut rejected, mut created) = (Vec::new(), Vec::new(), 0);
+    let mut waiting = Vec::new();
+    let mut rejected = Vec::new();
+    let mut created = 0;
     for row in rows {
         row.map_or_else(|reject| rejected.push(reject), |ready| waiting.push(ready));
     }
@@ -272,7 +281,9 @@ async fn apply_events(
         let (statuses, newly_created) =
             subjects::apply(core, &source.id, source.unknown_subjects, events).await;
         created += newly_created;
-        let (mut accepted, mut duplicate, mut retry_reason) = (0, 0, None);
+        let mut accepted = 0;
+        let mut duplicate = 0;
+        let mut retry_reason = None;
         for (row, status) in std::mem::take(&mut waiting).into_iter().zip(statuses) {
             match status {
                 EventStatus::Accepted => accepted += 1,

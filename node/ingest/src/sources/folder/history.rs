@@ -65,7 +65,8 @@ pub struct IncomingFile<'a> {
 
 /// The time from which a source has recorded its files' timestamps. The first call stores it.
 pub async fn ensure_tracking_start(core: &Core, source: &FolderSource) -> Result<i64, StoreError> {
-    let (key, now_ms) = (format!("folder history {}", source.id), (core.clock)().ms());
+    let key = format!("folder history {}", source.id);
+    let now_ms = (core.clock)().ms();
     Document::<Option<i64>>::new(&*core.store, &key).update(|at_ms| *at_ms.get_or_insert(now_ms)).await
 }
 
@@ -83,7 +84,8 @@ impl IncomingFile<'_> {
         }
         if let Some(first) = existing.clone().filter(|first| first.rows > 0) {
             let first_ms = self.modified_ms_of(&first).await?;
-            let (first_dates, dates) = (dates_in(&first.name), dates_in(&self.name));
+            let first_dates = dates_in(&first.name);
+            let dates = dates_in(&self.name);
             let was_skipped = first.modified_ms.is_none() && self.modified_ms <= first_ms;
             let is_archive = self.name != first.name && stem(&self.name) == stem(&first.name);
             let is_repeat = was_skipped || is_archive || dates.iter().any(|date| first_dates.contains(date));
@@ -212,7 +214,9 @@ fn dates_in(name: &str) -> Vec<String> {
 
 /// The length of a text, and where its last line that is not blank begins. Blocks.
 fn measure(content: Box<dyn Read + Send>) -> io::Result<(u64, u64)> {
-    let (mut length, mut line_at, mut last_line_at) = (0, 0, 0);
+    let mut length = 0;
+    let mut line_at = 0;
+    let mut last_line_at = 0;
     for byte in BufReader::new(content).bytes() {
         length += 1;
         match byte? {

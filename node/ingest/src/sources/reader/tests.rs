@@ -49,7 +49,8 @@ fn context(customers: &Arc<Customers>, store: &Arc<Memory>) -> SourceContext {
 
 /// Reads until so many events were applied in all.
 fn read_until(count: usize, source: &EventSource, customers: &Arc<Customers>, store: &Arc<Memory>) {
-    let (context, stop) = (context(customers, store), AtomicBool::new(false));
+    let context = context(customers, store);
+    let stop = AtomicBool::new(false);
     std::thread::scope(|scope| {
         scope.spawn(|| read_source(source, &context, &stop));
         let until = Instant::now() + Duration::from_secs(60);
@@ -99,7 +100,8 @@ fn reader_resumes_where_the_previous_one_stopped() {
         dead_letter: None,
         unknown_subjects: playbook::sources::UnknownSubjects::Create,
     };
-    let (customers, store) = (Arc::new(Customers::default()), Arc::new(Memory::default()));
+    let customers = Arc::new(Customers::default());
+    let store = Arc::new(Memory::default());
     customers.away_for.store(4, Ordering::Release);
     write(0..50);
     // What is no event holds up nobody.

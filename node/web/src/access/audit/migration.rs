@@ -17,13 +17,15 @@ impl AuditLog {
     pub async fn migrate(&self, now: Timestamp) -> Result<(), StoreError> {
         let record = |key: &str| Document::with_format(&*self.rows.store, key, Format::TEXT);
         let Some(nodes) = record(NODES).get().await? else { return Ok(()) };
-        let (key, today) = (self.pseudonyms.key().await?, now.ms() / DAY_MS);
+        let key = self.pseudonyms.key().await?;
+        let today = now.ms() / DAY_MS;
         let retained_since = record(RETAINED_SINCE).get().await?.and_then(|day| day.parse::<i64>().ok());
         let first = retained_since.unwrap_or(today - self.rows.retention_ms / DAY_MS) - 1;
         for (day, node) in
             (first..=today + 1).rev().flat_map(|day| nodes.lines().map(move |node| (day, node)))
         {
-            let (name, mut pages) = (|number: u32| format!("audit {node} {day} {number}"), 0);
+            let name = |number: u32| format!("audit {node} {day} {number}");
+            let mut pages = 0;
             while let Some(text) = record(&name(pages)).get().await? {
                 let rekey = |line: &str| {
                     let entry: AuditEntry = serde_json::from_str(line)?;

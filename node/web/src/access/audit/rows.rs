@@ -31,7 +31,8 @@ pub(super) struct AuditRows {
 impl AuditRows {
     /// Stores entries that have ids and pseudonyms. Safe to repeat.
     pub async fn write(&self, entries: &[AuditEntry], now_ms: i64) -> Result<(), StoreError> {
-        let (mut rows, mut slots) = (Vec::new(), std::collections::BTreeSet::new());
+        let mut rows = Vec::new();
+        let mut slots = std::collections::BTreeSet::new();
         let row = |partition, key, value, ms: i64| Row {
             partition,
             key,
@@ -62,10 +63,12 @@ impl AuditRows {
         count: usize,
         now_ms: i64,
     ) -> Result<Vec<i64>, StoreError> {
-        let (from, to) = (time_prefix(start_ms - start_ms % SLOT_MS), time_prefix(end_ms));
+        let from = time_prefix(start_ms - start_ms % SLOT_MS);
+        let to = time_prefix(end_ms);
         let mut slots = Vec::new();
         for partition_ix in (start_ms / INDEX_MS..=end_ms / INDEX_MS).rev() {
-            let (partition, limit) = (index_partition(partition_ix * INDEX_MS), count - slots.len());
+            let partition = index_partition(partition_ix * INDEX_MS);
+            let limit = count - slots.len();
             let range =
                 RowRange { partition: &partition, from: &from, to: Some(&to), descending: true, limit };
             slots.extend(
@@ -100,7 +103,8 @@ impl AuditRows {
     ) -> Result<Vec<AuditEntry>, StoreError> {
         let (from, mut to) = filter.id_range();
         let skips_rows = filter.actor.is_some() || filter.operations.is_some();
-        let (mut entries, limit) = (Vec::new(), if skips_rows { FILTERED_PAGE_ROWS } else { count });
+        let mut entries = Vec::new();
+        let limit = if skips_rows { FILTERED_PAGE_ROWS } else { count };
         while entries.len() < count {
             let range = RowRange { partition, from: &from, to: to.as_deref(), descending: true, limit };
             let mut rows = self.store.rows(range, now_ms).await?;

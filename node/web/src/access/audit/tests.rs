@@ -38,7 +38,8 @@ fn entry(who: &str, at: Timestamp, number: usize) -> AuditEntry {
 }
 
 async fn read_all(log: &AuditLog, filter: &AuditFilter, now: Timestamp) -> Vec<String> {
-    let (mut all, mut before) = (Vec::new(), None);
+    let mut all = Vec::new();
+    let mut before = None;
     loop {
         let page = log.read(AuditFilter { before, ..filter.clone() }, now).await.expect("read");
         assert!(page.entries.len() <= filter.entries_max);
@@ -129,7 +130,8 @@ async fn shutdown_flushes_pending_entries_with_a_timeout() {
     let store: Arc<dyn Store> = faulty.clone();
     let (log, mut writer) = AuditLog::new(&store, "n1", 30);
     let writing = tokio::spawn(async move { writer.run().await });
-    let (now, stop_timeout) = (time(NOON), Duration::from_secs(5));
+    let now = time(NOON);
+    let stop_timeout = Duration::from_secs(5);
     faulty.set_fault_policy(|_| Fault::Busy);
     for number in 0..2 {
         log.record(entry("ann", now, number)).await;
@@ -165,10 +167,12 @@ async fn old_entries_are_migrated_and_no_pseudonym_can_be_computed_without_the_k
     for _ in 0..2 {
         let faulty = Arc::new(Faulty::new(Arc::new(Memory::default())));
         let store: Arc<dyn Store> = faulty.clone();
-        let (day, unkeyed) = (now.ms() / DAY_MS - 3, id("c0").pseudonym());
+        let day = now.ms() / DAY_MS - 3;
+        let unkeyed = id("c0").pseudonym();
         for number in 0..2 {
             let at = now.plus_ms(-3 * DAY_MS + number as i64);
-            let (id, customer) = (format!("{}-000000-n1", at.ms()), Some(unkeyed.clone()));
+            let id = format!("{}-000000-n1", at.ms());
+            let customer = Some(unkeyed.clone());
             let line =
                 serde_json::to_string(&AuditEntry { id, customer, ..entry("ann", at, number) }).unwrap();
             store
