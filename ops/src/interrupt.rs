@@ -20,7 +20,8 @@ impl Interrupt {
         let runtime =
             tokio::runtime::Builder::new_current_thread().enable_all().build().map_err(listen_failure)?;
         let interrupt = Interrupt::default();
-        let (flag, (ready_tx, ready_rx)) = (interrupt.clone(), std::sync::mpsc::sync_channel(1));
+        let flag = interrupt.clone();
+        let (ready_tx, ready_rx) = std::sync::mpsc::sync_channel(1);
         let listener = thread::Builder::new().name("signals".to_owned()).spawn(move || {
             runtime.block_on(async {
                 use tokio::signal::unix::{SignalKind, signal};

@@ -171,7 +171,8 @@ mod tests {
         let token = |id: &str, expires_at: Option<&str>, revoked_at: Option<&str>| {
             fixture(json!({"id": id, "name": "crm", "expires_at": expires_at, "revoked_at": revoked_at}))
         };
-        let (past, future) = ("2026-01-01T00:00:00Z", "2027-01-01T00:00:00Z");
+        let past = "2026-01-01T00:00:00Z";
+        let future = "2027-01-01T00:00:00Z";
         let now = Timestamp::parse("2026-06-01T00:00:00Z").expect("a time");
         let tokens = [
             token("t-1", None, None),

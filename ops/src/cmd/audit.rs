@@ -51,7 +51,8 @@ pub fn run(args: &AuditArgs) -> Result<(), Failure> {
         return export(&client, query, file);
     }
     let limit = args.limit as usize;
-    let (mut entries, mut raw) = (Vec::new(), Vec::new());
+    let mut entries = Vec::new();
+    let mut raw = Vec::new();
     for page in read_pages(&client, AuditQuery { limit: Some(limit.min(PAGE_ENTRIES) as i64), ..query }) {
         let page = page?;
         match format {
@@ -71,7 +72,8 @@ pub fn run(args: &AuditArgs) -> Result<(), Failure> {
 
 /// Builds the query for all entries between `--from` and `--to`, with the maximum page size.
 pub fn period_query(from: Option<&str>, to: Option<&str>) -> Result<AuditQuery, Failure> {
-    let (from, to) = (optional_time("--from", from)?, optional_time("--to", to)?);
+    let from = optional_time("--from", from)?;
+    let to = optional_time("--to", to)?;
     Ok(AuditQuery { from, to, limit: Some(PAGE_ENTRIES as i64), ..AuditQuery::default() })
 }
 

@@ -122,7 +122,8 @@ impl Policy {
                     line.error(&format!("has different features from the previous lines ({expected})"))
                 );
             }
-            let (context, arm) = (policy.context_of(&line)?, line.label("arm")?);
+            let context = policy.context_of(&line)?;
+            let arm = line.label("arm")?;
             let next_ix = policy.contexts.len();
             let context = *policy.contexts.entry(context).or_insert(next_ix);
             let next_ix = policy.arms.len();
@@ -364,7 +365,8 @@ mod tests {
     }
 
     fn evaluate(log: &[&str], policy: &[&str]) -> Result<PolicyValue, String> {
-        let (log, policy) = (temp_file(log), temp_file(policy));
+        let log = temp_file(log);
+        let policy = temp_file(policy);
         let read = || {
             let policy = Policy::read(policy.path())?;
             let rows = read_log(log.path(), &policy)?;

@@ -32,7 +32,8 @@ pub fn run(command: &BlocklistCommand, call: &CallArgs) -> Result<(), Failure> {
     };
     let (client, format) = call.client_and_format();
     let response = client.post::<BlocklistLiftAnswer>("/v1/blocklists/suppression/lifts", &lift)?;
-    let (Time(from), Time(to)) = (response.from, response.to);
+    let Time(from) = response.from;
+    let Time(to) = response.to;
     response.print(
         format,
         &format!("addresses that {cause} from {from} to {to} are no longer blocked for that cause"),

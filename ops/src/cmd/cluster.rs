@@ -120,7 +120,8 @@ fn show_version(call: &CallArgs) -> Result<(), Failure> {
         (false, true) => "all nodes are upgraded; run `rapport cluster finalize`, or roll back",
         (false, false) => "upgrade the remaining nodes, or roll back",
     };
-    let (version, release) = (cluster.version, &cluster.release);
+    let version = cluster.version;
+    let release = &cluster.release;
     cluster.print(format, &format!("cluster version {version} (release {release}): {state}\n\n{table}"));
     Ok(())
 }
@@ -132,7 +133,8 @@ fn recover(options: &NodeOptions, mode: RecoveryMode, json: bool) -> Result<(), 
     }
     let Recovery { founder, epoch, next_epoch } =
         node::recover_cluster(options, mode).map_err(Failure::Failed)?;
-    let (keyspace, abandoned) = (&options.keyspace, mode == RecoveryMode::Apply);
+    let keyspace = &options.keyspace;
+    let abandoned = mode == RecoveryMode::Apply;
     if json {
         print_json(&json!({
             "keyspace": keyspace, "founder": founder, "epoch": epoch, "next_epoch": next_epoch, "given_up": abandoned,
@@ -282,7 +284,8 @@ fn render(cluster: &ClusterAnswer, server: &str) -> String {
 /// Leader, majority and members that need attention.
 fn describe_consensus(cluster: &ClusterAnswer) -> String {
     let AgreedAnswer { cluster: id, standing: membership, state_version, .. } = &cluster.agreed;
-    let (state, leader) = (&cluster.agreed, show_or(&cluster.agreed.leader, "nobody"));
+    let state = &cluster.agreed;
+    let leader = show_or(&cluster.agreed.leader, "nobody");
     let mut lines = vec![
         format!("cluster {id}: {membership} here, led by {leader}, state version {state_version}"),
         describe_quorum(state),
@@ -306,7 +309,8 @@ fn describe_consensus(cluster: &ClusterAnswer) -> String {
 /// Describes the gateway's outage and backlog; `None` if it is up.
 fn describe_gateway_outage(gateway: &GatewayAnswer) -> Option<String> {
     let GatewayAnswer { channel, waiting, .. } = gateway;
-    let (since, error) = (gateway.down_since?.show(), gateway.last_error.show());
+    let since = gateway.down_since?.show();
+    let error = gateway.last_error.show();
     Some(format!(
         "the gateway of {channel} is down since {since}: {error}\n{waiting} messages of this node wait for it; \
          `rapport message waiting --channel {channel}` lists all"
@@ -505,7 +509,8 @@ mod tests {
                 assert!(text.contains(expected), "{expected:?} in\n{text}");
             }
         };
-        let (since, none) = (json!("2026-03-01T03:00:00Z"), Value::Null);
+        let since = json!("2026-03-01T03:00:00Z");
+        let none = Value::Null;
         let members = [member("n1", "active", none.clone(), 8), member("n2", "lost", since.clone(), 0)];
         check(
             json!({"leader": "n1", "voters": 3, "voters_answering": 2, "majority": true, "members": members}),

@@ -150,7 +150,8 @@ fn history(id: &str, limit: u32, call: &CallArgs) -> Result<(), Failure> {
     let decisions = client.query::<DecisionsPage>(&path(id, "/decisions")?, &query)?;
     match format {
         OutputFormat::Json => {
-            let (contacts, decisions) = (raw_items!(contacts.contacts), raw_items!(decisions.decisions));
+            let contacts = raw_items!(contacts.contacts);
+            let decisions = raw_items!(decisions.decisions);
             print_json(&json!({ "contacts": contacts, "decisions": decisions }));
         }
         OutputFormat::Text => print(&history::render(&contacts.contacts, &decisions.decisions)),

@@ -139,7 +139,9 @@ mod tests {
         loop {
             let (stream, _) = listener.accept()?;
             let mut reader = BufReader::new(stream);
-            let (mut request_line, mut line, mut length) = (String::new(), String::new(), 0);
+            let mut request_line = String::new();
+            let mut line = String::new();
+            let mut length = 0;
             reader.read_line(&mut request_line)?;
             while line != "\r\n" {
                 line.clear();

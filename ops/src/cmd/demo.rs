@@ -66,7 +66,8 @@ pub fn run(args: &DemoArgs) -> Result<(), Failure> {
     // A store's clock never goes back, so a history can be played only into a new one.
     let is_new = !data_dir.join("store.db").exists();
     let simulated = TestClock::at(if is_new { world.start() } else { ::playbook::Timestamp::MAX });
-    let (simulated_now, system_now) = (simulated.clock(), Environment::system().clock);
+    let simulated_now = simulated.clock();
+    let system_now = Environment::system().clock;
     let environment =
         Environment { clock: Arc::new(move || simulated_now().min(system_now())), ..Environment::system() };
     // A node that is reachable from other machines requires a token.

@@ -45,7 +45,8 @@ pub fn run(command: &ExportCommand) -> Result<(), Failure> {
         ExportCommand::Outcomes(args) => outcomes::run(args),
         ExportCommand::Engaged { call } => {
             let (client, _) = call.client_and_format();
-            let (mut engaged, mut scanned) = (0, 0);
+            let mut engaged = 0;
+            let mut scanned = 0;
             for page in pages(|cursor| {
                 client.query::<EngagedPage>("/v1/engaged", &EngagedQuery { limit: Some(1_000), cursor })
             }) {

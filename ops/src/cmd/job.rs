@@ -53,7 +53,8 @@ fn render_scans(scans: &[ScanAnswer]) -> Table {
         Table::new(&["id", "kind", "state", "progress>", "customers>", "parts done>", "started", "ended"]);
     for scan in scans {
         let ScanAnswer { id, kind, started_at, ended_at, .. } = scan;
-        let (progress, scanned) = (format!("{:.1} %", scan.progress * 100.0), format_count(scan.walked));
+        let progress = format!("{:.1} %", scan.progress * 100.0);
+        let scanned = format_count(scan.walked);
         let parts = format!("{} of {}", scan.parts_done, scan.parts);
         table.push(&[id, kind, &variant_name(scan.state), &progress, &scanned, &parts, started_at, ended_at]);
     }
@@ -63,7 +64,8 @@ fn render_scans(scans: &[ScanAnswer]) -> Table {
 fn render(jobs: &[JobAnswer]) -> String {
     let mut table = Table::new(&["job", "key", "owner", "state", "lag>", "failures>", "last error"]);
     for job in jobs {
-        let (key, owner) = (job.key.as_deref().unwrap_or(""), job.owner.as_deref().unwrap_or("every node"));
+        let key = job.key.as_deref().unwrap_or("");
+        let owner = job.owner.as_deref().unwrap_or("every node");
         let lag = job
             .consumer_lag_ms
             .or(job.lag_ms)

@@ -178,7 +178,8 @@ fn plan(args: &JourneyArgs) -> Result<(), Failure> {
 
 fn migrate(args: &JourneyArgs) -> Result<(), Failure> {
     let (client, format) = args.call.client_and_format();
-    let (mut moved, mut stayed) = (0, 0);
+    let mut moved = 0;
+    let mut stayed = 0;
     let rate_limit = RateLimit::new(args.rate);
     for_each_page(&client, &args.journey, |page| {
         let mut seen = BTreeSet::new();

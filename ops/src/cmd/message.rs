@@ -66,7 +66,8 @@ pub fn run(command: &MessageCommand, call: &CallArgs) -> Result<(), Failure> {
             let unsent_pages = pages(|cursor| {
                 client.query::<UnsentPage>("/v1/unsent", &EngagedQuery { limit: None, cursor })
             });
-            let (mut unsent, mut raw) = (Vec::new(), Vec::new());
+            let mut unsent = Vec::new();
+            let mut raw = Vec::new();
             for page in unsent_pages {
                 let page = page?;
                 match format {
@@ -90,7 +91,8 @@ pub fn run(command: &MessageCommand, call: &CallArgs) -> Result<(), Failure> {
                 client.post::<MessageTestAnswer>(&customer_path(customer, "/test-messages"), &test)?;
             response.print(format, &response.content);
             if response.result != "sent" {
-                let (result, detail) = (&response.result, response.detail.show());
+                let result = &response.result;
+                let detail = response.detail.show();
                 return Err(Failure::Failed(format!("{}: {detail}", result.replace('_', " "))));
             }
             print_status(&format_args!("sent to {} by {}, marked as a test", response.to, response.channel));

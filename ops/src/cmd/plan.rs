@@ -55,7 +55,8 @@ pub fn run(command: &PlanCommand, call: &CallArgs) -> Result<(), Failure> {
             Ok(())
         }
         PlanCommand::Cancel { id, instance, at, reason } => {
-            let (at, reason) = (optional_time("--at", at.as_deref())?, reason.as_deref().map(Name::from));
+            let at = optional_time("--at", at.as_deref())?;
+            let reason = reason.as_deref().map(Name::from);
             let path = customer_path(id, &format!("/plans/{}", encode(instance)));
             let response = client.delete::<CancelAnswer>(&with_query(
                 &path,
@@ -103,7 +104,11 @@ fn price(PlanAnswer { price, currency, .. }: &PlanAnswer) -> String {
 fn print_ledger(client: &Client, format: OutputFormat) -> Result<(), Failure> {
     let stored = client.get::<PlaybooksAnswer>("/v1/playbooks")?;
     let playbook_ids: BTreeSet<&str> = stored.playbooks.iter().map(|playbook| &*playbook.id).collect();
-    let (mut entries, mut customers, mut missing, mut unreadable, mut unknown) = (0, 0, 0, 0, 0);
+    let mut entries = 0;
+    let mut customers = 0;
+    let mut missing = 0;
+    let mut unreadable = 0;
+    let mut unknown = 0;
     for page in pages(|cursor| client.query::<LedgerPage>("/v1/plans", &LedgerQuery { cursor })) {
         let page = page?;
         match format {

@@ -136,8 +136,8 @@ pub fn run(command: PlaybookCommand) -> Result<(), Failure> {
         PlaybookCommand::Diff { dir, call } => diff_with_node(&dir, &call),
         PlaybookCommand::Uses(args) => uses::run(args),
         PlaybookCommand::TestChannel { channel, call } => {
-            let ((client, format), test) =
-                (call.client_and_format(), ChannelTest { channel: channel.into(), edits: Vec::new() });
+            let (client, format) = call.client_and_format();
+            let test = ChannelTest { channel: channel.into(), edits: Vec::new() };
             let response = client.post::<ChannelTestAnswer>("/v1/channel-tests", &test)?;
             response.print(format, &response.detail.show());
             if response.ok { Ok(()) } else { Err(Failure::AlreadyPrinted) }

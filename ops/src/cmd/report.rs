@@ -144,7 +144,8 @@ fn groups_table(groups: &[GroupAnswer], currency: Option<&str>) -> Table {
         "verdict",
     ]);
     for group in groups {
-        let (mut name, mut customers) = (group.id.show(), format_count(group.customers));
+        let mut name = group.id.show();
+        let mut customers = format_count(group.customers);
         for (metric, outcome) in metrics(group) {
             let money = outcome.money.as_ref();
             let verdict = match (outcome.verdict, money.and_then(|money| money.verdict)) {

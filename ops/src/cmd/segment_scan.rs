@@ -24,7 +24,8 @@ pub fn run_count<T: DeserializeOwned>(
 ) -> Result<TypedResponse<T>, Failure> {
     let mut response = client.post::<T>(path, body)?;
     let id = job(&response).id.clone();
-    let (bar, mut pause) = (spinner(&id), POLL_INTERVAL_RANGE.0);
+    let bar = spinner(&id);
+    let mut pause = POLL_INTERVAL_RANGE.0;
     while job(&response).state == ScanState::Running {
         bar.set_message(format!("{:.0} %", job(&response).progress * 100.0));
         std::thread::sleep(pause);

@@ -91,7 +91,8 @@ impl QualityArgs {
 /// Returns the number of scanned customers, whether the scan was complete, and the totals of the selected tags.
 fn count(client: &Client, args: &QualityArgs) -> Result<(usize, bool, Vec<TagQualityAnswer>), Failure> {
     let bar = spinner("tags");
-    let (mut customers, mut complete) = (0, false);
+    let mut customers = 0;
+    let mut complete = false;
     let mut tags: BTreeMap<Name, TagQualityAnswer> = BTreeMap::new();
     let query = |cursor| EngagedQuery { limit: Some(PAGE_ROWS), cursor };
     for page in pages(|cursor| client.query::<TagQualityPage>("/v1/tags/quality", &query(cursor))) {

@@ -40,7 +40,9 @@ pub fn run(command: &VoucherCommand, call: &CallArgs) -> Result<(), Failure> {
         VoucherCommand::Add { pool, file, table } => {
             let codes = read_list(file, &table.read_mapping()?, RowKind::Codes)?;
             let path = format!("/v1/vouchers/{}/codes", encode(pool));
-            let (mut added, mut duplicates, mut updated_pool) = (0, 0, None);
+            let mut added = 0;
+            let mut duplicates = 0;
+            let mut updated_pool = None;
             for batch in codes.chunks(CODES_PER_REQUEST) {
                 let response = client
                     .post::<AddedCodesAnswer>(&path, &VoucherCodes { codes: batch.to_vec() })?

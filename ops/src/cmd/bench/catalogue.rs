@@ -97,7 +97,8 @@ impl Catalogue {
         let mut rng = Rng::new(self.seed, number.into());
         let purpose = if number.is_multiple_of(50) { "service" } else { "marketing" };
         let owner = if number.is_multiple_of(3) { "partner:cafe" } else { "own" };
-        let (family, group) = (number / OFFERS_PER_FAMILY, number % GROUP_COUNT);
+        let family = number / OFFERS_PER_FAMILY;
+        let group = number % GROUP_COUNT;
         let conditions: Vec<String> = (0..3).map(|_| condition(&mut rng)).collect();
         let _ = writeln!(
             text,

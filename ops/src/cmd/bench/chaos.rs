@@ -58,7 +58,8 @@ mod tests {
         let schedule = Schedule::start(None, Duration::from_secs(60));
         let over = AtomicBool::new(false);
         let successes = thread::scope(|scope| {
-            let (schedule, is_over) = (&schedule, || over.load(Ordering::Relaxed));
+            let schedule = &schedule;
+            let is_over = || over.load(Ordering::Relaxed);
             let chaos_thread = scope
                 .spawn(move || run_repeatedly("exec sleep 5", Duration::from_millis(1), schedule, &is_over));
             over.store(true, Ordering::Relaxed);

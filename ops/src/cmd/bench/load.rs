@@ -104,7 +104,8 @@ impl LoadRun<'_> {
                 })
                 .collect();
             let chaos_thread = chaos.zip(self.args.chaos_every).map(|(command, interval_secs)| {
-                let (schedule, is_over) = (&schedule, &is_over);
+                let schedule = &schedule;
+                let is_over = &is_over;
                 scope.spawn(move || {
                     chaos::run_repeatedly(
                         command,

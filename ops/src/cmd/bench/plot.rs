@@ -45,7 +45,8 @@ fn y(micros: f64, (from, to): (f64, f64)) -> f64 {
 }
 
 fn draw_grid(svg: &mut String, decades: (f64, f64)) {
-    let (bottom, right) = (HEIGHT - MARGIN_BOTTOM, WIDTH - MARGIN_RIGHT);
+    let bottom = HEIGHT - MARGIN_BOTTOM;
+    let right = WIDTH - MARGIN_RIGHT;
     for (nines, label) in
         [(0.0, "0 %"), (1.0, "90 %"), (2.0, "99 %"), (3.0, "99.9 %"), (4.0, "99.99 %"), (5.0, "99.999 %")]
     {
@@ -97,7 +98,8 @@ fn draw_line(svg: &mut String, row: &OperationRow, colour: &str, decades: (f64, 
         "<polyline points=\"{}\" fill=\"none\" stroke=\"{colour}\" stroke-width=\"2\"/>",
         points.trim_end()
     );
-    let (x, y) = (x(nines_max) + 6.0, y(last_latency_us, decades) + 4.0);
+    let x = x(nines_max) + 6.0;
+    let y = y(last_latency_us, decades) + 4.0;
     let _ =
         writeln!(svg, "<text x=\"{x:.1}\" y=\"{y:.1}\" fill=\"{colour}\">{}</text>", row.operation.as_str());
 }

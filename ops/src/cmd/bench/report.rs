@@ -241,8 +241,10 @@ pub(super) mod tests {
             other.record(&outcome(error_code), Duration::from_millis(ms));
             total.add(&other);
         }
-        let (elapsed, cpu_seconds) = (Duration::from_secs(2), Some(0.5));
-        let (rows, due_count) = (total.into_rows(), Some(4));
+        let elapsed = Duration::from_secs(2);
+        let cpu_seconds = Some(0.5);
+        let rows = total.into_rows();
+        let due_count = Some(4);
         LoadReport { rows, due_count, elapsed, cpu_seconds, chaos_runs: 0, rate: Some(2), connections: 4 }
     }
 

@@ -73,7 +73,8 @@ mod tests {
     #[test]
     fn rank_frequencies_match_the_distribution() {
         for exponent in [0.0, 0.5, 0.9, 1.0, 1.3] {
-            let (count, sample_count) = (50u64, 200_000);
+            let count = 50u64;
+            let sample_count = 200_000;
             let zipf = Zipf::new(count, exponent).expect("valid parameters");
             let mut rng = Rng::new(7, 1);
             let mut frequencies = vec![0f64; count as usize];

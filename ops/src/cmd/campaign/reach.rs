@@ -57,7 +57,8 @@ fn count(client: &Client, args: &CampaignRunArgs) -> Result<ReachPage, Failure> 
 
 /// Returns the totals of the first pages, and the share of all customers that they cover.
 fn sample(client: &Client, args: &CampaignRunArgs) -> Result<(ReachPage, Option<f64>), Failure> {
-    let (mut totals, stopwatch) = (ReachPage::default(), Stopwatch::start());
+    let mut totals = ReachPage::default();
+    let stopwatch = Stopwatch::start();
     let request = |cursor| ReachBody { limit: Some(PAGE_ROWS), cursor, ..args.reach_body() };
     for page in pages(|cursor| client.post::<ReachPage>("/v1/reach", &request(cursor))) {
         let page = page?;
@@ -81,8 +82,9 @@ fn describe_estimate(sample: &ReachPage, share: f64) -> Option<String> {
         )
     };
     (!sample.rounded && share > 0.0).then(|| {
-        let (size, members, reached) =
-            (format_count(sample.walked as u64), extrapolate(sample.customers), extrapolate(sample.gets_now));
+        let size = format_count(sample.walked as u64);
+        let members = extrapolate(sample.customers);
+        let reached = extrapolate(sample.gets_now);
         format!("estimate from {size} customers: {members} in the segment, {reached} get it now")
     })
 }

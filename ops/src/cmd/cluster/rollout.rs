@@ -60,7 +60,8 @@ pub fn run(args: &RolloutArgs, call: &CallArgs) -> Result<(), Failure> {
 }
 
 fn prepare(args: &RolloutArgs, call: &CallArgs, removed: &mut Vec<String>) -> Result<(), Failure> {
-    let (mut version, mut idle_polls) = (None, 0);
+    let mut version = None;
+    let mut idle_polls = 0;
     loop {
         // Reconnect each time, because a load balancer may have routed to a node that has since been removed.
         let (client, _) = call.client_and_format();

@@ -121,8 +121,8 @@ fn dry_run(args: &DecideArgs, client: &Client, format: OutputFormat) -> Result<(
     } else {
         let DecisionQuestion { channel, direction, placement, purpose, .. } = base_request(args);
         let files = args.playbook.as_deref().map(playbook::files::read).transpose()?;
-        let (files, offer) =
-            (files.as_ref().map(playbook::request_files), args.why_not.as_deref().map(Name::from));
+        let files = files.as_ref().map(playbook::request_files);
+        let offer = args.why_not.as_deref().map(Name::from);
         let request =
             LookQuestion { channel, direction, placement, purpose, files, offer, ..LookQuestion::default() };
         let response = client.clone().for_playbooks().post(&path(&args.id, "/looks")?, &request);

@@ -24,7 +24,8 @@ pub fn render(decision: &DecisionAnswer, explanation: Option<&ExplanationAnswer>
         page.push_str(&format!("\n\n{}\n{LEGEND}", offers_table(items, explanation)));
     }
     if let Some(OverrideAnswer { offer, by, reason, expires_at, .. }) = &decision.pinned {
-        let (offer, until) = (labels::title_in(items, offer), expires_at.show());
+        let offer = labels::title_in(items, offer);
+        let until = expires_at.show();
         page.push_str(&format!("\n\n{offer} is pinned by {by} until {until}: {reason}"));
     }
     if let Some(contact) = items.first().and_then(|item| item.contact_id.as_ref()) {
@@ -64,10 +65,8 @@ fn offers_table(items: &[ItemAnswer], explanation: Option<&ExplanationAnswer>) -
     let mut table = Table::new(&["#>", "offer", "P>", "C>", "V>", "L>", "priority>", "because"]);
     for item in items {
         let ItemAnswer { rank, propensity, context_weight, value, lever, priority, .. } = item;
-        let (offer, reasons) = (
-            labels::title_and_id(&item.offer, &item.title),
-            labels::selection_reasons(Vec::new(), item, explanation),
-        );
+        let offer = labels::title_and_id(&item.offer, &item.title);
+        let reasons = labels::selection_reasons(Vec::new(), item, explanation);
         let unless_hidden = |name: &str, number: &f64| {
             Some(*number).filter(|_| !item.hidden.iter().any(|hidden| hidden == name))
         };

@@ -36,8 +36,10 @@ pub fn run(args: &DeliveriesArgs, call: &CallArgs) -> Result<(), Failure> {
         explanation.print(format, &format!("{}{}", explanation.summary(), decision.unwrap_or_default()));
         return Ok(());
     }
-    let (path, limit) = (path(&args.id, "/deliveries")?, usize::from(args.limit));
-    let (mut deliveries, mut raw) = (Vec::new(), Vec::new());
+    let path = path(&args.id, "/deliveries")?;
+    let limit = usize::from(args.limit);
+    let mut deliveries = Vec::new();
+    let mut raw = Vec::new();
     for page in
         pages(|cursor| client.query::<DeliveriesPage>(&path, &PageQuery { cursor, ..PageQuery::default() }))
     {

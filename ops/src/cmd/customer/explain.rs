@@ -52,7 +52,9 @@ fn render(trace: &TraceAnswer, offer: Option<&str>) -> String {
 
 /// Summarises the message's outcome in one or two sentences.
 fn summarize_message(trace: &TraceAnswer, message: &TracedMessage) -> String {
-    let (customer, channel, state) = (&trace.customer, &message.channel, &*message.state);
+    let customer = &trace.customer;
+    let channel = &message.channel;
+    let state = &*message.state;
     let items = trace.decision.as_ref().map_or(&[][..], |explanation| &explanation.decision.items);
     let subject = match (&message.offer, &message.journey, &message.step) {
         (Some(offer), ..) => labels::title_in(items, offer),
@@ -68,7 +70,8 @@ fn summarize_message(trace: &TraceAnswer, message: &TracedMessage) -> String {
     }
     if let Some(waiting) = &message.waiting {
         let error = waiting.last_error.as_ref().map_or_else(String::new, |error| format!(" ({error})"));
-        let (reason, next_attempt) = (labels::waiting(&waiting.reason), waiting.next_at.show());
+        let reason = labels::waiting(&waiting.reason);
+        let next_attempt = waiting.next_at.show();
         return format!(
             "{subject} has not been sent to {customer} yet: {reason}{error}. Next try by {channel}: {next_attempt}."
         );
@@ -101,7 +104,8 @@ fn summarize_decision(trace: &TraceAnswer) -> String {
     let Some(ExplanationAnswer { decision, .. }) = &trace.decision else {
         return format!("No offer to {customer} is on record.");
     };
-    let (channel, at) = (&decision.channel, decision.at.show());
+    let channel = &decision.channel;
+    let at = decision.at.show();
     let Some(first) = decision.items.first() else {
         return format!(
             "{customer} was offered nothing by {channel} {at}{}.",

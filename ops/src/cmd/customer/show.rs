@@ -132,7 +132,8 @@ pub fn contacts(contacts: &[ContactAnswer], responses: &[GivenAnswer]) -> Table 
             Some(_) => labels::subject(contact, TEXT_MAX),
             None => labels::title_and_id(&contact.offer, &contact.title),
         };
-        let (at, status) = (contact.sent_at.unwrap_or(contact.at), labels::outcome(contact, responses));
+        let at = contact.sent_at.unwrap_or(contact.at);
+        let status = labels::outcome(contact, responses);
         table.push(&[&at, &subject, &contact.channel, &contact.purpose, &status, &contact.contact_id]);
     }
     table

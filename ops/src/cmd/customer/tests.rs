@@ -87,7 +87,8 @@ fn history_has_contact_and_decision_tables() {
 /// An agent reads them while the customer says hello.
 #[test]
 fn the_summary_has_script_reasons_history_and_next_steps() {
-    let (view, decision) = (golden_response("customer.json"), golden_response("decision.json"));
+    let view = golden_response("customer.json");
+    let decision = golden_response("decision.json");
     let decided = format!("{}\n\n{}", summary_page(view), decision_page(decision));
     for page in [customer_page(), decided] {
         let first = page.lines().take(12).collect::<Vec<_>>().join("\n");

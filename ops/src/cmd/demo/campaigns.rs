@@ -5,7 +5,9 @@ use serde_json::{Value, json};
 
 /// The requests that start a day's campaign runs. A shorter history has the same runs, closer together.
 pub fn starting_on(world: &World, day: u32) -> Vec<Value> {
-    let (bonus, family_tv, budget) = (["bonus-data"], ["family-tv"], world.customers / 12);
+    let bonus = ["bonus-data"];
+    let family_tv = ["family-tv"];
+    let budget = world.customers / 12;
     // The first field is the start day, as a percentage of the simulated period.
     let runs = [
         (4, "Travel Plus launch", "sms", json!({"audience": "travellers", "offers": ["travel-plus"]})),

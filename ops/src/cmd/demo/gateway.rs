@@ -38,7 +38,8 @@ impl Gateway {
     /// Listens on a free port.
     pub fn start() -> io::Result<Gateway> {
         let listener = TcpListener::bind("127.0.0.1:0")?;
-        let (address, (sender, received)) = (listener.local_addr()?, channel());
+        let address = listener.local_addr()?;
+        let (sender, received) = channel();
         thread::spawn(move || {
             for stream in listener.incoming().map_while(Result::ok) {
                 let sender = sender.clone();
@@ -64,7 +65,9 @@ impl Gateway {
 fn serve(mut stream: &TcpStream, received: &Sender<Message>) -> io::Result<()> {
     let mut reader = BufReader::new(stream);
     loop {
-        let (mut request, mut line, mut length) = ((&mut reader).take(REQUEST_BYTES_MAX), String::new(), 0);
+        let mut request = (&mut reader).take(REQUEST_BYTES_MAX);
+        let mut line = String::new();
+        let mut length = 0;
         while line != "\r\n" {
             line.clear();
             if request.read_line(&mut line)? == 0 {

@@ -94,7 +94,8 @@ impl History<'_> {
         }
         campaigns::starting_on(self.world, day).iter().try_for_each(|run| self.post("/v1/campaigns", run))?;
         self.wait_for_campaigns(morning, interrupt)?;
-        let (inboxes, now) = (gateway.take_inboxes(), self.clock.clock());
+        let inboxes = gateway.take_inboxes();
+        let now = self.clock.clock();
         let step = Duration::from_millis(evening.since_ms(morning) as u64) / self.world.customers;
         self.for_each_batch(customers, day, &|player, batch| {
             interrupt.check()?;

@@ -61,7 +61,8 @@ impl<'a> Player<'a> {
 
     /// Creates the customers, with their addresses, their plan and four weeks of usage.
     pub fn register(&mut self, batch: &[Customer]) -> Result<(), Failure> {
-        let (world, subscribers) = (self.world, batch.iter().map(|customer| &customer.subscriber));
+        let world = self.world;
+        let subscribers = batch.iter().map(|customer| &customer.subscriber);
         self.import(
             "/v1/imports/consents",
             subscribers.clone().flat_map(|subscriber| subscriber.consents(world)),
@@ -126,7 +127,8 @@ impl<'a> Player<'a> {
         else {
             return Ok(None);
         };
-        let (id, response) = (&decision.decision_id, customer.respond(offer, channel, "", rng));
+        let id = &decision.decision_id;
+        let response = customer.respond(offer, channel, "", rng);
         let mut report = ResponseReport::for_offer(id, &offer.id, response, id.clone());
         if channel == "desk" && response == ResponseWord::Rejected {
             report.reason = Some(rng.pick(&["too expensive", "no need", "bad timing"]).to_owned());
@@ -142,7 +144,8 @@ impl<'a> Player<'a> {
         message: &Message,
         rng: &mut Rng,
     ) -> Result<Option<Event>, Failure> {
-        let (offer, channel) = (self.world.playbook.offer(&message.offer), message.channel.as_str());
+        let offer = self.world.playbook.offer(&message.offer);
+        let channel = message.channel.as_str();
         let response = if rng.random_bool(FAILURE_PROBABILITY) {
             ResponseWord::Failed
         } else if !rng.random_bool(if channel == "sms" { 0.7 } else { 0.4 }) {

@@ -49,7 +49,9 @@ pub fn run(args: &ExportCustomersArgs) -> Result<(), Failure> {
             first.hidden_tags.join(", ")
         ));
     }
-    let (columns, mut count, mut failure) = (columns(&first), 0_u64, None);
+    let columns = columns(&first);
+    let mut count = 0_u64;
+    let mut failure = None;
     let remaining_pages = pages.map_while(|page| page.map_err(|error| failure = Some(error)).ok());
     let customers =
         first.customers.into_iter().chain(remaining_pages.flat_map(|page| page.into_inner().customers));

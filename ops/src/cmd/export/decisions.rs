@@ -195,7 +195,8 @@ fn export_page(
         request_id: Some(format!("export:{}:{customer}", args.run)),
         ..DecisionQuestion::default()
     })?;
-    let (mut lines, mut rejected) = (Vec::new(), String::new());
+    let mut lines = Vec::new();
+    let mut rejected = String::new();
     let counts = &mut progress.counts;
     for (customer, outcome) in page.customers.iter().zip(&outcomes) {
         rejected.extend(outcome.reject_line(customer));

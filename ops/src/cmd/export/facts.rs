@@ -84,7 +84,8 @@ pub fn run(args: &ExportFactsArgs) -> Result<(), Failure> {
 }
 
 pub fn fetch_page(client: &Client, after: Option<&str>, types: Option<&str>) -> Result<Lines, Failure> {
-    let (after, types) = (after.map(str::to_owned), types.map(str::to_owned));
+    let after = after.map(str::to_owned);
+    let types = types.map(str::to_owned);
     Ok(client.get_lines(&with_query(
         "/v1/facts",
         &FactsQuery { after, types, limit: Some(10_000), follow: None },

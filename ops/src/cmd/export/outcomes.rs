@@ -52,8 +52,8 @@ pub fn run(args: &ExportOutcomesArgs) -> Result<(), Failure> {
     let Some(path) = &args.out else {
         return export(&client, args, |lines| Ok(print_raw(lines)));
     };
-    let (temp_path, write_failure) =
-        (path.with_added_extension("part"), |error| file_failure("write", path, &error));
+    let temp_path = path.with_added_extension("part");
+    let write_failure = |error| file_failure("write", path, &error);
     let mut file = File::create(&temp_path).map_err(write_failure)?;
     export(&client, args, |lines| file.write_all(lines).map(|()| true).map_err(write_failure))?;
     file.sync_data().and_then(|()| std::fs::rename(&temp_path, path)).map_err(write_failure)
@@ -65,9 +65,11 @@ fn export(
     args: &ExportOutcomesArgs,
     mut write: impl FnMut(&[u8]) -> Result<bool, Failure>,
 ) -> Result<(), Failure> {
-    let (now, mut position) = (clock::now(), args.after.clone());
+    let now = clock::now();
+    let mut position = args.after.clone();
     let reactions = Reactions::read(client, position.clone(), now)?;
-    let (mut count, mut pending_count) = (0, 0);
+    let mut count = 0;
+    let mut pending_count = 0;
     loop {
         let query =
             ShowingsQuery { after: position.clone(), with_control: args.with_control.then_some(true) };
@@ -135,13 +137,15 @@ impl Reactions {
         windows_ms: &BTreeMap<Name, i64>,
         now: Timestamp,
     ) -> Option<String> {
-        let (offer_key, at) = (key(&impression.customer, &impression.offer), impression.at.0);
+        let offer_key = key(&impression.customer, &impression.offer);
+        let at = impression.at.0;
         let in_window = self.offers.range((offer_key, at, false)..=(offer_key, impression.ripe_at.0, true));
         let accepted = in_window.map(|(.., is_accepted)| *is_accepted).max();
         line["accepted"] =
             accepted.or((impression.control || impression.direction == "inbound").then_some(false))?.into();
         let outcome = |(id, window_ms): (&Name, &i64)| {
-            let (key, window_end) = (key(&impression.customer, id), at.plus_ms(*window_ms));
+            let key = key(&impression.customer, id);
+            let window_end = at.plus_ms(*window_ms);
             let in_window = self.outcomes.range((key, at)..=(key, window_end));
             let (count, amount, worth) = in_window.fold((0, 0.0, 0.0), |sum, (_, totals)| {
                 (sum.0 + totals.0, sum.1 + totals.1, sum.2 + totals.2)

@@ -47,7 +47,8 @@ pub fn run(args: &AudienceArgs) -> Result<(), Failure> {
     };
     let (counts, load) = upload(&client, &args.file, &args.list, &list)?;
     let removed = load.map(|load| commit(&client, &load)).transpose()?;
-    let (total, ListCounts { accepted: matched, unknown, rejected }) = (counts.rows(), counts);
+    let total = counts.rows();
+    let ListCounts { accepted: matched, unknown, rejected } = counts;
     match format {
         OutputFormat::Json => print_json(
             &json!({"rows": total, "matched": matched, "unknown": unknown, "rejected": rejected, "removed": removed}),

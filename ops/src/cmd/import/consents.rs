@@ -86,7 +86,8 @@ pub fn run(args: &ConsentsArgs) -> Result<(), Failure> {
     let defaults = TableSubject::opt_out(source, at.to_string());
     let subject =
         || Ok(TableSubject { kind: RowKind::Consents, declared_fields: FieldList::default(), defaults });
-    let (time_mapping, utc_warning) = (mapping.clone(), Once::new());
+    let time_mapping = mapping.clone();
+    let utc_warning = Once::new();
     let read_line = Box::new(move |line, text: &str| {
         read_adjusted(line, text, &json_defaults, &|fields| {
             normalize(fields, &time_mapping);
@@ -189,7 +190,8 @@ fn narrow_hold(client: &Client, file: &mut OpenedFile, hold: &str) -> Result<boo
     let path = format!("/v1/holds/{}/customers", encode(hold));
     let read_failure = |path: &Path, error: &io::Error| file_failure("read", path, error);
     let (mut rows, bar) = file.rows()?;
-    let (mut after, mut is_last) = (0, false);
+    let mut after = 0;
+    let mut is_last = false;
     while !is_last {
         let mut customers = Vec::with_capacity(HOLD_BATCH_SIZE);
         while customers.len() < HOLD_BATCH_SIZE && !is_last {

@@ -48,7 +48,8 @@ impl ImportRecord {
         resend: ResendPolicy,
     ) -> Result<ImportRecord, Failure> {
         let content = content_hash(file).map_err(|error| super::input_file::open_failure(file, &error))?;
-        let (at, server) = (now.to_string(), server.to_owned());
+        let at = now.to_string();
+        let server = server.to_owned();
         let is_same = |previous: &ImportRecord| {
             previous.content == content && (resend != ResendPolicy::Continue || previous.server == server)
         };
@@ -179,7 +180,8 @@ fn record_path(file: &Path) -> PathBuf {
 
 fn content_hash(file: &Path) -> io::Result<String> {
     let mut file = File::open(file)?;
-    let (mut hasher, mut bytes) = (Xxh3::new(), vec![0; HASH_BUFFER_BYTES]);
+    let mut hasher = Xxh3::new();
+    let mut bytes = vec![0; HASH_BUFFER_BYTES];
     loop {
         match file.read(&mut bytes)? {
             0 => return Ok(format!("{:032x}", hasher.digest128())),

@@ -62,7 +62,8 @@ pub fn read_table_text(path: &Path, lines_max: usize) -> Result<String, Failure>
     };
     let read_failure = |error| file_failure("read", path, &error);
     let format = TextFormat::detect(&|| file.read(), None).map_err(|error| table_failure(path, error))?;
-    let (mut lines, mut text) = (format.lines(file.read().map_err(read_failure)?), String::new());
+    let mut lines = format.lines(file.read().map_err(read_failure)?);
+    let mut text = String::new();
     for _ in 0..lines_max {
         let Some(line) = lines.next_line().map_err(read_failure)? else { break };
         text += &String::from_utf8_lossy(&line.bytes);

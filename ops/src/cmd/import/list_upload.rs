@@ -80,9 +80,12 @@ pub fn upload(
     let (rows, bar) = open_list(file, &args.table.read_mapping()?, list.kind)?.rows()?;
     let load = args.replace.then(|| client.post_empty::<StartedLoad>(&format!("{}/loads", list.path)));
     let load = load.transpose()?.map(|response| response.load);
-    let (mut rows, mut counts) = (rows.fuse(), ListCounts::default());
+    let mut rows = rows.fuse();
+    let mut counts = ListCounts::default();
     loop {
-        let (mut lines, mut entries, mut bytes) = (Vec::new(), Vec::new(), 0);
+        let mut lines = Vec::new();
+        let mut entries = Vec::new();
+        let mut bytes = 0;
         while entries.len() < list.request_entries_max && bytes < REQUEST_BYTES_MAX {
             match rows.next().transpose().map_err(|error| file_failure("read", file, &error))? {
                 Some(Row::Ready(row)) => {

@@ -71,7 +71,9 @@ pub fn run(args: &OffersArgs) -> Result<(), Failure> {
         ));
     }
     let (rows, bar) = file.rows()?;
-    let (mut drafts, mut seen, mut rejected) = (Vec::new(), BTreeSet::new(), Vec::new());
+    let mut drafts = Vec::new();
+    let mut seen = BTreeSet::new();
+    let mut rejected = Vec::new();
     for row in rows {
         match row.map_err(|error| file_failure("read", &args.file, &error))? {
             Row::Ready(row) => {

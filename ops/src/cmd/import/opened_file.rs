@@ -58,7 +58,8 @@ impl OpenedFile {
         read_line: ReadLine,
     ) -> Result<OpenedFile, Failure> {
         let failure = |error: TableError| table_failure(path, error);
-        let (path, read_line) = (path.to_owned(), Arc::new(read_line));
+        let path = path.to_owned();
+        let read_line = Arc::new(read_line);
         let file = match Input::open(&path, mapping.sheet.as_deref())? {
             Input::File(file) if !file.is_converted => file,
             Input::File(file) => {
@@ -68,7 +69,8 @@ impl OpenedFile {
                 return OpenedFile::from_converted(path, sheets, mapping, &subject()?, read_line);
             }
             Input::Stream(stream) => {
-                let (source, contents) = (Source::Stream(Some(stream)), Contents::Lines(TextFormat::plain()));
+                let source = Source::Stream(Some(stream));
+                let contents = Contents::Lines(TextFormat::plain());
                 return Ok(OpenedFile { path, source, contents, read_line });
             }
         };
@@ -109,7 +111,8 @@ impl OpenedFile {
         read_line: Arc<ReadLine>,
     ) -> Result<OpenedFile, Failure> {
         let mapping = Mapping { separator: Some(','), ..mapping.clone() };
-        let (mut matching, mut skipped) = (Vec::new(), Vec::new());
+        let mut matching = Vec::new();
+        let mut skipped = Vec::new();
         let has_several_sheets = files.len() > 1;
         for file in files {
             let table =
@@ -198,7 +201,8 @@ impl OpenedFile {
     pub fn rejects_format(&self) -> RejectsFormat {
         match &self.contents {
             Contents::Table(table) => {
-                let (separator, header) = (table.layout.separator, table.layout.header.clone());
+                let separator = table.layout.separator;
+                let header = table.layout.header.clone();
                 RejectsFormat::Table {
                     separator,
                     header,

@@ -109,7 +109,8 @@ pub fn send_and_count<R: Iterator<Item = std::io::Result<Row>>>(
     };
     let (client, format) = args.call.client_and_format();
     let normalized = Mutex::new(NormalizedValues::default());
-    let (unmatched, created) = (AtomicU64::new(0), AtomicU64::new(0));
+    let unmatched = AtomicU64::new(0);
+    let created = AtomicU64::new(0);
     let deliver = |rows: &[u8]| {
         let lines = &[header.as_deref().unwrap_or_default().as_bytes(), rows].concat();
         let row = |index: u64, code, detail, retryable| RejectedRow {
@@ -149,7 +150,8 @@ pub fn send_and_count<R: Iterator<Item = std::io::Result<Row>>>(
     bar.finish_and_clear();
     let result = result.and(rejects.finish());
     let normalized = normalized.into_inner();
-    let (unmatched, created) = (unmatched.into_inner(), created.into_inner());
+    let unmatched = unmatched.into_inner();
+    let created = created.into_inner();
     if unmatched > 0 {
         print_status(&format_args!(
             "{} opt-outs match no known customer, and are stored under their ids. If the file names \

@@ -230,7 +230,8 @@ impl ResultRecorder<'_> {
         for rejected in &response.rejected {
             let row = &chunk.rows[rejected.index];
             let customer = Some(row.customer.clone());
-            let (code, detail) = (rejected.code.clone(), rejected.detail.clone());
+            let code = rejected.code.clone();
+            let detail = rejected.detail.clone();
             self.counts.rejected += 1;
             let as_sent =
                 || String::from_utf8_lossy(chunk.lines[row.bytes.clone()].trim_ascii_end()).into_owned();
@@ -253,7 +254,8 @@ impl Chunk {
         let begin = self.lines.len();
         self.lines.extend(&ready_row.json);
         self.lines.push(b'\n');
-        let (customer, bytes) = (ready_row.customer.as_str().to_owned(), begin..self.lines.len());
+        let customer = ready_row.customer.as_str().to_owned();
+        let bytes = begin..self.lines.len();
         self.rows.push(SentRow { line: ready_row.line, customer, bytes, original: ready_row.raw });
     }
 

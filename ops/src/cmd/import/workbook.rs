@@ -69,7 +69,8 @@ pub fn read_sheets(path: &Path, wanted: Option<&str>) -> Result<Vec<Sheet>, Work
         )));
     }
     let others = others.iter().map(|sheet| &*sheet.name).collect::<Vec<_>>().join(", ");
-    let (mut sheets, mut remaining_bytes) = (Vec::new(), TABLE_BYTES_MAX);
+    let mut sheets = Vec::new();
+    let mut remaining_bytes = TABLE_BYTES_MAX;
     for sheet in chosen {
         sheets.extend(read_sheet(&mut workbook, sheet.name, &mut remaining_bytes)?);
     }
@@ -108,7 +109,8 @@ fn read_sheet(
     };
     let mut cells = workbook.worksheet_cells_reader(&name)?;
     while let Some((cell, style)) = cells.next_cell_with_style_id()? {
-        let (position, style) = (cell.get_position(), cells.styles().get(style));
+        let position = cell.get_position();
+        let style = cells.styles().get(style);
         let format = style
             .and_then(|style| style.number_format.as_ref())
             .map_or("", |number_format| &*number_format.format_code);
@@ -145,7 +147,8 @@ fn find_bounds(
     name: &str,
     warnings: &mut CellWarnings,
 ) -> Result<Option<Dimensions>, WorkbookError> {
-    let (mut cells, mut bounds) = (workbook.worksheet_cells_reader(name)?, None::<Dimensions>);
+    let mut cells = workbook.worksheet_cells_reader(name)?;
+    let mut bounds = None::<Dimensions>;
     while let Some(cell) = cells.next_cell_with_formula_metadata()? {
         let (row, column) = cell.pos;
         if cell.value == DataRef::Empty {

@@ -77,8 +77,8 @@ pub fn run(args: &TrainArgs) -> Result<(), Failure> {
         return Err(Failure::Usage(format!("{} has no step with a known next state", args.log.display())));
     }
     let experience = Experience::new(&steps, feature_count, log.actions.values.len());
-    let (policy, values) =
-        (experience.iterate(args.discount), experience.cross_fitted_values(args.discount, &states));
+    let policy = experience.iterate(args.discount);
+    let values = experience.cross_fitted_values(args.discount, &states);
     let line = |((state, features), value): ((&Value, &FeatureSet), f64)| {
         let action = best_action(&policy.predict(features), u64::MAX).0;
         json!({"state": state, "action": log.actions.values[action], "value": value}).to_string() + "\n"
@@ -111,7 +111,8 @@ impl StepLog {
         }
         let StepLine { episode, step, state, action, reward, done } =
             serde_json::from_str(line).map_err(|error| error.to_string().replace("line 1 ", ""))?;
-        let (state, action) = (self.states.intern(state.into()), self.actions.intern(action));
+        let state = self.states.intern(state.into());
+        let action = self.actions.intern(action);
         if action >= ACTIONS_MAX {
             return Err(format!("there are more than {ACTIONS_MAX} actions"));
         }

@@ -20,7 +20,8 @@ const SHOWN_MAX: usize = 50;
 /// Fetches all pages, optionally for one channel, and prints the result.
 pub fn run(channel: Option<&str>, call: &CallArgs) -> Result<(), Failure> {
     let (client, format) = call.client_and_format();
-    let (mut summary, mut raw) = (WaitSummary::default(), Vec::new());
+    let mut summary = WaitSummary::default();
+    let mut raw = Vec::new();
     let query = |cursor| WaitingQuery { channel: channel.map(str::to_owned), limit: Some(1_000), cursor };
     for page in pages(|cursor| client.query::<WaitingPage>("/v1/messages/waiting", &query(cursor))) {
         let page = page?;
@@ -71,7 +72,8 @@ impl WaitSummary {
             Table::new(&["since", "customer", "channel", "about", "why", "tries>", "next", "contact", ""]);
         for message in &self.oldest {
             let WaitingDispatch { since, customer, channel, attempts, next_at, contact_id, .. } = message;
-            let (reason, error) = (message.reason.replace('_', " "), show_or(&message.last_error, ""));
+            let reason = message.reason.replace('_', " ");
+            let error = show_or(&message.last_error, "");
             table.push(&[
                 since,
                 customer,

@@ -103,7 +103,8 @@ fn drain(args: &NodeChangeArgs) -> Result<(), Failure> {
 
 fn wait_until_drained(client: &Client, node: &str, shards: u64) -> Result<(), Failure> {
     let bar = progress_bar(shards, "shards moved");
-    let (mut previous_remaining, mut idle_polls) = (shards, 0);
+    let mut previous_remaining = shards;
+    let mut idle_polls = 0;
     loop {
         let cluster = client.get::<ClusterAnswer>("/v1/cluster")?;
         let remaining = owned_shards(&cluster, node);

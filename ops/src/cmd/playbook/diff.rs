@@ -46,11 +46,13 @@ pub fn changes_from_active(active: Option<&PlaybookSummary<Value>>, to: &str, lo
 
 /// The changes from `old` to `new`, documents as made by [`source_document`].
 pub fn changes_between(from: Option<&str>, old: &Value, to: &str, new: &Value) -> Changes {
-    let (old, new) = (by_id(old), by_id(new));
+    let old = by_id(old);
+    let new = by_id(new);
     let names: BTreeSet<&String> = old.keys().chain(new.keys()).collect();
     let empty = BTreeMap::new();
     let sections = names.into_iter().map(|name| {
-        let (old, new) = (old.get(name).unwrap_or(&empty), new.get(name).unwrap_or(&empty));
+        let old = old.get(name).unwrap_or(&empty);
+        let new = new.get(name).unwrap_or(&empty);
         let ids = |ids: &BTreeMap<String, &Value>, predicate: &dyn Fn(&String) -> bool| {
             ids.keys().filter(|id| predicate(id)).cloned().collect::<Vec<_>>()
         };

@@ -200,7 +200,8 @@ fn render_bias(tag: &TagGroupsAnswer) -> String {
     let mut lines = vec![format!("\noffer rates by {}:\n{table}", tag.tag)];
     lines.extend(tag.disparities.iter().map(|disparity| {
         let verb = if disparity.measure == "first" { "ranks first for" } else { "is shown to" };
-        let (low, high) = (percent(disparity.lowest_rate), percent(disparity.highest_rate));
+        let low = percent(disparity.lowest_rate);
+        let high = percent(disparity.highest_rate);
         format!(
             "  uneven: {} {verb} {low} of {} and {high} of {}",
             disparity.offer,
@@ -213,8 +214,10 @@ fn render_bias(tag: &TagGroupsAnswer) -> String {
 
 /// `calendar: xmas has 40 customers to itself from .. to ..: other marketing is suppressed for them`
 fn format_overlap(overlap: &CalendarMeetingAnswer) -> String {
-    let (campaign, customers) = (&overlap.campaign, overlap.customers);
-    let (from, to) = (overlap.from.show(), overlap.to.show());
+    let campaign = &overlap.campaign;
+    let customers = overlap.customers;
+    let from = overlap.from.show();
+    let to = overlap.to.show();
     let effect = match (&overlap.other, overlap.rests) {
         (None, _) => "other marketing is suppressed for them".to_owned(),
         (Some(other), true) => format!("offers of {other} are suppressed for them"),

@@ -30,7 +30,8 @@ impl FeedbackArgs {
         for (offer, feedback) in &kpis.feedback {
             let reasons =
                 feedback.reasons.iter().map(|(reason, count)| format!("{reason} {}", format_count(*count)));
-            let (followed, dismissed) = (format_count(feedback.followed), format_count(feedback.dismissed));
+            let followed = format_count(feedback.followed);
+            let dismissed = format_count(feedback.dismissed);
             table.row([
                 offer.show(),
                 followed,

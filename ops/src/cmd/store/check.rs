@@ -39,7 +39,8 @@ pub(super) fn run(args: &CheckArgs) -> Result<(), Failure> {
     let data = args.data.then(|| node::Keyspace::connect(&options, print_progress)?.check());
     let data = data.transpose().map_err(Failure::Failed)?;
     data.iter().filter(|_| !args.json).for_each(print_findings);
-    let (mut passed, mut failed) = (0, BTreeMap::new());
+    let mut passed = 0;
+    let mut failed = BTreeMap::new();
     if args.contract {
         print_status(&"running the store contract in a scratch keyspace rapport_check_*");
         let mut report = |rule: &'static str, failure: Option<String>| {

@@ -44,14 +44,16 @@ pub struct PromoteArgs {
 }
 
 pub(super) fn recover(args: &RecoverArgs) -> Result<(), Failure> {
-    let (options, recovery) = (keyspace_options(&args.keyspace)?, args.recovery()?);
+    let options = keyspace_options(&args.keyspace)?;
+    let recovery = args.recovery()?;
     let keyspace = Keyspace::connect(&options, print_progress).map_err(Failure::Failed)?;
     args.execute_plan(&options.keyspace, RECOVERY_STEPS, &|| keyspace.recover(&recovery).map(Some))
 }
 
 pub(super) fn promote(args: &PromoteArgs) -> Result<(), Failure> {
     let PromoteArgs { datacenter: to, repaired, recover: args } = args;
-    let (mut options, recovery) = (keyspace_options(&args.keyspace)?, args.recovery()?);
+    let mut options = keyspace_options(&args.keyspace)?;
+    let recovery = args.recovery()?;
     options.scylla_datacenter = Some(to.clone());
     let keyspace = Keyspace::connect(&options, print_progress).map_err(Failure::Failed)?;
     let plan = keyspace.plan_promotion().map_err(Failure::Failed)?;

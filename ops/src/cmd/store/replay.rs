@@ -71,8 +71,8 @@ struct Replay<'a> {
 }
 
 pub fn run(args: &ReplayArgs) -> Result<(), Failure> {
-    let ((client, format), since) =
-        (args.call.client_and_format(), optional_time("--since", args.since.as_deref())?);
+    let (client, format) = args.call.client_and_format();
+    let since = optional_time("--since", args.since.as_deref())?;
     let options = options_without_flags(args.config.as_deref(), std::env::vars());
     let options = options.map_err(|error| node_failure(&error))?;
     let keys = JournalKey::all(&options);
@@ -112,10 +112,9 @@ pub fn run(args: &ReplayArgs) -> Result<(), Failure> {
     }
     after_erasure.iter().try_for_each(|line| replay.push(line))?;
     replay.send()?;
-    let (
-        JournalAnswer { consents, erased, erasure_requests, revoked, blocklist_entries, vouchers, .. },
-        rejected,
-    ) = (replay.totals, replay.rejected);
+    let JournalAnswer { consents, erased, erasure_requests, revoked, blocklist_entries, vouchers, .. } =
+        replay.totals;
+    let rejected = replay.rejected;
     match format {
         OutputFormat::Json => print_json(&json!({
             "consents": consents, "erased": erased, "revoked": revoked, "blocklist_entries": blocklist_entries,
@@ -184,7 +183,8 @@ fn for_each_line<'a>(
             )));
         }
         for (index, text) in BufReader::new(file).split(b'\n').enumerate() {
-            let (text, location) = (text.map_err(failure)?, (path.as_path(), index + 1));
+            let text = text.map_err(failure)?;
+            let location = (path.as_path(), index + 1);
             if text.trim_ascii().is_empty() || text.starts_with(b"{\"erased\":true") {
                 continue;
             }
@@ -211,7 +211,8 @@ impl<'a> Replay<'a> {
     }
 
     fn send(&mut self) -> Result<(), Failure> {
-        let (lines, locations) = (std::mem::take(&mut self.lines), std::mem::take(&mut self.locations));
+        let lines = std::mem::take(&mut self.lines);
+        let locations = std::mem::take(&mut self.locations);
         if lines.is_empty() {
             return Ok(());
         }

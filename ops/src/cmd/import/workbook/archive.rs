@@ -24,7 +24,8 @@ const ENTRIES_MAX: u64 = 4_000_000;
 /// Rejects a workbook that exceeds a limit. Returns warnings about content other than visible cells.
 pub fn inspect(path: &Path) -> Result<BTreeSet<&'static str>, WorkbookError> {
     let mut archive = ZipArchive::new(BufReader::new(File::open(path)?)).map_err(XlsxError::Zip)?;
-    let (mut warnings, mut remaining_bytes) = (BTreeSet::new(), UNPACKED_BYTES_MAX);
+    let mut warnings = BTreeSet::new();
+    let mut remaining_bytes = UNPACKED_BYTES_MAX;
     for number in 0..archive.len() {
         let part = archive.by_index(number).map_err(XlsxError::Zip)?;
         let name = String::from_utf8_lossy(part.name_raw()).to_ascii_lowercase();
@@ -58,7 +59,8 @@ pub fn inspect(path: &Path) -> Result<BTreeSet<&'static str>, WorkbookError> {
 
 /// Reads XML tag by tag, each with the text that follows it.
 fn inspect_markup(xml: &mut dyn BufRead, warnings: &mut BTreeSet<&'static str>) -> Result<(), WorkbookError> {
-    let (mut tag, mut entries) = (Vec::new(), 0);
+    let mut tag = Vec::new();
+    let mut entries = 0;
     // The size of the current cell so far; `None` outside cells.
     let mut cell_bytes: Option<u64> = None;
     loop {

@@ -43,7 +43,8 @@ fn fill_template(number: f64, format: &str) -> Option<String> {
         return None;
     }
     // Each character, and whether it stands for a digit.
-    let (mut template, mut chars) = (Vec::new(), format.chars());
+    let mut template = Vec::new();
+    let mut chars = format.chars();
     while let Some(ch) = chars.next() {
         match ch {
             '"' => template
@@ -60,7 +61,8 @@ fn fill_template(number: f64, format: &str) -> Option<String> {
     if prefix.contains(['$', '€', '£', '¥']) || prefix.ends_with(' ') || format.starts_with('#') {
         return None;
     }
-    let (mut digits, mut reversed) = (number.to_string(), String::new());
+    let mut digits = number.to_string();
+    let mut reversed = String::new();
     for (ch, is_digit) in template[first..].iter().rev() {
         reversed.extend(match is_digit {
             true => digits.pop().or_else(|| (*ch == '0').then_some('0')),
