@@ -192,8 +192,10 @@ fn callers_speak_tls_with_a_certificate_that_is_renewed_while_the_node_runs() {
         assert!(made.status.success(), "{}", String::from_utf8_lossy(&made.stderr));
         dir
     };
-    let (old, new) = (certificates("old"), certificates("new"));
-    let (certificate, key) = (old.join("node.pem"), old.join("node.key"));
+    let old = certificates("old");
+    let new = certificates("new");
+    let certificate = old.join("node.pem");
+    let key = old.join("node.key");
     let home = home.with_settings(&[
         ("RAPPORT_HTTP_TLS_CERTIFICATE", certificate.to_str().unwrap()),
         ("RAPPORT_HTTP_TLS_KEY", key.to_str().unwrap()),
@@ -225,8 +227,8 @@ fn a_partner_proposes_its_own_offers_and_sees_nobody() {
     let home = home.with_playbook(dir.clone());
     let node = home.start();
     let admin = fs::read_to_string(&file).unwrap().trim().to_owned();
-    let (beans, publisher) =
-        (create_token(&admin, &node, "partner:beans"), create_token(&admin, &node, "publisher"));
+    let beans = create_token(&admin, &node, "partner:beans");
+    let publisher = create_token(&admin, &node, "publisher");
     let call = |token: &str, words: &[&str]| {
         rapport_with(token, &[&["partner"], words, &["--server", node.server()]].concat())
     };

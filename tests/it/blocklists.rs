@@ -15,7 +15,8 @@ blocklists: [{id: dnd, kind: phone, country: DE, channels: [sms]}]
 #[test]
 fn a_blocklist_is_loaded_changed_and_replaced_from_files() {
     let home = Home::new();
-    let (dir, file) = (home.path().join("playbook"), home.path().join("list.csv"));
+    let dir = home.path().join("playbook");
+    let file = home.path().join("list.csv");
     fs::create_dir_all(&dir).unwrap();
     fs::write(dir.join("all.yaml"), PLAYBOOK).unwrap();
     let home = home.with_playbook(dir);

@@ -125,7 +125,8 @@ fn send_with_sdk(language: &str) {
 }
 
 fn token(node: &Node, role: &str) -> Json {
-    let (bearer, body) = (format!("Bearer {ADMIN}"), json!({"name": "shop", "role": role}).to_string());
+    let bearer = format!("Bearer {ADMIN}");
+    let body = json!({"name": "shop", "role": role}).to_string();
     let headers = [("content-type", "application/json"), ("authorization", &*bearer)];
     node.client().send("POST", "/v1/access/tokens", &headers, body.as_bytes()).ok()
 }

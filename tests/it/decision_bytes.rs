@@ -45,7 +45,9 @@ fn check(offers: usize, customers_per_case: usize) {
     let store = Embedded::open(&home.path().join("data"), EmbeddedOptions::default()).unwrap();
     tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap().block_on(async {
         for (group, (imported, changed, bytes_max)) in customers.chunks(customers_per_case).zip(CASES) {
-            let (mut bytes, mut inputs, mut state_bytes) = (0, 0, 0);
+            let mut bytes = 0;
+            let mut inputs = 0;
+            let mut state_bytes = 0;
             for customer in group {
                 let id = CustomerId::new(customer).unwrap();
                 let key = CustomerKey { hash: id.hash64(), id: id.to_arc() };
@@ -55,7 +57,8 @@ fn check(offers: usize, customers_per_case: usize) {
                 inputs += rows.iter().map(|row| row.split_inputs().1.len()).sum::<usize>();
                 state_bytes += store.load(&key).await.unwrap().unwrap().snapshot.len();
             }
-            let (bytes, state_bytes) = (bytes / (DECISIONS * group.len()), state_bytes / group.len());
+            let bytes = bytes / (DECISIONS * group.len());
+            let state_bytes = state_bytes / group.len();
             let inputs = inputs / (DECISIONS * group.len());
             println!("{imported} tags imported, {changed} changed: {bytes} B a decision, {inputs} B of them inputs, {state_bytes} B a customer");
             assert!(bytes - inputs <= RESULT_BYTES_MAX, "{inputs} of {bytes} B are inputs");

@@ -36,8 +36,8 @@ fn three_days_of_the_demo_are_counted_exactly_and_survive_a_restart() {
 
     // The node's clock has reached the present.
     let decision = client.decide("c-000023", &json!({"channel": "app", "look": true})).ok();
-    let (at, started) =
-        (decision["at"].as_str().unwrap(), fs::metadata(home.path()).unwrap().modified().unwrap());
+    let at = decision["at"].as_str().unwrap();
+    let started = fs::metadata(home.path()).unwrap().modified().unwrap();
     let started_ms = started.duration_since(std::time::UNIX_EPOCH).unwrap().as_millis() as i64;
     assert!(playbook::Timestamp::parse(at).unwrap().ms() >= started_ms, "{at}");
 
@@ -98,7 +98,8 @@ fn check_reports(client: &Client) {
     let runs = runs.as_array().unwrap();
     let first_day = &runs.last().unwrap()["created_at"].as_str().unwrap()[..10];
     let kpis = |by: &str| client.get(&format!("/v1/kpis?by={by}&from={first_day}")).ok()["items"].take();
-    let (origins, number) = (kpis("origin"), |value: &Json| value.as_f64().unwrap_or(0.0));
+    let origins = kpis("origin");
+    let number = |value: &Json| value.as_f64().unwrap_or(0.0);
     let mut reports = vec![client.get("/v1/reports/experiment/universal").ok()];
     for run in runs.iter().filter(|run| run["counts"]["delivered"] != 0) {
         let id = run["run"].as_str().unwrap();
@@ -165,7 +166,8 @@ impl Drop for Demo {
 impl Demo {
     /// Runs the demo with these flags and its data below `home`, and waits until it has printed the console's address.
     fn start(home: &Path, flags: &[&str], deadline: Deadline) -> Demo {
-        let (http, log) = (format!("127.0.0.1:{}", free_port()), home.join("output"));
+        let http = format!("127.0.0.1:{}", free_port());
+        let log = home.join("output");
         let file = File::create(&log).unwrap();
         let child = command()
             .args(["demo", "--http", &http, "--data-dir"])

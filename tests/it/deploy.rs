@@ -139,7 +139,8 @@ fn check_join(file: &str, options: &NodeOptions) {
 
 #[test]
 fn the_service_has_copies_of_certificates_that_only_root_can_read() {
-    let (options, service) = (text("rapport.yaml"), text("rapport.service"));
+    let options = text("rapport.yaml");
+    let service = text("rapport.service");
     let files: Vec<&str> = options.lines().filter_map(|line| line.strip_prefix("peer_tls_")).collect();
     assert_eq!(files.len(), 3);
     for file in files {
@@ -161,7 +162,8 @@ fn no_container_of_a_node_sees_the_key_of_the_authority() {
         file.lines().find_map(|line| line.strip_prefix("ENTRYPOINT ").filter(|line| line.contains("make-")));
     let start: Vec<String> = serde_json::from_str(start.expect("certificates are made")).unwrap();
     let dir = tempfile::tempdir().unwrap();
-    let (authority, certificates) = (dir.path().join("authority"), dir.path().join("certificates"));
+    let authority = dir.path().join("authority");
+    let certificates = dir.path().join("certificates");
     fs::create_dir(&certificates).unwrap();
     // Files of the image's user can be made by root alone.
     let script = start[2]
@@ -181,7 +183,8 @@ fn no_container_of_a_node_sees_the_key_of_the_authority() {
 #[test]
 fn certificates_are_renewed_by_the_same_authority_or_not_at_all() {
     let dir = tempfile::tempdir().unwrap();
-    let (authority, key) = (dir.path().join("authority.pem"), dir.path().join("authority.key"));
+    let authority = dir.path().join("authority.pem");
+    let key = dir.path().join("authority.key");
     let renew = || make_certificates(dir.path(), &["n1=n1.internal"]);
     assert!(renew().0);
     let before = fs::read(&authority).unwrap();
@@ -199,7 +202,8 @@ fn a_new_cluster_gets_a_journal_key_and_a_renewal_neither_changes_nor_adds_one()
         run_tool("bash", &["make-cluster", dir.path().to_str().unwrap(), "127.0.0.1:9042", "n1", "n2"]);
         ["n1", "n2"].map(|node| fs::read_to_string(dir.path().join(node).join("environment")).unwrap())
     };
-    let (first, file) = (make(), dir.path().join("journal-key"));
+    let first = make();
+    let file = dir.path().join("journal-key");
     let line = format!("RAPPORT_JOURNAL_KEY='{}'", &fs::read_to_string(&file).unwrap()[..64]);
     assert!(first.iter().all(|secrets| secrets.contains(&line)), "{first:?}");
     assert_eq!(make(), first);

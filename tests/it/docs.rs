@@ -23,7 +23,8 @@ const ROOTS: &[&str] = &[
 
 #[test]
 fn every_link_and_every_source_file_that_the_docs_name_exists() {
-    let (root, pages) = (root(), pages_in(root()));
+    let pages = pages_in(root());
+    let root = root();
     assert!(pages.len() > 90, "the pages are where they were");
     let missing: Vec<String> = pages.iter().flat_map(|page| missing_in(root, page)).collect();
     assert_eq!(missing, Vec::<String>::new());

@@ -119,7 +119,8 @@ fn with_traffic(target: &TrafficTarget, scenario: impl FnOnce()) -> BTreeMap<Str
 
 /// Waits for so many more answers.
 fn wait_for_responses(target: &TrafficTarget, count: u64) {
-    let (begin, deadline) = (target.answers.load(Ordering::Acquire), Deadline::after_s(60));
+    let begin = target.answers.load(Ordering::Acquire);
+    let deadline = Deadline::after_s(60);
     while target.answers.load(Ordering::Acquire) - begin < count {
         deadline.pause("answers");
     }

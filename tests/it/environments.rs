@@ -36,7 +36,8 @@ sources: [{id: files, kind: folder, path: real, mapping: {constants: {type: rech
 
 #[test]
 fn a_pulled_playbook_has_the_same_id_elsewhere_and_each_node_uses_its_own_gateway() {
-    let (real, test) = (Gateway::new(), Gateway::new());
+    let real = Gateway::new();
+    let test = Gateway::new();
     let source = format!("{OFFERS}{}", channels(&real));
     let home = home(&source);
     let production = home.start();
@@ -74,7 +75,8 @@ fn a_pulled_playbook_has_the_same_id_elsewhere_and_each_node_uses_its_own_gatewa
 
 #[test]
 fn a_copy_of_production_connects_only_to_its_endpoints() {
-    let (real, test) = (TcpListener::bind("127.0.0.1:0").unwrap(), Gateway::new());
+    let real = TcpListener::bind("127.0.0.1:0").unwrap();
+    let test = Gateway::new();
     real.set_nonblocking(true).unwrap();
     let port = real.local_addr().unwrap().port().to_string();
     let url = |path: &str| format!("http://127.0.0.1:{port}/{path}");
@@ -87,7 +89,8 @@ fn a_copy_of_production_connects_only_to_its_endpoints() {
     until("production to bind", || real.accept().ok());
     production.kill();
     real.incoming().take(100).for_each(drop);
-    let (data, line) = (home.path().join("data"), "{\"subject\":\"ann\",\"customer\":\"ann\"}\n");
+    let data = home.path().join("data");
+    let line = "{\"subject\":\"ann\",\"customer\":\"ann\"}\n";
     fs::create_dir_all(data.join("real")).unwrap();
     for name in ["real/spool", "real/moved"] {
         fs::write(data.join(name), line).unwrap();

@@ -76,7 +76,8 @@ fn an_erased_customer_leaves_nothing_in_any_table_of_the_keyspace() {
     let (home, node, mut faults) = use_and_erase(Home::with(&settings));
     assert!(node.terminate().success());
     faults.extend(traces_in_files(&home));
-    let (cql, mut finds_others) = (Cql::connect(&server), false);
+    let cql = Cql::connect(&server);
+    let mut finds_others = false;
     for table in
         cql.rows(&format!("SELECT table_name FROM system_schema.tables WHERE keyspace_name = '{keyspace}'"))
     {
@@ -97,7 +98,9 @@ fn an_erased_customer_leaves_nothing_in_any_table_of_the_keyspace() {
 
 /// Also returns what went wrong so far, so that one run names every feature that is at fault.
 fn use_and_erase(home: Home) -> (Home, Node, Vec<String>) {
-    let (gateway, mut hub, dir) = (Gateway::new(), Gateway::new(), home.path().join("playbook"));
+    let gateway = Gateway::new();
+    let mut hub = Gateway::new();
+    let dir = home.path().join("playbook");
     hub.stop();
     fs::create_dir(&dir).unwrap();
     fs::write(dir.join("all.yaml"), PLAYBOOK.replace("GATEWAY", &gateway.url("sms"))).unwrap();

@@ -70,7 +70,8 @@ fn reader_resumes_at_its_position_and_an_invalid_one_is_rejected() {
     };
     let (all, end) = page("");
     assert_eq!(all.len(), 6);
-    let (mut read, mut position) = (Vec::new(), String::new());
+    let mut read = Vec::new();
+    let mut position = String::new();
     while read.len() < all.len() {
         // One line at a time stops in the middle of a turn.
         let (lines, next) = page(&format!("limit=1{position}"));

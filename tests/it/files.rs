@@ -47,8 +47,8 @@ impl ImportSetup {
     }
 
     fn import_consents(&self, text: &str, mapping: &str) -> CommandOutput {
-        let (file, mapping_file) =
-            (self.file("consents.csv", text), self.file("mapping.yaml", utf16(mapping)));
+        let file = self.file("consents.csv", text);
+        let mapping_file = self.file("mapping.yaml", utf16(mapping));
         let words = ["import", "consents", &file, "--mapping", &mapping_file];
         self.run(&words[..if mapping.is_empty() { 3 } else { 5 }])
     }
@@ -284,10 +284,8 @@ fn every_file_of_a_playbook_is_read_or_named() {
         files.iter().for_each(|(name, bytes)| fs::write(dir.path().join(name), bytes).unwrap());
         rapport(&["playbook", "validate", dir.path().to_str().unwrap(), "--json"])
     };
-    let (all, caps) = (
-        ("all.yaml", PLAYBOOK.as_bytes()),
-        "caps: [{id: one, match: \"true\", limit: 1, window: {rolling: 7d}}]\n",
-    );
+    let all = ("all.yaml", PLAYBOOK.as_bytes());
+    let caps = "caps: [{id: one, match: \"true\", limit: 1, window: {rolling: 7d}}]\n";
     let clean = validate(&[all, ("caps.yaml", caps.as_bytes())]).assert_success().json()["id"].take();
     let marked = format!("\u{feff}{}", caps.replace('\n', "\r\n"));
     for file in [("CAPS.YAML", caps.as_bytes()), ("Caps.Yml", marked.as_bytes()), ("caps.yaml", &utf16(caps))]

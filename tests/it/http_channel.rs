@@ -239,11 +239,13 @@ fn the_policy_recipe_keeps_its_access_token_until_it_is_rejected() {
 #[test]
 fn a_killed_node_repeats_no_attempt_in_flight_and_loses_no_queued_message() {
     let gate = Arc::new(RwLock::new(()));
-    let (closed, shared) = (gate.write().unwrap(), Arc::clone(&gate));
+    let closed = gate.write().unwrap();
+    let shared = Arc::clone(&gate);
     let system = System::start(move |_| shared.read().ok().and(response_with(200, "")));
     let keys = "timeout: 4s, retry_first: 8s, retry_most: 8s, in_flight: 2, delivery: at_most_once";
     let home = home(&format!("  sms: {{kind: http, url: '{}', {keys}}}", system.url), "");
-    let (node, customers) = (home.start(), ["c0", "c1", "c2", "c3", "c4"]);
+    let node = home.start();
+    let customers = ["c0", "c1", "c2", "c3", "c4"];
     customers.iter().for_each(|customer| add(&node, customer, "+491701234567", "Hi"));
     let contacts = customers.map(|customer| deliver(&node, customer, "sms"));
     until("two attempts", || (system.requests().len() >= 2).then_some(()));
@@ -303,8 +305,9 @@ fn callbacks_are_read_through_the_mapping_and_acknowledged_as_the_gateway_expect
             _ => reply.json()["code"].as_str().unwrap().to_owned(),
         }
     };
-    let (receipts, basic, none) =
-        ("/v1/channels/sms/receipts", ("authorization", &*login), ("accept", "*/*"));
+    let receipts = "/v1/channels/sms/receipts";
+    let basic = ("authorization", &*login);
+    let none = ("accept", "*/*");
     let delivered = format!("{receipts}?id=07033084&message_status=DELIVRD");
     assert_eq!(call("GET", &delivered, none, ""), "unauthorized");
     assert_eq!(call("GET", &format!("{delivered}&access_token=wrong"), none, ""), "unauthorized");
@@ -360,7 +363,8 @@ fn a_webhook_has_a_standard_signature_for_each_key_in_rotation() {
 #[test]
 fn attempts_in_flight_occupy_no_threads() {
     let gate = Arc::new(RwLock::new(()));
-    let (_closed, shared) = (gate.write().unwrap(), Arc::clone(&gate));
+    let _closed = gate.write().unwrap();
+    let shared = Arc::clone(&gate);
     let system = System::start(move |_| shared.read().ok().and(None));
     let keys = "in_flight: 256, timeout: 60s, retry_first: 10m, retry_most: 10m";
     let node = home(&format!("  sms: {{kind: webhook, url: '{}', {keys}}}", system.url), "").start();
@@ -376,12 +380,14 @@ fn attempts_in_flight_occupy_no_threads() {
 #[test]
 #[ignore = "needs cql"]
 fn a_message_with_its_receipt_takes_four_requests_to_the_customer_and_timer_tables() {
-    let (system, (server, keyspace)) = (System::start(|_| response_with(200, "")), crate::scylla::keyspace());
+    let system = System::start(|_| response_with(200, ""));
+    let (server, keyspace) = crate::scylla::keyspace();
     let store = crate::scylla::on_keyspace(&server, &keyspace);
     let home =
         home(&format!("  sms: {{kind: webhook, url: '{}', timeout: 5s, retry_first: 10s}}", system.url), "");
     let home = home.with_settings(&store).with_settings(&[("RAPPORT_SHARD_COUNT", "4")]);
-    let (node, customers) = (home.start(), crate::outbound::customer_ids(40));
+    let node = home.start();
+    let customers = crate::outbound::customer_ids(40);
     let sum = |name: &str, labels: &[&str]| -> f64 {
         let metrics = String::from_utf8(node.client().get("/metrics").body).unwrap();
         let lines = metrics

@@ -69,7 +69,8 @@ fn every_call_may_name_an_alias_and_is_answered_for_its_customer() {
 fn merge_and_unmerge_keep_both_histories() {
     let home = Home::new();
     let node = home.start();
-    let (client, server) = (node.client(), node.server());
+    let client = node.client();
+    let server = node.server();
     let mut decided = Vec::new();
     for (id, age) in [(ID, 31), (OTHER, 50)] {
         client.grant(id);
@@ -353,7 +354,8 @@ fn an_id_in_any_spelling_is_one_customer_at_every_entry_point() {
 fn customers_who_share_an_address_in_several_spellings_are_found_and_merged() {
     let home = Home::new();
     let node = home.start();
-    let (client, server) = (node.client(), node.server());
+    let client = node.client();
+    let server = node.server();
     let duplicates = || rapport(&["customer", "duplicates", "--server", server, "--json"]);
     let refused = duplicates();
     assert!(refused.exit_code == 1 && refused.stderr.contains("declare it under aliases"), "{refused:?}");

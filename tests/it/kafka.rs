@@ -25,7 +25,9 @@ fn a_kafka_channel_writes_each_contact_under_its_customer() {
     let home = Home::with(&[("RAPPORT_CHANNEL_SECRET_SMS", "s3cret")]);
     let dir = playbook(&broker, home.path());
     let home = home.with_playbook(dir);
-    let (node, customers, mut contacts) = (home.start(), customer_ids(4), BTreeMap::new());
+    let node = home.start();
+    let customers = customer_ids(4);
+    let mut contacts = BTreeMap::new();
     grant_all(&node, &customers);
     deliver_all(&node, &customers, &mut contacts);
     all_arrive(&broker.read("texts"), &contacts);
@@ -42,7 +44,8 @@ fn every_contact_is_keyed_by_customer_despite_a_broker_crash() {
     let dir = playbook(&broker, home.path());
     let home = home.with_playbook(dir);
     let node = home.start();
-    let (customers, reader) = (customer_ids(24), broker.read("texts"));
+    let customers = customer_ids(24);
+    let reader = broker.read("texts");
     grant_all(&node, &customers);
 
     let mut contacts = BTreeMap::new();
@@ -137,7 +140,8 @@ fn all_arrive(reader: &Reader, contacts: &BTreeMap<String, String>) {
 /// In their order, though some may lie there twice.
 fn check_facts_are_keyed_by_customer(node: &Node, broker: &Broker) {
     let by_customer = |facts: &[Json]| {
-        let (mut seen, mut published) = (BTreeSet::new(), BTreeMap::<String, Vec<Json>>::new());
+        let mut seen = BTreeSet::new();
+        let mut published = BTreeMap::<String, Vec<Json>>::new();
         for fact in facts.iter().filter(|fact| seen.insert(fact["id"].to_string())) {
             published.entry(fact["subject"].as_str().unwrap().to_owned()).or_default().push(fact.clone());
         }

@@ -190,7 +190,8 @@ fn a_training_set_has_matured_outcomes_and_on_request_the_control_group() {
     let home = home_of(&format!("{PLAYBOOK}{more}"));
     let node = home.start();
     let decide_and_buy = |number: usize| {
-        let (client, name) = (node.client(), format!("buyer-{number}"));
+        let client = node.client();
+        let name = format!("buyer-{number}");
         client.grant(&name);
         let decision = client.decide(&name, &json!({"channel": "app"})).ok();
         for id in 0..number % 3 {

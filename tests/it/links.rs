@@ -117,11 +117,13 @@ const RESOURCES: &str = "<html xmlns=\"http://a.example/p\"><link href=\"https:/
 
 #[test]
 fn values_are_escaped_for_their_context_and_personal_links_end_with_their_customer() {
-    let (gateway, home) = (Gateway::new(), Home::new());
+    let gateway = Gateway::new();
+    let home = Home::new();
     let parts: Vec<Json> = FILLED.iter().map(|(field, template, _)| json!({*field: template})).collect();
     let content = json!({"text": "https://a.example/{{ t.short }} https://a.example", "parts": parts, "image": {"url": "https://a.example/p"}});
     let tags = ["name", "short", "page", "script", "unset"].map(|id| json!({"id": id, "type": "string"}));
-    let (dir, url) = (home.path().join("playbook"), gateway.url("sms"));
+    let dir = home.path().join("playbook");
+    let url = gateway.url("sms");
     let source = json!({
         "tags": tags, "offers": [{"id": "sale", "value": {"clv": 1}, "content": {"sms": content}}],
         "channels": {"sms": {"kind": "webhook", "url": url}},
@@ -208,8 +210,10 @@ fn links_that_a_release_sent_keep_working() {
 #[test]
 #[ignore = "needs browser"]
 fn the_preference_page_works_in_a_browser_on_a_node_with_tokens() {
-    let (gateway, home) = (Gateway::new(), Home::new());
-    let (dir, token_file) = (home.path().join("playbook"), home.path().join("admin"));
+    let gateway = Gateway::new();
+    let home = Home::new();
+    let dir = home.path().join("playbook");
+    let token_file = home.path().join("admin");
     let text = format!(
         r#"
 tags: [{{id: age, type: int}}]

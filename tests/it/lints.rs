@@ -58,7 +58,9 @@ fn side_effects_in_logs(source: &str) -> Vec<usize> {
 
 /// The code up to the closing parenthesis, without string literals.
 fn arguments(after: &str) -> String {
-    let (mut depth, mut in_text, mut escaped) = (1, false, false);
+    let mut depth = 1;
+    let mut in_text = false;
+    let mut escaped = false;
     let code = after.chars().filter(|c| {
         let ends_text = in_text && *c == '"' && !escaped;
         escaped = in_text && *c == '\\' && !escaped;
@@ -77,7 +79,8 @@ fn arguments(after: &str) -> String {
 fn violations(dirs: &[&str], rule: fn(&str) -> Vec<usize>) -> Vec<String> {
     let workspace = Path::new(env!("CARGO_MANIFEST_DIR")).parent().expect("the workspace");
     let mut pending: Vec<_> = dirs.iter().map(|dir| workspace.join(dir)).collect();
-    let (mut found, mut file_count) = (Vec::new(), 0);
+    let mut found = Vec::new();
+    let mut file_count = 0;
     while let Some(path) = pending.pop() {
         let name = path.to_string_lossy();
         if path.is_dir() {

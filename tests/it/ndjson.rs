@@ -66,7 +66,8 @@ fn bad_lines_are_reported_by_position_and_affect_no_others() {
 fn shuffled_lines(rng: &mut Rng) -> (Vec<Json>, Vec<i64>) {
     let mut next = vec![0; CUSTOMERS];
     let mut open: Vec<usize> = (0..CUSTOMERS).collect();
-    let (mut lines, mut last) = (Vec::with_capacity(LINES), vec![0; CUSTOMERS]);
+    let mut lines = Vec::with_capacity(LINES);
+    let mut last = vec![0; CUSTOMERS];
     while !open.is_empty() {
         let place = rng.below(open.len() as u64) as usize;
         let customer = open[place];

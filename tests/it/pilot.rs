@@ -133,7 +133,9 @@ impl Pilot {
             let run = client.try_get("/v1/campaigns/bonus").ok()?.json();
             (run["state"] == "ended").then_some(())
         });
-        let (mut reached, mut control, mut lost) = (Vec::new(), Vec::new(), 0);
+        let mut reached = Vec::new();
+        let mut control = Vec::new();
+        let mut lost = 0;
         for number in numbers() {
             until(&format!("the text to {number} to be settled"), || {
                 let view = client.try_get(&format!("/v1/customers/{number}")).ok()?.json();
@@ -187,7 +189,8 @@ impl Pilot {
                     .find(|group| (group["id"] == "control") == is_control)
                     .cloned()
             };
-            let (treated, held_out) = (group(false)?, group(true)?);
+            let treated = group(false)?;
+            let held_out = group(true)?;
             let counts = [&treated, &held_out].map(|group| group["outcomes"]["recharged"]["count"].clone());
             (counts == [json!(buyers.len()), json!(1)]).then_some((treated, held_out))
         });

@@ -216,11 +216,14 @@ fn playbooks_change_under_load_and_no_request_notices() {
         client.json("POST", "/v1/playbooks", &upload(&other)).ok()["id"].as_str().unwrap().to_owned();
     assert_eq!(active(client), first, "stored, not in force");
 
-    let (stop, answers) = (AtomicBool::new(false), AtomicU64::new(0));
+    let stop = AtomicBool::new(false);
+    let answers = AtomicU64::new(0);
     let seen = Mutex::new(BTreeSet::new());
     std::thread::scope(|scope| {
         for caller in 0..6 {
-            let (stop, answers, seen) = (&stop, &answers, &seen);
+            let stop = &stop;
+            let answers = &answers;
+            let seen = &seen;
             scope.spawn(move || {
                 let customer = format!("c{caller}");
                 client.grant(&customer);

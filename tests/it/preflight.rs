@@ -123,7 +123,8 @@ fn preflight_is_rate_limited_and_exclusive_while_serving_continues() {
     assert_eq!(begun["state"], "walking");
     let second = client.json("POST", "/v1/playbooks/preflight", &request);
     assert_eq!((second.status, &second.json()["code"]), (409, &json!("preflight_running")));
-    let (stop, answered) = (AtomicBool::new(false), AtomicU64::new(0));
+    let stop = AtomicBool::new(false);
+    let answered = AtomicU64::new(0);
     std::thread::scope(|scope| {
         scope.spawn(|| {
             while !stop.load(Ordering::Acquire) {

@@ -240,7 +240,8 @@ fn backtest_evaluates_a_playbook_on_logged_decisions() {
         client.grant(&customer);
         client.tag(&customer, &json!({"age": 30})).ok();
         let decision = client.decide(&customer, &json!({"channel": "app"})).ok();
-        let (id, offer) = (&decision["decision_id"], &decision["items"][0]["offer"]);
+        let id = &decision["decision_id"];
+        let offer = &decision["items"][0]["offer"];
         // Everybody wants the coupon, and nobody anything else.
         if offer == "coupon" {
             client

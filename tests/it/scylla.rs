@@ -111,7 +111,8 @@ fn kills_lose_nothing_that_was_acknowledged_in_scylla() {
 #[ignore = "needs cql"]
 fn a_second_node_is_refused_while_the_first_lives_and_takes_over_when_it_has_stopped() {
     let (server, keyspace) = keyspace();
-    let (first, second) = (home(&server, &keyspace), home(&server, &keyspace));
+    let first = home(&server, &keyspace);
+    let second = home(&server, &keyspace);
     let node = first.start();
     node.client().grant("ann");
     assert_eq!(node.client().send_event(&event("e1", "ann", 1)).accepted, 1);

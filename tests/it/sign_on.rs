@@ -119,7 +119,8 @@ fn people_sign_in_at_a_provider_whose_keys_may_change() {
 #[test]
 #[ignore = "needs npm, browser"]
 fn people_sign_in_to_the_console_at_their_provider() {
-    let (port, http) = (free_port(), format!("127.0.0.1:{}", free_port()));
+    let port = free_port();
+    let http = format!("127.0.0.1:{}", free_port());
     let provider = Provider::start_for(port, &http);
     let settings = [("RAPPORT_ACCESS", "tokens"), ("RAPPORT_OIDC_ISSUER", provider.client.server())];
     let home = Home::with(&settings).listening_at(http);
@@ -172,7 +173,8 @@ impl CookieJar {
 #[test]
 #[ignore = "needs java, mvn, --long"]
 fn the_steps_for_keycloak_work_with_a_real_one() {
-    let (tests, port) = (Path::new(env!("CARGO_MANIFEST_DIR")), free_port());
+    let tests = Path::new(env!("CARGO_MANIFEST_DIR"));
+    let port = free_port();
     let mut serve = Command::new(tests.join("servers/keycloak/serve"));
     let child = serve
         .arg(tests.join("../target/keycloak"))
@@ -197,7 +199,8 @@ fn the_steps_for_keycloak_work_with_a_real_one() {
     ]);
     let node = home.start();
     let page = |path: &str| format!("{}/console/{path}", node.server());
-    let (mut ours, mut theirs) = (CookieJar::default(), CookieJar::default());
+    let mut ours = CookieJar::default();
+    let mut theirs = CookieJar::default();
 
     let (_, to_provider, _) = ours.open(&page("sign-in/provider"), None);
     let (_, _, login) = theirs.open(&to_provider, None);

@@ -132,7 +132,8 @@ fn texts_arrive_whole_over_tls_and_receipts_find_their_contacts_in_any_form() {
     // The ids outlast the process, and go with their customer.
     assert!(node.terminate().success());
     assert_eq!((smsc.count("unbinds"), smsc.count("binds_refused")), (2, 0));
-    let (node, texts) = (home.start(), smsc.texts());
+    let node = home.start();
+    let texts = smsc.texts();
     smsc.receipt(&texts[2], "DELIVRD");
     until_seen(node.client(), &number(2), STATE, "delivered");
     let erased = format!("c-{}", number(3));
@@ -146,7 +147,8 @@ fn texts_arrive_whole_over_tls_and_receipts_find_their_contacts_in_any_form() {
 #[test]
 #[ignore = "needs npm"]
 fn a_long_text_is_delivered_only_when_all_its_parts_are() {
-    let (good, bad) = ("DELIVRD", "UNDELIV");
+    let good = "DELIVRD";
+    let bad = "UNDELIV";
     let of_all = vec![
         (vec![(0, good), (0, good), (2, good)], "sent"),
         (vec![(0, good), (1, bad), (2, bad)], "failed"),
@@ -269,7 +271,8 @@ fn separate_binds_fail_over_and_a_stop_to_the_short_code_covers_the_named_sender
     let dir = playbook(home.path(), &channels);
     let home = home.with_playbook(dir);
     let node = home.start();
-    let (client, text) = (node.client(), "a".repeat(200));
+    let client = node.client();
+    let text = "a".repeat(200);
     until("only a transmitter", || {
         (smsc.count("binds") == 1 && node.log().contains("as a receiver")).then_some(())
     });
@@ -294,7 +297,8 @@ fn barred_numbers_do_not_open_the_breaker_and_a_long_text_can_be_one_payload() {
     let smsc = Smsc::start(&json!({"status": Json::from_iter((0..9).map(barred))}));
     let keys = "permanent_statuses: ['0x410'], concatenation: message_payload, retry_first: 10m";
     let (_home, node) = start(&smsc, keys, &[]);
-    let (client, text) = (node.client(), "ł".repeat(100));
+    let client = node.client();
+    let text = "ł".repeat(100);
     send(client, "sms", &number(0), "Hello");
     until_seen(client, &number(0), UNSENT, "failed");
     for place in 1..9 {

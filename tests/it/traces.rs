@@ -22,7 +22,8 @@ struct Receiver {
 
 impl Receiver {
     fn start() -> Receiver {
-        let (port, spans) = (free_port(), NamedTempFile::new().unwrap());
+        let port = free_port();
+        let spans = NamedTempFile::new().unwrap();
         let mut command = Command::new("python3");
         command.arg(tools::pip_install("servers/otlp").join("receiver.py")).arg(port.to_string());
         let child = command.stdout(spans.reopen().unwrap()).stderr(Stdio::null()).spawn().unwrap();
@@ -65,7 +66,8 @@ fn decide(node: &Node, customer: &str, trace: &str, flags: &str, body: &Json) ->
 #[test]
 #[ignore = "needs cql, pip3, --long"]
 fn one_trace_follows_a_request_across_two_nodes_to_the_gateway_without_personal_data() {
-    let (receiver, gateway) = (Receiver::start(), Gateway::scripted(|_| 400));
+    let receiver = Receiver::start();
+    let gateway = Gateway::scripted(|_| 400);
     let fleet = Fleet::with(&["n1", "n2"], &[(ENDPOINT, &receiver.url), ("OTEL_BSP_SCHEDULE_DELAY", "100")]);
     let dir = playbook(&gateway.url("sms"), "{kind: inbound}", fleet.home(0).path());
     rapport(&[
@@ -88,7 +90,8 @@ fn one_trace_follows_a_request_across_two_nodes_to_the_gateway_without_personal_
         until("the first load", || receiver.spans().into_iter().find(|span| span["name"] == "store load"));
     receiver.child(&json!({"trace": load["trace"], "id": ""}), "PATCH /v1/customers/{id}/tags");
     let owner = fleet.index_of(load["service.instance.id"].as_str().unwrap());
-    let (entry, trace) = (1 - owner, "5e".repeat(16));
+    let entry = 1 - owner;
+    let trace = "5e".repeat(16);
     fleet.node(entry).client().grant(customer);
     let outbound = json!({"channel": "sms", "direction": "outbound", "deliver": true});
     decide(fleet.node(entry), customer, &trace, "01", &outbound);
@@ -96,8 +99,11 @@ fn one_trace_follows_a_request_across_two_nodes_to_the_gateway_without_personal_
     let request = receiver.child(&json!({"trace": trace, "id": CALLER_SPAN}), DECISIONS);
     let forward = receiver.child(&request, "forward");
     let turn = receiver.child(&forward, "turn");
-    let (save, send) = (receiver.child(&turn, "store save"), receiver.child(&turn, "send"));
-    let (internal, server, client) = (1, 2, 3);
+    let save = receiver.child(&turn, "store save");
+    let send = receiver.child(&turn, "send");
+    let internal = 1;
+    let server = 2;
+    let client = 3;
     for (span, node, kind, attribute, value) in [
         (&request, entry, server, "http.response.status_code", json!(200)),
         (&forward, entry, client, "rapport.owner", json!(fleet.name(owner))),
@@ -128,7 +134,8 @@ fn only_sampled_traces_are_exported_and_a_stop_flushes_them() {
     let sampler = ("OTEL_TRACES_SAMPLER", "parentbased_always_off");
     let node =
         Home::with(&[(ENDPOINT, &receiver.url), sampler, ("OTEL_BSP_SCHEDULE_DELAY", "3600000")]).start();
-    let (sampled, body) = ("a1".repeat(16), json!({"channel": "app", "fallback": true}));
+    let sampled = "a1".repeat(16);
+    let body = json!({"channel": "app", "fallback": true});
     node.client().grant("ann");
     decide(&node, "ann", &"b2".repeat(16), "00", &body);
     decide(&node, "ann", &sampled, "01", &body);

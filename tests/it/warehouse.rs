@@ -173,8 +173,10 @@ fn copy_store(from: &Path, to: &Path) {
 #[test]
 #[ignore = "needs duckdb"]
 fn the_views_count_what_the_report_counts_though_the_node_is_killed_while_it_writes() {
-    let (home, saved) = (home(&[], ""), tempfile::tempdir().unwrap());
-    let (dir, lake) = (&home.path().join("data"), home.path().join("data/lake"));
+    let home = home(&[], "");
+    let saved = tempfile::tempdir().unwrap();
+    let dir = &home.path().join("data");
+    let lake = home.path().join("data/lake");
     fs::create_dir(dir).unwrap();
     // A file that was begun, and more facts behind it.
     fs::write(&lake, "not a directory").unwrap();
@@ -222,7 +224,8 @@ fn the_views_count_what_the_report_counts_though_the_node_is_killed_while_it_wri
 #[ignore = "needs duckdb"]
 fn the_warehouse_forgets_an_erased_customer_and_keeps_its_counts() {
     let home = home(&[], ", parallel: true, types: [decision, contact, response, outcome]");
-    let (dir, node) = (&home.path().join("data"), home.start());
+    let dir = &home.path().join("data");
+    let node = home.start();
     (0..12).for_each(|number| simulate_customer(node.client(), number));
     node.client().tag("c1", &json!({"plan": "prepaid", "used_mb": 1.5, "seen_at": "2026-01-02T03:04:05Z", "city": "Köln, \"Süd\""})).ok();
     fs::create_dir(dir.join("customers")).unwrap();

@@ -98,7 +98,8 @@ fn play(seed: u64, days: u64, nodes: u64) {
     marketers::publish_first(&mut world);
     customers::register(&mut world, CUSTOMERS);
     operations::replace_list(&mut world);
-    let (mut remaining, mut audit) = (Vec::new(), audit::Audit::default());
+    let mut remaining = Vec::new();
+    let mut audit = audit::Audit::default();
     let mut failed_days = 0;
     for day in 0..days {
         for hour in HOURS {

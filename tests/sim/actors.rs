@@ -136,8 +136,10 @@ impl Actors {
 
     /// Begins a call.
     pub fn call(&self, call: Call, routed: Epoch) {
-        let (region, outcomes) = (Arc::clone(&self.region), Arc::clone(&self.outcomes));
-        let (last_look, handle) = (self.last_look.clone(), self.handle.clone());
+        let region = Arc::clone(&self.region);
+        let outcomes = Arc::clone(&self.outcomes);
+        let last_look = self.last_look.clone();
+        let handle = self.handle.clone();
         tokio::task::spawn_local(async move {
             // As `Handle::is_leased_owner` has it: the lease first.
             let may_speak = |answer: &actors::serving::call::CallResponse| {

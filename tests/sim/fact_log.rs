@@ -59,7 +59,8 @@ fn store_requests_per_node_do_not_grow_with_the_nodes() {
             (busy, measure().await)
         })
     };
-    let (few, many) = (per_node_and_second(5), per_node_and_second(50));
+    let few = per_node_and_second(5);
+    let many = per_node_and_second(50);
     println!("requests per node and second, busy and idle: {few:?} with 5 nodes, {many:?} with 50");
     assert!(many.0 <= few.0 * 1.1 && few.1.max(many.1) <= 0.25, "{few:?} {many:?}");
 }
@@ -76,7 +77,8 @@ fn an_export_from_four_nodes_reads_at_most_a_fifth_more_rows_than_it_returns() {
         for turns_max in [250, 1_000] {
             let reader = Process::start("export", &cluster.world, 0);
             let before = cluster.world.get().rows_read;
-            let (mut after, mut turns) = (None, 0);
+            let mut after = None;
+            let mut turns = 0;
             loop {
                 let page = reader.log().read_all(after, turns_max).await.unwrap();
                 if page.turns.is_empty() {
@@ -224,7 +226,8 @@ struct Cluster {
 impl Cluster {
     fn start(&self, name: &str) -> JoinSet<()> {
         let offset_us = self.world.get().dice.below(3_000_000).cast_signed();
-        let (process, mut tasks) = (Process::start(name, &self.world, offset_us), JoinSet::new());
+        let process = Process::start(name, &self.world, offset_us);
+        let mut tasks = JoinSet::new();
         self.world.get().serving.insert(name.to_owned());
         for job in 0..3 {
             let process = Arc::clone(&process);
@@ -286,7 +289,8 @@ impl Cluster {
     async fn check_all_counted(&self) {
         self.set_load(None);
         sleep(SECOND * 45).await;
-        let (happened, counts) = (self.happened(), self.counts());
+        let happened = self.happened();
+        let counts = self.counts();
         let counted =
             counts.values().fold((0, 0), |(turns, sum), count| (turns + count.turns, sum + count.sum));
         let recount =
@@ -324,8 +328,8 @@ async fn serve(process: Arc<Process>, load: Arc<Mutex<Option<u64>>>) {
 async fn take_turn(process: Arc<Process>) {
     let (id, number, epoch, after_us) = {
         let mut world = process.world.get();
-        let (id, number): (Arc<str>, _) =
-            (format!("c{}", world.dice.below(CUSTOMERS)).into(), world.dice.below(256) as u8);
+        let id: Arc<str> = format!("c{}", world.dice.below(CUSTOMERS)).into();
+        let number = world.dice.below(256) as u8;
         let customer = world.customers.entry(Arc::clone(&id)).or_default();
         customer.epoch += 1;
         (id, number, customer.epoch, customer.turns.last().map_or(0, |(place, _)| place.at_us))

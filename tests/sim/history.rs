@@ -60,7 +60,8 @@ impl History {
         let key = call.key;
         self.record_contacts(key, prior, &observation)?;
         self.record_arm(key, observation.arm)?;
-        let (op, list) = (call.op.map(remembered), observation.list);
+        let op = call.op.map(remembered);
+        let list = observation.list;
         if let Some(op) = op.filter(|op| !list.contains(op)) {
             return Err(format!(
                 "I2: {op:x} was acknowledged to customer {key} without being there: {list:x?}"

@@ -173,7 +173,8 @@ fn fifty_nodes_join_share_lose_some_and_serve() {
 /// In simulated time, so exact; real disks add some syncs of a few milliseconds.
 #[test]
 fn with_default_timings_a_dead_node_is_replaced_within_four_seconds_and_a_handover_pauses_for_milliseconds() {
-    let (mut times_ms, mut pauses_us) = (Vec::new(), Vec::new());
+    let mut times_ms = Vec::new();
+    let mut pauses_us = Vec::new();
     for seed in 0..FAILOVERS {
         let whose = if seed % 2 == 0 { Death::OfTheLeader } else { Death::OfAnother };
         let timed =

@@ -121,9 +121,11 @@ impl Node {
             disabled_rules: breaks.flaws,
         };
         let driver = Driver::open(options, Box::new(self.disk.clone()), 0).expect("a sound disk");
-        let (lease, view) = (driver.lease(), driver.view());
+        let lease = driver.lease();
+        let view = driver.view();
         let clock = self.clock;
-        let (uptime, wall) = (Arc::clone(time), Arc::clone(time));
+        let uptime = Arc::clone(time);
+        let wall = Arc::clone(time);
         let clocks = Clocks {
             uptime: Uptime::new(move || clock.now_ms(uptime.load(Ordering::Relaxed))),
             wall: Arc::new(move || Timestamp::from_ms(clock.wall_ms(wall.load(Ordering::Relaxed)) as i64)),

@@ -142,7 +142,8 @@ impl Client {
         let answered = {
             let mut state = self.state.lock().unwrap();
             state.request += 1;
-            let (number, (answer, answered)) = (state.request, oneshot::channel());
+            let number = state.request;
+            let (answer, answered) = oneshot::channel();
             state.waiting.insert(number, Waiting { found: Vec::new(), stored: 0, answer });
             state.wishes.push((number, store_request));
             answered

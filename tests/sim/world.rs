@@ -254,7 +254,9 @@ pub fn drain(scenario: &Scenario) -> Result<Drained, String> {
             process
                 .map_or(0, |process| process.view.state.placement.count_owned_by(&world.nodes[leaves].name))
         };
-        let (began_us, before, shards) = (world.now_us, applied(&world), owned(&world));
+        let began_us = world.now_us;
+        let before = applied(&world);
+        let shards = owned(&world);
         let name = world.nodes[leaves].name.clone();
         world.after(
             0,
@@ -393,7 +395,8 @@ impl<'a> World<'a> {
         number: usize,
         process_event: ProcessEvent,
     ) -> Result<(), String> {
-        let (now_us, start) = (self.now_us, self.nodes[number].starts);
+        let now_us = self.now_us;
+        let start = self.nodes[number].starts;
         let node = &mut self.nodes[number];
         let Some(process) = &mut node.process else { return Ok(()) };
         if node.stands_still_until_us > now_us {
@@ -532,8 +535,9 @@ impl<'a> World<'a> {
         let start = self.nodes[number].starts;
         let Some(process) = &mut self.nodes[number].process else { return false };
         let actors = &process.actors;
-        let (store_requests, outcomes, released) =
-            (actors.store.take_requests(), actors.take_outcomes(), actors.take_released());
+        let store_requests = actors.store.take_requests();
+        let outcomes = actors.take_outcomes();
+        let released = actors.take_released();
         for (shard, epoch) in &released {
             process.driver.confirm_handover(*shard, *epoch);
         }
@@ -676,7 +680,8 @@ impl<'a> World<'a> {
             self.healed += 1;
             return Ok(());
         };
-        let (to, attempt) = (caller.pick(self.scenario.node_count), call.attempt);
+        let to = caller.pick(self.scenario.node_count);
+        let attempt = call.attempt;
         let delay_us = self.rng.within(100, 2_000);
         self.after(delay_us, Event::Message { node: to, what: ProcessEvent::Call(call) });
         self.after(

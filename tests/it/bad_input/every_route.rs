@@ -50,7 +50,8 @@ impl Body {
             self.headers
         );
         stream.write_all(head.as_bytes()).unwrap();
-        let (mut writer, (part, times)) = (stream.try_clone().unwrap(), &self.bytes);
+        let mut writer = stream.try_clone().unwrap();
+        let (part, times) = &self.bytes;
         std::thread::scope(|scope| {
             // A node that has refused already closes before it has read everything.
             scope.spawn(move || (0..*times).try_for_each(|_| writer.write_all(part)));

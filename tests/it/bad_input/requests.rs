@@ -71,8 +71,10 @@ pub fn bodies_of_events() -> Vec<Refused> {
 
 /// Questions, responses, tags and consents that are refused.
 pub fn bodies_of_customers() -> Vec<Refused> {
-    let (decide, respond) = (("POST", "/decisions"), ("POST", "/responses"));
-    let (tags, consents) = (("PATCH", "/tags"), ("PUT", "/consents"));
+    let decide = ("POST", "/decisions");
+    let respond = ("POST", "/responses");
+    let tags = ("PATCH", "/tags");
+    let consents = ("PUT", "/consents");
     let ask = |what, body: Json, refused| customer_case(what, decide, body.to_string(), refused);
     let tell = |what, body: Json, refused| customer_case(what, respond, body.to_string(), refused);
     let set = |what, body: Json, refused| customer_case(what, tags, body.to_string(), refused);

@@ -94,7 +94,8 @@ fn every_node_sends_its_share_of_a_parallel_feed_and_a_stopped_node_hands_it_ove
 #[test]
 #[ignore = "needs cql, --long"]
 fn after_twenty_kills_facts_equal_the_customers_views_and_consumers_catch_up() {
-    let (gateway, mut rng) = (Gateway::new(), Rng::for_test("after_twenty_kills"));
+    let gateway = Gateway::new();
+    let mut rng = Rng::for_test("after_twenty_kills");
     let mut fleet = with_parallel_feed(&webhook(&gateway));
     let crowd = Traffic::begin(fleet.running());
     for _ in 0..setting("RAPPORT_TEST_KILLS", 20) {
@@ -128,7 +129,8 @@ fn memory_and_lag_stay_flat_for_an_hour() {
         let line = status.lines().find_map(|line| line.strip_prefix("RssAnon:")).unwrap();
         line.trim().trim_end_matches(" kB").parse::<u64>().unwrap()
     };
-    let (crowd, mut samples) = (Traffic::begin(fleet.running()), Vec::new());
+    let crowd = Traffic::begin(fleet.running());
+    let mut samples = Vec::new();
     for _ in 0..SAMPLES {
         crowd.wait_for_responses(1);
         std::thread::sleep(length / SAMPLES);

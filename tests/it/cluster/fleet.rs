@@ -172,7 +172,8 @@ impl Fleet {
 }
 
 fn is_settled(node: &Node, names: &[&str]) -> bool {
-    let (agreed, plan) = (cluster_state(node), node.client().get("/v1/cluster/plan").ok());
+    let agreed = cluster_state(node);
+    let plan = node.client().get("/v1/cluster/plan").ok();
     let is_empty = |list: &Json| list.as_array().is_some_and(Vec::is_empty);
     let members = agreed["members"].as_array().expect("a list");
     let votes = members.iter().filter(|member| member["votes"] == true && member["phase"] != "left").count();

@@ -56,7 +56,8 @@ fn operators_join_drain_and_remove_and_are_refused_with_the_right_command() {
 
 /// Both read the same state, so the second change is rejected as stale and has no effect.
 fn two_operators_at_once(fleet: &Fleet) {
-    let (first, second) = (fleet.node(0).client(), fleet.node(1).client());
+    let first = fleet.node(0).client();
+    let second = fleet.node(1).client();
     let seen = cluster_state(fleet.node(0))["state_version"].clone();
     until("both to see the same", || (cluster_state(fleet.node(1))["state_version"] == seen).then_some(()));
     let post = |client: &crate::harness::Client, path: String| client.json("POST", &path, &Json::Null);

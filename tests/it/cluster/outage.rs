@@ -28,7 +28,8 @@ fn the_status_says_who_is_down_whether_there_is_a_majority_and_what_to_do() {
     // The leader goes last: it has to notice that nobody follows it.
     let leader = fleet.leader();
     let others: Vec<usize> = (0..3).filter(|ix| *ix != leader).collect();
-    let (first, second) = (fleet.name(others[0]), fleet.name(others[1]));
+    let first = fleet.name(others[0]);
+    let second = fleet.name(others[1]);
     fleet.take(others[0]).kill();
     let advice = format!("rapport node remove {first}");
     until_status_contains(

@@ -18,7 +18,8 @@ fn rejected_playbook_never_becomes_active() {
         let change = format!("value: {{clv: \"{clv}\"}}");
         variant(fleet.home(0).path(), name, &[("value: {clv: \"5\"}", &change)])
     };
-    let (refused, taken) = (other("refused", "6"), other("taken", "7"));
+    let refused = other("refused", "6");
+    let taken = other("taken", "7");
 
     fleet.take(1).kill();
     fleet.take(2).kill();
@@ -43,7 +44,8 @@ fn rejected_playbook_never_becomes_active() {
     ];
     let http = format!("127.0.0.1:{}", free_port());
     let stranger = Home::named("n4", &settings).listening_at(http.clone());
-    let (waiting, client) = (stranger.spawn(), Client::new(&format!("http://{http}")));
+    let waiting = stranger.spawn();
+    let client = Client::new(&format!("http://{http}"));
     // It says that it lives before it has its store, and that it is not let in only then.
     until("the stranger to ask to be let in", || {
         let reply = client.try_get("/readyz").ok()?;

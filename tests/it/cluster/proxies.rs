@@ -45,10 +45,12 @@ impl PeerProxy {
     pub fn start(name: &'static str, peer: &str, cuts: &Arc<Cuts>) -> PeerProxy {
         let listener = TcpListener::bind("127.0.0.1:0").unwrap();
         let address = listener.local_addr().unwrap().to_string();
-        let (peer, cuts) = (peer.to_owned(), Arc::clone(cuts));
+        let peer = peer.to_owned();
+        let cuts = Arc::clone(cuts);
         spawn(move || {
             for caller in listener.incoming().flatten() {
-                let (peer, cuts) = (peer.clone(), Arc::clone(&cuts));
+                let peer = peer.clone();
+                let cuts = Arc::clone(&cuts);
                 spawn(move || {
                     // Both ends see the connection close, whatever the cause.
                     let _ = connect(caller, &peer, name, &cuts);
@@ -76,10 +78,13 @@ fn connect(mut caller: TcpStream, peer: &str, name: &'static str, cuts: &Arc<Cut
     let mut node = TcpStream::connect(peer)?;
     node.set_nodelay(true)?;
     node.write_all(&hello)?;
-    let (back, forth) = ((node.try_clone()?, caller.try_clone()?), (caller, node));
-    let (cuts, from) = (Arc::clone(cuts), Arc::new(from));
+    let back = (node.try_clone()?, caller.try_clone()?);
+    let forth = (caller, node);
+    let cuts = Arc::clone(cuts);
+    let from = Arc::new(from);
     let is_cut = {
-        let (cuts, from) = (Arc::clone(&cuts), Arc::clone(&from));
+        let cuts = Arc::clone(&cuts);
+        let from = Arc::clone(&from);
         move || cuts.are_apart(&from, name)
     };
     let other_way = spawn({

@@ -15,7 +15,8 @@ fn a_cluster_that_lost_most_voters_is_given_up_and_the_next_one_has_its_customer
     fleet.take(0).kill();
     fleet.take(1).kill();
 
-    let (server, keyspace) = (fleet.store().0.to_owned(), fleet.store().1.to_owned());
+    let server = fleet.store().0.to_owned();
+    let keyspace = fleet.store().1.to_owned();
     let named = ["cluster", "recover", "--scylla", &server, "--keyspace", &keyspace];
     let recover = |more: &[&str]| rapport(&[&named, more].concat());
     let refused = recover(&["--yes"]);

@@ -87,7 +87,8 @@ fn killed_or_frozen_node_loses_only_its_shards() {
 /// The node is paused with resident customers, which others then take over. It resumes with calls for them waiting on its
 /// sockets, before it can learn of the takeover. Every acknowledged call must count.
 fn while_frozen(fleet: &Fleet, ix: usize, meanwhile: impl FnOnce()) {
-    let (node, other) = (fleet.node(ix), fleet.node(2));
+    let node = fleet.node(ix);
+    let other = fleet.node(2);
     let owned = node.client().get(&format!("/v1/cluster/shards?node={}", fleet.name(ix))).ok();
     let owned: Vec<u64> = owned["shards"]
         .as_array()

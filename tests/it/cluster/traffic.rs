@@ -132,7 +132,8 @@ impl Traffic {
         spawn(move || {
             let mut count = 0;
             while !shared.stop.load(Ordering::Acquire) {
-                let (lines, headers) = (batch(count), [("content-type", "application/x-ndjson")]);
+                let lines = batch(count);
+                let headers = [("content-type", "application/x-ndjson")];
                 call_until_ok(&shared, count, |node| {
                     let reply = node.try_send("POST", "/v1/imports/tags", &headers, lines.as_bytes());
                     let reply = reply.map_err(|error| error.to_string())?;
@@ -222,7 +223,8 @@ fn grant(node: &Client, customer: &str) {
 fn run_channel(shared: &Shared, customer: String, worker_ix: usize) -> Channel {
     let mut channel = Channel { customer, acknowledged: 0, promised: BTreeSet::new() };
     while !shared.stop.load(Ordering::Acquire) {
-        let (customer, step) = (&channel.customer, channel.acknowledged + 1);
+        let customer = &channel.customer;
+        let step = channel.acknowledged + 1;
         let turn = worker_ix + step as usize;
         let body = event(&format!("e{step}"), customer, step);
         call_until_ok(shared, turn, |node| {

@@ -120,7 +120,8 @@ fn roll_back_and_upgrade(mut drill: Drill) {
 #[ignore = "needs cql, --long"]
 fn a_standalone_node_finalises_by_itself_and_other_releases_are_refused() {
     let (server, keyspace) = drill_keyspace();
-    let (old, new) = (Build::this(), Build::next(&keyspace));
+    let old = Build::this();
+    let new = Build::next(&keyspace);
     old.migrate(&server, &keyspace);
     let home = Home::with(&on_keyspace(&server, &keyspace));
     assert!(home.start().terminate().success());
@@ -251,7 +252,8 @@ impl Drill {
 
     fn upgrade(&mut self) {
         println!("upgrading");
-        let (new, (server, keyspace)) = (self.new.clone(), self.fleet.store());
+        let new = self.new.clone();
+        let (server, keyspace) = self.fleet.store();
         new.migrate(server, keyspace);
         self.start_campaign();
         self.restart(1, &new);
@@ -294,13 +296,15 @@ impl Drill {
     }
 
     fn start_campaign(&mut self) {
-        let (client, number) = (self.fleet.node(0).client(), self.runs.len());
+        let client = self.fleet.node(0).client();
+        let number = self.runs.len();
         let audience = BTreeSet::from_iter((0..AUDIENCE).map(|n| format!("run{number}-{n}")));
         for customer in &audience {
             client.grant(customer);
             client.tag(customer, &json!({"ledger": number})).ok();
         }
-        let (run, segment) = (format!("run{number}"), format!("t.ledger == {number}"));
+        let run = format!("run{number}");
+        let segment = format!("t.ledger == {number}");
         let body = json!({"run": run, "channel": "sms", "segment": segment, "rate": RATE});
         client.json("POST", "/v1/campaigns", &body).ok();
         self.runs.push(audience);
@@ -344,7 +348,8 @@ impl Drill {
 
     fn read_as_old_release(&self, customer: &str) -> Result<(), String> {
         let (server, keyspace) = self.fleet.store();
-        let (hosts, keyspace) = (vec![server.into()], keyspace.into());
+        let hosts = vec![server.into()];
+        let keyspace = keyspace.into();
         let options = ScyllaOptions { hosts, keyspace, request_timeout_ms: 15_000, ..Default::default() };
         let key = CustomerKey { hash: CustomerId::new(customer).unwrap().hash64(), id: customer.into() };
         let load = Box::pin(async { Scylla::connect(options).await?.load_read_only(&key).await });
@@ -354,7 +359,9 @@ impl Drill {
 
     fn audit(self) -> Fleet {
         let Drill { fleet, gateway, crowd, import, runs, .. } = self;
-        let (seen, batches, client) = (crowd.end(), import.join().unwrap(), fleet.node(0).client());
+        let seen = crowd.end();
+        let batches = import.join().unwrap();
+        let client = fleet.node(0).client();
         println!("{} events, {batches} import batches, {} failures", seen.calls(), seen.failures.len());
         assert!(seen.failures_of_the_cluster().is_empty(), "{:#?}", seen.failures);
         seen.audit(client);

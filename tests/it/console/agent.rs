@@ -31,7 +31,8 @@ channels:
 
 /// A node with one playbook file, in which `GATEWAY` stands for the gateway's address.
 pub fn start(playbook: &str) -> (Node, Client, Gateway) {
-    let (home, gateway) = (Home::new(), Gateway::new());
+    let home = Home::new();
+    let gateway = Gateway::new();
     let dir = home.path().join("own-playbook");
     std::fs::create_dir(&dir).unwrap();
     std::fs::write(dir.join("all.yaml"), playbook.replace("GATEWAY", &gateway.url(""))).unwrap();

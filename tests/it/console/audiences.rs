@@ -23,7 +23,8 @@ channels:
 fn customers() -> (Node, Client, Gateway) {
     let (node, client, gateway) = start(PLAYBOOK);
     for n in 1..=20 {
-        let (id, contract) = (format!("c-{n}"), if n % 2 == 1 { "prepaid" } else { "postpaid" });
+        let id = format!("c-{n}");
+        let contract = if n % 2 == 1 { "prepaid" } else { "postpaid" };
         client.grant(&id);
         client.tag(&id, &json!({"age": 20 + n, "bill": f64::from(n) + 10.5, "contract": contract})).ok();
         client.json("PUT", &format!("/v1/customers/{id}/aliases/%2B4917012345{n:02}"), &json!({})).ok();

@@ -82,7 +82,8 @@ impl Browser {
         let wanted = json!({"capabilities": {"alwaysMatch": options}});
         let session = client.json("POST", "/session", &wanted).ok();
         let session = format!("/session/{}", session["value"]["sessionId"].as_str().expect("a session"));
-        let (server, checks) = (server.to_owned(), checks());
+        let server = server.to_owned();
+        let checks = checks();
         let browser = Browser { driver, client, session, server, checks, profile };
         browser.resize(SCREENS[0].1, SCREENS[0].2);
         browser

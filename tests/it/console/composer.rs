@@ -29,7 +29,8 @@ impl Site {
     fn start() -> (Site, Browser) {
         let http = format!("127.0.0.1:{}", free_port());
         let home = Home::with(&[("RAPPORT_LINKS_URL", &format!("http://{http}"))]).listening_at(http);
-        let (playbook, relay) = (home.path().join("playbook"), Relay::start("none", home.path()));
+        let playbook = home.path().join("playbook");
+        let relay = Relay::start("none", home.path());
         fs::create_dir(&playbook).unwrap();
         fs::write(playbook.join("all.yaml"), PLAYBOOK.replace("PORT", &relay.port.to_string())).unwrap();
         let site = Site { node: home.with_playbook(playbook).start(), relay };
@@ -54,7 +55,8 @@ fn follow_link(browser: &Browser, mail: &Json, picture: &str, link: &str) {
 #[ignore = "needs browser, pip3, --long"]
 fn a_mail_is_composed_in_two_languages_tested_and_unsubscribed_from() {
     let (site, browser) = Site::start();
-    let (client, image) = (site.node.client(), format!("{}/console/assets/demo-tv.svg", site.node.server()));
+    let client = site.node.client();
+    let image = format!("{}/console/assets/demo-tv.svg", site.node.server());
     browser.open("/console/settings/layouts");
     browser.press("New layout");
     browser.fill("Name", "Brand");
@@ -134,7 +136,8 @@ fn a_mail_is_composed_in_two_languages_tested_and_unsubscribed_from() {
 #[test]
 #[ignore = "needs browser, pip3, --long"]
 fn pasted_html_runs_no_script_and_a_customers_preview_loads_no_image() {
-    let ((site, browser), remote) = (Site::start(), TcpListener::bind("127.0.0.1:0").unwrap());
+    let (site, browser) = Site::start();
+    let remote = TcpListener::bind("127.0.0.1:0").unwrap();
     remote.set_nonblocking(true).unwrap();
     let client = site.node.client();
     client.json("PUT", "/v1/customers/ann/consents", &json!([grants()[0]])).ok();

@@ -91,8 +91,8 @@ fn a_draft_collects_an_audience_and_an_offer_for_it_and_is_scheduled() {
     browser.choose("Value 1", "Seniors");
     browser.screenshot("draft-editor");
     // Somebody else changes another field of the offer while the form is open.
-    let (draft, mut offer) =
-        (sample.client.get("/v1/drafts").ok()["drafts"][0].take(), item(&sample, "offers/coup-coffee"));
+    let draft = sample.client.get("/v1/drafts").ok()["drafts"][0].take();
+    let mut offer = item(&sample, "offers/coup-coffee");
     offer["price"] = json!(3.5);
     let edit = json!({"section": "offers", "id": "coup-coffee", "action": "replace", "item": offer});
     let path = format!("/v1/drafts/{}/edits", draft["id"].as_str().unwrap());

@@ -37,10 +37,12 @@ fn check_no_page_is_red(client: &Client, browser: &Browser) {
 #[test]
 #[ignore = "needs browser, --long"]
 fn an_empty_node_leads_to_its_first_decision() {
-    let (home, gateway) = (Home::new().without_playbook(), Gateway::new());
+    let home = Home::new().without_playbook();
+    let gateway = Gateway::new();
     let node = home.spawn().until_listening();
     node.until_not_ready(&["no playbook"]);
-    let (client, browser) = (node.client(), Browser::start(node.server()));
+    let client = node.client();
+    let browser = Browser::start(node.server());
     browser.open("/");
     browser.see("0 of 4 steps done");
     browser.check_page("first-run");

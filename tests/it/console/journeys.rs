@@ -195,7 +195,8 @@ fn a_dry_run_follows_a_customer_and_changes_nothing() {
     let set = json!({"monthly_charges": 30, "zone": zone});
     let late = json!({"journey": "port-out", "set": set, "accepts": true, "orders_fail": true});
     assert_eq!(path(&run(late).ok()), "worth-it keep stop-transfer too-late call-us");
-    let (set, data) = (json!({"zone": zone}), json!({"survey": "exit"}));
+    let set = json!({"zone": zone});
+    let data = json!({"survey": "exit"});
     let asked = run(json!({"journey": "port-out", "set": set, "events_arrive": true, "data": data})).ok();
     assert_eq!((path(&asked).as_str(), &asked["end"]), ("worth-it why answer told", &json!("end")));
     assert_eq!(run(json!({"journey": "bill-shock"})).ok()["obstacle"], "entry_condition");

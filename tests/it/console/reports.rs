@@ -67,7 +67,10 @@ impl Site {
         let event = |customer: &str, kind: &str, x: u32| {
             assert_eq!(client.send_event(&event_of(customer, kind, x)).accepted, 1);
         };
-        let (mut treated, mut control, mut accepted, mut left) = (0_u32, 0_u32, 0_u32, 0_u32);
+        let mut treated = 0_u32;
+        let mut control = 0_u32;
+        let mut accepted = 0_u32;
+        let mut left = 0_u32;
         let mut march_buyers = Vec::new();
         for number in 0..90 {
             let customer = format!("c-{number}");

@@ -23,7 +23,8 @@ impl Sample {
 
     /// The same with `RAPPORT_` variables.
     pub fn with(settings: &[(&'static str, &str)]) -> Sample {
-        let (home, gateway) = (Home::with(settings), Gateway::new());
+        let home = Home::with(settings);
+        let gateway = Gateway::new();
         let playbook = home.path().join("playbook");
         fs::create_dir(&playbook).expect("a directory");
         let source = Path::new(env!("CARGO_MANIFEST_DIR")).join("../playbooks/telco");

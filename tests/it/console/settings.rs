@@ -142,9 +142,10 @@ fn cap_quiet_hours_and_suppression_can_be_set() {
 #[test]
 #[ignore = "needs browser, pip3, --long"]
 fn an_smsc_and_a_mail_relay_are_connected_tested_and_changed() {
-    let ((_node, client, _gateway), dir) = (start(PLAYBOOK), tempfile::tempdir().unwrap());
-    let (smsc, relay) =
-        (Smsc::start(&json!({"binds": 1, "password": "s3cret"})), Relay::start("none", dir.path()));
+    let (_node, client, _gateway) = start(PLAYBOOK);
+    let dir = tempfile::tempdir().unwrap();
+    let smsc = Smsc::start(&json!({"binds": 1, "password": "s3cret"}));
+    let relay = Relay::start("none", dir.path());
     let browser = Browser::start(client.server());
     browser.open("/console/settings/channels");
     browser.press_in("Sends messages", "Edit");
@@ -212,9 +213,11 @@ fn a_review_names_variants_and_steps_as_their_forms_do() {
 #[ignore = "needs browser, pip3, --long"]
 fn an_empty_node_leads_to_the_result_of_a_mail_campaign() {
     let home = Home::new().without_playbook();
-    let (node, relay) = (home.spawn().until_listening(), Relay::start("none", home.path()));
+    let node = home.spawn().until_listening();
+    let relay = Relay::start("none", home.path());
     node.until_not_ready(&["no playbook"]);
-    let (client, browser) = (node.client(), Browser::start(node.server()));
+    let client = node.client();
+    let browser = Browser::start(node.server());
     browser.open("/");
     browser.press("Start with a playbook");
     // Where it is noon, so that quiet hours never apply. The signs of these zones are inverted.

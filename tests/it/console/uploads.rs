@@ -14,7 +14,8 @@ channels: {desk: {kind: inbound}}
 #[ignore = "needs browser, --long"]
 fn an_unknown_column_becomes_an_attribute_and_defines_an_audience() {
     let (_node, client, _gateway) = start(PLAYBOOK);
-    let (dir, browser) = (tempfile::tempdir().unwrap(), Browser::start(client.server()));
+    let dir = tempfile::tempdir().unwrap();
+    let browser = Browser::start(client.server());
     let upload = |text: &str| {
         let file = dir.path().join("crm.csv");
         std::fs::write(&file, text).unwrap();

@@ -51,7 +51,8 @@ fn people_sign_in_and_see_what_their_role_can_use() {
     let page = client.get(asked.header("location"));
     assert_eq!(page.status, 200, "{page}");
     assert!(page.header("content-security-policy").contains("frame-ancestors 'none'"), "{:?}", page.headers);
-    let (form, own) = (field(&page, "form"), cookie(&page));
+    let form = field(&page, "form");
+    let own = cookie(&page);
 
     let wrong = send(client, "/console/sign-in", &own, &format!("form={form}&token=rapport_guess"));
     let wrong = read(client, wrong.header("location"), &format!("{own}; {}", cookie(&wrong)));
@@ -115,8 +116,9 @@ fn old_addresses_lead_to_pages() {
     let sample = Sample::start();
     let active = sample.client.get("/v1/playbooks/active").ok();
     let first = |list: &str| active["document"][list][0]["id"].as_str().expect("an id").to_owned();
-    let (version, offer, journey) =
-        (active["id"].as_str().expect("an id"), first("offers"), first("journeys"));
+    let version = active["id"].as_str().expect("an id");
+    let offer = first("offers");
+    let journey = first("journeys");
     let paths = format!(
         "tonight tonight/messages events?refused=true audience playbook playbook/offers playbook/offers/{offer} \
          playbook/edit/offers/{offer} playbook/journeys/{journey} playbook/edit/journeys/{journey} playbook/edit/caps/{} \

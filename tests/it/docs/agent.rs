@@ -16,7 +16,8 @@ fn stdout_of(command: &mut Command) -> Vec<u8> {
 #[test]
 #[ignore = "needs pip3, --long"]
 fn an_mcp_client_reads_and_drafts_but_cannot_publish_send_or_pause() {
-    let (tool, home) = (tools::pip_install("mcp"), Home::new());
+    let tool = tools::pip_install("mcp");
+    let home = Home::new();
     let node = home.start();
     let client = node.client();
     client.grant("ann");

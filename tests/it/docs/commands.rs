@@ -43,11 +43,13 @@ impl Drop for Server {
 }
 
 fn run_page(page: &str) {
-    let (dir, address) = (tempfile::tempdir().expect("a directory"), format!("127.0.0.1:{}", free_port()));
+    let dir = tempfile::tempdir().expect("a directory");
+    let address = format!("127.0.0.1:{}", free_port());
     let text = fs::read_to_string(root().join(page)).expect("a page").replace("127.0.0.1:8080", &address);
     let fenced = text.split("\n```").skip(1).step_by(2);
     let blocks = Vec::from_iter(fenced.map(|block| block.split_once('\n').expect("a block with lines")));
-    let (mut _server, mut checked) = (None, 0);
+    let mut _server = None;
+    let mut checked = 0;
     for (at, (_, script)) in blocks.iter().enumerate().filter(|(_, block)| block.0 == "sh") {
         let script = script.replace("cargo run --release -- demo", "rapport demo --customers 200 --days 1");
         let is_run = |line: &&str| !line.starts_with("cargo install") && !line.starts_with("./tests/run");
@@ -93,7 +95,8 @@ pub fn shell(dir: &Path, script: &str) -> Command {
 }
 
 fn serve(dir: &Path, line: &str, address: &str) -> Server {
-    let (log, client) = (dir.join("log"), Client::new(&format!("http://{address}")));
+    let log = dir.join("log");
+    let client = Client::new(&format!("http://{address}"));
     let file = File::create(&log).expect("a log");
     let mut command =
         shell(dir, &format!("{} --http {address}", line.replacen("rapport", r#"exec "$PROGRAM""#, 1)));

@@ -11,7 +11,9 @@ pub fn all_facts(client: &Client) -> Vec<Json> {
         json!({"purpose": "marketing", "channel": "any", "state": "denied", "at": "2026-01-01T00:00:00Z"});
     client.json("PUT", "/v1/customers/the-last-one/consents", &json!([marker])).ok();
     let is_marker = |fact: &Json| fact["subject"] == "the-last-one";
-    let (mut facts, mut after, deadline) = (Vec::<Json>::new(), String::new(), Deadline::after_s(120));
+    let mut facts = Vec::<Json>::new();
+    let mut after = String::new();
+    let deadline = Deadline::after_s(120);
     while !facts.last().is_some_and(is_marker) {
         let page = client.get(&format!("/v1/facts?limit=700{after}"));
         assert_eq!(page.status, 200, "{page}");
@@ -44,7 +46,8 @@ pub fn assert_facts_equal_views<'a>(client: &Client, customers: impl Iterator<It
         };
         if fact["type"] == "rapport.decision" {
             let text = |key: &str| fact[key].as_str().expect("text").trim_end_matches('Z');
-            let (customer, time) = (text("subject"), text("time"));
+            let customer = text("subject");
+            let time = text("time");
             let before = last_decisions.insert(customer, time);
             assert!(before.is_none_or(|before| before <= time), "out of order: {before:?} before {fact}");
         }

@@ -186,7 +186,8 @@ impl Client {
     }
 
     fn fetch_all(&self, customer: &str, list: &str, page_rows: usize) -> Vec<Json> {
-        let (mut rows, mut cursor) = (Vec::new(), String::new());
+        let mut rows = Vec::new();
+        let mut cursor = String::new();
         loop {
             let page = self.get(&format!("/v1/customers/{customer}/{list}?limit={page_rows}{cursor}")).ok();
             rows.extend(page[list].as_array().expect("a list").iter().cloned());

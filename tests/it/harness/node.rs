@@ -42,7 +42,9 @@ impl Home {
     pub fn named(name: &'static str, settings: &[(&'static str, &str)]) -> Self {
         let dir = tempfile::tempdir().expect("a temporary directory");
         let settings = settings.iter().map(|(name, value)| (*name, (*value).to_owned())).collect();
-        let (starts, playbook, http) = (Cell::new(0), Some(playbook_dir()), "127.0.0.1:0".to_owned());
+        let starts = Cell::new(0);
+        let playbook = Some(playbook_dir());
+        let http = "127.0.0.1:0".to_owned();
         Home { name, dir: Arc::new(dir), starts, settings, playbook, http }
     }
 
@@ -65,7 +67,9 @@ impl Home {
     pub fn with_settings(&self, settings: &[(&'static str, &str)]) -> Self {
         let changed = settings.iter().map(|(name, value)| (*name, (*value).to_owned()));
         let settings = self.settings.iter().cloned().chain(changed).collect();
-        let (dir, playbook, http) = (Arc::clone(&self.dir), self.playbook.clone(), self.http.clone());
+        let dir = Arc::clone(&self.dir);
+        let playbook = self.playbook.clone();
+        let http = self.http.clone();
         Home { name: self.name, dir, starts: Cell::new(100), settings, playbook, http }
     }
 

@@ -18,7 +18,9 @@ pub struct Relay {
 impl Relay {
     /// `tls` is `none`, `starttls` or `implicit`. For the last two, `dir` has the files of [`tools::certificates`].
     pub fn start(tls: &str, dir: &Path) -> Relay {
-        let (tool, port, mails) = (tools::pip_install("servers/relay"), free_port(), dir.join("mails"));
+        let tool = tools::pip_install("servers/relay");
+        let port = free_port();
+        let mails = dir.join("mails");
         let child = Command::new("python3")
             .arg(tool.join("relay.py"))
             .args([&port.to_string(), tls])

@@ -10,7 +10,8 @@ use std::thread::spawn;
 /// Starts the server and returns its base URL.
 pub fn serve_files(dir: &Path) -> String {
     let listener = TcpListener::bind("127.0.0.1:0").expect("a port");
-    let (address, dir) = (listener.local_addr().expect("an address"), dir.to_owned());
+    let address = listener.local_addr().expect("an address");
+    let dir = dir.to_owned();
     spawn(move || {
         for connection in listener.incoming().flatten() {
             let dir = dir.clone();

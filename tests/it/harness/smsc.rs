@@ -33,7 +33,8 @@ impl Smsc {
 
     /// Like [`Self::start`], with the key and certificate from [`tools::certificates`].
     pub fn start_with_tls(settings: &Json, certificates: Option<&Path>) -> Smsc {
-        let (port, control) = (free_port(), free_port());
+        let port = free_port();
+        let control = free_port();
         let child = Command::new("node")
             .arg(tools::npm_install("servers/smsc").join("smsc.js"))
             .args([port.to_string(), control.to_string()])
@@ -68,7 +69,8 @@ impl Smsc {
     pub fn texts(&self) -> Vec<Submitted> {
         let mut texts = Vec::<Submitted>::new();
         for part in self.command("/parts", &json!({})).as_array().expect("a list") {
-            let (to, text) = (part["to"].as_str().unwrap(), part["text"].as_str().unwrap());
+            let to = part["to"].as_str().unwrap();
+            let text = part["text"].as_str().unwrap();
             let is_same_text = |submitted: &&mut Submitted| {
                 submitted.to == to && submitted.parts[0]["reference"] == part["reference"]
             };

@@ -31,7 +31,8 @@ fn install(name: &str, program: &str, arguments: &[&str]) -> PathBuf {
     lock.lock().unwrap();
     let installed = work.join("installed");
     for source in fs::read_dir(tests.join(name)).unwrap().map(Result::unwrap) {
-        let (content, copy) = (fs::read(source.path()).unwrap(), work.join(source.file_name()));
+        let content = fs::read(source.path()).unwrap();
+        let copy = work.join(source.file_name());
         if fs::read(&copy).ok().as_ref() != Some(&content) {
             let _ = fs::remove_file(&installed);
             fs::write(copy, content).unwrap();

@@ -36,7 +36,8 @@ fn kannel_sends_texts_and_brings_back_receipts_and_a_stop() {
         text.replace("rapport.example:8080", &format!("127.0.0.1:{http}"))
     };
     let home = home(&local(recipe("### Kannel", "yaml")), "").listening_at(format!("127.0.0.1:{http}"));
-    let (node, dir) = (home.start(), home.path());
+    let node = home.start();
+    let dir = home.path();
     let token = gateway_token(&node);
     fs::write(dir.join("secrets/sms"), "pass&word").unwrap();
     fs::write(dir.join("secrets/sms.callback"), &token).unwrap();

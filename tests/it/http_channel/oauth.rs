@@ -65,7 +65,8 @@ fn the_fcm_recipe_signs_its_assertion_and_drops_only_unregistered_tokens() {
     let home = home(&channel, "");
     let account = json!({"private_key_id": "k1", "private_key": fs::read_to_string(dir.path().join("key.pem")).unwrap()});
     fs::write(home.path().join("secrets/sms"), format!("{account:#}")).unwrap();
-    let (node, device) = (home.start(), |name: &str| format!("{name}:{}", "Xy".repeat(80)));
+    let node = home.start();
+    let device = |name: &str| format!("{name}:{}", "Xy".repeat(80));
     for name in ["ann", "uninstalled", "misrouted"] {
         add(&node, name, &device(name), AWKWARD);
         deliver(&node, name, "sms");

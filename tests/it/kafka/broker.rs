@@ -78,8 +78,8 @@ impl Broker {
     /// Deletes all records of a topic, as its retention would.
     pub fn delete_records(&self, topic: &str, partition_count: usize) {
         let partition = |number| serde_json::json!({"topic": topic, "partition": number, "offset": -1});
-        let (partitions, file) =
-            ((0..partition_count).map(partition).collect::<Vec<_>>(), self.work.join("deleted.json"));
+        let partitions = (0..partition_count).map(partition).collect::<Vec<_>>();
+        let file = self.work.join("deleted.json");
         std::fs::write(&file, serde_json::json!({"version": 1, "partitions": partitions}).to_string())
             .unwrap();
         let deleted = self
@@ -153,7 +153,8 @@ impl Record {
         let mut parts = line.splitn(3, '\t');
         let headers = parts.next()?.split(',').filter_map(|header| header.split_once(':'));
         let headers = headers.map(|(name, value)| (name.to_owned(), value.to_owned())).collect();
-        let (key, body) = (parts.next()?.to_owned(), serde_json::from_str(parts.next()?).ok()?);
+        let key = parts.next()?.to_owned();
+        let body = serde_json::from_str(parts.next()?).ok()?;
         Some(Record { key, headers, body })
     }
 }

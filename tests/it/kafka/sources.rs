@@ -22,7 +22,8 @@ fn broker_with_topics() -> Broker {
 #[test]
 #[ignore = "needs kafka"]
 fn events_of_two_topics_count_once_when_the_reader_is_killed() {
-    let (broker, home) = (broker_with_topics(), Home::with(&LOGIN));
+    let broker = broker_with_topics();
+    let home = Home::with(&LOGIN);
     let dir = playbook(&broker, home.path());
     let home = home.with_playbook(dir);
     let node = home.start();
@@ -137,7 +138,8 @@ fn customer(number: usize) -> String {
 fn cloud_events(digit: u32) -> String {
     let mut lines = String::new();
     for number in 0..CUSTOMERS {
-        let (customer, n) = (customer(number), 1_u64 << (4 * digit));
+        let customer = customer(number);
+        let n = 1_u64 << (4 * digit);
         if number % 2 == 0 {
             let event = json!({"specversion": "1.0", "id": format!("{customer}-{digit}"), "source": "/test",
                                "type": "test.ledger", "subject": customer, "data": {"n": n}});

@@ -55,7 +55,8 @@ fn offline_policy_waits_only_when_future_rewards_count() {
     let [log, out] = ["log", "out"].map(|name| dir.path().join(name).display().to_string());
     let step = |n: usize| {
         let sends = |step: usize| (n / 8) >> step & 1 == 1;
-        let (is_sent, is_tired) = (sends(n % 8), (n % 8).checked_sub(1).is_some_and(sends));
+        let is_sent = sends(n % 8);
+        let is_tired = (n % 8).checked_sub(1).is_some_and(sends);
         let reward = i32::from(is_sent) * if is_tired { 1 } else { 10 };
         let action = if is_sent { "send" } else { "wait" };
         format!(

@@ -86,7 +86,8 @@ fn a_model_that_is_damaged_unsupported_or_too_large_is_refused_with_the_reason()
         );
     };
     let read = |name: &str| fs::read_to_string(format!("{VARIANTS}/{name}")).unwrap();
-    let (light, boost) = (read("lightgbm-dart.txt"), read("xgboost-categories-partitioned.json"));
+    let light = read("lightgbm-dart.txt");
+    let boost = read("xgboost-categories-partitioned.json");
     check("age,spend", "format is unknown");
     check(&light[..light.find("Tree=3").unwrap()], "truncated");
     check(&light.replace("binary sigmoid:1", "poisson"), "objective poisson");
@@ -101,7 +102,8 @@ fn a_model_that_is_damaged_unsupported_or_too_large_is_refused_with_the_reason()
     let chain = |splits: i32| {
         let list =
             |item: &dyn Fn(i32) -> i32| (0..splits).map(|at| format!("{} ", item(at))).collect::<String>();
-        let (zeros, left) = (list(&|_| 0), list(&|at| !at));
+        let zeros = list(&|_| 0);
+        let left = list(&|at| !at);
         let right = list(&|at| if at + 1 < splits { at + 1 } else { !splits });
         format!(
             "\nTree=0\nsplit_feature={zeros}\nthreshold={zeros}\ndecision_type={zeros}\nleft_child={left}\nright_child={right}\nleaf_value={zeros}0"

@@ -62,7 +62,8 @@ fn lookalikes_are_a_segment_of_the_reported_size() {
     // Two of three young customers with a contract watch TV. The private tag would identify them exactly.
     let watches = |n: &usize| n.is_multiple_of(4) && !n.is_multiple_of(3);
     for n in 0..180 {
-        let (age, plan) = (20 + n % 2 * 30, ["postpaid", "prepaid"][n / 2 % 2]);
+        let age = 20 + n % 2 * 30;
+        let plan = ["postpaid", "prepaid"][n / 2 % 2];
         node.client().grant(&format!("c{n}"));
         node.client()
             .tag(&format!("c{n}"), &json!({"age": age, "plan": plan, "tv": watches(&n), "ill": watches(&n)}))

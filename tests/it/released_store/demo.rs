@@ -73,7 +73,8 @@ fn check_keyspace(release: &str) {
 }
 
 fn check_embedded(dir: &Path) -> Home {
-    let (home, exports) = (embedded(dir), responses::parse(&text(dir, EXPORTS)));
+    let home = embedded(dir);
+    let exports = responses::parse(&text(dir, EXPORTS));
     compare_embedded(&home, &exports);
     check_history(&home, &exports);
     home
@@ -87,7 +88,8 @@ fn check_history(home: &Home, exports: &[RecordedResponse]) {
         let customer = expected.exported().expect("an export");
         let found =
             RecordedResponse { path: expected.path.clone(), body: node.client().get(&expected.path).ok() };
-        let (found, expected) = (found.stable_fields(), expected.stable_fields());
+        let found = found.stable_fields();
+        let expected = expected.stable_fields();
         for (list, id) in [("decisions", "decision_id"), ("contacts", "contact_id")] {
             for row in expected[list].as_array().expect("a list") {
                 let same = found[list].as_array().expect("a list").iter().find(|other| other[id] == row[id]);

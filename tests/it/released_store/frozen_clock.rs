@@ -34,7 +34,8 @@ pub fn compare_embedded(home: &Home, responses: &[RecordedResponse]) {
     let data_dir = home.path().join("data");
     actix::System::new().block_on(async {
         let store = Arc::new(Embedded::open(&data_dir, EmbeddedOptions::default()).unwrap());
-        let (node, shard_count) = (NodeId::new("n1").unwrap(), ShardCount::new(SHARD_COUNT).unwrap());
+        let node = NodeId::new("n1").unwrap();
+        let shard_count = ShardCount::new(SHARD_COUNT).unwrap();
         let owned = cluster::solo::claim(&data_dir, &ClusterOptions { node, shard_count }).unwrap();
         compare(Arc::clone(&store) as _, owned, responses).await;
         store.close().unwrap();
@@ -59,7 +60,8 @@ pub fn compare_cql(server: &str, keyspace: &str, responses: &[RecordedResponse])
             at_ms: 0,
         };
         let claim = store.claim(&claimant).await.unwrap();
-        let (node, shard_count) = (NodeId::new("n1").unwrap(), ShardCount::new(claim.shard_count).unwrap());
+        let node = NodeId::new("n1").unwrap();
+        let shard_count = ShardCount::new(claim.shard_count).unwrap();
         let placement = Placement::single_owner(&node, Epoch(claim.epoch), shard_count);
         compare(Arc::clone(&store) as _, Handle::new(node, placement, Lease::never_expiring()), responses)
             .await;
@@ -145,7 +147,8 @@ pub fn assert_same(description: &str, found: &Json, expected: &Json) {
             });
         }
         (Json::Number(number), Json::Number(other)) if number.is_f64() && other.is_f64() => {
-            let (number, other) = (number.as_f64().unwrap_or_default(), other.as_f64().unwrap_or_default());
+            let number = number.as_f64().unwrap_or_default();
+            let other = other.as_f64().unwrap_or_default();
             assert!(
                 (number - other).abs() <= FADED_MAX * other.abs(),
                 "{description}: {number}, not {other}"

@@ -109,7 +109,9 @@ fn dead_spans(cql: &Cql, keyspace: &str, text: &mut String) {
     for Row { columns } in cql.rows(&format!("SELECT DISTINCT id, dead FROM {keyspace}.customers")) {
         let [Some(id), Some(CqlValue::Map(spans))] = &columns[..] else { continue };
         for (from, to) in spans {
-            let (id, from, to) = (literal(id), literal(from), literal(to));
+            let id = literal(id);
+            let from = literal(from);
+            let to = literal(to);
             writeln!(text, "UPDATE customers USING TIMESTAMP {to} SET dead[{from}] = {to} WHERE id = {id};")
                 .unwrap();
         }

@@ -98,10 +98,12 @@ fn a_standby_data_centre_is_promoted_by_plan_and_after_a_loss() {
 
 /// Snapshots the early tables before a failover and a publication, and the others after them. Returns what the recovery found.
 fn restore(is_early: fn(&str) -> bool) -> Json {
-    let (old, operator) = (start_server("old", &[]), Operator::new());
+    let old = start_server("old", &[]);
+    let operator = Operator::new();
     store(&old, &["migrate", "--replicas", "1"]).assert_success();
     let mut fleet = operator.open(&old);
-    let (load, backup) = (operator.start_load(&fleet), tempfile::tempdir().unwrap());
+    let load = operator.start_load(&fleet);
+    let backup = tempfile::tempdir().unwrap();
     fs::create_dir(backup.path().join(KEYSPACE)).unwrap();
     let snapshot = |(table, directory): &(String, PathBuf)| {
         old.nodetool(&["snapshot", "-t", "drill", "-cf", table, KEYSPACE]);

@@ -143,8 +143,10 @@ struct Outages<'a> {
 impl Outages<'_> {
     fn outage(&mut self, description: &str, begin: impl FnOnce(), end: impl FnOnce()) {
         self.count += 1;
-        let (client, customer) = (self.client, format!("c{}", self.count));
-        let (before, during) = (event("before", &customer, 1), event("during", &customer, 2));
+        let client = self.client;
+        let customer = format!("c{}", self.count);
+        let before = event("before", &customer, 1);
+        let during = event("during", &customer, 2);
         assert_eq!(client.send_event(&before).accepted, 1, "{description}");
         begin();
         let ready = |status| {

@@ -24,7 +24,8 @@ impl CqlProxy {
         let listener = TcpListener::bind("127.0.0.1:0").unwrap();
         let address = listener.local_addr().unwrap().to_string();
         let state = Arc::new(ProxyState::default());
-        let (server, kept) = (server.to_owned(), Arc::clone(&state));
+        let server = server.to_owned();
+        let kept = Arc::clone(&state);
         std::thread::spawn(move || {
             for client in listener.incoming().flatten() {
                 if !kept.is_cut.load(Ordering::Acquire)
@@ -65,7 +66,8 @@ impl ProxyState {
             return;
         }
         for (from, to) in [(client, upstream), (upstream, client)] {
-            let (mut from, mut to) = (from.try_clone().unwrap(), to.try_clone().unwrap());
+            let mut from = from.try_clone().unwrap();
+            let mut to = to.try_clone().unwrap();
             ends.push(from.try_clone().unwrap());
             let state = Arc::clone(self);
             std::thread::spawn(move || {

@@ -65,7 +65,8 @@ fn outdated_or_partial_schema_is_rejected_with_a_remedy() {
 #[ignore = "needs cql, --long"]
 fn a_keyspace_of_somebody_else_is_neither_served_from_nor_migrated() {
     let (server, ours) = keyspace();
-    let (cql, theirs) = (Cql::connect(&server), format!("{ours}_theirs"));
+    let cql = Cql::connect(&server);
+    let theirs = format!("{ours}_theirs");
     let replication = "{'class': 'NetworkTopologyStrategy', 'replication_factor': 1}";
     cql.run(&format!("CREATE KEYSPACE {theirs} WITH replication = {replication}"));
     cql.run(&format!("CREATE TABLE {theirs}.customers (id text PRIMARY KEY, name text)"));
@@ -99,7 +100,8 @@ fn more_replicas_than_servers_are_rejected_up_front_with_the_maximum() {
     assert_eq!(migrate(&server, &name).assert_success().json()["from"], json!(0));
 
     // A keyspace that somebody has made so.
-    let (cql, name) = (Cql::connect(&server), format!("{name}_three"));
+    let cql = Cql::connect(&server);
+    let name = format!("{name}_three");
     let replication = "{'class': 'NetworkTopologyStrategy', 'replication_factor': 3}";
     cql.run(&format!("CREATE KEYSPACE {name} WITH replication = {replication}"));
     let refused = migrate(&server, &name);

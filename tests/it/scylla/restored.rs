@@ -15,7 +15,8 @@ fn damage_is_reported_and_then_repaired() {
     let node = home.start();
     let client = node.client();
     client.grant("ann");
-    let (base, delta) = (decide(client, "ann"), decide(client, "ann"));
+    let base = decide(client, "ann");
+    let delta = decide(client, "ann");
     publish(client, &playbook_with_tag("lost"));
     client.tag("bob", &json!({"age": 30, "lost": 7})).ok();
     client.send_event(&journey_event("cy"));
@@ -32,7 +33,8 @@ fn damage_is_reported_and_then_repaired() {
     for body in [&playbook, &text("SELECT body_id FROM dictionary")] {
         cql.run(&format!("DELETE FROM bodies WHERE id = '{body}' AND piece = 0"));
     }
-    let (row, end_of_epoch) = (format!("id = 'ann' AND kind = 2 AND key = '{base}'"), (2_i64 << 30) - 1);
+    let row = format!("id = 'ann' AND kind = 2 AND key = '{base}'");
+    let end_of_epoch = (2_i64 << 30) - 1;
     let at = cql.number(&format!("SELECT at FROM decisions WHERE {row} ALLOW FILTERING"));
     cql.run(&format!("DELETE FROM decisions WHERE {row} AND at = {at}"));
     cql.run(&format!("DELETE FROM due_hours USING TIMESTAMP {end_of_epoch} WHERE shard IN (0, 1, 2, 3)"));

@@ -88,7 +88,8 @@ fn a_refused_sender_blocks_nobody_and_its_mail_arrives_after_the_fix() {
     let postfix = Postfix::start();
     // The first is refused at RCPT, the second after the final dot.
     for (sender, error) in [("bonces", "User unknown"), ("unverified", "not verified")] {
-        let ((home, node), address) = (postfix.start_node(sender), "ann@example.org");
+        let (home, node) = postfix.start_node(sender);
+        let address = "ann@example.org";
         send(node.client(), "email", address, sender);
         until_seen(node.client(), address, LAST_ERROR, error);
         assert!(!is_listed(&node, address));

@@ -44,7 +44,8 @@ fn activate(client: &Client, home: &Home, change: (&str, &str), base_id: &str) {
 fn an_offering_is_decided_on_and_replays_after_changes_an_activation_and_a_kill() {
     let home = Home::new();
     let node = home.start();
-    let (client, prices) = (node.client(), format!("{CATALOGUE}/productOfferingPrice"));
+    let client = node.client();
+    let prices = format!("{CATALOGUE}/productOfferingPrice");
     let playbook = active(client);
     create(client, &prices, &json!({"id": "p", "name": "Once", "price": {"unit": "EUR", "value": 9.5}}));
     let mut pass = offering("pass", &json!({"margin": 9000, "eligibility": "t.age >= 18"}));
@@ -153,7 +154,9 @@ fn an_event_that_comes_twice_or_late_changes_nothing() {
 fn import_applies_valid_offerings_once() {
     let home = Home::new();
     let node = home.start();
-    let (client, site, jobs) = (node.client(), serve_files(home.path()), format!("{CATALOGUE}/importJob"));
+    let client = node.client();
+    let site = serve_files(home.path());
+    let jobs = format!("{CATALOGUE}/importJob");
     let import = |name: &str| {
         let job = create(client, &jobs, &json!({"url": format!("{site}/{name}")}));
         let path = format!("{jobs}/{}", job["id"].as_str().unwrap());

@@ -21,7 +21,8 @@ fn received(gateway: &Gateway, kind: &str, count: usize) -> Vec<Json> {
 #[test]
 fn an_unavailable_hub_catches_up_in_order_even_after_a_kill() {
     let (home, node) = start();
-    let (client, mut gateway) = (node.client(), Gateway::new());
+    let client = node.client();
+    let mut gateway = Gateway::new();
     gateway.stop();
     let all = ["Create", "AttributeValueChange", "StateChange", "Delete"];
     let message = json!({"content": "a", "messageType": "SMS", "sender": {}, "receiver": []});
@@ -64,7 +65,8 @@ fn an_unavailable_hub_catches_up_in_order_even_after_a_kill() {
 #[test]
 fn a_hub_receives_its_subscribed_events_including_our_own_messages() {
     let (_home, node) = start();
-    let (client, gateway) = (node.client(), Gateway::new());
+    let client = node.client();
+    let gateway = Gateway::new();
     refused(&subscribe(client, CUSTOMERS, &gateway, "eventType=CustomerJoy"), 400, "bad_request");
     assert_eq!(
         subscribe(client, CUSTOMERS, &gateway, "eventType=CustomerAttributeValueChangeEvent").status,

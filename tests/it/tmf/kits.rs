@@ -31,7 +31,8 @@ fn every_api_meets_its_conformance_kit() {
         refused(&client.json("PATCH", &path, &patch), 404, "unknown_resource");
         refused(&client.send("DELETE", &path, &[], b""), 404, "unknown_resource");
     };
-    let (named, renamed) = (|word: &str| json!({"name": word}), || Some(json!({"name": "another"})));
+    let named = |word: &str| json!({"name": word});
+    let renamed = || Some(json!({"name": "another"}));
     let always = "lastUpdate lifecycleStatus name";
     check(OFFERINGS, &named, &format!("{always} productSpecification/id"), renamed());
     check(&format!("{CATALOGUE}/productOfferingPrice"), &named, &format!("{always} priceType"), renamed());
@@ -65,7 +66,8 @@ fn every_api_meets_its_conformance_kit() {
 fn read(client: &Client, collection: &str, mandatory: &str) -> Json {
     let reply = client.get(collection);
     let listed = reply.ok();
-    let (all, first) = (listed.as_array().unwrap(), &listed[0]);
+    let all = listed.as_array().unwrap();
+    let first = &listed[0];
     assert_eq!(reply.header("x-total-count"), all.len().to_string());
     assert_eq!(client.get(&format!("{collection}/{}", first["id"].as_str().unwrap())).ok(), *first);
     for path in mandatory.split(' ').chain(["id", "href"]) {

@@ -75,14 +75,16 @@ impl Audit {
             };
             let accepted = u64::from(data["response"] == "accepted" && data["applied"] == true);
             let sum = self.facts.entry(text(&data["origin"]).to_owned()).or_default();
-            let (sent, delivered) = (reached("sent"), reached("delivered"));
+            let sent = reached("sent");
+            let delivered = reached("delivered");
             *sum = sum.plus(Figures { sent, delivered, accepted, cents: cents(&data["cost"]) });
         }
     }
 
     fn check_closed(&mut self, world: &World, runs: &[Json]) {
         for run in runs {
-            let (name, messages) = (text(&run["run"]), &run["messages"]);
+            let name = text(&run["run"]);
+            let messages = &run["messages"];
             let now = (count(&messages["sent"]), cents(&messages["message_cost"]));
             if let Some(closed) = self.closed.get(name) {
                 world.discrepancies.compare(format_args!("{name} after its end (sent, cents)"), &now, closed);
@@ -97,15 +99,15 @@ impl Audit {
         if world.runs.is_empty() {
             return;
         }
-        let (site, found) = (&world.site, &world.discrepancies);
-        let (csv, table) = (
-            site.get_text("/console/campaigns?csv=campaigns"),
-            site.cli(&["campaign", "list"]).assert_success(),
-        );
+        let site = &world.site;
+        let found = &world.discrepancies;
+        let csv = site.get_text("/console/campaigns?csv=campaigns");
+        let table = site.cli(&["campaign", "list"]).assert_success();
         let day = (world.hour / DAY) as usize;
         let in_turn = if day.is_multiple_of(2) { day / 2 % world.runs.len() } else { world.runs.len() - 1 };
         for (index, run) in world.runs.iter().enumerate() {
-            let (name, expected) = (&run.name, figures_of(books, &run.origin()));
+            let name = &run.name;
+            let expected = figures_of(books, &run.origin());
             let listed = [expected.sent as f64, expected.accepted as f64, expected.cents as f64 / 100.0];
             let exported = ["Sent", "Accepted", "Cost"].map(|column| csv_cell(&csv, name, column));
             found.compare(
@@ -178,7 +180,8 @@ fn check_totals(world: &World, by_origin: &Sums) {
 
 /// Every customer whom a run or a journey step evaluated is withheld, waiting, sent or not sent.
 fn check_origins(world: &World, runs: &[Json], books: &Sums) {
-    let (found, mut waiting) = (&world.discrepancies, 0);
+    let found = &world.discrepancies;
+    let mut waiting = 0;
     let mut check = |origin: &str, messages: &Json| {
         found.compare(origin, &figures(messages), &figures_of(books, origin));
         let refused = world.books.refused.get(origin).unwrap_or(&0);
@@ -195,7 +198,9 @@ fn check_origins(world: &World, runs: &[Json], books: &Sums) {
     };
     for run in &world.runs {
         let shown = runs.iter().find(|shown| shown["run"] == run.name).expect("every run is listed");
-        let (name, counts, messages) = (&run.name, &shown["counts"], &shown["messages"]);
+        let name = &run.name;
+        let counts = &shown["counts"];
+        let messages = &shown["messages"];
         // Deferred customers have a reason too, and are among the messages.
         let accounted = check(&run.origin(), messages) + sum(&counts["reasons"]) - count(&counts["deferred"]);
         found.compare(
@@ -210,7 +215,8 @@ fn check_origins(world: &World, runs: &[Json], books: &Sums) {
         );
     }
     for step in items(&world.site.get("/v1/journeys/renewal/messages")["steps"]) {
-        let (id, messages) = (text(&step["step"]), &step["messages"]);
+        let id = text(&step["step"]);
+        let messages = &step["messages"];
         let accounted = check(&format!("journey:renewal/{id}"), messages);
         if let Some(arrivals) = world.books.arrivals.get(id) {
             found.compare(format_args!("step {id} {messages} accounts for"), &accounted, arrivals);

@@ -78,7 +78,8 @@ pub fn launch_once(world: &mut World) {
 }
 
 pub fn launch_with_budget(world: &mut World) {
-    let (budget, best_first) = (world.rng.within(10, 70), world.rng.percent(30));
+    let budget = world.rng.within(10, 70);
+    let best_first = world.rng.percent(30);
     launch(world, &OFFERS, 3, json!({"budget": budget, "best_first": best_first, "every": "2d"}));
 }
 
@@ -212,7 +213,8 @@ fn launch(world: &mut World, offers: &[&'static str], days: u64, mut request: Js
         _ => request["segment"] = json!(cohort_rule(world.rng.below(COHORTS))),
     }
     // The end never coincides with a round.
-    let (name, ends_at) = (format!("run-{:03}", world.runs.len()), world.hour + days * DAY + 3);
+    let name = format!("run-{:03}", world.runs.len());
+    let ends_at = world.hour + days * DAY + 3;
     let common = json!({"run": name, "offers": [offer], "channel": channel, "rate": 100_000,
                         "end": time(ends_at).to_string(), "control_share": world.pick(&[0.0, 0.1, 0.2])});
     request.as_object_mut().unwrap().extend(common.as_object().unwrap().clone());
@@ -237,7 +239,8 @@ fn approve_draft(site: &Site, request: &Json) {
 
 /// A round evaluates each member of the audience, unless the budget runs out.
 fn book_round(world: &mut World, index: usize, shown: &Json) {
-    let (run, found) = (&mut world.runs[index], &world.discrepancies);
+    let run = &mut world.runs[index];
+    let found = &world.discrepancies;
     let rule = match run.request["audience"].as_str() {
         Some(id) => world.catalogue.item("audiences", id)["match"].as_str(),
         None => run.request["segment"].as_str(),
@@ -249,7 +252,8 @@ fn book_round(world: &mut World, index: usize, shown: &Json) {
         // A raised budget continues the same round.
         (run.evaluated, run.rounds) = (0, BTreeMap::new());
     }
-    let (evaluated, expected) = (count(&shown["counts"]["asked"]), run.evaluated + members.len() as u64);
+    let evaluated = count(&shown["counts"]["asked"]);
+    let expected = run.evaluated + members.len() as u64;
     if shown["ended_by"] != "budget" || evaluated > expected {
         found.compare(format_args!("{} evaluated", run.name), &evaluated, &expected);
     }

@@ -13,7 +13,8 @@ const JOURNEY_HOURS: u64 = 12 * DAY;
 
 /// Pairs of customers form a household. Some share a phone, and some have none. The shop knows them as `card-N`.
 pub fn register(world: &mut World, how_many: usize) {
-    let (first, mut aliases) = (world.books.people.len(), "customer,alias\n".to_owned());
+    let first = world.books.people.len();
+    let mut aliases = "customer,alias\n".to_owned();
     for number in first..first + how_many {
         let household = number / 2;
         let line = if household.is_multiple_of(3) { household * 2 } else { number };
@@ -227,7 +228,8 @@ fn open_app(world: &World, number: usize) -> Json {
 
 fn set_tags(world: &World, number: usize) {
     let Person { cohort, household, phone, .. } = &world.books.people[number];
-    let (household, email) = (format!("h{household}"), format!("c{number}@mail.example"));
+    let household = format!("h{household}");
+    let email = format!("c{number}@mail.example");
     let tags = json!({"cohort": cohort, "household": household, "phone": phone, "email": email});
     world.site.client().tag(&format!("c{number}"), &tags).ok();
 }

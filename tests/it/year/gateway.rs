@@ -25,7 +25,8 @@ pub struct Carrier {
 
 impl Carrier {
     pub fn start(seed: u64) -> Carrier {
-        let (throttled_percent, (record, attempts)) = (Arc::new(AtomicU64::new(0)), mpsc::channel());
+        let throttled_percent = Arc::new(AtomicU64::new(0));
+        let (record, attempts) = mpsc::channel();
         let percent = Arc::clone(&throttled_percent);
         let server = Gateway::scripted(move |body| {
             let mut rng = rng_of(seed, body);
@@ -80,7 +81,8 @@ fn rng_of(seed: u64, body: &Json) -> Rng {
 }
 
 fn read(world: &World, body: &Json) -> Message {
-    let (offer, channel) = (text(&body["offer"]), text(&body["channel"]));
+    let offer = text(&body["offer"]);
+    let channel = text(&body["channel"]);
     let origin = match (offer, channel) {
         ("bill", _) => "request".to_owned(),
         ("renewal", "shortcode") => "journey:renewal/thanks".to_owned(),

@@ -81,7 +81,8 @@ pub fn publish_first(world: &mut World) {
 
 /// Three editors have opened the same version. The changes to different fields are both kept, and the third is a conflict.
 pub fn edit_offer_together(world: &mut World) {
-    let (id, parts) = (world.pick(&OFFERS).unwrap(), world.rng.within(1, 3));
+    let id = world.pick(&OFFERS).unwrap();
+    let parts = world.rng.within(1, 3);
     world.log(format_args!("editors rename {id} and give it {parts} parts"));
     let seen = with(world.catalogue.item("offers", id).clone(), "title", json!("Working title"));
     let version = world.site.post(&format!("{DRAFT}/edits"), &replacement("offers", &seen))["version"].take();

@@ -22,7 +22,8 @@ pub fn break_gateway(world: &mut World) {
 }
 
 pub fn pause_sending(world: &mut World) {
-    let (channel, hours) = (world.pick(&CHANNELS).unwrap(), world.pick(&[1, 1, 12, 30]).unwrap());
+    let channel = world.pick(&CHANNELS).unwrap();
+    let hours = world.pick(&[1, 1, 12, 30]).unwrap();
     if !world.books.paused_channels.insert(channel) {
         return;
     }
@@ -75,7 +76,8 @@ pub fn replace_list(world: &mut World) {
 
 /// A file moves customers to another audience. An older file arrives after it, and changes nothing.
 pub fn import_cohorts(world: &mut World) {
-    let (moved, cohort) = (choose(world, "change cohort", 10, |_| true), world.rng.below(COHORTS));
+    let moved = choose(world, "change cohort", 10, |_| true);
+    let cohort = world.rng.below(COHORTS);
     for (cohort, hour) in [(cohort, world.hour), ((cohort + 1) % COHORTS, world.hour - 1)] {
         let rows = moved.iter().map(|number| format!("card-{number};{cohort}"));
         world

@@ -61,7 +61,8 @@ pub fn mail_bills(world: &mut World) {
     let local_parts = ["good", "gone", "typo", "denied", "unverified"];
     let chosen = choose(world, "get bills over SMTP", local_parts.len(), |_| true);
     for (person, local_part) in chosen.into_iter().zip(local_parts) {
-        let (customer, to) = (format!("c{person}"), format!("{local_part}@h{}.example", world.hour));
+        let customer = format!("c{person}");
+        let to = format!("{local_part}@h{}.example", world.hour);
         world.site.client().tag(&customer, &json!({"billing_email": to})).ok();
         let bill = send_bill(world, person, "relay", &to);
         let is_taken = world.servers.relay.mails().iter().any(|mail| mail["envelope"][1] == to);

@@ -40,7 +40,8 @@ impl Site {
             endpoints: serde_json::from_value(endpoints).unwrap(),
             ..NodeOptions::default()
         };
-        let (clock, store) = (TestClock::at(now), Arc::new(Memory::default()) as Arc<dyn Store>);
+        let clock = TestClock::at(now);
+        let store = Arc::new(Memory::default()) as Arc<dyn Store>;
         let cluster = TestCluster::start(nodes, dir.path(), &options, &store, &clock).unwrap();
         let mut site = Site { cluster, clock, clients: Vec::new(), options, store, dir };
         site.connect();
@@ -65,7 +66,8 @@ impl Site {
 
     /// The items of all pages of a list.
     pub fn get_all(&self, path: &str, field: &str) -> Vec<Json> {
-        let (mut all, mut cursor) = (Vec::new(), String::new());
+        let mut all = Vec::new();
+        let mut cursor = String::new();
         for _ in 0..100 {
             let page = self.get(&format!("{path}?limit=200{cursor}"));
             all.extend_from_slice(items(&page[field]));

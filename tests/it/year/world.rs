@@ -38,7 +38,8 @@ pub struct World {
 
 impl World {
     pub fn start(seed: u64, nodes: usize) -> World {
-        let (carrier, servers) = (Carrier::start(seed), Servers::start());
+        let carrier = Carrier::start(seed);
+        let servers = Servers::start();
         let gateway = json!({"url": carrier.server.url("send")});
         let channels = json!({
             "brand": gateway, "shortcode": gateway, "jasmin": gateway, "email": gateway,

@@ -74,7 +74,8 @@ fn a_minority_replaces_no_member() {
 #[test]
 fn a_running_member_is_replaced_only_when_it_is_cut_off_and_then_stays_out() {
     let scenario = scenario(&[""; 4]);
-    let (old, new) = (2, 3);
+    let old = 2;
+    let new = 3;
     in_paused_time(async {
         let mut world = World::new(&scenario, Defects::default());
         world.crash(new);

@@ -70,7 +70,8 @@ impl Operator {
             fleet.node(0).client().json("PUT", &consents_path("before"), &withdrawal()).ok();
             fs::metadata(self.path("journal")).ok()
         });
-        let (client, (sender, rounds)) = (fleet.node(0).client().clone(), channel());
+        let client = fleet.node(0).client().clone();
+        let (sender, rounds) = channel();
         let client = thread::spawn(move || {
             let mut acknowledged = Acknowledged::default();
             let send = |method: &str, path: &str, body: &Json| {
@@ -94,7 +95,8 @@ impl Operator {
 
     /// Starts new nodes on the recovered keyspace, replays the journal, releases sending, and checks the result.
     pub fn resume(&self, server: &OwnServer, outage: &Outage) {
-        let (copy, opted_out) = (self.path("copy"), self.journaled_opt_outs());
+        let copy = self.path("copy");
+        let opted_out = self.journaled_opt_outs();
         fs::copy(self.path("journal"), &copy).unwrap();
         let fleet = self.start_nodes(server);
         let client = fleet.node(0).client();
