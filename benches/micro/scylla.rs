@@ -137,7 +137,8 @@ impl Bench {
             (store, session, [insert, insert_row, update])
         });
         let customers = vec![None; CUSTOMERS as usize];
-        let (store, session) = (Arc::new(store), Arc::new(session));
+        let store = Arc::new(store);
+        let session = Arc::new(session);
         Bench { runtime, store, session, insert, insert_row, update, customers, turn: 0 }
     }
 
@@ -171,7 +172,8 @@ impl Bench {
                     facts: None,
                 };
                 if turn_kind == TurnKind::Decision {
-                    let (id, at_ms) = (format!("row-{}", self.turn), self.turn as i64);
+                    let id = format!("row-{}", self.turn);
+                    let at_ms = self.turn as i64;
                     let body = noise(self.turn, CONTACT_BYTES);
                     save.contacts.push(ContactRow { contact_id: id.clone(), at_ms, body });
                     let body = noise(self.turn, DECISION_BYTES);
@@ -229,7 +231,8 @@ impl Bench {
             let start = now();
             let mut running = JoinSet::new();
             for turns in tasks {
-                let (session, batch) = (Arc::clone(session), batch.clone());
+                let session = Arc::clone(session);
+                let batch = batch.clone();
                 running.spawn(async move {
                     for rows in turns {
                         let values: Vec<(&str, &str, &[u8])> =
@@ -260,7 +263,8 @@ impl Bench {
             let start = now();
             let mut running = JoinSet::new();
             for rows in tasks {
-                let (session, statement) = (Arc::clone(session), statement.clone());
+                let session = Arc::clone(session);
+                let statement = statement.clone();
                 running.spawn(async move {
                     for (at, body, id) in rows {
                         let written = match table {
@@ -337,7 +341,8 @@ fn compare_paired(
     baseline_name: &str,
     baseline: impl Fn(&mut Bench, u64) -> Duration,
 ) {
-    let (rounds, pairs) = (2048 / callers, 15);
+    let rounds = 2048 / callers;
+    let pairs = 15;
     let mut ratios: Vec<f64> = (0..pairs)
         .map(|pair| {
             // Alternate the order: the second run finds the server warmer, or still busy with the first.
@@ -383,7 +388,8 @@ fn at(minutes: i64) -> Timestamp {
 
 /// Successive snapshots of a customer with 600 tags and one event every seven minutes.
 fn snapshot_history() -> Vec<Arc<[u8]>> {
-    let (id, active) = (CustomerId::new("ann").expect("an id"), active(600));
+    let id = CustomerId::new("ann").expect("an id");
+    let active = active(600);
     let mut customer = Customer::new(&id);
     let set = (0..600).map(|n| (format!("t{n}"), Value::Number(((n * 37) % 100) as f64 + 0.5))).collect();
     let patch = TagPatch { source: "lake".into(), as_of: Some(at(0)), set, unset: vec![] };
@@ -417,8 +423,10 @@ fn snapshot_history() -> Vec<Arc<[u8]>> {
 /// Starts a TCP proxy that counts the bytes sent to the server.
 fn start_counting_proxy(server: &str) -> (String, Arc<AtomicU64>) {
     let listener = TcpListener::bind("127.0.0.1:0").expect("a port");
-    let (address, count) = (listener.local_addr().expect("bound").to_string(), Arc::new(AtomicU64::new(0)));
-    let (server, counted) = (server.to_owned(), Arc::clone(&count));
+    let address = listener.local_addr().expect("bound").to_string();
+    let count = Arc::new(AtomicU64::new(0));
+    let server = server.to_owned();
+    let counted = Arc::clone(&count);
     std::thread::spawn(move || {
         for client in listener.incoming().flatten() {
             let upstream = TcpStream::connect(&server).expect("the server");
@@ -478,7 +486,8 @@ fn print_bytes_per_event(server: &str) {
             (count.load(Ordering::Acquire) - first) / EVENTS
         })
     };
-    let (whole, changes) = (bytes_sent(false, 1), bytes_sent(true, 2));
+    let whole = bytes_sent(false, 1);
+    let changes = bytes_sent(true, 2);
     eprintln!(
         "an event on a snapshot of {} bytes sends {whole} bytes whole, {changes} as changes: {:.1} times fewer",
         snapshots[EVENTS as usize].len(),

@@ -52,8 +52,11 @@ fn impression(playbook: &Playbook, number: u64, now: Timestamp) -> OutcomeChange
 
 /// The size of a year's evidence tables: as stored, and if each were stored in full.
 async fn counts_bytes(playbook: &Playbook, minutes: u64) -> [usize; 2] {
-    let (store, mut chain, mut counts) = (Memory::new(), DeltaChain::default(), OutcomeCounts::default());
-    let (mut bytes, mut last) = ([0; 2], 0);
+    let store = Memory::new();
+    let mut chain = DeltaChain::default();
+    let mut counts = OutcomeCounts::default();
+    let mut bytes = [0; 2];
+    let mut last = 0;
     for minute in 1..=minutes {
         let now = Timestamp::from_ms(1_800_000_000_000 + minute as i64 * 60_000);
         for _ in 0..IMPRESSIONS_PER_MINUTE {
@@ -100,7 +103,8 @@ fn model_bytes(playbook: &Playbook, outcomes: u64) -> usize {
 fn main() {
     let is_quick = std::env::args().any(|arg| arg == "--test");
     let (minutes, outcomes) = if is_quick { (5, 50) } else { (2 * WEEK_MINUTES, 50_000) };
-    let (playbook, runtime) = (sample::playbook(), tokio::runtime::Runtime::new().expect("threads"));
+    let playbook = sample::playbook();
+    let runtime = tokio::runtime::Runtime::new().expect("threads");
     let [stored, whole] = runtime.block_on(counts_bytes(&playbook, minutes)).map(|bytes| bytes / 1_000_000);
     let models = model_bytes(&playbook, outcomes) * MODELS_PER_YEAR / 1_000_000;
     println!("a year: {stored} MB of counts ({whole} MB if they were whole), {models} MB of models");

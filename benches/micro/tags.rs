@@ -89,7 +89,8 @@ fn tags(criterion: &mut Criterion) {
 /// Looks up present and absent tags alternately, in random order.
 fn look_ups(criterion: &mut Criterion) {
     let samples = typical();
-    let (tags, map) = (vector(&samples), plain(&samples));
+    let tags = vector(&samples);
+    let map = plain(&samples);
     let mut rng = Rng(5);
     let queries: Vec<u32> = (0..1_024)
         .map(|ix| match ix % 2 {

@@ -164,8 +164,8 @@ impl Node {
     }
 
     fn train(&mut self, matured: usize, now: Timestamp) {
-        let (cpu_before, PlaybookState { playbook, interactions, .. }) =
-            (benches::cpu_seconds(), &self.active);
+        let cpu_before = benches::cpu_seconds();
+        let PlaybookState { playbook, interactions, .. } = &self.active;
         let models = interactions.as_ref().map_or_else(Vec::new, |table| challenger_models(playbook, table));
         for (id, logged, accepted) in self.waiting.drain(..matured) {
             let scored =
@@ -180,8 +180,9 @@ impl Node {
         self.training_examples
             .sort_by_cached_key(|example| CustomerId::hash_of(&example.at.ms().to_string()));
         self.training_examples.truncate(TAGS_MAX / self.training_examples[0].tags.len().max(1));
-        let (training_examples, outcomes, before) =
-            (&self.training_examples[..], self.outcomes, interactions.as_deref());
+        let training_examples = &self.training_examples[..];
+        let outcomes = self.outcomes;
+        let before = interactions.as_deref();
         let table = Training {
             training_examples,
             online: None,

@@ -52,8 +52,8 @@ fn main() {
     let shares: Vec<[f64; 2]> = seeds.map(|seed| run(seed.parse().expect("a list of seeds"))).collect();
     for (ix, traffic) in ["a tenth", "all"].into_iter().enumerate() {
         let per_seed = || shares.iter().map(|share| share[ix]);
-        let (mean, worst) =
-            (per_seed().sum::<f64>() / shares.len() as f64, per_seed().fold(f64::MAX, f64::min));
+        let mean = per_seed().sum::<f64>() / shares.len() as f64;
+        let worst = per_seed().fold(f64::MAX, f64::min);
         println!("{scenario}, {traffic} of the traffic: share {mean:.2}, worst {worst:.2}");
     }
 }
@@ -92,7 +92,8 @@ fn propensity(
         TEST_CUSTOMERS.map(|customer| (0..offers).map(|offer| truth(customer, offer)).collect()).collect();
     TEST_CUSTOMERS.zip(&values).for_each(|(customer, values)| export(1, customer, values));
 
-    let (mut sums, mut seconds) = (OnlineRegression::default(), 0.0);
+    let mut sums = OnlineRegression::default();
+    let mut seconds = 0.0;
     [0..impressions / 10, impressions / 10..impressions].map(|part| {
         for first in part.clone().step_by(IMPRESSIONS_PER_HOUR as usize) {
             let respond =
@@ -103,8 +104,8 @@ fn propensity(
             let levels = [impression_level(hour.len() as u64, accepted), level_for(accepted, POSITIVES_MAX)];
             hour.retain(|(customer, accepted)| population.level(*customer) >= levels[usize::from(*accepted)]);
             let example = |&(customer, accepted): &(u64, bool)| {
-                let ([family, offer], oversampling) =
-                    (names[(customer % offers) as usize].clone(), oversampling(levels[0], levels[1]));
+                let [family, offer] = names[(customer % offers) as usize].clone();
+                let oversampling = oversampling(levels[0], levels[1]);
                 export(
                     0,
                     customer,
@@ -115,10 +116,8 @@ fn propensity(
                         accepted.into(),
                     ],
                 );
-                let (tags, at) = (
-                    population.tags(customer),
-                    Timestamp::from_ms((first / IMPRESSIONS_PER_HOUR) as i64 * HOUR_MS),
-                );
+                let tags = population.tags(customer);
+                let at = Timestamp::from_ms((first / IMPRESSIONS_PER_HOUR) as i64 * HOUR_MS);
                 TrainingExample {
                     customer,
                     offer,
@@ -132,7 +131,8 @@ fn propensity(
                 }
             };
             for batch in hour.chunks(batch_size(TAGS)) {
-                let (examples, cpu_before) = (batch.iter().map(example).collect::<Vec<_>>(), cpu_seconds());
+                let examples = batch.iter().map(example).collect::<Vec<_>>();
+                let cpu_before = cpu_seconds();
                 accumulate(&mut sums, &examples);
                 seconds += cpu_seconds() - cpu_before;
             }
@@ -145,9 +145,10 @@ fn propensity(
             let scores = scores.iter().map(|linear| linear.value(&active)).enumerate();
             scores.max_by(|a, b| a.1.total_cmp(&b.1)).expect("an offer").0
         });
-        let (micros, megabytes) =
-            (seconds * 1e6 / part.end as f64, msgpack::to_vec(&sums).len() as f64 / 1e6);
-        let (rows, tags) = (sums.rows, model.importance.len());
+        let micros = seconds * 1e6 / part.end as f64;
+        let megabytes = msgpack::to_vec(&sums).len() as f64 / 1e6;
+        let rows = sums.rows;
+        let tags = model.importance.len();
         print!("  {} impressions, {micros:.1} µs each: ", part.end);
         println!("share {share:.3}; {rows} rows, {tags} tags, {megabytes:.1} MB");
         share
@@ -164,7 +165,9 @@ fn uplift(population: &Population, trials: u64) -> [f64; 2] {
     let worth_of = |[buys, leaves]: [f64; 2]| 100.0 * buys - 300.0 * leaves;
     let values: Vec<Vec<f64>> = TEST_CUSTOMERS.map(|customer| vec![0.0, worth_of(added(customer))]).collect();
     let pools = ["all", "family", "offer"].map(Name::from);
-    let (mut sums, mut model, mut seconds) = (OnlineUplift::default(), None, 0.0);
+    let mut sums = OnlineUplift::default();
+    let mut model = None;
+    let mut seconds = 0.0;
     [0..1, 1..10].map(|campaigns| {
         for campaign in campaigns.clone() {
             let play = |customer: u64| {
@@ -200,7 +203,8 @@ fn uplift(population: &Population, trials: u64) -> [f64; 2] {
                 weight: f64::from(1_u32 << level(is_treated, worth)),
             };
             for batch in hour.chunks(batch_size(TAGS)) {
-                let (batch, cpu_before) = (batch.iter().map(trial).collect(), cpu_seconds());
+                let batch = batch.iter().map(trial).collect();
+                let cpu_before = cpu_seconds();
                 sums.add(batch);
                 seconds += cpu_seconds() - cpu_before;
             }
@@ -212,7 +216,8 @@ fn uplift(population: &Population, trials: u64) -> [f64; 2] {
             let matching = model.rules.matching("sms", &|tag| Some(&tags[tag.0 as usize].1));
             usize::from(model.rules.effect(matching, pools.each_ref(), 1.0) > 0.0)
         });
-        let (count, leads) = (campaigns.end * trials / 10, model.passes_check);
+        let count = campaigns.end * trials / 10;
+        let leads = model.passes_check;
         println!(
             "  {count} trials, {:.1} µs each: share {if_leading:.3}, leads: {leads}, gain {:.3?}",
             seconds * 1e6 / count as f64,

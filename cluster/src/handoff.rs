@@ -111,7 +111,8 @@ mod tests {
 
     #[test]
     fn each_ownership_change_is_reported_once() {
-        let (a, b) = (node("a"), node("b"));
+        let a = node("a");
+        let b = node("b");
         let shard = ShardId(0);
         let first = Placement::single_owner(&a, Epoch(1), ShardCount::new(1).expect("a power of two"));
         let mut handing_over = first.clone();
@@ -147,7 +148,8 @@ mod tests {
 
     #[test]
     fn unconfirmed_handover_is_cancelled_after_the_timeout() {
-        let (a, b) = (node("a"), node("b"));
+        let a = node("a");
+        let b = node("b");
         let mut placement =
             Placement::single_owner(&a, Epoch(1), ShardCount::new(2).expect("a power of two"));
         placement.begin_handover(ShardId(1), &b);

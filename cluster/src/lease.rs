@@ -96,7 +96,8 @@ impl LeaseRegistry {
 
     /// Marks and returns the live members whose leases have certainly expired. They are returned again until their loss is committed.
     pub fn collect_expired(&mut self, members: &Membership, now_ms: u64) -> Vec<(NodeId, Incarnation)> {
-        let (elected_at_ms, wait_ms) = (self.elected_at_ms, self.config.lease_ms + self.config.margin_ms);
+        let elected_at_ms = self.elected_at_ms;
+        let wait_ms = self.config.lease_ms + self.config.margin_ms;
         let mut lost = Vec::new();
         for (node, member) in members.iter().filter(|(_, member)| member.phase.is_up()) {
             let incarnation = member.incarnation;

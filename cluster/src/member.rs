@@ -112,7 +112,8 @@ fn start_on(
     transport: Box<dyn Transport>,
     clock: MonotonicMs,
 ) -> Result<(Handle, RunningMember), ClusterError> {
-    let (policy, tick_ms) = (options.policy.clone(), options.timings.tick_ms);
+    let policy = options.policy.clone();
+    let tick_ms = options.timings.tick_ms;
     let node = options.node.clone();
     let driver = Driver::open(options, disk, clock()).map_err(|error| to_cluster_error(dir, &node, error))?;
     let (queue, inputs) = sync_channel(QUEUE_MAX);

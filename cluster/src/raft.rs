@@ -364,7 +364,8 @@ impl Replica {
                 // A leader starts its term with an empty entry.
                 EntryType::EntryNormal if entry.data.is_empty() => {}
                 EntryType::EntryNormal => {
-                    let (context, bytes) = (entry.take_context().to_vec(), entry.take_data().to_vec());
+                    let context = entry.take_context().to_vec();
+                    let bytes = entry.take_data().to_vec();
                     output.committed.push(CommittedEntry::Command { context, bytes });
                 }
                 EntryType::EntryConfChange | EntryType::EntryConfChangeV2 => {

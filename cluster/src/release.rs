@@ -25,7 +25,8 @@ impl Release {
 
     /// Checks compatibility: a release supports its own cluster version and the previous one.
     pub fn check_compatible(&self, finalized: &Release) -> Result<(), Refusal> {
-        let (release, needed) = (self.name.clone(), finalized.name.clone());
+        let release = self.name.clone();
+        let needed = finalized.name.clone();
         match self.version.checked_sub(finalized.version) {
             Some(0 | 1) => Ok(()),
             Some(_) => Err(Refusal::ReleaseTooNew { release, needed }),

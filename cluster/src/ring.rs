@@ -49,8 +49,10 @@ mod tests {
     #[test]
     fn adding_a_node_moves_shards_only_to_it() {
         let shards = ShardCount::new(4096).expect("a power of two");
-        let (before, after) = (nodes(4), nodes(5));
-        let (old, new) = (Ring::new(&before), Ring::new(&after));
+        let before = nodes(4);
+        let after = nodes(5);
+        let old = Ring::new(&before);
+        let new = Ring::new(&after);
         let mut moved = 0;
         for (old_owner, new_owner) in old.propose_all(shards).into_iter().zip(new.propose_all(shards)) {
             if old_owner != new_owner {

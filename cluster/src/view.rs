@@ -114,8 +114,8 @@ impl View {
         for (_, owner, _) in placement.owners() {
             *counts.entry(owner).or_default() += 1;
         }
-        let (mut incoming, mut outgoing) =
-            (BTreeMap::<&NodeId, usize>::new(), BTreeMap::<NodeId, usize>::new());
+        let mut incoming = BTreeMap::<&NodeId, usize>::new();
+        let mut outgoing = BTreeMap::<NodeId, usize>::new();
         for (shard, to) in placement.handovers() {
             *incoming.entry(to).or_default() += 1;
             if let Some(owner) = placement.owner(*shard) {

@@ -37,7 +37,8 @@ pub struct ChainLink {
 impl ChainLink {
     /// Encodes the stored body of a row at `at_ms`. The inputs are `frame[inputs_at..]`.
     pub fn encode_body(self, at_ms: i64, frame: &[u8], inputs_at: usize) -> Arc<[u8]> {
-        let (mut body, has_inputs) = (Vec::with_capacity(frame.len() + 20), inputs_at < frame.len());
+        let mut body = Vec::with_capacity(frame.len() + 20);
+        let has_inputs = inputs_at < frame.len();
         body.extend([MARKER, if has_inputs { WITH_INPUTS } else { WITHOUT_INPUTS }]);
         let link = [at_ms.abs_diff(self.chain_ms), self.serial, self.index.into()];
         for number in link.into_iter().chain(has_inputs.then_some(inputs_at as u64)) {
@@ -68,7 +69,8 @@ impl ChainLink {
             return None;
         };
         let chain_ms = row.at_ms.checked_sub_unsigned(read_varint(&mut rest)?)?;
-        let (serial, index) = (read_varint(&mut rest)?, u8::try_from(read_varint(&mut rest)?).ok()?);
+        let serial = read_varint(&mut rest)?;
+        let index = u8::try_from(read_varint(&mut rest)?).ok()?;
         let inputs_at =
             if layout == WITH_INPUTS { usize::try_from(read_varint(&mut rest)?).ok()? } else { rest.len() };
         let (result, inputs) = rest.split_at_checked(inputs_at)?;

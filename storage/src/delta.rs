@@ -35,7 +35,9 @@ pub fn diff_within(before: &[u8], after: &[u8], bytes_max: usize) -> Option<Vec<
     let mut delta = Vec::with_capacity(256);
     write_varint(&mut delta, after.len() as u64);
     let mut instruction = Instruction::default();
-    let (mut copied_to, mut at, mut misses) = (0, 0, 0);
+    let mut copied_to = 0;
+    let mut at = 0;
+    let mut misses = 0;
     while at < after.len() {
         let aligned = instruction.copy_to + (at - instruction.literal_from);
         index.extend(instruction.copy_to, (at - instruction.literal_from) * LOOKAHEAD_PER_BYTE);
@@ -49,7 +51,8 @@ pub fn diff_within(before: &[u8], after: &[u8], bytes_max: usize) -> Option<Vec<
         };
         misses = 0;
         let backtrack = common_suffix_len(&before[..match_at], &after[instruction.literal_from..at]);
-        let (copy_from, match_start) = (match_at - backtrack, at - backtrack);
+        let copy_from = match_at - backtrack;
+        let match_start = at - backtrack;
         instruction.write(&mut delta, &mut copied_to, &after[instruction.literal_from..match_start]);
         at += common_prefix_len(&before[match_at..], &after[at..]);
         instruction = Instruction { copy_from, copy_to: copy_from + (at - match_start), literal_from: at };
@@ -276,7 +279,8 @@ mod tests {
 
     #[test]
     fn truncated_delta_is_rejected() {
-        let (before, after) = (vec![7; 500], edited(vec![7; 500], vec![(250, 3, vec![1, 2, 3, 4])]));
+        let before = vec![7; 500];
+        let after = edited(vec![7; 500], vec![(250, 3, vec![1, 2, 3, 4])]);
         let delta = diff(&before, &after);
         for len in 0..delta.len() {
             assert_eq!(apply(&before, &delta[..len]), None, "truncated at {len}");

@@ -247,11 +247,13 @@ impl Embedded {
         let main_file = Arc::new(File::open(&self.file).map_err(open_error)?);
         let latest = Arc::<LatestStates>::default();
         let writer = self.spawn_writer(writer, latest.clone(), *options)?;
-        let (checkpoints, file_to_sync) = (self.checkpoints.clone(), main_file.clone());
+        let checkpoints = self.checkpoints.clone();
+        let file_to_sync = main_file.clone();
         let checkpoint =
             spawn("storage-checkpoint", move || checkpoint::run(&checkpointer, &file_to_sync, &checkpoints))?;
         let spawn_reader = |conn: Connection| {
-            let (reads, latest) = (self.reads.clone(), latest.clone());
+            let reads = self.reads.clone();
+            let latest = latest.clone();
             spawn("storage-reader", move || readers::run(&conn, &latest, &reads))
         };
         let readers = readers.into_iter().map(spawn_reader).collect::<Result<_, _>>()?;
@@ -265,8 +267,10 @@ impl Embedded {
         latest: Arc<LatestStates>,
         options: EmbeddedOptions,
     ) -> Result<JoinHandle<()>, StoreError> {
-        let (writes, checkpoints) = (self.writes.clone(), self.checkpoints.clone());
-        let (marker, disk) = (self.marker.clone(), self.disk.clone());
+        let writes = self.writes.clone();
+        let checkpoints = self.checkpoints.clone();
+        let marker = self.marker.clone();
+        let disk = self.disk.clone();
         let (ready_tx, ready_rx) = mpsc::sync_channel(1);
         let writer = spawn("storage-writer", move || {
             let prepared = WriterStatements::prepare(&conn, &latest, options.changes_bytes_max);

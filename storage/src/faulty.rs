@@ -429,7 +429,8 @@ mod tests {
     #[tokio::test]
     async fn held_call_proceeds_when_released() {
         let store = Arc::new(Faulty::new(Arc::new(Memory::new())));
-        let (before, after) = (Gate::new(), Gate::new());
+        let before = Gate::new();
+        let after = Gate::new();
         store.queue(Operation::Save, Fault::HoldBefore(before.clone()));
         store.queue(Operation::Save, Fault::HoldAfter(after.clone()));
         for (gate, revision, seen_while_held) in [(before, 1, 0), (after, 2, 2)] {

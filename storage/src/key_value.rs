@@ -252,7 +252,8 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn unknown_outcome_followed_by_another_write_is_not_retried() {
         let inner = Arc::new(Memory::new());
-        let (store, gate) = (Faulty::new(inner.clone()), Gate::new());
+        let store = Faulty::new(inner.clone());
+        let gate = Gate::new();
         store.queue(Operation::WriteRecord, Fault::ApplyThenUnknown);
         store.queue(Operation::Record, Fault::Pass);
         store.queue(Operation::Record, Fault::HoldBefore(gate.clone()));

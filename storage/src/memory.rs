@@ -557,7 +557,8 @@ impl TotalStore for Memory {
 #[async_trait]
 impl RowStore for Memory {
     async fn rows(&self, range: RowRange<'_>, now_ms: i64) -> Result<Vec<Row>, StoreError> {
-        let (tables, (start, end)) = (self.tables(), range.bounds());
+        let tables = self.tables();
+        let (start, end) = range.bounds();
         let Some(partition) = tables.rows.get(range.partition).filter(|_| start < end) else {
             return Ok(Vec::new());
         };
@@ -589,7 +590,8 @@ impl RowStore for Memory {
     }
 
     async fn scan_partitions(&self, after: Option<&str>, limit: usize) -> Result<Vec<String>, StoreError> {
-        let (tables, start) = (self.tables(), after.map_or(Bound::Unbounded, Bound::Excluded));
+        let tables = self.tables();
+        let start = after.map_or(Bound::Unbounded, Bound::Excluded);
         let partitions =
             tables.rows.range::<str, _>((start, Bound::Unbounded)).filter(|(_, rows)| !rows.is_empty());
         Ok(partitions.map(|(name, _)| name.clone()).take(limit).collect())

@@ -162,7 +162,8 @@ impl Default for ScyllaOptions {
 /// Never shows the password.
 impl std::fmt::Debug for ScyllaOptions {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        let (hosts, keyspace) = (&self.hosts, &self.keyspace);
+        let hosts = &self.hosts;
+        let keyspace = &self.keyspace;
         f.debug_struct("ScyllaOptions")
             .field("hosts", hosts)
             .field("keyspace", keyspace)

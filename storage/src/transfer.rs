@@ -91,7 +91,8 @@ pub async fn copy(
 
 /// Must run after the customers are copied, since an erasure finds facts through the customer. Readers can resume from their old offsets.
 async fn copy_facts(from: &dyn Store, to: &dyn Store, stats: &mut CopyStats) -> Result<(), StoreError> {
-    let (mut after, mut last_us) = (None, i64::MIN);
+    let mut after = None;
+    let mut last_us = i64::MIN;
     loop {
         let mut page = from.facts(after, FACT_TURNS_PER_PAGE).await?;
         if page.turns.is_empty() {
@@ -127,7 +128,9 @@ async fn copy_customer(
     stats.plans += plans.len() as u64;
     stats.snapshot_bytes += stored.snapshot.len() as u64;
     let StoredCustomer { revision, snapshot, .. } = stored;
-    let (fence, before, facts) = (Fence(0), None, None);
+    let fence = Fence(0);
+    let before = None;
+    let facts = None;
     to.restore(Save { customer, fence, revision, snapshot, before, contacts, decisions, plans, facts }).await
 }
 
@@ -154,7 +157,8 @@ async fn copy_playbooks(from: &dyn Store, to: &dyn Store, stats: &mut CopyStats)
         to.put_playbook(row).await?;
         stats.playbooks += 1;
     }
-    let (source, target) = (from.activations().await?, to.activations().await?);
+    let source = from.activations().await?;
+    let target = to.activations().await?;
     if source.get(..target.len()) != Some(&target[..]) {
         return Err(StoreError::Conflict { stored: target.len() as u64, expected: 0 });
     }
@@ -364,7 +368,8 @@ mod tests {
 
     #[tokio::test]
     async fn totals_and_timers_are_copied() {
-        let (first, second) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
+        let first = tempfile::tempdir().unwrap();
+        let second = tempfile::tempdir().unwrap();
         let open = |dir: &tempfile::TempDir| Embedded::open(dir.path(), EmbeddedOptions::default()).unwrap();
         assert_copies(&open(&first), &open(&second)).await;
         assert_copies(&Memory::new(), &Memory::new()).await;

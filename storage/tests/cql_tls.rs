@@ -25,7 +25,8 @@ async fn a_store_is_reached_by_tls_only_where_both_sides_trust_each_other() {
     };
     migrate(&options, 1).await.expect("a keyspace");
     let store = Scylla::connect(options.clone()).await.expect("a connection");
-    let (ann, snapshot) = (customer(1), vec![7; 100_000]);
+    let ann = customer(1);
+    let snapshot = vec![7; 100_000];
     store.save(storage::Save { snapshot: snapshot.clone().into(), ..save(&ann, 1, 1) }).await.expect("saved");
     assert_eq!(*store.load(&ann).await.expect("loaded").expect("ann").snapshot, snapshot);
 

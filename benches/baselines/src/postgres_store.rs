@@ -66,8 +66,10 @@ impl PostgresStore {
             if connections.is_empty() {
                 client.batch_execute(SCHEMA).await?;
             }
-            let (note, set_tags) = (client.prepare(NOTE).await?, client.prepare(SET_TAGS).await?);
-            let (tags, take_slot) = (client.prepare(TAGS).await?, client.prepare(TAKE_SLOT).await?);
+            let note = client.prepare(NOTE).await?;
+            let set_tags = client.prepare(SET_TAGS).await?;
+            let tags = client.prepare(TAGS).await?;
+            let take_slot = client.prepare(TAKE_SLOT).await?;
             connections.push(Connection { client, note, set_tags, tags, take_slot });
         }
         Ok(PostgresStore { connections, next: AtomicUsize::new(0) })
@@ -75,7 +77,8 @@ impl PostgresStore {
 
     /// Records an event. Returns false for a duplicate.
     pub async fn note(&self, event: &Event) -> Result<bool, Box<dyn Error>> {
-        let (it, data) = (self.connection(), &event.data);
+        let it = self.connection();
+        let data = &event.data;
         let at = i64::try_from(now_s())?;
         let values: [&(dyn tokio_postgres::types::ToSql + Sync); 7] =
             [&event.subject, &event.id, &data.mb, &data.cost, &data.cell, &data.roaming, &at];
@@ -99,7 +102,8 @@ impl PostgresStore {
     /// Takes one of the month's contacts; false when there are none left.
     pub async fn take_slot(&self, customer: &str) -> Result<bool, Box<dyn Error>> {
         let it = self.connection();
-        let (month, limit) = (i64::try_from(month())?, i32::try_from(MONTH_LIMIT)?);
+        let month = i64::try_from(month())?;
+        let limit = i32::try_from(MONTH_LIMIT)?;
         Ok(it.client.query_opt(&it.take_slot, &[&customer, &month, &limit]).await?.is_some())
     }
 

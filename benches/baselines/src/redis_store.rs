@@ -100,7 +100,9 @@ impl RedisStore {
                 let _: () = connection.rpush(CATALOGUE, serde_json::to_string(&packed)?).await?;
             }
         }
-        let (note, take_slot, rank) = (Script::new(NOTE), Script::new(TAKE_SLOT), Script::new(RANK));
+        let note = Script::new(NOTE);
+        let take_slot = Script::new(TAKE_SLOT);
+        let rank = Script::new(RANK);
         Ok(RedisStore { connection, note, take_slot, rank })
     }
 

@@ -106,7 +106,8 @@ async fn events(service: Data<Service>, body: Bytes) -> Result<HttpResponse> {
         .collect::<Result<_, _>>()
         .map_err(error::ErrorBadRequest)?;
     let noted = futures_util::future::join_all(events.iter().map(|event| service.store.note(event))).await;
-    let (mut accepted, mut duplicate) = (0, 0);
+    let mut accepted = 0;
+    let mut duplicate = 0;
     for is_new in noted {
         match is_new.map_err(unavailable)? {
             true => accepted += 1,

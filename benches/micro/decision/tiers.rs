@@ -15,7 +15,9 @@ use std::sync::Arc;
 
 /// Returns a copy of the catalogue's `Moment` for each scorer, with the central policy as the top tier.
 pub fn moments<const N: usize>(catalogue: &Catalogue, scorers: [Scorer; N], quick: bool) -> [DecisionEnv; N] {
-    let (playbook, now, customers) = (&catalogue.playbook, catalogue.moment.now, catalogue.customers());
+    let playbook = &catalogue.playbook;
+    let now = catalogue.moment.now;
+    let customers = catalogue.customers();
     let example = |n: usize| {
         let offer = &playbook.offers[n % 397];
         TrainingExample {
@@ -36,8 +38,9 @@ pub fn moments<const N: usize>(catalogue: &Catalogue, scorers: [Scorer; N], quic
             expected: 1.0,
             priority: 1.0,
         };
-        let (channel, tags, reward) =
-            (example.channel.clone(), example.tags.clone(), f64::from(example.accepted));
+        let channel = example.channel.clone();
+        let tags = example.tags.clone();
+        let reward = f64::from(example.accepted);
         OutboundDecision {
             at: now,
             channel,

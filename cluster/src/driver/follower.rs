@@ -157,7 +157,8 @@ impl Driver {
 
     /// Reports drained shards to the leader until the placement changes.
     fn confirm_released(&mut self) {
-        let (placement, node) = (&self.state.placement, &self.options.node);
+        let placement = &self.state.placement;
+        let node = &self.options.node;
         let is_pending = |placement: &Placement, shard: ShardId, epoch: Epoch| {
             placement.owned_epoch(shard, node) == Some(epoch) && placement.handovers().contains_key(&shard)
         };

@@ -135,7 +135,8 @@ impl Driver {
 
     /// Proposes a command and returns the ticket in its context; `None` if it is refused.
     pub(super) fn propose(&mut self, command: &Command) -> Option<u64> {
-        let (replica, leader_state) = (self.replica.as_mut()?, self.leader_state.as_mut()?);
+        let replica = self.replica.as_mut()?;
+        let leader_state = self.leader_state.as_mut()?;
         leader_state.last_ticket += 1;
         let ticket = leader_state.last_ticket;
         let mut context = self.identity.peer()?.0.to_le_bytes().to_vec();
@@ -188,7 +189,8 @@ impl Driver {
         let Some((disk, peer)) = self.state.members.get(node).map(|member| (member.disk, member.peer)) else {
             return;
         };
-        let (cluster, shard_count) = (self.state.cluster, self.state.placement.shard_count());
+        let cluster = self.state.cluster;
+        let shard_count = self.state.placement.shard_count();
         self.send(address, Body::Welcome { disk, cluster, peer, shard_count });
     }
 

@@ -62,7 +62,8 @@ impl Driver {
     }
 
     fn find_down(&self, node: &NodeId, phase: Phase) -> Option<Down> {
-        let (timings, detector) = (&self.options.timings, &self.detector);
+        let timings = &self.options.timings;
+        let detector = &self.detector;
         match phase {
             Phase::Left => None,
             // The loss was committed while this member was up to date, so the lease has only just expired.

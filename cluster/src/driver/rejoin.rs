@@ -71,8 +71,8 @@ impl Driver {
         let existing = self.state.members.get(&admission.node);
         if may_join && existing.is_some_and(|old| old.disk != admission.disk && old.phase == Phase::Lost) {
             // Bound to this version, so that it fails if the member returns first.
-            let (request, seen_version) =
-                (OperatorRequest::Remove { node: admission.node.clone() }, Some(self.state.version));
+            let request = OperatorRequest::Remove { node: admission.node.clone() };
+            let seen_version = Some(self.state.version);
             let removal = Command::Operator { request, seen_version };
             return State::clone(&self.state).apply(&removal).is_ok() && self.propose(&removal).is_some();
         }

@@ -83,7 +83,8 @@ impl Driver {
         }
         let applied = self.replica.as_ref().map_or(0, Replica::applied);
         let leader = self.leader_address();
-        let (now_ms, retry_ms) = (self.now_ms, self.options.timings.retry_ms);
+        let now_ms = self.now_ms;
+        let retry_ms = self.options.timings.retry_ms;
         let mut to_send = Vec::new();
         let mut results = Vec::new();
         for (ticket, pending) in &mut self.requests.waiting {

@@ -282,7 +282,8 @@ fn lease_is_valid_once_its_holder_has_applied_earlier_entries() {
     let (own, now_ms) = lease_after(&mut driver, 1_000);
     assert!(own.is_some_and(|until_ms| until_ms <= now_ms + 400), "alone it leads itself: {own:?}");
 
-    let (incarnation, applied) = (driver.incarnation(), driver.view().applied + 1);
+    let incarnation = driver.incarnation();
+    let applied = driver.view().applied + 1;
     let sent_at_ms = now_ms + 100_000;
     driver.receive(now_ms, &from_n1(Body::Granted { incarnation, sent_at_ms, applied }));
     let (own, now_ms) = lease_after(&mut driver, 300);

@@ -81,7 +81,8 @@ impl State {
 
     fn remove(&mut self, node: &NodeId) -> Result<bool, Refusal> {
         let member = self.member(node)?;
-        let (peer, phase) = (member.peer, member.phase);
+        let peer = member.peer;
+        let phase = member.phase;
         if self.voters.len() == 1 && self.voters.contains(&peer) {
             return Err(Refusal::LastVoter { node: node.clone() });
         }

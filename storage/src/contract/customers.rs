@@ -104,7 +104,8 @@ pub(super) async fn takeover_preserves_state(store: SharedStore) {
 }
 
 pub(super) async fn erasure_removes_all_rows(store: SharedStore) {
-    let (erased, other) = (customer(1), customer(2));
+    let erased = customer(1);
+    let other = customer(2);
     for customer in [&erased, &other] {
         let mut first = save(customer, 1, 1);
         first.contacts = vec![contact("c1", 1, "one"), contact("c2", 2, "two")];
@@ -201,7 +202,8 @@ pub(super) async fn customers_with_colliding_hashes_stay_separate(store: SharedS
 
 /// An alias is stored as a customer with a tiny snapshot and no rows.
 pub(super) async fn alias_is_stored_independently_of_its_target(store: SharedStore) {
-    let (alias, target) = (customer(1), customer(2));
+    let alias = customer(1);
+    let target = customer(2);
     let alias_save = |fence: u64, revision: u64| Save {
         snapshot: Arc::from([revision as u8; 3]),
         ..save(&alias, fence, revision)

@@ -34,7 +34,8 @@ pub(super) async fn timers_of_all_shards_can_be_listed_without_ownership(store: 
         rows.extend(shard_rows.clone());
         assert_eq!(store.put_due(Fence(1), shard_rows).await, Ok(()));
     }
-    let (mut found, mut after) = (Vec::new(), None);
+    let mut found = Vec::new();
+    let mut after = None;
     loop {
         let shards = store.due_shards(after, 2).await.expect("shards");
         for shard in &shards {
@@ -48,7 +49,8 @@ pub(super) async fn timers_of_all_shards_can_be_listed_without_ownership(store: 
 }
 
 pub(super) async fn removed_timer_is_no_longer_due(store: SharedStore) {
-    let (first, second) = (row(3, 10, 1, "a"), row(3, 10, 1, "b"));
+    let first = row(3, 10, 1, "a");
+    let second = row(3, 10, 1, "b");
     for _ in 0..2 {
         assert_eq!(store.put_due(Fence(1), vec![first.clone(), second.clone()]).await, Ok(()));
     }
@@ -106,7 +108,8 @@ pub(super) async fn timers_overdue_by_a_year_are_found(store: SharedStore) {
     for row in &rows {
         assert_eq!(store.put_due(Fence(1), vec![row.clone()]).await, Ok(()));
     }
-    let (mut visited, until_ms) = (Vec::new(), 366 * 24 * HOUR_MS);
+    let mut visited = Vec::new();
+    let until_ms = 366 * 24 * HOUR_MS;
     loop {
         let batch = store.due(3, until_ms, 7).await.unwrap_or_else(|error| panic!("{error}"));
         if batch.is_empty() {

@@ -76,7 +76,8 @@ pub(super) async fn erasure_anonymises_facts(store: SharedStore) {
     assert_eq!(facts_of(2, None, 1).await, after[3..4], "newest first");
     assert_eq!(facts_of(2, Some(after[3].offset), 9).await, after[2..3]);
     let customer_ids: Vec<_> = after.iter().map(|turn| turn.customer.as_deref()).collect();
-    let (first_id, second_id) = (customer(1).id, customer(2).id);
+    let first_id = customer(1).id;
+    let second_id = customer(2).id;
     assert_eq!(customer_ids, [None, None, Some(&*second_id), Some(&*second_id), Some(&*first_id)]);
     assert!(after[..2].iter().all(|turn| turn.personal.is_empty()));
     assert_eq!(after[2..4], before[2..]);

@@ -32,7 +32,8 @@ pub(super) async fn a_page_is_newest_first_and_bounded(store: SharedStore) {
 pub(super) async fn pages_follow_each_other_without_gap_or_repeat(store: SharedStore) {
     let newest_first = with_thirty_contacts(&store).await;
     for rows_max in [1, 4, 30] {
-        let (mut seen, mut after) = (Vec::new(), None);
+        let mut seen = Vec::new();
+        let mut after = None;
         for _ in 0..=newest_first.len() {
             let page =
                 store.contacts(&customer(1), Page { after, rows_max, ..ALL }).await.unwrap_or_default();
@@ -113,7 +114,8 @@ pub(super) async fn a_ledger_is_read_newest_first_in_pages(store: SharedStore) {
     let mut newest_first = rows;
     newest_first.reverse();
     assert_eq!(store.plans(&customer(1), ALL).await, Ok(newest_first.clone()));
-    let (mut seen, mut after) = (Vec::new(), None);
+    let mut seen = Vec::new();
+    let mut after = None;
     for _ in 0..9 {
         let page = store.plans(&customer(1), Page { after, rows_max: 4, ..ALL }).await.unwrap_or_default();
         after = page.last().map(|row| (row.at_ms, row.entry_id.clone()));

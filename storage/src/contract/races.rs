@@ -28,7 +28,8 @@ pub(super) async fn one_of_many_racers_wins(store: SharedStore) {
     for revision in 1..=5 {
         let mut saves = JoinSet::new();
         for racer in 0..RACERS {
-            let (store, mut turn) = (store.clone(), save(&customer(1), 1, revision));
+            let store = store.clone();
+            let mut turn = save(&customer(1), 1, revision);
             turn.snapshot = Arc::from(racer.to_be_bytes());
             saves.spawn(async move { (turn.snapshot.clone(), store.save(turn).await) });
         }

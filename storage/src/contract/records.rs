@@ -43,7 +43,8 @@ pub(super) async fn a_scan_returns_the_keys_with_its_prefix_in_order(store: Shar
         found
     };
     assert_eq!(scan("/a/k").await, matching);
-    let (mut found, mut all) = (scan("").await, [&matching[..], &others[..]].concat());
+    let mut found = scan("").await;
+    let mut all = [&matching[..], &others[..]].concat();
     found.sort();
     all.sort();
     assert_eq!(found, all);

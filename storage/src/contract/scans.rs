@@ -57,7 +57,8 @@ pub async fn token_ranges_partition_all_customers(store: Arc<dyn Store>) {
 }
 
 pub async fn a_scan_returns_the_same_state_as_a_load(store: Arc<dyn Store>) {
-    let (ann, bob) = (customer(1), customer(2));
+    let ann = customer(1);
+    let bob = customer(2);
     store.save(save(&ann, 1, 1)).await.expect("saved");
     store.save(save(&ann, 1, 2)).await.expect("saved");
     store.save(save(&bob, 1, 1)).await.expect("saved");

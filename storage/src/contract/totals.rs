@@ -53,7 +53,8 @@ pub(super) async fn concurrent_leases_never_exceed_the_limit(store: SharedStore)
         let store = Arc::clone(&store);
         tokio::spawn(async move { store.lease_total(lease("phones", 1 + n % 3, 50)).await })
     });
-    let (mut granted, mut all_outcomes_known) = (0, true);
+    let mut granted = 0;
+    let mut all_outcomes_known = true;
     for task in tasks.collect::<Vec<_>>() {
         match task.await.expect("a lease does not panic") {
             Ok(units) => granted += units,

@@ -106,7 +106,8 @@ impl CustomerStore for Embedded {
 #[async_trait]
 impl DecisionLog for Embedded {
     async fn contacts(&self, customer: &CustomerKey, page: Page) -> Result<Vec<ContactRow>, StoreError> {
-        let (customer, page) = (customer.clone(), page.since(self.retention.cutoffs().contacts_ms));
+        let customer = customer.clone();
+        let page = page.since(self.retention.cutoffs().contacts_ms);
         self.read(move |reader| reader.contacts(&customer, &page)).await
     }
 
@@ -119,7 +120,8 @@ impl DecisionLog for Embedded {
         customer: &CustomerKey,
         page: Page,
     ) -> Result<Vec<DecisionRow>, StoreError> {
-        let (customer, page) = (customer.clone(), page.since(self.retention.cutoffs().stored_decisions_ms()));
+        let customer = customer.clone();
+        let page = page.since(self.retention.cutoffs().stored_decisions_ms());
         self.read(move |reader| reader.decisions(&customer, &page)).await
     }
 
@@ -128,7 +130,8 @@ impl DecisionLog for Embedded {
         customer: &CustomerKey,
         decision_id: &str,
     ) -> Result<Option<DecisionRow>, StoreError> {
-        let (key, decision_id) = (customer.clone(), decision_id.to_owned());
+        let key = customer.clone();
+        let decision_id = decision_id.to_owned();
         let decision = self.read(move |reader| reader.decision(&key, &decision_id)).await?;
         let decision = decision.filter(|row| row.at_ms >= self.retention.cutoffs().decisions_ms);
         Ok(decision_chain::resolve_chains(self, customer, Vec::from_iter(decision), self.retention.cutoffs())
@@ -137,7 +140,8 @@ impl DecisionLog for Embedded {
     }
 
     async fn plans(&self, customer: &CustomerKey, page: Page) -> Result<Vec<PlanRow>, StoreError> {
-        let (customer, page) = (customer.clone(), page.since(self.retention.cutoffs().plans_ms));
+        let customer = customer.clone();
+        let page = page.since(self.retention.cutoffs().plans_ms);
         self.read(move |reader| reader.plans(&customer, &page)).await
     }
 
@@ -245,7 +249,8 @@ impl FactLog for Embedded {
         before: Option<FactOffset>,
         turns_max: usize,
     ) -> Result<Vec<StoredFacts>, StoreError> {
-        let (id, from_us) = (customer.id.clone(), self.retention.cutoffs().facts_ms.saturating_mul(1000));
+        let id = customer.id.clone();
+        let from_us = self.retention.cutoffs().facts_ms.saturating_mul(1000);
         let span = from_us..before.map_or(i64::MAX, |offset| offset.at_us);
         self.read_with_priority(CallPriority::Bulk, move |reader| {
             reader.facts.by_customer(&id, span, turns_max)
@@ -337,7 +342,8 @@ impl TotalStore for Embedded {
 #[async_trait]
 impl RowStore for Embedded {
     async fn rows(&self, range: RowRange<'_>, now_ms: i64) -> Result<Vec<Row>, StoreError> {
-        let (partition, bounds) = (range.partition.to_owned(), range.bounds());
+        let partition = range.partition.to_owned();
+        let bounds = range.bounds();
         let RowRange { descending, limit, .. } = range;
         self.read(move |reader| reader.plain_rows(&partition, &bounds, descending, limit, now_ms)).await
     }

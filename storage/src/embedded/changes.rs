@@ -77,11 +77,15 @@ impl<'c> Changes<'c> {
         let mut select_all = self
             .conn
             .prepare("select number, customer, fence, revision, body from changes order by number")?;
-        let (mut states, mut pending) = (BTreeMap::new(), VecDeque::new());
+        let mut states = BTreeMap::new();
+        let mut pending = VecDeque::new();
         let mut rows = select_all.query([])?;
         while let Some(row) = rows.next()? {
-            let (number, key, body) = (row.get(0)?, row.get(1)?, row.get_ref(4)?.as_blob()?);
-            let (fence, revision) = (Fence(row.get::<_, i64>(2)? as u64), row.get::<_, i64>(3)? as u64);
+            let number = row.get(0)?;
+            let key = row.get(1)?;
+            let body = row.get_ref(4)?.as_blob()?;
+            let fence = Fence(row.get::<_, i64>(2)? as u64);
+            let revision = row.get::<_, i64>(3)? as u64;
             pending.push_back(PendingDelta { number, key, bytes: body.len() });
             let before = match states.get(&key).cloned() {
                 Some(before) => before,
@@ -118,7 +122,8 @@ impl<'c> Changes<'c> {
             revision: save.revision,
             snapshot: Arc::clone(&save.snapshot),
         };
-        let (number, has_deltas) = (self.last_number + 1, latest.is_some());
+        let number = self.last_number + 1;
+        let has_deltas = latest.is_some();
         let is_hot = self.record_save(key) || has_deltas;
         // The cap bounds growth if folding fails or lags.
         if is_hot && save.snapshot.len() <= SNAPSHOT_BYTES_MAX && !self.usage_reaches(125) {
@@ -161,7 +166,8 @@ impl<'c> Changes<'c> {
 
     /// Drops the oldest deltas and updates the rows that lack them, at most `rows_max` rows, in key order.
     pub fn fold(&mut self, rows_max: usize) -> Result<()> {
-        let (mut stale_rows, mut last) = (BTreeMap::new(), 0);
+        let mut stale_rows = BTreeMap::new();
+        let mut last = 0;
         for change in self.pending.iter().skip(self.dropped_count).take(rows_max * DELTAS_PER_ROW) {
             if stale_rows.len() == rows_max {
                 break;

@@ -291,7 +291,8 @@ impl Checkpoints {
 /// Runs until closed. Returns the result of the final truncation.
 pub(super) fn run(conn: &Connection, main_file: &File, checkpoints: &Checkpoints) -> Result<(), StoreError> {
     let _waiter_guard = FailWaitersOnDrop(checkpoints);
-    let (mut truncated_at, mut failures) = (0, FailureStreak::default());
+    let mut truncated_at = 0;
+    let mut failures = FailureStreak::default();
     loop {
         let round = checkpoints.next_round(truncated_at, failures.backoff);
         let outcome = match round.is_last {
@@ -410,7 +411,8 @@ fn read_wal_usage(conn: &Connection) -> rusqlite::Result<WalUsage> {
 /// Parses the result row of `pragma wal_checkpoint`.
 fn wal_usage(row: &Row<'_>) -> rusqlite::Result<WalUsage> {
     let frames = |column| row.get::<_, i64>(column).map(|count| count.max(0) as u64);
-    let (used, copied) = (frames(1)?, frames(2)?);
+    let used = frames(1)?;
+    let copied = frames(2)?;
     Ok(WalUsage { used_bytes: used * PAGE_BYTES, pending_bytes: used.saturating_sub(copied) * PAGE_BYTES })
 }
 

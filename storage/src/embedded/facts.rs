@@ -40,7 +40,8 @@ impl<'c> FactStatements<'c> {
 
     pub fn restore(&mut self, turns: &[StoredFacts]) -> Result<()> {
         for turn in turns {
-            let (customer, personal) = (turn.customer.as_deref(), &turn.personal[..]);
+            let customer = turn.customer.as_deref();
+            let personal = &turn.personal[..];
             let personal = customer.map(|_| personal);
             self.put.execute(params![
                 turn.offset.at_us,
@@ -135,7 +136,8 @@ impl<'c> FactReader<'c> {
         before_ms: i64,
         turns_max: usize,
     ) -> Result<FactPage> {
-        let (cutoff_us, last_us) = (before_ms.saturating_mul(1000), self.last_us(log)?);
+        let cutoff_us = before_ms.saturating_mul(1000);
+        let last_us = self.last_us(log)?;
         let from_us = after_us.unwrap_or(0).max(cutoff_us.saturating_sub(1));
         let page = if log == 0 { &mut self.local_page } else { &mut self.imported_page };
         let limit = i64::try_from(turns_max).unwrap_or(i64::MAX);
@@ -148,7 +150,8 @@ impl<'c> FactReader<'c> {
     }
 
     pub fn logs(&mut self) -> Result<Vec<LogInfo>> {
-        let (mut logs, mut next) = (Vec::new(), Some(0));
+        let mut logs = Vec::new();
+        let mut next = Some(0);
         while let Some(log) = next {
             logs.push(LogInfo { log, last_us: self.last_us(log)?, ..LogInfo::default() });
             next = self.next_log.query_row([log], |row| row.get(0))?;

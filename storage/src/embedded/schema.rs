@@ -281,7 +281,8 @@ mod tests {
     #[test]
     fn older_file_is_migrated() {
         let dir = tempfile::tempdir().unwrap();
-        let (old, new) = (dir.path().join("old.db"), dir.path().join("new.db"));
+        let old = dir.path().join("old.db");
+        let new = dir.path().join("new.db");
         let first = connect(&old, 1 << 20).unwrap();
         first
             .execute_batch(&format!(

@@ -174,7 +174,8 @@ impl WriterStatements<'_> {
         let Some(key) = slot.key else {
             return Ok(Err(StoreError::Unavailable("too many customers share one hash".into())));
         };
-        let (fence, revision) = (save.fence.0 as i64, save.revision as i64);
+        let fence = save.fence.0 as i64;
+        let revision = save.revision as i64;
         match slot.stored {
             StoredVersion::Customer { .. } => {
                 self.changes.save(key, slot.latest, save)?;

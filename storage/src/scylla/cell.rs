@@ -48,7 +48,8 @@ pub(super) fn assemble(
     let follows =
         |cell: &Cell<'_>| cell.timestamp > base.timestamp && cell.timestamp.fence() == base.timestamp.fence();
     let mut snapshot: Option<Vec<u8>> = None;
-    let (mut timestamp, mut revision) = (base.timestamp, base.revision);
+    let mut timestamp = base.timestamp;
+    let mut revision = base.revision;
     let mut last = revision;
     for slot in deltas.iter().flatten() {
         let cell = Cell::parse(slot)?;
@@ -157,7 +158,8 @@ mod tests {
 
     /// Returns the stored cells after saving revisions 1 to `last` in one epoch.
     fn cells_after_saves(epoch: u64, last: u64) -> (Vec<u8>, Vec<Option<Vec<u8>>>) {
-        let (mut state, mut slots) = (Vec::new(), vec![None; 15]);
+        let mut state = Vec::new();
+        let mut slots = vec![None; 15];
         for revision in 1..=last {
             let now = timestamp(epoch, revision);
             match encode_delta(now, revision, &snapshot(revision - 1), &snapshot(revision))

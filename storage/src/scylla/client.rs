@@ -201,7 +201,8 @@ impl CqlClient {
     ) -> Result<Vec<R>, StoreError> {
         let mut statement = self.prepare_read(text).await?;
         statement.set_page_size(super::scan::ROWS_PER_RESPONSE);
-        let (mut all, mut paging) = (Vec::new(), PagingState::start());
+        let mut all = Vec::new();
+        let mut paging = PagingState::start();
         loop {
             let (response, paging_response) = self.read_page(&statement, (), paging).await?;
             for row in response.rows::<R>().map_err(|error| outcome::decode_error(&error))? {
@@ -275,8 +276,8 @@ impl CqlClient {
         error: StoreError,
         failing_since: &mut Option<Instant>,
     ) -> Result<(), StoreError> {
-        let (is_first, limit) =
-            (failing_since.is_none(), Duration::from_millis(self.retry_for_ms.load(Ordering::Relaxed)));
+        let is_first = failing_since.is_none();
+        let limit = Duration::from_millis(self.retry_for_ms.load(Ordering::Relaxed));
         if !outcome::is_transient(&error) || failing_since.get_or_insert_with(Instant::now).elapsed() >= limit
         {
             return Err(error);

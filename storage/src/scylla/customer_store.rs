@@ -179,13 +179,16 @@ impl Scylla {
         if rows.is_empty() {
             return Ok(());
         }
-        let (table, id, mut writes) = (&self.statements.decisions, &*save.customer.id, Writes::default());
+        let table = &self.statements.decisions;
+        let id = &*save.customer.id;
+        let mut writes = Writes::default();
         for row in rows {
             // The rows of a chain expire together.
             let grace_ms =
                 ChainLink::parse(row).map_or(0, |(link, _)| CHAIN_GRACE_MS - (row.at_ms - link.chain_ms));
             let ttl_s = self.chain_ttl_s(self.options.decision_row_ttl_s, grace_ms);
-            let (key, time_bytes) = (&*row.decision_id, row.at_ms.to_le_bytes().to_vec());
+            let key = &*row.decision_id;
+            let time_bytes = row.at_ms.to_le_bytes().to_vec();
             writes.push_row(table, (timestamp, ttl_s), (id, RowKind::DecisionIndex, 0, key), time_bytes);
             let inputs_ttl_s = self.chain_ttl_s(self.options.decision_inputs_ttl_s, grace_ms);
             let (body, inputs) =
@@ -213,7 +216,8 @@ impl Scylla {
         attempt: WriteAttempt<'_>,
         facts: Option<(FactOffset, Segment)>,
     ) -> Result<(), StoreError> {
-        let (id, timestamp) = (&*save.customer.id, attempt.timestamp);
+        let id = &*save.customer.id;
+        let timestamp = attempt.timestamp;
         let mut writes = Writes::default();
         match self.delta_cell(save, base, timestamp) {
             Some((slot, change)) => {
@@ -344,7 +348,8 @@ impl Scylla {
         ];
         let longest_s = row_ttls_s.into_iter().fold(options.fact_row_ttl_s, i32::max);
         let ttl_s = self.clock.ttl_s(longest_s);
-        let (from, at) = (from.micros(), to.micros());
+        let from = from.micros();
+        let at = to.micros();
         let values: Vec<BoundValue<'a>> =
             vec![Box::new(at), Box::new(ttl_s), Box::new(from), Box::new(at), Box::new(id)];
         writes.push(&self.statements.put_dead_span, values, 16);
@@ -385,7 +390,8 @@ impl Scylla {
     }
 
     fn put_rows<'a>(&'a self, writes: &mut Writes<'a>, save: &'a Save, timestamp: WriteTimestamp) {
-        let (table, id) = (&self.statements.customers, &*save.customer.id);
+        let table = &self.statements.customers;
+        let id = &*save.customer.id;
         for row in &save.contacts {
             let write_options = (timestamp, self.clock.ttl_s(self.options.contact_row_ttl_s));
             writes.push_row(
@@ -468,8 +474,8 @@ impl Scylla {
         epoch: u64,
     ) -> Result<(), StoreError> {
         let timestamp = WriteTimestamp(epoch.max(customer.stored.fence.0 + 1) << 30);
-        let (mut writes, state) =
-            (Writes::default(), cell::encode_snapshot(timestamp, customer.stored.revision, snapshot));
+        let mut writes = Writes::default();
+        let state = cell::encode_snapshot(timestamp, customer.stored.revision, snapshot);
         self.put_cell(&mut writes, &self.statements.put_state, &customer.id, timestamp, state);
         self.put_dead_span(&mut writes, &customer.id, customer.timestamp, timestamp);
         self.client.write_all(&writes.statements, &writes.values).await
@@ -491,7 +497,8 @@ impl Scylla {
                 return Err(StoreError::Conflict { stored: stored.revision, expected: revision });
             }
         }
-        let (customers, decisions) = (&self.statements.customers, &self.statements.decisions);
+        let customers = &self.statements.customers;
+        let decisions = &self.statements.decisions;
         let erasure = Erasure {
             snapshots: u64::from(stored.is_some()),
             contacts: self.count(customers, customer, RowKind::Contact).await?,
@@ -501,7 +508,8 @@ impl Scylla {
         };
         self.anonymize_facts(customer).await?;
         let attempt = self.write_clock.attempt(clock_key(customer), fence)?;
-        let (mut writes, at) = (Writes::default(), attempt.timestamp.micros());
+        let mut writes = Writes::default();
+        let at = attempt.timestamp.micros();
         let values: Vec<BoundValue<'_>> = vec![Box::new(at), Box::new(&*customer.id)];
         writes.push(&customers.erase, values, 0);
         self.send(attempt, writes).await?;

@@ -89,7 +89,8 @@ fn choose(
 impl Scylla {
     /// Plans to make this connection's data centre the active one. Returns `None` if it already is. Read-only.
     pub async fn plan_promotion(&self) -> Result<Option<Promotion>, StoreError> {
-        let (client, to) = (&self.client, self.client.datacenter.clone().unwrap_or_default());
+        let client = &self.client;
+        let to = self.client.datacenter.clone().unwrap_or_default();
         let from = self.pinned_datacenter(&self.statements.datacenter).await?.ok_or_else(|| {
             StoreError::Unavailable(format!(
                 "data centre {to} has no data of this keyspace: run `nodetool rebuild` there"
@@ -134,7 +135,8 @@ impl Scylla {
     /// Pins the keyspace to this store's data centre, or fails if it is pinned to another.
     pub async fn pin_datacenter(&self) -> Result<(), StoreError> {
         let Some(local) = self.client.datacenter.as_deref() else { return Ok(()) };
-        let (local_read, global_read) = (&self.statements.datacenter, &self.statements.datacenter_global);
+        let local_read = &self.statements.datacenter;
+        let global_read = &self.statements.datacenter_global;
         // The pin is stable, so a matching local read needs no response from other data centres.
         if self.pinned_datacenter(local_read).await?.as_deref() == Some(local)
             || self.client.compare_and_set(&self.statements.put_datacenter, (local,)).await?
@@ -168,7 +170,8 @@ mod tests {
     #[test]
     fn data_centre_is_inferred_or_must_be_configured() {
         let ip = |last: u8| IpAddr::from([10, 0, 0, last]);
-        let (single_dc, multi_dc) = ([(ip(1), "east"), (ip(2), "east")], [(ip(1), "east"), (ip(2), "west")]);
+        let single_dc = [(ip(1), "east"), (ip(2), "east")];
+        let multi_dc = [(ip(1), "east"), (ip(2), "west")];
         let check = |configured,
                      first_host_ips: &[IpAddr],
                      servers: &[(IpAddr, &str)],

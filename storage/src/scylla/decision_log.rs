@@ -76,7 +76,8 @@ impl Scylla {
             rows_max: usize::MAX,
         };
         // Inputs are written in the same batch as their decision, which is known to be committed.
-        let (table, dead_spans) = (&self.statements.decisions, DeadSpans(Vec::new()));
+        let table = &self.statements.decisions;
+        let dead_spans = DeadSpans(Vec::new());
         for inputs in self.live_rows(table, customer, RowKind::DecisionInputs, &page, &dead_spans).await? {
             if let Some(row) =
                 incomplete.iter_mut().find(|row| row.at_ms == inputs.at_ms && row.decision_id == inputs.key)

@@ -127,10 +127,12 @@ impl Scylla {
         until_ms: Option<i64>,
         rows_max: usize,
     ) -> Result<Vec<DueRow>, StoreError> {
-        let (is_owner, until_ms) = (until_ms.is_some(), until_ms.unwrap_or(i64::MAX));
+        let is_owner = until_ms.is_some();
+        let until_ms = until_ms.unwrap_or(i64::MAX);
         self.write_with_deferred(shard, Vec::new()).await?;
         let last = bucket_of(until_ms);
-        let (mut due, mut next) = (Vec::new(), i64::MIN);
+        let mut due = Vec::new();
+        let mut next = i64::MIN;
         while due.len() < rows_max {
             let listed = self.listed_hours(shard, next..=last).await?;
             for hours in listed.chunks(CONCURRENT_READS) {
@@ -197,8 +199,10 @@ impl Scylla {
 
 /// A row's primary key.
 fn key_values(row: &DueRow) -> std::array::IntoIter<CqlValue, 5> {
-    let (hour, at) = (CqlValue::BigInt(bucket_of(row.at_ms)), CqlValue::BigInt(row.at_ms));
-    let (customer, key) = (CqlValue::Text(row.customer.to_string()), CqlValue::Text(row.key.clone()));
+    let hour = CqlValue::BigInt(bucket_of(row.at_ms));
+    let at = CqlValue::BigInt(row.at_ms);
+    let customer = CqlValue::Text(row.customer.to_string());
+    let key = CqlValue::Text(row.key.clone());
     [CqlValue::Int(row.shard as i32), hour, at, customer, key].into_iter()
 }
 

@@ -55,7 +55,8 @@ impl Scylla {
             below = (last.at_ms, last.key.clone());
             for markers in markers.chunks(CONCURRENT_REQUESTS) {
                 let writes = markers.iter().filter_map(|marker| {
-                    let (at_us, log) = (marker.at_ms, marker.key.parse::<i32>().ok()?);
+                    let at_us = marker.at_ms;
+                    let log = marker.key.parse::<i32>().ok()?;
                     let segment = segment_of(at_us, &marker.body).0;
                     Some(self.client.write(&self.statements.anonymize_fact, (at_us + 1, log, segment, at_us)))
                 });
@@ -71,14 +72,16 @@ impl Scylla {
         before: Option<FactOffset>,
         turns_max: usize,
     ) -> Result<Vec<StoredFacts>, StoreError> {
-        let (cutoff_us, markers_max) = (self.expired_before_us(), turns_max.min(CONCURRENT_REQUESTS));
+        let cutoff_us = self.expired_before_us();
+        let markers_max = turns_max.min(CONCURRENT_REQUESTS);
         let mut below = (before.map_or(i64::MAX, |offset| offset.at_us), String::new());
         loop {
             let markers = self.rows_below(customer, RowKind::Facts, cutoff_us, &below, markers_max).await?;
             let Some(last) = markers.last() else { return Ok(Vec::new()) };
             below = (last.at_ms, last.key.clone());
             let reads = markers.iter().filter_map(|marker| {
-                let (at_us, log) = (marker.at_ms, marker.key.parse().ok()?);
+                let at_us = marker.at_ms;
+                let log = marker.key.parse().ok()?;
                 Some(self.turns(log, segment_of(at_us, &marker.body), (at_us - 1, at_us), 1))
             });
             let turns = try_join_all(reads).await?.into_iter().flatten();
@@ -167,7 +170,8 @@ impl LogStore for Scylla {
     async fn heads(&self, log: Option<u32>) -> Result<(Vec<Head>, i64), StoreError> {
         let span = log.map_or((0, i32::MAX), |log| (log as i32, log as i32));
         let response = self.client.read(&self.statements.fact_heads, span).await?;
-        let (mut heads, mut highest_us) = (Vec::new(), 0);
+        let mut heads = Vec::new();
+        let mut highest_us = 0;
         for row in response.rows::<HeadRow>().map_err(|error| outcome::decode_error(&error))? {
             let row = row.map_err(|error| outcome::decode_error(&error))?;
             let stages = [LogStage::Open, LogStage::Idle, LogStage::Recovering, LogStage::Free];
@@ -214,7 +218,8 @@ impl LogStore for Scylla {
         let ttl_s = self.clock.ttl_s(self.options.fact_row_ttl_s);
         let mut rows = Vec::with_capacity(turns.len());
         for StoredFacts { offset, customer, personal, body } in &turns {
-            let (customer, personal) = (customer.as_deref(), customer.as_ref().map(|_| &personal[..]));
+            let personal = customer.as_ref().map(|_| &personal[..]);
+            let customer = customer.as_deref();
             rows.push((
                 offset.log as i32,
                 segment.0,
@@ -295,7 +300,8 @@ pub(super) async fn migrate_logs(client: &CqlClient, statements: &Statements) ->
     let logs = client.prepare_read("SELECT log, readable, state FROM ks.fact_logs").await?;
     let last =
         "SELECT place FROM ks.facts WHERE log = ? AND hour = ? AND place <= ? ORDER BY place DESC LIMIT 1";
-    let (response, last) = (client.read(&logs, ()).await?, client.prepare_read(last).await?);
+    let response = client.read(&logs, ()).await?;
+    let last = client.prepare_read(last).await?;
     let rows = response.rows::<(i32, i64, i32)>().map_err(|error| outcome::decode_error(&error))?;
     for (log, watermark_us, state) in
         rows.collect::<Result<Vec<_>, _>>().map_err(|error| outcome::decode_error(&error))?

@@ -40,12 +40,14 @@ struct Server {
 /// Errors: no server responds, or the login fails.
 pub async fn inspect(options: &ScyllaOptions, now_ms: &dyn Fn() -> i64) -> Result<Inspection, StoreError> {
     let client = CqlClient::connect(options).await?;
-    let (product, replicas) = (Product::detect(&client).await?, replicas(&client));
-    let (mut servers, mut warnings) = (BTreeMap::new(), Vec::new());
+    let product = Product::detect(&client).await?;
+    let replicas = replicas(&client);
+    let mut servers = BTreeMap::new();
+    let mut warnings = Vec::new();
     let mut by_warning = BTreeMap::<String, Vec<String>>::new();
     for node in client.nodes() {
-        let (address, server) =
-            (node.address.to_string(), read_server(&client, &node, product, now_ms).await);
+        let address = node.address.to_string();
+        let server = read_server(&client, &node, product, now_ms).await;
         let server_warnings = match &server {
             Ok(server) => server.warnings(replicas),
             Err(error) => vec![format!("does not answer ({error})")],
@@ -159,7 +161,8 @@ async fn read_server(
 }
 
 async fn keyspace_warnings(client: &CqlClient, options: &ScyllaOptions) -> Result<Vec<String>, StoreError> {
-    let (keyspace, mut warnings) = (&client.keyspace, Vec::new());
+    let keyspace = &client.keyspace;
+    let mut warnings = Vec::new();
     let filter = format!("WHERE keyspace_name = '{keyspace}'");
     warnings.extend(migrate::check_and_prepare(client, options).await.err().map(|error| error.to_string()));
     let rows: Vec<(bool,)> =
@@ -203,7 +206,8 @@ impl Server {
 
     fn warnings(&self, replicas: Option<usize>) -> Vec<String> {
         let setting = |name: &str| self.settings.get(name).map_or("", String::as_str);
-        let (is_scylla, sync) = (self.product == Product::ScyllaDb, setting("commitlog_sync"));
+        let is_scylla = self.product == Product::ScyllaDb;
+        let sync = setting("commitlog_sync");
         let major: u32 = self.version.split('.').next().and_then(|major| major.parse().ok()).unwrap_or(0);
         let allows_all = ["authenticator", "authenticator.class_name"]
             .iter()

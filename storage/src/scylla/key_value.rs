@@ -97,7 +97,8 @@ impl KeyValueStore for Scylla {
         after: Option<&str>,
         limit: usize,
     ) -> Result<Vec<String>, StoreError> {
-        let (start, rows_max) = (scan_start(prefix, after)?, i32::try_from(limit).unwrap_or(i32::MAX));
+        let start = scan_start(prefix, after)?;
+        let rows_max = i32::try_from(limit).unwrap_or(i32::MAX);
         let Some(name) = collection(prefix) else {
             return self.scan_all_keys(after, &start, rows_max).await;
         };

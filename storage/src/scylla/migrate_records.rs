@@ -32,8 +32,8 @@ pub(super) async fn require_stopped(client: &CqlClient) -> Result<(), StoreError
         rows.collect::<Result<Vec<_>, _>>().map_err(|error| outcome::decode_error(&error))
     };
     // A standalone node increments `beat` in its claim; cluster members write heartbeats to `signs`.
-    let (claim, heartbeats) =
-        ("SELECT holder, epoch, beat FROM ks.ownership", "SELECT node, at FROM ks.signs");
+    let claim = "SELECT holder, epoch, beat FROM ks.ownership";
+    let heartbeats = "SELECT node, at FROM ks.signs";
     let before = (read(claim).await?, read(heartbeats).await?);
     if before.0.iter().all(|row| row.columns.first().is_none_or(Option::is_none)) {
         return Ok(());

@@ -154,7 +154,9 @@ mod tests {
         check(&from_server(DbError::Invalid), true);
         check(&ExecutionError::EmptyPlan, true);
         check(&RequestAttemptError::UnableToAllocStreamId.into(), true);
-        let (received, required, write_type) = (1, 2, WriteType::UnloggedBatch);
+        let received = 1;
+        let required = 2;
+        let write_type = WriteType::UnloggedBatch;
         check(&from_server(DbError::WriteTimeout { consistency, received, required, write_type }), false);
         check(&from_server(DbError::Overloaded), false);
         check(&from_server(DbError::ServerError), false);

@@ -97,7 +97,8 @@ impl Scylla {
         if !is_free(&ownership, claimant) {
             self.wait_for_lease_expiry(&ownership, claimant).await?;
         }
-        let (epoch, statements) = (ownership.epoch + 1, &self.statements);
+        let epoch = ownership.epoch + 1;
+        let statements = &self.statements;
         let values = (epoch, &*claimant.holder, &*claimant.node, ownership.epoch, ownership.heartbeat);
         let mut failing_since = None;
         let is_claimed = loop {

@@ -75,11 +75,12 @@ impl Scylla {
     /// Points the `dictionary` table to the newest dictionary, and unlists incomplete playbooks and evidence tables so that they can be
     /// stored again.
     pub async fn reconcile_bodies(&self) -> Result<(), StoreError> {
-        let (client, counts, missing) =
-            (&self.client, self.chunk_counts().await?, self.missing_playbooks().await?);
+        let client = &self.client;
+        let counts = self.chunk_counts().await?;
+        let missing = self.missing_playbooks().await?;
         if let Some(StoredDictionary { version, body }) = self.newest_dictionary().await? {
-            let (id, stored) =
-                (dictionary_id(version, &body), self.dictionary_head().await?.map(|head| head.0));
+            let id = dictionary_id(version, &body);
+            let stored = self.dictionary_head().await?.map(|head| head.0);
             let values = (version as i64, &id, counts.get(&id).copied(), "all", stored);
             client.compare_and_set(&self.statements.put_dictionary, values).await?;
         }

@@ -65,7 +65,8 @@ impl Scylla {
     ///
     /// Errors: as [`Scylla::write_heartbeat`].
     pub async fn record_epoch(&self, epoch: u64) -> Result<(), StoreError> {
-        let (text, timestamp) = (epoch.to_string(), epoch as i64);
+        let text = epoch.to_string();
+        let timestamp = epoch as i64;
         self.client
             .write(&self.statements.put_chunk_with_timestamp, (EPOCHS, 0, text.as_bytes(), timestamp))
             .await
@@ -73,7 +74,8 @@ impl Scylla {
 
     /// Waits for a heartbeat and returns the node that wrote it. Takes several seconds if no node is alive.
     pub async fn find_live_member(&self) -> Result<Option<String>, StoreError> {
-        let (before, ownership) = (self.heartbeats().await?, self.read_ownership().await?);
+        let before = self.heartbeats().await?;
+        let ownership = self.read_ownership().await?;
         if ownership
             .as_ref()
             .and_then(|ownership| ownership.holder.as_deref())
@@ -126,8 +128,8 @@ impl Scylla {
             ownership.ok_or_else(|| unavailable("the table ownership is empty: restore all tables first"))?;
         let recorded = self.read_value(EPOCHS).await?.and_then(|text| text.parse::<u64>().ok());
         let epoch = recorded.unwrap_or(0).max(ownership.epoch as u64);
-        let (founder, shard_count) =
-            (ownership.node.clone().unwrap_or_default(), ownership.shard_count as u32);
+        let founder = ownership.node.clone().unwrap_or_default();
+        let shard_count = ownership.shard_count as u32;
         Ok(StrandedKeyspace { founder, epoch, next_epoch: epoch_above(epoch)?, shard_count, ownership })
     }
 

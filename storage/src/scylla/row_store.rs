@@ -22,8 +22,8 @@ impl Scylla {
             return (&self.statements.delete_plain_row, vec![version, partition, key]);
         }
         let ttl_s = row.expires_at_ms.map_or(0, |at_ms| self.clock.ttl_for_ms(at_ms.saturating_sub(now_ms)));
-        let (value, expires_at) =
-            (CqlValue::Blob(row.value.clone()), Some(CqlValue::BigInt(row.expires_at_ms.unwrap_or(NEVER))));
+        let value = CqlValue::Blob(row.value.clone());
+        let expires_at = Some(CqlValue::BigInt(row.expires_at_ms.unwrap_or(NEVER)));
         let values = vec![version, Some(CqlValue::Int(ttl_s)), Some(value), expires_at, partition, key];
         (&self.statements.put_plain_row, values)
     }
@@ -44,7 +44,8 @@ impl RowStore for Scylla {
         } else {
             &self.statements.plain_rows
         };
-        let ((mut start, mut end), mut rows) = (range.bounds(), Vec::new());
+        let (mut start, mut end) = range.bounds();
+        let mut rows = Vec::new();
         while rows.len() < range.limit && start < end {
             let limit = (range.limit - rows.len()).min(ROWS_PER_READ);
             let response = self.client.read(statement, (range.partition, &start, &end, limit as i32)).await?;

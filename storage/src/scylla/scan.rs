@@ -38,7 +38,8 @@ impl Scylla {
         let visit: Visitor<'_> = &mut |id, cells| {
             if let [Some(state), changes @ ..] = &blobs(cells)[..] {
                 let assembled = cell::assemble(state, changes).ok();
-                let (id, is_rolled_back) = (Arc::<str>::from(id), assembled.is_none());
+                let id = Arc::<str>::from(id);
+                let is_rolled_back = assembled.is_none();
                 customers.push(match assembled.or_else(|| cell::roll_back(state, changes)) {
                     Some((stored, timestamp)) => {
                         Ok(ScannedCustomer { id, stored, is_rolled_back, timestamp })
@@ -75,7 +76,9 @@ impl Scylla {
         let limit = i32::try_from(rows_max.max(1)).unwrap_or(i32::MAX);
         // No row has the smallest token, and servers read it as the wrap-around of the ring.
         let values = ((*tokens.start()).max(i64::MIN + 1), *tokens.end(), limit);
-        let (mut count, mut bytes, mut last) = (0, 0, String::new());
+        let mut count = 0;
+        let mut bytes = 0;
+        let mut last = String::new();
         let mut paging = PagingState::start();
         let has_more = loop {
             let (response, paging_response) =

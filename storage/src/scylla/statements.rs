@@ -298,7 +298,8 @@ mod tests {
 
     #[test]
     fn only_scans_and_transfers_read_more_than_one_partition() {
-        let (statements, keys) = (statements(), partition_keys());
+        let statements = statements();
+        let keys = partition_keys();
         assert!(statements.len() > 40, "found only {} statements", statements.len());
         let violations: Vec<_> =
             statements.iter().filter_map(|text| partition_violation(text, &keys)).collect();

@@ -53,7 +53,9 @@ impl SharedLog<'_> {
             lock(&self.state.directory).heads.values().map(|(head, _)| head.clone()).collect();
         let info = |head: Head| {
             let head = self.local_head(head.log).unwrap_or(head);
-            let (log, last_us, watermark_us) = (head.log, head.last_us, head.delayed_from_us());
+            let log = head.log;
+            let last_us = head.last_us;
+            let watermark_us = head.delayed_from_us();
             LogInfo { log, writer: Some(head.writer).filter(|node| !node.is_empty()), last_us, watermark_us }
         };
         Ok(heads.into_iter().map(info).collect())

@@ -106,7 +106,8 @@ impl SharedLog<'_> {
             self.store.truncate_segment(head.log, head.term, segment, head.watermark_us).await?;
         }
         self.store.truncate_log(head.log, head.term, Segment::starting_at(head.watermark_us)).await?;
-        let (watermark_us, sequence) = (head.watermark_us.max(head.last_us), u32::MAX / 2);
+        let watermark_us = head.watermark_us.max(head.last_us);
+        let sequence = u32::MAX / 2;
         self.put_head(&Head { stage: LogStage::Free, writer: String::new(), watermark_us, sequence, ..head })
             .await?;
         self.store.notify_peers();
@@ -151,8 +152,8 @@ impl SharedLog<'_> {
         let mut turns: Vec<&StoredFacts> = turns.iter().collect();
         turns.sort_by_key(|turn| turn.offset);
         for turn in turns {
-            let (FactOffset { at_us, log }, last_us) =
-                (turn.offset, self.cached_head(turn.offset.log).last_us);
+            let FactOffset { at_us, log } = turn.offset;
+            let last_us = self.cached_head(turn.offset.log).last_us;
             let log_segments = logs.entry(log).or_default();
             // All rows that one call appends to a log share one new segment.
             let segment = match log_segments.keys().next_back().copied() {

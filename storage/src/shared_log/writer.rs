@@ -131,7 +131,8 @@ impl SharedLog<'_> {
             return self.release().await;
         }
         let head = {
-            let (append_guard, now_us) = (self.state.append_lock.try_lock(), self.store.now_us());
+            let append_guard = self.state.append_lock.try_lock();
+            let now_us = self.store.now_us();
             self.with_local_log(|local| local.head_to_publish(append_guard.is_ok(), now_us)).flatten()
         };
         let Some(head) = head else { return Ok(()) };
@@ -168,7 +169,8 @@ impl SharedLog<'_> {
     async fn send_batch(self) {
         let open_result = self.open().await;
         let batch: Vec<WaitingTurn> = {
-            let (mut waiting, mut bytes) = (lock(&self.state.waiting), 0);
+            let mut waiting = lock(&self.state.waiting);
+            let mut bytes = 0;
             waiting.retain(|turn| !turn.reply.is_closed());
             let fits = |turn: &&WaitingTurn| {
                 let before = bytes;
@@ -248,7 +250,8 @@ impl SharedLog<'_> {
                 Some(false) => {}
                 None => self.claim(attempt).await?,
             }
-            let (now_us, node) = (self.store.now_us(), lock(&self.state.node).clone());
+            let now_us = self.store.now_us();
+            let node = lock(&self.state.node).clone();
             let opening = self.with_local_log(|local| {
                 (local.needs_publishing, local.head.writer) = (true, node);
                 local.next_head(LogStage::Open, now_us)
@@ -384,7 +387,8 @@ impl LocalLog {
             self.floor_us
         };
         let offsets: Vec<i64> = batch.iter().map(next_offset).collect();
-        let (first_us, (rows, bytes)) = (offsets.first().copied().unwrap_or(now_us), self.segment_size);
+        let first_us = offsets.first().copied().unwrap_or(now_us);
+        let (rows, bytes) = self.segment_size;
         // Readers detect missed, expired facts per segment, so no segment spans more than an hour.
         let is_old = first_us - self.head.segment.start_us() >= HOUR_US;
         let segment = if rows >= SEGMENT_MAX.0 || bytes >= SEGMENT_MAX.1 || is_old {
@@ -495,7 +499,8 @@ mod tests {
     #[test]
     fn no_segment_exceeds_100_mb_or_100_000_rows() {
         for (body_bytes, batch_size, batches) in [(10, 100, 2_000), (1_500, 100, 1_000), (1 << 20, 1, 200)] {
-            let (mut local, batch) = (LocalLog::new(Head::default()), batch(batch_size, body_bytes));
+            let mut local = LocalLog::new(Head::default());
+            let batch = batch(batch_size, body_bytes);
             let mut rows = BTreeMap::<Segment, usize>::new();
             for _ in 0..batches {
                 let (segment, _) = local.reserve(&batch, 1);

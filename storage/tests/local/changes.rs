@@ -67,7 +67,8 @@ async fn busy(changes_bytes_max: usize, revisions: u64) -> (TempDir, Embedded) {
 }
 
 async fn assert_holds(store: &Embedded, expected: &BTreeMap<u64, Save>) {
-    let (mut scanned, mut after) = (BTreeMap::new(), None);
+    let mut scanned = BTreeMap::new();
+    let mut after = None;
     loop {
         let page = store.scan_all(after, 2).await.unwrap();
         for (id, stored) in page.customers {

@@ -118,7 +118,8 @@ async fn an_erased_id_is_in_no_file_after_compaction() {
         for first in CUSTOMERS.step_by(100) {
             let mut saves = JoinSet::new();
             for n in first..first + 100 {
-                let (store, mut turn) = (store.clone(), save(&customer(n), 1, revision));
+                let store = store.clone();
+                let mut turn = save(&customer(n), 1, revision);
                 turn.snapshot = Arc::from(vec![0; 200 + ((n * 7919 + revision * 104_729) % 397) as usize]);
                 saves.spawn(async move { store.save(turn).await });
             }
@@ -174,7 +175,8 @@ async fn an_erased_id_is_in_no_file_after_an_online_rewrite() {
     for revision in 1..=4 {
         let mut saves = JoinSet::new();
         for n in CUSTOMERS {
-            let (store, mut turn) = (store.clone(), save(&customer(n), 1, revision));
+            let store = store.clone();
+            let mut turn = save(&customer(n), 1, revision);
             turn.snapshot = Arc::from(vec![0; 200 + ((n * 7919 + revision * 104_729) % 397) as usize]);
             saves.spawn(async move { store.save(turn).await });
         }
@@ -315,7 +317,8 @@ async fn the_log_stays_bounded_under_load_and_empties_when_idle() {
     for revision in 1..=30 {
         let mut saves = JoinSet::new();
         for n in 0..128 {
-            let (store, mut turn) = (store.clone(), save(&customer(n), 1, revision));
+            let store = store.clone();
+            let mut turn = save(&customer(n), 1, revision);
             turn.snapshot = Arc::from(vec![revision as u8; 2500]);
             saves.spawn(async move { store.save(turn).await });
         }
@@ -444,7 +447,8 @@ async fn expired_rows_are_purged_in_bounded_steps() {
         facts_ms: i64::MIN,
         records_ms: 0,
     };
-    let (mut sum, mut steps) = (PurgeProgress::default(), 0);
+    let mut sum = PurgeProgress::default();
+    let mut steps = 0;
     loop {
         let step = store.purge_expired(before).await.unwrap();
         assert!(step.contacts <= 3 * 256 && step.decisions <= 3 * 256, "one step removed {step:?}");

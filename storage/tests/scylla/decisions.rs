@@ -29,7 +29,8 @@ async fn bodies(store: &Scylla) -> Vec<String> {
 #[ignore = "needs cql"]
 async fn the_decision_of_a_turn_that_was_not_saved_is_never_read() {
     let options = ScyllaOptions { write_bytes_max: 100_000, ..keyspace(&server()).await };
-    let (store, key) = (connect(&options).await, customer(1));
+    let store = connect(&options).await;
+    let key = customer(1);
     store.save(turn(1, "a", 0)).await.unwrap();
     // The decision is written, and then the customer is refused for its size.
     let too_large = Save { snapshot: Arc::from(vec![7; 200_000]), ..turn(2, "lost", 1) };
@@ -46,8 +47,10 @@ async fn the_decision_of_a_turn_that_was_not_saved_is_never_read() {
 #[ignore = "needs cql"]
 async fn a_chain_expires_as_a_whole_and_is_read_and_erased_with_older_rows() {
     let options = keyspace(&server()).await;
-    let (store, key, cql, ks) =
-        (connect(&options).await, customer(1), session(&options).await, &options.keyspace);
+    let store = connect(&options).await;
+    let key = customer(1);
+    let cql = session(&options).await;
+    let ks = &options.keyspace;
     store.save(turn(1, "a", 0)).await.unwrap();
     store.save(turn(2, "b", 1)).await.unwrap();
     for (kind, at_ms, body) in [(1, 0, "0x0500000000000000"), (2, 5, "0x6f")] {
@@ -77,7 +80,9 @@ async fn a_chain_expires_as_a_whole_and_is_read_and_erased_with_older_rows() {
 #[ignore = "needs cql"]
 async fn inputs_have_their_own_ttl_and_are_erased_with_their_decision() {
     let options = keyspace(&server()).await;
-    let (key, cql, ks) = (customer(1), session(&options).await, &options.keyspace);
+    let key = customer(1);
+    let cql = session(&options).await;
+    let ks = &options.keyspace;
     connect(&options).await.save(turn(1, "aA", 0)).await.unwrap();
     let store = connect(&ScyllaOptions { decision_inputs_ttl_s: 86_400, ..options.clone() }).await;
     store.save(turn(2, "bB", 1)).await.unwrap();

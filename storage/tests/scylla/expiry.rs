@@ -13,7 +13,8 @@ use tokio::time::{Instant, sleep};
 const ALL: Page = Page { from_ms: i64::MIN, to_ms: i64::MAX, after: None, rows_max: 1000 };
 
 fn turn(revision: u64) -> Save {
-    let (body, id): (Arc<[u8]>, String) = (Arc::from([1]), format!("r{revision}"));
+    let body: Arc<[u8]> = Arc::from([1]);
+    let id: String = format!("r{revision}");
     Save {
         contacts: vec![ContactRow { contact_id: id.clone(), at_ms: 1, body: body.clone() }],
         decisions: vec![DecisionRow { decision_id: id.clone(), at_ms: 1, body: body.clone() }],
@@ -134,7 +135,8 @@ async fn a_total_expires_two_weeks_after_its_window() {
     let options = keyspace(&server()).await;
     let store = connect(&options).await;
     let windowed = format!("home/1@0-{}", store.server_clock_ms().await.unwrap() + 3_600_000);
-    let (session, expected_s) = (session(&options).await, (TOTAL_RETENTION_MS / 1_000) as i32 + 3_600);
+    let session = session(&options).await;
+    let expected_s = (TOTAL_RETENTION_MS / 1_000) as i32 + 3_600;
     let text = format!("SELECT TTL(granted) FROM {}.totals WHERE name = ?", options.keyspace);
     // The first lease inserts, and the second updates.
     for name in [&*windowed, &*windowed, "stock@", "stock@"] {

@@ -118,7 +118,8 @@ async fn an_interrupted_turn_is_published_if_it_committed() {
 async fn a_turn_that_arrives_after_the_next_owners_read_is_not_published() {
     let server = server();
     let options = keyspace(&server).await;
-    let (first, second) = (connect(&options).await, connect(&options).await);
+    let first = connect(&options).await;
+    let second = connect(&options).await;
     let node = Node::new("n1", &first);
     log(&second).set_node("n2");
     let whose = customer(1);
@@ -150,7 +151,8 @@ async fn a_turn_that_arrives_after_the_next_owners_read_is_not_published() {
 async fn logs_of_the_first_releases_are_read_recovered_erased_and_written_on() {
     const HOUR_US: i64 = 3_600_000_000;
     let options = keyspace(&server()).await;
-    let (cql, ks) = (session(&options).await, &options.keyspace);
+    let cql = session(&options).await;
+    let ks = &options.keyspace;
     let mut statements =
         vec![format!("DELETE FROM {ks}.schema_versions WHERE one = 'all' AND version >= 11")];
     // Log 1 has ended. The node of log 2 was killed after the turn of "bob", and before that of "cat".

@@ -79,7 +79,9 @@ async fn an_activation_is_one_request_and_a_save_one_more_only_for_decisions() {
 async fn acknowledged_writes_survive_network_failures() {
     let server = server();
     let (proxy, direct, store) = behind_proxy(&server).await;
-    let (mut author, mut unknown, mut refused) = (0, 0, 0);
+    let mut author = 0;
+    let mut unknown = 0;
+    let mut refused = 0;
     // The author of each acknowledged revision.
     let mut acknowledged: Vec<(u64, u64)> = Vec::new();
     for round in 0..18 {

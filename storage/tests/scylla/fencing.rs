@@ -73,7 +73,8 @@ async fn writes_of_a_former_owner_delivered_after_the_takeover_never_show() {
     // The former owner's late writes are a change, the last before a snapshot, and a whole snapshot.
     for last in [3, 14, 15] {
         let options = keyspace(&server).await;
-        let (former, successor) = (connect(&options).await, connect(&options).await);
+        let former = connect(&options).await;
+        let successor = connect(&options).await;
         let before = live(&former, "former", 4, 1..=last).await;
         live(&successor, "successor", 5, last + 1..=last + 1).await;
         // The former owner gets no error and must check its lease.
@@ -97,7 +98,8 @@ async fn writes_of_a_former_owner_delivered_after_the_takeover_never_show() {
 async fn read_only_activation_also_fences_the_former_owner() {
     let server = server();
     let options = keyspace(&server).await;
-    let (former, successor) = (connect(&options).await, connect(&options).await);
+    let former = connect(&options).await;
+    let successor = connect(&options).await;
     let before = live(&former, "former", 4, 1..=3).await;
     let found = successor.load(&customer(1)).await.unwrap().unwrap();
     successor.take_over(&customer(1), Fence(5), &found).await.unwrap();
@@ -113,7 +115,8 @@ async fn read_only_activation_also_fences_the_former_owner() {
 async fn a_former_owners_erasure_and_creation_come_too_late() {
     let server = server();
     let options = keyspace(&server).await;
-    let (former, successor) = (connect(&options).await, connect(&options).await);
+    let former = connect(&options).await;
+    let successor = connect(&options).await;
     live(&former, "former", 4, 1..=2).await;
     let found = successor.load(&customer(1)).await.unwrap().unwrap();
     successor.erase(&customer(1), Fence(5), found.revision).await.unwrap();
@@ -154,10 +157,13 @@ async fn writes_with_equal_marks_are_one_or_the_other_and_never_mixed() {
     let server = server();
     for last in [1, 2, 15, 16, 17] {
         let options = keyspace(&server).await;
-        let (first_store, second_store) = (connect(&options).await, connect(&options).await);
-        let (mut before_one, mut before_other) = (None, None);
+        let first_store = connect(&options).await;
+        let second_store = connect(&options).await;
+        let mut before_one = None;
+        let mut before_other = None;
         for revision in 1..=last {
-            let (a, b) = (turn("one", 4, revision, before_one), turn("other", 4, revision, before_other));
+            let a = turn("one", 4, revision, before_one);
+            let b = turn("other", 4, revision, before_other);
             (before_one, before_other) = (Some(stored(&a)), Some(stored(&b)));
             first_store.save(a).await.unwrap();
             second_store.save(b).await.unwrap();

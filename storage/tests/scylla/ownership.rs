@@ -42,7 +42,8 @@ async fn every_claim_is_a_new_epoch_and_the_first_shard_count_stays() {
 async fn live_holder_keeps_the_shards_and_a_silent_one_loses_them() {
     let server = server();
     let options = keyspace(&server).await;
-    let (first, second) = (connect(&options).await, connect(&options).await);
+    let first = connect(&options).await;
+    let second = connect(&options).await;
     let mut claim = first.claim(&claimant("n1", 1_500)).await.unwrap();
 
     let other = claimant("n2", 1_500);
@@ -107,7 +108,8 @@ async fn heartbeat_succeeds_after_an_unacknowledged_one() {
 async fn released_shards_can_be_claimed_immediately() {
     let server = server();
     let options = keyspace(&server).await;
-    let (first, second) = (connect(&options).await, connect(&options).await);
+    let first = connect(&options).await;
+    let second = connect(&options).await;
     let claim = first.claim(&claimant("n1", 3_600_000)).await.unwrap();
     first.release(&claim).await.unwrap();
     assert_eq!(second.claim(&claimant("n2", 3_600_000)).await.map(|claim| claim.epoch), Ok(2));

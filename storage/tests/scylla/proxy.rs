@@ -46,9 +46,11 @@ impl Proxy {
     pub async fn start(server: &str) -> Proxy {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let address = listener.local_addr().unwrap().to_string();
-        let (state, (cuts, cut)) = (Arc::new(State::default()), watch::channel(0));
+        let state = Arc::new(State::default());
+        let (cuts, cut) = watch::channel(0);
         let (halves, half) = watch::channel(None);
-        let (server, kept) = (server.to_owned(), Arc::clone(&state));
+        let server = server.to_owned();
+        let kept = Arc::clone(&state);
         let accepting = tokio::spawn(async move {
             while let Ok((client, _)) = listener.accept().await {
                 if kept.refusing.load(Ordering::Acquire) {
@@ -108,8 +110,8 @@ async fn forward(
     mut cut: watch::Receiver<u64>,
     half: watch::Receiver<Option<Direction>>,
 ) {
-    let ((from_client, mut to_client), (from_server, mut to_server)) =
-        (client.into_split(), server.into_split());
+    let (from_client, mut to_client) = client.into_split();
+    let (from_server, mut to_server) = server.into_split();
     cut.mark_unchanged();
     let requests = async {
         tokio::select! {

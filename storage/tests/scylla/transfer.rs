@@ -235,12 +235,14 @@ async fn repeatedly_interrupted_import_loses_nothing() {
     let dir = tempfile::tempdir().unwrap();
     let mut failed = 0;
     for after in CUTS {
-        let (from, to): (Scylla, Embedded) = (connect(&wired).await, open(dir.path()));
+        let from: Scylla = connect(&wired).await;
+        let to: Embedded = open(dir.path());
         failed += u32::from(cut_short(&proxy, after, &from, &to).await.is_err());
         to.close().unwrap();
     }
     assert!(failed >= 4, "the wire was cut {failed} times");
-    let (from, to) = (connect(&direct).await, open(dir.path()));
+    let from = connect(&direct).await;
+    let to = open(dir.path());
     for _ in 0..2 {
         let copied = copy(&from, &to, &Hours, 0, |_| {}).await.unwrap();
         assert_eq!((copied.customers, copied.due), (CUSTOMERS, waiting().len() as u64));

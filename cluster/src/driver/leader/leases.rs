@@ -49,7 +49,8 @@ impl Driver {
 
     /// Starts one leadership check for all waiting requests. At most once per tick, since it costs a message to every member.
     pub(super) fn start_leadership_check(&mut self) {
-        let (retry_ms, tick_ms) = (self.options.timings.retry_ms, self.options.timings.tick_ms);
+        let retry_ms = self.options.timings.retry_ms;
+        let tick_ms = self.options.timings.tick_ms;
         let (Some(leader_state), Some(replica)) = (&mut self.leader_state, &mut self.replica) else { return };
         if let Some(confirming) = &mut leader_state.confirming {
             if self.now_ms < confirming.since_ms + retry_ms {

@@ -58,7 +58,8 @@ impl Driver {
     pub(super) fn cancel_overdue_handovers(&mut self) {
         let timeout_ms = self.options.policy.handover_timeout_ms;
         let Some(leader_state) = &mut self.leader_state else { return };
-        let (placement, members) = (&self.state.placement, &self.state.members);
+        let placement = &self.state.placement;
+        let members = &self.state.members;
         let overdue = leader_state.timeouts.overdue(placement, members, self.now_ms, timeout_ms);
         if !overdue.is_empty() {
             info!(count = overdue.len(), "cancelled handovers");
@@ -72,7 +73,8 @@ impl Driver {
         let free_slots =
             self.options.policy.handovers_max.saturating_sub(self.state.placement.handovers().len());
         leader_state.planned.refresh(&self.state, &self.options.policy);
-        let (mut reassignments, mut handovers) = (Vec::new(), Vec::new());
+        let mut reassignments = Vec::new();
+        let mut handovers = Vec::new();
         while let Some(next) = leader_state.planned.moves.front() {
             let list = if next.reason == MoveReason::OwnerGone { &mut reassignments } else { &mut handovers };
             let limit =
