@@ -244,9 +244,10 @@ pub fn decide_with(
         });
         next_free_at = Some(until);
     }
-    let applied_holds = match withheld.iter().any(|withheld| *withheld.code == *holds::CODE) {
-        true => cx.holds_to_log(),
-        false => Vec::new(),
+    let applied_holds = if withheld.iter().any(|withheld| *withheld.code == *holds::CODE) {
+        cx.holds_to_log()
+    } else {
+        Vec::new()
     };
     let lead_expiries =
         [leading.current.map(|recommendation| recommendation.expires_at), pinned.map(|pin| pin.expires_at)];

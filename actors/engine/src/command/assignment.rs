@@ -71,9 +71,10 @@ impl Customer {
         if let Some(offer) = first {
             let has_holdout =
                 MarketingAction::from_offer(offer, playbook, turn.now).holdouts().next().is_some();
-            let group = match decision.arm == Arm::Test || decision.counterfactual.is_some() {
-                true => Some(TEST),
-                false => has_holdout.then_some(FOLLOW_UP),
+            let group = if decision.arm == Arm::Test || decision.counterfactual.is_some() {
+                Some(TEST)
+            } else {
+                has_holdout.then_some(FOLLOW_UP)
             };
             let groups = self.offer_groups(offer, group, turn);
             counts.extend(self.record_exposures(&groups, &decision.channel, decision.at, turn));
@@ -448,9 +449,10 @@ impl Customer {
         if holdouts.iter().any(|other| other.id != holdout.id && is_in_holdout(other, self.id())) {
             return None;
         }
-        let (group, probability) = match is_in_holdout(holdout, self.id()) {
-            true => (Name::clone(&holdout.id), holdout_share(holdout)),
-            false => (OPTIMISED.into(), 1.0 - holdout_share(holdout)),
+        let (group, probability) = if is_in_holdout(holdout, self.id()) {
+            (Name::clone(&holdout.id), holdout_share(holdout))
+        } else {
+            (OPTIMISED.into(), 1.0 - holdout_share(holdout))
         };
         Some(AssignedGroup::new(ReportKind::Experiment, &holdout.id, group, probability))
     }

@@ -58,14 +58,13 @@ impl Customer {
 
     /// The candidate channels of a request, in order.
     pub(super) fn channels_for(&self, request: &DecisionRequest, playbook: &Playbook) -> Vec<Name> {
-        match *request.channel == *PREFERRED {
-            true => {
-                let order = self.preferred_channels(playbook);
-                let is_deliverable =
-                    |name: &Name| !request.delivery.uses_outbox() || playbook.adapter(name).is_some();
-                order.into_iter().filter(is_deliverable).collect()
-            }
-            false => vec![Name::clone(&request.channel)],
+        if *request.channel == *PREFERRED {
+            let order = self.preferred_channels(playbook);
+            let is_deliverable =
+                |name: &Name| !request.delivery.uses_outbox() || playbook.adapter(name).is_some();
+            order.into_iter().filter(is_deliverable).collect()
+        } else {
+            vec![Name::clone(&request.channel)]
         }
     }
 
@@ -76,14 +75,14 @@ impl Customer {
         request: &DecisionRequest,
         playbook: &Playbook,
     ) -> Vec<Name> {
-        match *request.channel == *PREFERRED {
-            true => self
-                .channels_for(request, playbook)
+        if *request.channel == *PREFERRED {
+            self.channels_for(request, playbook)
                 .into_iter()
                 .skip_while(|other| other != channel)
                 .skip(1)
-                .collect(),
-            false => Vec::new(),
+                .collect()
+        } else {
+            Vec::new()
         }
     }
 

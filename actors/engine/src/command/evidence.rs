@@ -17,9 +17,10 @@ use playbook::base::value::Name;
 impl Customer {
     /// Which customer data may be used in a channel, outside a decision request.
     pub(super) fn basis_at(&self, channel: &str, playbook: &Playbook, now: Timestamp) -> Basis {
-        match self.consents.permits_profiling(channel, &playbook.default_bases, now) {
-            true => Basis::Full,
-            false => Basis::ContextOnly,
+        if self.consents.permits_profiling(channel, &playbook.default_bases, now) {
+            Basis::Full
+        } else {
+            Basis::ContextOnly
         }
     }
 

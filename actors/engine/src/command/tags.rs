@@ -164,15 +164,17 @@ impl Customer {
         };
         if *derived == Derived::Ledger {
             let before = self.derivations.newest(tag.number);
-            return match self.update_derived_tag(
+            return if self.update_derived_tag(
                 tag,
                 TagInput::LedgerEntry(LedgerStep::Set(amount)),
                 as_of,
                 local_now,
             ) {
-                true => TagWrite::Changed,
-                false if self.derivations.newest(tag.number) != before => TagWrite::Refreshed,
-                false => TagWrite::Ignored,
+                TagWrite::Changed
+            } else if self.derivations.newest(tag.number) != before {
+                TagWrite::Refreshed
+            } else {
+                TagWrite::Ignored
             };
         }
         if self.derivations.newest(tag.number).is_some_and(|newest| newest >= as_of) {

@@ -170,12 +170,10 @@ impl Customer {
         };
         let is_journey_message = *contact.kind == *MESSAGE;
         let subject = Some(Name::clone(&contact.offer));
-        let (offer, journey) = match is_journey_message {
-            true => (None, subject),
-            false => (
-                subject,
-                self.journeys.offering(&contact.offer).map(|instance| Name::clone(&instance.journey)),
-            ),
+        let (offer, journey) = if is_journey_message {
+            (None, subject)
+        } else {
+            (subject, self.journeys.offering(&contact.offer).map(|instance| Name::clone(&instance.journey)))
         };
         PendingDispatch {
             contact_id: Some(message.contact_id.clone()),

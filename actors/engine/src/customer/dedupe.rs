@@ -295,10 +295,12 @@ impl RecentIds {
         let has_same_id = |hash: u64| (hash ^ expected) & ID_MASK == 0;
         let hashes = self.responses.hashes().map(u64::from_le_bytes);
         let recorded: Vec<u64> = hashes.filter(|hash| has_same_id(*hash)).collect();
-        match recorded.contains(&expected) {
-            true => FingerprintMatch::Same,
-            false if recorded.is_empty() => FingerprintMatch::Unknown,
-            false => FingerprintMatch::Different,
+        if recorded.contains(&expected) {
+            FingerprintMatch::Same
+        } else if recorded.is_empty() {
+            FingerprintMatch::Unknown
+        } else {
+            FingerprintMatch::Different
         }
     }
 

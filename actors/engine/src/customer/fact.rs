@@ -260,10 +260,8 @@ pub fn decode<Fields: for<'de> Deserialize<'de>>(
     let bodies = unpacked(bodies, packed::unpack_bodies)?;
     let personal = unpacked(personal, packed::unpack_personal)?;
     let bodies: Vec<(String, Timestamp, Fields)> = msgpack::from_slice(&bodies).map_err(unreadable)?;
-    let mut personal: Vec<Option<Fields>> = match personal.is_empty() {
-        true => Vec::new(),
-        false => msgpack::from_slice(&personal).map_err(unreadable)?,
-    };
+    let mut personal: Vec<Option<Fields>> =
+        if personal.is_empty() { Vec::new() } else { msgpack::from_slice(&personal).map_err(unreadable)? };
     personal.resize_with(bodies.len(), || None);
     let facts = bodies.into_iter().zip(personal);
     Ok(facts.map(|((kind, at, body), personal)| DecodedFact { kind, at, body, personal }).collect())

@@ -256,9 +256,10 @@ impl Journeys {
             let is_full = self.running.len() >= INSTANCES_MAX;
             let in_group = instance.group.is_some()
                 && self.running.iter().any(|existing| existing.group == instance.group);
-            match is_duplicate || is_full || in_group {
-                true => self.end(instance.clone(), "merged".into(), instance.since),
-                false => self.running.push(instance.clone()),
+            if is_duplicate || is_full || in_group {
+                self.end(instance.clone(), "merged".into(), instance.since)
+            } else {
+                self.running.push(instance.clone())
             }
         }
     }

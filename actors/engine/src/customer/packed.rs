@@ -66,9 +66,6 @@ impl<'a> SectionReader<'a> {
 
     /// Fails if there are trailing bytes.
     pub fn end(&self) -> Result<(), Unreadable> {
-        match self.offset == self.section.len() {
-            true => Ok(()),
-            false => Err(self.error("bytes are left over")),
-        }
+        if self.offset == self.section.len() { Ok(()) } else { Err(self.error("bytes are left over")) }
     }
 }

@@ -258,9 +258,10 @@ impl Plans {
         if offered.decisions.len() >= PRESENTATIONS_MAX {
             offered.decisions.remove(1);
         }
-        offered.decisions.push(match *offer == *terms.offer {
-            true => decision_id.to_owned(),
-            false => format!("{decision_id}\n{offer}"),
+        offered.decisions.push(if *offer == *terms.offer {
+            decision_id.to_owned()
+        } else {
+            format!("{decision_id}\n{offer}")
         });
         self.presented.push(offered);
     }

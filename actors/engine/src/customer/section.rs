@@ -38,9 +38,10 @@ pub fn read_with_extension<T: DeserializeOwned, A: DeserializeOwned + Default>(
 ) -> Result<(T, A), Unreadable> {
     let mut input = msgpack::Reader::new(section);
     let base = input.read().map_err(|error| Unreadable::new(base_name, error))?;
-    let extension = match input.is_at_end() {
-        true => A::default(),
-        false => input.read().map_err(|error| Unreadable::new(extension_name, error))?,
+    let extension = if input.is_at_end() {
+        A::default()
+    } else {
+        input.read().map_err(|error| Unreadable::new(extension_name, error))?
     };
     Ok((base, extension))
 }

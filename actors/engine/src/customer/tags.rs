@@ -108,10 +108,11 @@ impl TagVector {
 
     /// Calls `visit` for each tag, in order of number.
     pub fn for_each(&self, visit: impl FnMut(&TagEntry)) {
-        match self.transient.is_empty() {
+        if self.transient.is_empty() {
             // Fast path: no time-dependent values to merge in.
-            true => self.blocks.iter().flat_map(Block::entries).for_each(visit),
-            false => self.iter().for_each(visit),
+            self.blocks.iter().flat_map(Block::entries).for_each(visit)
+        } else {
+            self.iter().for_each(visit)
         }
     }
 

@@ -220,10 +220,11 @@ pub fn summarize_content(content: &Value) -> String {
     let mut summary = String::new();
     for text in parts.iter().filter_map(|part| content.at(part)?.as_text()).map(str::trim) {
         // A text may begin with its title.
-        match text.starts_with(&summary) {
-            true => text.clone_into(&mut summary),
-            false if text.is_empty() => {}
-            false => summary.extend([": ", text]),
+        if text.starts_with(&summary) {
+            text.clone_into(&mut summary)
+        } else if text.is_empty() {
+        } else {
+            summary.extend([": ", text])
         }
     }
     summary

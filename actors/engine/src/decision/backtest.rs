@@ -164,9 +164,12 @@ fn probabilities(active: &PlaybookState, replayed: &Decision) -> Vec<f64> {
     });
     let share =
         arm_share.unwrap_or_else(|| explore_share(playbook.explore, active.learning_since, replayed.at));
-    let probability = |position: usize| match Some(position) == best {
-        true => shown_probability(0, 0, share, pool_size),
-        false => share / pool_size as f64,
+    let probability = |position: usize| {
+        if Some(position) == best {
+            shown_probability(0, 0, share, pool_size)
+        } else {
+            share / pool_size as f64
+        }
     };
     (0..pool_size).map(probability).collect()
 }

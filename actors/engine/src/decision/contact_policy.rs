@@ -98,18 +98,13 @@ fn collect_taken_slots<'a>(
         let occupies_slot = entry.progress.holds_slot() && include(&entry);
         occupies_slot.then(|| TakenSlot { span: entry.progress.span(), line: entry.subject.line.as_ref() })
     };
-    match cap.matches.reads_clock() {
-        true => history
-            .entries()
-            .filter(|entry| counts_against(cap, entry, vocabulary))
-            .filter_map(to_slot)
-            .collect(),
-        false => {
-            let matching = history.filter_by_subject(move |contact| {
-                counts_against(cap, &ContactEntry::from_contact(contact), vocabulary)
-            });
-            matching.filter_map(to_slot).collect()
-        }
+    if cap.matches.reads_clock() {
+        history.entries().filter(|entry| counts_against(cap, entry, vocabulary)).filter_map(to_slot).collect()
+    } else {
+        let matching = history.filter_by_subject(move |contact| {
+            counts_against(cap, &ContactEntry::from_contact(contact), vocabulary)
+        });
+        matching.filter_map(to_slot).collect()
     }
 }
 

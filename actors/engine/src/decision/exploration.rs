@@ -126,9 +126,10 @@ impl ExplorationSampler {
                 }
                 // An offer stays where it is when a better one moves to the front, and goes one back when a later one does.
                 let before: f64 = probabilities[..ranked_at].iter().sum();
-                match ranked_at == shown_at {
-                    true => exploit_share + share * before,
-                    false => share * (probabilities[ranked_at + 1..].iter().sum::<f64>() + unlisted_total),
+                if ranked_at == shown_at {
+                    exploit_share + share * before
+                } else {
+                    share * (probabilities[ranked_at + 1..].iter().sum::<f64>() + unlisted_total)
                 }
             }
         }

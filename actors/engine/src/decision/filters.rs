@@ -82,9 +82,10 @@ fn apply(
             let time = value.time.or_else(|| parse_time(&value.text, localiser))?;
             let locale = localiser.locale(language);
             let format = format.unwrap_or(locale.date);
-            let local = match has_only_directives(format, &[DAY_DIRECTIVES]) {
-                true => time.day.to_zoned(jiff::tz::TimeZone::UTC).ok()?,
-                false => time.at.to_jiff().to_zoned(localiser.zone()),
+            let local = if has_only_directives(format, &[DAY_DIRECTIVES]) {
+                time.day.to_zoned(jiff::tz::TimeZone::UTC).ok()?
+            } else {
+                time.at.to_jiff().to_zoned(localiser.zone())
             };
             Operand::text(locale.format_date(&local, format)?)
         }

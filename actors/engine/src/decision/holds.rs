@@ -55,9 +55,10 @@ pub fn holds_for_customer<'a>(
     playbook: &Playbook,
     holds: &'a Arc<Holds>,
 ) -> Cow<'a, Arc<Holds>> {
-    match holds.has_customer_filters() {
-        true => Cow::Owned(Arc::new(holds.for_customer(&customer_keys(customer, playbook)))),
-        false => Cow::Borrowed(holds),
+    if holds.has_customer_filters() {
+        Cow::Owned(Arc::new(holds.for_customer(&customer_keys(customer, playbook))))
+    } else {
+        Cow::Borrowed(holds)
     }
 }
 

@@ -128,9 +128,10 @@ fn steering(
         (true, false) => (EXPLORED_SHARE, ExclusionReason::NegativeEffect),
         (true, true) => (inversion_share(cx), ExclusionReason::NegativeEffect),
     };
-    Some(match is_sampled(cx, Some(non_exempt_offer(cx, first)?), probability) {
-        true => Steering::Send(probability),
-        false => Steering::Silent(reason, probability),
+    Some(if is_sampled(cx, Some(non_exempt_offer(cx, first)?), probability) {
+        Steering::Send(probability)
+    } else {
+        Steering::Silent(reason, probability)
     })
 }
 
@@ -140,13 +141,16 @@ fn steering_of_revision_0(cx: &DecisionContext<'_>, best: &ScoredOffer) -> Optio
         MarketingAction::from_offer(non_exempt_offer(cx, best)?, cx.inputs.playbook, cx.inputs.now);
     let share = inversion_share(cx);
     let withheld = (share - (1.0 - marketing.treated_share())).max(0.0);
-    Some(match is_harmful(cx, best) {
-        true if is_sampled(cx, None, share) => Steering::Send(share),
-        true => Steering::Silent(ExclusionReason::NegativeEffect, share),
-        false if is_sampled(cx, None, withheld) => {
-            Steering::Silent(ExclusionReason::SilenceExplored, 1.0 - withheld)
+    Some(if is_harmful(cx, best) {
+        if is_sampled(cx, None, share) {
+            Steering::Send(share)
+        } else {
+            Steering::Silent(ExclusionReason::NegativeEffect, share)
         }
-        false => Steering::Send(1.0 - withheld),
+    } else if is_sampled(cx, None, withheld) {
+        Steering::Silent(ExclusionReason::SilenceExplored, 1.0 - withheld)
+    } else {
+        Steering::Send(1.0 - withheld)
     })
 }
 

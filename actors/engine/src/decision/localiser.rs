@@ -62,9 +62,10 @@ impl<'a> Localiser<'a> {
 
     /// Uses the customer's language if the offer is translated into it, and otherwise the default language.
     pub fn for_offer(&self, offer: &Offer) -> Localiser<'a> {
-        match self.needs_translation() && !self.is_translated(offer.variants()) {
-            true => self.in_default_language(),
-            false => *self,
+        if self.needs_translation() && !self.is_translated(offer.variants()) {
+            self.in_default_language()
+        } else {
+            *self
         }
     }
 
@@ -108,11 +109,12 @@ impl<'a> Localiser<'a> {
     ) -> Option<Localised<'b, Content<'b>>> {
         let base = arm.content.get(subject)?;
         let translated = arm.variants.get(subject).map_or(&[][..], Vec::as_slice);
-        match self.is_translated(variants) {
-            true => self.find_most_specific(channel, &|key| {
+        if self.is_translated(variants) {
+            self.find_most_specific(channel, &|key| {
                 self.variant(translated, |variant| variant.content.get(key))
-            }),
-            false => self.content(base, translated, channel),
+            })
+        } else {
+            self.content(base, translated, channel)
         }
     }
 

@@ -206,10 +206,8 @@ impl LoggedDecision {
         if self.inputs_expired {
             return Err(Unreadable::new("logged decision", "its inputs have expired (decision_inputs_days)"));
         }
-        let mut customer = match self.snapshot.is_empty() {
-            true => Customer::new(id),
-            false => Customer::decode(id, &self.snapshot)?,
-        };
+        let mut customer =
+            if self.snapshot.is_empty() { Customer::new(id) } else { Customer::decode(id, &self.snapshot)? };
         customer.refresh(playbook, self.decision.at);
         Ok(customer)
     }

@@ -15,12 +15,13 @@ pub fn off_limits_until(playbook: &Playbook, contacts: &ContactHistory, now: Tim
     let matches_rule = |entry: &ContactEntry<'_>| {
         ContactInputs::from_entry(entry, &playbook.vocabulary).may_match(&rule.matches)
     };
-    let last = match rule.matches.reads_clock() {
-        true => contacts.entries().filter(matches_rule).filter_map(sent_at).max(),
-        false => contacts
+    let last = if rule.matches.reads_clock() {
+        contacts.entries().filter(matches_rule).filter_map(sent_at).max()
+    } else {
+        contacts
             .filter_by_subject(|contact| matches_rule(&ContactEntry::from_contact(contact)))
             .filter_map(sent_at)
-            .max(),
+            .max()
     };
     last.map(|at| at.plus_ms(rule.duration_ms)).filter(|until| *until > now)
 }

@@ -102,10 +102,10 @@ impl<'a> DecisionContext<'a> {
         env: &DecisionEnv,
     ) -> DecisionContext<'a> {
         let now = env.now;
-        let basis = match customer.consents.permits_profiling(&request.channel, &playbook.default_bases, now)
-        {
-            true => Basis::Full,
-            false => Basis::ContextOnly,
+        let basis = if customer.consents.permits_profiling(&request.channel, &playbook.default_bases, now) {
+            Basis::Full
+        } else {
+            Basis::ContextOnly
         };
         let inputs = DecisionInputs { customer, playbook, request, basis, now, offer: None };
         let outbound = request.direction == Direction::Outbound;
@@ -145,9 +145,12 @@ impl<'a> DecisionContext<'a> {
         pins.shared_sort_by_key(|pin| std::cmp::Reverse(pin.at));
         let blocks = overrides(OverrideAction::Block).collect();
         let holds = Some(&env.holds).filter(|holds| outbound && !holds.is_empty());
-        let holds = holds.map(|holds| match request.delivery.uses_outbox() {
-            true => Arc::new(holds.blocking_selection()),
-            false => Arc::clone(holds),
+        let holds = holds.map(|holds| {
+            if request.delivery.uses_outbox() {
+                Arc::new(holds.blocking_selection())
+            } else {
+                Arc::clone(holds)
+            }
         });
         let holds = holds.filter(|holds| !holds.is_empty());
         let held_offers =
@@ -362,15 +365,11 @@ impl<'a> DecisionContext<'a> {
     /// Checks that the request includes the offer. Depends on the offer's id and use case, which the index does not group offers by.
     pub fn passes_request_filter(&self, offer: &Offer) -> Result<(), ExclusionReason> {
         let use_case = offer.use_case().map(|use_case| &use_case.id);
-        match self
-            .inputs
-            .request
-            .offer_filter
-            .as_ref()
-            .is_none_or(|filter| filter.includes(&offer.id, use_case))
+        if self.inputs.request.offer_filter.as_ref().is_none_or(|filter| filter.includes(&offer.id, use_case))
         {
-            true => Ok(()),
-            false => Err(ExclusionReason::NotRequested),
+            Ok(())
+        } else {
+            Err(ExclusionReason::NotRequested)
         }
     }
 

@@ -21,9 +21,10 @@ pub fn check(extras: &Extras, inputs: &DecisionInputs<'_>) -> Result<(), Exclusi
         }
     }
     let zone = extras.zone.as_ref().unwrap_or(&inputs.playbook.tenant.zone);
-    match extras.hours.is_empty() || is_open(&extras.hours, inputs.now, zone) {
-        true => Ok(()),
-        false => Err(ExclusionReason::Closed { opens_at: opens_at(&extras.hours, inputs.now, zone) }),
+    if extras.hours.is_empty() || is_open(&extras.hours, inputs.now, zone) {
+        Ok(())
+    } else {
+        Err(ExclusionReason::Closed { opens_at: opens_at(&extras.hours, inputs.now, zone) })
     }
 }
 

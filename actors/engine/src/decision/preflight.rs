@@ -193,10 +193,10 @@ impl Preflight {
         };
         let gets_other_marketing = self.eligible_offers.iter().any(is_business_as_usual);
         // Without consent to profiling, tags can't place a customer in a segment.
-        let basis = match customer.consents.permits_profiling(&request.channel, &playbook.default_bases, now)
-        {
-            true => Basis::Full,
-            false => Basis::ContextOnly,
+        let basis = if customer.consents.permits_profiling(&request.channel, &playbook.default_bases, now) {
+            Basis::Full
+        } else {
+            Basis::ContextOnly
         };
         self.calendar_overlaps.count(&DecisionInputs { basis, ..inputs }, gets_other_marketing);
     }
@@ -463,15 +463,11 @@ fn inbound_request(channel: Name) -> DecisionRequest {
 
 /// The playbook's declared channels, or else those that its offers name, or else `app`.
 pub(super) fn channels(playbook: &Playbook) -> Vec<Name> {
-    let named: BTreeSet<&Name> = match playbook.channels.is_empty() {
-        true => playbook.offers.iter().flat_map(|offer| &*offer.channels).collect(),
-        false => {
-            let customer_facing = playbook.channels.iter().filter(|(_, channel)| !channel.orders_only);
-            customer_facing.map(|(name, _)| name).collect()
-        }
+    let named: BTreeSet<&Name> = if playbook.channels.is_empty() {
+        playbook.offers.iter().flat_map(|offer| &*offer.channels).collect()
+    } else {
+        let customer_facing = playbook.channels.iter().filter(|(_, channel)| !channel.orders_only);
+        customer_facing.map(|(name, _)| name).collect()
     };
-    match named.is_empty() {
-        true => vec!["app".into()],
-        false => named.into_iter().cloned().collect(),
-    }
+    if named.is_empty() { vec!["app".into()] } else { named.into_iter().cloned().collect() }
 }

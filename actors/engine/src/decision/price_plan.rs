@@ -74,9 +74,12 @@ pub fn describe_failure(
 }
 
 fn evaluate(formula: &Formula, inputs: &impl RuleInputs) -> Result<f64, ExclusionReason> {
-    formula.value(inputs).ok_or_else(|| match has_all_inputs(formula, inputs) {
-        true => ExclusionReason::PlanNotFinite,
-        false => ExclusionReason::PlanUnknown,
+    formula.value(inputs).ok_or_else(|| {
+        if has_all_inputs(formula, inputs) {
+            ExclusionReason::PlanNotFinite
+        } else {
+            ExclusionReason::PlanUnknown
+        }
     })
 }
 

@@ -68,9 +68,10 @@ impl Reach {
     ) {
         self.customers += 1;
         let playbook = &*active.playbook;
-        let channels = match *request.channel == *PREFERRED {
-            true => customer.preferred_channels(playbook),
-            false => vec![Name::clone(&request.channel)],
+        let channels = if *request.channel == *PREFERRED {
+            customer.preferred_channels(playbook)
+        } else {
+            vec![Name::clone(&request.channel)]
         };
         let env = simulated_env(active, now);
         let mut reach = OfferReach::default();

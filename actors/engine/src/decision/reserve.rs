@@ -31,9 +31,10 @@ pub(crate) fn reserve(
         let latest_expiry = decision.at.plus_ms(CONTACT_TTL_MS);
         let inputs = cx.inputs.with_offer(offer);
         let matching = |cap: &&Cap| contact_policy::protective_rule_applies(&cap.matches, &inputs);
-        let takes_slot = match outbound {
-            true => item.rank == 1,
-            false => contact_policy::is_capped(&offer.purpose) && impression_caps.iter().any(&matching),
+        let takes_slot = if outbound {
+            item.rank == 1
+        } else {
+            contact_policy::is_capped(&offer.purpose) && impression_caps.iter().any(&matching)
         };
         if !takes_slot {
             continue;

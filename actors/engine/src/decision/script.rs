@@ -153,9 +153,10 @@ pub fn script(
         let tag = cx.inputs.playbook.tag(reason.tag.as_ref()?).filter(|tag| localiser.can_describe(tag))?;
         Some(Cow::Owned(localiser.reason(tag, cx.inputs.tag(tag.number))))
     };
-    let reason_texts: SmallVec<[Cow<'_, str>; REASONS_MAX]> = match localiser.needs_translation() {
-        true => reasons.iter().filter_map(translated).collect(),
-        false => reasons.iter().map(|reason| Cow::Borrowed(&*reason.text)).collect(),
+    let reason_texts: SmallVec<[Cow<'_, str>; REASONS_MAX]> = if localiser.needs_translation() {
+        reasons.iter().filter_map(translated).collect()
+    } else {
+        reasons.iter().map(|reason| Cow::Borrowed(&*reason.text)).collect()
     };
     if !reason_texts.is_empty() {
         let joined = reason_texts.join("; ");

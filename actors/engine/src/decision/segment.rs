@@ -27,9 +27,10 @@ pub fn is_member(
     channel: &Name,
     now: Timestamp,
 ) -> bool {
-    let basis = match customer.consents.permits_profiling(channel, &playbook.default_bases, now) {
-        true => Basis::Full,
-        false => Basis::ContextOnly,
+    let basis = if customer.consents.permits_profiling(channel, &playbook.default_bases, now) {
+        Basis::Full
+    } else {
+        Basis::ContextOnly
     };
     let request = DecisionRequest::new(Name::clone(channel), Direction::Outbound);
     let inputs = DecisionInputs { customer, playbook, request: &request, basis, now, offer: None };

@@ -88,10 +88,7 @@ fn blank_out_punctuation(text: &str) -> Cow<'_, str> {
             _ if INNER_PUNCTUATION.contains(ch) => !chars.peek().is_some_and(|next| next.is_alphanumeric()),
             _ => ch.is_whitespace() || PUNCTUATION.contains(ch),
         };
-        match ends_link {
-            true => blanked.extend(std::iter::repeat_n(' ', ch.len_utf8())),
-            false => blanked.push(ch),
-        }
+        if ends_link { blanked.extend(std::iter::repeat_n(' ', ch.len_utf8())) } else { blanked.push(ch) }
     }
     blanked.into()
 }

@@ -22,14 +22,15 @@ impl Customer {
     /// Starts retiring an id that was reassigned at `at`. A link created later belongs to the new owner and is kept.
     pub(super) fn retire_id(&mut self, id: &CustomerId, at: Timestamp, turn: Turn<'_>) -> Outcome {
         if *id == self.id {
-            return match turn.before.is_empty() {
-                true => identity_outcome(IdentityReply::NotFound),
-                false => Outcome::refused(
+            return if turn.before.is_empty() {
+                identity_outcome(IdentityReply::NotFound)
+            } else {
+                Outcome::refused(
                     "alias_is_the_customer",
                     "the customer's record is stored under this id, and would go to the next owner with it: \
                      erase the customer (DELETE; export what must be kept first), or merge it into \
                      another id of the customer first",
-                ),
+                )
             };
         }
         let links: Vec<Link> = self.identity.links(&self.id).collect();

@@ -245,8 +245,9 @@ pub(super) fn instance_key(journey: &Journey, inputs: &JourneyInputs<'_>) -> Opt
         Scalar::Bool(bool) => bool.to_string(),
         Scalar::Time(at) => at.to_string(),
     };
-    Some(Some(match text.len() <= KEY_BYTES_MAX {
-        true => text.as_str().into(),
-        false => format!("#{:032x}", xxhash_rust::xxh3::xxh3_128(text.as_bytes())).into(),
+    Some(Some(if text.len() <= KEY_BYTES_MAX {
+        text.as_str().into()
+    } else {
+        format!("#{:032x}", xxhash_rust::xxh3::xxh3_128(text.as_bytes())).into()
     }))
 }

@@ -43,12 +43,10 @@ impl Customer {
             let next = match step.map(|step| &step.action) {
                 Some(Action::Offer(step)) => {
                     let instance = instance.clone();
-                    let (next, reason_code) = match may_send {
-                        true => self.try_send_offer(step, instance.origin(), turn, outcome),
-                        false => (
-                            NextAttempt::At(turn.now.plus_ms(RETRY_INTERVAL_MS)),
-                            Some("not_rolled_out".into()),
-                        ),
+                    let (next, reason_code) = if may_send {
+                        self.try_send_offer(step, instance.origin(), turn, outcome)
+                    } else {
+                        (NextAttempt::At(turn.now.plus_ms(RETRY_INTERVAL_MS)), Some("not_rolled_out".into()))
                     };
                     let withheld =
                         reason_code.and_then(|code| withheld_offer(&instance, step, &code, turn.now));

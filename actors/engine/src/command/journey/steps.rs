@@ -488,12 +488,11 @@ fn migration_target(instance: &JourneyInstance, turn: Turn<'_>) -> Option<(Arc<J
 }
 
 fn offer_channels(offer: &Offer, playbook: &Playbook) -> Vec<Name> {
-    match offer.channels.is_empty() {
-        true => {
-            let message_channels = playbook.channels.iter().filter(|(_, channel)| !channel.orders_only);
-            message_channels.map(|(name, _)| Name::clone(name)).collect()
-        }
-        false => offer.channels.to_vec(),
+    if offer.channels.is_empty() {
+        let message_channels = playbook.channels.iter().filter(|(_, channel)| !channel.orders_only);
+        message_channels.map(|(name, _)| Name::clone(name)).collect()
+    } else {
+        offer.channels.to_vec()
     }
 }
 

@@ -25,9 +25,10 @@ impl Customer {
             {
                 // The tag holds a single date, so ignore events with another instance's key.
                 let key = instance_key(journey, &JourneyInputs::new(customer, journey, Some(event), turn));
-                match key.is_none_or(|key| key == instance.key) {
-                    true => customer.evaluate_wait(instance, journey, wait, turn),
-                    false => NextStep::Stay,
+                if key.is_none_or(|key| key == instance.key) {
+                    customer.evaluate_wait(instance, journey, wait, turn)
+                } else {
+                    NextStep::Stay
                 }
             }
             Action::Wait(Wait { condition: WaitCondition::Event { kind, when }, then, .. })

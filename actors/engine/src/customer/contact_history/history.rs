@@ -181,9 +181,10 @@ impl ContactHistory {
     /// Unpacks one contact. Few turns need a second one.
     fn unpacked(&self, entry: ContactEntry<'_>) -> Option<&Contact> {
         let cached_contact = self.cached_contact.get_or_init(|| entry.to_contact());
-        match entry.has_id(&cached_contact.id) {
-            true => Some(cached_contact),
-            false => self.older.unpacked().iter().find(|contact| entry.has_id(&contact.id)),
+        if entry.has_id(&cached_contact.id) {
+            Some(cached_contact)
+        } else {
+            self.older.unpacked().iter().find(|contact| entry.has_id(&contact.id))
         }
     }
 

@@ -168,9 +168,10 @@ impl PackedContacts {
         }
         let records = input.count(RECORD_BYTES)?;
         older.records = input.take(records * RECORD_BYTES)?.as_chunks().0.to_vec();
-        match older.records.iter().all(|record| kind(record) < older.kinds.len()) {
-            true => Ok((older, input.rest())),
-            false => Err(input.error("a contact's kind index is out of range")),
+        if older.records.iter().all(|record| kind(record) < older.kinds.len()) {
+            Ok((older, input.rest()))
+        } else {
+            Err(input.error("a contact's kind index is out of range"))
         }
     }
 
@@ -290,10 +291,7 @@ fn write_uint(bytes: &mut [u8], number: i64) -> Option<()> {
 fn packable_digits(contact: &Contact) -> (&str, &str) {
     let id = digits(&contact.id);
     let decision_id = digits(&contact.decision_id);
-    match id.len() + decision_id.len() <= 2 * DIGITS.len() {
-        true => (id, decision_id),
-        false => ("", ""),
-    }
+    if id.len() + decision_id.len() <= 2 * DIGITS.len() { (id, decision_id) } else { ("", "") }
 }
 
 /// The hex digits after the dash of an id like `c-33334c27d0570509`. Empty for ids in other formats.

@@ -186,9 +186,10 @@ impl ReportMembership {
         let tally = &mut self.tallies[ix];
         let before = tally.clone();
         tally.count = tally.count.saturating_add(added.count);
-        tally.sum += match added.is_score {
-            true => (added.sum - tally.sum) * f64::from(added.count) / f64::from(tally.count),
-            false => added.sum,
+        tally.sum += if added.is_score {
+            (added.sum - tally.sum) * f64::from(added.count) / f64::from(tally.count)
+        } else {
+            added.sum
         };
         tally.worth += added.worth;
         tally.is_score = added.is_score;

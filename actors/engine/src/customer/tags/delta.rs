@@ -127,9 +127,10 @@ pub(super) fn is_identical(left: &TagValue, right: &TagValue) -> bool {
 }
 
 fn open(bytes: &[u8]) -> Result<TagVector, Unreadable> {
-    match bytes.is_empty() {
-        true => Ok(TagVector::default()),
-        false => TagVector::decode_section(&SectionBytes::new(&bytes.into(), 0..bytes.len())),
+    if bytes.is_empty() {
+        Ok(TagVector::default())
+    } else {
+        TagVector::decode_section(&SectionBytes::new(&bytes.into(), 0..bytes.len()))
     }
 }
 

@@ -35,9 +35,10 @@ impl SectionFormat for TagVector {
             out.extend_from_slice(name.as_bytes());
             put_unsigned(out, u64::from(*count));
         }
-        match self.needs_repartition() {
-            true => put_blocks(out, &self.repartition()),
-            false => put_blocks(out, &self.blocks),
+        if self.needs_repartition() {
+            put_blocks(out, &self.repartition())
+        } else {
+            put_blocks(out, &self.blocks)
         }
     }
 

@@ -64,9 +64,10 @@ impl Sources {
     /// Compares the counts with a recount.
     pub(super) fn check(&self, recount: &[u32]) -> Result<(), Unreadable> {
         let counts = self.slots.iter().map(|(_, count)| count);
-        match counts.eq(recount) {
-            true => Ok(()),
-            false => Err(Unreadable::new(super::encoding::FORMAT_NAME, "its sources are miscounted")),
+        if counts.eq(recount) {
+            Ok(())
+        } else {
+            Err(Unreadable::new(super::encoding::FORMAT_NAME, "its sources are miscounted"))
         }
     }
 }

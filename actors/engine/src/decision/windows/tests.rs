@@ -181,9 +181,12 @@ fn shown(hours: &QuietHours, at: Timestamp, zone: &TimeZone) -> (bool, bool) {
     };
     let today = local.date();
     let yesterday = local.date().yesterday().expect("a day");
-    let inside = |(from, to): &(u16, u16)| match to > from {
-        true => on(today) && (*from..*to).contains(&minute),
-        false => (on(today) && minute >= *from) || (on(yesterday) && minute < *to),
+    let inside = |(from, to): &(u16, u16)| {
+        if to > from {
+            on(today) && (*from..*to).contains(&minute)
+        } else {
+            (on(today) && minute >= *from) || (on(yesterday) && minute < *to)
+        }
     };
     let is_quiet = hours.holidays.contains(&today) || hours.local.iter().any(inside);
     (is_quiet, zone.to_ambiguous_timestamp(local).is_ambiguous())
