@@ -90,9 +90,10 @@ fn escape_invisible(text: String) -> String {
         let is_format =
             matches!(ch, '\u{61c}' | '\u{200c}' | '\u{200d}' | '\u{3164}' | '\u{fe00}'..='\u{fe0f}');
         let is_blank = ch.is_control() || ch.is_whitespace() && ch != ' ';
-        match is_invisible(ch) || is_format || is_blank && ch != '\n' {
-            true => escaped += &format!("<U+{:04X}>", u32::from(ch)),
-            false => escaped.push(ch),
+        if is_invisible(ch) || is_format || is_blank && ch != '\n' {
+            escaped += &format!("<U+{:04X}>", u32::from(ch));
+        } else {
+            escaped.push(ch)
         }
     }
     escaped
@@ -317,9 +318,10 @@ fn split_index(files: &[(u32, &str)]) -> usize {
         offset += text.len();
         offset > bytes / 2
     };
-    match bytes > LARGE_BYTES {
-        true => files.iter().position(passes_midpoint).unwrap_or(files.len()),
-        false => files.len(),
+    if bytes > LARGE_BYTES {
+        files.iter().position(passes_midpoint).unwrap_or(files.len())
+    } else {
+        files.len()
     }
 }
 

@@ -201,9 +201,10 @@ impl ActivePlaybook {
             let updated = active.with_models(Arc::clone(table));
             let is_slow =
                 |model: &Arc<OfferModel>| scoring_time::measure(model, &updated.playbook) > scoring_max;
-            match updated.priors.model().is_some_and(is_slow) {
-                true => updated.with_fault(TierFault::Slow),
-                false => updated,
+            if updated.priors.model().is_some_and(is_slow) {
+                updated.with_fault(TierFault::Slow)
+            } else {
+                updated
             }
         });
     }

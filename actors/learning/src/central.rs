@@ -212,9 +212,10 @@ impl PolicyTrial<'_> {
     fn weighted_estimate(&self, index: Option<usize>) -> f64 {
         let OutboundDecision { options, sent, probability, .. } = self.decision;
         let chosen = index.and_then(|index| options.get(index));
-        match chosen.map(|option| &option.offer) == sent.as_ref().map(|option| &option.offer) {
-            true => self.td_error * probability.recip().min(WEIGHT_MAX),
-            false => 0.0,
+        if chosen.map(|option| &option.offer) == sent.as_ref().map(|option| &option.offer) {
+            self.td_error * probability.recip().min(WEIGHT_MAX)
+        } else {
+            0.0
         }
     }
 }

@@ -225,10 +225,8 @@ impl OutcomeCounts {
         let unreadable = |error| Unreadable::new("evidence counts", error);
         let mut input = msgpack::Reader::new(bytes);
         let (changes, rows): (u64, Vec<(Name, Name, Outcomes)>) = input.read().map_err(unreadable)?;
-        let impression_stats: Vec<((Name, Name), ImpressionStats)> = match input.is_at_end() {
-            true => Vec::new(),
-            false => input.read().map_err(unreadable)?,
-        };
+        let impression_stats: Vec<((Name, Name), ImpressionStats)> =
+            if input.is_at_end() { Vec::new() } else { input.read().map_err(unreadable)? };
         let mut counts = OutcomeCounts { changes, ..OutcomeCounts::default() };
         for (offer, channel, outcomes) in rows {
             counts.add_at((offer, channel), outcomes);

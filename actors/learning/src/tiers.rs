@@ -94,9 +94,12 @@ impl Scorer {
         let upper = &table.upper;
         let has_trees = upper.forest.is_some();
         let has_touchpoints = !upper.touchpoints.is_empty();
-        let or_interactions = |is_available: bool, scorer: Scorer| match is_available {
-            true => (scorer, None),
-            false => (Scorer::Interactions, Some(Fallback { tier: choice, fault: TierFault::Missing })),
+        let or_interactions = |is_available: bool, scorer: Scorer| {
+            if is_available {
+                (scorer, None)
+            } else {
+                (Scorer::Interactions, Some(Fallback { tier: choice, fault: TierFault::Missing }))
+            }
         };
         match choice {
             ModelChoice::Central => {

@@ -227,9 +227,10 @@ impl Learner<'_> {
         let observe = |(row, trial): (usize, &TrialExample)| {
             let if_treated = treated_model.predict(table, row);
             let if_untreated = untreated_model.predict(table, row);
-            let correction = match trial.is_treated {
-                true => (trial.worth - if_treated) / trial.probability,
-                false => (if_untreated - trial.worth) / (1.0 - trial.probability),
+            let correction = if trial.is_treated {
+                (trial.worth - if_treated) / trial.probability
+            } else {
+                (if_untreated - trial.worth) / (1.0 - trial.probability)
             };
             if_treated - if_untreated + correction
         };
@@ -282,9 +283,10 @@ fn relevant_tags(trials: &[TrialExample], rows: &[usize], weights: &[f64]) -> Ve
     let rows = rows.iter().map(|row| (&trials[*row], &weights[*row])).map(|(trial, weight)| Row {
         customer: trial.customer,
         inputs: (None, &trial.tags[..]),
-        pools: match trial.is_treated {
-            true => [Some(&treated), Some(&trial.pools[0]), Some(&trial.pools[1])],
-            false => [Some(&untreated), None, None],
+        pools: if trial.is_treated {
+            [Some(&treated), Some(&trial.pools[0]), Some(&trial.pools[1])]
+        } else {
+            [Some(&untreated), None, None]
         },
         offset: 0.0,
         target: trial.worth,

@@ -71,9 +71,10 @@ pub struct Blocklist {
 impl Blocklist {
     /// Whether the list applies to messages with this purpose on this channel.
     pub fn covers(&self, channel: &Name, purpose: &str) -> bool {
-        let covers_purpose = match self.purposes.is_empty() {
-            true => needs_consent(purpose),
-            false => self.purposes.iter().any(|covered| **covered == *purpose),
+        let covers_purpose = if self.purposes.is_empty() {
+            needs_consent(purpose)
+        } else {
+            self.purposes.iter().any(|covered| **covered == *purpose)
         };
         covers_purpose && self.channels.contains(channel)
     }

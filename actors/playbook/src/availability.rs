@@ -51,9 +51,10 @@ impl<'a> OfferUse<'a> {
 impl Playbook {
     /// The channels that can send a message for this channel, or for `preferred`.
     pub fn sending_channels<'a>(&'a self, channel: &'a Name) -> impl Iterator<Item = &'a Name> {
-        let candidates = match **channel == *PREFERRED {
-            true => &self.preferred_channel.order[..],
-            false => std::slice::from_ref(channel),
+        let candidates = if **channel == *PREFERRED {
+            &self.preferred_channel.order[..]
+        } else {
+            std::slice::from_ref(channel)
         };
         candidates.iter().filter(|channel| self.adapter(channel).is_some())
     }

@@ -46,9 +46,10 @@ pub struct Pause {
 impl Pause {
     /// Whether the pause suspends offers of this purpose.
     pub fn suspends(&self, purpose: &str) -> bool {
-        match self.purposes.is_empty() {
-            true => !matches!(purpose, "service" | "regulatory"),
-            false => self.purposes.iter().any(|suspended| **suspended == *purpose),
+        if self.purposes.is_empty() {
+            !matches!(purpose, "service" | "regulatory")
+        } else {
+            self.purposes.iter().any(|suspended| **suspended == *purpose)
         }
     }
 }

@@ -140,9 +140,10 @@ impl ModelTree {
             }
             nodes.push((node, 0));
         }
-        match without_right.is_empty() && !nodes.is_empty() {
-            true => Ok(ModelTree(nodes)),
-            false => Err("it lacks a leaf".to_owned()),
+        if without_right.is_empty() && !nodes.is_empty() {
+            Ok(ModelTree(nodes))
+        } else {
+            Err("it lacks a leaf".to_owned())
         }
     }
 

@@ -98,9 +98,10 @@ pub fn to_major_units(minor_units: i64, decimals: u8) -> f64 {
 /// Snaps a number to a multiple of 1 / `grain` if it differs only by floating-point error.
 fn snap(number: f64, grain: f64) -> f64 {
     let whole = (number * grain).round();
-    match (number * grain - whole).abs() <= SNAP_TOLERANCE * whole.abs().max(1.0) {
-        true => whole / grain,
-        false => number,
+    if (number * grain - whole).abs() <= SNAP_TOLERANCE * whole.abs().max(1.0) {
+        whole / grain
+    } else {
+        number
     }
 }
 

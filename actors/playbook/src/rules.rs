@@ -128,9 +128,12 @@ impl<'a> Scope<'a> {
 
     /// A scope with these tags, preserving which are private.
     pub fn from_tags(dictionary: &'a Dictionary, tags: impl IntoIterator<Item = &'a Tag>) -> Self {
-        tags.into_iter().fold(Scope::new(dictionary), |scope, tag| match tag.private {
-            true => scope.with_private_tag(&tag.id, tag.kind),
-            false => scope.with_tag(&tag.id, tag.kind),
+        tags.into_iter().fold(Scope::new(dictionary), |scope, tag| {
+            if tag.private {
+                scope.with_private_tag(&tag.id, tag.kind)
+            } else {
+                scope.with_tag(&tag.id, tag.kind)
+            }
         })
     }
 

@@ -110,9 +110,10 @@ impl Vocabulary {
             Some(purpose) if self.purposes.is_unknown(purpose) => return Err(self.unknown_purpose(purpose)),
             purpose => purpose.as_ref().map(|purpose| self.purposes.canonical(purpose)),
         };
-        Ok(match channel == request.channel && purpose == request.purpose {
-            true => Cow::Borrowed(request),
-            false => Cow::Owned(DecisionRequest { channel, purpose, ..request.clone() }),
+        Ok(if channel == request.channel && purpose == request.purpose {
+            Cow::Borrowed(request)
+        } else {
+            Cow::Owned(DecisionRequest { channel, purpose, ..request.clone() })
         })
     }
 
@@ -122,17 +123,19 @@ impl Vocabulary {
             return Ok(PREFERRED.into());
         }
         let is_known = self.channels.find(input).is_some();
-        match is_known || !self.channels.is_closed && !self.is_bound_to_channels {
-            true => Ok(self.channels.canonical(input)),
-            false => Err(self.unknown_channel(input)),
+        if is_known || !self.channels.is_closed && !self.is_bound_to_channels {
+            Ok(self.channels.canonical(input))
+        } else {
+            Err(self.unknown_channel(input))
         }
     }
 
     /// Normalises the known names in a consent record.
     pub fn normalize_consent(&self, record: &ConsentRecord) -> ConsentRecord {
-        let channel = match is_same_name(&record.channel, ANY_CHANNEL) {
-            true => ANY_CHANNEL.into(),
-            false => self.channels.canonical(&record.channel),
+        let channel = if is_same_name(&record.channel, ANY_CHANNEL) {
+            ANY_CHANNEL.into()
+        } else {
+            self.channels.canonical(&record.channel)
         };
         ConsentRecord { purpose: self.purposes.canonical(&record.purpose), channel, ..record.clone() }
     }
@@ -159,9 +162,10 @@ impl Vocabulary {
         if !is_opt_out || !lacks_purpose && !lacks_channel {
             return Vec::new();
         }
-        let purposes = match lacks_purpose {
-            false => vec![self.purposes.canonical(&record.purpose)],
-            true => self.candidate_purposes(&record.purpose, siblings),
+        let purposes = if lacks_purpose {
+            self.candidate_purposes(&record.purpose, siblings)
+        } else {
+            vec![self.purposes.canonical(&record.purpose)]
         };
         let channel = if lacks_channel { ANY_CHANNEL.into() } else { self.normalize_consent(record).channel };
         let basis = format!("said of {} by {}", record.purpose, record.channel);

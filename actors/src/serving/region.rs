@@ -77,9 +77,10 @@ impl Region {
         ownership: cluster::Handle,
     ) -> Region {
         let arbiters: Vec<Arbiter> = (0..options.thread_count).map(|_| Arbiter::new()).collect();
-        let threads: Vec<ArbiterHandle> = match arbiters.is_empty() {
-            true => vec![Arbiter::current()],
-            false => arbiters.iter().map(Arbiter::handle).collect(),
+        let threads: Vec<ArbiterHandle> = if arbiters.is_empty() {
+            vec![Arbiter::current()]
+        } else {
+            arbiters.iter().map(Arbiter::handle).collect()
         };
         let timers = Timers::new(ownership.shard_count().get());
         let slots = (0..ownership.shard_count().get()).map(|_| ShardSlot::default()).collect();

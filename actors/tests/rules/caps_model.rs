@@ -216,9 +216,10 @@ impl Model {
                 let mut free = query.now.ms() + length_ms + 60 * DAY_MS;
                 while free - taken > 1 {
                     let middle = taken + (free - taken) / 2;
-                    match full(Timestamp::from_ms(middle)) {
-                        true => taken = middle,
-                        false => free = middle,
+                    if full(Timestamp::from_ms(middle)) {
+                        taken = middle;
+                    } else {
+                        free = middle;
                     }
                 }
                 Some(Timestamp::from_ms(free))
@@ -241,9 +242,10 @@ impl Model {
     pub fn fullest(&self, cap: &ModelCap) -> usize {
         let all: Vec<&Sent> =
             self.contacts.iter().filter(|sent| self.holds(sent) && self.counts(cap, sent)).collect();
-        let lines: BTreeSet<Option<&str>> = match cap.by_line {
-            true => all.iter().map(|sent| sent.line.as_deref()).collect(),
-            false => BTreeSet::from([None]),
+        let lines: BTreeSet<Option<&str>> = if cap.by_line {
+            all.iter().map(|sent| sent.line.as_deref()).collect()
+        } else {
+            BTreeSet::from([None])
         };
         let of_line = |line: Option<&str>| {
             let mine = |sent: &&&Sent| !cap.by_line || sent.line.is_none() || sent.line.as_deref() == line;

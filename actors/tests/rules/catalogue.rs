@@ -91,9 +91,10 @@ fn offer(rng: &mut SeededRng, n: u64, offers: u64, text: &mut String) {
         write!(text, ", group: g{}", rng.below(3)).expect("text");
     }
     write!(text, ", owner: {}", rng.pick(&["own", "own", "partner:cafe", "partner:taxi"])).expect("text");
-    let kinds: &[&str] = match rng.happens_percent(1) {
-        true => &["nothing"],
-        false => &["offer", "offer", "service", "info", "survey", "retention"],
+    let kinds: &[&str] = if rng.happens_percent(1) {
+        &["nothing"]
+    } else {
+        &["offer", "offer", "service", "info", "survey", "retention"]
     };
     write!(text, ", kind: {}", rng.pick(kinds)).expect("text");
     write!(text, ", purpose: {}", rng.pick(&PURPOSES)).expect("text");
@@ -372,9 +373,10 @@ fn treatments(rng: &mut SeededRng, offers: u64, text: &mut String) {
     .expect("text");
     if rng.happens_percent(50) {
         let explore = rng.pick(&["", ", explore: 1", ", explore: 0"]);
-        let list = match rng.happens_percent(50) {
-            true => format!(", list: [o{}, o{}]", rng.below(offers), rng.below(offers)),
-            false => String::new(),
+        let list = if rng.happens_percent(50) {
+            format!(", list: [o{}, o{}]", rng.below(offers), rng.below(offers))
+        } else {
+            String::new()
         };
         let percent = rng.pick(&["-100", "-50", "30", "5000"]);
         let levers = match rng.below(4) {
@@ -416,9 +418,10 @@ fn treatments(rng: &mut SeededRng, offers: u64, text: &mut String) {
 
 /// The remaining units of the global cap `total` passed to a turn: a few, or no entry.
 pub fn units_left(rng: &mut SeededRng) -> Vec<UnitsLeft> {
-    match rng.happens_percent(40) {
-        true => vec![UnitsLeft { name: "total@".into(), units: rng.below(3) as u32 }],
-        false => Vec::new(),
+    if rng.happens_percent(40) {
+        vec![UnitsLeft { name: "total@".into(), units: rng.below(3) as u32 }]
+    } else {
+        Vec::new()
     }
 }
 
@@ -558,9 +561,12 @@ pub fn random_request(rng: &mut SeededRng) -> DecisionRequest {
     // Draws of its own: those that follow stay as they are.
     let mut apart = SeededRng::seeded(rng.clone().below(1 << 32));
     let some = |draw: &mut SeededRng| (0..5).map(|_| format!("o{}", draw.below(40)).into()).collect();
-    let about = apart.happens_percent(12).then(|| match apart.happens_percent(70) {
-        true => OfferFilter::Offers(some(&mut apart)),
-        false => OfferFilter::UseCase("wave".into()),
+    let about = apart.happens_percent(12).then(|| {
+        if apart.happens_percent(70) {
+            OfferFilter::Offers(some(&mut apart))
+        } else {
+            OfferFilter::UseCase("wave".into())
+        }
     });
     DecisionRequest {
         offer_filter: about,

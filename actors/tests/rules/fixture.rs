@@ -124,9 +124,10 @@ impl Subject {
     }
 
     pub fn customer(&self) -> Customer {
-        match self.snapshot.is_empty() {
-            true => Customer::new(&self.id),
-            false => Customer::decode(&self.id, &self.snapshot).expect("a readable snapshot"),
+        if self.snapshot.is_empty() {
+            Customer::new(&self.id)
+        } else {
+            Customer::decode(&self.id, &self.snapshot).expect("a readable snapshot")
         }
     }
 

@@ -128,11 +128,16 @@ pub fn smpp(raw: &Raw, label: &str, cx: &mut CompileContext<'_>) -> Option<Desti
 /// The usual TON and NPI of a name, a short code, a national number or an international one.
 fn sender_type(sender: &str) -> [u8; 2] {
     let digits = sender.trim_start_matches('+');
-    match digits.bytes().all(|byte| byte.is_ascii_digit()) {
-        false => [5, 0],
-        true if sender.len() <= 8 && digits == sender => [3, 0],
-        true if digits.starts_with('0') => [0, 1],
-        true => [1, 1],
+    if digits.bytes().all(|byte| byte.is_ascii_digit()) {
+        if sender.len() <= 8 && digits == sender {
+            [3, 0]
+        } else if digits.starts_with('0') {
+            [0, 1]
+        } else {
+            [1, 1]
+        }
+    } else {
+        [5, 0]
     }
 }
 

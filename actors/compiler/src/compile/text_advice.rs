@@ -69,9 +69,12 @@ pub fn advise_offer(raw: &RawOffer, offer: &Offer, channels: &Channels, cx: &mut
     for contents in [&raw.content].into_iter().chain(variants) {
         for (key, content) in contents {
             let names_channel = |key: &String, name: &Name| cx.vocabulary.channels.find(key) == Some(name);
-            let applies_to = |name: &Name| match key == ANY_CHANNEL {
-                true => !contents.keys().any(|key| names_channel(key, name)),
-                false => names_channel(key, name),
+            let applies_to = |name: &Name| {
+                if key == ANY_CHANNEL {
+                    !contents.keys().any(|key| names_channel(key, name))
+                } else {
+                    names_channel(key, name)
+                }
             };
             let is_sent = |(name, channel): &(&Name, &Channel)| {
                 sends_messages(name, channel) && is_offered_in(name) && applies_to(name)

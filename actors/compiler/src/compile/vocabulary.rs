@@ -15,9 +15,10 @@ const PARTNER: &str = "partner";
 pub(super) fn vocabulary<'a>(source: &'a Source) -> Vocabulary {
     let value = |text: &'a Text| text.value.as_str();
     let offers = &source.offers;
-    let mut channels = match source.channels.is_empty() {
-        false => NameSet::from_declared(source.channels.keys().map(String::as_str)),
-        true => NameSet::from_names(offers.iter().flat_map(|offer| &offer.channels).map(value)),
+    let mut channels = if source.channels.is_empty() {
+        NameSet::from_names(offers.iter().flat_map(|offer| &offer.channels).map(value))
+    } else {
+        NameSet::from_declared(source.channels.keys().map(String::as_str))
     };
     // Offers may be shown in channels that none of them names.
     channels.is_closed = !source.channels.is_empty();

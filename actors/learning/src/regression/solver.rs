@@ -248,9 +248,10 @@ impl<'a> Solver<'a> {
             let tags = terms.iter_mut().filter(|term| term.is_in_model && term.feature.tag.is_some());
             let Some(term) = tags.min_by(|a, b| loss(a).total_cmp(&loss(b))) else { break };
             self.clear(term);
-            match term.feature.trend.is_empty() || self.accumulates {
-                true => term.is_in_model = false,
-                false => term.feature.coarsen(),
+            if term.feature.trend.is_empty() || self.accumulates {
+                term.is_in_model = false;
+            } else {
+                term.feature.coarsen()
             }
         }
     }
@@ -300,10 +301,12 @@ impl<'a> Solver<'a> {
             let mut steps: ByBin = bins.map(|bin| value(&effect.mean, bin) - value(current, bin)).collect();
             let largest = steps.iter().fold(0.0, |largest: f64, step| largest.max(step.abs()));
             // A step that changes nothing is not worth a pass over the rows.
-            let step_fraction = match effect.mean.is_empty() {
-                true => f64::from(largest > 0.0),
-                false if largest < 1e-3 && effect.explained > 0.0 => 0.0,
-                false => (step_max / largest).min(1.0),
+            let step_fraction = if effect.mean.is_empty() {
+                f64::from(largest > 0.0)
+            } else if largest < 1e-3 && effect.explained > 0.0 {
+                0.0
+            } else {
+                (step_max / largest).min(1.0)
             };
             for (bin, mean) in effect.mean.iter_mut().enumerate() {
                 steps[bin] *= step_fraction;
@@ -405,9 +408,10 @@ impl<'a> Solver<'a> {
                 gradient += point.weight * residual * direction;
                 curvature += point.weight * loss_curvature * direction * direction;
             }
-            match is_slope {
-                true => slope = (slope + gradient / curvature).clamp(SLOPES.0, SLOPES.1),
-                false => shift += (gradient / curvature).clamp(-STEP_MAX, STEP_MAX),
+            if is_slope {
+                slope = (slope + gradient / curvature).clamp(SLOPES.0, SLOPES.1);
+            } else {
+                shift += (gradient / curvature).clamp(-STEP_MAX, STEP_MAX);
             }
         }
         (shift, slope)

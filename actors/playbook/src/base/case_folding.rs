@@ -13,9 +13,10 @@ pub fn is_same_name(left: &str, right: &str) -> bool {
 
 /// The canonical form of a name: lower case, without whitespace.
 pub fn fold_name(name: &str) -> Cow<'_, str> {
-    match name.bytes().all(|byte| byte.is_ascii_graphic() && !byte.is_ascii_uppercase()) {
-        true => Cow::Borrowed(name),
-        false => Cow::Owned(folded_chars(name).collect()),
+    if name.bytes().all(|byte| byte.is_ascii_graphic() && !byte.is_ascii_uppercase()) {
+        Cow::Borrowed(name)
+    } else {
+        Cow::Owned(folded_chars(name).collect())
     }
 }
 

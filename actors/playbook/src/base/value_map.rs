@@ -21,9 +21,10 @@ pub struct ValueMap(Vec<(ShortText, Value)>);
 impl ValueMap {
     #[inline]
     pub fn get(&self, name: &str) -> Option<&Value> {
-        let position = match self.0.len() <= LINEAR_SEARCH_MAX {
-            true => self.0.iter().position(|(key, _)| key == name),
-            false => self.0.binary_search_by(|(key, _)| key.as_str().cmp(name)).ok(),
+        let position = if self.0.len() <= LINEAR_SEARCH_MAX {
+            self.0.iter().position(|(key, _)| key == name)
+        } else {
+            self.0.binary_search_by(|(key, _)| key.as_str().cmp(name)).ok()
         };
         position.map(|ix| &self.0[ix].1)
     }

@@ -131,9 +131,10 @@ impl HtmlState {
 
 impl Word {
     fn advance(self, ch: char, consumed: &str) -> Self {
-        let separates = match ch.is_ascii() {
-            true => ch.is_whitespace() || matches!(ch, '"' | '<' | '>'),
-            false => !ch.is_alphanumeric(),
+        let separates = if ch.is_ascii() {
+            ch.is_whitespace() || matches!(ch, '"' | '<' | '>')
+        } else {
+            !ch.is_alphanumeric()
         };
         if separates {
             return Word { start: consumed.len(), ..Word::default() };

@@ -137,10 +137,9 @@ fn order(left: Scalar<'_>, right: Scalar<'_>) -> Option<Ordering> {
         (Scalar::Int(left), Scalar::Int(right)) => Some(left.cmp(&right)),
         (Scalar::Text(left), Scalar::Text(right)) => Some(left.cmp(right)),
         (Scalar::Name(left), Scalar::Text(right) | Scalar::Name(right))
-        | (Scalar::Text(left), Scalar::Name(right)) => Some(match is_same_name(left, right) {
-            true => Ordering::Equal,
-            false => left.cmp(right),
-        }),
+        | (Scalar::Text(left), Scalar::Name(right)) => {
+            Some(if is_same_name(left, right) { Ordering::Equal } else { left.cmp(right) })
+        }
         (Scalar::Time(left), Scalar::Time(right)) => Some(left.cmp(&right)),
         (Scalar::Bool(left), Scalar::Bool(right)) => Some(left.cmp(&right)),
         (left, right) => left.as_number()?.partial_cmp(&right.as_number()?),

@@ -385,10 +385,7 @@ impl Parser<'_> {
     }
 
     fn expect(&mut self, symbol: &'static str) -> Result<(), RuleError> {
-        match self.eat(symbol) {
-            true => Ok(()),
-            false => Err(self.syntax_error(&format!("a `{symbol}` is missing"))),
-        }
+        if self.eat(symbol) { Ok(()) } else { Err(self.syntax_error(&format!("a `{symbol}` is missing"))) }
     }
 
     fn syntax_error(&self, reason: &str) -> RuleError {
@@ -414,12 +411,11 @@ fn binary_node(
 }
 
 fn check_height(height: usize, tree: RuleTree) -> ParseResult {
-    match height <= HEIGHT_MAX {
-        true => Ok(SubTree { tree, height }),
-        false => {
-            let message = format!("a rule has more than {} nested operations", HEIGHT_MAX - 1);
-            Err(rule_error(message, "split it"))
-        }
+    if height <= HEIGHT_MAX {
+        Ok(SubTree { tree, height })
+    } else {
+        let message = format!("a rule has more than {} nested operations", HEIGHT_MAX - 1);
+        Err(rule_error(message, "split it"))
     }
 }
 

@@ -81,10 +81,7 @@ pub(super) async fn run_merge<E: EntryRouter>(
         Some(stage) => {
             let is_undone = stage == UnfinishedStage::Released;
             settle(router, UnfinishedMerge { merge: merge.clone(), stage }).await?;
-            match is_undone {
-                true => Ok(Err(interrupted())),
-                false => outcome(response, true),
-            }
+            if is_undone { Ok(Err(interrupted())) } else { outcome(response, true) }
         }
     }
 }

@@ -133,9 +133,10 @@ impl Region {
 
     /// Dequeues the due rows for one round.
     fn take_due(&self) -> Vec<Row> {
-        match self.may_fire() {
-            true => self.timers().take_due((self.shared.clock)().ms(), self.timers_per_round()),
-            false => Vec::new(),
+        if self.may_fire() {
+            self.timers().take_due((self.shared.clock)().ms(), self.timers_per_round())
+        } else {
+            Vec::new()
         }
     }
 

@@ -89,9 +89,10 @@ fn lex_number(rest: &str) -> Result<(Token, usize), RuleError> {
         length += if digits > 0 { 1 + sign_length + digits } else { 0 };
     }
     let text = &rest[..length];
-    let token = match length == integer_length {
-        true => text.parse().ok().map(Token::Int),
-        false => text.parse().ok().filter(|number: &f64| number.is_finite()).map(Token::Number),
+    let token = if length == integer_length {
+        text.parse().ok().map(Token::Int)
+    } else {
+        text.parse().ok().filter(|number: &f64| number.is_finite()).map(Token::Number)
     };
     finish_number(token, rest, length)
 }
