@@ -43,9 +43,10 @@ pub async fn page(context: PageContext) -> Result<HttpResponse, ApiError> {
     let form = context.query();
     let mut groups = if form.has("q") { find(&context, form.text("q")).await } else { Vec::new() };
     groups.retain(|(_, hits)| !hits.as_ref().is_ok_and(Vec::is_empty));
-    let hint = match context.may(Right::SeeCustomer) {
-        true => "Part of a name, or a customer's whole ID, phone number or e-mail address.",
-        false => "Part of the name of an offer, a campaign, a journey or an audience.",
+    let hint = if context.may(Right::SeeCustomer) {
+        "Part of a name, or a customer's whole ID, phone number or e-mail address."
+    } else {
+        "Part of the name of an offer, a campaign, a journey or an audience."
     };
     let body = html! {
         (Header::new("Search"))

@@ -110,9 +110,10 @@ impl Upload {
                 upload.first_rows.push(cells.iter().take(COLUMNS_MAX).map(truncate_for_display).collect());
             }
         }
-        match upload.first_rows.is_empty() {
-            true => Err(TableError::Format("the file has no readable row below its header".to_owned())),
-            false => Ok(upload),
+        if upload.first_rows.is_empty() {
+            Err(TableError::Format("the file has no readable row below its header".to_owned()))
+        } else {
+            Ok(upload)
         }
     }
 }

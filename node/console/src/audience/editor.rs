@@ -173,12 +173,13 @@ async fn page(
     };
     let tabs = [("By conditions", &*new), ("From a file", &*format!("{new}?kind=list"))];
     let tabs = ui::tabs(&tabs, tabs[usize::from(is_list)].0);
-    let definition = match is_list {
-        true => ui::notice(
+    let definition = if is_list {
+        ui::notice(
             Tone::Info,
             "This creates an empty list. Once it is published, upload the file on its page.",
-        ),
-        false => rule.show_with_reach(context, "Conditions").await,
+        )
+    } else {
+        rule.show_with_reach(context, "Conditions").await
     };
     let basics = html! {
         div {

@@ -64,9 +64,12 @@ fn describe(entry: &AuditEntry) -> Cell {
     }
     let subject = [&entry.after, &entry.before, &entry.about].into_iter().flatten().next();
     // Playbook ids are long hashes, so a prefix is enough.
-    let short = |text: &String| match text.bytes().all(|digit| digit.is_ascii_hexdigit()) {
-        true => text.chars().take(8).collect(),
-        false => text.clone(),
+    let short = |text: &String| {
+        if text.bytes().all(|digit| digit.is_ascii_hexdigit()) {
+            text.chars().take(8).collect()
+        } else {
+            text.clone()
+        }
     };
     Cell::text(label).note(subject.map(short).unwrap_or_default())
 }

@@ -43,12 +43,15 @@ pub async fn show(context: PageContext) -> Result<HttpResponse, ApiError> {
         .empty(ui::empty("No queued messages", "Deferred and retried messages are listed here.", ""));
     let messages = Table::new("messages", &queued)
         .title("Messages")
-        .column("Customer", |message| match context.may(Right::SeeCustomer) {
-            true => Cell::link(
-                &message.customer,
-                format!("{CONSOLE_PREFIX}/customers/{}", encode(&message.customer)),
-            ),
-            false => Cell::text(&message.customer),
+        .column("Customer", |message| {
+            if context.may(Right::SeeCustomer) {
+                Cell::link(
+                    &message.customer,
+                    format!("{CONSOLE_PREFIX}/customers/{}", encode(&message.customer)),
+                )
+            } else {
+                Cell::text(&message.customer)
+            }
         })
         .column("Channel", |message| Cell::text(capitalize(&channel(&message.channel))))
         .column("Reason", |message| Cell::text(capitalize(&waiting(&message.reason))))

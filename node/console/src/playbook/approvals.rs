@@ -241,14 +241,16 @@ async fn page(context: &PageContext, id: &str, form: &Form) -> Result<HttpRespon
     } else {
         None
     };
-    let breaks = match is_candidate && context.may(Right::Report) {
-        true => Some(context.api.get::<BreaksAnswer>(&format!("/v1/playbooks/{}/breaks", encode(id))).await),
-        false => None,
+    let breaks = if is_candidate && context.may(Right::Report) {
+        Some(context.api.get::<BreaksAnswer>(&format!("/v1/playbooks/{}/breaks", encode(id))).await)
+    } else {
+        None
     };
     let items = changes.as_ref().map_or(&[][..], |changes| &changes.items);
-    let (menu_item, list, list_path) = match path.contains("/approvals/") {
-        true => (MenuItem::Approvals, "Approvals", "approvals"),
-        false => (MenuItem::Settings, "Versions", "settings/versions"),
+    let (menu_item, list, list_path) = if path.contains("/approvals/") {
+        (MenuItem::Approvals, "Approvals", "approvals")
+    } else {
+        (MenuItem::Settings, "Versions", "settings/versions")
     };
     let description = html! {
         "Version " (versions::short_id(id)) ", submitted "

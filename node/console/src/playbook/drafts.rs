@@ -171,9 +171,10 @@ async fn page(context: &PageContext, id: &str, form: &Form) -> Result<HttpRespon
     let ChangesAnswer { items, patch, .. } = context.api.get(&changes).await?;
     // Against a newer active version, the sample would count other people's changes as undone.
     let is_current = super::change::active_id(context) == draft.began_from;
-    let impact_estimate = match is_current && items.iter().any(ItemChange::has_impact) {
-        true => approvals::estimate_impact(context, &draft.version).await.ok(),
-        false => None,
+    let impact_estimate = if is_current && items.iter().any(ItemChange::has_impact) {
+        approvals::estimate_impact(context, &draft.version).await.ok()
+    } else {
+        None
     };
     let may_edit =
         context.may(Right::Draft) && (draft.state != DraftState::Scheduled || draft.error.is_some());

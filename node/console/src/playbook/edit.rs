@@ -88,9 +88,10 @@ pub(super) fn apply_rule(field: &RuleField, path: &[&str], form: &Form, item: &m
 /// The builder for a rule of an item, with the form's input if it has any.
 pub(super) fn rule_field(context: &PageContext, path: &[&str], form: &Form, item: &Json) -> RuleField {
     let name = path.join("-");
-    match form.has(form::TOKEN_FIELD) {
-        true => RuleField::from_form(context, &name, form),
-        false => RuleField::new(context, &name, &rule_at(item, path)),
+    if form.has(form::TOKEN_FIELD) {
+        RuleField::from_form(context, &name, form)
+    } else {
+        RuleField::new(context, &name, &rule_at(item, path))
     }
 }
 

@@ -316,15 +316,17 @@ impl<'a> Editor<'a> {
         let edits =
             working_draft::with_edits(self.context, has_changes.then(|| self.edit(&draft)).as_slice());
         let request = MessagePreview { offer: self.id.as_str().into(), edits, ..MessagePreview::default() };
-        let messages = match form.has("channels") {
-            true if self.is_partner => {
+        let messages = if form.has("channels") {
+            if self.is_partner {
                 partner::messages(self.context, &self.edit(&draft).item.unwrap_or_default())
+            } else {
+                message::panel(self.context, Some(form), request).await
             }
-            true => message::panel(self.context, Some(form), request).await,
-            false => html! {
+        } else {
+            html! {
                 p.quiet { "Tick a channel and write its text to see it here." }
                 button.no-js name="do" value="preview" formnovalidate { "Update preview" }
-            },
+            }
         };
         html! { div #preview-panel { (messages) } }
     }

@@ -207,14 +207,15 @@ async fn approve(
         .api
         .send(Method::POST, &drafts::api_path(id, if is_final { "/publish" } else { "/submit" }), &())
         .await?;
-    Ok(Some(match is_final {
-        true => context.redirect_with_notice(
+    Ok(Some(if is_final {
+        context.redirect_with_notice(
             &format!("{CONSOLE_PREFIX}/approvals"),
             &format!("Approved and published: {}", proposal.title),
-        ),
-        false => context.redirect_with_notice(
+        )
+    } else {
+        context.redirect_with_notice(
             &drafts::path(id),
             "Approved. It is published when somebody else approves it too.",
-        ),
+        )
     }))
 }

@@ -324,10 +324,7 @@ fn summary(context: &PageContext, overview: &OverviewAnswer) -> Markup {
         |name: &str| !overview.is_running || !rows[..2].iter().any(|(current, _)| current.0 == name);
     table
         .column(&period_label(overview, &overview.previous), |(_, previous)| {
-            match is_comparable(&previous.0) {
-                true => cell(&previous.1, 0),
-                false => Cell::none(),
-            }
+            if is_comparable(&previous.0) { cell(&previous.1, 0) } else { Cell::none() }
         })
         .render(context)
 }

@@ -147,9 +147,10 @@ pub(super) async fn segments(
         }));
         let query = Period::query(&context).replacen('?', "&", 1);
         let link = |id: &str| format!("{CONSOLE_PREFIX}/reports?segment={}{query}", encode(id));
-        let hint = match is_audiences_tab {
-            true => "Open an audience and choose “Track in reports”. It is counted from then on.",
-            false => "Segments are declared in the playbook, and counted from then on.",
+        let hint = if is_audiences_tab {
+            "Open an audience and choose “Track in reports”. It is counted from then on."
+        } else {
+            "Segments are declared in the playbook, and counted from then on."
         };
         let table = Table::new(&kind, &rows)
             .column(tab.trim_end_matches('s'), |row| Cell::link(segment_name(&context, row.0), link(row.0)))

@@ -376,9 +376,12 @@ fn tag_code(tag: &Tag, row: &Row, negation: &str) -> Result<String, String> {
         _ if text.is_empty() => Err("A value is missing.".to_owned()),
         _ => Ok(quoted(text)),
     };
-    let range = |from: &str, to: &str| match from.parse::<f64>().ok() <= to.parse().ok() {
-        true => Ok(format!("{operand} >= {from} && {operand} <= {to}")),
-        false => Err("The range ends before it begins. Put the smaller number first.".to_owned()),
+    let range = |from: &str, to: &str| {
+        if from.parse::<f64>().ok() <= to.parse().ok() {
+            Ok(format!("{operand} >= {from} && {operand} <= {to}"))
+        } else {
+            Err("The range ends before it begins. Put the smaller number first.".to_owned())
+        }
     };
     match row.operator.trim_start_matches('!') {
         "has" => Ok(format!("{negation}has({subject})")),

@@ -146,9 +146,10 @@ impl<'a> Panel<'a> {
                     playbook.offers.iter().take(OFFERS_MAX + 1).map(|offer| (&offer.id, &offer.title)),
                 );
                 offers.sort_by_key(|(_, title)| *title);
-                let (hint, control) = match offers.len() > OFFERS_MAX {
-                    true => ("The offer's ID, as in the address of its page.", Kind::Text),
-                    false => ("It competes with all other offers, and the best one wins.", choice(offers)),
+                let (hint, control) = if offers.len() > OFFERS_MAX {
+                    ("The offer's ID, as in the address of its page.", Kind::Text)
+                } else {
+                    ("It competes with all other offers, and the best one wins.", choice(offers))
                 };
                 self.add_input("offer", "Offer", hint, control).is_required = true;
                 self.add_input(
@@ -317,9 +318,10 @@ impl<'a> Panel<'a> {
             self.add_input(key, legend, "Conditions on an event's data are written as code.", Kind::Lines);
             return;
         }
-        let builder = match form.has(&format!("{name}.mode")) {
-            true => RuleField::from_form(self.context, &name, form),
-            false => RuleField::new(self.context, &name, &rule),
+        let builder = if form.has(&format!("{name}.mode")) {
+            RuleField::from_form(self.context, &name, form)
+        } else {
+            RuleField::new(self.context, &name, &rule)
         };
         self.add(Control::Rule { builder: Box::new(builder), path, legend: legend.to_owned() });
     }

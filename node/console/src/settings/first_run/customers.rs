@@ -32,12 +32,13 @@ pub(super) async fn add(context: PageContext, payload: web::Payload) -> Result<H
     {
         form.add_api_error(&error, &[]);
     }
-    Ok(match form.is_valid() {
-        true => context.redirect_with_notice(
+    Ok(if form.is_valid() {
+        context.redirect_with_notice(
             &format!("{PATH}/decision?id={}", encode(id)),
             &format!("Customer {id} is added."),
-        ),
-        false => page(&context, &form),
+        )
+    } else {
+        page(&context, &form)
     })
 }
 
