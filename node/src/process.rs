@@ -128,17 +128,16 @@ impl Node {
         };
         let finalized =
             finalized.unwrap_or_else(if is_new { version::release } else { cluster::Release::first });
-        let (ClaimedShards { ownership, renewal }, member) = match is_member {
-            true => {
-                // A provided network has no ports.
-                if environment.network.is_none() {
-                    plaintext_peers::check_new_cluster(&options, &node_store).await?;
-                }
-                let member =
-                    Membership::start(&options, &node_store, &environment, &jobs, finalized, &wait).await?;
-                (ClaimedShards { ownership: member.handle().clone(), renewal: None }, Some(member))
+        let (ClaimedShards { ownership, renewal }, member) = if is_member {
+            // A provided network has no ports.
+            if environment.network.is_none() {
+                plaintext_peers::check_new_cluster(&options, &node_store).await?;
             }
-            false => (node_store.claim(&options, &environment.uptime, clock().ms()).await?, None),
+            let member =
+                Membership::start(&options, &node_store, &environment, &jobs, finalized, &wait).await?;
+            (ClaimedShards { ownership: member.handle().clone(), renewal: None }, Some(member))
+        } else {
+            (node_store.claim(&options, &environment.uptime, clock().ms()).await?, None)
         };
         retention::set_cutoffs(&*store, &options, clock()).await?;
         let node = Arc::new(node_state(&options, &ownership, &store, &clock, environment.uptime, &states));

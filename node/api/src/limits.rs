@@ -56,9 +56,10 @@ pub fn check_name(field: &str, text: &str, bytes_max: usize) -> Result<(), Field
         "" => Err(FieldError::new("bad_text", format!("{field} is empty"))),
         _ => {
             check_text(field, text, bytes_max)?;
-            match text.chars().any(char::is_control) {
-                true => Err(FieldError::new("bad_text", format!("{field} holds a control character"))),
-                false => Ok(()),
+            if text.chars().any(char::is_control) {
+                Err(FieldError::new("bad_text", format!("{field} holds a control character")))
+            } else {
+                Ok(())
             }
         }
     }
@@ -93,12 +94,11 @@ pub fn check_text(field: &str, text: &str, bytes_max: usize) -> Result<(), Field
 /// Checks the size of a decision's context.
 pub fn check_context(context: &ValueMap) -> Result<(), FieldError> {
     let bytes = serde_json::to_vec(context).map_or(usize::MAX, |bytes| bytes.len());
-    match bytes > CONTEXT_BYTES_MAX {
-        true => {
-            let detail = format!("context is {bytes} bytes of JSON; at most {CONTEXT_BYTES_MAX} are kept");
-            Err(FieldError::new("context_too_large", detail))
-        }
-        false => Ok(()),
+    if bytes > CONTEXT_BYTES_MAX {
+        let detail = format!("context is {bytes} bytes of JSON; at most {CONTEXT_BYTES_MAX} are kept");
+        Err(FieldError::new("context_too_large", detail))
+    } else {
+        Ok(())
     }
 }
 

@@ -52,21 +52,17 @@ pub fn object_without_diagnostics<'a, T: Deserialize<'a>>(text: &'a [u8]) -> Opt
 /// Rejects a document with too many values, before any is allocated.
 pub fn check_values(text: &[u8]) -> Result<(), JsonError> {
     // Each value takes at least two bytes with its comma, so short documents need no scan.
-    match text.len() / 2 > VALUES_MAX && has_more_items(text, VALUES_MAX, usize::MAX) {
-        true => {
-            let detail = format!("more than {VALUES_MAX} values; send it in parts");
-            Err(JsonError { is_malformed: false, detail })
-        }
-        false => Ok(()),
+    if text.len() / 2 > VALUES_MAX && has_more_items(text, VALUES_MAX, usize::MAX) {
+        let detail = format!("more than {VALUES_MAX} values; send it in parts");
+        Err(JsonError { is_malformed: false, detail })
+    } else {
+        Ok(())
     }
 }
 
 /// Splits a list into unparsed items. Returns `None` if there are more than `items_max`.
 pub fn items(text: &[u8], items_max: usize) -> Result<Option<Vec<&RawValue>>, JsonError> {
-    match has_more_items(text, items_max, 1) {
-        true => Ok(None),
-        false => read(text).map(Some),
-    }
+    if has_more_items(text, items_max, 1) { Ok(None) } else { read(text).map(Some) }
 }
 
 /// Whether the lists and maps of a document have more than `items_max` items, down to `depth_max`. Does not allocate, and stops early.
@@ -193,9 +189,10 @@ impl<'de> Visitor<'de> for IntegerVisitor {
     }
 
     fn visit_some<D: Deserializer<'de>>(self, deserializer: D) -> Result<Self::Value, D::Error> {
-        match self.accepts_text {
-            true => deserializer.deserialize_any(self),
-            false => deserializer.deserialize_f64(self),
+        if self.accepts_text {
+            deserializer.deserialize_any(self)
+        } else {
+            deserializer.deserialize_f64(self)
         }
     }
 
@@ -210,9 +207,10 @@ impl<'de> Visitor<'de> for IntegerVisitor {
     fn visit_f64<E: Error>(self, number: f64) -> Result<Self::Value, E> {
         // Above 2^53, an f64 can't represent every integer.
         let is_integer = number.fract() == 0.0 && number.abs() <= (1_u64 << 53) as f64;
-        match is_integer {
-            true => Ok(Some(number as i64)),
-            false => Err(E::invalid_type(Unexpected::Float(number), &self)),
+        if is_integer {
+            Ok(Some(number as i64))
+        } else {
+            Err(E::invalid_type(Unexpected::Float(number), &self))
         }
     }
 

@@ -64,9 +64,10 @@ pub async fn decide(
     if is_dry_run {
         return dry_run(&core, &mask, &customer, decision_request).await;
     }
-    match may_fall_back {
-        true => decide_or_fall_back(&core, &mask, &customer, decision_request).await,
-        false => Ok(request_decision(&core, &customer, decision_request).await?.to_response(&core, &mask)),
+    if may_fall_back {
+        decide_or_fall_back(&core, &mask, &customer, decision_request).await
+    } else {
+        Ok(request_decision(&core, &customer, decision_request).await?.to_response(&core, &mask))
     }
 }
 

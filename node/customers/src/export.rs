@@ -50,9 +50,10 @@ pub async fn export(
     let view = &export.view;
     let mask = TagMask::new(caller, core.node.playbook().map(|active| active.playbook));
     // The raw state holds all tags by number, including private ones, so it can't be masked.
-    let state = match mask.hides_any() {
-        true => serde_json::Value::Null,
-        false => state_to_json(&export.state).map_err(|error| serialization_error(&error))?,
+    let state = if mask.hides_any() {
+        serde_json::Value::Null
+    } else {
+        state_to_json(&export.state).map_err(|error| serialization_error(&error))?
     };
     let ids = ids_of(&customer, view);
     let mut adapters = serde_json::Map::new();

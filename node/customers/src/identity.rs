@@ -31,10 +31,8 @@ pub async fn add_alias(
     body: Body<AliasBody>,
 ) -> ApiResult<AliasAnswer> {
     let body = body.bytes(&core).await?;
-    let parse = |body: &Bytes| match body.is_empty() {
-        true => Ok(AliasBody::default()),
-        false => request::parse_object(body),
-    };
+    let parse =
+        |body: &Bytes| if body.is_empty() { Ok(AliasBody::default()) } else { request::parse_object(body) };
     let body = request::parse_body(&core, body, parse).await?;
     let line = body.into_line()?;
     let admitted = core.router.admit(Priority::Event)?;

@@ -80,9 +80,10 @@ pub async fn post(
 
 /// Applies one event. A duplicate counts as success.
 async fn apply_event(core: &Core, customer: &CustomerId, event: Event) -> Result<EventOutcome, Problem> {
-    let reply = match event.kind == RETIRED_EVENT {
-        true => retire(core, customer, &event).await?,
-        false => core.router.call(customer, Command::Events(vec![event]), Priority::Event).await?.reply,
+    let reply = if event.kind == RETIRED_EVENT {
+        retire(core, customer, &event).await?
+    } else {
+        core.router.call(customer, Command::Events(vec![event]), Priority::Event).await?.reply
     };
     match reply {
         Reply::Events(outcomes) => match outcomes.into_iter().next() {

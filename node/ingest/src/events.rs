@@ -420,9 +420,10 @@ impl CommandQueue for EventQueue {
         if self.results.failure.is_some() || self.waiting.is_empty() {
             return None;
         }
-        Some(Command::Events(match self.waiting.len() <= EVENTS_PER_TURN_MAX {
-            true => std::mem::take(&mut self.waiting).into(),
-            false => self.waiting.drain(..EVENTS_PER_TURN_MAX).collect(),
+        Some(Command::Events(if self.waiting.len() <= EVENTS_PER_TURN_MAX {
+            std::mem::take(&mut self.waiting).into()
+        } else {
+            self.waiting.drain(..EVENTS_PER_TURN_MAX).collect()
         }))
     }
 

@@ -108,9 +108,10 @@ impl LineReader {
             if self.splitter.next_index > index {
                 self.body.record_progress();
             }
-            let length = match lines.is_empty() {
-                true => self.splitter.pending.len(),
-                false => self.reservation.bytes() + bytes.len(),
+            let length = if lines.is_empty() {
+                self.splitter.pending.len()
+            } else {
+                self.reservation.bytes() + bytes.len()
             };
             match self.reservation.try_resize(length) {
                 Ok(()) => {}
@@ -164,9 +165,10 @@ pub async fn parse_lines<F: LineFormat>(
     listed_max: usize,
 ) -> Result<ParsedLines<F::Parsed, F::Rejected>, Problem> {
     let length: usize = lines.iter().map(Line::length).sum();
-    match lines.len() <= BATCH_LINES && length <= SMALL_BYTES {
-        true => Ok(parse_and_group(&format, lines, listed_max)),
-        false => core.body_pool.run(move || parse_and_group(&format, lines, listed_max)).await,
+    if lines.len() <= BATCH_LINES && length <= SMALL_BYTES {
+        Ok(parse_and_group(&format, lines, listed_max))
+    } else {
+        core.body_pool.run(move || parse_and_group(&format, lines, listed_max)).await
     }
 }
 

@@ -117,11 +117,12 @@ impl HttpClient {
                 .map_err(HttpError::NoConnection)?,
         };
         let sent = timeout_at(deadline, connection.send(request)).await.map_err(|_| HttpError::TimedOut)?;
-        let (response, parser) = sent.map_err(|error| match is_certificate_refused(&error) {
-            true => {
+        let (response, parser) = sent.map_err(|error| {
+            if is_certificate_refused(&error) {
                 HttpError::NoConnection(io::Error::other(format!("{error}; check channel_tls_certificate")))
+            } else {
+                HttpError::Interrupted(error)
             }
-            false => HttpError::Interrupted(error),
         })?;
         let mut body = Vec::new();
         let is_reusable =

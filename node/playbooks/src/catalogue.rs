@@ -109,9 +109,10 @@ impl Catalogue {
     }
 
     async fn catch_up(&self, version: &mut Arc<CatalogueVersion>, head: &Batch) -> Result<(), StoreError> {
-        match self.log.read_to(version, head.number, head).await? {
-            true => Ok(()),
-            false => Err(corruption_error(format!("the log lacks the change after {}", version.number()))),
+        if self.log.read_to(version, head.number, head).await? {
+            Ok(())
+        } else {
+            Err(corruption_error(format!("the log lacks the change after {}", version.number())))
         }
     }
 }

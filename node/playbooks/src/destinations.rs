@@ -59,12 +59,13 @@ impl DestinationPolicy {
             |(owner, destination, target, reason): (String, &Destination, OutboundTarget, AllowlistError)| {
                 let (message, fix) = reason.explain();
                 let (severity, suffix) =
-                    match reason != AllowlistError::ReservedFile && inherited.contains(&target) {
-                        true => (
+                    if reason != AllowlistError::ReservedFile && inherited.contains(&target) {
+                        (
                             Severity::Warning,
                             ", and is accepted only because the active playbook or --playbook names it",
-                        ),
-                        false => (Severity::Error, ""),
+                        )
+                    } else {
+                        (Severity::Error, "")
                     };
                 let (file, line) = locate(destination, files);
                 Diagnostic {

@@ -324,9 +324,10 @@ pub(crate) fn item_changes(before: &PlaybookFiles, after: &PlaybookFiles) -> Vec
                 continue;
             };
             for (section, list) in sections.into_iter().filter(|(section, _)| SECTIONS.contains(section)) {
-                let list = match MULTI_FILE_SECTIONS.contains(&section.as_str()) {
-                    true => Vec::from_iter(find_item(files, &section, &section).map(|(_, item)| item)),
-                    false => section_to_items(&section, list),
+                let list = if MULTI_FILE_SECTIONS.contains(&section.as_str()) {
+                    Vec::from_iter(find_item(files, &section, &section).map(|(_, item)| item))
+                } else {
+                    section_to_items(&section, list)
                 };
                 items.extend(list.into_iter().map(|item| ((section.clone(), plain_text(&item["id"])), item)));
             }

@@ -66,9 +66,12 @@ impl PartnerView<'_> {
     pub(crate) fn redact(self, message: &mut String, fix: &mut String, input_words: &HashSet<&str>) {
         let is_granted = |tag: &Tag| self.partner.tags.contains(&tag.number);
         let is_hint = ["did you mean", "values are", "one of"].iter().any(|start| fix.contains(start));
-        let is_hidden = |tag: &Tag| match is_granted(tag) {
-            true => tag.private && !input_words.contains(&*tag.id),
-            false => tag.private || is_hint,
+        let is_hidden = |tag: &Tag| {
+            if is_granted(tag) {
+                tag.private && !input_words.contains(&*tag.id)
+            } else {
+                tag.private || is_hint
+            }
         };
         let is_other_partner = |word: &str| {
             let owner = self.playbook.offer(word).and_then(|offer| offer.owner.strip_prefix("partner:"));

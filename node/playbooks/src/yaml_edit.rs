@@ -74,9 +74,10 @@ impl<'a> YamlFile<'a> {
                 }
                 Event::SequenceEnd | Event::MappingEnd => {
                     let (mut node, _) = stack.pop()?;
-                    node.span = match node.is_flow {
-                        true => node.span.start..start + 1,
-                        false => node.children.first()?.start()..node.children.last()?.value.span.end,
+                    node.span = if node.is_flow {
+                        node.span.start..start + 1
+                    } else {
+                        node.children.first()?.start()..node.children.last()?.value.span.end
                     };
                     node
                 }

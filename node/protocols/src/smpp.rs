@@ -103,11 +103,11 @@ impl SmppChannel {
             ids.iter().filter(|id| !id.is_empty()).map(|id| receipt::canonical_id(id)).collect();
         // Some SMSCs give all parts one id.
         ids.dedup();
-        let receipt_count = match is_complete {
-            true if self.smpp.has_receipt_per_part => ids.len(),
-            true => 1,
+        let receipt_count = if is_complete {
+            if self.smpp.has_receipt_per_part { ids.len() } else { 1 }
+        } else {
             // Require more receipts than can arrive, so that a text with a missing part never counts as delivered.
-            false => parts.len(),
+            parts.len()
         };
         if !outgoing.is_test()
             && let Err(error) = gateway_ids::record_parts(&self.core, message, &ids, receipt_count).await

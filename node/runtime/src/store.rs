@@ -185,10 +185,7 @@ async fn compare_clocks(store: &Scylla) {
 
 /// How far the server's clock is ahead of the two local readings around it, if the skew warrants a warning.
 fn clock_difference_ms(before_ms: i64, server_ms: i64, after_ms: i64) -> Option<i64> {
-    let skew_ms = match server_ms < before_ms {
-        true => server_ms - before_ms,
-        false => (server_ms - after_ms).max(0),
-    };
+    let skew_ms = if server_ms < before_ms { server_ms - before_ms } else { (server_ms - after_ms).max(0) };
     (skew_ms.unsigned_abs() > CLOCK_SKEW_MAX_MS).then_some(skew_ms)
 }
 

@@ -112,9 +112,10 @@ impl Membership {
             start_reload_job(jobs, "peer_certificate", tls.clone(), Arc::clone(clock));
         }
         let dir = options.data_dir.join(CLUSTER_DIR);
-        let claim = match dir.join(MEMBER_FILE).exists() {
-            true => store.rejoin_cluster(options).await?,
-            false => store.create_or_join_cluster(options, clock().ms(), wait).await?,
+        let claim = if dir.join(MEMBER_FILE).exists() {
+            store.rejoin_cluster(options).await?
+        } else {
+            store.create_or_join_cluster(options, clock().ms(), wait).await?
         };
         let address = options.peer_address.clone().unwrap_or_else(|| {
             match listen.rsplit_once(':').zip(peers.address()) {

@@ -15,9 +15,10 @@ pub(super) async fn check_new_cluster(options: &NodeOptions, store: &NodeStore) 
         Some(store) => store.cluster().await?.is_some(),
         None => !shared.activations().await?.is_empty(),
     };
-    match !exists && TokenRegistry::will_require_tokens(&*shared, options.access).await? {
-        true => Err(NodeError::Options(describe(address))),
-        false => Ok(()),
+    if !exists && TokenRegistry::will_require_tokens(&*shared, options.access).await? {
+        Err(NodeError::Options(describe(address)))
+    } else {
+        Ok(())
     }
 }
 

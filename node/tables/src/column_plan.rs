@@ -212,9 +212,10 @@ impl ColumnPlan {
             let reject = Reject::new(line, "bad_customer", detail);
             return Row::Rejected(Reject { customer: Some(customer.to_owned()), raw: raw_record, ..reject });
         }
-        let json = match self.is_by_position {
-            true => self.write_values(customer, cells),
-            false => self.write_row(customer, cells),
+        let json = if self.is_by_position {
+            self.write_values(customer, cells)
+        } else {
+            self.write_row(customer, cells)
         };
         let row = match json {
             Ok(json) => validated_row(line, Some(customer), json),
@@ -503,9 +504,10 @@ impl PlannedColumn {
 
 /// Formats a time for the API.
 fn time_text(time: ParsedTime, kind: FieldKind, zone: Option<&TimeZone>) -> String {
-    match kind == FieldKind::Day && time.is_date() {
-        true => time.as_utc.to_string().chars().take_while(|ch| *ch != 'T').collect(),
-        false => time.in_zone(zone).to_string(),
+    if kind == FieldKind::Day && time.is_date() {
+        time.as_utc.to_string().chars().take_while(|ch| *ch != 'T').collect()
+    } else {
+        time.in_zone(zone).to_string()
     }
 }
 

@@ -217,9 +217,10 @@ fn parse_column(rule: &Yaml<'_>) -> Result<Column, String> {
             (key, _) => return Err(format!("{key}: expected tag or field, values, empty and as")),
         }
     }
-    match column.target.is_empty() {
-        true => Err("tag: name the tag, or write `skip`".to_owned()),
-        false => Ok(Column::Value(column)),
+    if column.target.is_empty() {
+        Err("tag: name the tag, or write `skip`".to_owned())
+    } else {
+        Ok(Column::Value(column))
     }
 }
 

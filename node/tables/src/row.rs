@@ -54,9 +54,10 @@ pub fn validated_row(line: u64, customer: Option<&str>, json: Vec<u8>) -> Row {
         let detail = "no customer id of 1 to 128 bytes without control characters";
         return Row::Rejected(Reject::new(line, "bad_customer", detail));
     };
-    match was_converted_to_number(id.as_str()) {
-        true => Row::Rejected(Reject::new(line, "id_lost_digits", lost_digits_message(id.as_str()))),
-        false => Row::Ready(ReadyRow { line, customer: id, json, raw: None }),
+    if was_converted_to_number(id.as_str()) {
+        Row::Rejected(Reject::new(line, "id_lost_digits", lost_digits_message(id.as_str())))
+    } else {
+        Row::Ready(ReadyRow { line, customer: id, json, raw: None })
     }
 }
 

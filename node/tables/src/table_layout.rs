@@ -361,9 +361,10 @@ impl TableReader {
                 && !is_header
                 && (first.is_truncated || !first.bytes.iter().all(is_empty))
             {
-                return Ok(Some(match self.is_whole_record(&first.bytes) {
-                    true => RawRecord::Line(first),
-                    false => RawRecord::Parsed(self.read_multiline_record(first)?),
+                return Ok(Some(if self.is_whole_record(&first.bytes) {
+                    RawRecord::Line(first)
+                } else {
+                    RawRecord::Parsed(self.read_multiline_record(first)?)
                 }));
             }
         }

@@ -88,9 +88,10 @@ impl TextFormat {
     }
 
     fn transcode(&self, bytes: Box<dyn Read + Send>) -> Box<dyn Read + Send> {
-        match self.is_transcoded() {
-            false => bytes,
-            true => Box::new(DecodeReaderBytesBuilder::new().encoding(Some(self.encoding)).build(bytes)),
+        if self.is_transcoded() {
+            Box::new(DecodeReaderBytesBuilder::new().encoding(Some(self.encoding)).build(bytes))
+        } else {
+            bytes
         }
     }
 
@@ -155,11 +156,10 @@ pub fn check_decompressed_size(reopen: &Reopen<'_>, bytes_max: u64) -> Result<()
         return Ok(());
     }
     let length = io::copy(&mut decompress(reopen()?, true).take(bytes_max + 1), &mut io::sink())?;
-    match length <= bytes_max {
-        true => Ok(()),
-        false => {
-            Err(TableError::Format(format!("it unpacks to more than {bytes_max} bytes; send it in parts")))
-        }
+    if length <= bytes_max {
+        Ok(())
+    } else {
+        Err(TableError::Format(format!("it unpacks to more than {bytes_max} bytes; send it in parts")))
     }
 }
 

@@ -389,9 +389,10 @@ fn problem(reply: &Reply) -> Result<Json, String> {
         return Err(format!("{}, not a problem: {text}", reply.status));
     }
     let problem = reply.json();
-    match problem["detail"].as_str().is_some_and(|detail| !detail.is_empty()) && problem["code"].is_string() {
-        true => Ok(problem),
-        false => Err(format!("says too little: {text}")),
+    if problem["detail"].as_str().is_some_and(|detail| !detail.is_empty()) && problem["code"].is_string() {
+        Ok(problem)
+    } else {
+        Err(format!("says too little: {text}"))
     }
 }
 

@@ -232,9 +232,10 @@ fn response_is_compressed_on_request_and_head_omits_the_body() {
             "{accepted}"
         );
         let mut text = Vec::new();
-        match is_compressed {
-            true => GzDecoder::new(&reply.body[..]).read_to_end(&mut text).map(drop).unwrap(),
-            false => text = reply.body,
+        if is_compressed {
+            GzDecoder::new(&reply.body[..]).read_to_end(&mut text).map(drop).unwrap()
+        } else {
+            text = reply.body;
         }
         assert!(text == plain.body, "{accepted}");
     }

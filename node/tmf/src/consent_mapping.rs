@@ -97,9 +97,10 @@ pub fn consent_scope(vocabulary: &Vocabulary, characteristic: &Json) -> Option<(
     }
     let purpose = characteristic["privacyUsagePurpose"].as_str().unwrap_or(MARKETING);
     let purpose = vocabulary.purposes.find(purpose)?.clone();
-    match is_same_name(name, ANY_CHANNEL) {
-        true => Some((purpose, ANY_CHANNEL.into())),
-        false => Some((purpose, vocabulary.channels.find(name)?.clone())),
+    if is_same_name(name, ANY_CHANNEL) {
+        Some((purpose, ANY_CHANNEL.into()))
+    } else {
+        Some((purpose, vocabulary.channels.find(name)?.clone()))
     }
 }
 

@@ -145,12 +145,11 @@ pub async fn update(
     }
     .notify(&core)
     .await;
-    match caller.has_right(Right::SeeCustomer) {
-        true => {
-            let current = find(&request, &core, &caller, &id).await?.unwrap_or(after);
-            Ok(responses::changed(&current, &patch, true))
-        }
-        false => Ok(responses::changed(&after, &patch, false)),
+    if caller.has_right(Right::SeeCustomer) {
+        let current = find(&request, &core, &caller, &id).await?.unwrap_or(after);
+        Ok(responses::changed(&current, &patch, true))
+    } else {
+        Ok(responses::changed(&after, &patch, false))
     }
 }
 

@@ -46,10 +46,12 @@ fn project(json: &Json, paths: &[&[String]]) -> Json {
                 let subpaths: Vec<&[String]> =
                     paths.iter().filter(|path| path.first() == Some(name)).map(|path| &path[1..]).collect();
                 let is_whole = subpaths.iter().any(|rest| rest.is_empty());
-                match subpaths.is_empty() {
-                    true => None,
-                    false if is_whole => Some((name.clone(), value.clone())),
-                    false => Some((name.clone(), project(value, &subpaths))),
+                if subpaths.is_empty() {
+                    None
+                } else if is_whole {
+                    Some((name.clone(), value.clone()))
+                } else {
+                    Some((name.clone(), project(value, &subpaths)))
                 }
             });
             Json::Object(selected.collect::<Map<_, _>>())

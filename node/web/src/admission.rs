@@ -89,10 +89,8 @@ pub async fn admit(core: &Core, request: &mut ServiceRequest) -> Result<(), Box<
     }
     let key = key.or_else(|| callback_token(request));
     let key = || key.map(Cow::Owned);
-    let refreshed = match is_page {
-        true => Box::pin(page_session::refresh(core, request.request())).await,
-        false => None,
-    };
+    let refreshed =
+        if is_page { Box::pin(page_session::refresh(core, request.request())).await } else { None };
     let cookie =
         || page_session::cookie(request.headers(), SESSION_COOKIE).filter(|_| is_page).map(Cow::Borrowed);
     let session = || refreshed.map(Cow::Owned).or_else(cookie);
@@ -416,11 +414,10 @@ fn begin_entry(core: &Core, caller: &Caller, route: &Route, request: &HttpReques
     let is_customer_route = route.path.starts_with("/v1/customers/{id}");
     let segments = route.path.split('/').zip(request.path().split('/'));
     // A customer id may be anywhere in the path, so for such paths only the pseudonym is recorded.
-    let customer = match is_customer_route {
-        true => customer_id(request, route.path).ok(),
-        false => {
-            core.routes.features().iter().find_map(|feature| (feature.customer_from_path)(request.path()))
-        }
+    let customer = if is_customer_route {
+        customer_id(request, route.path).ok()
+    } else {
+        core.routes.features().iter().find_map(|feature| (feature.customer_from_path)(request.path()))
     };
     let names_customer = is_customer_route || customer.is_some();
     let parameters = segments.filter(|(pattern, _)| pattern.starts_with('{') && !names_customer);

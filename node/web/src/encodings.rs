@@ -146,10 +146,7 @@ pub fn compress_response(
     }
     response.map_body(|head, body| {
         head.headers.insert(VARY, HeaderValue::from_static("accept-encoding"));
-        match wants_gzip {
-            true => Encoder::response(ContentEncoding::Gzip, head, body).boxed(),
-            false => body,
-        }
+        if wants_gzip { Encoder::response(ContentEncoding::Gzip, head, body).boxed() } else { body }
     })
 }
 

@@ -219,10 +219,7 @@ impl From<CommandError> for Problem {
 /// The cluster rejected a change. The message names the command to use instead.
 impl From<cluster::state::Refusal> for Problem {
     fn from(refusal: cluster::state::Refusal) -> Self {
-        let status = match refusal.retryable() {
-            true => StatusCode::SERVICE_UNAVAILABLE,
-            false => StatusCode::CONFLICT,
-        };
+        let status = if refusal.retryable() { StatusCode::SERVICE_UNAVAILABLE } else { StatusCode::CONFLICT };
         Problem::new(status, refusal.kind(), refusal.to_string())
     }
 }

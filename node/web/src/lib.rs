@@ -320,9 +320,10 @@ pub async fn observe_request(
     let response = encodings::compress_response(accept_encoding, buffer_response(&core, response));
     let mut response = if wants_head_only { reply::without_body(response) } else { response };
     drop(in_flight);
-    let route = match page_session::is_page(response.request().path()) {
-        true => &PAGE_METRICS,
-        false => core.routes.metrics_of(response.request().match_name()),
+    let route = if page_session::is_page(response.request().path()) {
+        &PAGE_METRICS
+    } else {
+        core.routes.metrics_of(response.request().match_name())
     };
     route.record(response.status().as_u16(), stopwatch.elapsed());
     page_session::set_cookies(&mut response, core.options.http_tls_certificate.is_some());

@@ -183,12 +183,13 @@ impl ShapeCheck {
             ShapeCheck::Json(counts) => chunk.iter().try_for_each(|byte| counts.add(*byte)),
             ShapeCheck::Form { fields } => {
                 *fields += chunk.iter().filter(|byte| **byte == b'&').count();
-                match *fields <= FORM_FIELDS_MAX {
-                    true => Ok(()),
-                    false => Err(Problem::bad_request(
+                if *fields <= FORM_FIELDS_MAX {
+                    Ok(())
+                } else {
+                    Err(Problem::bad_request(
                         "bad_request",
                         format!("the form has more than {FORM_FIELDS_MAX} fields"),
-                    )),
+                    ))
                 }
             }
         }

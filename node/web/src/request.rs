@@ -279,10 +279,7 @@ pub async fn parse_body<T: Send + 'static>(
     body: Bytes,
     parse: impl FnOnce(&Bytes) -> Result<T, Problem> + Send + 'static,
 ) -> Result<T, Problem> {
-    match body.len() <= SMALL_BYTES {
-        true => parse(&body),
-        false => core.body_pool.run(move || parse(&body)).await?,
-    }
+    if body.len() <= SMALL_BYTES { parse(&body) } else { core.body_pool.run(move || parse(&body)).await? }
 }
 
 /// A handler's JSON body, not yet read.
@@ -326,14 +323,12 @@ impl<T: DeserializeOwned + Send + 'static> Body<T> {
         let body =
             read_body(&self.request, core, self.payload, playbook_body_bytes_max(&core.options)).await?;
         let (parsed, bytes) = parse_body(core, body, parse).await?;
-        match bytes <= bytes_max {
-            true => Ok(parsed),
-            false => {
-                let detail = format!(
-                    "the playbook has {bytes} bytes; this node accepts {bytes_max} (playbook_bytes_max)"
-                );
-                Err(Problem::too_large("body_too_large", detail))
-            }
+        if bytes <= bytes_max {
+            Ok(parsed)
+        } else {
+            let detail =
+                format!("the playbook has {bytes} bytes; this node accepts {bytes_max} (playbook_bytes_max)");
+            Err(Problem::too_large("body_too_large", detail))
         }
     }
 
@@ -351,9 +346,10 @@ impl<T: DeserializeOwned + Send + 'static> Body<T> {
             Ok((parsed, bytes))
         };
         let parsed = self.read_playbook(core, parse).await?;
-        match parsed.files().is_empty() {
-            true => Err(Problem::bad_request("bad_request", "files is empty; a playbook has at least one")),
-            false => Ok(parsed),
+        if parsed.files().is_empty() {
+            Err(Problem::bad_request("bad_request", "files is empty; a playbook has at least one"))
+        } else {
+            Ok(parsed)
         }
     }
 }

@@ -27,9 +27,8 @@ pub fn guard_request_body(request: &mut ServiceRequest, token: &Arc<LoadedToken>
         return;
     }
     let token = Arc::clone(token);
-    let body = request.take_payload().map(move |chunk| match token.is_invalidated() {
-        true => Err(PayloadError::Io(revoked_error())),
-        false => chunk,
+    let body = request.take_payload().map(move |chunk| {
+        if token.is_invalidated() { Err(PayloadError::Io(revoked_error())) } else { chunk }
     });
     request.set_payload(Payload::Stream { payload: Box::pin(body) });
 }
@@ -59,9 +58,10 @@ impl MessageBody for RevocableBody {
 
     fn poll_next(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Option<Result<Bytes, Self::Error>>> {
         let this = self.get_mut();
-        match this.token.is_invalidated() {
-            true => Poll::Ready(Some(Err(revoked_error().into()))),
-            false => Pin::new(&mut this.body).poll_next(cx),
+        if this.token.is_invalidated() {
+            Poll::Ready(Some(Err(revoked_error().into())))
+        } else {
+            Pin::new(&mut this.body).poll_next(cx)
         }
     }
 }

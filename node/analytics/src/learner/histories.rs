@@ -103,9 +103,10 @@ impl Histories {
             _ if self.hash_cutoff.is_some_and(|cutoff| key.0 >= cutoff) => {}
             OfferEvent::Decided(decision) if decision.direction == Direction::Outbound => {
                 let steps = self.by_customer.entry(key).or_default();
-                match steps.len() < CUSTOMER_STEPS_MAX {
-                    true => self.steps += 1,
-                    false => drop(steps.pop_front()),
+                if steps.len() < CUSTOMER_STEPS_MAX {
+                    self.steps += 1;
+                } else {
+                    drop(steps.pop_front())
                 }
                 steps.push_back(HistoryStep {
                     decision: decision.clone(),

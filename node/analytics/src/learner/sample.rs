@@ -151,10 +151,12 @@ impl HourCounts {
     /// Impression counts by the hour in which they mature, or the trial count under `hour`.
     fn due(&self, hour: i64, kind: Stratum) -> Vec<(i64, u64)> {
         let [impressions, .., treated, untreated] = self.counts;
-        let mut due: Vec<(i64, u64)> = match kind.is_trial() {
-            true => vec![(hour, treated + untreated)],
-            false if self.maturing.values().sum::<u64>() < impressions => Vec::new(),
-            false => self.maturing.clone().into_iter().collect(),
+        let mut due: Vec<(i64, u64)> = if kind.is_trial() {
+            vec![(hour, treated + untreated)]
+        } else if self.maturing.values().sum::<u64>() < impressions {
+            Vec::new()
+        } else {
+            self.maturing.clone().into_iter().collect()
         };
         due.retain(|(_, count)| *count > 0);
         due

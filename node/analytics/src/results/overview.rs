@@ -30,9 +30,10 @@ pub async fn build_overview(
     let before = period_before(period);
     let is_running = today <= period.last();
     let last = today.min(period.last());
-    let last_before = match is_running {
-        true => before.last().min(before.first().plus(today.since(period.first()))),
-        false => before.last(),
+    let last_before = if is_running {
+        before.last().min(before.first().plus(today.since(period.first())))
+    } else {
+        before.last()
     };
     let counted_until = Progress::read_for_totals(store).await?.counted_until(store).await?;
 

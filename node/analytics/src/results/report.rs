@@ -336,9 +336,10 @@ impl ReportSubject<'_> {
         };
         let group = amounts(pair.group);
         let control = pair.control.map(amounts);
-        let has_amount = match is_score {
-            true => group.customers > 0,
-            false => group.squares > 0.0 || control.is_some_and(|control| control.squares > 0.0),
+        let has_amount = if is_score {
+            group.customers > 0
+        } else {
+            group.squares > 0.0 || control.is_some_and(|control| control.squares > 0.0)
         };
         let comparison =
             pair.comparison(rule.map_or(DesiredDirection::More, |rule| rule.desired_direction), margin);

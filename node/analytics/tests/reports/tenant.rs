@@ -138,9 +138,10 @@ impl Tenant {
 
     /// One turn, from snapshot to snapshot as in a shard, and the gateway's receipts.
     pub fn apply(&mut self, person: &mut Person, command: &Command) -> Outcome {
-        let mut customer = match person.snapshot.is_empty() {
-            true => Customer::new(&person.id),
-            false => Customer::decode(&person.id, &person.snapshot).expect("a snapshot"),
+        let mut customer = if person.snapshot.is_empty() {
+            Customer::new(&person.id)
+        } else {
+            Customer::decode(&person.id, &person.snapshot).expect("a snapshot")
         };
         let outcome = customer.apply(
             command,

@@ -81,9 +81,10 @@ mod tests {
         let mut breaker = Breaker::default();
         for round in 0..20 {
             assert_eq!(breaker.admit(round), Ok(()));
-            match round % FAILURES_MAX as u64 == 0 {
-                true => breaker.record_success(),
-                false => breaker.record_failure(round),
+            if round % FAILURES_MAX as u64 == 0 {
+                breaker.record_success()
+            } else {
+                breaker.record_failure(round)
             }
         }
         assert_eq!(open_breaker().admit(1), Err(OPEN_INITIAL_MS - 1));

@@ -45,9 +45,10 @@ impl NodeShare {
         let share_of = |total: u32| {
             owned.iter().map(|number| (total as usize + number) / keys.len()).sum::<usize>().max(1)
         };
-        let slots = match has_connections(adapter) {
-            true => adapter.connections_max.map_or(slots, share_of).min(slots),
-            false => slots * owned.len(),
+        let slots = if has_connections(adapter) {
+            adapter.connections_max.map_or(slots, share_of).min(slots)
+        } else {
+            slots * owned.len()
         };
         NodeShare { slots, rate: adapter.rate.map(|rate| share_of(rate) as f64), relay_to: Vec::new() }
     }

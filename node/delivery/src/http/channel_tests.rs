@@ -25,9 +25,10 @@ pub async fn test(
     let ChannelTest { channel, edits } = body.read(&core).await?;
     check_name("channel", &channel, NAME_BYTES_MAX)?;
     // Compilation rejects hosts and paths that the node does not allow.
-    let playbook = match edits.is_empty() {
-        true => core.node.require_playbook()?.playbook,
-        false => Box::pin(try_edits(&core, &edits)).await?.playbook,
+    let playbook = if edits.is_empty() {
+        core.node.require_playbook()?.playbook
+    } else {
+        Box::pin(try_edits(&core, &edits)).await?.playbook
     };
     let unknown = || {
         let detail = format!("no channel {channel} sends messages; name one that is not inbound");

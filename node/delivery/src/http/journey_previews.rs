@@ -294,9 +294,10 @@ impl DryRun {
             self.record_steps(&outcome);
             for message in &outcome.dispatches {
                 self.record_message(message);
-                let result = match message.order.is_some() && self.params.orders_fail {
-                    true => DispatchResult::Refused { reason: "dry run".to_owned() },
-                    false => DispatchResult::Sent,
+                let result = if message.order.is_some() && self.params.orders_fail {
+                    DispatchResult::Refused { reason: "dry run".to_owned() }
+                } else {
+                    DispatchResult::Sent
                 };
                 let contact_id = message.contact_id.clone();
                 let attempt = message.attempt;

@@ -75,9 +75,10 @@ impl Http {
         for name in channel.placeholders().filter(|name| name.starts_with("secret")) {
             values.secrets.insert(name.to_owned(), read_secret(outgoing, name).await?);
         }
-        let signing_secret = match channel.sends_secret() {
-            true => None,
-            false => outgoing.secret().await.map_err(SendOutcome::not_sent)?,
+        let signing_secret = if channel.sends_secret() {
+            None
+        } else {
+            outgoing.secret().await.map_err(SendOutcome::not_sent)?
         };
         let body = match &channel.body {
             Some(body) => values.render(body).map_err(SendOutcome::refused)?.into_bytes(),
@@ -206,9 +207,10 @@ fn classify(channel: &HttpChannel, response: &HttpResponse, outgoing: &Outgoing<
 
 /// Whether the response matches the rule. `None` if that depends on a part of the body that did not arrive.
 fn matches(rule: &ResponseRule, response: &HttpResponse) -> Option<bool> {
-    let has_status = match rule.statuses.is_empty() {
-        true => response.status.is_success(),
-        false => rule.statuses.contains(&response.status.as_u16()),
+    let has_status = if rule.statuses.is_empty() {
+        response.status.is_success()
+    } else {
+        rule.statuses.contains(&response.status.as_u16())
     };
     if !has_status {
         return Some(false);

@@ -70,13 +70,14 @@ fn find<'a>(id: &str, playbook: &'a Playbook) -> Result<&'a Feed, Problem> {
 }
 
 async fn feed_response(feed: &Feed, core: &Core) -> Result<FeedAnswer, Problem> {
-    let senders: Vec<(Option<u32>, String)> = match feed.is_parallel {
-        true => log_consumers(&*core.store, &core.router)
+    let senders: Vec<(Option<u32>, String)> = if feed.is_parallel {
+        log_consumers(&*core.store, &core.router)
             .await?
             .into_iter()
             .map(|(log, node)| (Some(log), node))
-            .collect(),
-        false => vec![(None, jobs::owner(&reader_name(&feed.id), core.node.ownership()).node.to_string())],
+            .collect()
+    } else {
+        vec![(None, jobs::owner(&reader_name(&feed.id), core.node.ownership()).node.to_string())]
     };
     let mut streams = Vec::new();
     for (log, _) in &senders {

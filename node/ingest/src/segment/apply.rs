@@ -253,9 +253,10 @@ impl Call {
 
 /// Converts a permanent problem into one call's rejection. A transient one is propagated, so that the client resends the body.
 fn into_rejection(problem: Problem) -> Result<FieldError, Problem> {
-    match problem.is_transient() {
-        true => Err(problem),
-        false => Ok(FieldError { code: problem.code(), detail: problem.to_document().detail }),
+    if problem.is_transient() {
+        Err(problem)
+    } else {
+        Ok(FieldError { code: problem.code(), detail: problem.to_document().detail })
     }
 }
 

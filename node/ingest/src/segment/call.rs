@@ -151,17 +151,19 @@ impl Translator {
                 let browser = parse_id(&json["anonymousId"]);
                 let browser =
                     browser.map_err(|error| if json["userId"].is_null() { error } else { user_error })?;
-                return match self.may_be_anonymous(&browser) {
-                    true => Ok((browser, IdKind::Anonymous)),
-                    false => Err(proof_needed()),
+                return if self.may_be_anonymous(&browser) {
+                    Ok((browser, IdKind::Anonymous))
+                } else {
+                    Err(proof_needed())
                 };
             }
         };
         let Sender::Page(secret) = &self.sender else { return Ok((user, IdKind::Known)) };
         let proof = secret.as_ref().zip(self.context(json, "userHash").as_str());
-        match proof.is_some_and(|(secret, proof)| secret.verify(user.as_str(), proof)) {
-            true => Ok((user, IdKind::Known)),
-            false => Err(proof_needed()),
+        if proof.is_some_and(|(secret, proof)| secret.verify(user.as_str(), proof)) {
+            Ok((user, IdKind::Known))
+        } else {
+            Err(proof_needed())
         }
     }
 

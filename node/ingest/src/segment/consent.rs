@@ -29,9 +29,10 @@ pub fn records(
         let implies_marketing = category == ADVERTISING && !is_granted && !has_marketing;
         let (purpose, channel) = scope(category, vocabulary)
             .or_else(|| implies_marketing.then(|| (MARKETING.into(), ANY_CHANNEL.into())))?;
-        let (state, at) = match is_granted {
-            true => (ConsentState::Granted, granted_at),
-            false => (ConsentState::Withdrawn, withdrawn_at),
+        let (state, at) = if is_granted {
+            (ConsentState::Granted, granted_at)
+        } else {
+            (ConsentState::Withdrawn, withdrawn_at)
         };
         let source = Some(SEGMENT_SOURCE.to_owned());
         Some(ConsentRecord {

@@ -391,15 +391,11 @@ impl<'a> GroupMember<'a> {
         let mut statuses = Vec::with_capacity(records.len());
         for record in records {
             let size = record.value.as_ref().map_or(0, Vec::len);
-            let parsed = match size <= self.context.event_bytes_max {
-                true => record.decode(topic, mapping, now),
-                false => {
-                    let bytes_max = self.context.event_bytes_max;
-                    Err(FieldError::new(
-                        "line_too_long",
-                        format!("the record has more than {bytes_max} bytes"),
-                    ))
-                }
+            let parsed = if size <= self.context.event_bytes_max {
+                record.decode(topic, mapping, now)
+            } else {
+                let bytes_max = self.context.event_bytes_max;
+                Err(FieldError::new("line_too_long", format!("the record has more than {bytes_max} bytes")))
             };
             statuses.push(match parsed {
                 Ok(event) => {

@@ -232,11 +232,10 @@ struct ProducerEvents {
 
 impl ProducerEvents {
     fn auth_failure_hint(&self) -> &'static str {
-        match self.has_auth_failed.load(Ordering::Relaxed) {
-            true => {
-                "; the TLS handshake or the login failed: check channel_authorities, user, mechanism and the secret"
-            }
-            false => "",
+        if self.has_auth_failed.load(Ordering::Relaxed) {
+            "; the TLS handshake or the login failed: check channel_authorities, user, mechanism and the secret"
+        } else {
+            ""
         }
     }
 

@@ -130,11 +130,10 @@ fn channels<'a>(offering: &'a Json, source: &Source) -> Result<Vec<&'a str>, Str
     let declared_name =
         |channel: &'a Json| ["id", "name"].iter().filter_map(|key| channel[key].as_str()).find(is_declared);
     let channels: Vec<&str> = items(&offering["channel"]).filter_map(declared_name).collect();
-    match channels.is_empty() && !offering["channel"][0].is_null() {
-        true => {
-            Err("the playbook has none of its channels; name one as channel.id or channel.name".to_owned())
-        }
-        false => Ok(channels),
+    if channels.is_empty() && !offering["channel"][0].is_null() {
+        Err("the playbook has none of its channels; name one as channel.id or channel.name".to_owned())
+    } else {
+        Ok(channels)
     }
 }
 

@@ -112,9 +112,10 @@ pub fn parse_id(id: Option<&Json>) -> Result<Option<&str>, String> {
 }
 
 pub(super) fn check_size(resource: &RawValue) -> Result<(), String> {
-    match resource.get().len() <= RESOURCE_BYTES_MAX {
-        true => Ok(()),
-        false => Err(format!("it has more than {RESOURCE_BYTES_MAX} bytes; omit attachments")),
+    if resource.get().len() <= RESOURCE_BYTES_MAX {
+        Ok(())
+    } else {
+        Err(format!("it has more than {RESOURCE_BYTES_MAX} bytes; omit attachments"))
     }
 }
 

@@ -51,9 +51,10 @@ pub async fn show(core: web::Data<Core>, caller: Caller, DraftPath(id): DraftPat
     let draft = core.state::<Playbooks>().draft(&id).await?;
     let context = DraftContext::read(&core).await?;
     let conflicts = core.state::<Playbooks>().conflicts(&draft, &context.active).await?;
-    let breaks = match conflicts.is_empty() && caller.has_right(Right::Report) {
-        true => report_breakages(&core, Candidate::Draft(&draft)).await,
-        false => Vec::new(),
+    let breaks = if conflicts.is_empty() && caller.has_right(Right::Report) {
+        report_breakages(&core, Candidate::Draft(&draft)).await
+    } else {
+        Vec::new()
     };
     Ok(reply::json(&DraftAnswer { conflicts, breaks, ..context.to_response(draft) }))
 }
@@ -119,9 +120,12 @@ pub(super) async fn with_edits(
     let is_in_draft = |edit: &ItemEdit| {
         draft.edits.iter().any(|existing| existing.section == edit.section && existing.id == edit.id)
     };
-    let conflict = |detail: String| match edits.iter().any(is_in_draft) {
-        true => Problem::conflict("draft_conflict", detail),
-        false => Problem::conflict("newer_playbook", detail),
+    let conflict = |detail: String| {
+        if edits.iter().any(is_in_draft) {
+            Problem::conflict("draft_conflict", detail)
+        } else {
+            Problem::conflict("newer_playbook", detail)
+        }
     };
     let edits = match base_id {
         Some(base) => match rebase(core, edits, base, current).await? {
@@ -356,9 +360,10 @@ impl DraftContext {
                 .flat_map(|submission| &submission.approvals)
                 .map(|approval| approval.by.name.clone())
                 .collect(),
-            approvals_missing: match draft.base == self.active {
-                true => self.approvals.missing(&draft.version),
-                false => self.approvals.missing_if_new(&draft.version),
+            approvals_missing: if draft.base == self.active {
+                self.approvals.missing(&draft.version)
+            } else {
+                self.approvals.missing_if_new(&draft.version)
             },
             rejection,
             scheduled_at: schedule.map(|scheduled| Time(scheduled.at)),

@@ -56,9 +56,10 @@ pub(crate) async fn estimate(
     };
     let (offers, steps) = core.blocking_pool.run(compare).await?;
     let impact = Impact::new([Arc::clone(&active), changed.playbook], offers, steps);
-    let (impact, share) = match impact.offers.is_empty() && impact.steps.is_empty() {
-        true => (impact, Some(0.0)),
-        false => sample::fold(core, &active, impact, Impact::count).await?,
+    let (impact, share) = if impact.offers.is_empty() && impact.steps.is_empty() {
+        (impact, Some(0.0))
+    } else {
+        sample::fold(core, &active, impact, Impact::count).await?
     };
     Ok(to_response(impact, share, rounding))
 }

@@ -374,9 +374,10 @@ pub async fn scheduled(core: web::Data<Core>) -> ApiResult<ScheduledAnswer> {
 
 /// `DELETE /v1/playbooks/scheduled/{id}`
 pub async fn unschedule(core: web::Data<Core>, PlaybookPath(id): PlaybookPath) -> ApiResult<ScheduledAnswer> {
-    match core.state::<Playbooks>().unschedule(&id).await? {
-        true => scheduled(core).await,
-        false => Err(Problem::not_found("not_scheduled", format!("playbook {id} is not scheduled"))),
+    if core.state::<Playbooks>().unschedule(&id).await? {
+        scheduled(core).await
+    } else {
+        Err(Problem::not_found("not_scheduled", format!("playbook {id} is not scheduled")))
     }
 }
 

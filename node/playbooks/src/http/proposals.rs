@@ -85,9 +85,12 @@ async fn edits(core: &Core, view: PartnerView<'_>, files: PlaybookFiles) -> Resu
         view.playbook.offers.iter().filter(|offer| *offer.owner == *view.owner() && view.owns(&offer.id));
     let removed = partner_offers.filter(|offer| !proposed.contains_key(&*offer.id));
     let mut edits = Vec::from_iter(removed.map(|offer| ItemEdit::remove("offers", &offer.id)));
-    edits.extend(proposed.into_iter().map(|(id, item)| match view.owns(&id) {
-        true => ItemEdit::replace("offers", &id, item),
-        false => ItemEdit::create("offers", &id, item),
+    edits.extend(proposed.into_iter().map(|(id, item)| {
+        if view.owns(&id) {
+            ItemEdit::replace("offers", &id, item)
+        } else {
+            ItemEdit::create("offers", &id, item)
+        }
     }));
     Ok(edits)
 }
@@ -101,12 +104,13 @@ pub async fn list(core: web::Data<Core>, caller: Caller) -> ApiResult<ProposalsA
     for partner in playbook.partners.iter().filter(|partner| caller.may_act_for(&partner.id)) {
         let view = PartnerView { playbook: &playbook, partner };
         if let Some((proposal, is_published)) = playbooks.proposal(&partner.id, &playbook).await? {
-            let edits = match caller.has_right(Right::SeePlaybooks)
+            let edits = if caller.has_right(Right::SeePlaybooks)
                 && !is_published
                 && proposal.rejection_reason.is_none()
             {
-                true => edits(&core, view, proposal.files.clone()).await?,
-                false => Vec::new(),
+                edits(&core, view, proposal.files.clone()).await?
+            } else {
+                Vec::new()
             };
             proposals.push(ProposalAnswer { edits, ..to_response(partner, proposal, is_published) });
         }

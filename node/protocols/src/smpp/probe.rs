@@ -34,9 +34,10 @@ pub async fn test(core: &Core, account: &SmppAccount, probe: &Probe) -> Result<S
             bind_once(socket, account, probe).await?;
         }
     }
-    Ok(match is_published {
-        true => "connected; the password was not tested, because the account is in use".to_owned(),
-        false => "the SMSC accepts the bind".to_owned(),
+    Ok(if is_published {
+        "connected; the password was not tested, because the account is in use".to_owned()
+    } else {
+        "the SMSC accepts the bind".to_owned()
     })
 }
 

@@ -110,9 +110,10 @@ fn part(subtype: &str, text: &str) -> String {
                 b' ' => index + 1 < line.len(),
                 _ => byte.is_ascii_graphic(),
             };
-            match is_literal {
-                true => part.push(byte.into()),
-                false => part.push_str(&format!("={byte:02X}")),
+            if is_literal {
+                part.push(byte.into())
+            } else {
+                part.push_str(&format!("={byte:02X}"))
             }
             column += if is_literal { 1 } else { 3 };
         }

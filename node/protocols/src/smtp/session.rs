@@ -119,9 +119,10 @@ impl Reply {
 
     /// An error unless the code begins with `class`.
     pub fn require(self, class: u16, subject: &str) -> io::Result<Reply> {
-        match self.code / 100 == class {
-            true => Ok(self),
-            false => Err(io::Error::other(format!("it refused {subject}: {self}"))),
+        if self.code / 100 == class {
+            Ok(self)
+        } else {
+            Err(io::Error::other(format!("it refused {subject}: {self}")))
         }
     }
 }

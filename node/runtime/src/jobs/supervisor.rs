@@ -248,9 +248,12 @@ impl Instance {
     }
 
     pub fn status(&self) -> JobAnswer {
-        let owner = |placement: &Placement| match self.job.is_local {
-            true => placement.node.ownership().node().to_string(),
-            false => owner(&placement.key, placement.node.ownership()).node.to_string(),
+        let owner = |placement: &Placement| {
+            if self.job.is_local {
+                placement.node.ownership().node().to_string()
+            } else {
+                owner(&placement.key, placement.node.ownership()).node.to_string()
+            }
         };
         let millis = |time: Duration| u64::try_from(time.as_millis()).unwrap_or(u64::MAX);
         let progress = self.progress();

@@ -162,10 +162,7 @@ pub fn encode(frame: &Frame) -> Bytes {
 pub fn decode(bytes: &[u8]) -> Result<Frame, MalformedFrame> {
     let mut reader = playbook::base::msgpack::Reader::with_depth_limit(bytes, DEPTH_MAX);
     let frame = Frame::deserialize(&mut reader).map_err(|error| MalformedFrame(error.to_string()))?;
-    match reader.is_at_end() {
-        true => Ok(frame),
-        false => Err(MalformedFrame("trailing bytes".to_owned())),
-    }
+    if reader.is_at_end() { Ok(frame) } else { Err(MalformedFrame("trailing bytes".to_owned())) }
 }
 
 impl CallOutcome {

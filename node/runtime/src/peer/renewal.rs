@@ -148,9 +148,10 @@ impl<T: Renewable> CertificateReloader<T> {
         self.logged_at = Some(now);
         let file = self.tls.certificate_path().display();
         let expires_at = expires_at.to_string();
-        match days_left < URGENT_DAYS {
-            true => error!(%file, expires_at, "{warning}"),
-            false => warn!(%file, expires_at, "{warning}"),
+        if days_left < URGENT_DAYS {
+            error!(%file, expires_at, "{warning}")
+        } else {
+            warn!(%file, expires_at, "{warning}")
         }
     }
 }

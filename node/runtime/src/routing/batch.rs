@@ -119,9 +119,10 @@ impl Router {
             by_node.entry(owner.node).or_default().push((call, owner.epoch));
         }
         let requests = by_node.into_iter().map(|(node, batch)| async move {
-            match node == *ownership.node() {
-                true => self.call_local(batch).await,
-                false => self.call_remote(&node, batch).await,
+            if node == *ownership.node() {
+                self.call_local(batch).await
+            } else {
+                self.call_remote(&node, batch).await
             }
         });
         let mut single_calls = Vec::new();

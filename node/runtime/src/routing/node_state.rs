@@ -153,9 +153,10 @@ impl NodeState {
             return Err(NotReady::ClaimLost);
         }
         if is_set(&self.needs_lease) && !self.holds_lease() {
-            return Err(match view.reachability.has_majority {
-                true => NotReady::WithoutLeader,
-                false => NotReady::CutOff(down_voter_names(&view)),
+            return Err(if view.reachability.has_majority {
+                NotReady::WithoutLeader
+            } else {
+                NotReady::CutOff(down_voter_names(&view))
             });
         }
         if !is_set(&self.is_store_reachable) {

@@ -229,9 +229,10 @@ impl AdmittedCall<'_> {
             let mut owner = self.router.find_owner(&call, None);
             let mut delay = RETRY_DELAY_MIN;
             loop {
-                let attempt = match owner.node == *self.router.node.ownership().node() {
-                    true => self.call_local(call.clone(), owner.epoch).await,
-                    false => Box::pin(self.call_remote(call.clone(), &owner)).await,
+                let attempt = if owner.node == *self.router.node.ownership().node() {
+                    self.call_local(call.clone(), owner.epoch).await
+                } else {
+                    Box::pin(self.call_remote(call.clone(), &owner)).await
                 };
                 let (error, hint) = match attempt {
                     Ok(response) => return Ok(response),

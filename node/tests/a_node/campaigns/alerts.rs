@@ -11,9 +11,12 @@ use storage::faulty::{Fault, Operation};
 const HOUR: Duration = Duration::from_secs(3_600);
 
 fn fail(tenant: &Tenant, operation: Operation) {
-    tenant.nodes[0].store.set_fault_policy(move |call| match call.operation == operation {
-        true => Fault::FailBefore(StoreError::Unavailable("a test".into())),
-        false => Fault::Pass,
+    tenant.nodes[0].store.set_fault_policy(move |call| {
+        if call.operation == operation {
+            Fault::FailBefore(StoreError::Unavailable("a test".into()))
+        } else {
+            Fault::Pass
+        }
     });
 }
 

@@ -79,15 +79,16 @@ fn read_token(file: &Path) -> Result<Option<String>, NodeError> {
     };
     let secret = text.trim();
     let has_valid_length = (SECRET_BYTES_MIN..=SECRET_BYTES_MAX).contains(&secret.len());
-    match has_valid_length && secret.bytes().all(|byte| byte.is_ascii_graphic()) {
-        true => Ok(Some(secret.to_owned())),
-        false => Err(file_error(
+    if has_valid_length && secret.bytes().all(|byte| byte.is_ascii_graphic()) {
+        Ok(Some(secret.to_owned()))
+    } else {
+        Err(file_error(
             file,
             &format!(
                 "holds no token: write one line of {SECRET_BYTES_MIN} to {SECRET_BYTES_MAX} letters and \
                  digits, or delete the file, and the node creates one"
             ),
-        )),
+        ))
     }
 }
 

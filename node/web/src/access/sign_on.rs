@@ -150,13 +150,14 @@ impl SignOn {
         let is_for_us =
             audiences.iter().any(|audience| [&self.audience, &self.client_id].contains(&audience));
         // Keycloak's access tokens, of type `Bearer`, name their client as `azp` and leave it out of `aud`.
-        match is_for_us || text("typ") == "Bearer" && text("azp") == self.client_id {
-            true => Ok(()),
-            false => Err(format!(
+        if is_for_us || text("typ") == "Bearer" && text("azp") == self.client_id {
+            Ok(())
+        } else {
+            Err(format!(
                 "it was issued for another service: its audience (aud) is {audiences:?}, and oidc_audience \
                  is {}",
                 self.audience
-            )),
+            ))
         }
     }
 
@@ -219,11 +220,10 @@ impl SignOn {
     async fn discover(&self) -> Result<Json, String> {
         let url = format!("{}/.well-known/openid-configuration", self.issuer.trim_end_matches('/'));
         let document = self.get_json(&url).await?;
-        match document["issuer"] == self.issuer {
-            true => Ok(document),
-            false => {
-                Err(format!("it identifies itself as {}: set oidc_issuer to that value", document["issuer"]))
-            }
+        if document["issuer"] == self.issuer {
+            Ok(document)
+        } else {
+            Err(format!("it identifies itself as {}: set oidc_issuer to that value", document["issuer"]))
         }
     }
 

@@ -103,9 +103,10 @@ impl TokenRegistry {
     /// Loads the tokens. A store without any playbook is new, and requires tokens from the start.
     pub async fn init(&self) -> Result<(), AccessError> {
         let is_new = self.document().get().await?.is_none() && self.store.playbooks().await?.is_empty();
-        match is_new || self.mode == AccessMode::Tokens {
-            true => self.enable_authentication().await,
-            false => self.refresh().await,
+        if is_new || self.mode == AccessMode::Tokens {
+            self.enable_authentication().await
+        } else {
+            self.refresh().await
         }
     }
 
@@ -311,10 +312,7 @@ impl TokenRegistry {
                 Some(existing) => existing.is_valid_admin(now),
                 None => !(only_first && list.tokens.iter().any(|token| token.is_valid_admin(now))),
             };
-            match existing.is_none() && is_valid {
-                true => list.add(stored.clone(), now),
-                false => Ok(()),
-            }
+            if existing.is_none() && is_valid { list.add(stored.clone(), now) } else { Ok(()) }
         };
         self.update(&mut change).await?;
         Ok(is_valid)

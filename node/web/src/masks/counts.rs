@@ -122,9 +122,10 @@ impl TagMask {
         tags: impl Iterator<Item = TagNumber>,
         draft: &str,
     ) -> Rounding {
-        match self.tags_by_number(tags).any(|tag| self.hides(tag)) {
-            true => Rounding::for_query((draft, offer)),
-            false => Rounding::default(),
+        if self.tags_by_number(tags).any(|tag| self.hides(tag)) {
+            Rounding::for_query((draft, offer))
+        } else {
+            Rounding::default()
         }
     }
 

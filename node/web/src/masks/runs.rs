@@ -34,9 +34,10 @@ impl TagMask {
     /// The rounding for a run's figures.
     pub fn rounding_for_run(&self, run: &RunSelection) -> Rounding {
         let has_read_hidden = run.private_tags.iter().flatten().any(|tag| self.hides_in_draft(tag));
-        match has_read_hidden || self.reads_hidden_now(run) {
-            true => Rounding::for_query((&run.rule.segment, &run.rule.audience)).over_rounds(run.round),
-            false => Rounding::default(),
+        if has_read_hidden || self.reads_hidden_now(run) {
+            Rounding::for_query((&run.rule.segment, &run.rule.audience)).over_rounds(run.round)
+        } else {
+            Rounding::default()
         }
     }
 

@@ -197,9 +197,10 @@ fn trees_used(
     if until_best >= total {
         return (total, None);
     }
-    let (used, hint) = match use_best.unwrap_or(attributes.scikit_learn.is_some()) {
-        true => (until_best, "--best-iteration=false uses all, as Booster.predict does".to_owned()),
-        false => (total, format!("--best-iteration uses {until_best}, as the scikit-learn interface does")),
+    let (used, hint) = if use_best.unwrap_or(attributes.scikit_learn.is_some()) {
+        (until_best, "--best-iteration=false uses all, as Booster.predict does".to_owned())
+    } else {
+        (total, format!("--best-iteration uses {until_best}, as the scikit-learn interface does"))
     };
     (used, Some(format!("it stopped early, and {used} of its {total} trees are used; {hint}")))
 }
