@@ -263,9 +263,10 @@ impl Line {
 
     fn probability(&self, key: &str) -> Result<f64, Failure> {
         let probability = self.number(key)?;
-        match (0.0..=1.0).contains(&probability) {
-            true => Ok(probability),
-            false => Err(self.error(&format!("has {probability} as {key}; give a number from 0 to 1"))),
+        if (0.0..=1.0).contains(&probability) {
+            Ok(probability)
+        } else {
+            Err(self.error(&format!("has {probability} as {key}; give a number from 0 to 1")))
         }
     }
 }

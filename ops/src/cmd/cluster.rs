@@ -360,9 +360,10 @@ fn describe_down_member(cluster: &ClusterAnswer, member: &MemberAnswer) -> Strin
         (shards, true) => format!("other nodes take over its {shards} shards"),
         (shards, false) => format!("its {shards} shards are unavailable"),
     };
-    let remedy = match cluster.agreed.majority {
-        true => format!(". Start it again; if its disk is lost, `rapport node remove {node}`"),
-        false => String::new(),
+    let remedy = if cluster.agreed.majority {
+        format!(". Start it again; if its disk is lost, `rapport node remove {node}`")
+    } else {
+        String::new()
     };
     format!("{node} is down since {since}; {shard_status}{remedy}")
 }

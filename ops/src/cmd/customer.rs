@@ -162,9 +162,10 @@ fn history(id: &str, limit: u32, call: &CallArgs) -> Result<(), Failure> {
 fn export(id: &str, as_text: bool, call: &CallArgs) -> Result<(), Failure> {
     let (client, _) = call.client_and_format();
     let export = client.get::<IgnoredAny>(&path(id, "/export")?)?.json();
-    match as_text {
-        true => print(&export_text::render(&export)),
-        false => print_json(&export),
+    if as_text {
+        print(&export_text::render(&export))
+    } else {
+        print_json(&export)
     }
     Ok(())
 }

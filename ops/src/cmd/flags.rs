@@ -63,9 +63,10 @@ fn read_authorities(file: &str) -> Result<CertificateAuthorities, String> {
 }
 
 fn parse_server_url(text: &str) -> Result<String, String> {
-    match ["http://", "https://"].iter().any(|scheme| text.starts_with(scheme)) {
-        true => Ok(text.to_owned()),
-        false => Err("start the URL with http:// or https://, whichever the node serves".to_owned()),
+    if ["http://", "https://"].iter().any(|scheme| text.starts_with(scheme)) {
+        Ok(text.to_owned())
+    } else {
+        Err("start the URL with http:// or https://, whichever the node serves".to_owned())
     }
 }
 
@@ -73,9 +74,10 @@ fn parse_server_url(text: &str) -> Result<String, String> {
 pub fn run_name(text: &str) -> Result<String, String> {
     let is_valid = (1..=64).contains(&text.len())
         && text.chars().all(|c| c.is_ascii_alphanumeric() || "-_.".contains(c));
-    match is_valid {
-        true => Ok(text.to_owned()),
-        false => Err("give 1 to 64 letters, digits, dots, dashes or underscores".to_owned()),
+    if is_valid {
+        Ok(text.to_owned())
+    } else {
+        Err("give 1 to 64 letters, digits, dots, dashes or underscores".to_owned())
     }
 }
 

@@ -61,9 +61,10 @@ fn show(offer: Option<&str>, limit: u16, call: &CallArgs) -> Result<(), Failure>
 }
 
 fn render(learned: &LearningAnswer) -> String {
-    let header = match learned.enabled {
-        true => format!("priors are updated from responses, strength {}", learned.strength.show()),
-        false => "priors are fixed as configured".to_owned(),
+    let header = if learned.enabled {
+        format!("priors are updated from responses, strength {}", learned.strength.show())
+    } else {
+        "priors are fixed as configured".to_owned()
     };
     let mut table =
         Table::new(&["offer", "channel", "shown>", "clicked>", "accepted>", "prior>", "learned>"]);

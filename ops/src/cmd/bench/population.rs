@@ -160,9 +160,10 @@ impl Population {
             weighted_tags.insert(self.zipf.sample(&mut rng));
         }
         for tag in weighted_tags {
-            let value = match is_bool_tag(tag) {
-                true => rng.random_bool(0.5).into(),
-                false => (f64::from(rng.int_between(0, 99)) + 0.5).into(),
+            let value = if is_bool_tag(tag) {
+                rng.random_bool(0.5).into()
+            } else {
+                (f64::from(rng.int_between(0, 99)) + 0.5).into()
             };
             set.insert(weighted_tag(tag), value);
         }

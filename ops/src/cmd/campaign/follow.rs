@@ -201,9 +201,10 @@ fn check_warnings(client: &Client, args: &CampaignRunArgs) -> Result<(), Failure
     print_status(&"start it anyway? [y/N]");
     let mut input = String::new();
     let read_result = stdin().read_line(&mut input);
-    match read_result.is_ok() && matches!(input.trim().to_lowercase().as_str(), "y" | "yes") {
-        true => Ok(()),
-        false => Err(Failure::Failed("not started".to_owned())),
+    if read_result.is_ok() && matches!(input.trim().to_lowercase().as_str(), "y" | "yes") {
+        Ok(())
+    } else {
+        Err(Failure::Failed("not started".to_owned()))
     }
 }
 

@@ -25,13 +25,14 @@ pub fn render_table(runs: &[CampaignAnswer]) -> Table {
     ]);
     for run in runs {
         let counts = [run.counts.asked, run.counts.delivered, run.counts.parts, run.asked_per_minute];
-        let message_cells = match run.legacy {
-            true => ["legacy", "-", "-"].map(str::to_owned),
-            false => [
+        let message_cells = if run.legacy {
+            ["legacy", "-", "-"].map(str::to_owned)
+        } else {
+            [
                 format_count(run.messages.sent),
                 format_count(run.messages.accepted),
                 format!("{:.2}", run.messages.cost),
-            ],
+            ]
         };
         table.row(
             [run.run.show(), state(run), percent(run)]

@@ -84,11 +84,7 @@ impl Partitions {
     fn add(&mut self, CustomerSpellings { customer: id, spellings }: &CustomerSpellings) -> io::Result<()> {
         for address in spellings.values() {
             // The lowest rank survives the merge. Prefer an id that is not an address or number, since those get new owners.
-            let rank = match spellings.contains_key(id) {
-                false => 0,
-                true if id == address => 1,
-                true => 2,
-            };
+            let rank = if spellings.contains_key(id) { if id == address { 1 } else { 2 } } else { 0 };
             let partition_ix = CustomerId::hash_of(address) as usize % PARTITION_COUNT;
             writeln!(self.0[partition_ix], "{address}\t{rank}\t{id}")?;
         }
@@ -135,10 +131,7 @@ fn merge_commands(address: &str, customers: &[&str], server: &str) -> String {
 
 fn shell_quote(arg: &str) -> String {
     let is_plain = |c: char| c.is_ascii_alphanumeric() || "@%+:,./-_".contains(c);
-    match arg.chars().all(is_plain) {
-        true => arg.to_owned(),
-        false => format!("'{}'", arg.replace('\'', r"'\''")),
-    }
+    if arg.chars().all(is_plain) { arg.to_owned() } else { format!("'{}'", arg.replace('\'', r"'\''")) }
 }
 
 #[cfg(test)]

@@ -9,9 +9,8 @@ use node_api::decision::DecisionAnswer;
 pub fn render(contacts: &[ContactAnswer], decisions: &[DecisionAnswer]) -> String {
     let contact_rows = show::contacts(contacts, &[]);
     let decision_rows = decisions_table(decisions);
-    let section = |title: &str, table: &Table| match table.is_empty() {
-        true => format!("{title}\n  none"),
-        false => format!("{title}\n{table}"),
+    let section = |title: &str, table: &Table| {
+        if table.is_empty() { format!("{title}\n  none") } else { format!("{title}\n{table}") }
     };
     format!("{}\n\n{}", section("Contacts", &contact_rows), section("Decisions", &decision_rows))
 }

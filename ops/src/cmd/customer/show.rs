@@ -15,14 +15,13 @@ const TEXT_MAX: usize = 50;
 /// Renders all non-empty sections. `preview` is a dry run for the help desk channel.
 pub fn render(view: &CustomerAnswer, preview: Option<&ExplanationAnswer>) -> String {
     let mut page = format!("customer {}, revision {}", view.customer, view.revision);
-    match view.revision == 0 {
-        true => page.push_str("\nno data; the first event, tag or consent creates the customer"),
-        false => {
-            page.push_str(&format!(
-                "\n{}",
-                summary::render(preview.map(|preview| &preview.decision), preview, view)
-            ));
-        }
+    if view.revision == 0 {
+        page.push_str("\nno data; the first event, tag or consent creates the customer")
+    } else {
+        page.push_str(&format!(
+            "\n{}",
+            summary::render(preview.map(|preview| &preview.decision), preview, view)
+        ));
     }
     for (title, table) in [
         ("Journeys", journeys(view)),

@@ -175,9 +175,10 @@ fn place_hold(
         response = client.post("/v1/holds", &body)?;
     }
     let hold = response.hold.hold.clone();
-    let scope = match file.is_rereadable() && narrow_hold(client, file, &hold)? {
-        true => "to anybody in the file",
-        false => "to anybody",
+    let scope = if file.is_rereadable() && narrow_hold(client, file, &hold)? {
+        "to anybody in the file"
+    } else {
+        "to anybody"
     };
     print_status(&format_args!(
         "accepted: no message that needs consent is sent {scope} until all rows are applied"

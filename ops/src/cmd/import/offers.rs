@@ -79,13 +79,10 @@ pub fn run(args: &OffersArgs) -> Result<(), Failure> {
             Row::Ready(row) => {
                 let offer: Value = serde_json::from_slice(&row.json).unwrap_or_default();
                 let id = offer["id"].as_str().unwrap_or_else(|| row.customer.as_str()).to_owned();
-                match seen.insert(id.clone()) {
-                    true => {
-                        drafts.push(draft_offer(&id, &offer, &args.use_case, kpi.as_deref().unwrap_or("clv")))
-                    }
-                    false => {
-                        rejected.push(Reject::new(row.line, "twice", format!("offer {id} is a duplicate")));
-                    }
+                if seen.insert(id.clone()) {
+                    drafts.push(draft_offer(&id, &offer, &args.use_case, kpi.as_deref().unwrap_or("clv")))
+                } else {
+                    rejected.push(Reject::new(row.line, "twice", format!("offer {id} is a duplicate")));
                 }
             }
             Row::Rejected(reject) if reject.code == "bad_customer" => {

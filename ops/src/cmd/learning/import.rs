@@ -98,9 +98,10 @@ pub fn run(args: &ImportModelArgs) -> Result<(), Failure> {
 /// The model as text.
 fn read_model(path: &Path) -> Result<String, Failure> {
     let bytes = std::fs::read(path).map_err(|error| file_failure("read", path, &error))?;
-    let text = match ubjson::is_ubjson(&bytes) {
-        true => ubjson::to_json(&bytes).ok_or("it is damaged or truncated"),
-        false => decode(bytes).map_err(|_| "it is neither text nor UBJSON"),
+    let text = if ubjson::is_ubjson(&bytes) {
+        ubjson::to_json(&bytes).ok_or("it is damaged or truncated")
+    } else {
+        decode(bytes).map_err(|_| "it is neither text nor UBJSON")
     };
     text.map_err(|reason| {
         Failure::Usage(format!(

@@ -139,12 +139,11 @@ fn destinations(plan: &MovePlanAnswer, node: &str) -> String {
     for shard_move in plan.moves.iter().filter(|shard_move| shard_move.from == node) {
         *counts.entry(&shard_move.to).or_default() += 1;
     }
-    match counts.is_empty() {
-        true => "nowhere yet, or are on their way: `rapport cluster plan` says more".to_owned(),
-        false => {
-            let descriptions = counts.iter().map(|(to, count)| format!("to {to} ({count})"));
-            descriptions.collect::<Vec<_>>().join(", ")
-        }
+    if counts.is_empty() {
+        "nowhere yet, or are on their way: `rapport cluster plan` says more".to_owned()
+    } else {
+        let descriptions = counts.iter().map(|(to, count)| format!("to {to} ({count})"));
+        descriptions.collect::<Vec<_>>().join(", ")
     }
 }
 

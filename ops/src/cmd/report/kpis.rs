@@ -99,9 +99,10 @@ fn kpis_table(kpis: &KpisAnswer) -> String {
     let withheld = Vec::from_iter(
         withheld.iter().map(|(code, count)| format!("\n{:>13}  {}", format_count(**count), reason(code))),
     );
-    let exclusions = match withheld.is_empty() {
-        true => String::new(),
-        false => format!("\n\nDecisions in which offers were excluded, by reason:{}", withheld.concat()),
+    let exclusions = if withheld.is_empty() {
+        String::new()
+    } else {
+        format!("\n\nDecisions in which offers were excluded, by reason:{}", withheld.concat())
     };
     let drifts: Vec<String> = kpis.drifts.iter().map(describe_drift).collect();
     let currency =

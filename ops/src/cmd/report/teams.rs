@@ -98,11 +98,12 @@ fn table(activity: &TeamActivity) -> String {
     for row in activity.rows() {
         table.row(row.iter().map(|cell| cell.as_u64().map_or_else(|| cell.show(), format_count)));
     }
-    match table.is_empty() {
-        true => "no activity by users; calls by programs are not counted, and nothing is counted while \
+    if table.is_empty() {
+        "no activity by users; calls by programs are not counted, and nothing is counted while \
          authentication is disabled"
-            .to_owned(),
-        false => table.to_string(),
+            .to_owned()
+    } else {
+        table.to_string()
     }
 }
 

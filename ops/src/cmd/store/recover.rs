@@ -61,11 +61,10 @@ pub(super) fn promote(args: &PromoteArgs) -> Result<(), Failure> {
         Failure::Failed(format!("data centre {to} is active already: start the nodes there"))
     })?;
     let from = &plan.from;
-    let steps = match plan.is_lost {
-        true => {
-            format!("stop replicating to {from}, which does not answer; {RECOVERY_STEPS}; make {to} active")
-        }
-        false => format!("make {to} active, and keep {from} as a standby"),
+    let steps = if plan.is_lost {
+        format!("stop replicating to {from}, which does not answer; {RECOVERY_STEPS}; make {to} active")
+    } else {
+        format!("make {to} active, and keep {from} as a standby")
     };
     args.execute_plan(&options.keyspace, &steps, &|| match (plan.is_lost, *repaired) {
         (false, false) => Err(format!(

@@ -34,10 +34,12 @@ pub fn inspect(path: &Path) -> Result<BTreeSet<&'static str>, WorkbookError> {
         }
         let is_index =
             ["styles.xml", "workbook.xml", ".rels", "theme"].iter().any(|pattern| name.contains(pattern));
-        let limit = match name.ends_with("sharedstrings.xml") {
-            true => SHARED_STRINGS_BYTES_MAX,
-            false if is_index => INDEX_BYTES_MAX,
-            false => UNPACKED_BYTES_MAX,
+        let limit = if name.ends_with("sharedstrings.xml") {
+            SHARED_STRINGS_BYTES_MAX
+        } else if is_index {
+            INDEX_BYTES_MAX
+        } else {
+            UNPACKED_BYTES_MAX
         };
         let allowed = limit.min(remaining_bytes);
         let mut bytes = BufReader::new(part.take(allowed + 1));

@@ -64,9 +64,10 @@ fn fill_template(number: f64, format: &str) -> Option<String> {
     let mut digits = number.to_string();
     let mut reversed = String::new();
     for (ch, is_digit) in template[first..].iter().rev() {
-        reversed.extend(match is_digit {
-            true => digits.pop().or_else(|| (*ch == '0').then_some('0')),
-            false => Some(*ch),
+        reversed.extend(if is_digit {
+            digits.pop().or_else(|| (*ch == '0').then_some('0'))
+        } else {
+            Some(*ch)
         });
     }
     Some(prefix + &digits + &reversed.chars().rev().collect::<String>())
