@@ -207,9 +207,10 @@ async fn serve(
         let answered = region.call_with_epoch(call, routed);
         async {
             let answer = answered.await?;
-            match may_speak(&answer) {
-                true => Ok(answer),
-                false => Err(TurnError::MaybeApplied("the lease ran out".to_owned())),
+            if may_speak(&answer) {
+                Ok(answer)
+            } else {
+                Err(TurnError::MaybeApplied("the lease ran out".to_owned()))
             }
         }
     };

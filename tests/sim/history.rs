@@ -107,9 +107,10 @@ impl History {
     pub fn record_sent(&mut self, key: Key, contact: String) -> Result<(), String> {
         let promised = self.promised.entry(key).or_default();
         promised.insert(contact);
-        match promised.len() > CONTACTS_MAX {
-            true => Err(format!("I4: customer {key} was promised {promised:?}")),
-            false => Ok(()),
+        if promised.len() > CONTACTS_MAX {
+            Err(format!("I4: customer {key} was promised {promised:?}"))
+        } else {
+            Ok(())
         }
     }
 

@@ -359,10 +359,8 @@ impl<'a> World<'a> {
 
     fn start(&mut self, node: usize) {
         self.backlogs[node].clear();
-        let keeps = match self.rng.percent(self.scenario.passivated_percent) {
-            true => Keeps::Nobody,
-            false => Keeps::Everybody,
-        };
+        let keeps =
+            if self.rng.percent(self.scenario.passivated_percent) { Keeps::Nobody } else { Keeps::Everybody };
         self.nodes[node].start(node, self.scenario, self.breaks, keeps, &self.time);
         let start = self.nodes[node].starts;
         self.after(0, Event::Process { node, start, what: ProcessEvent::Tick });

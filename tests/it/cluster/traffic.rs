@@ -120,9 +120,10 @@ impl Traffic {
         let client = node.client().clone();
         until("the node to be ready", || client.try_get("/readyz").ok().filter(|reply| reply.status == 200));
         let mut seats = self.shared.seats.lock().unwrap();
-        match ix < seats.len() {
-            true => seats[ix] = TargetNode::new(client),
-            false => seats.push(TargetNode::new(client)),
+        if ix < seats.len() {
+            seats[ix] = TargetNode::new(client);
+        } else {
+            seats.push(TargetNode::new(client))
         }
     }
 
