@@ -51,10 +51,7 @@ pub(crate) fn validate_restore(
     revision: u64,
 ) -> Result<(), StoreError> {
     validate_fence(stored.fence(), writer_fence)?;
-    match stored.revision() == revision {
-        true => Ok(()),
-        false => validate_revision(stored, 0),
-    }
+    if stored.revision() == revision { Ok(()) } else { validate_revision(stored, 0) }
 }
 
 /// An erasure must match the stored revision, unless the customer is absent.
@@ -72,32 +69,28 @@ pub(crate) fn validate_erase(
 
 /// Rejects a fence older than the stored one.
 pub(crate) fn validate_fence(stored: Fence, writer_fence: Fence) -> Result<(), StoreError> {
-    match writer_fence < stored {
-        true => Err(StoreError::Fenced { stored, ours: writer_fence }),
-        false => Ok(()),
-    }
+    if writer_fence < stored { Err(StoreError::Fenced { stored, ours: writer_fence }) } else { Ok(()) }
 }
 
 /// Appending an activation requires that exactly `expected` are stored.
 pub(crate) fn validate_activation(stored: u64, expected: u64) -> Result<(), StoreError> {
-    match stored == expected {
-        true => Ok(()),
-        false => Err(StoreError::Conflict { stored, expected }),
-    }
+    if stored == expected { Ok(()) } else { Err(StoreError::Conflict { stored, expected }) }
 }
 
 /// A document's new version must directly follow the stored one.
 pub(crate) fn validate_next_version(stored: u64, next: u64) -> Result<(), StoreError> {
-    match next.checked_sub(1) == Some(stored) {
-        true => Ok(()),
-        false => Err(StoreError::Conflict { stored, expected: next.saturating_sub(1) }),
+    if next.checked_sub(1) == Some(stored) {
+        Ok(())
+    } else {
+        Err(StoreError::Conflict { stored, expected: next.saturating_sub(1) })
     }
 }
 
 fn validate_revision(stored: StoredVersion, expected: u64) -> Result<(), StoreError> {
-    match stored.revision() == expected {
-        true => Ok(()),
-        false => Err(StoreError::Conflict { stored: stored.revision(), expected }),
+    if stored.revision() == expected {
+        Ok(())
+    } else {
+        Err(StoreError::Conflict { stored: stored.revision(), expected })
     }
 }
 

@@ -73,12 +73,13 @@ const COMPACTING_CACHE_BYTES: usize = 64 << 20;
 /// Checkpoints and truncates the write-ahead log.
 fn truncate_wal(conn: &Connection, file: &Path) -> Result<(), StoreError> {
     let is_busy = conn.query_row("pragma wal_checkpoint(truncate)", [], |row| row.get::<_, bool>(0));
-    match is_busy.map_err(|error| schema::to_store_error(&error))? {
-        false => Ok(()),
-        true => Err(StoreError::Unavailable(format!(
+    if is_busy.map_err(|error| schema::to_store_error(&error))? {
+        Err(StoreError::Unavailable(format!(
             "{}: another program is reading it; stop it first",
             file.display()
-        ))),
+        )))
+    } else {
+        Ok(())
     }
 }
 

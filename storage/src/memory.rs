@@ -563,9 +563,10 @@ impl RowStore for Memory {
             return Ok(Vec::new());
         };
         let live = partition.range(start..end).map(|(_, row)| row).filter(|row| !row.is_expired(now_ms));
-        Ok(match range.descending {
-            true => live.rev().take(range.limit).cloned().collect(),
-            false => live.take(range.limit).cloned().collect(),
+        Ok(if range.descending {
+            live.rev().take(range.limit).cloned().collect()
+        } else {
+            live.take(range.limit).cloned().collect()
         })
     }
 

@@ -109,9 +109,10 @@ async fn events(service: Data<Service>, body: Bytes) -> Result<HttpResponse> {
     let mut accepted = 0;
     let mut duplicate = 0;
     for is_new in noted {
-        match is_new.map_err(unavailable)? {
-            true => accepted += 1,
-            false => duplicate += 1,
+        if is_new.map_err(unavailable)? {
+            accepted += 1;
+        } else {
+            duplicate += 1;
         }
     }
     Ok(HttpResponse::Ok()

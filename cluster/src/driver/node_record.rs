@@ -45,9 +45,12 @@ impl NodeRecord {
         let mut identity = match disk.read_identity()? {
             Some(bytes) => {
                 let identity = decode::<NodeRecord>("the node's identity record", &bytes);
-                identity.map_err(|error| match error.is_version_mismatch {
-                    true => DiskError::Newer(error.to_string()),
-                    false => DiskError::Damaged(error.to_string()),
+                identity.map_err(|error| {
+                    if error.is_version_mismatch {
+                        DiskError::Newer(error.to_string())
+                    } else {
+                        DiskError::Damaged(error.to_string())
+                    }
                 })?
             }
             None => NodeRecord {

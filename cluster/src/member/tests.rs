@@ -80,9 +80,10 @@ struct FillableDisk {
 
 impl FillableDisk {
     fn check_space(&self) -> Result<(), DiskError> {
-        match self.is_full.load(Ordering::Acquire) {
-            true => Err(DiskError::Io("raft.log: no space left".to_owned())),
-            false => Ok(()),
+        if self.is_full.load(Ordering::Acquire) {
+            Err(DiskError::Io("raft.log: no space left".to_owned()))
+        } else {
+            Ok(())
         }
     }
 }

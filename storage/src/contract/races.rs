@@ -66,9 +66,10 @@ async fn join_in_order<F: Future + Unpin>(mut futures: Vec<F>) -> Vec<F::Output>
                 *outcome = Some(value);
             }
         }
-        match outcomes.iter().all(Option::is_some) {
-            true => std::task::Poll::Ready(()),
-            false => std::task::Poll::Pending,
+        if outcomes.iter().all(Option::is_some) {
+            std::task::Poll::Ready(())
+        } else {
+            std::task::Poll::Pending
         }
     })
     .await;

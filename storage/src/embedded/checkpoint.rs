@@ -295,10 +295,11 @@ pub(super) fn run(conn: &Connection, main_file: &File, checkpoints: &Checkpoints
     let mut failures = FailureStreak::default();
     loop {
         let round = checkpoints.next_round(truncated_at, failures.backoff);
-        let outcome = match round.is_last {
+        let outcome = if round.is_last {
             // The writer has stopped, so waiting longer for readers blocks nothing.
-            true => conn.busy_timeout(BUSY_TIMEOUT).map_err(|error| checkpoint_error(&error)),
-            false => Ok(()),
+            conn.busy_timeout(BUSY_TIMEOUT).map_err(|error| checkpoint_error(&error))
+        } else {
+            Ok(())
         };
         let outcome = outcome.and_then(|()| checkpoint(conn, main_file, checkpoints, round.checkpoint));
         match &outcome {
@@ -368,10 +369,7 @@ fn checkpoint(
         // A second, shorter pass leaves even less to copy while the writer is paused.
         passive_checkpoint(conn, main_file)?;
         let _exclusive = checkpoints.pause_writer();
-        match run_checkpoint(conn, kind)?.is_complete {
-            true => Ok(()),
-            false => Err(CheckpointError::BlockedByReader),
-        }
+        if run_checkpoint(conn, kind)?.is_complete { Ok(()) } else { Err(CheckpointError::BlockedByReader) }
     });
     metrics::record_checkpoint(watch.elapsed());
     outcome

@@ -141,10 +141,8 @@ impl<'c> TablePurge<'c> {
                 self.from = None;
                 break;
             };
-            let deleted = match oldest_ms < before_ms {
-                true => self.remove.execute(params![customer, before_ms])?,
-                false => 0,
-            };
+            let deleted =
+                if oldest_ms < before_ms { self.remove.execute(params![customer, before_ms])? } else { 0 };
             removed += deleted as u64;
             if deleted == ROWS_MAX {
                 self.from = Some(customer);

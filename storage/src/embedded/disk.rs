@@ -36,13 +36,14 @@ impl Disk {
         let Some(free_bytes) = self.free_bytes() else { return Ok(()) };
         let hysteresis_bytes = if self.failure().is_some() { self.free_bytes_min / 4 } else { 0 };
         let needed_bytes = self.free_bytes_min.saturating_add(growth_bytes).saturating_add(hysteresis_bytes);
-        match free_bytes >= needed_bytes {
-            true => Ok(()),
-            false => Err(self.record_failure(&format!(
+        if free_bytes >= needed_bytes {
+            Ok(())
+        } else {
+            Err(self.record_failure(&format!(
                 "only {} MB of its disk are free, and {} MB are needed",
                 free_bytes / MB,
                 needed_bytes.div_ceil(MB)
-            ))),
+            )))
         }
     }
 

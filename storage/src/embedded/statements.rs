@@ -102,15 +102,10 @@ impl WriterStatements<'_> {
             Write::PutDictionary(dictionary) => self.put_dictionary(dictionary),
             Write::Rows(rows) => {
                 for crate::Row { partition, key, version, value, expires_at_ms } in rows {
-                    match value.is_empty() {
-                        true => self.delete_plain_row.execute(params![partition, key, version])?,
-                        false => self.put_plain_row.execute(params![
-                            partition,
-                            key,
-                            version,
-                            value,
-                            expires_at_ms
-                        ])?,
+                    if value.is_empty() {
+                        self.delete_plain_row.execute(params![partition, key, version])?
+                    } else {
+                        self.put_plain_row.execute(params![partition, key, version, value, expires_at_ms])?
                     };
                 }
                 Ok(Ok(WriteOutcome::Written))

@@ -257,9 +257,10 @@ fn commit(
     disk: &Disk,
 ) -> Vec<(oneshot::Sender<WriteResult>, WriteResult)> {
     group.retain(|queued| !queued.reply.is_closed());
-    let space_check = match disk.has_space_for(checkpoints.log_bytes()) {
-        true => Ok(()),
-        false => disk.check_space(growth_bytes(conn, statements)),
+    let space_check = if disk.has_space_for(checkpoints.log_bytes()) {
+        Ok(())
+    } else {
+        disk.check_space(growth_bytes(conn, statements))
     };
     if let Err(error) = &space_check {
         let (within_reserve, refused) = group.into_iter().partition(|queued| queued.write.may_use_reserve());
@@ -389,9 +390,12 @@ fn try_commit(
         .map(|write| statements.apply(write))
         .collect::<Result<_, _>>()
         .map_err(CommitError::BeforeCommit)?;
-    statements.commit.execute([]).map_err(|error| match is_incomplete_write(&error) {
-        true => CommitError::BeforeCommit(error),
-        false => CommitError::AtCommit(error),
+    statements.commit.execute([]).map_err(|error| {
+        if is_incomplete_write(&error) {
+            CommitError::BeforeCommit(error)
+        } else {
+            CommitError::AtCommit(error)
+        }
     })?;
     Ok(results)
 }

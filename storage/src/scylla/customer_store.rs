@@ -303,9 +303,10 @@ impl Scylla {
         if timestamp.fence() > save.fence {
             return Err(StoreError::Fenced { stored: timestamp.fence(), ours: save.fence });
         }
-        match stored == expected {
-            true => Ok(WriteBase { timestamp, needs_snapshot: true }),
-            false => Err(StoreError::Conflict { stored, expected }),
+        if stored == expected {
+            Ok(WriteBase { timestamp, needs_snapshot: true })
+        } else {
+            Err(StoreError::Conflict { stored, expected })
         }
     }
 
@@ -359,9 +360,10 @@ impl Scylla {
     async fn restore_customer(&self, save: &Save) -> Result<(), StoreError> {
         let key = clock_key(&save.customer);
         if let Some((stored, _)) = self.load_customer(&save.customer).await? {
-            return match stored.revision == save.revision && stored.snapshot == save.snapshot {
-                true => Ok(()),
-                false => Err(StoreError::Conflict { stored: stored.revision, expected: 0 }),
+            return if stored.revision == save.revision && stored.snapshot == save.snapshot {
+                Ok(())
+            } else {
+                Err(StoreError::Conflict { stored: stored.revision, expected: 0 })
             };
         }
         for contacts in save.contacts.chunks(RESTORE_BATCH_ROWS) {

@@ -126,9 +126,10 @@ impl Scylla {
             update.set_serial_consistency(Some(SerialConsistency::Serial));
             update.set_consistency(Consistency::EachQuorum);
         }
-        match self.client.compare_and_set(&update, (&plan.to, &plan.from)).await? {
-            true => Ok(()),
-            false => Err(StoreError::Unavailable("the keyspace was moved meanwhile: plan again".into())),
+        if self.client.compare_and_set(&update, (&plan.to, &plan.from)).await? {
+            Ok(())
+        } else {
+            Err(StoreError::Unavailable("the keyspace was moved meanwhile: plan again".into()))
         }
     }
 

@@ -12,9 +12,10 @@ pub(super) fn read_error(error: &ExecutionError) -> StoreError {
 }
 
 pub(super) fn write_error(error: &ExecutionError) -> StoreError {
-    match certainly_not_applied(error) {
-        true => StoreError::Unavailable(describe(error)),
-        false => StoreError::MaybeApplied(describe(error)),
+    if certainly_not_applied(error) {
+        StoreError::Unavailable(describe(error))
+    } else {
+        StoreError::MaybeApplied(describe(error))
     }
 }
 

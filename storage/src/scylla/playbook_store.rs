@@ -81,9 +81,10 @@ impl Scylla {
         let stored_count = async || Ok(self.all_activations().await?.len() as u64);
         validate_activation(stored_count().await?, expected_count)?;
         let values = (expected_count as i64 + 1, &*activation.playbook_id, activation.at_ms);
-        match self.client.compare_and_set(&self.statements.put_activation, values).await? {
-            true => Ok(()),
-            false => Err(StoreError::Conflict { stored: stored_count().await?, expected: expected_count }),
+        if self.client.compare_and_set(&self.statements.put_activation, values).await? {
+            Ok(())
+        } else {
+            Err(StoreError::Conflict { stored: stored_count().await?, expected: expected_count })
         }
     }
 
@@ -118,12 +119,11 @@ impl Scylla {
                 self.client.compare_and_set(&self.statements.put_dictionary, values).await?
             }
         };
-        match applied {
-            true => Ok(()),
-            false => {
-                let stored = self.dictionary_head().await?.map_or(0, |(version, ..)| version as u64);
-                Err(StoreError::Conflict { stored, expected: version - 1 })
-            }
+        if applied {
+            Ok(())
+        } else {
+            let stored = self.dictionary_head().await?.map_or(0, |(version, ..)| version as u64);
+            Err(StoreError::Conflict { stored, expected: version - 1 })
         }
     }
 }

@@ -56,9 +56,10 @@ impl RowStore for Scylla {
                     Option<Vec<u8>>,
                     Option<i64>,
                 ) = columns.map_err(|error| outcome::decode_error(&error))?;
-                match range.descending {
-                    true => end.clone_from(&key),
-                    false => start = format!("{key}\0"),
+                if range.descending {
+                    end.clone_from(&key)
+                } else {
+                    start = format!("{key}\0");
                 }
                 let Some((version, value)) = version.zip(value) else { continue };
                 let expires_at_ms = expires_at_ms.filter(|at_ms| *at_ms != NEVER);

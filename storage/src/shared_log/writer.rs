@@ -154,9 +154,10 @@ impl SharedLog<'_> {
         self.remove_failed().await?;
         let Some(mut local) = lock(&self.state.local_log).take() else { return Ok(()) };
         let head = Head { writer: String::new(), ..local.next_head(LogStage::Free, self.store.now_us()) };
-        let head = match local.pending.is_empty() {
-            true => head,
-            false => Head { term: head.term + 1, sequence: 0, stage: LogStage::Recovering, ..head },
+        let head = if local.pending.is_empty() {
+            head
+        } else {
+            Head { term: head.term + 1, sequence: 0, stage: LogStage::Recovering, ..head }
         };
         // Otherwise this node could consider the log abandoned while the head is being written.
         lock(&self.state.directory).insert(head.clone());
@@ -433,9 +434,10 @@ impl LocalLog {
         if self.is_open && is_quiet && self.pending.is_empty() && self.appended_at.elapsed() >= IDLE_AFTER {
             (self.is_open, self.needs_publishing) = (false, true);
         }
-        match self.is_open {
-            true => Some(self.next_head(LogStage::Open, now_us)),
-            false => (self.needs_publishing && is_quiet).then(|| self.next_head(LogStage::Idle, now_us)),
+        if self.is_open {
+            Some(self.next_head(LogStage::Open, now_us))
+        } else {
+            (self.needs_publishing && is_quiet).then(|| self.next_head(LogStage::Idle, now_us))
         }
     }
 
