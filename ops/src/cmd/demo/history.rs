@@ -13,8 +13,9 @@ use crate::output::progress_bar;
 use ::playbook::Timestamp;
 use node::TestClock;
 use node_api::campaign::{CampaignAnswer, CampaignsAnswer};
+use serde::Serialize;
 use serde::de::IgnoredAny;
-use serde_json::{Value, json};
+use serde_json::json;
 use std::sync::Mutex;
 use std::thread;
 use std::time::Duration;
@@ -162,7 +163,7 @@ impl History<'_> {
         self.clock.advance(Duration::from_millis(ms.try_into().unwrap_or(0)));
     }
 
-    fn post(&self, path: &str, body: &Value) -> Result<(), Failure> {
+    fn post(&self, path: &str, body: &impl Serialize) -> Result<(), Failure> {
         Ok(self.client.post::<IgnoredAny>(path, body).map(drop)?)
     }
 }
