@@ -39,7 +39,6 @@ pub mod kernel;
 pub(crate) mod reserve;
 pub(crate) mod item;
 pub(crate) mod localiser;
-pub(crate) mod template;
 pub(crate) mod filters;
 pub(crate) mod renderer;
 pub mod script;

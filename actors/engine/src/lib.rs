@@ -3,15 +3,12 @@
 //! * [`customer`]: everything stored about one subscriber.
 //! * [`decision`]: the next best action, a function of customer and playbook.
 //! * [`command`]: the operations on a customer, one file per command.
-//! * [`links`]: the links of a message that become short links.
+//! * [`rendering`]: templates, short links and the plain-text part of e-mails.
 //!
 //! Everything here is a pure function of its arguments: no clock, no IO and no random number generator.
 
 pub mod customer;
 pub mod decision;
 pub mod command;
-pub mod links;
-pub mod large_content;
-pub mod plain_text;
-mod html;
+pub mod rendering;
 mod compact;

@@ -1,5 +1,5 @@
 //! Parses placeholders in texts: `{{ t.first_name | default: 'there' | capitalize }}`. For rendering, see
-//! `engine::decision::template`.
+//! `engine::rendering::template`.
 
 use crate::address_forms::PhoneStyle;
 use crate::base::version::{ClusterVersion, VersionedNames, introduced_in};

@@ -4,8 +4,8 @@ use crate::fixture::{Subject, playbook_of, request};
 use compiler::compile::{compile, compile_stored};
 use engine::command::{Command, Reply};
 use engine::decision::log::LoggedDecision;
-use engine::large_content::expand;
-use engine::plain_text::with_plain_text;
+use engine::rendering::large_content::expand;
+use engine::rendering::plain_text::with_plain_text;
 use playbook::base::consent::ConsentState;
 use playbook::base::decision_request::{DecisionRequest, Delivery, Direction};
 use playbook::{Dictionary, Value};
@@ -110,8 +110,12 @@ fn filters_format_for_the_language_of_the_text() {
 #[test]
 fn filters_and_conditions_render_as_in_liquid() {
     let check = |template: &str, expected: &str| {
-        let tags =
-            [("name", "ÄNN & co"), ("gb", "2.5"), ("zone", " "), ("language", engine::links::UNSIGNED_LINK)];
+        let tags = [
+            ("name", "ÄNN & co"),
+            ("gb", "2.5"),
+            ("zone", " "),
+            ("language", engine::rendering::links::UNSIGNED_LINK),
+        ];
         assert_eq!(sent(customer(&source(&text(template), ""), &tags), "text"), expected, "{template}");
     };
     check("{{ price }} {{ t.gb }} {{ t.gb | round }} {{ t.gb | round | money }}", "1,234.50 2.5 3 €3.00");

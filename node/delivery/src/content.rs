@@ -1,10 +1,10 @@
-//! Finalises message content before it leaves the node: expands [references](engine::large_content), and signs unsubscribe links.
+//! Finalises message content before it leaves the node: expands [references](engine::rendering::large_content), and signs unsubscribe links.
 
 use crate::gateway::Gateway;
 use engine::decision::Decision;
 use engine::decision::log::LoggedDecision;
-use engine::large_content::{expand, playbook_of};
-use engine::links::{has_unsigned_link, with_signed_link};
+use engine::rendering::large_content::{expand, playbook_of};
+use engine::rendering::links::{has_unsigned_link, with_signed_link};
 use node_playbooks::Playbooks;
 use node_runtime::store::partial;
 use node_web::Core;

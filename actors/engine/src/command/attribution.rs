@@ -5,7 +5,7 @@ use crate::customer::Customer;
 use crate::customer::contact_history::{Charge, Contact};
 use crate::decision::DecisionEffects;
 use crate::decision::open_experiment::is_budget;
-use crate::links::{link_chars, parts_sent};
+use crate::rendering::links::{link_chars, parts_sent};
 use playbook::Playbook;
 use playbook::base::decision_request::{DecisionRequest, Direction};
 use playbook::base::origin::{Origin, RunRound};

@@ -12,7 +12,7 @@ use crate::decision::main_reason::main_reason;
 use crate::decision::reference::best_priority;
 use crate::decision::totals::TakenUnit;
 use crate::decision::{Decision, DecisionEffects};
-use crate::links::parts_sent;
+use crate::rendering::links::parts_sent;
 use learning::active::PlaybookState;
 use playbook::base::command_error::CommandError;
 use playbook::base::decision_request::{DecisionRequest, Delivery, RunParams};

@@ -23,7 +23,7 @@ use crate::customer::results::ReportMemberships;
 use crate::customer::suppression::Refusals;
 use crate::customer::targets::Targets;
 use crate::customer::trace::Trace;
-use crate::large_content::expand;
+use crate::rendering::large_content::expand;
 use playbook::base::consent::ConsentRecord;
 use playbook::base::timestamp::Timestamp;
 use playbook::base::value::Name;

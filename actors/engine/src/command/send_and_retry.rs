@@ -59,7 +59,7 @@ pub struct OutboundMessage {
     pub line: Option<Name>,
     /// The customer's address, if the channel has `to`.
     pub to: Option<String>,
-    /// The rendered content, or a [reference](crate::large_content) to it.
+    /// The rendered content, or a [reference](crate::rendering::large_content) to it.
     pub content: Value,
     /// The script for an agent.
     pub script: String,

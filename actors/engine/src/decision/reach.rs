@@ -15,7 +15,7 @@ use crate::decision::protection::is_service;
 use crate::decision::reason::ExclusionReason;
 use crate::decision::withheld::WithheldCounts;
 use crate::decision::{Basis, DecisionEnv, Revision, decide, presented};
-use crate::links::parts_sent;
+use crate::rendering::links::parts_sent;
 use learning::active::PlaybookState;
 use playbook::Playbook;
 use playbook::base::customer_id::CustomerId;

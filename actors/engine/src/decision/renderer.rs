@@ -3,9 +3,9 @@
 use crate::decision::context::DecisionInputs;
 use crate::decision::filters::{Operand, apply_filters};
 use crate::decision::localiser::{Localised, Localiser};
-use crate::decision::template::{Input, MissingValuePolicy, RenderError, fill_content, fill_text};
-use crate::large_content;
-use crate::links::UNSIGNED_LINK;
+use crate::rendering::large_content::{self, RenderedContent};
+use crate::rendering::links::UNSIGNED_LINK;
+use crate::rendering::template::{Input, MissingValuePolicy, RenderError, fill_content, fill_text};
 use playbook::conditions::Conditions;
 use playbook::contents::Content;
 use playbook::fields::LINK_PLACEHOLDERS;
@@ -24,13 +24,6 @@ pub(crate) struct Renderer<'a, W> {
     /// Resolves placeholders other than tags, such as `price`.
     pub fields: W,
     pub on_missing: MissingValuePolicy,
-}
-
-/// Content rendered for one customer.
-pub(crate) struct RenderedContent {
-    pub content: Value,
-    /// The reference that is stored instead, if the content is large.
-    pub reference: Option<Value>,
 }
 
 impl<W: Fn(&str) -> Option<Operand>> Renderer<'_, W> {

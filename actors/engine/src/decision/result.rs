@@ -101,7 +101,7 @@ pub struct Item {
     pub price: Option<f64>,
     /// Content for the channel.
     pub content: Value,
-    /// The stored reference to [large content](crate::large_content). An item read from the log has the reference in `content`.
+    /// The stored reference to [large content](crate::rendering::large_content). An item read from the log has the reference in `content`.
     #[serde(skip)]
     pub reference: Option<Box<Value>>,
     /// Suggested wording for an agent.

@@ -7,7 +7,7 @@ pub mod targets;
 pub mod token;
 
 use engine::command::send_and_retry::OutboundMessage;
-use engine::links::{ShortenedUrls, with_links};
+use engine::rendering::links::{ShortenedUrls, with_links};
 use learning::active::PlaybookState;
 use node_runtime::options::NodeOptions;
 use node_runtime::store::secret_key::{self, SecretKey};
@@ -76,7 +76,7 @@ impl MessageLinks {
 
     /// The length of this customer's short links in SMS characters, or 0 if links are not rewritten.
     pub fn link_chars(&self, customer: &CustomerId) -> u16 {
-        engine::links::link_chars(self.prefix_chars(), customer.as_str())
+        engine::rendering::links::link_chars(self.prefix_chars(), customer.as_str())
     }
 
     /// The length of a short link without its token.

@@ -15,7 +15,7 @@ use engine::command::{Command, Reply};
 use engine::customer::Customer;
 use engine::customer::fact::{Fact, FactFields, FactKind};
 use engine::customer::journey::Journeys;
-use engine::large_content::expand;
+use engine::rendering::large_content::expand;
 use learning::active::PlaybookState;
 use node_api::journey::preview::{JourneyPreview, JourneyPreviewAnswer, PreviewedStep};
 use node_api::time::Time;

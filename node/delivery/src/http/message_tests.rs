@@ -16,8 +16,8 @@ use engine::command::outcome::Turn;
 use engine::command::sample::MessageSample;
 use engine::command::send_and_retry::OutboundMessage;
 use engine::customer::Customer;
-use engine::links::{has_unsigned_link, parts_sent, with_signed_link};
-use engine::plain_text::with_plain_text;
+use engine::rendering::links::{has_unsigned_link, parts_sent, with_signed_link};
+use engine::rendering::plain_text::with_plain_text;
 use learning::active::PlaybookState;
 use node_api::message_test::{
     BLANK_CUSTOMER, MessagePreview, MessagePreviewAnswer, MessageTest, MessageTestAnswer, NotSent,

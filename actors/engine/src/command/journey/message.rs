@@ -11,7 +11,7 @@ use crate::customer::journey::JourneyInstance;
 use crate::customer::outbox::UnsentMessage;
 use crate::customer::outbox::drafts::MessageStepRef;
 use crate::decision::reason::{CONTACTS_FULL, NO_TEXT};
-use crate::decision::template::RenderError;
+use crate::rendering::template::RenderError;
 use playbook::base::value::Name;
 use playbook::base::word::InternedStr;
 use playbook::channels::PREFERRED;

@@ -1,7 +1,7 @@
 //! Template rendering for offers, journeys and scripts.
 //!
 //! `{{ t.first_name | 'there' }}` becomes the customer's name, or else `there`. Substituted values are never expanded again. The
-//! values come from [`super::renderer`].
+//! caller resolves the values.
 
 use playbook::base::decision_request::{DecisionRequest, Direction};
 use playbook::base::value::Value;

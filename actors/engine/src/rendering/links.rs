@@ -5,7 +5,7 @@
 mod find;
 mod authored;
 
-use crate::large_content::expand;
+use crate::rendering::large_content::expand;
 use authored::AuthoredUrls;
 use find::{links_in, visit_link_fields};
 use learning::active::PlaybookState;

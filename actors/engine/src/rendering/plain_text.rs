@@ -1,6 +1,6 @@
 //! Generates the plain-text part of an e-mail from its rendered HTML.
 
-use crate::html::tokenize;
+use crate::rendering::html::tokenize;
 use html5gum::emitters::callback::CallbackEvent;
 use playbook::Value;
 use playbook::mail::html_of;

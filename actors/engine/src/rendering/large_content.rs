@@ -3,8 +3,7 @@
 //!
 //! Expanding a reference needs no customer data, so a retry and the log give the text that was first rendered.
 
-use crate::decision::renderer::RenderedContent;
-use crate::decision::template::{Input, MissingValuePolicy, RenderError, Resolve, fill_content};
+use crate::rendering::template::{Input, MissingValuePolicy, RenderError, Resolve, fill_content};
 use playbook::contents::{Content, REFERENCE};
 use playbook::{Contents, Playbook, Value};
 use std::borrow::Cow;
@@ -12,6 +11,13 @@ use std::collections::HashMap;
 
 /// Fields stored alongside a reference, for the contact history.
 const HEADINGS: [&str; 2] = ["subject", "title"];
+
+/// Content rendered for one customer.
+pub(crate) struct RenderedContent {
+    pub content: Value,
+    /// The reference that is stored instead, if the content is large.
+    pub reference: Option<Value>,
+}
 
 /// The id of the playbook that has the template; `None` if the content is not a reference.
 pub fn playbook_of(content: &Value) -> Option<&str> {

@@ -2,7 +2,7 @@
 //!
 //! In HTML these are the `href`s of `a` and `area`. Images, fonts and stylesheets are loaded without a click, and are left alone.
 
-use crate::html::tokenize;
+use crate::rendering::html::tokenize;
 use html5gum::emitters::callback::CallbackEvent;
 use linkify::{LinkFinder, LinkKind};
 use playbook::base::value::Value;

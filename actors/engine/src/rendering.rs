@@ -1,0 +1,9 @@
+//! Turns templates into message content, and prepares that content for sending.
+//!
+//! This module depends on neither customers nor decisions. `decision::renderer` resolves a template's placeholders for a customer.
+
+pub(crate) mod template;
+pub mod links;
+pub mod large_content;
+pub mod plain_text;
+mod html;
