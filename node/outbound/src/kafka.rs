@@ -57,7 +57,7 @@ impl Kafka {
         _attempt: &super::message_headers::DeliveryAttempt<'_>,
     ) -> engine::command::dispatch_report::DispatchResult {
         engine::command::dispatch_report::DispatchResult::NotSent {
-            why: NOT_BUILT_MESSAGE.to_owned(),
+            reason: NOT_BUILT_MESSAGE.to_owned(),
             not_before: None,
         }
     }
