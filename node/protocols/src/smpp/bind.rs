@@ -16,6 +16,7 @@ use node_web::Core;
 use playbook::Name;
 use playbook::protocols::SmppAccount;
 use std::convert::Infallible;
+use std::fmt;
 use std::rc::Rc;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -28,7 +29,25 @@ use tracing::{info, warn};
 const RECONNECT_BACKOFF: (Duration, Duration) = (Duration::from_secs(1), Duration::from_secs(16));
 /// How long a closing bind waits for the texts in flight, and then for the response to its `unbind`.
 const CLOSE_TIMEOUTS: (Duration, Duration) = (Duration::from_secs(2), Duration::from_millis(500));
-pub const REFUSED: &str = "the SMSC refused the bind";
+
+/// Why a session failed after its connection was established.
+pub enum SessionError {
+    /// The SMSC responded to the bind with this error status.
+    BindRefused(u32),
+    /// A bind or keep-alive request got no response, for this reason.
+    NoResponse(&'static str),
+}
+
+impl fmt::Display for SessionError {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            SessionError::BindRefused(status) => {
+                write!(f, "the SMSC refused the bind with {}", describe(*status))
+            }
+            SessionError::NoResponse(reason) => f.write_str(reason),
+        }
+    }
+}
 
 /// The settings of a bind. It is restarted when any of them changes.
 #[derive(Clone, Debug, PartialEq)]
@@ -246,13 +265,13 @@ impl Bind {
             Link::open(socket, *io_timeout, |link, request| incoming.receive(link, request));
         let call = async |command, body| match link.call(command, body).await {
             Ok(response) => Ok(response.status),
-            Err(NoResponse::MaybeSent(reason)) => Err(reason),
-            Err(NoResponse::NotSent) => Err("the SMSC does not read"),
+            Err(NoResponse::MaybeSent(reason)) => Err(SessionError::NoResponse(reason)),
+            Err(NoResponse::NotSent) => Err(SessionError::NoResponse("the SMSC does not read")),
         };
         let session = async {
             let status = call(bind_command, pdu::bind(account, &password)).await?;
             if status != pdu::OK {
-                return Err(format!("{REFUSED} with {}", describe(status)));
+                return Err(SessionError::BindRefused(status));
             }
             info!(bind = key, host, port, "bound to an SMSC");
             self.connection_state(bind_command).send_replace(State::Bound(Arc::clone(&link)));
@@ -264,12 +283,14 @@ impl Bind {
         };
         tokio::pin!(session);
         let close_reason = tokio::select! {
-            result = &mut session => return result,
+            result = &mut session => return result.map_err(|error| error.to_string()),
             reason = connection => reason,
         };
         // An SMSC that refuses a bind closes the connection immediately. Prefer the refusal, which is more informative.
-        let refusal = session.now_or_never().and_then(Result::err);
-        Err(refusal.filter(|reason| reason.starts_with(REFUSED)).unwrap_or(close_reason))
+        match session.now_or_never() {
+            Some(Err(refusal @ SessionError::BindRefused(_))) => Err(refusal.to_string()),
+            _ => Err(close_reason),
+        }
     }
 
     /// Waits for the texts in flight, and unbinds. [`Bind::keep_bound`] must keep running meanwhile.

@@ -1,6 +1,6 @@
 //! Tests the connection of an SMPP account. For a published account it does not bind, because the SMSC's bind limit may already be reached.
 
-use super::bind::{REFUSED, State, connect};
+use super::bind::{SessionError, State, connect};
 use super::binds::Binds;
 use super::link::Link;
 use super::pdu;
@@ -50,7 +50,7 @@ async fn bind_once(socket: Socket, account: &SmppAccount, probe: &Probe) -> Resu
         let response = link.call(command, pdu::bind(account, &password)).await;
         let status = response.map_err(|_| "no response to the bind; check the port and TLS")?.status;
         if status != pdu::OK {
-            return Err(format!("{REFUSED} with {}", pdu::describe(status)));
+            return Err(SessionError::BindRefused(status).to_string());
         }
         let _ = link.call(pdu::UNBIND, Bytes::new()).await;
         Ok(())
