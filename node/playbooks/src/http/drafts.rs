@@ -33,7 +33,15 @@ const DRAFTS_MAX: usize = 200;
 const EDITS_BYTES_MAX: usize = 1 << 20;
 /// Maximum attempts to merge edits when the draft is saved concurrently.
 const ATTEMPTS_MAX: usize = 5;
-const CONCURRENT_CHANGE: &str = "somebody has just changed this draft; review it again";
+
+/// Another request changed the draft after it was read.
+struct ConcurrentChange;
+
+impl From<ConcurrentChange> for Problem {
+    fn from(_: ConcurrentChange) -> Problem {
+        Problem::conflict("draft_conflict", "somebody has just changed this draft; review it again")
+    }
+}
 
 /// `GET /v1/drafts`
 pub async fn list(core: web::Data<Core>) -> ApiResult<DraftsAnswer> {
@@ -75,11 +83,9 @@ pub async fn edit(
         let mut draft = with_edits(&core, &caller, &id, &edits, base_id.as_deref()).await?;
         draft.name = name.clone().unwrap_or(draft.name);
         let base = draft.base.clone();
-        match Box::pin(rebuild(&request, &core, &caller, draft, base)).await {
-            Err(problem) if problem.to_document().detail == CONCURRENT_CHANGE && attempts < ATTEMPTS_MAX => {
-                attempts += 1
-            }
-            saved => return saved,
+        match Box::pin(rebuild(&request, &core, &caller, draft, base)).await? {
+            Err(ConcurrentChange) if attempts < ATTEMPTS_MAX => attempts += 1,
+            saved => return Ok(reply::json(&saved?)),
         }
     }
 }
@@ -185,7 +191,8 @@ pub async fn remove_item(
     }
     // Keep the draft's base, so that conflicts can be removed one at a time.
     let base = draft.base.clone();
-    Box::pin(rebuild(&request, &core, &caller, draft, base)).await
+    let saved = Box::pin(rebuild(&request, &core, &caller, draft, base)).await??;
+    Ok(reply::json(&saved))
 }
 
 /// Applies a changed draft to `base`, and stores the resulting version and then the draft.
@@ -195,7 +202,7 @@ async fn rebuild(
     caller: &Caller,
     mut draft: Draft,
     base: String,
-) -> ApiResult<DraftAnswer> {
+) -> Result<Result<DraftAnswer, ConcurrentChange>, Problem> {
     let playbooks = core.state::<Playbooks>();
     audit_summary(request, Some(&draft.name));
     ensure_not_scheduled(core, &draft).await?;
@@ -218,16 +225,20 @@ async fn rebuild(
     save(core, Some(previous_version).filter(|id| !id.is_empty()), draft).await
 }
 
-async fn save(core: &Core, expected_version: Option<String>, mut draft: Draft) -> ApiResult<DraftAnswer> {
+async fn save(
+    core: &Core,
+    expected_version: Option<String>,
+    mut draft: Draft,
+) -> Result<Result<DraftAnswer, ConcurrentChange>, Problem> {
     let playbooks = core.state::<Playbooks>();
     draft.updated_at = (core.clock)();
     if draft.version != draft.base {
         playbooks.record_submission(&draft.submission()).await?;
     }
     if !playbooks.swap_draft(&draft.id, expected_version.as_deref(), Some(&draft)).await? {
-        return Err(concurrent_change_error());
+        return Ok(Err(ConcurrentChange));
     }
-    Ok(reply::json(&DraftContext::read(core).await?.to_response(draft)))
+    Ok(Ok(DraftContext::read(core).await?.to_response(draft)))
 }
 
 /// `POST /v1/drafts/{id}/submit`
@@ -238,7 +249,8 @@ pub async fn submit(
 ) -> ApiResult<DraftAnswer> {
     let draft = core.state::<Playbooks>().draft(&id).await?;
     audit_summary(&request, Some(&draft.name));
-    save(&core, Some(draft.version.clone()), Draft { is_submitted: true, ..draft }).await
+    let saved = save(&core, Some(draft.version.clone()), Draft { is_submitted: true, ..draft }).await??;
+    Ok(reply::json(&saved))
 }
 
 /// `DELETE /v1/drafts/{id}`
@@ -253,7 +265,7 @@ pub async fn discard(
     audit_summary(&request, Some(&draft.name));
     ensure_not_scheduled(&core, &draft).await?;
     if !playbooks.swap_draft(&draft.id, Some(&draft.version), None).await? {
-        return Err(concurrent_change_error());
+        return Err(ConcurrentChange.into());
     }
     // The version stays in the store, so clear its approvals unless it is still in use.
     let is_in_use = draft.version == draft.base
@@ -278,7 +290,7 @@ pub async fn publish(
     let playbooks = core.state::<Playbooks>();
     audit_summary(&request, Some(&draft.name));
     if query.version.as_ref().is_some_and(|version| *version != draft.version) {
-        return Err(concurrent_change_error());
+        return Err(ConcurrentChange.into());
     }
     let playbook = playbooks.by_id(&draft.version).await?;
     let context = DraftContext::read(&core).await?;
@@ -309,10 +321,6 @@ pub async fn publish(
         breaks,
         ..context.to_response(draft)
     }))
-}
-
-fn concurrent_change_error() -> Problem {
-    Problem::conflict("draft_conflict", CONCURRENT_CHANGE)
 }
 
 /// Keeps an author from changing a draft that a publisher has scheduled. A failed schedule entry is removed instead.
