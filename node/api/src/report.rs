@@ -98,6 +98,56 @@ pub struct ResultsAnswer {
     pub told: Vec<String>,
 }
 
+/// A warning about a whole report. The API carries it as a sentence of [`ResultsAnswer::told`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Caveat {
+    /// Includes customers counted under the earlier exposure rule.
+    LegacyExposures,
+    /// Includes messages without a recorded origin.
+    LegacyMessages,
+    /// A follow-up offer has no control group.
+    NeedsOwnHoldout,
+    /// Counting skipped facts that had been removed.
+    MissingFacts,
+    /// Figures are rounded to protect a private tag.
+    Rounded,
+}
+
+impl Caveat {
+    const ALL: [Caveat; 5] = [
+        Caveat::LegacyExposures,
+        Caveat::LegacyMessages,
+        Caveat::NeedsOwnHoldout,
+        Caveat::MissingFacts,
+        Caveat::Rounded,
+    ];
+
+    /// The sentence in the report's summary.
+    pub fn as_str(self) -> &'static str {
+        match self {
+            Caveat::LegacyExposures => {
+                "Some customers were counted under the earlier exposure rule, which observed control groups for longer: \
+                 the verdicts may be wrong. legacy=false leaves them out."
+            }
+            Caveat::LegacyMessages => {
+                "Some messages were counted before origins were recorded: they were credited to every campaign with \
+                 their offer, and an SMS was charged as one part."
+            }
+            Caveat::NeedsOwnHoldout => {
+                "It ranks first only after earlier marketing, which the universal holdout never gets: \
+                 give it a holdout of its own."
+            }
+            Caveat::MissingFacts => "Some facts were removed before they were counted.",
+            Caveat::Rounded => crate::campaign::ROUNDING_NOTICE,
+        }
+    }
+
+    /// Returns `None` for any other sentence of a summary.
+    pub fn parse(sentence: &str) -> Option<Self> {
+        Caveat::ALL.into_iter().find(|caveat| caveat.as_str() == sentence)
+    }
+}
+
 /// Customers of one group. Each counts once, on the day of its exposure; in a recurring run once per round.
 #[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
 pub struct GroupAnswer {

@@ -7,8 +7,7 @@ use crate::results::rounding::round_groups;
 use crate::results::rows::{GroupsByDay, read_groups};
 use crate::results::summary::summarize;
 use engine::customer::results::{FOLLOW_UP, ReportKind, period_id};
-use node_api::campaign::ROUNDING_NOTICE;
-use node_api::report::{ResultsAnswer, ResultsQuery, parse_day};
+use node_api::report::{Caveat, ResultsAnswer, ResultsQuery, parse_day};
 use node_api::time::Time;
 use node_delivery::gateway::holds::run_key;
 use node_runtime::store::kv::Document;
@@ -60,7 +59,7 @@ pub async fn build_report(
     let mut notes = Vec::new();
     if rounding.is_rounded() {
         groups = round_groups(&groups, rounding);
-        notes.push(ROUNDING_NOTICE.to_owned());
+        notes.push(Caveat::Rounded.as_str().to_owned());
     }
     if is_programme {
         // The shortest calendar period that contains both days.
@@ -94,9 +93,9 @@ pub async fn build_report(
     let against = query.against.clone().or_else(|| subject.control(&groups));
     let compared = subject.compare(&groups, against.as_deref());
     let legacy = groups.values().any(GroupCounts::is_legacy);
-    let mut summary = Vec::from_iter(legacy.then(|| LEGACY.to_owned()));
+    let mut summary = Vec::from_iter(legacy.then(|| Caveat::LegacyExposures.as_str().to_owned()));
     let has_legacy_messages = groups.values().any(GroupCounts::has_legacy_messages);
-    summary.extend(has_legacy_messages.then(|| LEGACY_MESSAGES.to_owned()));
+    summary.extend(has_legacy_messages.then(|| Caveat::LegacyMessages.as_str().to_owned()));
     let mut holdouts = playbook.iter().flat_map(|playbook| &playbook.holdouts);
     let covers_all_marketing =
         holdouts.any(|holdout| holdout.matches.is_none() && against.as_deref() == Some(&*holdout.id));
@@ -114,7 +113,7 @@ pub async fn build_report(
     ));
     summary.extend(notes);
     if groups.contains_key(FOLLOW_UP) && against.is_none() {
-        summary.push(NEEDS_OWN_HOLDOUT.to_owned());
+        summary.push(Caveat::NeedsOwnHoldout.as_str().to_owned());
     }
     if playbook.is_some_and(|playbook| playbook.results.outcomes.is_empty()) {
         summary.push(
@@ -122,7 +121,7 @@ pub async fn build_report(
         );
     }
     if progress.has_gap {
-        summary.push("Some facts were removed before they were counted.".to_owned());
+        summary.push(Caveat::MissingFacts.as_str().to_owned());
     }
     let experiment = subject.experiment();
     Ok(ResultsAnswer {
@@ -176,12 +175,6 @@ async fn explain_missing_report(
         )
     })
 }
-
-const LEGACY: &str = "Some customers were counted under the earlier exposure rule, which observed control groups for longer: \
-                      the verdicts may be wrong. legacy=false leaves them out.";
-const LEGACY_MESSAGES: &str = "Some messages were counted before origins were recorded: they were credited to every campaign with \
-                               their offer, and an SMS was charged as one part.";
-const NEEDS_OWN_HOLDOUT: &str = "It ranks first only after earlier marketing, which the universal holdout never gets: give it a holdout of its own.";
 
 /// The counts of a universal holdout and of all other customers, in a calendar period or else since their assignment. `assigned` holds the
 /// holdout's own report rows.

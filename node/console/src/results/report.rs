@@ -15,7 +15,7 @@ use engine::customer::results::OPTIMISED;
 use futures_util::future::join3;
 use maud::{Markup, html};
 use node_api::campaign::CampaignAnswer;
-use node_api::report::{GroupAnswer, ResultsAnswer};
+use node_api::report::{Caveat, GroupAnswer, ResultsAnswer};
 use node_api::url::encode;
 use node_web::access::rights::Right;
 use node_web::page_session::CONSOLE_PREFIX;
@@ -162,8 +162,8 @@ pub(super) async fn show(
 
 /// Warnings that apply to the whole report.
 pub(super) fn caveats(report: &ResultsAnswer) -> Markup {
-    let is_caveat = |text: &&String| ["Some ", "It leads "].iter().any(|prefix| text.starts_with(prefix));
-    html! { @for text in report.told.iter().filter(is_caveat) { (ui::notice(Tone::Warn, text)) } }
+    let caveats = report.told.iter().filter_map(|sentence| Caveat::parse(sentence));
+    html! { @for caveat in caveats { (ui::notice(Tone::Warn, caveat.as_str())) } }
 }
 
 /// The groups of a report, or the variants of an experiment.
