@@ -28,10 +28,24 @@ impl SampleCoverage {
         let people = |count: u64| {
             if count == 1 { "1 person".to_owned() } else { format!("{} people", format_count(count)) }
         };
-        match self.share.filter(|share| *share > 0.0 && !self.is_complete()) {
-            Some(share) => format!("about {}", people((sample_count as f64 / share).round() as u64)),
+        match self.extrapolate(sample_count) {
+            Some(estimate) => format!("about {}", people(estimate)),
             None => people(sample_count),
         }
+    }
+
+    /// Like [`Self::format_estimate`], but without words: `≈1,200`.
+    pub fn format_short_estimate(self, sample_count: u64) -> String {
+        match self.extrapolate(sample_count) {
+            Some(estimate) => format!("≈{}", format_count(estimate)),
+            None => format_count(sample_count),
+        }
+    }
+
+    /// Returns `None` if the scan was complete, or its share is unknown.
+    fn extrapolate(self, sample_count: u64) -> Option<u64> {
+        let share = self.share.filter(|share| *share > 0.0 && !self.is_complete())?;
+        Some((sample_count as f64 / share).round() as u64)
     }
 }
 

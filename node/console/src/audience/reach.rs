@@ -54,15 +54,14 @@ impl Sample {
         self.share().map_or(observed, |share| (observed as f64 / share).round() as u64)
     }
 
-    /// `412`, or `about 12,000 (11,000 to 14,000)`.
-    pub fn format_estimate(&self, observed: u64) -> String {
-        let bounds = self.bounds(observed).map(|bounds| format!(" ({bounds})"));
-        self.format_count(observed) + &bounds.unwrap_or_default()
-    }
-
     /// The audience's size, formatted for display.
     pub fn format_audience_size(&self) -> String {
-        self.list_size.map_or_else(|| self.format_estimate(self.totals.customers), format_count)
+        self.list_size.map_or_else(|| self.format_count(self.totals.customers), format_count)
+    }
+
+    /// The confidence interval of the audience's size, if that is an estimate.
+    pub fn audience_bounds(&self) -> Option<String> {
+        self.bounds(self.totals.customers).filter(|_| self.list_size.is_none())
     }
 
     /// The sampled share of the audience. No estimate exceeds the size of a list.
@@ -215,22 +214,27 @@ pub fn panel(context: &PageContext, sample: &Sample) -> Markup {
 mod tests {
     use super::*;
 
+    fn estimate(sample: &Sample, observed: u64) -> String {
+        let bounds = sample.bounds(observed).map(|bounds| format!(" ({bounds})"));
+        sample.format_count(observed) + &bounds.unwrap_or_default()
+    }
+
     #[test]
     fn the_bounds_of_an_estimate_are_rounded_outwards() {
         let sample =
             |share| Sample { coverage: SampleCoverage { scanned: 1_000, share }, ..Sample::default() };
         // The intervals are 830.5 to 1,204.0, and 0 to 34.6.
-        assert_eq!(sample(Some(0.1)).format_estimate(100), "about 1,000 (830 to 1,300)");
-        assert_eq!(sample(Some(0.1)).format_estimate(0), "about 0 (0 to 35)");
-        assert_eq!(sample(Some(1.0)).format_estimate(987), "987");
-        assert_eq!(sample(None).format_estimate(500), "50\u{a0}% of all");
+        assert_eq!(estimate(&sample(Some(0.1)), 100), "about 1,000 (830 to 1,300)");
+        assert_eq!(estimate(&sample(Some(0.1)), 0), "about 0 (0 to 35)");
+        assert_eq!(estimate(&sample(Some(1.0)), 987), "987");
+        assert_eq!(estimate(&sample(None), 500), "50\u{a0}% of all");
     }
 
     #[test]
     fn the_bounds_allow_for_the_unknown_size_of_the_base() {
         let sample =
             Sample { coverage: SampleCoverage { scanned: 1_000, share: Some(0.316) }, ..Sample::default() };
-        assert_eq!(sample.format_estimate(1_000), "about 3,200 (3,000 to 3,400)");
+        assert_eq!(estimate(&sample, 1_000), "about 3,200 (3,000 to 3,400)");
     }
 
     #[test]
@@ -238,6 +242,6 @@ mod tests {
         let totals = ReachPage { customers: 2, ..ReachPage::default() };
         let coverage = SampleCoverage { scanned: 300, share: Some(0.1) };
         let sample = Sample { totals, coverage, rule: None, list_size: Some(4) };
-        assert_eq!([sample.format_audience_size(), sample.format_estimate(1)], ["4", "about 2 (1 to 4)"]);
+        assert_eq!([sample.format_audience_size(), estimate(&sample, 1)], ["4", "about 2 (1 to 4)"]);
     }
 }

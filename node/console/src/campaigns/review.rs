@@ -215,9 +215,10 @@ fn forecast(
 ) -> Markup {
     let totals = &sample.totals;
     let body = &plan.body;
-    let size = sample.format_audience_size();
-    let (size, interval) = size.split_at(size.find(" (").unwrap_or(size.len()));
-    let audience = ui::figure("Audience", size, format!("customers{interval}"));
+    let note = sample
+        .audience_bounds()
+        .map_or_else(|| "customers".to_owned(), |bounds| format!("customers ({bounds})"));
+    let audience = ui::figure("Audience", sample.format_audience_size(), note);
     if !sample.can_extrapolate() {
         return html! { div.figures { (audience) } };
     }

@@ -244,14 +244,8 @@ async fn show_step_counts(context: PageContext, id: web::Path<String>) -> Result
                 .iter()
                 .filter(|step| ["wait", "offer", "order"].iter().any(|key| step.get(key).is_some()));
             let counts = waits.map(|step| (steps::text(&step["id"]), 0)).chain(step_counts);
-            let abbreviate = |count| {
-                coverage
-                    .format_estimate(count)
-                    .replace("about ", "≈")
-                    .replace(" people", "")
-                    .replace(" person", "")
-            };
-            diagram.counts = counts.map(|(step, count)| (step, abbreviate(count))).collect();
+            diagram.counts =
+                counts.map(|(step, count)| (step, coverage.format_short_estimate(count))).collect();
             html! {
                 p.note {
                     "The number beside a step's name is the customers who are there now. "
