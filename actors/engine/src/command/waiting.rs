@@ -314,3 +314,24 @@ impl PendingDispatch {
         }
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::DelayReason;
+
+    /// Stored customers contain these texts, and 0.2.0 parses them during a rolling upgrade.
+    #[test]
+    fn stored_delay_texts_never_change() {
+        for (reason, stored) in [
+            (DelayReason::GatewayFailing, "the gateway has failed several times in a row"),
+            (DelayReason::QueueFull, "too many messages wait for their gateways"),
+            (DelayReason::ConcurrencyLimit, "it waited too long for capacity on its channel"),
+            (DelayReason::Blocklist, "a blocklist is older than its max_age, or could not be read"),
+            (DelayReason::InOrder, "an earlier message has not been sent yet"),
+        ] {
+            assert_eq!(reason.as_str(), stored);
+            assert_eq!(DelayReason::parse(stored), Some(reason));
+        }
+        assert_eq!(DelayReason::parse("connection refused"), None);
+    }
+}
