@@ -5,8 +5,8 @@ use std::collections::HashMap;
 use std::error::Error;
 use std::path::Path;
 
-/// How many offers an answer lists.
-pub const SHOWN: usize = 13;
+/// The maximum number of offers in a response.
+pub const ITEMS_MAX: usize = 13;
 
 /// A customer's tags as numbers: true is 1 and false is 0.
 pub type Tags = HashMap<String, f64>;
@@ -19,9 +19,9 @@ pub struct Catalogue {
 
 pub struct Offer {
     pub id: String,
-    /// What it is worth.
+    /// The value of an acceptance.
     pub value: f64,
-    /// How often it is taken.
+    /// The prior probability of an acceptance.
     pub prior: f64,
     /// All must hold.
     pub conditions: Vec<Condition>,
@@ -32,24 +32,22 @@ pub struct Offer {
 /// A comparison of one tag.
 pub struct Condition {
     pub tag: String,
-    /// With what.
-    pub limit: f64,
-    /// Below it, or from it on.
+    pub threshold: f64,
+    /// Whether the comparison is `<` rather than `>=`.
     pub is_below: bool,
 }
 
-/// A weighed tag.
+/// A tag's contribution to the log-odds.
 pub struct Weight {
     pub tag: String,
-    /// How much.
     pub weight: f64,
-    /// Of a number; none of a tag that is true or false.
+    /// The centre and scale of a numeric tag; `None` for a boolean tag.
     pub curve: Option<(f64, f64)>,
 }
 
-/// An offer with what it scored.
+/// An offer with its score.
 #[derive(Clone, Debug, serde::Serialize, serde::Deserialize)]
-pub struct Ranked {
+pub struct RankedOffer {
     pub offer: String,
     /// Probability times value.
     pub priority: f64,
@@ -59,7 +57,7 @@ impl Catalogue {
     /// Reads the offers' files.
     pub fn read(dir: &Path) -> Result<Self, Box<dyn Error>> {
         let mut paths: Vec<_> =
-            std::fs::read_dir(dir)?.map(|entry| entry.map(|it| it.path())).collect::<Result<_, _>>()?;
+            std::fs::read_dir(dir)?.map(|entry| entry.map(|entry| entry.path())).collect::<Result<_, _>>()?;
         paths.retain(|path| {
             path.file_name().is_some_and(|name| name.to_string_lossy().starts_with("offers-"))
         });
@@ -68,11 +66,12 @@ impl Catalogue {
         for path in paths {
             let text = std::fs::read_to_string(&path)?;
             let documents = Yaml::load_from_str(&text)?;
-            let listed = documents.first().and_then(|it| it.as_mapping_get("offers")).and_then(Yaml::as_vec);
-            for offer in listed.ok_or("no offers in the file")? {
+            let entries =
+                documents.first().and_then(|root| root.as_mapping_get("offers")).and_then(Yaml::as_vec);
+            for offer in entries.ok_or("no offers in the file")? {
                 offers.push(
-                    Offer::of(offer)
-                        .ok_or_else(|| format!("{}: an offer reads otherwise", path.display()))?,
+                    Offer::from_yaml(offer)
+                        .ok_or_else(|| format!("{}: an offer has an unexpected format", path.display()))?,
                 );
             }
         }
@@ -80,33 +79,33 @@ impl Catalogue {
     }
 
     /// The best offers for a customer.
-    pub fn walk(&self, tags: &Tags) -> Vec<Ranked> {
+    pub fn rank(&self, tags: &Tags) -> Vec<RankedOffer> {
         let mut scored: Vec<(f64, &Offer)> = Vec::new();
         for offer in &self.offers {
-            if offer.conditions.iter().all(|condition| condition.holds(tags)) {
+            if offer.conditions.iter().all(|condition| condition.matches(tags)) {
                 scored.push((offer.score(tags), offer));
             }
         }
         scored.sort_by(|(a, _), (b, _)| b.total_cmp(a));
         let ranked =
-            |(priority, offer): &(f64, &Offer)| Ranked { offer: offer.id.clone(), priority: *priority };
-        scored.iter().take(SHOWN).map(ranked).collect()
+            |(priority, offer): &(f64, &Offer)| RankedOffer { offer: offer.id.clone(), priority: *priority };
+        scored.iter().take(ITEMS_MAX).map(ranked).collect()
     }
 }
 
 impl Offer {
-    fn of(yaml: &Yaml<'_>) -> Option<Self> {
+    fn from_yaml(yaml: &Yaml<'_>) -> Option<Self> {
         let rule = yaml.as_mapping_get("rules")?.as_mapping_get("eligible")?.as_str()?;
         Some(Offer {
             id: yaml.as_mapping_get("id")?.as_str()?.to_owned(),
             value: yaml.as_mapping_get("value")?.as_mapping_get("clv")?.as_str()?.parse().ok()?,
             prior: number(yaml.as_mapping_get("prior")?.as_mapping_get("default")?)?,
-            conditions: rule.split(" && ").map(Condition::of).collect::<Option<_>>()?,
+            conditions: rule.split(" && ").map(Condition::parse).collect::<Option<_>>()?,
             weights: yaml
                 .as_mapping_get("affinity")?
                 .as_vec()?
                 .iter()
-                .map(Weight::of)
+                .map(Weight::from_yaml)
                 .collect::<Option<_>>()?,
         })
     }
@@ -123,20 +122,20 @@ impl Offer {
 }
 
 impl Condition {
-    fn of(text: &str) -> Option<Self> {
-        let mut words = text.split(' ');
-        let tag = words.next()?.strip_prefix("t.")?.to_owned();
-        let is_below = words.next()? == "<";
-        Some(Condition { tag, is_below, limit: words.next()?.parse().ok()? })
+    fn parse(text: &str) -> Option<Self> {
+        let mut tokens = text.split(' ');
+        let tag = tokens.next()?.strip_prefix("t.")?.to_owned();
+        let is_below = tokens.next()? == "<";
+        Some(Condition { tag, is_below, threshold: tokens.next()?.parse().ok()? })
     }
 
-    fn holds(&self, tags: &Tags) -> bool {
-        tags.get(&self.tag).is_some_and(|value| (*value < self.limit) == self.is_below)
+    fn matches(&self, tags: &Tags) -> bool {
+        tags.get(&self.tag).is_some_and(|value| (*value < self.threshold) == self.is_below)
     }
 }
 
 impl Weight {
-    fn of(yaml: &Yaml<'_>) -> Option<Self> {
+    fn from_yaml(yaml: &Yaml<'_>) -> Option<Self> {
         let curve = match yaml.as_mapping_get("center") {
             Some(center) => Some((number(center)?, number(yaml.as_mapping_get("scale")?)?)),
             None => None,

@@ -1,4 +1,4 @@
-//! What a team would build instead of Rapport: a thin HTTP service over Redis or PostgreSQL.
+//! A baseline that a team might build instead of Rapport: a thin HTTP service over Redis or PostgreSQL.
 //!
 //! Implements the routes that `rapport bench` calls, so that both get the same load. Optimised as far as a team would get in a
 //! month: prepared scripts and statements, one round trip per call where possible, the catalogue in memory. `README.md` lists the
@@ -17,9 +17,9 @@ use std::sync::Arc;
 
 #[derive(Parser)]
 struct Args {
-    /// Where customers are
+    /// The database that stores customers
     #[arg(long, value_enum)]
-    store: Kind,
+    store: StoreKind,
     /// Address of the database: redis://127.0.0.1:6390 or "host=/tmp/pg user=bench dbname=bench"
     #[arg(long)]
     at: String,
@@ -29,7 +29,7 @@ struct Args {
     /// The playbook that `rapport bench world` wrote
     #[arg(long)]
     world: PathBuf,
-    /// Where the offers are walked (Redis only: lua)
+    /// Where the offers are ranked (Redis only: lua)
     #[arg(long, value_enum, default_value = "service")]
     ranking: Ranking,
     /// Threads of the service
@@ -38,7 +38,7 @@ struct Args {
 }
 
 #[derive(Clone, Copy, ValueEnum)]
-enum Kind {
+enum StoreKind {
     Redis,
     Postgres,
 }
@@ -49,8 +49,10 @@ async fn main() -> Result<(), Box<dyn std::error::Error>> {
     let catalogue = Arc::new(Catalogue::read(&args.world)?);
     eprintln!("{} offers", catalogue.offers.len());
     let store = match args.store {
-        Kind::Redis => Store::Redis(redis_store::RedisStore::open(&args.at, &catalogue, args.ranking).await?),
-        Kind::Postgres => Store::Postgres(postgres_store::PostgresStore::open(&args.at).await?),
+        StoreKind::Redis => {
+            Store::Redis(redis_store::RedisStore::open(&args.at, &catalogue, args.ranking).await?)
+        }
+        StoreKind::Postgres => Store::Postgres(postgres_store::PostgresStore::open(&args.at).await?),
     };
     service::serve(Service { catalogue, store, ranking: args.ranking }, &args.http, args.threads).await?;
     Ok(())

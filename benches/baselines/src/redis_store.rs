@@ -1,8 +1,8 @@
-//! Customers in Redis: a hash of tags, keys that expire for dedupe, a counter a month.
+//! Customers in Redis: a hash of tags, keys that expire for dedupe, a counter per month.
 //!
-//! Start the server with `appendonly yes` and `appendfsync always`: then an answered event is on disk, as with the others.
+//! Start the server with `appendonly yes` and `appendfsync always`: then an acknowledged event is on disk, as with the others.
 
-use crate::catalogue::{Catalogue, Ranked, SHOWN, Tags};
+use crate::catalogue::{Catalogue, ITEMS_MAX, RankedOffer, Tags};
 use crate::service::{Event, MONTH_LIMIT, Ranking, month};
 use redis::aio::MultiplexedConnection;
 use redis::{AsyncCommands, AsyncConnectionConfig, Client, Script};
@@ -11,7 +11,7 @@ use std::error::Error;
 use std::fmt::Write;
 
 /// Dedupe and five updates in one round trip. Sums do not slide: a team would add buckets and a job that clears them.
-const NOTE: &str = r"
+const RECORD_EVENT: &str = r"
 if not redis.call('SET', KEYS[2], '1', 'NX', 'EX', 172800) then return 0 end
 redis.call('HINCRBYFLOAT', KEYS[1], 'used_mb_30d', ARGV[1])
 redis.call('HINCRBY', KEYS[1], 'used_count_7d', 1)
@@ -60,57 +60,62 @@ for i = 1, math.min(tonumber(ARGV[1]), #found) do best[i] = {offer = found[i][1]
 return cjson.encode(best)";
 
 /// Offers in a packed block.
-const BLOCK: usize = 500;
-const CATALOGUE: &str = "catalogue";
+const OFFERS_PER_BLOCK: usize = 500;
+const CATALOGUE_KEY: &str = "catalogue";
 
-/// One connection that all requests share; commands travel in a pipeline.
+/// One connection that all requests share; commands are pipelined.
 pub struct RedisStore {
     connection: MultiplexedConnection,
-    note: Script,
+    record_event: Script,
     take_slot: Script,
     rank: Script,
 }
 
 impl RedisStore {
     /// Connects, and uploads the catalogue if ranking runs in the server.
-    pub async fn open(at: &str, catalogue: &Catalogue, ranking: Ranking) -> Result<Self, Box<dyn Error>> {
+    pub async fn open(
+        address: &str,
+        catalogue: &Catalogue,
+        ranking: Ranking,
+    ) -> Result<Self, Box<dyn Error>> {
         // Server-side ranking exceeds the client's default timeout of 500 ms, and blocks the commands queued behind it.
-        let patient = AsyncConnectionConfig::new().set_response_timeout(None);
-        let mut connection = Client::open(at)?.get_multiplexed_async_connection_with_config(&patient).await?;
+        let config = AsyncConnectionConfig::new().set_response_timeout(None);
+        let mut connection =
+            Client::open(address)?.get_multiplexed_async_connection_with_config(&config).await?;
         if ranking == Ranking::Lua {
-            let _: () = connection.del(CATALOGUE).await?;
-            for block in catalogue.offers.chunks(BLOCK) {
+            let _: () = connection.del(CATALOGUE_KEY).await?;
+            for block in catalogue.offers.chunks(OFFERS_PER_BLOCK) {
                 let packed: Vec<_> = block
                     .iter()
                     .map(|offer| {
                         let conditions: Vec<_> =
-                            offer.conditions.iter().map(|it| json!([it.tag, it.limit, it.is_below])).collect();
+                            offer.conditions.iter().map(|term| json!([term.tag, term.threshold, term.is_below])).collect();
                         let weights: Vec<_> = offer
                             .weights
                             .iter()
-                            .map(|it| match it.curve {
-                                Some((center, scale)) => json!([it.tag, it.weight, center, scale]),
-                                None => json!([it.tag, it.weight]),
+                            .map(|term| match term.curve {
+                                Some((center, scale)) => json!([term.tag, term.weight, center, scale]),
+                                None => json!([term.tag, term.weight]),
                             })
                             .collect();
                         let prior = (offer.prior / (1.0 - offer.prior)).ln();
                         json!({ "id": offer.id, "value": offer.value, "prior": prior, "conditions": conditions, "weights": weights })
                     })
                     .collect();
-                let _: () = connection.rpush(CATALOGUE, serde_json::to_string(&packed)?).await?;
+                let _: () = connection.rpush(CATALOGUE_KEY, serde_json::to_string(&packed)?).await?;
             }
         }
-        let note = Script::new(NOTE);
+        let record_event = Script::new(RECORD_EVENT);
         let take_slot = Script::new(TAKE_SLOT);
         let rank = Script::new(RANK);
-        Ok(RedisStore { connection, note, take_slot, rank })
+        Ok(RedisStore { connection, record_event, take_slot, rank })
     }
 
     /// Records an event. Returns false for a duplicate.
-    pub async fn note(&self, event: &Event) -> Result<bool, Box<dyn Error>> {
+    pub async fn record_event(&self, event: &Event) -> Result<bool, Box<dyn Error>> {
         let data = &event.data;
-        let new: i64 = self
-            .note
+        let inserted: i64 = self
+            .record_event
             .key(customer_key(&event.subject))
             .key(format!("e:{}:{}", event.subject, event.id))
             .arg(data.mb)
@@ -120,11 +125,12 @@ impl RedisStore {
             .arg(crate::service::now_s())
             .invoke_async(&mut self.connection.clone())
             .await?;
-        Ok(new == 1)
+        Ok(inserted == 1)
     }
 
     pub async fn set_tags(&self, customer: &str, tags: &Tags) -> Result<(), Box<dyn Error>> {
-        let fields: Vec<(&String, String)> = tags.iter().map(|(tag, value)| (tag, short(*value))).collect();
+        let fields: Vec<(&String, String)> =
+            tags.iter().map(|(tag, value)| (tag, format_number(*value))).collect();
         let _: () = self.connection.clone().hset_multiple(customer_key(customer), &fields).await?;
         Ok(())
     }
@@ -135,7 +141,7 @@ impl RedisStore {
         Ok(fields.into_iter().filter_map(|(tag, value)| Some((tag, value.parse().ok()?))).collect())
     }
 
-    /// Takes one of the month's contacts; false when there are none left.
+    /// Counts a contact against the monthly cap. Returns false if the cap is reached.
     pub async fn take_slot(&self, customer: &str) -> Result<bool, Box<dyn Error>> {
         let key = format!("m:{customer}:{}", month());
         let taken: i64 =
@@ -144,9 +150,10 @@ impl RedisStore {
     }
 
     /// Ranks offers in the server.
-    pub async fn rank(&self, customer: &str) -> Result<Vec<Ranked>, Box<dyn Error>> {
+    pub async fn rank(&self, customer: &str) -> Result<Vec<RankedOffer>, Box<dyn Error>> {
         let mut call = self.rank.key(customer_key(customer));
-        let text: String = call.key(CATALOGUE).arg(SHOWN).invoke_async(&mut self.connection.clone()).await?;
+        let text: String =
+            call.key(CATALOGUE_KEY).arg(ITEMS_MAX).invoke_async(&mut self.connection.clone()).await?;
         // An empty Lua table is written as an object.
         Ok(if text == "{}" { Vec::new() } else { serde_json::from_str(&text)? })
     }
@@ -156,7 +163,7 @@ fn customer_key(customer: &str) -> String {
     format!("c:{customer}")
 }
 
-fn short(value: f64) -> String {
+fn format_number(value: f64) -> String {
     let mut text = String::new();
     let _ = write!(text, "{value}");
     text

@@ -1,6 +1,6 @@
-//! HTTP to the store: as much of Rapport's API as the load generator sends.
+//! The HTTP service: the subset of Rapport's API that the load generator calls.
 
-use crate::catalogue::{Catalogue, Ranked, Tags};
+use crate::catalogue::{Catalogue, RankedOffer, Tags};
 use crate::postgres_store::PostgresStore;
 use crate::redis_store::RedisStore;
 use actix_web::web::{self, Bytes, Data, Json, Path};
@@ -12,10 +12,10 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{SystemTime, UNIX_EPOCH};
 
-/// Contacts of marketing that a customer may get in a calendar month (UTC: no zones here).
+/// The cap on marketing contacts per customer and month. Time zones are ignored.
 pub const MONTH_LIMIT: i64 = 4;
 
-/// Where the offers are walked.
+/// Where the offers are ranked.
 #[derive(Clone, Copy, PartialEq, ValueEnum)]
 pub enum Ranking {
     /// In this process.
@@ -37,31 +37,27 @@ pub struct Service {
 /// One of the databases.
 pub enum Store {
     Redis(RedisStore),
-    /// PostgreSQL.
     Postgres(PostgresStore),
 }
 
-/// A CloudEvent, as far as it is read.
+/// The fields of a CloudEvent that the service reads.
 #[derive(Deserialize)]
 pub struct Event {
-    /// With the customer what dedupe goes by.
+    /// The deduplication key, together with the customer.
     pub id: String,
     /// The customer.
     pub subject: String,
-    /// What was used.
-    pub data: Used,
+    pub data: Usage,
 }
 
-/// What was used.
+/// The payload of a usage event.
 #[derive(Deserialize)]
-pub struct Used {
+pub struct Usage {
     /// Megabytes.
     pub mb: f64,
-    /// Money.
     pub cost: f64,
-    /// Where.
+    /// The network cell.
     pub cell: String,
-    /// Abroad.
     pub roaming: bool,
 }
 
@@ -72,7 +68,7 @@ struct TagLine {
 }
 
 #[derive(Deserialize)]
-struct Question {
+struct DecisionRequest {
     channel: String,
     direction: String,
 }
@@ -99,16 +95,17 @@ pub async fn serve(service: Service, http: &str, threads: usize) -> std::io::Res
     .await
 }
 
-/// One event, or lines of them: each in a call of its own to the database, all at once.
+/// Records one event or an NDJSON batch, with a concurrent database call per event.
 async fn events(service: Data<Service>, body: Bytes) -> Result<HttpResponse> {
     let events: Vec<Event> = serde_json::Deserializer::from_slice(&body)
         .into_iter::<Event>()
         .collect::<Result<_, _>>()
         .map_err(error::ErrorBadRequest)?;
-    let noted = futures_util::future::join_all(events.iter().map(|event| service.store.note(event))).await;
+    let results =
+        futures_util::future::join_all(events.iter().map(|event| service.store.record_event(event))).await;
     let mut accepted = 0;
     let mut duplicate = 0;
-    for is_new in noted {
+    for is_new in results {
         if is_new.map_err(unavailable)? {
             accepted += 1;
         } else {
@@ -119,13 +116,13 @@ async fn events(service: Data<Service>, body: Bytes) -> Result<HttpResponse> {
         .json(json!({ "accepted": accepted, "duplicate": duplicate, "rejected_count": 0, "rejected": [] })))
 }
 
-/// Tags of many customers: each in a call of its own to the database, all at once.
+/// Imports tags, with a concurrent database call per customer.
 async fn import(service: Data<Service>, body: Bytes) -> Result<HttpResponse> {
     let lines: Vec<TagLine> = serde_json::Deserializer::from_slice(&body)
         .into_iter::<TagLine>()
         .collect::<Result<_, _>>()
         .map_err(error::ErrorBadRequest)?;
-    let set = async |line: &TagLine| service.store.set_tags(&line.customer, &numbers(&line.set)).await;
+    let set = async |line: &TagLine| service.store.set_tags(&line.customer, &numeric_tags(&line.set)).await;
     for written in futures_util::future::join_all(lines.iter().map(set)).await {
         written.map_err(unavailable)?;
     }
@@ -140,24 +137,28 @@ async fn consents(service: Data<Service>, id: Path<String>) -> Result<HttpRespon
 }
 
 /// Loads the customer and ranks the offers. An outbound decision counts against the monthly cap.
-async fn decide(service: Data<Service>, id: Path<String>, question: Json<Question>) -> Result<HttpResponse> {
+async fn decide(
+    service: Data<Service>,
+    id: Path<String>,
+    request: Json<DecisionRequest>,
+) -> Result<HttpResponse> {
     static DECISIONS: AtomicU64 = AtomicU64::new(0);
     let ranked = match (&service.store, service.ranking) {
         (Store::Redis(redis), Ranking::Lua) => redis.rank(&id).await.map_err(unavailable)?,
-        (store, _) => service.catalogue.walk(&store.tags(&id).await.map_err(unavailable)?),
+        (store, _) => service.catalogue.rank(&store.tags(&id).await.map_err(unavailable)?),
     };
     let permitted =
-        question.direction == "inbound" || service.store.take_slot(&id).await.map_err(unavailable)?;
-    let shown: &[Ranked] = if permitted { &ranked } else { &[] };
+        request.direction == "inbound" || service.store.take_slot(&id).await.map_err(unavailable)?;
+    let offers: &[RankedOffer] = if permitted { &ranked } else { &[] };
     let number = DECISIONS.fetch_add(1, Ordering::Relaxed);
-    let items: Vec<Value> = shown
+    let items: Vec<Value> = offers
         .iter()
         .enumerate()
-        .map(|(at, item)| json!({ "rank": at + 1, "offer": item.offer, "priority": item.priority }))
+        .map(|(index, item)| json!({ "rank": index + 1, "offer": item.offer, "priority": item.priority }))
         .collect();
     let decision_id = format!("{}-{number}", month());
     Ok(HttpResponse::Ok()
-        .json(json!({ "decision_id": decision_id, "channel": question.channel, "items": items })))
+        .json(json!({ "decision_id": decision_id, "channel": request.channel, "items": items })))
 }
 
 async fn respond(service: Data<Service>, id: Path<String>) -> Result<HttpResponse> {
@@ -175,29 +176,29 @@ fn unavailable(failure: Failure) -> actix_web::Error {
     error::ErrorServiceUnavailable(failure.to_string())
 }
 
-fn numbers(set: &Map<String, Value>) -> Tags {
+fn numeric_tags(set: &Map<String, Value>) -> Tags {
     let number =
-        |value: &Value| value.as_f64().or_else(|| value.as_bool().map(|yes| f64::from(u8::from(yes))));
+        |value: &Value| value.as_f64().or_else(|| value.as_bool().map(|flag| f64::from(u8::from(flag))));
     set.iter().filter_map(|(tag, value)| Some((tag.clone(), number(value)?))).collect()
 }
 
 /// Seconds since 1970.
-#[allow(clippy::disallowed_methods, reason = "a service of its own, which nobody simulates")]
+#[allow(clippy::disallowed_methods, reason = "a standalone service that is never simulated")]
 pub fn now_s() -> u64 {
     SystemTime::now().duration_since(UNIX_EPOCH).map(|since| since.as_secs()).unwrap_or_default()
 }
 
-/// A month as a number: thirty days are near enough for a comparison.
+/// The current month's number. Months of 30 days are accurate enough for a benchmark.
 pub fn month() -> u64 {
     now_s() / (30 * 86_400)
 }
 
 impl Store {
     /// Records an event. Returns false for a duplicate.
-    async fn note(&self, event: &Event) -> Result<bool, Failure> {
+    async fn record_event(&self, event: &Event) -> Result<bool, Failure> {
         match self {
-            Store::Redis(redis) => redis.note(event).await,
-            Store::Postgres(postgres) => postgres.note(event).await,
+            Store::Redis(redis) => redis.record_event(event).await,
+            Store::Postgres(postgres) => postgres.record_event(event).await,
         }
     }
 
@@ -215,7 +216,7 @@ impl Store {
         }
     }
 
-    /// Takes one of the month's contacts; false when there are none left.
+    /// Counts a contact against the monthly cap. Returns false if the cap is reached.
     async fn take_slot(&self, customer: &str) -> Result<bool, Failure> {
         match self {
             Store::Redis(redis) => redis.take_slot(customer).await,
