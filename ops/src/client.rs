@@ -154,10 +154,10 @@ fn parse_json(body: &[u8]) -> Value {
 
 /// The raw JSON items of a list in a [`TypedResponse`]: `raw_items!(page.entries)`. The compiler checks the field names.
 macro_rules! raw_items {
-    ($answer:ident $(.$field:ident)+) => {{
-        let mut items = Vec::with_capacity($answer$(.$field)+.len());
-        if let serde_json::Value::Array(sent) = &mut $answer.json()$([stringify!($field)])+ {
-            items.append(sent);
+    ($response:ident $(.$field:ident)+) => {{
+        let mut items = Vec::with_capacity($response$(.$field)+.len());
+        if let serde_json::Value::Array(received) = &mut $response.json()$([stringify!($field)])+ {
+            items.append(received);
         }
         items
     }};

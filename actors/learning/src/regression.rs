@@ -3,7 +3,7 @@
 //! A prediction is a sum over the pools that a row belongs to, such as all rows, its family and its offer. Each pool has a mean
 //! and an effect for each tag. Most effects are zero: they have a spike-and-slab prior (`effect`), whose parameters are estimated
 //! from all tags together (empirical Bayes). Effects are updated one tag at a time (Carbonetto and Stephens 2012). Training is
-//! deterministic. [`Sums`] fits the same model batch by batch.
+//! deterministic. [`OnlineRegression`] fits the same model batch by batch.
 //!
 //! For interactions between tags, see [`crate::boosting`]; for weighting by age, [`crate::drift`].
 

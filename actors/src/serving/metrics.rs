@@ -145,8 +145,8 @@ impl TurnMetrics {
 /// Declares the static turn metrics for a command label.
 macro_rules! turns {
     ($label:literal) => {{
-        static METERS: TurnMetrics = TurnMetrics::new($label);
-        &METERS
+        static METRICS: TurnMetrics = TurnMetrics::new($label);
+        &METRICS
     }};
 }
 

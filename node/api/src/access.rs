@@ -57,7 +57,7 @@ pub struct TokenBody {
     pub team: Option<Name>,
     /// Rate limit in calls per second on each node; unlimited if omitted.
     #[schemars(range(min = 1, max = 1_000_000))]
-    #[serde(default, deserialize_with = "strict::whole")]
+    #[serde(default, deserialize_with = "strict::integer")]
     pub rate: Option<i64>,
     /// When it expires, at most ten years ahead; never if omitted.
     pub expires_at: Option<Time>,

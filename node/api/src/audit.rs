@@ -70,7 +70,7 @@ pub struct AuditQuery {
     pub changes: Option<bool>,
     /// Entries on the page, 1 to 1000; default: 100.
     #[schemars(range(min = 1, max = 1000))]
-    #[serde(default, deserialize_with = "strict::whole_in_query")]
+    #[serde(default, deserialize_with = "strict::integer_in_query")]
     pub limit: Option<i64>,
     /// `next_cursor` of the previous page.
     pub cursor: Option<String>,

@@ -21,7 +21,7 @@ pub struct BacktestQuestion {
     /// Decisions before this moment; default: until now.
     pub to: Option<Time>,
     /// Maximum number of decisions, sampled uniformly; default: 20000.
-    #[serde(default, deserialize_with = "strict::whole")]
+    #[serde(default, deserialize_with = "strict::integer")]
     pub decisions_max: Option<u64>,
 }
 

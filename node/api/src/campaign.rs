@@ -57,7 +57,7 @@ pub struct CampaignBody {
     #[schemars(length(min = 1, max = 128))]
     pub use_case: Option<Name>,
     /// Maximum customers evaluated per second; default: 100.
-    #[serde(default, deserialize_with = "strict::whole")]
+    #[serde(default, deserialize_with = "strict::integer")]
     pub rate: Option<u32>,
     /// When it begins: RFC 3339, or without an offset as local time in the playbook's zone. At once if
     /// omitted.
@@ -67,7 +67,7 @@ pub struct CampaignBody {
     /// Repeat at this interval from `start`, by the calendar of the playbook's zone: `day`, `week`, `month`, `3 months`, `14d`, `6h`.
     pub every: Option<String>,
     /// The maximum number of billable message parts.
-    #[serde(default, deserialize_with = "strict::whole")]
+    #[serde(default, deserialize_with = "strict::integer")]
     pub budget: Option<u64>,
     /// Instead of `budget`: the most to spend on messages, in the tenant's currency. It is converted to parts at the channel's `cost`.
     /// Raising either continues a run that has spent its budget.
@@ -119,7 +119,7 @@ pub struct ReachBody {
     pub control_share: Option<f64>,
     /// Customers to scan, 1 to 1000; default: 200.
     #[schemars(range(min = 1, max = 1000))]
-    #[serde(default, deserialize_with = "strict::whole")]
+    #[serde(default, deserialize_with = "strict::integer")]
     pub limit: Option<i64>,
     /// `next_cursor` of the previous page.
     pub cursor: Option<String>,

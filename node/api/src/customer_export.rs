@@ -16,15 +16,15 @@ use std::collections::BTreeMap;
 pub struct CustomerExportQuery {
     /// Customers to scan, 1 to 1000; default: 200.
     #[schemars(range(min = 1, max = 1000))]
-    #[serde(default, deserialize_with = "strict::whole_in_query")]
+    #[serde(default, deserialize_with = "strict::integer_in_query")]
     pub limit: Option<i64>,
     /// `next_cursor` of the previous page.
     pub cursor: Option<String>,
     /// The zero-based part to read, out of `parts`.
-    #[serde(default, deserialize_with = "strict::whole_in_query")]
+    #[serde(default, deserialize_with = "strict::integer_in_query")]
     pub part: Option<i64>,
     /// The number of parts to split the customers into, 1 to 4096. Parts can be read concurrently, from any node.
-    #[serde(default, deserialize_with = "strict::whole_in_query")]
+    #[serde(default, deserialize_with = "strict::integer_in_query")]
     pub parts: Option<i64>,
 }
 

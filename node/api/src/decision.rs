@@ -46,7 +46,7 @@ pub struct DecisionQuestion {
     pub context: Option<ValueMap>,
     /// The maximum number of items, 1 to 13; default: 13.
     #[schemars(range(min = 1, max = 13))]
-    #[serde(default, deserialize_with = "strict::whole")]
+    #[serde(default, deserialize_with = "strict::integer")]
     pub limit: Option<i64>,
     /// An idempotency key: the same id returns the same decision.
     #[schemars(length(min = 1, max = 256))]

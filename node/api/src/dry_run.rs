@@ -33,7 +33,7 @@ pub struct LookQuestion {
     pub context: Option<ValueMap>,
     /// The maximum number of items, 1 to 13; default: 13.
     #[schemars(range(min = 1, max = 13))]
-    #[serde(default, deserialize_with = "strict::whole")]
+    #[serde(default, deserialize_with = "strict::integer")]
     pub limit: Option<i64>,
     /// The customer's line or device that the decision is for; default: `line` of the context.
     #[schemars(length(min = 1, max = 128))]

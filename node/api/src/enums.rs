@@ -15,7 +15,7 @@ pub fn variant_name(variant: impl Serialize) -> String {
 }
 
 macro_rules! string_enums {
-    ($($(#[$doc:meta])+ $name:ident: $($word:literal),+;)+) => {$(
+    ($($(#[$doc:meta])+ $name:ident: $($value:literal),+;)+) => {$(
         $(#[$doc])+
         pub struct $name;
 
@@ -25,7 +25,7 @@ macro_rules! string_enums {
             }
 
             fn json_schema(_: &mut SchemaGenerator) -> Schema {
-                json_schema!({"type": "string", "enum": [$($word),+]})
+                json_schema!({"type": "string", "enum": [$($value),+]})
             }
         }
     )+};

@@ -29,7 +29,7 @@ pub struct FactsQuery {
     pub after: Option<String>,
     /// The maximum number of lines, 1 to 10000; default: 1000, or unlimited with `follow`.
     #[schemars(range(min = 1, max = 10000))]
-    #[serde(default, deserialize_with = "strict::whole_in_query")]
+    #[serde(default, deserialize_with = "strict::integer_in_query")]
     pub limit: Option<i64>,
     /// Only these kinds, separated by commas: `decision`, `contact`, `response`, `consent`, `journey`, `override`, `plan`, `order`, `outcome`, `assignment`,
     /// `erasure`, `revocation`, `blocklist`, `voucher`, `erasure_request`.

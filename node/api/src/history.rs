@@ -29,7 +29,7 @@ pub struct PageQuery {
     pub to: Option<Time>,
     /// Rows of the page, 1 to 500; default: 50.
     #[schemars(range(min = 1, max = 500))]
-    #[serde(default, deserialize_with = "strict::whole_in_query")]
+    #[serde(default, deserialize_with = "strict::integer_in_query")]
     pub limit: Option<i64>,
     /// `next_cursor` of the previous page.
     pub cursor: Option<String>,

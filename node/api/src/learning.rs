@@ -19,7 +19,7 @@ pub struct LearningQuery {
     /// Only this channel.
     pub channel: Option<String>,
     /// The maximum number of pairs, 1 to 10,000; default: 1,000.
-    #[serde(default, deserialize_with = "strict::whole_in_query")]
+    #[serde(default, deserialize_with = "strict::integer_in_query")]
     pub limit: Option<usize>,
 }
 

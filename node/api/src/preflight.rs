@@ -20,19 +20,19 @@ pub struct PreflightQuestion {
     pub files: Vec<PlaybookFile>,
     /// Scan this many customers at most. If omitted, 100,000, or all if `reach_min` is given. The report says
     /// whether all were scanned.
-    #[serde(default, deserialize_with = "strict::whole")]
+    #[serde(default, deserialize_with = "strict::integer")]
     pub customers_max: Option<u64>,
     /// Scan this many customers per second at most; default: 2000.
-    #[serde(default, deserialize_with = "strict::whole")]
+    #[serde(default, deserialize_with = "strict::integer")]
     pub customers_per_second: Option<u32>,
     /// Fail when messages with some offer would reach fewer customers.
-    #[serde(default, deserialize_with = "strict::whole")]
+    #[serde(default, deserialize_with = "strict::integer")]
     pub reach_min: Option<u64>,
     /// Fail when more offers than this are never shown although customers qualify for them.
-    #[serde(default, deserialize_with = "strict::whole")]
+    #[serde(default, deserialize_with = "strict::integer")]
     pub starved_max: Option<u64>,
     /// Fail when decisions take longer than this on average, in microseconds.
-    #[serde(default, deserialize_with = "strict::whole")]
+    #[serde(default, deserialize_with = "strict::integer")]
     pub decision_us_max: Option<u64>,
 }
 

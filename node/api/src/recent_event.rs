@@ -25,7 +25,7 @@ pub struct RecentEventsQuery {
     pub refused: Option<bool>,
     /// The maximum number of events, 1 to 200; default: 50.
     #[schemars(range(min = 1, max = 200))]
-    #[serde(default, deserialize_with = "strict::whole_in_query")]
+    #[serde(default, deserialize_with = "strict::integer_in_query")]
     pub limit: Option<i64>,
 }
 

@@ -30,17 +30,17 @@ pub struct SegmentQuery {
     pub channel: Option<String>,
     /// Customers to scan, 1 to 1000; default: 200.
     #[schemars(range(min = 1, max = 1000))]
-    #[serde(default, deserialize_with = "strict::whole_in_query")]
+    #[serde(default, deserialize_with = "strict::integer_in_query")]
     pub limit: Option<i64>,
     /// `next_cursor` of the previous page.
     pub cursor: Option<String>,
     /// Read only this part of the customers, from 0 to `parts` - 1. Parts can be read in parallel, from any node.
     #[schemars(range(min = 0, max = 4095))]
-    #[serde(default, deserialize_with = "strict::whole_in_query")]
+    #[serde(default, deserialize_with = "strict::integer_in_query")]
     pub part: Option<i64>,
     /// The number of parts to split the customers into, 1 to 4096. Needs `part`.
     #[schemars(range(min = 1, max = 4096))]
-    #[serde(default, deserialize_with = "strict::whole_in_query")]
+    #[serde(default, deserialize_with = "strict::integer_in_query")]
     pub parts: Option<i64>,
 }
 
@@ -50,7 +50,7 @@ pub struct SegmentQuery {
 pub struct EngagedQuery {
     /// Customers to scan, 1 to 1000; default: 200.
     #[schemars(range(min = 1, max = 1000))]
-    #[serde(default, deserialize_with = "strict::whole_in_query")]
+    #[serde(default, deserialize_with = "strict::integer_in_query")]
     pub limit: Option<i64>,
     /// `next_cursor` of the previous page.
     pub cursor: Option<String>,

@@ -154,12 +154,12 @@ pub fn objects_or_null<'de, T: de::DeserializeOwned, D: Deserializer<'de>>(
 }
 
 /// Deserializes an optional integer within the range of `T`. Accepts `2.0`, as many languages write it.
-pub fn whole<'de, T: TryFrom<i64>, D: Deserializer<'de>>(deserializer: D) -> Result<Option<T>, D::Error> {
+pub fn integer<'de, T: TryFrom<i64>, D: Deserializer<'de>>(deserializer: D) -> Result<Option<T>, D::Error> {
     deserializer.deserialize_option(IntegerVisitor { accepts_text: false })?.map(narrow).transpose()
 }
 
-/// Like [`whole`], for query strings, where every value is text.
-pub fn whole_in_query<'de, T: TryFrom<i64>, D: Deserializer<'de>>(
+/// Like [`integer`], for query strings, where every value is text.
+pub fn integer_in_query<'de, T: TryFrom<i64>, D: Deserializer<'de>>(
     deserializer: D,
 ) -> Result<Option<T>, D::Error> {
     deserializer.deserialize_option(IntegerVisitor { accepts_text: true })?.map(narrow).transpose()
@@ -457,7 +457,7 @@ mod tests {
     #[allow(dead_code, reason = "only read")]
     struct TestRequest {
         channel: String,
-        #[serde(default, deserialize_with = "whole")]
+        #[serde(default, deserialize_with = "integer")]
         limit: Option<i64>,
         #[serde(default, deserialize_with = "map_or_null")]
         context: Option<ValueMap>,

@@ -17,7 +17,7 @@ pub struct WaitingQuery {
     pub channel: Option<String>,
     /// Customers to scan, 1 to 1000; default: 200.
     #[schemars(range(min = 1, max = 1000))]
-    #[serde(default, deserialize_with = "strict::whole_in_query")]
+    #[serde(default, deserialize_with = "strict::integer_in_query")]
     pub limit: Option<i64>,
     /// `next_cursor` of the previous page.
     pub cursor: Option<String>,

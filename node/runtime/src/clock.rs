@@ -27,15 +27,15 @@ pub fn wall() -> Clock {
 
 /// Counts while the machine is suspended, which tokio's and the standard library's clocks do not.
 #[cfg(target_os = "linux")]
-const COUNTS_IN_SLEEP: ClockId = ClockId::Boottime;
+const UPTIME_CLOCK: ClockId = ClockId::Boottime;
 #[cfg(not(target_os = "linux"))]
-const COUNTS_IN_SLEEP: ClockId = ClockId::Monotonic;
+const UPTIME_CLOCK: ClockId = ClockId::Monotonic;
 
 /// The lease clock: milliseconds since this call, including system suspend. Other nodes do not wait for a suspended one, so it
 /// must not resume with a lease that looks valid.
 pub fn uptime() -> Uptime {
     let now_ms = || {
-        let now = clock_gettime(COUNTS_IN_SLEEP);
+        let now = clock_gettime(UPTIME_CLOCK);
         now.tv_sec as u64 * 1_000 + now.tv_nsec as u64 / 1_000_000
     };
     let started_ms = now_ms();

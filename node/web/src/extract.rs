@@ -64,8 +64,8 @@ macro_rules! path_parameter {
     ($type:ident, $name:literal) => {
         $crate::path_parameter!(@ $type, $name, input => input.request.match_info().query($name).to_owned());
     };
-    ($type:ident, $name:literal, $what:literal) => {
-        $crate::path_parameter!(@ $type, $name, input => input.path_id($name, $what)?);
+    ($type:ident, $name:literal, $description:literal) => {
+        $crate::path_parameter!(@ $type, $name, input => input.path_id($name, $description)?);
     };
     (@ $type:ident, $name:literal, $input:ident => $value:expr) => {
         pub struct $type(pub String);

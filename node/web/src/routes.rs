@@ -90,11 +90,13 @@ macro_rules! route {
         ) -> Result<$crate::handler::ResponseFuture, $crate::error::Problem> {
             $crate::handler::Handler::start($handler, input)
         }
-        let (method, right) = ($crate::routes::Method::$method, $crate::access::rights::Right::$right);
+        let method = $crate::routes::Method::$method;
+        let right = $crate::access::rights::Right::$right;
         $crate::routes::Route::new(method, $path, $operation, right, &$handler, start)
     }};
     ($method:ident, $path:expr, $operation:literal, $right:ident, $handler:path) => {{
-        let (method, right) = ($crate::routes::Method::$method, $crate::access::rights::Right::$right);
+        let method = $crate::routes::Method::$method;
+        let right = $crate::access::rights::Right::$right;
         $crate::routes::Route::new(method, $path, $operation, right, &$handler, |input| {
             $crate::handler::Handler::start($handler, input)
         })

@@ -22,18 +22,18 @@ macro_rules! statements {
         }
 
         impl Statements {
-            pub async fn prepare(link: &CqlClient) -> Result<Box<Statements>, StoreError> {
+            pub async fn prepare(client: &CqlClient) -> Result<Box<Statements>, StoreError> {
                 // In a loop: with an `await` per field, the code grows with the square of their number.
-                let pending: Vec<BoxFuture<'_, _>> = vec![$(Box::pin($prepare(link, String::from($text))),)+];
+                let pending: Vec<BoxFuture<'_, _>> = vec![$(Box::pin($prepare(client, String::from($text))),)+];
                 let mut prepared = Vec::new();
                 for statement in pending {
                     prepared.push(statement.await?);
                 }
                 let mut prepared = prepared.into_iter();
                 Ok(Box::new(Statements {
-                    put_change: Box::pin(put_change(link)).await?,
-                    customers: Box::pin(RowStatements::prepare(link, "ks.customers")).await?,
-                    decisions: Box::pin(RowStatements::prepare(link, "ks.decisions")).await?,
+                    put_change: Box::pin(put_change(client)).await?,
+                    customers: Box::pin(RowStatements::prepare(client, "ks.customers")).await?,
+                    decisions: Box::pin(RowStatements::prepare(client, "ks.decisions")).await?,
                     $($name: prepared.next().expect("a statement per field"),)+
                 }))
             }

@@ -1,6 +1,6 @@
 //! Tags that require a specific consent. Without it they are rejected, ignored and deleted.
 //!
-//! Consent to profiling is separate and covers all tags in a decision. For lawful bases, see [`playbook::lawful_basis`].
+//! Consent to profiling is separate and covers all tags in a decision. For lawful bases, see [`playbook::lawful`].
 
 use crate::customer::Customer;
 use playbook::base::command_error::CommandError;

@@ -41,8 +41,8 @@ macro_rules! sections {
         pub const SECTIONS: &[&str] = &[$(stringify!($field)),+];
 
         /// A customer backed by these ranges. Decodes nothing.
-        fn with_sections(id: &CustomerId, places: &SectionRanges) -> Customer {
-            Customer { id: id.clone(), $($field: places.section($number)),+, pending_changes: ChangedTags::default() }
+        fn with_sections(id: &CustomerId, ranges: &SectionRanges) -> Customer {
+            Customer { id: id.clone(), $($field: ranges.section($number)),+, pending_changes: ChangedTags::default() }
         }
 
         /// Decodes every section.

@@ -55,7 +55,7 @@ fn intern(text: &str) -> Option<&'static str> {
 macro_rules! word_enum {
     (
         $(#[$attribute:meta])*
-        $vis:vis enum $name:ident { $($(#[$variant_attribute:meta])* $variant:ident = $word:expr,)+ }
+        $vis:vis enum $name:ident { $($(#[$variant_attribute:meta])* $variant:ident = $text:expr,)+ }
     ) => {
         $(#[$attribute])*
         $vis enum $name {
@@ -65,20 +65,20 @@ macro_rules! word_enum {
         #[allow(dead_code, reason = "few enums need all of these")]
         impl $name {
             /// All variants, in the order of their declaration.
-            pub const ALL: [$name; [$($word),+].len()] = [$($name::$variant),+];
+            pub const ALL: [$name; [$($text),+].len()] = [$($name::$variant),+];
             /// All variants with their names.
-            pub const NAMES: [(&'static str, $name); [$($word),+].len()] = [$(($word, $name::$variant)),+];
+            pub const NAMES: [(&'static str, $name); [$($text),+].len()] = [$(($text, $name::$variant)),+];
 
             /// The name in playbooks and the API.
             pub fn as_str(self) -> &'static str {
                 match self {
-                    $($name::$variant => $word,)+
+                    $($name::$variant => $text,)+
                 }
             }
 
             /// The variant with exactly this name.
-            pub fn from_name(word: &str) -> Option<Self> {
-                Self::ALL.into_iter().find(|variant| variant.as_str() == word)
+            pub fn from_name(name: &str) -> Option<Self> {
+                Self::ALL.into_iter().find(|variant| variant.as_str() == name)
             }
         }
     };

@@ -20,18 +20,18 @@ const KEYS: [&str; 9] =
 const RULES: [(&str, &str); 3] =
     [("eligibility", "eligible"), ("applicability", "applicable"), ("suitability", "suitable")];
 
-/// Compiles a playbook together with the offerings on sale in `version`. The result has no id.
+/// Compiles a playbook together with the offerings on sale in `catalogue`. The result has no id.
 pub fn add_offerings(
     source: Source,
-    edition: &CatalogueVersion,
+    catalogue: &CatalogueVersion,
     dictionary: &Dictionary,
 ) -> Result<Playbook, Vec<Diagnostic>> {
     let mut offers = Vec::new();
     let mut skipped = Vec::new();
-    for entry in edition.entries(ResourceKind::Offering).filter(|entry| entry.is_on_sale) {
+    for entry in catalogue.entries(ResourceKind::Offering).filter(|entry| entry.is_on_sale) {
         let id = Name::clone(&entry.id);
         let version = entry.cluster_version.map_or(ClusterVersion::V1, ClusterVersion);
-        match to_offer(&entry.resource().unwrap_or_default(), edition, &source) {
+        match to_offer(&entry.resource().unwrap_or_default(), catalogue, &source) {
             Ok(offer) => {
                 offers.push(AddedOffer { id, node: to_node(offer, position_of(offers.len())), version });
             }

@@ -39,10 +39,10 @@ async fn rename(catalogue: &Catalogue, kind: ResourceKind, numbers: std::ops::Ra
     }
 }
 
-/// The name that the offering had in an edition.
+/// The name that the offering had in a catalogue version.
 async fn name_in(catalogue: &Catalogue, number: u64) -> Option<u64> {
-    let edition = catalogue.at_sale_number(number).await.unwrap()?;
-    edition.entry(ResourceKind::Offering, "x")?.resource()?["name"].as_str()?.parse().ok()
+    let version = catalogue.at_sale_number(number).await.unwrap()?;
+    version.entry(ResourceKind::Offering, "x")?.resource()?["name"].as_str()?.parse().ok()
 }
 
 #[tokio::test]
@@ -94,7 +94,7 @@ async fn startup_reads_a_snapshot_and_old_versions_last_as_long_as_decisions() {
     for number in [1, 59, 60, 71, 140, 142, 143] {
         assert_eq!(name_in(&fresh, number).await, Some(number));
     }
-    // Edition 60 was still on sale when the first snapshot was taken.
+    // Version 60 was still on sale when the first snapshot was taken.
     for (now_ms, gone, kept, partitions) in [(KEPT_MS + 1, 59, 60, 78), (2 * KEPT_MS + 1, 139, 140, 7)] {
         node(&store, now_ms).compact(KEPT_MS).await.unwrap();
         assert_eq!((name_in(&fresh, gone).await, name_in(&fresh, kept).await), (None, Some(kept)));

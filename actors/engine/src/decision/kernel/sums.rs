@@ -9,7 +9,7 @@ use playbook::index::affinity::PostingLists;
 use playbook::index::quantised::{BitSplit, PackedTerms};
 use smallvec::SmallVec;
 
-/// What a term costs in each form, in the same unit: benches/micro/decision.rs measures it. Only their ratio matters.
+/// The cost of a term in each form, in the same unit: benches/micro/decision.rs measures it. Only their ratio matters.
 const ROW_TERM_COST: f64 = 1.0;
 const POSTING_COST: f64 = 1.0;
 /// Independent accumulators: an addition has a latency of about four cycles, and two start per cycle.
