@@ -214,14 +214,13 @@ impl MemberThread {
 
     /// Waits for an input or the next tick, and processes a batch of inputs. Returns whether the thread should stop.
     fn process_inputs(&mut self) -> bool {
-        let mut next = match self.inputs.recv_timeout(Duration::from_millis(self.tick_ms)) {
+        let first = match self.inputs.recv_timeout(Duration::from_millis(self.tick_ms)) {
             Ok(input) => Some(input),
             Err(RecvTimeoutError::Timeout) => None,
             Err(RecvTimeoutError::Disconnected) => return true,
         };
         let now_ms = (self.clock)();
-        for _ in 0..BATCH_MAX {
-            let Some(input) = next else { break };
+        for input in input_batch(first, &self.inputs) {
             match input {
                 MemberInput::Message(bytes) => self.driver.receive(now_ms, &bytes),
                 MemberInput::Request { request, seen_version, on_result } => {
@@ -232,7 +231,6 @@ impl MemberThread {
                 MemberInput::Released { shard, epoch } => self.driver.confirm_handover(shard, epoch),
                 MemberInput::Stop => return true,
             }
-            next = self.inputs.try_recv().ok();
         }
         self.driver.tick(now_ms);
         false
@@ -273,6 +271,14 @@ impl Drop for ExitGuard {
         self.lease.revoke();
         self.shared.publish_stopped(std::mem::take(&mut self.reason));
     }
+}
+
+/// Yields `first` and then queued inputs, at most [`BATCH_MAX`] in total. The rest stay queued.
+fn input_batch(
+    first: Option<MemberInput>,
+    queue: &Receiver<MemberInput>,
+) -> impl Iterator<Item = MemberInput> {
+    first.into_iter().chain(queue.try_iter()).take(BATCH_MAX)
 }
 
 fn to_cluster_error(dir: &Path, node: &NodeId, error: OpenError) -> ClusterError {

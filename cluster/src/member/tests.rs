@@ -318,3 +318,14 @@ fn a_wiped_disk_ignores_a_stale_welcome() {
     assert_eq!(belongs_after_welcome_of(DiskId(ours.0 + 1)), None);
     assert_eq!(belongs_after_welcome_of(ours), Some(ClusterId(7)));
 }
+
+#[test]
+fn the_input_after_a_full_batch_stays_queued() {
+    let (sender, queue) = sync_channel(QUEUE_MAX);
+    for _ in 0..BATCH_MAX {
+        assert!(sender.try_send(MemberInput::Message(Vec::new())).is_ok());
+    }
+    assert!(sender.try_send(MemberInput::Stop).is_ok());
+    assert_eq!(input_batch(queue.try_recv().ok(), &queue).count(), BATCH_MAX);
+    assert!(matches!(queue.try_recv(), Ok(MemberInput::Stop)));
+}
