@@ -11,12 +11,40 @@ pub fn merged(mut resource: Json, patch: &Map<String, Json>) -> Json {
 }
 
 fn merge(target: &mut Json, name: &str, value: &Json) {
-    if !target.is_object() {
-        *target = json!({});
-    }
+    ensure_object(target);
     match value {
         Json::Null => drop(target.as_object_mut().and_then(|attributes| attributes.remove(name))),
-        Json::Object(inner) => inner.iter().for_each(|(child, value)| merge(&mut target[name], child, value)),
+        Json::Object(inner) => {
+            let attribute = &mut target[name];
+            ensure_object(attribute);
+            for (child, value) in inner {
+                merge(attribute, child, value);
+            }
+        }
         other => target[name] = other.clone(),
+    }
+}
+
+fn ensure_object(value: &mut Json) {
+    if !value.is_object() {
+        *value = json!({});
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_empty_object_replaces_anything_but_an_object() {
+        let patch = json!({"a": {}});
+        for (resource, expected) in [
+            (json!({}), json!({"a": {}})),
+            (json!({"a": 1}), json!({"a": {}})),
+            (json!({"a": [1]}), json!({"a": {}})),
+            (json!({"a": {"b": 1}}), json!({"a": {"b": 1}})),
+        ] {
+            assert_eq!(merged(resource, patch.as_object().unwrap()), expected);
+        }
     }
 }
