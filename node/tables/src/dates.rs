@@ -82,13 +82,7 @@ impl DateStyle {
         if let Some(as_utc) = Timestamp::parse(cell) {
             return Some(ParsedTime { as_utc, has_offset: true });
         }
-        let (day, clock) = match cell
-            .find([' ', 'T'])
-            .filter(|index| cell[..*index].ends_with(|c: char| c.is_ascii_digit()))
-        {
-            Some(index) if cell[index + 1..].contains(':') => (&cell[..index], cell[index + 1..].trim()),
-            _ => (cell, "00:00"),
-        };
+        let (day, clock) = split_date_and_time(cell).unwrap_or((cell, "00:00"));
         let (year, month, day) = self.parse_date(day)?;
         let (clock, has_offset) = parse_time_of_day(clock)?;
         let as_utc = Timestamp::parse(&format!("{year:04}-{month:02}-{day:02}T{clock}"))?;
@@ -123,6 +117,15 @@ impl DateStyle {
         let (day, month) = if is_day_first { (first_number, second) } else { (second, first_number) };
         Some((year, month, day))
     }
+}
+
+/// Splits at the separator before the hour. The date may contain spaces or a `T` itself, as in `31 OCT 2026`.
+fn split_date_and_time(cell: &str) -> Option<(&str, &str)> {
+    let (date_and_hour, _) = cell.split_once(':')?;
+    let (index, _) = date_and_hour
+        .rmatch_indices([' ', 'T'])
+        .find(|(index, _)| cell[..*index].ends_with(|ch: char| ch.is_ascii_digit()))?;
+    Some((&cell[..index], cell[index + 1..].trim()))
 }
 
 /// `20261226093000` as `2026-12-26 09:30:00`. It may lack seconds, have a `T` or a blank in it, and end in a fraction or an offset.
@@ -213,6 +216,9 @@ mod tests {
         check_both_orders("03-FEB-2026", "2026-02-03T00:00:00Z");
         check_both_orders("03-FEB-26", "2026-02-03T00:00:00Z");
         check_both_orders("Feb 3, 2026", "2026-02-03T00:00:00Z");
+        check_both_orders("31-OCT-2026 09:00", "2026-10-31T09:00:00Z");
+        check_both_orders("31 Oct 2026  09:00", "2026-10-31T09:00:00Z");
+        check_both_orders("Oct 31, 2026 9:00 AM", "2026-10-31T09:00:00Z");
         check("03/02/2026", Some("2026-02-03T00:00:00Z"), Some("2026-03-02T00:00:00Z"));
         check("31/01/2026", Some("2026-01-31T00:00:00Z"), None);
         check("01/31/2026 9:05 PM", None, Some("2026-01-31T21:05:00Z"));
