@@ -428,6 +428,15 @@ fn an_order_for_a_code_names_a_pool_and_nothing_else() {
 }
 
 #[test]
+fn a_voucher_pool_without_an_id_is_reported() {
+    let text = PLAYBOOK.replace("vouchers: [{id: cinema}]", "vouchers: [{id: cinema}, {warn_below: 5}]");
+    let Err(diagnostics) = compile(&[("p.yaml".into(), text)], &Dictionary::default()) else {
+        panic!("the playbook must be rejected");
+    };
+    assert!(diagnostics.iter().any(|diagnostic| diagnostic.message.ends_with("lacks id")));
+}
+
+#[test]
 fn an_offer_that_is_removed_with_its_order_is_still_ordered_and_paid_for() {
     let sold =
         PLAYBOOK.replace("order: pass}", "order: pass, owner: \"partner:cafe\", partner_pays: 2, cost: 1}");

@@ -391,7 +391,8 @@ fn order(fields: &mut Fields<'_>) -> Option<Order> {
 
 fn voucher(fields: &mut Fields<'_>) -> Option<Voucher> {
     let id = fields.id("id", "pool");
-    Some(Voucher { id: id?, warn_below: fields.int("warn_below") })
+    let warn_below = fields.int("warn_below");
+    Some(Voucher { id: id?, warn_below })
 }
 
 fn affinity(fields: &mut Fields<'_>) -> Option<Affinity> {
