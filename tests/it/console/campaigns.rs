@@ -123,6 +123,10 @@ fn a_campaign_is_scheduled_with_a_budget_launched_as_reviewed_paused_and_resumed
     browser.see("The campaign is paused");
     assert_eq!(show("b-now-b")["state"], "paused");
     browser.screenshot("campaign-paused");
+    let operations = client.get("/console/operations");
+    let page = String::from_utf8_lossy(&operations.body);
+    let table = page.split_once("Active campaigns").unwrap().1.split_once("</table>").unwrap().0;
+    assert!(table.contains("Queued") && !table.contains("Sent"), "{table}");
     browser.press("Resume");
     browser.see("On hold");
     assert_eq!(show("b-now-b")["state"], "waiting");

@@ -79,7 +79,7 @@ pub fn campaigns(context: &PageContext, campaigns: &CampaignsAnswer) -> Markup {
         .column("Channel", |run| Cell::text(capitalize(&channel(&run.channel))))
         .column("Progress", |run| Cell::percent(run.progress))
         .column("Evaluated", |run| Cell::count(run.counts.asked))
-        .column("Sent", |run| Cell::count(run.counts.delivered))
+        .column("Queued", |run| Cell::count(run.counts.delivered))
         .empty(ui::empty("No active campaigns", "Running and scheduled campaigns are listed here.", ""))
         .render(context)
 }
