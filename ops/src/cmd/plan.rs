@@ -37,7 +37,7 @@ pub enum PlanCommand {
         /// Effective time (RFC 3339) [default: now]
         #[arg(long, value_name = "TIME")]
         at: Option<String>,
-        /// The reason, shown to the partner
+        /// The reason for the cancellation, as a code or free text
         #[arg(long)]
         reason: Option<String>,
     },
