@@ -79,6 +79,12 @@ pub async fn a_scan_continues_while_customers_are_added_and_erased(store: Arc<dy
         let page = store.scan_all(after, 3).await.expect("a page");
         visited.extend(page.customers.iter().map(|(id, _)| id.to_string()));
         store.save(save(&customer(1_000 + n), 1, 1)).await.expect("saved");
+        // The cursor must stay valid when the customer that it points at is erased.
+        for key in (0..20).map(customer) {
+            if page.customers.iter().any(|(id, _)| *id == key.id) {
+                store.erase(&key, crate::Fence(1), 1).await.expect("erased");
+            }
+        }
         n += 1;
         let Some(next) = page.next.filter(|_| n < 500) else { break };
         after = Some(next);
