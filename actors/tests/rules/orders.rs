@@ -429,7 +429,7 @@ fn an_order_for_a_code_names_a_pool_and_nothing_else() {
 
 #[test]
 fn a_voucher_pool_without_an_id_is_reported() {
-    let text = PLAYBOOK.replace("vouchers: [{id: cinema}]", "vouchers: [{id: cinema}, {warn_below: 5}]");
+    let text = VOUCHERS.replace("vouchers: [{id: cinema}]", "vouchers: [{id: cinema}, {warn_below: 5}]");
     let Err(diagnostics) = compile(&[("p.yaml".into(), text)], &Dictionary::default()) else {
         panic!("the playbook must be rejected");
     };
