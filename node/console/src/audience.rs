@@ -243,5 +243,5 @@ async fn fragment(context: PageContext, path: web::Path<FragmentPath>) -> Result
         "size" => html! { (reach::size(&context, &id).await?) },
         _ => reach_section(&context, &id).await,
     };
-    Ok(context.response_label(&markup))
+    Ok(context.respond(&markup))
 }

@@ -36,7 +36,7 @@ pub fn configure(pages: &mut web::ServiceConfig) {
         .route("/customers", web::get().to(search::page))
         .route("/customers/{id:[^/]*}/data", web::get().to(privacy::download));
     for path in ["/customers/{id:[^/]*}", "/frame/{id:[^/]*}"] {
-        pages.route(path, web::get().to(show)).route(path, web::post().to(response_label));
+        pages.route(path, web::get().to(show)).route(path, web::post().to(handle_post));
     }
 }
 
@@ -48,7 +48,7 @@ async fn show(context: PageContext) -> Result<HttpResponse, ApiError> {
     Ok(allow_framing(&context, response))
 }
 
-async fn response_label(context: PageContext, payload: web::Payload) -> Result<HttpResponse, ApiError> {
+async fn handle_post(context: PageContext, payload: web::Payload) -> Result<HttpResponse, ApiError> {
     let form = context.read_form(payload).await?;
     let response = match search::resolve(&context).await? {
         Err(other_page) => other_page,

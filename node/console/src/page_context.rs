@@ -101,7 +101,7 @@ impl PageContext {
             }
             (body)
         };
-        let response = self.response_label(&layout::page(self, title, menu_item, &body));
+        let response = self.respond(&layout::page(self, title, menu_item, &body));
         if message.is_some() { self.with_notice("", response) } else { response }
     }
 
@@ -178,7 +178,7 @@ impl PageContext {
     }
 
     /// Responds with a page or fragment, or with a CSV file if the user requested a table's download.
-    pub fn response_label(&self, page: &Markup) -> HttpResponse {
+    pub fn respond(&self, page: &Markup) -> HttpResponse {
         if let Some((name, csv)) = self.csv.take() {
             return HttpResponse::Ok()
                 .content_type("text/csv; charset=utf-8")

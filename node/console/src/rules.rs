@@ -237,7 +237,7 @@ async fn fragment(
         "reach" => field.reach(&context).await,
         _ => field.summary(&context),
     };
-    Ok(context.response_label(&markup))
+    Ok(context.respond(&markup))
 }
 
 #[cfg(test)]

@@ -41,7 +41,7 @@ pub async fn show(request: HttpRequest, query: web::Query<SignInQuery>) -> Resul
     let context = PageContext::new(&request)?;
     let error = context.notice().filter(|_| context.query().has("failed"));
     let mut page =
-        context.response_label(&form(&context, query.to.as_deref().unwrap_or_default(), error.as_deref()));
+        context.respond(&form(&context, query.to.as_deref().unwrap_or_default(), error.as_deref()));
     if error.is_some() {
         page = context.with_notice("", page);
         *page.status_mut() = StatusCode::UNAUTHORIZED;
@@ -171,7 +171,7 @@ fn failure_response(context: &PageContext, return_path: &str, error: TokenError)
     if context.request.method() == Method::POST {
         return redirect_with_error(context, return_path, &text);
     }
-    let mut response = context.response_label(&form(context, return_path, Some(&elide_middle(text))));
+    let mut response = context.respond(&form(context, return_path, Some(&elide_middle(text))));
     *response.status_mut() = status;
     response
 }

@@ -59,5 +59,5 @@ pub(super) async fn show(
             }
         }
     };
-    Ok(context.response_label(&text))
+    Ok(context.respond(&text))
 }

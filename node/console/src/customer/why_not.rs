@@ -34,7 +34,7 @@ pub(super) async fn section(context: &PageContext, dry_run_path: &str) -> Markup
                 LookQuestion { channel: chosen.into(), direction, offer, ..LookQuestion::default() };
             match context.api.post::<ExplanationAnswer>(dry_run_path, &request).await {
                 Ok(preview) => {
-                    html! { @for candidate in &preview.candidates { (response_label(context, candidate, &preview)) } }
+                    html! { @for candidate in &preview.candidates { (render_candidate(context, candidate, &preview)) } }
                 }
                 Err(error) => error_notice("The explanation", &error),
             }
@@ -73,7 +73,11 @@ fn find(playbook: &Playbook, search: &str) -> Option<Name> {
     exact.or_else(partial).map(|offer| Name::clone(&offer.id))
 }
 
-fn response_label(context: &PageContext, candidate: &CandidateAnswer, preview: &ExplanationAnswer) -> Markup {
+fn render_candidate(
+    context: &PageContext,
+    candidate: &CandidateAnswer,
+    preview: &ExplanationAnswer,
+) -> Markup {
     let lacks_profiling = candidate.code == "missing_tag" && preview.decision.basis == "context_only";
     html! {
         div role="status" {

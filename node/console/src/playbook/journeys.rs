@@ -257,5 +257,5 @@ async fn show_step_counts(context: PageContext, id: web::Path<String>) -> Result
         }
     };
     let diagram = diagram.draw().await;
-    Ok(context.response_label(&html! { (note) (diagram) }))
+    Ok(context.respond(&html! { (note) (diagram) }))
 }

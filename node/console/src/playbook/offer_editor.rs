@@ -59,7 +59,7 @@ pub(super) async fn save(context: PageContext, payload: web::Payload) -> Result<
     let mut form = context.read_form(payload).await?;
     let editor = Editor::open(&context, &mut form).await?;
     if form.has("fragment") {
-        return Ok(context.response_label(&Box::pin(editor.preview(&form)).await));
+        return Ok(context.respond(&Box::pin(editor.preview(&form)).await));
     }
     if let Some(price) = editor.item["price"].as_f64().filter(|_| form.text("do") == "placeholder") {
         let is_text = |name: &str| {

@@ -166,7 +166,7 @@ pub(super) async fn submit(context: PageContext, payload: web::Payload) -> Resul
         return Ok(choice_page(&context, playbook, &form));
     };
     if form.has("fragment") {
-        return Ok(context.response_label(&text_test.preview(&context, &form).await));
+        return Ok(context.respond(&text_test.preview(&context, &form).await));
     }
     if !change::is_submitted(&form) {
         return page(&context, &form, &text_test).await;

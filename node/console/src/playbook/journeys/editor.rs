@@ -82,7 +82,7 @@ pub(super) async fn save(context: PageContext, payload: web::Payload) -> Result<
     if let Some(panel) = editor.fields(&mut form).filter(|_| form.text("do") != "remove") {
         let item = panel.apply(&form);
         if form.has("fragment") {
-            return Ok(context.response_label(&Box::pin(editor.preview(&item, &form)).await));
+            return Ok(context.respond(&Box::pin(editor.preview(&item, &form)).await));
         }
         // An empty translation exists only in the form.
         if !form.is_valid() || panel.is_editing() || form.text("do") == "language" {
