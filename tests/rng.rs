@@ -1,13 +1,14 @@
 //! A seeded random number generator.
 
+use playbook::base::splitmix::SplitMix64;
 use std::hash::{BuildHasher, Hasher, RandomState};
 
-/// SplitMix64 (Steele, Lea, Flood 2014): small, and good enough for scheduling test events.
-pub struct Rng(u64);
+/// A generator for scheduling test events.
+pub struct Rng(SplitMix64);
 
 impl Rng {
     pub fn from_seed(seed: u64) -> Self {
-        Rng(seed)
+        Rng(SplitMix64::new(seed))
     }
 
     /// Uses `RAPPORT_TEST_SEED`, or else a random seed. Prints the seed, so that a failure can be reproduced.
@@ -22,15 +23,12 @@ impl Rng {
         println!(
             "{test_name}: seed {seed}; again with RAPPORT_TEST_SEED={seed} ./tests/run --test it {test_name}"
         );
-        Rng(seed)
+        Rng(SplitMix64::new(seed))
     }
 
     /// A number in `0..end`.
     pub fn below(&mut self, end: u64) -> u64 {
-        self.0 = self.0.wrapping_add(0x9e37_79b9_7f4a_7c15);
-        let mixed = (self.0 ^ (self.0 >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
-        let mixed = (mixed ^ (mixed >> 27)).wrapping_mul(0x94d0_49bb_1331_11eb);
-        (mixed ^ (mixed >> 31)) % end
+        self.0.below(end)
     }
 
     /// A number in `low..=high`.

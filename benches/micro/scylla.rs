@@ -15,6 +15,7 @@ use engine::command::tags::TagPatch;
 use engine::customer::Customer;
 use learning::active::PlaybookState;
 use playbook::base::customer_id::CustomerId;
+use playbook::base::splitmix::SplitMix64;
 use playbook::{Dictionary, Timestamp, Value};
 use scylla::client::session::Session;
 use scylla::client::session_builder::SessionBuilder;
@@ -42,12 +43,9 @@ const CALLERS: [u64; 2] = [1, 64];
 /// Events over which the written bytes are averaged: four cycles of the store's ring of changes.
 const EVENTS: u64 = 64;
 
-/// SplitMix64: spreads numbers over all 64 bits.
+/// Spreads numbers over all 64 bits.
 fn spread(n: u64) -> u64 {
-    let z = n.wrapping_add(1).wrapping_mul(0x9e37_79b9_7f4a_7c15);
-    let z = (z ^ (z >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
-    let z = (z ^ (z >> 27)).wrapping_mul(0x94d0_49bb_1331_11eb);
-    z ^ (z >> 31)
+    SplitMix64::spread(n.wrapping_add(1))
 }
 
 /// The table that the bare driver writes to.

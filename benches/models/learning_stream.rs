@@ -13,6 +13,7 @@ use learning::regression::OnlineRegression;
 use learning::sampling::{HOUR_MAX, POSITIVES_MAX, batch_size, impression_level, level_for, oversampling};
 use learning::uplift::{OnlineUplift, TrialExample};
 use playbook::base::msgpack;
+use playbook::base::splitmix::SplitMix64;
 use playbook::base::timestamp::HOUR_MS;
 use playbook::{Name, TagNumber, TagValue, Timestamp};
 use std::fs::File;
@@ -248,12 +249,8 @@ impl Population {
         Population { normals: (0..1 << 15).map(normal).collect(), ..empty }
     }
 
-    /// SplitMix64.
     fn hash(&self, customer: u64, draw: usize) -> u64 {
-        let mut bits = (self.seed << 48 | customer << 11 | draw as u64).wrapping_mul(0x9e37_79b9_7f4a_7c15);
-        bits = (bits ^ bits >> 30).wrapping_mul(0xbf58_476d_1ce4_e5b9);
-        bits = (bits ^ bits >> 27).wrapping_mul(0x94d0_49bb_1331_11eb);
-        bits ^ bits >> 31
+        SplitMix64::spread(self.seed << 48 | customer << 11 | draw as u64)
     }
 
     fn uniform(&self, customer: u64, draw: usize) -> f64 {

@@ -1,35 +1,29 @@
 //! A deterministic random number generator: the same seed and stream give the same sequence.
 //!
-//! SplitMix64 (Steele, Lea, Flood 2014). For synthetic customers and load, not for secrets.
+//! For synthetic customers and load, not for secrets.
 
-/// A SplitMix64 generator.
+use playbook::base::splitmix::SplitMix64;
+
+/// One stream of random numbers.
 #[derive(Clone, Debug)]
-pub struct Rng(u64);
+pub struct Rng(SplitMix64);
 
 impl Rng {
     /// Creates the generator for a seed and a stream number. Streams are independent of each other.
     pub fn new(seed: u64, stream: u64) -> Self {
-        let mut rng = Rng(seed ^ stream.wrapping_mul(0xA24B_AED4_963E_E407));
-        rng.next();
-        rng
-    }
-
-    fn next(&mut self) -> u64 {
-        self.0 = self.0.wrapping_add(0x9E37_79B9_7F4A_7C15);
-        let mut x = self.0;
-        x = (x ^ (x >> 30)).wrapping_mul(0xBF58_476D_1CE4_E5B9);
-        x = (x ^ (x >> 27)).wrapping_mul(0x94D0_49BB_1331_11EB);
-        x ^ (x >> 31)
+        let mut rng = SplitMix64::new(seed ^ stream.wrapping_mul(0xA24B_AED4_963E_E407));
+        rng.next_u64();
+        Rng(rng)
     }
 
     /// A number in [0, 1).
     pub fn unit(&mut self) -> f64 {
-        (self.next() >> 11) as f64 / (1u64 << 53) as f64
+        self.0.unit()
     }
 
     /// Returns `true` with probability `p`.
     pub fn random_bool(&mut self, p: f64) -> bool {
-        self.unit() < p
+        self.0.random_bool(p)
     }
 
     /// A number between `low` and `high`.
@@ -40,7 +34,7 @@ impl Rng {
     /// An integer from `low` to `high`, inclusive.
     pub fn int_between(&mut self, low: u32, high: u32) -> u32 {
         let span = u64::from(high - low) + 1;
-        low + u32::try_from(self.next() % span).unwrap_or_default()
+        low + u32::try_from(self.0.below(span)).unwrap_or_default()
     }
 
     /// Picks one of `choices` uniformly.

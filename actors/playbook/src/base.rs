@@ -11,6 +11,7 @@ pub mod case_folding;
 pub mod typed_text;
 pub mod nearest;
 pub mod sort;
+pub mod splitmix;
 pub mod msgpack;
 pub mod varint;
 pub mod version;

@@ -10,6 +10,7 @@ use playbook::base::consent::{ConsentRecord, ConsentState};
 use playbook::base::decision_request::{DecisionRequest, Direction, OfferFilter};
 use playbook::base::hold::{Hold, HoldScope, Holds};
 use playbook::base::response::ResponseKind;
+use playbook::base::splitmix::SplitMix64;
 use playbook::base::timestamp::{DAY_MS, HOUR_MS, Timestamp};
 use playbook::base::value::Value;
 use playbook::{Dictionary, Name, Playbook};
@@ -19,22 +20,15 @@ use std::sync::Arc;
 
 /// A stream of draws.
 #[derive(Clone)]
-pub struct SeededRng(u64);
+pub struct SeededRng(SplitMix64);
 
 impl SeededRng {
     pub fn seeded(seed: u64) -> Self {
-        SeededRng(seed)
-    }
-
-    fn next(&mut self) -> u64 {
-        self.0 = self.0.wrapping_add(0x9e37_79b9_7f4a_7c15);
-        let mixed = (self.0 ^ (self.0 >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
-        let mixed = (mixed ^ (mixed >> 27)).wrapping_mul(0x94d0_49bb_1331_11eb);
-        mixed ^ (mixed >> 31)
+        SeededRng(SplitMix64::new(seed))
     }
 
     pub fn below(&mut self, end: u64) -> u64 {
-        self.next() % end
+        self.0.below(end)
     }
 
     pub fn happens_percent(&mut self, percent: u64) -> bool {

@@ -12,6 +12,7 @@ use learning::active::PlaybookState;
 use playbook::base::consent::{ConsentRecord, ConsentState};
 use playbook::base::customer_id::CustomerId;
 use playbook::base::decision_request::{DecisionRequest, Direction};
+use playbook::base::splitmix::SplitMix64;
 use playbook::index::OfferIndex;
 use playbook::offer::{Offer, OfferKind, Validity};
 use playbook::rules::Scope;
@@ -85,22 +86,15 @@ impl Catalogue {
     }
 }
 
-struct Rng(u64);
+struct Rng(SplitMix64);
 
 impl Rng {
-    fn next(&mut self) -> u64 {
-        self.0 = self.0.wrapping_add(0x9e37_79b9_7f4a_7c15);
-        let mixed = (self.0 ^ (self.0 >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
-        let mixed = (mixed ^ (mixed >> 27)).wrapping_mul(0x94d0_49bb_1331_11eb);
-        mixed ^ (mixed >> 31)
-    }
-
     fn below(&mut self, end: u64) -> u64 {
-        self.next() % end
+        self.0.below(end)
     }
 
     fn unit(&mut self) -> f64 {
-        (self.next() >> 11) as f64 / (1u64 << 53) as f64
+        self.0.unit()
     }
 
     /// Samples a tag. The Zipf distribution has exponent 1, so the first few tags are very common.
@@ -131,7 +125,7 @@ fn playbook(offers: usize, distribution: TagDistribution, width: RuleWidth) -> P
         Ok(compiled) => compiled.playbook,
         Err(diagnostics) => panic!("{}", diagnostics[0]),
     };
-    let mut rng = Rng(7);
+    let mut rng = Rng(SplitMix64::new(7));
     let rules = rules(&playbook, &mut rng, width);
     let generated = (0..offers).map(|n| offer(&playbook, n, &rules, distribution, &mut rng));
     let (offers, affinities): (Vec<Offer>, Vec<Vec<Affinity>>) = generated.unzip();
@@ -220,7 +214,7 @@ fn snapshot(
     distribution: TagDistribution,
     customer_ix: u64,
 ) -> Snapshot {
-    let mut rng = Rng(1_000 + customer_ix);
+    let mut rng = Rng(SplitMix64::new(1_000 + customer_ix));
     let mut tags = BTreeSet::new();
     while tags.len() < TAGS_PER_CUSTOMER - CORE_TAGS as usize {
         tags.insert(rng.tag(distribution));

@@ -3,6 +3,7 @@
 use super::difference::{DesiredDirection, GroupVerdict, compare_means, compare_shares};
 use super::means::AmountStats;
 use super::shares::Share;
+use crate::base::splitmix::SplitMix64;
 
 const RUNS: u32 = 500;
 const LOOKS: u64 = 30;
@@ -10,21 +11,8 @@ const LOOKS: u64 = 30;
 const CUSTOMERS: u64 = 150;
 const RATE: f64 = 0.1;
 
-/// A fixed stream of numbers in [0, 1).
-struct TestRng(u64);
-
-impl TestRng {
-    fn next(&mut self) -> f64 {
-        self.0 = self.0.wrapping_add(0x9e37_79b9_7f4a_7c15);
-        let mut mixed = self.0;
-        mixed = (mixed ^ (mixed >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
-        mixed = (mixed ^ (mixed >> 27)).wrapping_mul(0x94d0_49bb_1331_11eb);
-        ((mixed ^ (mixed >> 31)) >> 11) as f64 / (1u64 << 53) as f64
-    }
-
-    fn successes(&mut self, customers: u64, rate: f64) -> u64 {
-        (0..customers).filter(|_| self.next() < rate).count() as u64
-    }
+fn successes(rng: &mut SplitMix64, customers: u64, rate: f64) -> u64 {
+    (0..customers).filter(|_| rng.random_bool(rate)).count() as u64
 }
 
 /// What came of many comparisons.
@@ -42,7 +30,7 @@ struct Tally {
 /// Two groups that grow from look to look; a verdict stands once it is said.
 fn compare(lift: f64, customers: u64, seed: u64) -> Tally {
     let mut tally = Tally::default();
-    let mut draws = TestRng(seed);
+    let mut rng = SplitMix64::new(seed);
     for _ in 0..RUNS {
         let mut group = Share::default();
         let mut control = Share::default();
@@ -51,8 +39,8 @@ fn compare(lift: f64, customers: u64, seed: u64) -> Tally {
         for _ in 0..LOOKS {
             group.total += customers;
             control.total += customers;
-            group.count += draws.successes(customers, RATE + lift);
-            control.count += draws.successes(customers, RATE);
+            group.count += successes(&mut rng, customers, RATE + lift);
+            control.count += successes(&mut rng, customers, RATE);
             let found = compare_shares(group, control, DesiredDirection::More.into()).expect("two groups");
             if matches!(found.verdict, GroupVerdict::Better | GroupVerdict::Worse) {
                 first_verdict.get_or_insert(found.verdict);
@@ -112,15 +100,15 @@ fn the_minimum_detectable_effect_has_the_stated_power() {
 #[test]
 fn false_positives_stay_rare_for_skewed_amounts() {
     let mut wrong = 0;
-    let mut draws = TestRng(9);
+    let mut rng = SplitMix64::new(9);
     for _ in 0..RUNS {
         let mut groups = [AmountStats::default(); 2];
         let mut was_significant = false;
         for _ in 0..LOOKS {
             for group in &mut groups {
                 group.customers += 60;
-                for _ in 0..draws.successes(60, 0.05) {
-                    let spent = 20.0 / (1.0 - draws.next()).sqrt().max(0.05);
+                for _ in 0..successes(&mut rng, 60, 0.05) {
+                    let spent = 20.0 / (1.0 - rng.unit()).sqrt().max(0.05);
                     group.sum += spent;
                     group.squares += spent * spent;
                 }

@@ -3,7 +3,7 @@
 //!
 //! A hidden mood drives both a customer's answers and its outcomes, so a report that selects or observes by the answers shows an effect.
 
-use crate::tenant::{Person, Random, Tenant, active, day, group, long_runs};
+use crate::tenant::{Person, Tenant, active, day, group, long_runs};
 use engine::customer::results::ReportKind;
 use learning::active::PlaybookState;
 use node_analytics::results::kpis::{KpisBy, compute_kpis};
@@ -12,6 +12,7 @@ use playbook::Value;
 use playbook::arms::find_global_holdout;
 use playbook::base::consent::ConsentState;
 use playbook::base::response::ResponseKind;
+use playbook::base::splitmix::SplitMix64;
 use std::collections::BTreeMap;
 
 const PLAYBOOK: &str = include_str!("simulation.yaml");
@@ -50,7 +51,7 @@ enum Step {
 struct World {
     tenant: Tenant,
     playbooks: [PlaybookState; 2],
-    random: Random,
+    random: SplitMix64,
     /// For each planted effect: how likely the treatment causes the outcome.
     strengths: [f64; 4],
     /// For each planted effect: exposures on the treated side, and how many of them the treatment reached.
@@ -63,7 +64,7 @@ impl World {
     fn new(seed: u64, customers: u32, strengths: [f64; 4]) -> World {
         let playbooks = [active(PLAYBOOK), active(&PLAYBOOK.replace("active: clv", "active: cash"))];
         let tenant = Tenant::new(PLAYBOOK);
-        let random = Random(seed.wrapping_mul(0x2545_f491_4f6c_dd1d));
+        let random = SplitMix64::new(seed.wrapping_mul(0x2545_f491_4f6c_dd1d));
         let mut world =
             World { tenant, playbooks, random, strengths, reach: [[0.0; 2]; 4], recount: BTreeMap::new() };
         (0..customers).for_each(|n| world.simulate_customer(&format!("{seed}-{n}")));

@@ -1,11 +1,12 @@
 //! Stop rules end losers and keep winners.
 
 use crate::known_answers::PLAYBOOK;
-use crate::tenant::{Random, Tenant, active, group, long_runs};
+use crate::tenant::{Tenant, active, group, long_runs};
 use engine::customer::results::ReportKind;
 use node_analytics::results::counts::{GroupCounts, ResultCount};
 use node_analytics::results::report::{Groups, ReportSubject};
 use node_analytics::results::watch::evaluate_stop_rule;
+use playbook::base::splitmix::SplitMix64;
 
 fn playbook(keys: &str) -> String {
     format!(
@@ -15,7 +16,7 @@ fn playbook(keys: &str) -> String {
 
 /// Lets customers come, a hundred between two checks, until the experiment stops. `spent` is what each spends in arm b, beside 20 in a.
 async fn run_until_stopped(tenant: &mut Tenant, seed: u64, spent: f64, churn: f64) -> Option<String> {
-    let mut random = Random(seed.wrapping_mul(0x2545_f491_4f6c_dd1d));
+    let mut random = SplitMix64::new(seed.wrapping_mul(0x2545_f491_4f6c_dd1d));
     for batch in 0..8 {
         for n in 0..100 {
             let mut person = tenant.person(&format!("{seed}-{batch}-{n}"), 30);
@@ -65,7 +66,7 @@ async fn margins_in_many_runs() {
 #[test]
 fn equal_rates_end_as_the_same_and_different_ones_do_not() {
     const RUNS: u32 = 200;
-    let mut random = Random(1);
+    let mut random = SplitMix64::new(1);
     let mut ended_the_same = |keys: &str, rate: f64, runs: u32| {
         let playbook = active(&playbook(keys)).playbook;
         let reported =

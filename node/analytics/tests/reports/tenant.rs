@@ -58,23 +58,6 @@ pub fn long_runs() -> u32 {
     std::env::var("RAPPORT_TEST_RUNS").map_or(200, |runs| runs.parse().expect("a whole number"))
 }
 
-/// SplitMix64.
-pub struct Random(pub u64);
-
-impl Random {
-    /// In [0, 1).
-    pub fn unit(&mut self) -> f64 {
-        self.0 = self.0.wrapping_add(0x9e37_79b9_7f4a_7c15);
-        let mixed = (self.0 ^ (self.0 >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
-        let mixed = (mixed ^ (mixed >> 27)).wrapping_mul(0x94d0_49bb_1331_11eb);
-        ((mixed ^ (mixed >> 31)) >> 11) as f64 / (1u64 << 53) as f64
-    }
-
-    pub fn random_bool(&mut self, probability: f64) -> bool {
-        self.unit() < probability
-    }
-}
-
 pub struct Person {
     pub id: CustomerId,
     pub snapshot: Vec<u8>,
