@@ -3,6 +3,12 @@
 //! The [`TestClock`] is the wall clock, which drives caps, schedules, timers and expiry. Leases, deadlines and pauses use real time, and
 //! clients reach each node over HTTP on loopback.
 
+mod reply;
+mod site;
+
+pub use reply::Reply;
+pub use site::Site;
+
 use crate::{BackgroundNode, Environment, NodeError, NodeOptions, TestClock};
 use node_runtime::peer::in_process::InProcessNetwork;
 use std::path::Path;

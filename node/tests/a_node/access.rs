@@ -1,6 +1,6 @@
 //! Who may do what: every route for every role, and nothing for nobody.
 
-use crate::client::{Client, Reply};
+use crate::client::{RawClient, Reply};
 use crate::{PLAYBOOK, event, start_with_playbook};
 use node::ROUTES;
 use node::{AccessMode, BackgroundNode};
@@ -16,7 +16,7 @@ pub fn start_with_auth(
     dir: &Path,
     playbook: &str,
     more: impl FnOnce(&mut node::NodeOptions),
-) -> (BackgroundNode, Client) {
+) -> (BackgroundNode, RawClient) {
     let playbook_dir = dir.join("playbook");
     let token = dir.join("admin-token");
     std::fs::create_dir_all(&playbook_dir).unwrap();
@@ -30,7 +30,7 @@ pub fn start_with_auth(
     })
 }
 
-pub fn call_with_token(client: &Client, token: &str, method: &str, path: &str, body: &Json) -> Reply {
+pub fn call_with_token(client: &RawClient, token: &str, method: &str, path: &str, body: &Json) -> Reply {
     let bearer = format!("Bearer {token}");
     let headers = [("content-type", "application/json"), ("authorization", &*bearer)];
     let body = if body.is_null() { String::new() } else { body.to_string() };
@@ -38,7 +38,7 @@ pub fn call_with_token(client: &Client, token: &str, method: &str, path: &str, b
 }
 
 /// Makes a token: its id and its secret.
-pub fn token(client: &Client, body: &Json) -> (String, String) {
+pub fn token(client: &RawClient, body: &Json) -> (String, String) {
     let made = call_with_token(client, ADMIN, "POST", "/v1/access/tokens", body);
     assert_eq!(made.status, 200, "{}", String::from_utf8_lossy(&made.body));
     let text = |key: &str| made.json()[key].as_str().unwrap().to_owned();

@@ -1,7 +1,7 @@
 //! Customers keep their journey version and the terms of a removed offer, whatever is published later.
 
 use crate::opt_outs::site::{HOUR, ok};
-use crate::{Client, Json, counts, json};
+use crate::{Json, RawClient, counts, json};
 use node::harness::TestCluster;
 use node::{NodeOptions, TestClock};
 use node_playbooks::Playbooks;
@@ -40,8 +40,8 @@ impl Setup {
         Setup { cluster, faults, store, clock, options, dir }
     }
 
-    fn client(&self) -> Client {
-        Client(self.cluster.nodes[0].address())
+    fn client(&self) -> RawClient {
+        RawClient(self.cluster.nodes[0].address())
     }
 
     fn publish(&self, text: &str) {

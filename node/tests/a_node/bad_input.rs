@@ -6,7 +6,7 @@
 mod bodies;
 mod mutations;
 
-use crate::client::{Client, Reply};
+use crate::client::{RawClient, Reply};
 use bodies::{Body, BodyFormat};
 use mutations::{Kind, Mutation};
 use node::ROUTES;
@@ -342,7 +342,7 @@ fn allowed(body: &Body, mutation: &Mutation) -> Option<usize> {
 
 impl Body {
     /// Sends the body with a slip in it, in all the ways it can be sent.
-    fn refuses(&self, client: &Client, mutation: &Mutation) -> Result<(), String> {
+    fn refuses(&self, client: &RawClient, mutation: &Mutation) -> Result<(), String> {
         for sent in &self.sent {
             let reply = sent.send(client, self, &mutation.text);
             let detail = match sent {
@@ -360,7 +360,7 @@ impl Body {
     }
 
     /// Sends the body as it is: what the slips were tried on was right.
-    fn assert_accepted(&self, client: &Client) {
+    fn assert_accepted(&self, client: &RawClient) {
         let reply = self.sent[0].send(client, self, &self.right.to_string());
         if reply.status == 204 {
             return;
@@ -372,7 +372,7 @@ impl Body {
 }
 
 /// What may not change.
-fn state(client: &Client) -> String {
+fn state(client: &RawClient) -> String {
     let view = client.get("/v1/customers/ann");
     let playbooks = client.get("/v1/playbooks").json();
     let preflight = client.get("/v1/playbooks/preflight").status;
@@ -414,7 +414,7 @@ fn refused_lines(reply: &Reply) -> Result<String, String> {
     }
 }
 
-fn start(dir: &Path) -> (BackgroundNode, Client) {
+fn start(dir: &Path) -> (BackgroundNode, RawClient) {
     let playbook = dir.join("playbook");
     std::fs::create_dir_all(&playbook).unwrap();
     std::fs::write(playbook.join("all.yaml"), bodies::PLAYBOOK).unwrap();
@@ -428,6 +428,6 @@ fn start(dir: &Path) -> (BackgroundNode, Client) {
         ..NodeOptions::default()
     };
     let node = BackgroundNode::start(options).unwrap_or_else(|error| panic!("{error}"));
-    let client = Client(node.address());
+    let client = RawClient(node.address());
     (node, client)
 }

@@ -2,7 +2,7 @@
 
 use crate::jobs::wait_until;
 use crate::opt_outs::site::{HOUR, MINUTE, ok, until};
-use crate::{Client, Json, json};
+use crate::{Json, RawClient, json};
 use node::harness::TestCluster;
 use node::{NodeOptions, TestClock};
 use playbook::Timestamp;
@@ -41,7 +41,7 @@ impl Gateway {
 
 /// Two nodes that both own shards.
 struct Setup {
-    clients: Vec<Client>,
+    clients: Vec<RawClient>,
     gateway: Arc<Gateway>,
     clock: TestClock,
     cluster: TestCluster,
@@ -79,8 +79,8 @@ impl Setup {
         let clock = TestClock::at(Timestamp::parse("2031-03-10T12:00:00Z").unwrap());
         let store: Arc<dyn Store> = Arc::new(Memory::default());
         let cluster = TestCluster::start(2, dir.path(), &options, &store, &clock).unwrap();
-        let clients: Vec<Client> = cluster.nodes.iter().map(|node| Client(node.address())).collect();
-        let has_share = |client: &Client| {
+        let clients: Vec<RawClient> = cluster.nodes.iter().map(|node| RawClient(node.address())).collect();
+        let has_share = |client: &RawClient| {
             client.get("/readyz").status == 200 && client.get("/v1/cluster").json()["owned_shards"] == 8
         };
         wait_until("both nodes have their shards", || clients.iter().all(has_share));

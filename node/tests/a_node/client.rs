@@ -3,28 +3,17 @@
 
 mod description;
 
+pub use node::harness::Reply;
+
 use serde_json::Value as Json;
-use std::collections::HashMap;
+use std::collections::BTreeMap;
 use std::io::{Read, Write};
 use std::net::{SocketAddr, TcpStream};
 use std::time::Duration;
 
-pub struct Reply {
-    pub status: u16,
-    pub headers: HashMap<String, String>,
-    pub body: Vec<u8>,
-}
+pub struct RawClient(pub SocketAddr);
 
-impl Reply {
-    pub fn json(&self) -> Json {
-        serde_json::from_slice(&self.body)
-            .unwrap_or_else(|error| panic!("{error}: {}", String::from_utf8_lossy(&self.body)))
-    }
-}
-
-pub struct Client(pub SocketAddr);
-
-impl Client {
+impl RawClient {
     pub fn send(&self, method: &str, path: &str, headers: &[(&str, &str)], body: &[u8]) -> Reply {
         let mut stream = TcpStream::connect(self.0).unwrap();
         stream.set_read_timeout(Some(Duration::from_secs(60))).unwrap();
@@ -72,7 +61,7 @@ pub fn read(response: &[u8]) -> Reply {
     let status = lines.next().unwrap().split(' ').nth(1).unwrap().parse().unwrap();
     let header =
         |line: &str| line.split_once(": ").map(|(name, value)| (name.to_lowercase(), value.to_string()));
-    let mut headers: HashMap<String, String> = HashMap::new();
+    let mut headers: BTreeMap<String, String> = BTreeMap::new();
     for (name, value) in lines.filter_map(header) {
         // Several cookies stand in one line each.
         let known = headers.remove(&name).filter(|_| name == "set-cookie");

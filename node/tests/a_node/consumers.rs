@@ -1,10 +1,10 @@
 //! Parallel feeds and the lag of consumers, on one node under a test clock.
 
 use super::jobs::{Setup, start, wait_until};
-use super::{Client, Json, PLAYBOOK, json};
+use super::{Json, PLAYBOOK, RawClient, json};
 use std::time::Duration;
 
-fn activate_feed(client: &Client, feed: &str) {
+fn activate_feed(client: &RawClient, feed: &str) {
     let files = json!([
         {"name": "all.yaml", "text": PLAYBOOK},
         {"name": "feeds.yaml", "text": format!("feeds: [{{id: dwh, kind: file, {feed}}}]")},
@@ -13,7 +13,7 @@ fn activate_feed(client: &Client, feed: &str) {
     assert!(reply.status < 300, "{}", reply.json());
 }
 
-fn consent(client: &Client, customer: &str, state: &str) {
+fn consent(client: &RawClient, customer: &str, state: &str) {
     let consent = json!([{"purpose": "marketing", "channel": "any", "state": state}]);
     assert_eq!(client.json("PUT", &format!("/v1/customers/{customer}/consents"), &consent).status, 200);
 }

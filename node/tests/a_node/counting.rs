@@ -1,16 +1,15 @@
 //! Reports, outcome counts and the learner's sample on whole nodes.
 
 use super::jobs::wait_until;
-use super::{Client, Json, json};
-use node::harness::TestCluster;
-use node::{NodeOptions, TestClock};
+use super::{Json, RawClient, json};
+use node::NodeOptions;
+use node::harness::{Site, TestCluster};
 use playbook::Timestamp;
 use playbook::base::timestamp::HOUR_MS;
 use std::cell::RefCell;
-use std::sync::Arc;
 use std::time::Duration;
-use storage::faulty::{Faulty, Operation};
-use storage::{Memory, RowRange, RowStore, Store};
+use storage::faulty::Operation;
+use storage::{RowRange, RowStore};
 
 const PLAYBOOK: &str = "
 tenant: {zone: UTC, currency: EUR}
@@ -22,37 +21,21 @@ offers: [{id: pack, value: {clv: '1'}, prior: {default: 0.3}, answer_within: 1h}
 channels: {app: {kind: inbound}}
 ";
 
-struct Site {
-    store: Arc<Faulty>,
-    clock: TestClock,
-    dir: tempfile::TempDir,
+fn new_site(more: &str) -> Site {
+    let options = NodeOptions { shard_count: 16, log: "warn".into(), ..NodeOptions::default() };
+    let now = Timestamp::parse("2031-03-10T12:00:00Z").unwrap();
+    Site::new(now, options).with_playbook(&format!("{PLAYBOOK}{more}"))
 }
 
-impl Site {
-    fn new(more: &str) -> Site {
-        let dir = tempfile::tempdir().unwrap();
-        std::fs::create_dir(dir.path().join("playbook")).unwrap();
-        std::fs::write(dir.path().join("playbook/all.yaml"), format!("{PLAYBOOK}{more}")).unwrap();
-        let clock = TestClock::at(Timestamp::parse("2031-03-10T12:00:00Z").unwrap());
-        Site { store: Arc::new(Faulty::new(Arc::new(Memory::default()))), clock, dir }
-    }
-
-    fn start(&self, count: usize) -> (TestCluster, Vec<Client>) {
-        let playbook_dir = Some(self.dir.path().join("playbook"));
-        let options =
-            NodeOptions { playbook_dir, shard_count: 16, log: "warn".into(), ..NodeOptions::default() };
-        let store = Arc::clone(&self.store) as Arc<dyn Store>;
-        let cluster = TestCluster::start(count, self.dir.path(), &options, &store, &self.clock).unwrap();
-        let clients: Vec<Client> = cluster.nodes.iter().map(|node| Client(node.address())).collect();
-        wait_until("all nodes are ready", || {
-            clients.iter().all(|client| client.get("/readyz").status == 200)
-        });
-        (cluster, clients)
-    }
+fn start_nodes(site: &Site, count: usize) -> (TestCluster, Vec<RawClient>) {
+    let cluster = site.start(count);
+    let clients: Vec<RawClient> = cluster.nodes.iter().map(|node| RawClient(node.address())).collect();
+    wait_until("all nodes are ready", || clients.iter().all(|client| client.get("/readyz").status == 200));
+    (cluster, clients)
 }
 
 /// Repeats a call until a node applies it.
-fn call(client: &Client, method: &str, path: &str, body: &Json) -> Json {
+fn call(client: &RawClient, method: &str, path: &str, body: &Json) -> Json {
     let answer = RefCell::new(Json::Null);
     wait_until(path, || {
         let reply = client.json(method, path, body);
@@ -64,7 +47,7 @@ fn call(client: &Client, method: &str, path: &str, body: &Json) -> Json {
 }
 
 /// A new customer gets a decision, and accepts the offer if its number is even. Returns the decision.
-fn visit(client: &Client, number: usize) -> Json {
+fn visit(client: &RawClient, number: usize) -> Json {
     let path = |rest: &str| format!("/v1/customers/visitor-{number}/{rest}");
     let consents = ["marketing", "profiling"]
         .map(|purpose| json!({"purpose": purpose, "channel": "any", "state": "granted"}));
@@ -81,12 +64,12 @@ fn visit(client: &Client, number: usize) -> Json {
 
 #[test]
 fn counts_are_exact_on_all_nodes_through_a_failover_and_a_handover() {
-    let site = Site::new("");
-    let (mut cluster, clients) = site.start(3);
-    let visit_all = |client: &Client, numbers: std::ops::Range<usize>| {
+    let site = new_site("");
+    let (mut cluster, clients) = start_nodes(&site, 3);
+    let visit_all = |client: &RawClient, numbers: std::ops::Range<usize>| {
         numbers.for_each(|number| drop(visit(client, number)));
     };
-    let merger = |client: &Client| {
+    let merger = |client: &RawClient| {
         let jobs = client.get("/v1/jobs").json();
         let job = jobs["jobs"].as_array().unwrap().iter().find(|job| job["name"] == "counts").unwrap();
         job["owner"].as_str().unwrap()[1..].parse::<usize>().unwrap()
@@ -129,8 +112,8 @@ fn counts_are_exact_on_all_nodes_through_a_failover_and_a_handover() {
 #[test]
 fn the_sample_has_impressions_acceptances_trials_and_outcomes_but_no_ids_and_outlives_the_learner() {
     let site =
-        Site::new("holdouts: [{id: control, share: 0.25, salt: s}]\nlearning: {objective: incremental}");
-    let (cluster, clients) = site.start(1);
+        new_site("holdouts: [{id: control, share: 0.25, salt: s}]\nlearning: {objective: incremental}");
+    let (cluster, clients) = start_nodes(&site, 1);
     let decisions: Vec<Json> = (0..40).map(|number| visit(&clients[0], number)).collect();
     let shown: Vec<usize> = (0..40).filter(|number| decisions[*number]["items"][0].is_object()).collect();
     let accepted = shown.iter().filter(|number| number.is_multiple_of(2)).count();
@@ -153,7 +136,7 @@ fn the_sample_has_impressions_acceptances_trials_and_outcomes_but_no_ids_and_out
         );
     }
 
-    let model = |client: &Client| client.get("/v1/learning").json()["model"].clone();
+    let model = |client: &RawClient| client.get("/v1/learning").json()["model"].clone();
     assert_eq!(model(&clients[0])["table"], Json::Null, "nothing has matured");
     site.clock.advance(Duration::from_secs(3_601));
     cluster.catch_up().unwrap();
@@ -169,7 +152,7 @@ fn the_sample_has_impressions_acceptances_trials_and_outcomes_but_no_ids_and_out
         200
     );
     cluster.stop().unwrap();
-    let (cluster, clients) = site.start(1);
+    let (cluster, clients) = start_nodes(&site, 1);
     wait_until("the next learner publishes, without the erased customer", || {
         model(&clients[0])["learned_from"] == shown.len() - 1
     });
@@ -188,18 +171,18 @@ fn the_sample_has_impressions_acceptances_trials_and_outcomes_but_no_ids_and_out
 #[test]
 fn a_model_ages_while_the_learner_is_stopped() {
     const DAY_S: f64 = 86_400.0;
-    let site = Site::new("");
-    let (cluster, clients) = site.start(1);
+    let site = new_site("");
+    let (cluster, clients) = start_nodes(&site, 1);
     (0..10).for_each(|number| drop(visit(&clients[0], number)));
     cluster.catch_up().unwrap();
     site.clock.advance(Duration::from_secs(3_601));
     cluster.catch_up().unwrap();
     cluster.cancel_job("learner");
     site.clock.advance(Duration::from_secs_f64(9.0 * DAY_S));
-    let age_days = |client: &Client| (client.metric("node_model_age_seconds").unwrap() / DAY_S).round();
+    let age_days = |client: &RawClient| (client.metric("node_model_age_seconds").unwrap() / DAY_S).round();
     wait_until("the model is stale", || age_days(&clients[0]) == 9.0);
     cluster.stop().unwrap();
-    let (cluster, clients) = site.start(1);
+    let (cluster, clients) = start_nodes(&site, 1);
     cluster.catch_up().unwrap();
     assert!(clients[0].get("/v1/learning").json()["model"]["table"].is_string());
     wait_until("a new model is trained", || age_days(&clients[0]) == 0.0);

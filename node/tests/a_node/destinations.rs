@@ -1,7 +1,7 @@
 //! Data leaves only to places that the operator allows, and the audit says where.
 
 use crate::access::{ADMIN, call_with_token, code, start_with_auth, token};
-use crate::client::{Client, Reply};
+use crate::client::{RawClient, Reply};
 use crate::{PLAYBOOK, start};
 use node::harness::TestCluster;
 use node::{AccessMode, BackgroundNode, Environment, NodeOptions, TestClock};
@@ -15,12 +15,12 @@ fn with_feed(feed: &str) -> String {
     format!("{PLAYBOOK}feeds: [{{id: dwh, {feed}}}]\n")
 }
 
-fn publish(client: &Client, token: &str, text: &str) -> Reply {
+fn publish(client: &RawClient, token: &str, text: &str) -> Reply {
     let upload = json!({"files": [{"name": "all.yaml", "text": text}], "activate": true});
     call_with_token(client, token, "POST", "/v1/playbooks", &upload)
 }
 
-fn audit(client: &Client) -> String {
+fn audit(client: &RawClient) -> String {
     String::from_utf8(call_with_token(client, ADMIN, "GET", "/v1/audit", &Json::Null).body).unwrap()
 }
 
@@ -104,7 +104,7 @@ fn hubs_are_confined_listed_removed_and_audited() {
     let dir = tempfile::tempdir().unwrap();
     let (node, client) = start_with_auth(dir.path(), PLAYBOOK, |_| {});
     let (_, operator) = token(&client, &json!({"name": "otto", "role": "operator"}));
-    let register = |client: &Client, url: &str| {
+    let register = |client: &RawClient, url: &str| {
         call_with_token(client, &operator, "POST", HUB, &json!({"callback": url}))
     };
     let earlier = register(&client, "http://127.0.0.2:9/earlier").json();
@@ -196,7 +196,7 @@ fn new_cluster_with_authentication_needs_peer_tls() {
         let store: Arc<dyn Store> = Arc::new(Memory::default());
         let node =
             BackgroundNode::start_in(options, Environment { store: Some(store), ..Environment::system() });
-        node.map(|node| Client(node.address()).get("/v1/cluster").json()["access_warning"].take())
+        node.map(|node| RawClient(node.address()).get("/v1/cluster").json()["access_warning"].take())
             .map_err(|error| error.to_string())
     };
     let refused = start(&|_| {}).unwrap_err();
@@ -215,7 +215,7 @@ fn new_cluster_with_authentication_needs_peer_tls() {
     let options = NodeOptions { shard_count: 16, log: "error".into(), ..NodeOptions::default() };
     let clock = TestClock::at((Environment::system().clock)());
     let cluster = TestCluster::start(2, dir.path(), &options, &store, &clock).unwrap();
-    let status = Client(cluster.nodes[0].address()).get("/v1/cluster").json();
+    let status = RawClient(cluster.nodes[0].address()).get("/v1/cluster").json();
     assert!(
         status["access_warning"].as_str().is_some_and(|warning| warning.contains("has no TLS")),
         "{status}"

@@ -1,7 +1,7 @@
 //! Named drafts, and partners' proposals.
 
 use super::access::{ADMIN, call_with_token, code, start_with_auth, token};
-use super::{Client, Json, Reply, json, poll};
+use super::{Json, RawClient, Reply, json, poll};
 
 const PLAYBOOK: &str = r#"
 tenant: {zone: UTC, currency: EUR}
@@ -19,14 +19,14 @@ offers:
 "#;
 
 /// Somebody with a token.
-struct User<'a>(&'a Client, String);
+struct User<'a>(&'a RawClient, String);
 
 impl<'a> User<'a> {
-    fn new(client: &'a Client, name: &str, role: &str) -> Self {
+    fn new(client: &'a RawClient, name: &str, role: &str) -> Self {
         User(client, token(client, &json!({"name": name, "role": role})).1)
     }
 
-    fn admin(client: &'a Client) -> Self {
+    fn admin(client: &'a RawClient) -> Self {
         User(client, ADMIN.to_owned())
     }
 

@@ -1,6 +1,6 @@
 //! Dry runs under the active playbook and under a draft.
 
-use super::{Client, Json, json, start_with};
+use super::{Json, RawClient, json, start_with};
 
 const PLAYBOOK: &str = r#"
 tenant: {zone: UTC, currency: EUR}
@@ -12,7 +12,7 @@ offers:
 explore: {start: 0, steady: 0, ramp: 60d}
 "#;
 
-fn prepare(client: &Client) {
+fn prepare(client: &RawClient) {
     let granted = |purpose: &str| json!({"purpose": purpose, "channel": "any", "state": "granted"});
     let consents = json!([granted("marketing"), granted("profiling")]);
     assert_eq!(client.json("PUT", "/v1/customers/ann/consents", &consents).status, 200);
@@ -23,7 +23,7 @@ fn prepare(client: &Client) {
 }
 
 /// What is stored of the customer, and which playbooks there are.
-fn stored_state(client: &Client) -> [Json; 4] {
+fn stored_state(client: &RawClient) -> [Json; 4] {
     let export = client.get("/v1/customers/ann/export").json();
     let revision = export["view"]["revision"].clone();
     [revision, export["state"].clone(), export["decisions"].clone(), client.get("/v1/playbooks").json()]

@@ -1,7 +1,7 @@
 //! Changing single items of the playbook, and what becomes of such a change until it is published.
 
 use super::access::{ADMIN, call_with_token, code, start_with_auth, token};
-use super::{Client, Json, json, start_with};
+use super::{Json, RawClient, json, start_with};
 
 const PLAYBOOK: &str = r#"
 tenant: {zone: UTC, currency: EUR}
@@ -21,12 +21,12 @@ journeys: [{id: welcome, entry: {on: joined}, steps: [{id: rest, wait: {for: 9d}
 channels: {sms: {kind: file, path: sms.ndjson, cost: 0.04}}
 "#;
 
-fn read(client: &Client, path: &str) -> Json {
+fn read(client: &RawClient, path: &str) -> Json {
     call_with_token(client, ADMIN, "GET", &format!("/v1/playbooks/active/items/{path}"), &Json::Null).json()
 }
 
 /// The edit that sets one key of an item, as a page makes it.
-fn setting(client: &Client, path: &str, key: &str, value: Json) -> Json {
+fn setting(client: &RawClient, path: &str, key: &str, value: Json) -> Json {
     let mut found = read(client, path);
     let (section, id) = path.split_once('/').unwrap();
     found["item"][key] = value;

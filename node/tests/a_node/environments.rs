@@ -1,6 +1,6 @@
 //! What a node reports about its configuration, and while it starts.
 
-use crate::client::Client;
+use crate::client::RawClient;
 use crate::jobs::{Setup, start, wait_until};
 use crate::{PLAYBOOK, json};
 use node::{BackgroundNode, Environment, NodeOptions};
@@ -37,7 +37,7 @@ fn a_node_that_is_loading_its_playbook_returns_503() {
     // The first read comes before the routes open.
     store.queue(Operation::Activations, Fault::Pass);
     store.queue(Operation::Activations, Fault::HoldBefore(gate.clone()));
-    let client = Client(TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap());
+    let client = RawClient(TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap());
     let options = NodeOptions {
         node_id: "n0".into(),
         data_dir: dir.path().join("n0"),

@@ -24,7 +24,7 @@ experiments: [{id: words, salt: w, arms: [{id: a, share: 0.5}, {id: b, share: 0.
 #[test]
 #[ignore = "needs --long"]
 fn no_form_is_applied_twice_by_back_reload_or_a_second_click() {
-    let site = Site::start();
+    let site = FormSession::start();
     let first = ["/console/home", "/console/customers/ann"];
     let mut pages = VecDeque::from_iter(first.map(str::to_owned));
     let mut seen = BTreeSet::new();
@@ -60,7 +60,7 @@ fn no_form_is_applied_twice_by_back_reload_or_a_second_click() {
 
 #[test]
 fn simultaneous_submissions_share_one_result_that_is_private_and_expires() {
-    let site = Site::start();
+    let site = FormSession::start();
     let path = "/console/offers/id/pack";
     let body = "form=f&once=1&do=test&test_to=%2B491701234567";
     let clients = &site.setup.clients;
@@ -80,7 +80,7 @@ fn simultaneous_submissions_share_one_result_that_is_private_and_expires() {
 const HEADERS: [(&str, &str); 2] =
     [("content-type", "application/x-www-form-urlencoded"), ("cookie", "rapport_form=f")];
 
-struct Site {
+struct FormSession {
     setup: Setup,
     request_count: Cell<usize>,
 }
@@ -93,8 +93,8 @@ struct Submission {
     body: String,
 }
 
-impl Site {
-    fn start() -> Site {
+impl FormSession {
+    fn start() -> FormSession {
         let setup = start(2);
         let upload = json!({"files": [{"name": "all.yaml", "text": PLAYBOOK}], "activate": true});
         let published = setup.clients[0].json("POST", "/v1/playbooks", &upload);
@@ -107,7 +107,7 @@ impl Site {
             "/v1/customers/ann/tags",
             &json!({"source": "test", "set": {"age": 30}}),
         );
-        Site { setup, request_count: Cell::new(0) }
+        FormSession { setup, request_count: Cell::new(0) }
     }
 
     fn send(&self, method: &str, path: &str, body: &str) -> Reply {

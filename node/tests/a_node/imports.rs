@@ -3,7 +3,7 @@
 mod columns;
 
 use super::jobs::wait_until;
-use super::{Client, Json, json};
+use super::{Json, RawClient, json};
 use node::harness::TestCluster;
 use node::{NodeOptions, TestClock};
 use node_runtime::store::kv::Document;
@@ -33,7 +33,7 @@ sources:
 
 struct Setup {
     cluster: TestCluster,
-    clients: Vec<Client>,
+    clients: Vec<RawClient>,
     clock: TestClock,
     store: Arc<Faulty>,
     folder: PathBuf,
@@ -63,9 +63,9 @@ fn start(count: usize, more: &str) -> Setup {
     let store = Arc::new(Faulty::new(Arc::new(Memory::default())));
     let shared = Arc::clone(&store) as Arc<dyn Store>;
     let cluster = TestCluster::start(count, dir.path(), &options, &shared, &clock).unwrap();
-    let clients: Vec<Client> = cluster.nodes.iter().map(|node| Client(node.address())).collect();
+    let clients: Vec<RawClient> = cluster.nodes.iter().map(|node| RawClient(node.address())).collect();
     wait_until("all nodes are ready and have their shards", || {
-        let has_share = |client: &Client| {
+        let has_share = |client: &RawClient| {
             client.get("/v1/cluster").json()["owned_shards"].as_u64() >= Some(16 / count as u64)
         };
         clients.iter().all(|client| client.get("/readyz").status == 200 && has_share(client))
@@ -104,7 +104,7 @@ impl Setup {
     }
 
     fn source_error(&self) -> String {
-        let of_node = |client: &Client| {
+        let of_node = |client: &RawClient| {
             client.get("/v1/cluster").json()["sources"][0]["last_error"].as_str().map(str::to_owned)
         };
         self.clients.iter().find_map(of_node).unwrap_or_default()

@@ -1,18 +1,17 @@
 //! The incremental objective through the API: from decisions, a control group and outcomes to silence for those whom a message harms.
 
 use super::jobs::wait_until;
-use super::{Client, Json, json};
+use super::{Json, RawClient, json};
 use learning::TrainingExample;
 use learning::binary_features::active_features_of;
 use learning::interactions::accumulate;
 use learning::regression::OnlineRegression;
-use node::harness::TestCluster;
-use node::{NodeOptions, TestClock};
+use node::NodeOptions;
+use node::harness::{Site, TestCluster};
 use playbook::affinity::logit;
 use playbook::{TagNumber, TagValue, Timestamp};
-use std::sync::Arc;
 use std::time::Duration;
-use storage::{Memory, RowRange, Store};
+use storage::{RowRange, RowStore};
 
 const PLAYBOOK: &str = "
 tenant: {zone: UTC, currency: EUR}
@@ -30,52 +29,37 @@ learning: {objective: incremental}
 const CUSTOMERS: usize = 480;
 const DAY: Duration = Duration::from_secs(86_400);
 
-struct Site {
-    dir: tempfile::TempDir,
-    clock: TestClock,
-    store: Arc<dyn Store>,
-    options: NodeOptions,
+fn new_site(text: &str, decision_inputs_days: u32) -> Site {
+    let options = NodeOptions {
+        shard_count: 16,
+        log: "warn".into(),
+        deadline_ms: 30_000,
+        decision_inputs_days,
+        ..NodeOptions::default()
+    };
+    let now = Timestamp::parse("2031-03-10T12:00:00Z").unwrap();
+    Site::new(now, options).with_playbook(text)
 }
 
-impl Site {
-    fn new(text: &str, decision_inputs_days: u32) -> Site {
-        let dir = tempfile::tempdir().unwrap();
-        let playbook = dir.path().join("playbook");
-        std::fs::create_dir(&playbook).unwrap();
-        std::fs::write(playbook.join("all.yaml"), text).unwrap();
-        let options = NodeOptions {
-            playbook_dir: Some(playbook),
-            shard_count: 16,
-            log: "warn".into(),
-            deadline_ms: 30_000,
-            decision_inputs_days,
-            ..NodeOptions::default()
-        };
-        let clock = TestClock::at(Timestamp::parse("2031-03-10T12:00:00Z").unwrap());
-        Site { dir, clock, store: Arc::new(Memory::default()), options }
-    }
-
-    fn start(&self) -> (TestCluster, Client) {
-        let cluster =
-            TestCluster::start(1, self.dir.path(), &self.options, &self.store, &self.clock).unwrap();
-        let client = Client(cluster.nodes[0].address());
-        wait_until("the node is ready", || client.get("/readyz").status == 200);
-        (cluster, client)
-    }
+fn start_node(site: &Site) -> (TestCluster, RawClient) {
+    let cluster = site.start(1);
+    let client = RawClient(cluster.nodes[0].address());
+    wait_until("the node is ready", || client.get("/readyz").status == 200);
+    (cluster, client)
 }
 
-fn call(client: &Client, method: &str, path: &str, body: &Json) -> Json {
+fn call(client: &RawClient, method: &str, path: &str, body: &Json) -> Json {
     let reply = client.json(method, path, body);
     assert_eq!(reply.status, 200, "{path}: {}", reply.json());
     reply.json()
 }
 
 /// A new customer's decision. Those with an even number are dormant.
-fn visit(client: &Client, number: usize) -> Json {
+fn visit(client: &RawClient, number: usize) -> Json {
     visit_in(client, number, &json!({"channel": "sms", "direction": "outbound"}))
 }
 
-fn visit_in(client: &Client, number: usize, request: &Json) -> Json {
+fn visit_in(client: &RawClient, number: usize, request: &Json) -> Json {
     let path = |rest: &str| format!("/v1/customers/c{number}/{rest}");
     let is_dormant = number.is_multiple_of(2);
     let consents = ["marketing", "profiling"]
@@ -90,14 +74,14 @@ fn visit_in(client: &Client, number: usize, request: &Json) -> Json {
     call(client, "POST", &path("decisions"), request)
 }
 
-fn explain(client: &Client, decision: &Json) -> Json {
+fn explain(client: &RawClient, decision: &Json) -> Json {
     let [customer, id] = ["customer", "decision_id"].map(|field| decision[field].as_str().unwrap());
     let explained = client.get(&format!("/v1/customers/{customer}/decisions/{id}")).json();
     assert_eq!(explained["replay_matches"], true, "{explained}");
     explained
 }
 
-fn report(client: &Client, kind: &str, numbers: impl Iterator<Item = usize>) {
+fn report(client: &RawClient, kind: &str, numbers: impl Iterator<Item = usize>) {
     let event = |number| {
         let data = if kind == "bought" { json!({"eur": 80}) } else { json!({}) };
         json!({"specversion": "1.0", "id": kind, "source": "/shop", "type": kind, "subject": format!("c{number}"), "data": data})
@@ -108,10 +92,10 @@ fn report(client: &Client, kind: &str, numbers: impl Iterator<Item = usize>) {
 
 #[test]
 fn customers_with_negative_uplift_are_not_contacted_once_outcomes_mature() {
-    let site = Site::new(PLAYBOOK, 400);
+    let site = new_site(PLAYBOOK, 400);
     let clock = &site.clock;
-    let start = || site.start();
-    let card = |client: &Client| client.get("/v1/learning/models/incremental").json();
+    let start = || start_node(&site);
+    let card = |client: &RawClient| client.get("/v1/learning/models/incremental").json();
     let (cluster, client) = start();
 
     let early: Vec<Json> = (0..CUSTOMERS).map(|number| visit(&client, number)).collect();
@@ -187,8 +171,8 @@ fn a_harmful_offer_is_not_credited_with_the_gain_of_another_in_its_family() {
     let offers = "offers: [{id: good, family: f, value: {clv: 9}}, {id: bad, family: f, value: {clv: 9}}, ";
     let playbook =
         PLAYBOOK.replace("offers: [", offers).replace("share: 0.5", "share: 0.1").replace("-300", "-50");
-    let site = Site::new(&format!("{playbook}explore: {{start: 1, steady: 1, ramp: 1d}}"), 400);
-    let (cluster, client) = site.start();
+    let site = new_site(&format!("{playbook}explore: {{start: 1, steady: 1, ramp: 1d}}"), 400);
+    let (cluster, client) = start_node(&site);
     for number in 0..280 {
         let consent = json!([{"purpose": "marketing", "channel": "any", "state": "granted"}]);
         call(&client, "PUT", &format!("/v1/customers/c{number}/consents"), &consent);
@@ -216,8 +200,8 @@ fn a_harmful_offer_is_not_credited_with_the_gain_of_another_in_its_family() {
 #[test]
 fn a_decision_whose_inputs_have_expired_is_shown_but_neither_replayed_nor_learned_from() {
     let playbook = PLAYBOOK.replace("within: 2d", "within: 40d");
-    let site = Site::new(&playbook, 35);
-    let (cluster, client) = site.start();
+    let site = new_site(&playbook, 35);
+    let (cluster, client) = start_node(&site);
     let files = json!([{"name": "all.yaml", "text": format!("{playbook}explore: {{start: 0, steady: 0, ramp: 1d}}")}]);
     let checked = client.json("POST", "/v1/playbooks", &json!({"files": files})).json();
     assert!(checked["warnings"].to_string().contains("decision_inputs_days to 44"), "{checked}");
@@ -227,7 +211,7 @@ fn a_decision_whose_inputs_have_expired_is_shown_but_neither_replayed_nor_learne
     cluster.stop().unwrap();
 
     site.clock.advance(41 * DAY);
-    let (cluster, client) = site.start();
+    let (cluster, client) = start_node(&site);
     let [customer, id] = ["customer", "decision_id"].map(|field| before[field].as_str().unwrap());
     let after = client.get(&format!("/v1/customers/{customer}/decisions/{id}")).json();
     let found = ["items", "inputs_expired", "replay_matches", "candidates"].map(|field| &after[field]);
@@ -254,9 +238,9 @@ fn the_sums_take_each_example_of_the_log_once_and_survive_a_restart() {
         .replace("tags: [", &format!("tags: [{unused}"))
         .replace("holdouts: [{id: control, share: 0.5, salt: s}]\n", "")
         .replace("channels: {", "channels: {app: {kind: inbound}, ");
-    let site = Site::new(&playbook, 400);
-    let (cluster, client) = site.start();
-    let play = |client: &Client, number: usize| {
+    let site = new_site(&playbook, 400);
+    let (cluster, client) = start_node(&site);
+    let play = |client: &RawClient, number: usize| {
         let decision = visit_in(client, number, &json!({"channel": "app"}));
         let accepted = [1, 2, 3].contains(&(number % 10));
         let propensity = decision["items"][0]["propensity"].as_f64()?;
@@ -274,7 +258,7 @@ fn the_sums_take_each_example_of_the_log_once_and_survive_a_restart() {
             ..TrainingExample::default()
         })
     };
-    let wait_for = |cluster: &TestCluster, client: &Client, expected: [usize; 2]| {
+    let wait_for = |cluster: &TestCluster, client: &RawClient, expected: [usize; 2]| {
         let found = || {
             ["interactions", "incremental"].map(|model| {
                 client.get(&format!("/v1/learning/models/{model}")).json()["learned_from"].take()
@@ -308,7 +292,7 @@ fn the_sums_take_each_example_of_the_log_once_and_survive_a_restart() {
     assert_eq!(client.send("DELETE", "/v1/customers/c1", &[], b"").status, 200);
     cluster.stop().unwrap();
     site.clock.advance(7 * DAY);
-    let (cluster, client) = site.start();
+    let (cluster, client) = start_node(&site);
     wait_for(&cluster, &client, [first.len() + second.len(), 1_120]);
     explain(&client, &visit_in(&client, 2_000, &json!({"channel": "app"})));
 

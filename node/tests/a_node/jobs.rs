@@ -1,6 +1,6 @@
 //! Whole nodes with their jobs, in one process and under a test clock.
 
-use super::{Client, Json, PLAYBOOK, json};
+use super::{Json, PLAYBOOK, RawClient, json};
 use node::harness::TestCluster;
 use node::{NodeOptions, TestClock};
 use playbook::Timestamp;
@@ -13,7 +13,7 @@ const HOUR: Duration = Duration::from_secs(3_600);
 
 pub struct Setup {
     pub cluster: TestCluster,
-    pub clients: Vec<Client>,
+    pub clients: Vec<RawClient>,
     pub clock: TestClock,
     pub store: Arc<dyn Store>,
     pub _dir: tempfile::TempDir,
@@ -34,7 +34,7 @@ pub fn start(count: usize) -> Setup {
     let clock = TestClock::at(Timestamp::parse("2031-03-10T12:00:00Z").unwrap());
     let store: Arc<dyn Store> = Arc::new(Memory::default());
     let cluster = TestCluster::start(count, dir.path(), &options, &store, &clock).unwrap();
-    let clients: Vec<Client> = cluster.nodes.iter().map(|node| Client(node.address())).collect();
+    let clients: Vec<RawClient> = cluster.nodes.iter().map(|node| RawClient(node.address())).collect();
     wait_until("all nodes are ready", || clients.iter().all(|client| client.get("/readyz").status == 200));
     Setup { cluster, clients, clock, store, _dir: dir }
 }
@@ -50,7 +50,7 @@ pub fn wait_until(description: &str, holds: impl Fn() -> bool) {
     panic!("timed out waiting until {description}");
 }
 
-fn job(client: &Client, name: &str) -> Json {
+fn job(client: &RawClient, name: &str) -> Json {
     let jobs = client.get("/v1/jobs").json();
     jobs["jobs"].as_array().unwrap().iter().find(|job| job["name"] == name).unwrap().clone()
 }

@@ -1,6 +1,6 @@
 //! Designed e-mails at a running node: full contents, unsubscribe links, previews, and variants of journey messages.
 
-use super::{BackgroundNode, Client, Json, Path, json, poll, start};
+use super::{BackgroundNode, Json, Path, RawClient, json, poll, start};
 
 const LINKS_URL: &str = "https://links.example";
 const PLAYBOOK: &str = r#"
@@ -38,23 +38,23 @@ experiments:
             content: {thanks/say: {email: {layout: builtin, subject: Danke, text: "{{ event.amount | money }}"}}}
 "#;
 
-fn publish(client: &Client, text: &str) -> Json {
+fn publish(client: &RawClient, text: &str) -> Json {
     post(client, "/v1/playbooks", &json!({"files": [{"name": "all.yaml", "text": text}], "activate": true}))
 }
 
-fn post(client: &Client, path: &str, body: &Json) -> Json {
+fn post(client: &RawClient, path: &str, body: &Json) -> Json {
     let reply = client.json("POST", path, body);
     assert!(reply.status < 300, "{path}: {:.2000}", reply.json().to_string());
     reply.json()
 }
 
-fn start_with_links(dir: &Path) -> (BackgroundNode, Client) {
+fn start_with_links(dir: &Path) -> (BackgroundNode, RawClient) {
     let (node, client) = start(dir, |options| options.links_url = Some(LINKS_URL.into()));
     publish(&client, PLAYBOOK);
     (node, client)
 }
 
-fn add_customer(client: &Client, id: &str, tags: &Json, purposes: &[&str]) {
+fn add_customer(client: &RawClient, id: &str, tags: &Json, purposes: &[&str]) {
     let path = format!("/v1/customers/{id}");
     assert_eq!(
         client.json("PATCH", &format!("{path}/tags"), &json!({"source": "crm", "set": tags})).status,
@@ -75,7 +75,7 @@ fn sent_to(dir: &Path, customer: &str) -> Json {
     })
 }
 
-fn withheld_reason(client: &Client, subject: &str, customer: &str) -> Json {
+fn withheld_reason(client: &RawClient, subject: &str, customer: &str) -> Json {
     let answer = post(client, "/v1/message-previews", &json!({"offer": subject, "customer": customer}));
     assert!(!answer.to_string().contains(LINKS_URL), "{answer}");
     answer["messages"][0]["not_sent"]["code"].clone()

@@ -42,7 +42,7 @@ mod destinations;
 mod environments;
 mod sign_on;
 
-use client::{Client, Reply};
+use client::{RawClient, Reply};
 use node::ROUTES;
 use node::{BackgroundNode, NodeOptions};
 use serde_json::{Value as Json, json};
@@ -76,7 +76,7 @@ offers:
     content: {app: {title: "More data"}}
 "#;
 
-fn start(dir: &Path, change: impl FnOnce(&mut NodeOptions)) -> (BackgroundNode, Client) {
+fn start(dir: &Path, change: impl FnOnce(&mut NodeOptions)) -> (BackgroundNode, RawClient) {
     let mut options = NodeOptions {
         data_dir: dir.join("data"),
         http: "127.0.0.1:0".into(),
@@ -87,15 +87,15 @@ fn start(dir: &Path, change: impl FnOnce(&mut NodeOptions)) -> (BackgroundNode, 
     };
     change(&mut options);
     let node = BackgroundNode::start(options).unwrap_or_else(|error| panic!("{error}"));
-    let client = Client(node.address());
+    let client = RawClient(node.address());
     (node, client)
 }
 
-fn start_with_playbook(dir: &Path) -> (BackgroundNode, Client) {
+fn start_with_playbook(dir: &Path) -> (BackgroundNode, RawClient) {
     start_with(dir, PLAYBOOK)
 }
 
-fn start_with(dir: &Path, text: &str) -> (BackgroundNode, Client) {
+fn start_with(dir: &Path, text: &str) -> (BackgroundNode, RawClient) {
     let playbook = dir.join("playbook");
     std::fs::create_dir_all(&playbook).unwrap();
     std::fs::write(playbook.join("all.yaml"), text).unwrap();
@@ -531,7 +531,7 @@ fn responses_move_priors_and_decisions_taken_with_them_replay() {
     let dir = tempfile::tempdir().unwrap();
     let (node, client) = start_with_playbook(dir.path());
     let age = json!({"source": "crm", "set": {"age": 40}});
-    let decide = |client: &Client, customer: &str| {
+    let decide = |client: &RawClient, customer: &str| {
         let path = format!("/v1/customers/{customer}/decisions");
         client.json("POST", &path, &json!({"channel": "app"})).json()
     };
@@ -681,7 +681,7 @@ fn response_must_refer_to_this_customers_decision_or_contact() {
 #[test]
 fn journey_position_survives_a_new_playbook_and_a_restart() {
     let dir = tempfile::tempdir().unwrap();
-    let apply_waiting = |client: &Client, days: u32| {
+    let apply_waiting = |client: &RawClient, days: u32| {
         let journey = format!(
             "journeys: [{{id: long, entry: {{on: telco.usage.data}}, steps: [{{id: rest, wait: {{for: {days}d}}, then: end}}]}}]\n"
         );

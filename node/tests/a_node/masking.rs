@@ -1,7 +1,7 @@
 //! No role learns a private tag or a person's name through examples, counts, scores or drafts.
 
 use crate::access::{ADMIN, call_with_token, code, start_with_auth, token};
-use crate::client::{Client, Reply};
+use crate::client::{RawClient, Reply};
 use node::BackgroundNode;
 use node_api::url::encode;
 use serde_json::{Value as Json, json};
@@ -34,7 +34,7 @@ const CUSTOMERS: u64 = 61;
 
 struct Setup {
     _node: BackgroundNode,
-    client: Client,
+    client: RawClient,
     _dir: tempfile::TempDir,
 }
 

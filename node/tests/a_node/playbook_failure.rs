@@ -1,7 +1,7 @@
 //! Nodes that can't compile the active playbook.
 
 use super::jobs::{Setup, start, wait_until};
-use super::{Client, Json, PLAYBOOK, Reply, json};
+use super::{Json, PLAYBOOK, RawClient, Reply, json};
 use compiler::source::Source;
 use futures_util::FutureExt;
 use node::NodeOptions;
@@ -83,15 +83,15 @@ fn activate_unreadable(setup: &Setup) -> String {
     first
 }
 
-fn restart(setup: &mut Setup, number: usize) -> Client {
+fn restart(setup: &mut Setup, number: usize) -> RawClient {
     let Setup { cluster, store, clock, _dir: dir, .. } = setup;
     let options = NodeOptions { shard_count: 16, log: "warn".into(), ..NodeOptions::default() };
     cluster.restart(number, dir.path(), &options, store, clock).unwrap();
-    Client(cluster.nodes[number].address())
+    RawClient(cluster.nodes[number].address())
 }
 
 /// Makes the calls of `rapport playbook rollback`.
-fn roll_back(client: &Client, id: &str) {
+fn roll_back(client: &RawClient, id: &str) {
     wait_until("the metric reports it", || client.metric("node_playbook_failing") == Some(1.0));
     assert_ok(&client.get("/v1/playbooks"));
     assert_ok(&client.send("POST", &format!("/v1/playbooks/{id}/activate"), &[], b""));
@@ -100,7 +100,7 @@ fn roll_back(client: &Client, id: &str) {
     assert_ok(&client.get("/v1/playbooks"));
 }
 
-fn publish(client: &Client, text: &str) -> Reply {
+fn publish(client: &RawClient, text: &str) -> Reply {
     client.json(
         "POST",
         "/v1/playbooks",
@@ -108,12 +108,12 @@ fn publish(client: &Client, text: &str) -> Reply {
     )
 }
 
-fn reports_failure(client: &Client, node: &str) -> bool {
+fn reports_failure(client: &RawClient, node: &str) -> bool {
     let warnings = status(client)["configuration_warnings"].to_string();
     warnings.contains(&format!("{node} can't compile")) && warnings.contains("is_minor()")
 }
 
-fn status(client: &Client) -> Json {
+fn status(client: &RawClient) -> Json {
     client.get("/v1/cluster").json()
 }
 

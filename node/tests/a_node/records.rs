@@ -1,7 +1,7 @@
 //! Records that are damaged, or in the format of another release.
 
 use super::jobs::{Setup, start};
-use super::{Client, Json, PLAYBOOK, json};
+use super::{Json, PLAYBOOK, RawClient, json};
 use node_runtime::store::kv::{Document, Format};
 use playbook::base::version::ClusterVersion;
 use storage::{KeyValueStore, Memory, Row, RowRange, Store};
@@ -95,13 +95,13 @@ fn a_new_format_is_read_at_once_and_written_when_its_cluster_version_is_active()
     }
 }
 
-fn send(client: &Client, method: &str, path: &str, body: &Json) {
+fn send(client: &RawClient, method: &str, path: &str, body: &Json) {
     let reply = client.json(method, path, body);
     assert_eq!(reply.status, 200, "{path}: {}", reply.json());
 }
 
 /// The number of items, and whether the list is marked as incomplete.
-fn list(client: &Client, path: &str, field: &str) -> (usize, bool) {
+fn list(client: &RawClient, path: &str, field: &str) -> (usize, bool) {
     let reply = client.get(path);
     let count = match &reply.json()[field] {
         Json::Array(items) => items.len(),
@@ -111,7 +111,7 @@ fn list(client: &Client, path: &str, field: &str) -> (usize, bool) {
     (count, reply.headers.contains_key(INCOMPLETE))
 }
 
-fn page(client: &Client, path: &str) -> String {
+fn page(client: &RawClient, path: &str) -> String {
     let reply = client.get(path);
     assert_eq!(reply.status, 200, "{path}");
     String::from_utf8(reply.body).unwrap()

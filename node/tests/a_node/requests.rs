@@ -1,7 +1,7 @@
 //! Requests as clients really send them: compressed, with marks and points that mean nothing, repeated, and with names that nobody
 //! knows.
 
-use super::{Client, Json, PLAYBOOK, json, start, start_with, start_with_playbook};
+use super::{Json, PLAYBOOK, RawClient, json, start, start_with, start_with_playbook};
 use crate::client::Reply;
 use flate2::Compression;
 use flate2::read::GzDecoder;
@@ -263,7 +263,7 @@ fn response_is_compressed_on_request_and_head_omits_the_body() {
 #[test]
 fn a_malformed_request_head_gets_an_explanation() {
     let dir = tempfile::tempdir().unwrap();
-    let (node, Client(address)) = start(dir.path(), |_| {});
+    let (node, RawClient(address)) = start(dir.path(), |_| {});
     let check = |bytes: String, status: u16, code: &str, word: &str| {
         let mut stream = TcpStream::connect(address).unwrap();
         // The node may have refused it before all of it was sent.

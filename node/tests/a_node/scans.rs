@@ -1,8 +1,8 @@
 //! Partitioned scans on one node and on several, and the indexes that spare a scan.
 
 use super::jobs::wait_until;
-use super::opt_outs::site::{Site, ok, until};
-use super::{Client, Json, PLAYBOOK, json};
+use super::opt_outs::site::{OptOutFixture, ok, until};
+use super::{Json, PLAYBOOK, RawClient, json};
 use actors::serving::shard::unsent_index;
 use node::harness::TestCluster;
 use node::{BackgroundNode, Environment, NodeOptions, TestClock};
@@ -23,7 +23,7 @@ const CUSTOMERS: usize = 12_000;
 
 struct Node {
     process: BackgroundNode,
-    client: Client,
+    client: RawClient,
     store: Arc<Faulty>,
 }
 
@@ -78,10 +78,10 @@ impl Cluster {
             ..Environment::system()
         };
         let process = BackgroundNode::start_in(options, environment).unwrap();
-        self.nodes.push(Node { client: Client(process.address()), process, store });
+        self.nodes.push(Node { client: RawClient(process.address()), process, store });
     }
 
-    fn client(&self, number: usize) -> &Client {
+    fn client(&self, number: usize) -> &RawClient {
         &self.nodes[number].client
     }
 
@@ -162,7 +162,7 @@ async fn copy(from: &dyn CustomerStore, id: &str, to: &Memory, new_id: &str) {
 }
 
 /// The items of all pages, and the customers that were read for them.
-fn all_pages(client: &Client, path: &str, field: &str) -> (Vec<Json>, u64) {
+fn all_pages(client: &RawClient, path: &str, field: &str) -> (Vec<Json>, u64) {
     let mut items = Vec::new();
     let mut scanned = 0;
     let mut cursor = String::new();
@@ -296,8 +296,8 @@ fn parts_of_a_paged_route_partition_all_customers() {
 
 #[test]
 fn waiting_and_unsent_messages_are_found_without_a_scan() {
-    let site = Site::start("marketing", "");
-    let listed = |client: &Client, path: &str, field: &str| {
+    let site = OptOutFixture::start("marketing", "");
+    let listed = |client: &RawClient, path: &str, field: &str| {
         let (items, scanned) = all_pages(client, path, field);
         let mut customers: Vec<String> =
             items.iter().map(|message| message["customer"].as_str().unwrap().into()).collect();

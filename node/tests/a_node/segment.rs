@@ -1,6 +1,6 @@
 //! The Segment routes on a node with tokens: where the key may stand, odd calls, names and values, and consents.
 
-use crate::client::{Client, Reply};
+use crate::client::{RawClient, Reply};
 use base64::prelude::{BASE64_STANDARD, Engine};
 use node::{AccessMode, BackgroundNode};
 use serde_json::{Value as Json, json};
@@ -47,15 +47,15 @@ channels: {sms: {kind: file, path: sms.ndjson}, app: {kind: inbound}}
 "#;
 
 /// A node that asks for tokens, and an `ingest` token of it.
-pub struct Site {
+pub struct IngestNode {
     pub dir: TempDir,
     node: BackgroundNode,
-    pub client: Client,
+    pub client: RawClient,
     pub key: String,
 }
 
-impl Site {
-    pub fn start() -> Site {
+impl IngestNode {
+    pub fn start() -> IngestNode {
         let dir = tempfile::tempdir().unwrap();
         let playbook = dir.path().join("playbook");
         let token = dir.path().join("admin-token");
@@ -69,8 +69,8 @@ impl Site {
             options.web_origins = "https://shop.example".into();
             options.links_url = Some("https://go.example".into());
         });
-        let site = Site { dir, node, client, key: String::new() };
-        Site { key: site.token("ingest")["token"].as_str().unwrap().to_owned(), ..site }
+        let site = IngestNode { dir, node, client, key: String::new() };
+        IngestNode { key: site.token("ingest")["token"].as_str().unwrap().to_owned(), ..site }
     }
 
     pub fn stop(self) {
@@ -154,7 +154,7 @@ pub fn with_consent(mut call: Json, categories: &Json) -> Json {
 
 #[test]
 fn key_is_accepted_in_the_header_body_or_path() {
-    let site = Site::start();
+    let site = IngestNode::start();
     let order = |id: &str, key: Option<&str>| {
         let call = json!({"type": "track", "userId": "ann", "messageId": id, "event": "Shop Viewed"});
         json!({"batch": [call], "writeKey": key}).to_string().into_bytes()
@@ -191,7 +191,7 @@ fn key_is_accepted_in_the_header_body_or_path() {
 #[test]
 fn an_odd_call_is_read_or_dropped_and_never_fails_its_batch() {
     const REJECTED: &str = "node_segment_calls_total{outcome=\"rejected\"}";
-    let site = Site::start();
+    let site = IngestNode::start();
     let before = site.metric(REJECTED);
     let calls: [(&str, Option<&str>); 14] = [
         (r#"{"type": "page", "userId": "a", "name": 404}"#, None),
@@ -261,7 +261,7 @@ fn an_odd_call_is_read_or_dropped_and_never_fails_its_batch() {
 
 #[test]
 fn traits_and_properties_arrive_as_applications_write_them() {
-    let site = Site::start();
+    let site = IngestNode::start();
     let traits = json!({
         "firstName": "Ann", "Plan": "POSTPAID", "birthday": "1990-05-17", "income": "4200", "company": {"name": "Acme"},
         "address": {"city": "Bonn", "postalCode": 53111},
@@ -298,7 +298,7 @@ fn traits_and_properties_arrive_as_applications_write_them() {
 
 #[test]
 fn a_withdrawal_on_any_call_holds_and_a_repeated_grant_does_not_undo_it() {
-    let site = Site::start();
+    let site = IngestNode::start();
     let track = |user: &str, event: &str| json!({"type": "track", "userId": user, "event": event});
     let future =
         json!({"type": "page", "userId": "future", "name": "x", "timestamp": "2999-01-01T00:00:00Z"});

@@ -1,6 +1,6 @@
 //! Who becomes whom at the Segment routes.
 
-use crate::segment::{ADMIN, Site, with_consent};
+use crate::segment::{ADMIN, IngestNode, with_consent};
 use engine::customer::ANONYMOUS_IDS_MAX;
 use serde_json::{Value as Json, json};
 
@@ -14,7 +14,7 @@ fn visit(browser: &str) -> Json {
 
 #[test]
 fn identify_merges_a_visitor_and_never_a_known_customer() {
-    let site = Site::start();
+    let site = IngestNode::start();
     site.consent("ann", "marketing", "granted");
     site.set_tags("from-crm", &json!({"city": "Ulm"}));
     site.send(&json!([
@@ -44,7 +44,7 @@ fn identify_merges_a_visitor_and_never_a_known_customer() {
 
 #[test]
 fn placeholder_id_merges_no_customers() {
-    let site = Site::start();
+    let site = IngestNode::start();
     let zeros = "00000000-0000-0000-0000-000000000000";
     let placeholders = [
         "null",
@@ -95,7 +95,7 @@ fn placeholder_id_merges_no_customers() {
 #[test]
 fn the_oldest_anonymous_id_is_dropped_and_never_the_sign_in() {
     const BROWSERS: usize = 3 * ANONYMOUS_IDS_MAX;
-    let site = Site::start();
+    let site = IngestNode::start();
     site.admin("PUT", "/v1/customers/ann/aliases/sim-1", &Json::Null);
     site.send(&json!([with_consent(visit("browser-0"), &json!({"Marketing": false}))]));
     // Every other browser has a past, which takes a merge.
@@ -128,7 +128,7 @@ fn the_oldest_anonymous_id_is_dropped_and_never_the_sign_in() {
 
 #[test]
 fn browser_grant_does_not_transfer_to_another_user() {
-    let site = Site::start();
+    let site = IngestNode::start();
     site.consent("ann", "marketing", "withdrawn");
     let granting = |browser: &str| with_consent(visit(browser), &json!({"Marketing": true}));
     for user in ["ann", "bob"] {

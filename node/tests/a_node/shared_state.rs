@@ -2,7 +2,7 @@
 
 use super::access::{ADMIN, call_with_token, start_with_auth, token};
 use super::jobs::wait_until;
-use super::{Client, Json, PLAYBOOK, event, json};
+use super::{Json, PLAYBOOK, RawClient, event, json};
 use node::harness::TestCluster;
 use node::{NodeOptions, TestClock};
 use playbook::Timestamp;
@@ -13,7 +13,7 @@ use storage::{Memory, RowRange, RowStore, Store, TotalStore};
 
 struct Setup {
     cluster: TestCluster,
-    clients: Vec<Client>,
+    clients: Vec<RawClient>,
     store: Arc<Faulty>,
     _dir: tempfile::TempDir,
 }
@@ -35,9 +35,9 @@ fn start(count: usize, playbook: &str) -> Setup {
     let store = Arc::new(Faulty::new(Arc::new(Memory::default())));
     let shared = Arc::clone(&store) as Arc<dyn Store>;
     let cluster = TestCluster::start(count, dir.path(), &options, &shared, &clock).unwrap();
-    let clients: Vec<Client> = cluster.nodes.iter().map(|node| Client(node.address())).collect();
+    let clients: Vec<RawClient> = cluster.nodes.iter().map(|node| RawClient(node.address())).collect();
     wait_until("all nodes are ready and have their shards", || {
-        let has_share = |client: &Client| {
+        let has_share = |client: &RawClient| {
             client.get("/v1/cluster").json()["owned_shards"].as_u64() >= Some(16 / count as u64)
         };
         clients.iter().all(|client| client.get("/readyz").status == 200 && has_share(client))
@@ -61,7 +61,7 @@ caps: [{{id: stock, match: \"c.offer == 'phone'\", subject: offer_total, limit: 
 }
 
 /// The id of a decision that shows the phone.
-fn decide(client: &Client, customer: usize) -> Option<Json> {
+fn decide(client: &RawClient, customer: usize) -> Option<Json> {
     let reply =
         client.json("POST", &format!("/v1/customers/c{customer}/decisions"), &json!({"channel": "app"}));
     assert_eq!(reply.status, 200, "{}", String::from_utf8_lossy(&reply.body));
@@ -71,9 +71,9 @@ fn decide(client: &Client, customer: usize) -> Option<Json> {
 
 /// For how many of these customers a call succeeds, with 64 callers at once.
 fn count(
-    clients: &[Client],
+    clients: &[RawClient],
     customers: std::ops::Range<usize>,
-    call: impl Fn(&Client, usize) -> bool + Sync,
+    call: impl Fn(&RawClient, usize) -> bool + Sync,
 ) -> usize {
     let next = AtomicUsize::new(customers.start);
     let succeeded = AtomicUsize::new(0);
@@ -100,7 +100,7 @@ fn count(
 #[test]
 fn nobody_is_refused_while_a_tenth_of_a_stock_is_left_and_a_unit_takes_a_tenth_of_a_paxos_request() {
     let Setup { cluster, clients, store, _dir } = start(3, &with_stock(3_000, "shown"));
-    let is_shown = |client: &Client, customer| decide(client, customer).is_some();
+    let is_shown = |client: &RawClient, customer| decide(client, customer).is_some();
     assert_eq!(count(&clients, 0..200, is_shown), 200);
     assert_eq!(count(&clients, 200..2_700, is_shown), 2_500);
     let sold = 2_700 + count(&clients, 2_700..3_100, is_shown);
@@ -118,7 +118,7 @@ fn a_stock_that_counts_acceptances_is_sold_exactly() {
     let Setup { cluster, clients, _dir, .. } = start(2, &with_stock(50, "accepted"));
     let decisions: Vec<Json> =
         (0..120).map(|customer| decide(&clients[0], customer).expect("in stock")).collect();
-    let accept = |client: &Client, customer: usize| {
+    let accept = |client: &RawClient, customer: usize| {
         let yes = json!({"decision_id": decisions[customer], "offer": "phone", "response": "accepted", "response_id": "r"});
         client.json("POST", &format!("/v1/customers/c{customer}/responses"), &yes).json()
     };
@@ -145,12 +145,12 @@ fn a_stock_that_counts_acceptances_is_sold_exactly() {
 #[test]
 fn an_erasure_removes_the_customer_from_the_recent_events_of_all_nodes() {
     let Setup { cluster, clients, store, _dir } = start(2, PLAYBOOK);
-    let refuse = |client: &Client, id: &str, customer: &str| {
+    let refuse = |client: &RawClient, id: &str, customer: &str| {
         let mut event = event(id, customer, 1.0);
         event["data"]["mb"] = json!("many");
         client.lines("/v1/events", &event.to_string());
     };
-    let listed = |client: &Client, query: &str| {
+    let listed = |client: &RawClient, query: &str| {
         let events = client.get(&format!("/v1/events/recent{query}")).json()["events"].clone();
         let mut ids: Vec<String> =
             events.as_array().unwrap().iter().map(|event| event["id"].as_str().unwrap().into()).collect();

@@ -1,6 +1,6 @@
 //! Signing in to the console at a provider that issues tokens in the shapes of Keycloak and of Microsoft Entra ID.
 
-use crate::client::{Client, Reply};
+use crate::client::{RawClient, Reply};
 use actors::serving::options::Clock;
 use base64::prelude::{BASE64_STANDARD, BASE64_URL_SAFE_NO_PAD, Engine};
 use node::harness::TestCluster;
@@ -155,7 +155,7 @@ fn fields(form: &str) -> HashMap<String, String> {
 struct Setup {
     provider: Arc<Provider>,
     clock: TestClock,
-    client: Client,
+    client: RawClient,
     cookies: HashMap<String, String>,
     _cluster: TestCluster,
     _dir: tempfile::TempDir,
@@ -181,7 +181,7 @@ impl Setup {
         change(&mut options, &provider);
         let store: Arc<dyn Store> = Arc::new(Memory::default());
         let cluster = TestCluster::start(1, dir.path(), &options, &store, &clock).unwrap();
-        let client = Client(cluster.nodes[0].address());
+        let client = RawClient(cluster.nodes[0].address());
         Setup { provider, clock, client, cookies: HashMap::new(), _cluster: cluster, _dir: dir }
     }
 

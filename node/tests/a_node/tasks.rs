@@ -1,19 +1,19 @@
 //! The stored state of tasks and of the alias scan, across nodes and restarts.
 
 use super::jobs::{self, Setup, wait_until};
-use super::{Client, Json, PLAYBOOK, json, start_with, start_with_playbook};
+use super::{Json, PLAYBOOK, RawClient, json, start_with, start_with_playbook};
 use std::time::Duration;
 
 const PREFLIGHT: &str = "/v1/playbooks/preflight";
 
-fn add_customer(client: &Client, id: &str) {
+fn add_customer(client: &RawClient, id: &str) {
     let path = format!("/v1/customers/{id}/tags");
     let tags = json!({"source": "crm", "set": {"age": 31}});
     wait_until("the customer is stored", || client.json("PATCH", &path, &tags).status == 200);
 }
 
 /// Returns its path.
-fn start_what_if(client: &Client) -> String {
+fn start_what_if(client: &RawClient) -> String {
     add_customer(client, "ann");
     let item = json!({"purpose": "service", "value": {"clv": "1"}, "channels": ["desk"]});
     let edit = json!({"section": "offers", "id": "data-xl", "action": "replace", "item": item});
@@ -23,12 +23,12 @@ fn start_what_if(client: &Client) -> String {
 }
 
 /// Returns the HTTP status. At one customer per second, the preflight pauses for a minute after its first page.
-fn start_preflight(client: &Client, per_second: u32) -> u16 {
+fn start_preflight(client: &RawClient, per_second: u32) -> u16 {
     let files = json!([{"name": "all.yaml", "text": PLAYBOOK}]);
     client.json("POST", PREFLIGHT, &json!({"files": files, "customers_per_second": per_second})).status
 }
 
-fn results(client: &Client, path: &str) -> Json {
+fn results(client: &RawClient, path: &str) -> Json {
     wait_until("the task is done", || client.get(path).json()["state"] == "done");
     client.get(path).json()
 }
@@ -65,7 +65,7 @@ fn results_survive_a_restart_and_a_failed_or_stopped_task_does_not_block_the_nex
 
 #[test]
 fn the_alias_scan_runs_when_the_kinds_change_and_not_at_a_restart() {
-    let scans = |client: &Client| -> Vec<Json> {
+    let scans = |client: &RawClient| -> Vec<Json> {
         let jobs = client.get("/v1/jobs").json();
         jobs["scans"]
             .as_array()

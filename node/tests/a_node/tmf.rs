@@ -4,14 +4,14 @@ mod model;
 mod stored;
 
 use super::jobs::wait_until;
-use super::{Client, Json, json};
-use node::harness::TestCluster;
+use super::{Json, RawClient, json};
+use node::harness::{Site, TestCluster};
 use node::{NodeOptions, TestClock};
 use node_api::url::encode;
 use playbook::Timestamp;
 use std::sync::Arc;
 use std::time::Duration;
-use storage::{Faulty, Memory, Store};
+use storage::{Faulty, Memory};
 
 const PRODUCTS: &str = "/tmf-api/productInventory/v4/product";
 const CUSTOMERS: &str = "/tmf-api/customerManagement/v4/customer";
@@ -35,38 +35,32 @@ caps: [{id: month, match: "c.purpose == 'marketing'", limit: 100, window: {rolli
 channels: {app: {kind: inbound}, sms: {kind: file, path: sms.ndjson, to: t.msisdn}}
 "#;
 
-struct Site {
-    client: Client,
+struct TmfFixture {
+    client: RawClient,
     clock: TestClock,
     store: Arc<Faulty>,
     _cluster: TestCluster,
     _dir: tempfile::TempDir,
 }
 
-impl Site {
-    fn start() -> Site {
-        Site::start_on(Memory::default())
+impl TmfFixture {
+    fn start() -> TmfFixture {
+        TmfFixture::start_on(Memory::default())
     }
 
-    fn start_on(store: Memory) -> Site {
-        let dir = tempfile::tempdir().unwrap();
-        let playbook = dir.path().join("playbook");
-        std::fs::create_dir(&playbook).unwrap();
-        std::fs::write(playbook.join("all.yaml"), PLAYBOOK).unwrap();
+    fn start_on(store: Memory) -> TmfFixture {
         let options = NodeOptions {
-            playbook_dir: Some(playbook),
             shard_count: 4,
             log: "error".into(),
             deadline_ms: 30_000,
             ..NodeOptions::default()
         };
-        let clock = TestClock::at(Timestamp::parse(START).unwrap());
-        let store = Arc::new(Faulty::new(Arc::new(store)));
-        let shared: Arc<dyn Store> = store.clone();
-        let cluster = TestCluster::start(1, dir.path(), &options, &shared, &clock).unwrap();
-        let client = Client(cluster.nodes[0].address());
+        let site =
+            Site::new(Timestamp::parse(START).unwrap(), options).with_playbook(PLAYBOOK).with_store(store);
+        let cluster = site.start(1);
+        let client = RawClient(cluster.nodes[0].address());
         wait_until("the node is ready", || client.get("/readyz").status == 200);
-        Site { client, clock, store, _cluster: cluster, _dir: dir }
+        TmfFixture { client, clock: site.clock, store: site.store, _cluster: cluster, _dir: site.dir }
     }
 
     /// A request that has to succeed.
@@ -133,7 +127,7 @@ fn message(text: &str, receivers: &Json) -> Json {
 
 #[test]
 fn a_product_is_found_after_two_thousand_others() {
-    let site = Site::start();
+    let site = TmfFixture::start();
     site.call("POST", PRODUCTS, &product("first", "ann", "data", "active"));
     for batch in 0..4 {
         let others = (0..500).map(|n| json!({"id": format!("p{batch}-{n}"), "status": "active"}));
@@ -153,7 +147,7 @@ fn a_product_is_found_after_two_thousand_others() {
 
 #[test]
 fn products_without_an_id_are_distinguished_by_content() {
-    let site = Site::start();
+    let site = TmfFixture::start();
     let post = |serial: &str, status: &str| {
         let mut sim = product("", "ann", "data", status);
         sim.as_object_mut().unwrap().remove("id");
@@ -175,7 +169,7 @@ fn products_without_an_id_are_distinguished_by_content() {
 
 #[test]
 fn a_change_of_status_that_overtakes_the_creation_counts() {
-    let site = Site::start();
+    let site = TmfFixture::start();
     site.notify(PRODUCTS, "StateChange", ("2", site.now()), &json!({"id": "p", "status": "active"}));
     site.notify(
         PRODUCTS,
@@ -188,7 +182,7 @@ fn a_change_of_status_that_overtakes_the_creation_counts() {
 
 #[test]
 fn products_that_end_at_the_same_time_disown_their_offering() {
-    let site = Site::start();
+    let site = TmfFixture::start();
     let post = |n: usize, status: &str| {
         site.call("POST", PRODUCTS, &product(&format!("p{n}"), "ann", "data", status))
     };
@@ -205,7 +199,7 @@ fn products_that_end_at_the_same_time_disown_their_offering() {
 
 #[test]
 fn products_follow_a_merge_and_stay_when_the_merged_id_is_retired() {
-    let site = Site::start();
+    let site = TmfFixture::start();
     site.call("POST", PRODUCTS, &product("p1", "ann", "data", "active"));
     site.call("POST", PRODUCTS, &product("p2", "line", "data", "active"));
     site.call("POST", CUSTOMERS, &json!({"name": "Line", "engagedParty": {"id": "line"}}));
@@ -224,7 +218,7 @@ fn products_follow_a_merge_and_stay_when_the_merged_id_is_retired() {
 
 #[test]
 fn a_message_to_a_number_counts_once_for_the_customer_last_sent_to() {
-    let site = Site::start();
+    let site = TmfFixture::start();
     site.tag("ann", &json!({"msisdn": "+491701234567"}));
     site.call(
         "POST",

@@ -1,6 +1,6 @@
 //! What somebody can do with the key from a page's source, and what not.
 
-use crate::segment::{ADMIN, Site, until, with_consent};
+use crate::segment::{ADMIN, IngestNode, until, with_consent};
 use node::ROUTES;
 use ring::hmac;
 use serde_json::{Value as Json, json};
@@ -31,7 +31,7 @@ impl Page {
 
 #[test]
 fn web_token_sends_only_data_that_the_playbook_allows() {
-    let site = Site::start();
+    let site = IngestNode::start();
     let made = site.token("web");
     let page = Page::from_token(&made);
     assert_eq!(site.client.get(&format!("/segment/v1/projects/{}/settings", page.key)).status, 200);
@@ -62,7 +62,7 @@ fn web_token_sends_only_data_that_the_playbook_allows() {
 
 #[test]
 fn a_web_token_reaches_the_segment_routes_only() {
-    let site = Site::start();
+    let site = IngestNode::start();
     let page = Page::from_token(&site.token("web"));
     // Among them: consents, tags, merges, contacts that use up caps, and the playbook.
     let is_open = |path: &str| path.starts_with("/segment/") || ["/healthz", "/readyz"].contains(&path);
@@ -87,7 +87,7 @@ fn a_web_token_reaches_the_segment_routes_only() {
 
 #[test]
 fn a_web_token_changes_no_known_customer_without_a_proof() {
-    let site = Site::start();
+    let site = IngestNode::start();
     let page = Page::from_token(&site.token("web"));
     site.set_tags("ann", &json!({"first_name": "Ann"}));
     site.consent("ann", "marketing", "granted");
@@ -132,7 +132,7 @@ fn a_web_token_changes_no_known_customer_without_a_proof() {
 
 #[test]
 fn a_proof_opens_no_other_tag_or_event_and_restores_no_consent() {
-    let site = Site::start();
+    let site = IngestNode::start();
     let page = Page::from_token(&site.token("web"));
     site.set_tags("ann", &json!({"plan": "prepaid", "income": 100}));
     site.consent("ann", "marketing", "withdrawn");
@@ -160,7 +160,7 @@ fn a_proof_opens_no_other_tag_or_event_and_restores_no_consent() {
 
 #[test]
 fn a_url_in_a_tag_never_becomes_a_link_of_ours() {
-    let site = Site::start();
+    let site = IngestNode::start();
     let page = Page::from_token(&site.token("web"));
     let cases = [
         ("https://evil.example/win", "sport", "Hi https://evil.example/win LINK or LINK"),
@@ -195,7 +195,7 @@ fn a_url_in_a_tag_never_becomes_a_link_of_ours() {
 
 #[test]
 fn an_ingest_token_in_a_browser_keeps_its_rights_and_is_flagged_until_revoked() {
-    let site = Site::start();
+    let site = IngestNode::start();
     let exposed = site.token("ingest");
     let web = site.token("web");
     let send = |token: &Json, headers: &[(&str, &str)]| {
@@ -224,7 +224,7 @@ fn an_ingest_token_in_a_browser_keeps_its_rights_and_is_flagged_until_revoked() 
 
 #[test]
 fn a_channel_token_sends_only_the_events_that_it_lists() {
-    let site = Site::start();
+    let site = IngestNode::start();
     let made = site.admin(
         "POST",
         "/v1/access/tokens",

@@ -20,20 +20,20 @@ channels:
   email: {kind: smtp, to: t.address, host: 127.0.0.1, port: PORT, tls: none, from: 'Telco <news@telco.example>'}
 ";
 
-struct Site {
+struct MailFixture {
     node: Node,
     relay: Relay,
 }
 
-impl Site {
-    fn start() -> (Site, Browser) {
+impl MailFixture {
+    fn start() -> (MailFixture, Browser) {
         let http = format!("127.0.0.1:{}", free_port());
         let home = Home::with(&[("RAPPORT_LINKS_URL", &format!("http://{http}"))]).listening_at(http);
         let playbook = home.path().join("playbook");
         let relay = Relay::start("none", home.path());
         fs::create_dir(&playbook).unwrap();
         fs::write(playbook.join("all.yaml"), PLAYBOOK.replace("PORT", &relay.port.to_string())).unwrap();
-        let site = Site { node: home.with_playbook(playbook).start(), relay };
+        let site = MailFixture { node: home.with_playbook(playbook).start(), relay };
         let browser = Browser::start(site.node.server());
         (site, browser)
     }
@@ -54,7 +54,7 @@ fn follow_link(browser: &Browser, mail: &Json, picture: &str, link: &str) {
 #[test]
 #[ignore = "needs browser, pip3, --long"]
 fn a_mail_is_composed_in_two_languages_tested_and_unsubscribed_from() {
-    let (site, browser) = Site::start();
+    let (site, browser) = MailFixture::start();
     let client = site.node.client();
     let image = format!("{}/console/assets/demo-tv.svg", site.node.server());
     browser.open("/console/settings/layouts");
@@ -136,7 +136,7 @@ fn a_mail_is_composed_in_two_languages_tested_and_unsubscribed_from() {
 #[test]
 #[ignore = "needs browser, pip3, --long"]
 fn pasted_html_runs_no_script_and_a_customers_preview_loads_no_image() {
-    let (site, browser) = Site::start();
+    let (site, browser) = MailFixture::start();
     let remote = TcpListener::bind("127.0.0.1:0").unwrap();
     remote.set_nonblocking(true).unwrap();
     let client = site.node.client();
@@ -179,7 +179,7 @@ fn pasted_html_runs_no_script_and_a_customers_preview_loads_no_image() {
 #[test]
 #[ignore = "needs browser, pip3, --long"]
 fn a_journeys_message_is_translated_and_its_translation_gets_a_variant() {
-    let (site, browser) = Site::start();
+    let (site, browser) = MailFixture::start();
     let message = || item(site.node.client(), "journeys/welcome")["steps"][0]["message"].take();
     browser.open("/console/journeys/id/welcome/edit");
     browser.press("Greet");

@@ -3,13 +3,11 @@
 use super::browser::Browser;
 use crate::harness::Client;
 use crate::harness::wait::until;
-use node::harness::TestCluster;
-use node::{NodeOptions, TestClock};
+use node::NodeOptions;
+use node::harness::{Site, TestCluster};
 use playbook::Timestamp;
 use serde_json::{Value as Json, json};
-use std::sync::Arc;
 use std::time::Duration;
-use storage::{Memory, Store};
 
 const PLAYBOOK: &str = r#"
 tenant: {zone: UTC, currency: EUR}
@@ -35,33 +33,24 @@ explore: {start: 0, steady: 0, ramp: 1d}
 learning: {enabled: false}
 "#;
 
-struct Site {
+struct ReportFixture {
     client: Client,
     /// February's figures, from what the test did.
     net_value: f64,
     churn_avoided: f64,
     accepted: u32,
     _cluster: TestCluster,
-    _dir: tempfile::TempDir,
+    _site: Site,
 }
 
-impl Site {
+impl ReportFixture {
     /// In February everybody who gets the warm text accepts and tops up by 60, and every fourth of the control group leaves.
     /// In March every fourth customer of both groups tops up.
-    fn start() -> Site {
-        let dir = tempfile::tempdir().expect("a directory");
-        let playbook_dir = dir.path().join("playbook");
-        std::fs::create_dir(&playbook_dir).expect("a directory");
-        std::fs::write(playbook_dir.join("all.yaml"), PLAYBOOK).expect("written");
-        let options = NodeOptions {
-            playbook_dir: Some(playbook_dir),
-            shard_count: 4,
-            log: "warn".into(),
-            ..NodeOptions::default()
-        };
-        let clock = TestClock::at(Timestamp::parse("2031-02-10T12:00:00Z").expect("a time"));
-        let store: Arc<dyn Store> = Arc::new(Memory::default());
-        let cluster = TestCluster::start(1, dir.path(), &options, &store, &clock).expect("a node");
+    fn start() -> ReportFixture {
+        let options = NodeOptions { shard_count: 4, log: "warn".into(), ..NodeOptions::default() };
+        let now = Timestamp::parse("2031-02-10T12:00:00Z").expect("a time");
+        let site = Site::new(now, options).with_playbook(PLAYBOOK);
+        let cluster = site.start(1);
         let client = Client::new(&format!("http://{}", cluster.nodes[0].address()));
         until("the node is ready", || (client.get("/readyz").status == 200).then_some(()));
         let event = |customer: &str, kind: &str, x: u32| {
@@ -106,7 +95,7 @@ impl Site {
         }
         let stop = json!([{"purpose": "marketing", "channel": "any", "state": "withdrawn"}]);
         client.json("PUT", "/v1/customers/c-5/consents", &stop).ok();
-        clock.advance(Duration::from_secs(30 * 86_400));
+        site.clock.advance(Duration::from_secs(30 * 86_400));
         march_buyers.iter().for_each(|customer| event(customer, "topped-up", 20));
         until("March is counted", || {
             let march = client.get("/v1/overview").ok();
@@ -114,7 +103,7 @@ impl Site {
         });
         let churn_avoided = f64::from(left * treated) / f64::from(control);
         let net_value = f64::from(accepted) * (30.0 - 2.0) + churn_avoided * 50.0;
-        Site { client, net_value, churn_avoided, accepted, _cluster: cluster, _dir: dir }
+        ReportFixture { client, net_value, churn_avoided, accepted, _cluster: cluster, _site: site }
     }
 
     fn page(&self, path: &str) -> String {
@@ -143,7 +132,7 @@ fn assert_near(found: f64, expected: impl Into<Option<f64>>) {
 #[test]
 #[ignore = "needs browser"]
 fn a_director_finds_what_the_programme_earned_last_month_and_exports_it() {
-    let site = Site::start();
+    let site = ReportFixture::start();
     let browser = Browser::start(site.client.server());
     browser.open("/console");
     browser.go("Home");
@@ -185,7 +174,7 @@ fn a_director_finds_what_the_programme_earned_last_month_and_exports_it() {
 #[test]
 #[ignore = "needs browser, --long"]
 fn a_marketer_tests_texts_reads_the_result_and_keeps_the_winner() {
-    let site = Site::start();
+    let site = ReportFixture::start();
     let browser = Browser::start(site.client.server());
     browser.open("/console/experiments");
     browser.press("Wording");
@@ -251,7 +240,7 @@ fn a_marketer_tests_texts_reads_the_result_and_keeps_the_winner() {
 
 #[test]
 fn report_pages_agree_with_the_api_and_keep_their_old_addresses() {
-    let site = Site::start();
+    let site = ReportFixture::start();
     let wording = site.client.get("/v1/reports/experiment/wording").ok();
     assert_eq!(wording["groups"][1]["responses"]["accepted"]["verdict"], "better");
     for path in ["/experiments", "/experiments/id/wording"] {

@@ -1,7 +1,8 @@
 //! An HTTP client for the node under test.
 
+pub use node::harness::Reply;
+
 use serde_json::{Value as Json, json};
-use std::collections::BTreeMap;
 use std::time::Duration;
 use ureq::http::Request;
 
@@ -17,40 +18,6 @@ const JSON: (&str, &str) = ("content-type", "application/json");
 pub struct Client {
     agent: ureq::Agent,
     server: String,
-}
-
-/// An HTTP response.
-#[derive(Clone, Debug, PartialEq)]
-pub struct Reply {
-    /// HTTP status.
-    pub status: u16,
-    /// Keyed by lowercase name.
-    pub headers: BTreeMap<String, String>,
-    pub body: Vec<u8>,
-}
-
-impl Reply {
-    /// The body as JSON.
-    pub fn json(&self) -> Json {
-        serde_json::from_slice(&self.body).unwrap_or_else(|error| panic!("no JSON ({error}): {self}"))
-    }
-
-    /// Asserts status 200 and returns the body as JSON.
-    pub fn ok(&self) -> Json {
-        assert_eq!(self.status, 200, "{self}");
-        self.json()
-    }
-
-    /// A header's value, or an empty string if it is absent.
-    pub fn header(&self, name: &str) -> &str {
-        self.headers.get(name).map_or("", String::as_str)
-    }
-}
-
-impl std::fmt::Display for Reply {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        write!(f, "HTTP {}: {}", self.status, String::from_utf8_lossy(&self.body))
-    }
 }
 
 /// Event counts from a response of `/v1/events`.

@@ -6,7 +6,7 @@
 use super::books::{Books, Message};
 use super::customers::{self, COHORTS};
 use super::marketers::{self, OFFERS};
-use super::site::{Site, count, items, text};
+use super::site::{Deployment, count, items, text};
 use super::world::{DAY, World, time};
 use super::{gateway, operations};
 use crate::harness::until;
@@ -230,7 +230,7 @@ fn launch(world: &mut World, offers: &[&'static str], days: u64, mut request: Js
 }
 
 /// Saves and submits a draft, and launches what the node has stored.
-fn approve_draft(site: &Site, request: &Json) {
+fn approve_draft(site: &Deployment, request: &Json) {
     let path = format!("/v1/campaign-drafts/{}", text(&request["run"]));
     site.call("PUT", &path, request);
     site.post("/v1/campaigns", &site.post(&format!("{path}/submit"), &json!({}))["campaign"]);

@@ -1,35 +1,30 @@
 //! The nodes under test, and the ways to reach them.
 
 use crate::harness::{Client, CommandOutput, rapport, until};
-use node::harness::TestCluster;
+use node::harness::{Site, TestCluster};
 use node::{NodeOptions, TestClock};
 use playbook::Timestamp;
 use serde_json::{Value as Json, json};
 use std::path::PathBuf;
-use std::sync::Arc;
-use storage::{Memory, Store};
 
 pub const LINKS_URL: &str = "https://links.telco.example";
 const SHARDS: u64 = 8;
 
-pub struct Site {
+pub struct Deployment {
     pub cluster: TestCluster,
-    pub clock: TestClock,
     /// One for each node. Requests go to the first.
     pub clients: Vec<Client>,
-    options: NodeOptions,
-    store: Arc<dyn Store>,
-    dir: tempfile::TempDir,
+    site: Site,
 }
 
-impl Site {
+impl Deployment {
     /// `channels` has the endpoint of each channel.
-    pub fn start(nodes: usize, now: Timestamp, channels: &Json) -> Site {
-        let dir = tempfile::tempdir().unwrap();
-        let folder = dir.path().join("shop");
+    pub fn start(nodes: usize, now: Timestamp, channels: &Json) -> Deployment {
+        let mut site = Site::new(now, NodeOptions::default());
+        let folder = site.dir.path().join("shop");
         std::fs::create_dir(&folder).unwrap();
         let endpoints = json!({"channels": channels, "sources": {"shop": {"path": folder}}});
-        let options = NodeOptions {
+        site.options = NodeOptions {
             shard_count: SHARDS as u32,
             thread_count: 2,
             log: "error".into(),
@@ -40,12 +35,13 @@ impl Site {
             endpoints: serde_json::from_value(endpoints).unwrap(),
             ..NodeOptions::default()
         };
-        let clock = TestClock::at(now);
-        let store = Arc::new(Memory::default()) as Arc<dyn Store>;
-        let cluster = TestCluster::start(nodes, dir.path(), &options, &store, &clock).unwrap();
-        let mut site = Site { cluster, clock, clients: Vec::new(), options, store, dir };
-        site.connect();
-        site
+        let mut deployment = Deployment { cluster: site.start(nodes), clients: Vec::new(), site };
+        deployment.connect();
+        deployment
+    }
+
+    pub fn clock(&self) -> &TestClock {
+        &self.site.clock
     }
 
     pub fn client(&self) -> &Client {
@@ -102,7 +98,7 @@ impl Site {
 
     /// The folder of the source `shop`.
     pub fn folder(&self) -> PathBuf {
-        self.dir.path().join("shop")
+        self.site.dir.path().join("shop")
     }
 
     pub fn catch_up(&self) {
@@ -112,7 +108,7 @@ impl Site {
     pub fn restart(&mut self, number: usize) {
         // Open connections would delay the shutdown.
         self.clients.clear();
-        self.cluster.restart(number, self.dir.path(), &self.options, &self.store, &self.clock).unwrap();
+        self.site.restart(&mut self.cluster, number);
         self.connect();
         self.wait_until_ready();
     }

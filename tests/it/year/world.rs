@@ -5,7 +5,7 @@ use super::campaigns::{self, Run};
 use super::gateway::{self, Carrier};
 use super::marketers::Catalogue;
 use super::protocols::Servers;
-use super::site::Site;
+use super::site::Deployment;
 use playbook::Timestamp;
 use serde_json::json;
 use std::cell::RefCell;
@@ -22,7 +22,7 @@ const START: &str = "2031-03-03T00:00:00Z";
 type Task = Box<dyn FnOnce(&mut World)>;
 
 pub struct World {
-    pub site: Site,
+    pub site: Deployment,
     pub carrier: Carrier,
     pub servers: Servers,
     pub books: Books,
@@ -47,7 +47,7 @@ impl World {
             "relay": {"host": "127.0.0.1", "port": servers.relay.port},
         });
         World {
-            site: Site::start(nodes, time(0), &channels),
+            site: Deployment::start(nodes, time(0), &channels),
             carrier,
             servers,
             books: Books::default(),
@@ -63,7 +63,7 @@ impl World {
 
     /// Moves the clock, and completes all that has become due. Further requests go to the next node.
     pub fn advance_to(&mut self, hour: u64) {
-        self.site.clock.advance(Duration::from_secs((hour - self.hour) * 3_600));
+        self.site.clock().advance(Duration::from_secs((hour - self.hour) * 3_600));
         self.hour = hour;
         self.site.clients.rotate_left(1);
         self.perform(campaigns::finish_rounds);

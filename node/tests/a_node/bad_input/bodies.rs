@@ -1,6 +1,6 @@
 //! A body that is right for every route that takes one, with every field there is.
 
-use crate::client::{Client, Reply};
+use crate::client::{RawClient, Reply};
 use serde_json::{Value as Json, json};
 
 pub const PLAYBOOK: &str = r#"
@@ -89,7 +89,7 @@ pub struct Body {
 }
 
 impl BodyFormat {
-    pub fn send(&self, client: &Client, body: &Body, text: &str) -> Reply {
+    pub fn send(&self, client: &RawClient, body: &Body, text: &str) -> Reply {
         let (kind, text) = match self {
             BodyFormat::Object => ("application/json", text.to_owned()),
             BodyFormat::Event(kind) | BodyFormat::Sink(kind) if kind.contains("batch") => {
@@ -112,8 +112,8 @@ pub fn event() -> Json {
 }
 
 /// All bodies, after the customer they are about is known and has a contact.
-pub fn all(client: &Client) -> Vec<Body> {
-    let tags = |client: &Client, customer: &str| {
+pub fn all(client: &RawClient) -> Vec<Body> {
+    let tags = |client: &RawClient, customer: &str| {
         let path = format!("/v1/customers/{customer}/tags");
         let set = json!({"source": "crm", "set": {"age": 31, "old": 1}});
         assert_eq!(client.json("PATCH", &path, &set).status, 200);

@@ -1,7 +1,7 @@
 //! Nodes with a playbook for campaigns, a test clock, and one gateway.
 
 use crate::opt_outs::site::{GatewayState, LINKS, ok, start_gateway, until};
-use crate::{Client, Json, json};
+use crate::{Json, RawClient, json};
 use node::harness::TestCluster;
 use node::{BackgroundNode, Environment, NodeOptions, TestClock};
 use node_runtime::peer::in_process::InProcessNetwork;
@@ -33,7 +33,7 @@ channels:
 
 pub struct Node {
     process: BackgroundNode,
-    pub client: Client,
+    pub client: RawClient,
     pub store: Arc<Faulty>,
 }
 
@@ -94,14 +94,14 @@ impl Tenant {
             ..Environment::system()
         };
         let process = BackgroundNode::start_in(options, environment).unwrap();
-        self.nodes.push(Node { client: Client(process.address()), process, store });
+        self.nodes.push(Node { client: RawClient(process.address()), process, store });
     }
 
     pub fn owned(&self, number: usize) -> u64 {
         self.nodes[number].client.get("/v1/cluster").json()["owned_shards"].as_u64().unwrap_or(0)
     }
 
-    pub fn client(&self) -> &Client {
+    pub fn client(&self) -> &RawClient {
         &self.nodes[0].client
     }
 

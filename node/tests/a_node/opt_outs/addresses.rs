@@ -1,6 +1,6 @@
 //! Addresses in messages, blocklists, bounces and complaints.
 
-use super::site::{HOUR, MINUTE, Site, until};
+use super::site::{HOUR, MINUTE, OptOutFixture, until};
 use crate::{Json, json};
 use storage::faulty::{Fault, Operation};
 use storage::{RowRange, RowStore, StoreError};
@@ -9,18 +9,18 @@ const LIST: &str = "blocklists: [{id: dnd, kind: phone, country: DE, channels: [
 const ANN: &str = "+491701234567";
 const BOB: &str = "+491707654321";
 
-fn begin_load(site: &Site, addresses: &[&str]) -> Json {
+fn begin_load(site: &OptOutFixture, addresses: &[&str]) -> Json {
     let load = site.call("POST", "/v1/blocklists/dnd/loads", &json!({}))["load"].take();
     site.call("POST", "/v1/blocklists/dnd", &json!({"load": load, "add": addresses}));
     load
 }
 
-fn commit(site: &Site, load: &Json) -> u16 {
+fn commit(site: &OptOutFixture, load: &Json) -> u16 {
     site.client.json("POST", &format!("/v1/blocklists/dnd/loads/{load}/commit"), &json!({})).status
 }
 
-fn with_list() -> Site {
-    let site = Site::start("marketing", LIST);
+fn with_list() -> OptOutFixture {
+    let site = OptOutFixture::start("marketing", LIST);
     site.add("ann", "0170 1234567");
     site.add("bob", BOB);
     assert_eq!(commit(&site, &begin_load(&site, &["+491700000000"])), 200);
@@ -28,7 +28,7 @@ fn with_list() -> Site {
 }
 
 /// All that the store holds on addresses.
-fn stored(site: &Site) -> String {
+fn stored(site: &OptOutFixture) -> String {
     let runtime = tokio::runtime::Builder::new_current_thread().build().unwrap();
     let partitions = runtime.block_on(site.store.scan_partitions(None, 1_000)).unwrap();
     let of_addresses = partitions.iter().filter(|partition| partition.starts_with("address/"));
@@ -41,7 +41,7 @@ fn stored(site: &Site) -> String {
 
 #[test]
 fn a_message_carries_its_address_and_a_customer_without_one_is_withheld() {
-    let site = Site::start("marketing", "");
+    let site = OptOutFixture::start("marketing", "");
     site.add("ann", ANN);
     assert_eq!(site.send("ann", "sms")["to"], ANN);
     assert_eq!(site.send("ann", "slow").get("to"), None);
@@ -67,7 +67,7 @@ fn a_message_carries_its_address_and_a_customer_without_one_is_withheld() {
 
 #[test]
 fn a_reply_goes_to_the_customer_last_sent_to() {
-    let site = Site::start("marketing", "");
+    let site = OptOutFixture::start("marketing", "");
     for customer in ["ann", "bob"] {
         site.add(customer, ANN);
         site.send(customer, "sms");
@@ -116,7 +116,7 @@ fn an_entry_blocks_every_spelling_of_its_address_and_a_stop_needs_no_valid_numbe
 
 #[test]
 fn an_entry_that_an_earlier_release_stored_under_any_form_blocks_until_it_is_removed() {
-    let site = Site::start("marketing", "");
+    let site = OptOutFixture::start("marketing", "");
     site.add("eva", "+525523456789");
     // A removal leaves a row under each form, which reveals the partitions.
     let remove = || site.call("POST", "/v1/blocklists/suppression", &json!({"remove": ["+5215523456789"]}));
@@ -250,7 +250,7 @@ fn marketing_waits_while_a_lookup_fails_or_the_list_is_too_old() {
 
 #[test]
 fn hard_bounces_and_complaints_suppress_the_address_that_was_sent_to() {
-    let site = Site::start("marketing", "");
+    let site = OptOutFixture::start("marketing", "");
     site.add("ann", ANN);
     let respond = |message: &Json, mut report: Json| {
         report["contact_id"] = message["contact_id"].clone();

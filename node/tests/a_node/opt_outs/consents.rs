@@ -1,6 +1,6 @@
 //! Opt-outs that come with odd times, for unknown customers, or at an awkward moment.
 
-use super::site::{HOUR, MINUTE, Site, until};
+use super::site::{HOUR, MINUTE, OptOutFixture, until};
 use crate::{Json, json};
 
 fn consent(state: &str, at: &str) -> Json {
@@ -9,7 +9,7 @@ fn consent(state: &str, at: &str) -> Json {
 
 #[test]
 fn an_opt_out_holds_whatever_its_time_and_whatever_comes_with_it() {
-    let site = Site::start("marketing", "");
+    let site = OptOutFixture::start("marketing", "");
     let put = |customer: &str, records: Json| {
         site.client.json("PUT", &format!("/v1/customers/{customer}/consents"), &records)
     };
@@ -44,7 +44,7 @@ fn an_opt_out_holds_whatever_its_time_and_whatever_comes_with_it() {
 
 #[test]
 fn unmatched_opt_out_is_reported_and_stored() {
-    let site = Site::start("marketing", "");
+    let site = OptOutFixture::start("marketing", "");
     for noted in [1, 0] {
         let answer =
             site.call_for("ann", "PUT", "/consents", &json!([consent("withdrawn", "2031-03-10T11:00:00Z")]));
@@ -75,7 +75,7 @@ fn unmatched_opt_out_is_reported_and_stored() {
 #[test]
 fn start_resumes_what_a_default_basis_permitted() {
     let bases = "purposes: {marketing: {default_basis: legitimate_interest}, profiling: {default_basis: legitimate_interest}}\n";
-    let site = Site::start("marketing", bases);
+    let site = OptOutFixture::start("marketing", bases);
     site.tag("ann", &json!({"msisdn": "+491701234567", "gets": "sale"}));
     assert_eq!(site.withheld_reason("ann", "sms"), None);
     for (text, expected) in [("STOP", Some("consent")), ("START", None)] {
@@ -87,7 +87,7 @@ fn start_resumes_what_a_default_basis_permitted() {
 
 #[test]
 fn a_message_that_waits_for_a_busy_gateway_is_cleared_again() {
-    let site = Site::start("marketing", "");
+    let site = OptOutFixture::start("marketing", "");
     for customer in ["first", "second", "third"] {
         site.add(customer, "+491701234567");
     }
@@ -112,7 +112,7 @@ fn a_message_that_waits_for_a_busy_gateway_is_cleared_again() {
 
 #[test]
 fn a_profile_with_an_end_date_permits_until_then() {
-    let site = Site::start("marketing", "");
+    let site = OptOutFixture::start("marketing", "");
     site.add("ann", "+491701234567");
     let profiles = "/tmf-api/privacyManagement/v4/partyPrivacyProfile";
     let id = site.client.get(&format!("{profiles}?agreedByParty.id=ann")).json()[0]["id"].take();

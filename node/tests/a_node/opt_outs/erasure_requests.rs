@@ -1,21 +1,21 @@
 //! Erasure requests: their effect on consent, their deadline, a restore, and what they disclose.
 
-use super::site::{HOUR, MINUTE, Site, ok, until};
+use super::site::{HOUR, MINUTE, OptOutFixture, ok, until};
 use crate::access::{ADMIN, call_with_token, start_with_auth, token};
 use crate::{Json, PLAYBOOK, json};
 
-fn request(site: &Site, method: &str, customer: &str) {
+fn request(site: &OptOutFixture, method: &str, customer: &str) {
     ok(&site.client.send(method, &format!("/v1/customers/{customer}/erasure-request"), &[], b""));
     site.clock.advance(MINUTE);
 }
 
-fn open_requests(site: &Site) -> Json {
+fn open_requests(site: &OptOutFixture) -> Json {
     ok(&site.client.get("/v1/erasure-requests")).json()["requests"].take()
 }
 
 #[test]
 fn a_request_becomes_overdue_and_deleting_it_restores_no_consent() {
-    let site = Site::start("marketing", "");
+    let site = OptOutFixture::start("marketing", "");
     site.add("ann", "+491701234567");
     let history = || site.client.get("/v1/customers/ann/consents").json()["history"].take();
     request(&site, "POST", "ann");
@@ -40,7 +40,7 @@ fn a_request_becomes_overdue_and_deleting_it_restores_no_consent() {
 
 #[test]
 fn a_replay_in_any_order_restores_open_requests_and_long_stops() {
-    let [lost, restored] = [(); 2].map(|()| Site::start("marketing", ""));
+    let [lost, restored] = [(); 2].map(|()| OptOutFixture::start("marketing", ""));
     for (customer, number) in [("ann", "+491701000001"), ("bob", "+491701000002"), ("cyd", "+491701000003")] {
         lost.add(customer, number);
         restored.add(customer, number);

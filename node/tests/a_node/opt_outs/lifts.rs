@@ -1,11 +1,11 @@
 //! Lifting the built-in blocklist's entries of one period and cause.
 
-use super::site::{HOUR, Site};
+use super::site::{HOUR, OptOutFixture};
 use crate::{Json, json};
 
 #[test]
 fn a_lift_covers_one_period_and_cause_and_never_an_opt_out() {
-    let site = Site::start("marketing", "");
+    let site = OptOutFixture::start("marketing", "");
     let address = |name: &str| format!("{name}@example.org");
     let report = |name: &str, response: &str| {
         site.call("POST", "/v1/responses", &json!({"address": address(name), "response": response}));

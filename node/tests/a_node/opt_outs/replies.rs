@@ -1,6 +1,6 @@
 //! What a STOP covers, and the forms in which gateways deliver it.
 
-use super::site::{MINUTE, Site, ok};
+use super::site::{MINUTE, OptOutFixture, ok};
 use crate::json;
 use storage::StoreError;
 use storage::faulty::{Fault, Operation};
@@ -10,15 +10,15 @@ const OPEN: [&str; 2] = ["", ""];
 const STOPPED: [&str; 2] = ["blocklisted", "consent"];
 
 /// Ann and Bob share a number, and Bob was texted last.
-fn with_shared_number() -> Site {
-    let site = Site::start("marketing", "");
+fn with_shared_number() -> OptOutFixture {
+    let site = OptOutFixture::start("marketing", "");
     site.add("ann", SHARED);
     site.add("bob", SHARED);
     site.send("bob", "sms");
     site
 }
 
-fn withheld_reasons(site: &Site) -> [String; 2] {
+fn withheld_reasons(site: &OptOutFixture) -> [String; 2] {
     site.clock.advance(MINUTE);
     ["ann", "bob"].map(|customer| site.withheld_reason(customer, "sms").unwrap_or_default())
 }

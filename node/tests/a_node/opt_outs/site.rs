@@ -1,7 +1,7 @@
 //! A node, its store, its clock, and the gateway of its channels.
 
-use crate::{Client, Json, Reply, json};
-use node::harness::TestCluster;
+use crate::{Json, RawClient, Reply, json};
+use node::harness::{Site, TestCluster};
 use node::{NodeOptions, TestClock};
 use node_api::url::encode;
 use playbook::Timestamp;
@@ -9,7 +9,7 @@ use std::io::{BufRead, BufReader, Read, Write};
 use std::net::{TcpListener, TcpStream};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
-use storage::{Faulty, Memory, Store};
+use storage::Faulty;
 
 pub const MINUTE: Duration = Duration::from_secs(60);
 pub const HOUR: Duration = Duration::from_secs(3_600);
@@ -63,8 +63,8 @@ pub struct GatewayState {
     pub failures: usize,
 }
 
-pub struct Site {
-    pub client: Client,
+pub struct OptOutFixture {
+    pub client: RawClient,
     pub clock: TestClock,
     pub store: Arc<Faulty>,
     pub purpose: &'static str,
@@ -73,35 +73,33 @@ pub struct Site {
     _dir: tempfile::TempDir,
 }
 
-impl Site {
+impl OptOutFixture {
     /// At noon of 10 March 2031. `more` is added to the playbook.
-    pub fn start(purpose: &'static str, more: &str) -> Site {
-        let dir = tempfile::tempdir().unwrap();
+    pub fn start(purpose: &'static str, more: &str) -> OptOutFixture {
         let (url, gateway) = start_gateway();
-        let playbook = dir.path().join("playbook");
-        std::fs::create_dir(&playbook).unwrap();
         let text = PLAYBOOK.replace("TEXTS", "{sms: {text: Hi}, mail: {text: Hi}, slow: {text: Hi}}");
-        std::fs::write(
-            playbook.join("all.yaml"),
-            text.replace("PURPOSE", purpose).replace("GATEWAY", &url) + more,
-        )
-        .unwrap();
+        let text = text.replace("PURPOSE", purpose).replace("GATEWAY", &url) + more;
         let options = NodeOptions {
-            playbook_dir: Some(playbook),
             shard_count: 4,
             log: "error".into(),
             links_url: Some(LINKS.into()),
             deadline_ms: 30_000,
             ..NodeOptions::default()
         };
-        let clock = TestClock::at(Timestamp::parse("2031-03-10T12:00:00Z").unwrap());
-        let store = Arc::new(Faulty::new(Arc::new(Memory::default())));
-        let cluster =
-            TestCluster::start(1, dir.path(), &options, &(Arc::clone(&store) as Arc<dyn Store>), &clock)
-                .unwrap();
-        let client = Client(cluster.nodes[0].address());
+        let now = Timestamp::parse("2031-03-10T12:00:00Z").unwrap();
+        let site = Site::new(now, options).with_playbook(&text);
+        let cluster = site.start(1);
+        let client = RawClient(cluster.nodes[0].address());
         until("the node is ready", || (client.get("/readyz").status == 200).then_some(()));
-        Site { client, clock, store, purpose, gateway, cluster, _dir: dir }
+        OptOutFixture {
+            client,
+            clock: site.clock,
+            store: site.store,
+            purpose,
+            gateway,
+            cluster,
+            _dir: site.dir,
+        }
     }
 
     pub fn catch_up(&self) {

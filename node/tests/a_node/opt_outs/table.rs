@@ -1,6 +1,6 @@
 //! Every way to opt out, against every way to send. A new entry point or sender gets a row here.
 
-use super::site::{HOUR, MINUTE, Site, ok, until};
+use super::site::{HOUR, MINUTE, OptOutFixture, ok, until};
 use crate::{Json, json};
 
 const PROFILES: &str = "/tmf-api/privacyManagement/v4/partyPrivacyProfile";
@@ -16,7 +16,7 @@ struct Customer {
     welcome: Json,
 }
 
-type Step = fn(&Site, &Customer);
+type Step = fn(&OptOutFixture, &Customer);
 
 /// The first is no opt-out: it shows that each sender sends.
 const OPT_OUTS: &[(&str, Step)] = &[
@@ -134,7 +134,7 @@ const SENDERS: &[(&str, &str, Step, Step)] = &[
     ),
 ];
 
-fn withdraw(site: &Site, customer: &Customer, at: &Json) {
+fn withdraw(site: &OptOutFixture, customer: &Customer, at: &Json) {
     let withdrawal = json!([{"purpose": site.purpose, "channel": "sms", "state": "withdrawn", "at": at}]);
     assert_eq!(site.call_for(&customer.id, "PUT", "/consents", &withdrawal)["matched"], true);
 }
@@ -144,18 +144,18 @@ fn stop(mut more: Json) -> Json {
     more
 }
 
-fn profile(site: &Site, customer: &Customer, value: &str, status: &str) -> Json {
+fn profile(site: &OptOutFixture, customer: &Customer, value: &str, status: &str) -> Json {
     json!({"agreedByParty": {"id": customer.id}, "status": status, "partyPrivacyProfileSpecification": {"id": "marketing-consent"},
            "partyPrivacyProfileCharacteristic": [{"name": "sms", "privacyUsagePurpose": site.purpose, "value": value}]})
 }
 
-fn patch_profile(site: &Site, customer: &Customer, patch: &Json) {
+fn patch_profile(site: &OptOutFixture, customer: &Customer, patch: &Json) {
     let created = site.call("POST", PROFILES, &profile(site, customer, "Yes", "agreed"));
     let patched = site.call("PATCH", &format!("{PROFILES}/{}", created["id"].as_str().unwrap()), patch);
     assert_eq!(patched["partyPrivacyProfileCharacteristic"][0]["value"], "No", "{patched}");
 }
 
-fn enter(site: &Site, customer: &Customer, event: &str) {
+fn enter(site: &OptOutFixture, customer: &Customer, event: &str) {
     site.call(
         "POST",
         "/v1/events",
@@ -163,7 +163,7 @@ fn enter(site: &Site, customer: &Customer, event: &str) {
     );
 }
 
-fn check_table(site: &Site, granted: &[&str]) {
+fn check_table(site: &OptOutFixture, granted: &[&str]) {
     let mut cases = Vec::new();
     for (opt_out, sender) in
         OPT_OUTS.iter().flat_map(|opt_out| SENDERS.iter().map(move |sender| (opt_out, sender)))
@@ -226,11 +226,11 @@ fn check_table(site: &Site, granted: &[&str]) {
 
 #[test]
 fn no_sender_reaches_a_customer_after_any_opt_out() {
-    check_table(&Site::start("marketing", RULES), &["marketing", "profiling"]);
+    check_table(&OptOutFixture::start("marketing", RULES), &["marketing", "profiling"]);
 }
 
 #[test]
 fn every_opt_out_ends_the_purpose_of_its_message_also_under_a_default_basis() {
     let more = format!("{RULES}purposes: {{newsletter: {{default_basis: legitimate_interest}}}}\n");
-    check_table(&Site::start("newsletter", &more), &["profiling"]);
+    check_table(&OptOutFixture::start("newsletter", &more), &["profiling"]);
 }

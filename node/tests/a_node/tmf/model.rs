@@ -1,6 +1,8 @@
 //! Random operations through every route and listener that changes a customer, against a model of ownership, consents and contacts.
 
-use super::{CUSTOMERS, MESSAGES, PRODUCTS, PROFILES, RECOMMENDATIONS, START, Site, message, path, product};
+use super::{
+    CUSTOMERS, MESSAGES, PRODUCTS, PROFILES, RECOMMENDATIONS, START, TmfFixture, message, path, product,
+};
 use crate::{Json, json};
 use playbook::Timestamp;
 use proptest::prelude::*;
@@ -69,7 +71,7 @@ struct Message {
 }
 
 struct Model<'a> {
-    site: &'a Site,
+    site: &'a TmfFixture,
     case: usize,
     step: i64,
     /// By slot: since when it is so, and whether it was deleted.
@@ -126,7 +128,7 @@ fn check(cases: u32) {
         rng_seed: RngSeed::Fixed(seed),
         ..Config::default()
     };
-    let site = Site::start();
+    let site = TmfFixture::start();
     let count = Cell::new(0);
     let outcome = TestRunner::new(config).run(&prop::collection::vec(operation(), 1..60), |operations| {
         let mut model = Model::new(&site, count.replace(count.get() + 1));
@@ -141,7 +143,7 @@ fn check(cases: u32) {
 }
 
 impl<'a> Model<'a> {
-    fn new(site: &'a Site, case: usize) -> Self {
+    fn new(site: &'a TmfFixture, case: usize) -> Self {
         let (products, current, names) = Default::default();
         let model = Model {
             site,

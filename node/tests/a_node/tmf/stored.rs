@@ -1,6 +1,8 @@
 //! What the store sees: the requests of an erasure, the bytes of a write, and the documents of earlier releases.
 
-use super::{CUSTOMERS, MESSAGES, PRODUCTS, PROFILES, RECOMMENDATIONS, START, Site, message, path, product};
+use super::{
+    CUSTOMERS, MESSAGES, PRODUCTS, PROFILES, RECOMMENDATIONS, START, TmfFixture, message, path, product,
+};
 use crate::{Json, json};
 use playbook::Timestamp;
 use std::collections::BTreeMap;
@@ -14,7 +16,7 @@ fn block_on<T>(future: impl Future<Output = T>) -> T {
 }
 
 /// All rows and records: by partition and key, the value. Records have no partition.
-fn contents(site: &Site) -> BTreeMap<(String, String), String> {
+fn contents(site: &TmfFixture) -> BTreeMap<(String, String), String> {
     block_on(async {
         let mut all = BTreeMap::new();
         for partition in site.store.scan_partitions(None, 100_000).await.unwrap() {
@@ -30,14 +32,14 @@ fn contents(site: &Site) -> BTreeMap<(String, String), String> {
     })
 }
 
-fn assert_absent(site: &Site, text: &str) {
+fn assert_absent(site: &TmfFixture, text: &str) {
     for ((partition, key), value) in contents(site) {
         assert!(!format!("{partition} {key} {value}").contains(text), "{text} in {partition} {key}: {value}");
     }
 }
 
 /// The store's calls meanwhile, but for those by which jobs follow the fact log and the timers.
-fn calls_during(site: &Site, work: impl FnOnce()) -> Vec<Operation> {
+fn calls_during(site: &TmfFixture, work: impl FnOnce()) -> Vec<Operation> {
     let calls = Arc::<Mutex<Vec<Operation>>>::default();
     let seen = Arc::clone(&calls);
     site.store.set_fault_policy(move |call| {
@@ -52,7 +54,7 @@ fn calls_during(site: &Site, work: impl FnOnce()) -> Vec<Operation> {
 }
 
 /// Adds hubs that never answer.
-fn add_hubs(site: &Site, apis: &[&str]) -> std::net::TcpListener {
+fn add_hubs(site: &TmfFixture, apis: &[&str]) -> std::net::TcpListener {
     let silent = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
     for api in apis {
         let callback = format!("http://{}/", silent.local_addr().unwrap());
@@ -63,7 +65,7 @@ fn add_hubs(site: &Site, apis: &[&str]) -> std::net::TcpListener {
 
 #[test]
 fn an_erasure_takes_at_most_sixty_store_requests() {
-    let site = Site::start();
+    let site = TmfFixture::start();
     let _hubs = add_hubs(&site, &["customerManagement", "productInventory"]);
     let erase = |n: usize| {
         let id = format!("subscriber-{n}");
@@ -93,7 +95,7 @@ fn an_erasure_takes_at_most_sixty_store_requests() {
 
 #[test]
 fn a_write_of_a_customer_moves_at_most_a_kilobyte_beside_it() {
-    let site = Site::start();
+    let site = TmfFixture::start();
     let post = |n: usize, name: &str| {
         let body = json!({"name": name, "engagedParty": {"id": format!("c{n}")}, "characteristic": [{"name": "age", "value": name.len()}]});
         site.call("POST", CUSTOMERS, &body);
@@ -169,7 +171,7 @@ fn legacy_data_is_migrated_and_can_be_erased() {
     for (key, value) in documents.iter().chain([&("tmf-hubs", hubs)]) {
         assert!(block_on(store.compare_and_set(key, None, &value.to_string())).unwrap());
     }
-    let site = Site::start_on(store);
+    let site = TmfFixture::start_on(store);
     assert_eq!(site.listed(PRODUCTS, "status", "active"), ["p1", "p2", "p3"]);
     assert_eq!(site.get(&path(CUSTOMERS, id))["name"], "Erika");
     assert_eq!(site.get(&path(PROFILES, "bob.consent"))["name"], "Bob's");
