@@ -1,7 +1,7 @@
 //! Snapshots of every version ever written stay fully readable.
 //!
 //! A golden file is frozen when its version is released, because it represents deployed data; that of version 1 is. Version 2 is
-//! not released yet. When adding a section to it, populate it in `golden_sample.rs`, check it in `check_what_is_new`, and
+//! not released yet. When adding a section to it, populate it in `golden_sample.rs`, check it in `check_newer_sections`, and
 //! regenerate the file:
 //! `cargo test -p actors --test rules -- --ignored write_the_golden`.
 
@@ -116,8 +116,8 @@ fn check_holds_every_section(description: &str, snapshot: Vec<u8>) {
         SECTIONS.iter().filter(|name| !sections.contains(name) && **name != "test_release").collect();
     assert!(
         missing.is_empty(),
-        "{description} has nothing in {missing:?}. Let the customer of `with_a_past` in actors/tests/rules/golden_sample.rs do \
-         something that fills it, check in `check_what_is_new` that it is read, then write the file of the version anew: \
+        "{description} has nothing in {missing:?}. Let the customer of `with_history` in actors/tests/rules/golden_sample.rs do \
+         something that fills it, check in `check_newer_sections` that it is read, then write the file of the version anew: \
          cargo test -p actors --test rules -- --ignored write_the_golden"
     );
 }

@@ -13,7 +13,7 @@ use learning::upper::UpperTiers;
 use learning::{InteractionTable, PriorTable, TrainingExample};
 use std::sync::Arc;
 
-/// Returns a copy of the catalogue's `Moment` for each scorer, with the central policy as the top tier.
+/// Returns a copy of the catalogue's `DecisionEnv` for each scorer, with the central policy as the top tier.
 pub fn moments<const N: usize>(catalogue: &Catalogue, scorers: [Scorer; N], quick: bool) -> [DecisionEnv; N] {
     let playbook = &catalogue.playbook;
     let now = catalogue.moment.now;

@@ -122,7 +122,7 @@ impl<T: JsonSchema> Extract for Body<T> {
     }
 }
 
-/// A raw or streamed body. Its route describes it with [`takes_any`](crate::routes::Route::accepts).
+/// A raw or streamed body. Its route describes it with [`accepts`](crate::routes::Route::accepts).
 impl Extract for web::Payload {
     fn extract(input: &mut Input) -> Result<Self, Problem> {
         let payload = Self::from_request(&input.request, &mut input.payload).into_inner();

@@ -78,7 +78,7 @@ impl IntoResponse for () {
     }
 }
 
-/// A raw or streamed response. Its route describes it with [`gives_as`](crate::routes::Route::responds_with).
+/// A raw or streamed response. Its route describes it with [`responds_with`](crate::routes::Route::responds_with).
 impl IntoResponse for HttpResponse {
     fn into_response(self) -> HttpResponse {
         self

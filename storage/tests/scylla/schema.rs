@@ -117,7 +117,7 @@ async fn released(server: &str, version: u32) -> ScyllaOptions {
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs cql"]
-async fn holds_and_notes_of_both_releases_become_records() {
+async fn migration_turns_legacy_holds_and_notes_into_records() {
     let server = server();
     for (version, note_count) in [(7, 0), (8, 70)] {
         let options = released(&server, version).await;

@@ -30,7 +30,7 @@ fn campaign_evaluates_contacts_and_counts_everybody_once_despite_node_kills() {
     until("every node to have the playbook", || {
         fleet.running().all(|node| active(node.client()) == applied).then_some(())
     });
-    let mut chance = Rng::for_test("a_campaign_asks");
+    let mut chance = Rng::for_test("campaign_evaluates_contacts");
     let rounds =
         std::env::var("RAPPORT_CAMPAIGN_ROUNDS").ok().and_then(|text| text.parse().ok()).unwrap_or(1);
     for round in 0..rounds {

@@ -47,7 +47,7 @@ pub fn report_failover(fleet: &Fleet, description: &str, died_ms: i64, customers
         }
     });
     let served_ms = now_ms();
-    let stages = ["elected leader", "its lease has expired", "reassigning shards", "acquired shards"];
+    let stages = ["elected leader", "a member's lease has expired", "reassigning shards", "acquired shards"];
     let timings: Vec<String> = stages
         .iter()
         .filter_map(|stage| {

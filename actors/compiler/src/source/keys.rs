@@ -4,7 +4,7 @@
 //!
 //! ```text
 //! RAPPORT_WRITE_SCHEMA=1 cargo test -p compiler schema
-//! RAPPORT_WRITE_PLAYBOOK_PAGE=1 cargo test -p ops tables_of_keys
+//! RAPPORT_WRITE_PLAYBOOK_PAGE=1 cargo test -p ops key_tables
 //! ```
 
 use super::shape::Shape::{

@@ -11,13 +11,13 @@ pub type CodeStatuses = BTreeMap<String, BTreeSet<u16>>;
 /// The words before a code, and the status that they mean. A status that is named behind them wins.
 const OPENERS: &[(&str, u16)] = &[
     ("Problem::new(", 0),
-    ("Problem::bad(", 400),
-    ("Problem::missing(", 404),
+    ("Problem::bad_request(", 400),
+    ("Problem::not_found(", 404),
     ("Problem::conflict(", 409),
     ("Problem::invalid(", 422),
     ("Problem::forbidden(", 403),
     ("Problem::too_large(", 413),
-    ("Problem::ours(", 500),
+    ("Problem::internal(", 500),
     ("FieldError::new(", 400),
     (" bad(", 400),
     ("is_malformed {", 400),
@@ -27,7 +27,7 @@ const OPENERS: &[(&str, u16)] = &[
     ("refused(", 422),
     ("reason: Some(", 200),
     ("Reject::new(", 200),
-    ("CellFault::new(", 200),
+    ("CellError::new(", 200),
     ("unreadable(", 200),
 ];
 /// Their codes stand in the answer beside what was done, unless the whole request is a [`Problem`].
