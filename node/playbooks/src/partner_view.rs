@@ -63,6 +63,8 @@ impl PartnerView<'_> {
 
     /// Rewrites a diagnostic that would reveal a private tag, a tag's values, or another partner. `input_words` are the words that the
     /// partner sent.
+    ///
+    /// This depends on four phrases of the compiler's diagnostics. `node/tests/a_node/drafts.rs` has a case for each.
     pub(crate) fn redact(self, message: &mut String, fix: &mut String, input_words: &HashSet<&str>) {
         let is_granted = |tag: &Tag| self.partner.tags.contains(&tag.number);
         let is_hint = ["did you mean", "values are", "one of"].iter().any(|start| fix.contains(start));

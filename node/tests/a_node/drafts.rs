@@ -288,6 +288,43 @@ fn a_partner_learns_nothing_of_private_tags_or_other_partners() {
     node.stop().unwrap();
 }
 
+/// Redaction recognises diagnostics by their wording. No case names a private tag, so each depends on one phrase alone.
+#[test]
+fn diagnostics_about_unknown_or_ungranted_tags_read_the_same_to_a_partner() {
+    let dir = tempfile::tempdir().unwrap();
+    let source =
+        PLAYBOOK.replace("\ntags:\n", "\ntags:\n  - {id: tariff, type: enum, values: [prepaid, postpaid]}\n");
+    let (node, client) = start_with_auth(dir.path(), &source, |_| {});
+    let beans = User::new(&client, "beans", "partner:beans");
+    let check = |phrase: &str, reply: Reply| {
+        let text = String::from_utf8_lossy(&reply.body);
+        assert_eq!(reply.status, 422, "{phrase}: {text}");
+        assert!(text.contains("may not read this tag, or it does not exist"), "{phrase}: {text}");
+        for secret in ["prepaid", "postpaid"] {
+            assert!(!text.contains(secret), "{phrase}: {text}");
+        }
+    };
+    let propose_file = |keys: &str| {
+        let text = format!("offers: [{{id: new, owner: \"partner:beans\", {keys}}}]");
+        beans.send("PUT", "proposals/beans", &json!({"files": [{"name": "a.yaml", "text": text}]}))
+    };
+    for (phrase, rule) in [
+        ("unknown tag", "t.undeclared > 1"),
+        ("did you mean", "t.tariff == 'prepayd'"),
+        ("values are", "t.tariff == 'x'"),
+        ("one of", "t.tariff == 1"),
+    ] {
+        check(phrase, propose_file(&format!("rules: {{eligible: \"{rule}\"}}")));
+        let offer = json!({"item": {"rules": {"eligible": rule}}});
+        check(phrase, beans.send("PUT", "proposals/beans/offers/new", &offer));
+        let audience = format!("proposals/beans/audience?match={}", node_api::url::encode(rule));
+        check(phrase, beans.call("GET", &audience));
+    }
+    // Outside rules, the compiler has a separate diagnostic for an unknown tag.
+    check("unknown tag", propose_file("affinity: [{tag: undeclared, weight: 1}]"));
+    node.stop().unwrap();
+}
+
 #[test]
 fn only_the_current_version_of_a_draft_is_listed_and_it_can_be_activated_by_its_id() {
     let dir = tempfile::tempdir().unwrap();
