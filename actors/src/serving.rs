@@ -22,4 +22,4 @@ pub mod rate_limiter;
 pub(crate) mod activation_limit;
 pub(crate) mod leases;
 pub mod tables;
-pub mod evidence;
+pub mod outcome_counts;

@@ -14,10 +14,12 @@ use learning::forest::Forest;
 use learning::impressions::Impression;
 use learning::schedule::table_is_due;
 use learning::upper::UpperTiers;
-use learning::{EvidenceTable, InteractionTable, OutcomeChange, OutcomeCounts, Outcomes, TrainingExample};
+use learning::{
+    InteractionTable, OutcomeChange, OutcomeCounts, OutcomeCountsTable, Outcomes, TrainingExample,
+};
 use playbook::{Playbook, TagNumber, TagValue, Timestamp};
 use std::hash::{DefaultHasher, Hash, Hasher};
-use storage::{EvidenceStore, Memory};
+use storage::{LearnedTableStore, Memory};
 
 const IMPRESSIONS_PER_MINUTE: u64 = 700;
 const WEEK_MINUTES: u64 = 7 * 24 * 60;
@@ -50,7 +52,7 @@ fn impression(playbook: &Playbook, number: u64, now: Timestamp) -> OutcomeChange
     }
 }
 
-/// The size of a year's evidence tables: as stored, and if each were stored in full.
+/// The size of a year's outcome counts tables: as stored, and if each were stored in full.
 async fn counts_bytes(playbook: &Playbook, minutes: u64) -> [usize; 2] {
     let store = Memory::new();
     let mut chain = DeltaChain::default();
@@ -69,10 +71,10 @@ async fn counts_bytes(playbook: &Playbook, minutes: u64) -> [usize; 2] {
             0,
         ) {
             last = minute;
-            counts.settle(now);
-            let table = EvidenceTable::freeze(counts.clone());
+            counts.close_response_windows(now);
+            let table = OutcomeCountsTable::freeze(counts.clone());
             chain.put(&store, table.id(), table.bytes(), now).await.expect("stored");
-            let stored = store.evidence_table(table.id()).await.expect("read").expect("the table exists");
+            let stored = store.learned_table(table.id()).await.expect("read").expect("the table exists");
             let weeks = if minute > WEEK_MINUTES { 51 } else { 1 };
             bytes = [bytes[0] + weeks * stored.len(), bytes[1] + weeks * table.bytes().len()];
         }

@@ -19,7 +19,9 @@ use learning::sampling::TAGS_MAX;
 use learning::schedule::{self, TRAINING_INTERVAL_MIN};
 use learning::training::{ChallengerChecks, Training, challenger_models};
 use learning::upper::UpperTiers;
-use learning::{EvidenceTable, InteractionTable, OutcomeChange, OutcomeCounts, Outcomes, TrainingExample};
+use learning::{
+    InteractionTable, OutcomeChange, OutcomeCounts, OutcomeCountsTable, Outcomes, TrainingExample,
+};
 use playbook::base::consent::{ConsentRecord, ConsentState};
 use playbook::base::customer_id::CustomerId;
 use playbook::base::decision_request::{DecisionRequest, Direction};
@@ -124,7 +126,7 @@ impl Node {
         let offer: usize = item.offer[1..].parse().expect("offers are named o0, o1 and so on");
         let accepted = accepts.as_bytes()[offer] == b'1';
         println!("{offer} {} {}", item.propensity, item.shown_probability);
-        for change in outcome.evidence {
+        for change in outcome.count_changes {
             self.counts.add(&change);
             if accepted {
                 self.counts.add(&OutcomeChange { outcomes: Outcomes::new(0, 0, 1), ..change });
@@ -137,9 +139,11 @@ impl Node {
         let changes = self.counts.changes();
         if schedule::table_is_due(now.since_ms(self.evidence.0) as u64, changes - self.evidence.1, changes, 0)
         {
-            self.counts.settle(now);
-            self.active =
-                self.active.clone().with_evidence(Arc::new(EvidenceTable::freeze(self.counts.clone())));
+            self.counts.close_response_windows(now);
+            self.active = self
+                .active
+                .clone()
+                .with_outcome_counts(Arc::new(OutcomeCountsTable::freeze(self.counts.clone())));
             self.evidence = (now, changes);
         }
         if let Some((_, table)) = self.pending_model.take_if(|(ready_at, _)| *ready_at <= now) {

@@ -12,7 +12,7 @@ mod playbooks;
 mod records;
 mod rows;
 mod totals;
-mod evidence;
+mod learned_tables;
 mod due;
 mod facts;
 mod samples;
@@ -88,12 +88,12 @@ pub fn common_checks() -> Vec<Check> {
         rows::highest_row_version_wins,
         rows::a_range_is_read_in_both_directions_without_expired_rows,
         rows::scan_visits_every_partition_once,
-        totals::a_total_is_granted_up_to_its_limit,
+        totals::a_quota_is_granted_up_to_its_limit,
         totals::released_units_are_granted_again,
         totals::totals_with_different_names_are_independent,
-        totals::a_limit_may_change_while_a_total_is_in_use,
+        totals::a_limit_may_change_while_a_quota_is_in_use,
         totals::concurrent_leases_never_exceed_the_limit,
-        evidence::an_evidence_table_is_stored_once,
+        learned_tables::a_learned_table_is_stored_once,
         due::due_timers_are_read_oldest_first_up_to_the_limit,
         due::timers_of_all_shards_can_be_listed_without_ownership,
         due::removed_timer_is_no_longer_due,

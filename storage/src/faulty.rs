@@ -6,9 +6,9 @@
 use crate::key_value::ChangeListener;
 use crate::{
     Activation, ContactRow, CustomerKey, CustomerPage, CustomerStore, DecisionLog, DecisionRow, DueIndex,
-    DueRow, Erasure, EvidenceStore, FactLog, FactOffset, FactPage, Fence, KeyValueStore, Page, PlanRow,
-    PlaybookRow, PlaybookStore, PurgeProgress, Record, RecordWrite, RetentionCutoffs, Save, Store,
-    StoreError, StoredCustomer, StoredDictionary, StoredFacts, TokenRange, TotalLease, TotalStore,
+    DueRow, Erasure, FactLog, FactOffset, FactPage, Fence, KeyValueStore, LearnedTableStore, Page, PlanRow,
+    PlaybookRow, PlaybookStore, PurgeProgress, QuotaLease, QuotaStore, Record, RecordWrite, RetentionCutoffs,
+    Save, Store, StoreError, StoredCustomer, StoredDictionary, StoredFacts, TokenRange,
 };
 use crate::{Row, RowRange, RowStore};
 use async_trait::async_trait;
@@ -38,16 +38,16 @@ pub enum Operation {
     Activations,
     PutDictionary,
     Dictionary,
-    LeaseTotal,
-    ReleaseTotal,
-    GrantedTotal,
+    LeaseQuota,
+    ReleaseQuota,
+    GrantedQuota,
     Totals,
-    ShardEvidence,
-    DeleteShardEvidence,
-    PutEvidenceTable,
-    EvidenceTable,
-    EvidenceTables,
-    DeleteEvidenceTable,
+    LegacyShardCounts,
+    DeleteLegacyShardCounts,
+    PutLearnedTable,
+    LearnedTable,
+    LearnedTableIds,
+    DeleteLearnedTable,
     PutDue,
     RemoveDue,
     Due,
@@ -307,13 +307,13 @@ forward! {
 }
 
 forward! {
-    impl EvidenceStore {
-        fn shard_evidence(part: u32) -> Vec<Vec<u8>> => ShardEvidence;
-        fn delete_shard_evidence() -> () => DeleteShardEvidence;
-        fn put_evidence_table(id: &str, body: Arc<[u8]>) -> () => PutEvidenceTable;
-        fn delete_evidence_table(id: &str) -> () => DeleteEvidenceTable;
-        fn evidence_tables() -> Vec<String> => EvidenceTables;
-        fn evidence_table(id: &str) -> Option<Arc<[u8]>> => EvidenceTable;
+    impl LearnedTableStore {
+        fn legacy_shard_counts(part: u32) -> Vec<Vec<u8>> => LegacyShardCounts;
+        fn delete_legacy_shard_counts() -> () => DeleteLegacyShardCounts;
+        fn put_learned_table(id: &str, body: Arc<[u8]>) -> () => PutLearnedTable;
+        fn delete_learned_table(id: &str) -> () => DeleteLearnedTable;
+        fn learned_table_ids() -> Vec<String> => LearnedTableIds;
+        fn learned_table(id: &str) -> Option<Arc<[u8]>> => LearnedTable;
     }
 }
 
@@ -363,10 +363,10 @@ forward! {
 }
 
 forward! {
-    impl TotalStore {
-        fn lease_total(lease: TotalLease) -> u64 => LeaseTotal;
-        fn release_total(name: &str, units: u64) -> () => ReleaseTotal;
-        fn granted_total(name: &str) -> u64 => GrantedTotal;
+    impl QuotaStore {
+        fn lease_quota(lease: QuotaLease) -> u64 => LeaseQuota;
+        fn release_quota(name: &str, units: u64) -> () => ReleaseQuota;
+        fn granted_quota(name: &str) -> u64 => GrantedQuota;
         fn totals() -> Vec<(String, u64)> => Totals;
     }
 }

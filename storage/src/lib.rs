@@ -2,7 +2,7 @@
 //!
 //! There is no business or placement logic here: snapshots are opaque bytes, and the owner's epoch arrives as a [`Fence`].
 //!
-//! Read the contracts first ([`customer_store`], [`decision_log`], [`playbook_store`], [`evidence_store`], [`total_store`],
+//! Read the contracts first ([`customer_store`], [`decision_log`], [`playbook_store`], [`learned_table_store`], [`quota_store`],
 //! [`fact_log`], [`key_value`], [`row_store`]), then the implementations: [`memory`] (tests), [`faulty`] (fault injection),
 //! [`embedded`] (SQLite, one machine) and [`scylla`] (clusters). Every store must pass the suite in [`contract`].
 
@@ -11,9 +11,9 @@ pub mod decision_log;
 pub mod decision_chain;
 pub mod retention;
 pub mod playbook_store;
-pub mod evidence_store;
+pub mod learned_table_store;
 pub mod due_index;
-pub mod total_store;
+pub mod quota_store;
 pub mod fact_log;
 pub mod shared_log;
 pub mod key_value;
@@ -40,28 +40,28 @@ pub use decision_log::{DecisionLog, Page};
 pub use due_index::{DueIndex, DueRow};
 pub use embedded::{CompactionStats, Embedded};
 pub use error::StoreError;
-pub use evidence_store::EvidenceStore;
 pub use fact_log::{FactLog, FactOffset, FactPage, FactRow, LogInfo, OwnerCheck, StoredFacts};
 #[cfg(feature = "test-util")]
 pub use faulty::Faulty;
 pub use key_value::{KeyValueStore, Record, RecordWrite, Ttl};
+pub use learned_table_store::LearnedTableStore;
 #[cfg(feature = "test-util")]
 pub use memory::Memory;
 pub use options::{EmbeddedOptions, ScyllaOptions, ScyllaTls};
 pub use playbook_store::{Activation, PlaybookRow, PlaybookStore, StoredDictionary};
+pub use quota_store::{QUOTA_RETENTION_MS, QuotaLease, QuotaStore, grantable};
 pub use retention::{PurgeProgress, RetentionCutoffs};
 pub use row_store::{Row, RowRange, RowStore, RowVersions, customer_partition};
 pub use scylla::Scylla;
-pub use total_store::{TOTAL_RETENTION_MS, TotalLease, TotalStore, grantable};
 
 /// Everything a node needs from its store.
 pub trait Store:
     CustomerStore
     + DecisionLog
     + PlaybookStore
-    + EvidenceStore
+    + LearnedTableStore
     + DueIndex
-    + TotalStore
+    + QuotaStore
     + FactLog
     + KeyValueStore
     + RowStore
@@ -72,9 +72,9 @@ impl<S> Store for S where
     S: CustomerStore
         + DecisionLog
         + PlaybookStore
-        + EvidenceStore
+        + LearnedTableStore
         + DueIndex
-        + TotalStore
+        + QuotaStore
         + FactLog
         + KeyValueStore
         + RowStore

@@ -9,10 +9,10 @@ use crate::key_value::{ChangeListener, scan_start};
 use crate::retention::RetentionState;
 use crate::{
     Activation, ContactRow, CustomerKey, CustomerPage, CustomerStore, DecisionLog, DecisionRow, DueIndex,
-    DueRow, Erasure, EvidenceStore, FactLog, FactOffset, FactPage, FactRow, Fence, KeyValueStore, LogInfo,
-    Page, PlanRow, PlaybookRow, PlaybookStore, PurgeProgress, Record, RecordWrite, RetentionCutoffs, Save,
-    ScanCursor, StoreError, StoredCustomer, StoredDictionary, StoredFacts, TokenRange, TotalLease,
-    TotalStore, grantable,
+    DueRow, Erasure, FactLog, FactOffset, FactPage, FactRow, Fence, KeyValueStore, LearnedTableStore,
+    LogInfo, Page, PlanRow, PlaybookRow, PlaybookStore, PurgeProgress, QuotaLease, QuotaStore, Record,
+    RecordWrite, RetentionCutoffs, Save, ScanCursor, StoreError, StoredCustomer, StoredDictionary,
+    StoredFacts, TokenRange, grantable,
 };
 use crate::{Row, RowRange, RowStore};
 use async_trait::async_trait;
@@ -39,7 +39,7 @@ struct Tables {
     activations: Vec<Activation>,
     dictionary: Option<StoredDictionary>,
     totals: BTreeMap<String, u64>,
-    evidence_tables: BTreeMap<String, Arc<[u8]>>,
+    learned_table_ids: BTreeMap<String, Arc<[u8]>>,
     due: BTreeSet<DueRow>,
     facts: BTreeMap<FactOffset, StoredFacts>,
     /// The last offset of each log that has ever had facts.
@@ -331,9 +331,9 @@ impl DecisionLog for Memory {
             rows.retain(|_, row| !row.is_expired(cutoffs.records_ms));
             !rows.is_empty()
         });
-        let ended_by_ms = cutoffs.records_ms.saturating_sub(crate::TOTAL_RETENTION_MS);
+        let ended_by_ms = cutoffs.records_ms.saturating_sub(crate::QUOTA_RETENTION_MS);
         let is_retained =
-            |name: &str| crate::total_store::window_end_ms(name).is_none_or(|ms| ms > ended_by_ms);
+            |name: &str| crate::quota_store::window_end_ms(name).is_none_or(|ms| ms > ended_by_ms);
         tables.totals.retain(|name, _| is_retained(name));
         let mut progress =
             PurgeProgress { facts: tables.remove_facts(cutoffs.facts_ms), ..PurgeProgress::default() };
@@ -389,23 +389,23 @@ impl PlaybookStore for Memory {
 }
 
 #[async_trait]
-impl EvidenceStore for Memory {
-    async fn put_evidence_table(&self, id: &str, body: Arc<[u8]>) -> Result<(), StoreError> {
-        self.tables().evidence_tables.entry(id.to_owned()).or_insert(body);
+impl LearnedTableStore for Memory {
+    async fn put_learned_table(&self, id: &str, body: Arc<[u8]>) -> Result<(), StoreError> {
+        self.tables().learned_table_ids.entry(id.to_owned()).or_insert(body);
         Ok(())
     }
 
-    async fn delete_evidence_table(&self, id: &str) -> Result<(), StoreError> {
-        self.tables().evidence_tables.remove(id);
+    async fn delete_learned_table(&self, id: &str) -> Result<(), StoreError> {
+        self.tables().learned_table_ids.remove(id);
         Ok(())
     }
 
-    async fn evidence_tables(&self) -> Result<Vec<String>, StoreError> {
-        Ok(self.tables().evidence_tables.keys().cloned().collect())
+    async fn learned_table_ids(&self) -> Result<Vec<String>, StoreError> {
+        Ok(self.tables().learned_table_ids.keys().cloned().collect())
     }
 
-    async fn evidence_table(&self, id: &str) -> Result<Option<Arc<[u8]>>, StoreError> {
-        Ok(self.tables().evidence_tables.get(id).cloned())
+    async fn learned_table(&self, id: &str) -> Result<Option<Arc<[u8]>>, StoreError> {
+        Ok(self.tables().learned_table_ids.get(id).cloned())
     }
 }
 
@@ -525,8 +525,8 @@ impl DueIndex for Memory {
 }
 
 #[async_trait]
-impl TotalStore for Memory {
-    async fn lease_total(&self, lease: TotalLease) -> Result<u64, StoreError> {
+impl QuotaStore for Memory {
+    async fn lease_quota(&self, lease: QuotaLease) -> Result<u64, StoreError> {
         let mut tables = self.tables();
         let granted = tables.totals.entry(lease.name.clone()).or_default();
         let units = grantable(*granted, &lease);
@@ -534,14 +534,14 @@ impl TotalStore for Memory {
         Ok(units)
     }
 
-    async fn release_total(&self, name: &str, units: u64) -> Result<(), StoreError> {
+    async fn release_quota(&self, name: &str, units: u64) -> Result<(), StoreError> {
         if let Some(granted) = self.tables().totals.get_mut(name) {
             *granted = granted.saturating_sub(units);
         }
         Ok(())
     }
 
-    async fn granted_total(&self, name: &str) -> Result<u64, StoreError> {
+    async fn granted_quota(&self, name: &str) -> Result<u64, StoreError> {
         Ok(self.tables().totals.get(name).copied().unwrap_or(0))
     }
 

@@ -5,8 +5,8 @@
 
 use crate::key_value::{Change, all_keys, update};
 use crate::{
-    CustomerKey, DueRow, Fence, Page, RowRange, Save, Store, StoreError, StoredCustomer, StoredDictionary,
-    TotalLease, Ttl,
+    CustomerKey, DueRow, Fence, Page, QuotaLease, RowRange, Save, Store, StoreError, StoredCustomer,
+    StoredDictionary, Ttl,
 };
 use futures_util::future::try_join_all;
 use std::sync::Arc;
@@ -31,7 +31,7 @@ pub struct CopyStats {
     pub facts: u64,
     pub snapshot_bytes: u64,
     pub playbooks: u64,
-    /// Legacy per-shard outcome counts, plus evidence tables.
+    /// Legacy per-shard outcome counts, plus learned tables.
     pub evidence: u64,
     pub totals: u64,
     /// Customers with a timer.
@@ -64,8 +64,8 @@ pub async fn copy(
     copy_dictionary(from, to).await?;
     copy_records(from, to, now_ms).await?;
     copy_plain_rows(from, to, now_ms).await?;
-    copy_evidence(from, to, &mut stats).await?;
-    copy_totals(from, to, &mut stats).await?;
+    copy_learned_tables(from, to, &mut stats).await?;
+    copy_quotas(from, to, &mut stats).await?;
     let mut after = None;
     loop {
         let page = from.scan_all(after, CUSTOMERS_PER_PAGE).await?;
@@ -231,36 +231,40 @@ async fn copy_partition(
     }
 }
 
-async fn copy_evidence(from: &dyn Store, to: &dyn Store, stats: &mut CopyStats) -> Result<(), StoreError> {
+async fn copy_learned_tables(
+    from: &dyn Store,
+    to: &dyn Store,
+    stats: &mut CopyStats,
+) -> Result<(), StoreError> {
     // Legacy counts exist only until a node of this release first starts on the store.
-    for part in 0..crate::evidence_store::LEGACY_PARTS {
-        for (index, value) in from.shard_evidence(part).await?.into_iter().enumerate() {
-            let partition = crate::evidence_store::legacy_counts_partition(part);
+    for part in 0..crate::learned_table_store::LEGACY_PARTS {
+        for (index, value) in from.legacy_shard_counts(part).await?.into_iter().enumerate() {
+            let partition = crate::learned_table_store::legacy_counts_partition(part);
             let row =
                 crate::Row { partition, key: index.to_string(), version: 1, value, expires_at_ms: None };
             to.write_rows(vec![row], 0).await?;
             stats.evidence += 1;
         }
     }
-    for id in from.evidence_tables().await? {
+    for id in from.learned_table_ids().await? {
         // An unreferenced table may have been deleted meanwhile.
-        let Some(body) = from.evidence_table(&id).await? else { continue };
-        to.put_evidence_table(&id, body).await?;
+        let Some(body) = from.learned_table(&id).await? else { continue };
+        to.put_learned_table(&id, body).await?;
         stats.evidence += 1;
     }
     Ok(())
 }
 
 /// Leased units count as used, since their use is unknown. A higher count in the target is a conflict.
-async fn copy_totals(from: &dyn Store, to: &dyn Store, stats: &mut CopyStats) -> Result<(), StoreError> {
+async fn copy_quotas(from: &dyn Store, to: &dyn Store, stats: &mut CopyStats) -> Result<(), StoreError> {
     for (name, granted) in from.totals().await? {
-        let already_granted = to.granted_total(&name).await?;
+        let already_granted = to.granted_quota(&name).await?;
         if already_granted > granted {
             return Err(StoreError::Conflict { stored: already_granted, expected: granted });
         }
-        to.lease_total(TotalLease { name: name.clone(), units: granted - already_granted, limit: granted })
+        to.lease_quota(QuotaLease { name: name.clone(), units: granted - already_granted, limit: granted })
             .await?;
-        let granted_after = to.granted_total(&name).await?;
+        let granted_after = to.granted_quota(&name).await?;
         if granted_after != granted {
             return Err(StoreError::Conflict { stored: granted_after, expected: granted });
         }
@@ -294,8 +298,8 @@ mod tests {
         }
     }
 
-    fn lease(name: &str, units: u64) -> TotalLease {
-        TotalLease { name: name.into(), units, limit: 100 }
+    fn lease(name: &str, units: u64) -> QuotaLease {
+        QuotaLease { name: name.into(), units, limit: 100 }
     }
 
     fn list_row() -> crate::Row {
@@ -324,7 +328,7 @@ mod tests {
             };
             store.save(save).await.unwrap();
         }
-        assert_eq!(store.lease_total(lease("phones", 40)).await, Ok(40));
+        assert_eq!(store.lease_quota(lease("phones", 40)).await, Ok(40));
         for (key, duration_ms) in [("holds", None), ("/a/live", Some(200)), ("/a/expired", Some(100))] {
             let ttl = duration_ms.map(|duration_ms| Ttl { now_ms: 0, duration_ms });
             assert_eq!(
@@ -333,11 +337,11 @@ mod tests {
             );
         }
         store.write_rows(vec![list_row()], 0).await.unwrap();
-        store.release_total("phones", 3).await.unwrap();
-        assert_eq!(store.lease_total(lease("quota 2026-11", 9)).await, Ok(9));
+        store.release_quota("phones", 3).await.unwrap();
+        assert_eq!(store.lease_quota(lease("quota 2026-11", 9)).await, Ok(9));
     }
 
-    /// Totals and timers are preserved, however often the copy is repeated.
+    /// Quotas and timers are preserved, however often the copy is repeated.
     async fn assert_copies(from: &dyn Store, to: &dyn Store) {
         fill(from).await;
         for _ in 0..2 {
@@ -354,7 +358,7 @@ mod tests {
             assert_eq!(due, [(5, "cyd"), (7, "ann")]);
         }
         assert_eq!(
-            to.lease_total(lease("phones", 100)).await,
+            to.lease_quota(lease("phones", 100)).await,
             Ok(63),
             "only the remaining units should be granted"
         );

@@ -4,7 +4,8 @@ use std::fs;
 use std::path::Path;
 
 /// Store calls that read everything. Only jobs and operator requests scan; a turn reads one customer.
-const FULL_SCANS: &[&str] = &[".scan_all(", ".scan_range(", "store.scan(", ".totals()", ".evidence_tables()"];
+const FULL_SCANS: &[&str] =
+    &[".scan_all(", ".scan_range(", "store.scan(", ".totals()", ".learned_table_ids()"];
 /// Macros that evaluate their arguments only if the log level is enabled.
 const LOG_MACROS: &[&str] = &["trace!(", "debug!(", "info!(", "warn!(", "error!("];
 

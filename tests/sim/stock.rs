@@ -11,7 +11,7 @@ use compiler::compile::compile;
 use playbook::{Dictionary, Playbook};
 use std::cell::RefCell;
 use std::sync::Arc;
-use storage::{Memory, StoreError, TotalLease, TotalStore};
+use storage::{Memory, QuotaLease, QuotaStore, StoreError};
 
 /// Large enough for nodes to hold spare units. Most of it is granted before a run.
 const LIMIT: u64 = 4_000;
@@ -40,17 +40,17 @@ async fn request<T>(
 }
 
 #[async_trait]
-impl TotalStore for Client {
-    async fn lease_total(&self, lease: TotalLease) -> Result<u64, StoreError> {
-        request(self, async move |counter| counter.lease_total(lease).await).await
+impl QuotaStore for Client {
+    async fn lease_quota(&self, lease: QuotaLease) -> Result<u64, StoreError> {
+        request(self, async move |counter| counter.lease_quota(lease).await).await
     }
 
-    async fn release_total(&self, name: &str, units: u64) -> Result<(), StoreError> {
-        request(self, async move |counter| counter.release_total(name, units).await).await
+    async fn release_quota(&self, name: &str, units: u64) -> Result<(), StoreError> {
+        request(self, async move |counter| counter.release_quota(name, units).await).await
     }
 
-    async fn granted_total(&self, name: &str) -> Result<u64, StoreError> {
-        request(self, async move |counter| counter.granted_total(name).await).await
+    async fn granted_quota(&self, name: &str) -> Result<u64, StoreError> {
+        request(self, async move |counter| counter.granted_quota(name).await).await
     }
 
     async fn totals(&self) -> Result<Vec<(String, u64)>, StoreError> {
@@ -65,13 +65,13 @@ fn sell(scenario: &Scenario, units: u64) -> (Report, u64) {
     let playbook =
         compile(&files, &Dictionary::default()).unwrap_or_else(|errors| panic!("{errors:?}")).playbook;
     let counter = Arc::new(Memory::new());
-    let sold_before = TotalLease { name: "stock@".to_owned(), units: LIMIT - units, limit: LIMIT };
-    in_paused_time(counter.lease_total(sold_before)).unwrap();
+    let sold_before = QuotaLease { name: "stock@".to_owned(), units: LIMIT - units, limit: LIMIT };
+    in_paused_time(counter.lease_quota(sold_before)).unwrap();
     STOCK.set(Some((Arc::new(playbook), Arc::clone(&counter))));
     let report =
         run(scenario, Defects::default()).unwrap_or_else(|error| panic!("seed {}: {error}", scenario.seed));
     STOCK.set(None);
-    let granted = in_paused_time(counter.granted_total("stock@")).unwrap() - (LIMIT - units);
+    let granted = in_paused_time(counter.granted_quota("stock@")).unwrap() - (LIMIT - units);
     println!("seed {}: {} contacts, {granted} of {units} units granted", scenario.seed, report.contacts);
     assert!(report.contacts <= granted && granted <= units, "seed {} is oversold", scenario.seed);
     (report, granted)

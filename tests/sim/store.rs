@@ -293,20 +293,20 @@ impl PlaybookStore for Client {
 }
 
 #[async_trait]
-impl EvidenceStore for Client {
-    async fn put_evidence_table(&self, _: &str, _: Arc<[u8]>) -> Result<(), StoreError> {
+impl LearnedTableStore for Client {
+    async fn put_learned_table(&self, _: &str, _: Arc<[u8]>) -> Result<(), StoreError> {
         Ok(())
     }
 
-    async fn delete_evidence_table(&self, _: &str) -> Result<(), StoreError> {
+    async fn delete_learned_table(&self, _: &str) -> Result<(), StoreError> {
         Ok(())
     }
 
-    async fn evidence_tables(&self) -> Result<Vec<String>, StoreError> {
+    async fn learned_table_ids(&self) -> Result<Vec<String>, StoreError> {
         Ok(Default::default())
     }
 
-    async fn evidence_table(&self, _: &str) -> Result<Option<Arc<[u8]>>, StoreError> {
+    async fn learned_table(&self, _: &str) -> Result<Option<Arc<[u8]>>, StoreError> {
         Ok(Default::default())
     }
 }

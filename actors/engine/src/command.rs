@@ -46,7 +46,7 @@ pub mod export;
 mod identity;
 pub mod entry;
 mod lifecycle;
-pub(crate) mod evidence;
+pub(crate) mod outcome_counting;
 pub(crate) mod facts;
 mod assignment;
 mod attribution;

@@ -3,7 +3,7 @@
 use crate::definitions::{Definition, DefinitionCache};
 use crate::priors::LearnedTiers;
 use crate::tiers::{Scorer, TierFault};
-use crate::{EvidenceTable, InteractionTable, OfferModel, PriorTable, scoring_time};
+use crate::{InteractionTable, OfferModel, OutcomeCountsTable, PriorTable, scoring_time};
 use parking_lot::{RwLock, RwLockWriteGuard};
 use playbook::base::hold::{Hold, Holds};
 use playbook::base::limits::CONTACTS_MAX;
@@ -21,10 +21,10 @@ pub struct PlaybookState {
     pub playbook: Arc<Playbook>,
     /// When the first playbook was activated. The exploration ramp starts here.
     pub learning_since: Timestamp,
-    /// The offers' priors, updated by the evidence.
+    /// The offers' priors, updated by the outcome counts.
     pub priors: Arc<PriorTable>,
     /// The outcome counts so far, if any.
-    pub evidence: Option<Arc<EvidenceTable>>,
+    pub outcome_counts: Option<Arc<OutcomeCountsTable>>,
     /// The learned models, if any have been trained.
     pub interactions: Option<Arc<InteractionTable>>,
     /// The fault that keeps the learned models from being used.
@@ -46,12 +46,12 @@ impl PlaybookState {
     pub fn new(playbook: Arc<Playbook>, learning_since: Timestamp) -> Self {
         let effects_fault = playbook.objective.window_ms().map(|_| TierFault::Missing);
         let learned = LearnedTiers::default().with_faults(None, effects_fault);
-        let priors = Arc::new(PriorTable::from_playbook(&playbook).with_learned(learned));
+        let priors = Arc::new(PriorTable::from_playbook(&playbook).with_learned_tiers(learned));
         PlaybookState {
             playbook,
             learning_since,
             priors,
-            evidence: None,
+            outcome_counts: None,
             interactions: None,
             fault: None,
             definitions: DefinitionCache::default(),
@@ -87,12 +87,14 @@ impl PlaybookState {
         self.playbook.offer(id).or_else(|| Some(&self.definitions.offer(id)?.offer))
     }
 
-    /// Updates the priors from the evidence.
+    /// Updates the priors from the outcome counts.
     #[must_use]
-    pub fn with_evidence(self, evidence: Arc<EvidenceTable>) -> Self {
+    pub fn with_outcome_counts(self, outcome_counts: Arc<OutcomeCountsTable>) -> Self {
         let learned = self.priors.learned_tiers().clone();
-        let priors = Arc::new(PriorTable::from_evidence(&self.playbook, &evidence).with_learned(learned));
-        PlaybookState { priors, evidence: Some(evidence), ..self }
+        let priors = Arc::new(
+            PriorTable::from_outcome_counts(&self.playbook, &outcome_counts).with_learned_tiers(learned),
+        );
+        PlaybookState { priors, outcome_counts: Some(outcome_counts), ..self }
     }
 
     /// Installs the table's tiers, as far as the playbook allows them and they are healthy.
@@ -122,7 +124,7 @@ impl PlaybookState {
         };
         let learned = table.map(|table| LearnedTiers::new(&self.playbook, table, scorer)).unwrap_or_default();
         let priors =
-            PriorTable::clone(&self.priors).with_learned(learned.with_faults(fallback, effects_fault));
+            PriorTable::clone(&self.priors).with_learned_tiers(learned.with_faults(fallback, effects_fault));
         PlaybookState { priors: Arc::new(priors), ..self }
     }
 }
@@ -151,8 +153,8 @@ impl ActivePlaybook {
         definitions.insert(removed.into_iter().map(Definition::Offer));
         let next =
             PlaybookState { definitions, ..next }.with_former_journeys(previous.playbook.journeys.iter());
-        let next = match (&next.evidence, previous.evidence) {
-            (None, Some(evidence)) => next.with_evidence(evidence),
+        let next = match (&next.outcome_counts, previous.outcome_counts) {
+            (None, Some(outcome_counts)) => next.with_outcome_counts(outcome_counts),
             _ => next,
         };
         let next = match (&next.interactions, previous.interactions) {
@@ -190,8 +192,8 @@ impl ActivePlaybook {
     }
 
     /// Updates the active playbook's priors from the next turn on. Takes a few milliseconds with a large catalogue.
-    pub fn set_evidence(&self, evidence: &Arc<EvidenceTable>) {
-        self.update(|active| active.with_evidence(Arc::clone(evidence)));
+    pub fn replace_outcome_counts(&self, outcome_counts: &Arc<OutcomeCountsTable>) {
+        self.update(|active| active.with_outcome_counts(Arc::clone(outcome_counts)));
     }
 
     /// Uses this table from the next turn on, unless scoring one decision's best offers takes longer than `scoring_max`. Takes a few

@@ -161,9 +161,9 @@ impl OutcomeCounts {
     }
 
     /// Counts the impressions whose response window has closed.
-    pub fn settle(&mut self, now: Timestamp) {
+    pub fn close_response_windows(&mut self, now: Timestamp) {
         self.impression_stats.retain(|_, stats| {
-            stats.settle(now);
+            stats.close_response_windows(now);
             !stats.is_empty()
         });
     }

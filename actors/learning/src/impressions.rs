@@ -79,7 +79,7 @@ impl ImpressionStats {
     }
 
     /// Counts the impressions whose response window has closed.
-    pub fn settle(&mut self, now: Timestamp) {
+    pub fn close_response_windows(&mut self, now: Timestamp) {
         self.pending.retain(|window_end, _| *window_end > now.ms());
     }
 
@@ -170,9 +170,9 @@ mod tests {
         stats.add(impression, 3, 0);
         stats.add(impression, 0, 1);
         assert_eq!((stats.pending(), stats.next_window_end()), ((3, 1), Some(window_end)));
-        stats.settle(window_end.plus_ms(-1));
+        stats.close_response_windows(window_end.plus_ms(-1));
         assert_eq!(stats.pending(), (3, 1));
-        stats.settle(window_end);
+        stats.close_response_windows(window_end);
         assert!(stats.is_empty());
     }
 }

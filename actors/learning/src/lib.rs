@@ -8,7 +8,7 @@
 //! trees ([`boosting`], [`forest`]) predict acceptance from customer features ([`binary_features`]) and rescore the base tier's best
 //! offers ([`offer_model`]). [`tiers`] selects the highest tier that is accurate ([`challenger`]) and fast ([`scoring_time`]) enough. One
 //! policy weighs long-term effects ([`fitted_q`], [`central`]). [`calibration`] and [`lookalike`] serve reports. For storage and
-//! publication, see `actors::serving::evidence`.
+//! publication, see `actors::serving::outcome_counts`.
 
 pub mod impressions;
 mod counts;
@@ -46,4 +46,4 @@ pub use example::TrainingExample;
 pub use interactions::InteractionTable;
 pub use offer_model::OfferModel;
 pub use priors::PriorTable;
-pub use table::{EvidenceTable, content_id};
+pub use table::{OutcomeCountsTable, content_id};

@@ -106,7 +106,7 @@ impl OfferModel {
 
     /// The number of outcomes of an offer, if the table has such counts.
     #[inline]
-    pub fn outcomes_of(&self, offer_ix: usize) -> Option<u32> {
+    pub fn offer_outcome_count(&self, offer_ix: usize) -> Option<u32> {
         self.outcomes_by_offer.get(offer_ix).copied()
     }
 

@@ -1,13 +1,13 @@
 //! The prior log-odds of every offer in every channel, and the learned tiers that refine them.
 //!
-//! Built once per playbook and evidence table, and shared by their decisions. Each channel is a column indexed by offer, so a
+//! Built once per playbook and outcome counts table, and shared by their decisions. Each channel is a column indexed by offer, so a
 //! decision selects its column once.
 
 use crate::central::CentralPolicy;
 use crate::smoothing::learned_logit;
 use crate::tiers::{Fallback, Scorer, TierFault};
 use crate::uplift::EffectModel;
-use crate::{EvidenceTable, InteractionTable, OfferModel};
+use crate::{InteractionTable, OfferModel, OutcomeCountsTable};
 use playbook::affinity::logit;
 use playbook::base::value::Name;
 use playbook::{ModelChoice, Playbook};
@@ -17,9 +17,9 @@ use std::sync::Arc;
 /// Priors as log-odds (natural logarithm).
 #[derive(Clone, Debug, PartialEq)]
 pub struct PriorTable {
-    evidence: Option<Name>,
+    counts_table_id: Option<Name>,
     columns: BTreeMap<Name, Box<[f64]>>,
-    /// The column for channels that have neither a prior nor evidence.
+    /// The column for channels that have neither a prior nor outcome counts.
     default_column: Box<[f64]>,
     learned: LearnedTiers,
 }
@@ -74,15 +74,15 @@ impl PriorTable {
             offers.iter().flat_map(|offer| &offer.prior).map(|(channel, _)| channel).collect();
         let column = |channel: &Name| offers.iter().map(|offer| logit(offer.prior_in(channel))).collect();
         PriorTable {
-            evidence: None,
+            counts_table_id: None,
             columns: channels.into_iter().map(|channel| (Name::clone(channel), column(channel))).collect(),
             default_column: offers.iter().map(|offer| logit(offer.prior_default)).collect(),
             learned: LearnedTiers::default(),
         }
     }
 
-    /// The playbook's priors, updated by evidence if learning is enabled. Evidence for unknown offers is ignored.
-    pub fn from_evidence(playbook: &Playbook, table: &EvidenceTable) -> PriorTable {
+    /// The playbook's priors, updated by outcome counts if learning is enabled. Counts of unknown offers are ignored.
+    pub fn from_outcome_counts(playbook: &Playbook, table: &OutcomeCountsTable) -> PriorTable {
         let mut priors = PriorTable::from_playbook(playbook);
         let Some(strength) = playbook.learning.strength().filter(|_| !table.counts().is_empty()) else {
             return priors;
@@ -93,12 +93,12 @@ impl PriorTable {
                 priors.columns.entry(Name::clone(channel)).or_insert_with(|| priors.default_column.clone());
             column[ix] = learned_logit(playbook.offers[ix].prior_in(channel), strength, counts);
         }
-        priors.evidence = Some(Name::clone(table.id()));
+        priors.counts_table_id = Some(Name::clone(table.id()));
         priors
     }
 
     #[must_use]
-    pub fn with_learned(self, learned: LearnedTiers) -> PriorTable {
+    pub fn with_learned_tiers(self, learned: LearnedTiers) -> PriorTable {
         PriorTable { learned, ..self }
     }
 
@@ -156,10 +156,10 @@ impl PriorTable {
         self.learned.fallback
     }
 
-    /// The id of the evidence table that updated the priors, or `None` if they are as declared.
+    /// The id of the outcome counts table that updated the priors, or `None` if they are as declared.
     #[inline]
-    pub fn evidence(&self) -> Option<&Name> {
-        self.evidence.as_ref()
+    pub fn counts_table_id(&self) -> Option<&Name> {
+        self.counts_table_id.as_ref()
     }
 
     /// One channel's priors, by offer index.

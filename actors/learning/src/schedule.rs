@@ -1,4 +1,7 @@
-//! When priors are updated: often while there is little data, less often as it accumulates.
+//! Schedules prior updates and model training: often while there is little data, less often as it accumulates.
+//!
+//! Priors are updated by publishing a *table*: an immutable snapshot of the outcome counts. A *change* is one update to those
+//! counts, such as a new impression or acceptance.
 //!
 //! A table is stored for as long as decisions refer to it, so one is published only when it adds information.
 
@@ -8,14 +11,15 @@ use std::time::Duration;
 pub const TABLE_INTERVAL_MS_MIN: u64 = 2_000;
 /// The maximum delay until a change, however small, is published in a table.
 pub const TABLE_DELAY_MS_MAX: u64 = 60_000;
-/// The maximum delay after `MATURE_CHANGES` changes. Half an hour keeps a year of tables below a gigabyte.
-const MATURE_TABLE_DELAY_MS_MAX: u64 = 1_800_000;
-const MATURE_CHANGES: u64 = 10_000;
+/// The maximum delay after `LARGE_SAMPLE_CHANGES` changes. Half an hour keeps a year of tables below a gigabyte.
+const LARGE_SAMPLE_DELAY_MS_MAX: u64 = 1_800_000;
+const LARGE_SAMPLE_CHANGES: u64 = 10_000;
 /// A smaller share of new outcomes has no noticeable effect on a prior.
 const NEW_SHARE_MIN: f64 = 0.01;
 
-/// A table costs three lightweight transactions. So after the first changes, it waits for many new ones or for 15 s.
-const FIRST_CHANGES: u64 = 100;
+/// Publishing costs three lightweight transactions. Beyond this many changes, it therefore waits for
+/// `LARGE_UPDATE_CHANGES` new changes or for `SMALL_UPDATE_DELAY_MS`.
+const WARM_UP_CHANGES: u64 = 100;
 const LARGE_UPDATE_CHANGES: u64 = 1_000;
 const SMALL_UPDATE_DELAY_MS: u64 = 15_000;
 /// Every node reads each table, so publication is limited to 2.4 MB a minute.
@@ -23,10 +27,12 @@ const BYTES_PER_MS_MAX: u64 = 40;
 
 /// Whether a new table is due. The last one is `since_ms` old, has `bytes` bytes, and lacks `new_changes` of the total `changes`.
 pub fn table_is_due(since_ms: u64, new_changes: u64, changes: u64, bytes: u64) -> bool {
-    let justifies_write =
-        new_changes >= LARGE_UPDATE_CHANGES || changes <= FIRST_CHANGES || since_ms >= SMALL_UPDATE_DELAY_MS;
+    let justifies_write = new_changes >= LARGE_UPDATE_CHANGES
+        || changes <= WARM_UP_CHANGES
+        || since_ms >= SMALL_UPDATE_DELAY_MS;
     let is_significant = justifies_write && new_changes as f64 >= changes as f64 * NEW_SHARE_MIN;
-    let delay_ms_max = if changes < MATURE_CHANGES { TABLE_DELAY_MS_MAX } else { MATURE_TABLE_DELAY_MS_MAX };
+    let delay_ms_max =
+        if changes < LARGE_SAMPLE_CHANGES { TABLE_DELAY_MS_MAX } else { LARGE_SAMPLE_DELAY_MS_MAX };
     new_changes > 0
         && since_ms >= bytes / BYTES_PER_MS_MAX
         && (since_ms >= delay_ms_max || since_ms >= TABLE_INTERVAL_MS_MIN && is_significant)

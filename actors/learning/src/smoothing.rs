@@ -3,7 +3,7 @@
 //! The prior counts as `strength` earlier impressions: `rate = (expected x strength + accepted) / (strength + shown)`.
 //!
 //! `expected` is the rate that the configured prior and the affinities predict for the customers who saw the offer. The learned
-//! prior is the one that predicts `rate` together with their affinities, so their effect is not counted twice. Without evidence
+//! prior is the one that predicts `rate` together with their affinities, so their effect is not counted twice. Without outcome counts
 //! it equals the configured prior.
 
 use crate::impressions::ImpressionStats;

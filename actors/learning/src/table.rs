@@ -9,23 +9,23 @@ use sha2::{Digest, Sha256};
 
 /// An immutable snapshot of the counts. Equal counts have the same id on every node.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct EvidenceTable {
+pub struct OutcomeCountsTable {
     id: Name,
     counts: OutcomeCounts,
     bytes: Vec<u8>,
 }
 
-impl EvidenceTable {
-    pub fn freeze(counts: OutcomeCounts) -> EvidenceTable {
+impl OutcomeCountsTable {
+    pub fn freeze(counts: OutcomeCounts) -> OutcomeCountsTable {
         let bytes = counts.encode();
-        EvidenceTable { id: content_id(&bytes), counts, bytes }
+        OutcomeCountsTable { id: content_id(&bytes), counts, bytes }
     }
 
     /// Decodes a table and verifies its content hash.
     ///
     /// # Errors
     /// [`Unreadable`] if it is corrupt, has another id, or is of a newer version.
-    pub fn read(expected_id: &str, bytes: &[u8]) -> Result<EvidenceTable, Unreadable> {
+    pub fn read(expected_id: &str, bytes: &[u8]) -> Result<OutcomeCountsTable, Unreadable> {
         let actual_id = content_id(bytes);
         if *actual_id != *expected_id {
             return Err(Unreadable::new(
@@ -33,7 +33,7 @@ impl EvidenceTable {
                 format!("expected {expected_id}, found {actual_id}"),
             ));
         }
-        Ok(EvidenceTable { id: actual_id, counts: OutcomeCounts::decode(bytes)?, bytes: bytes.to_vec() })
+        Ok(OutcomeCountsTable { id: actual_id, counts: OutcomeCounts::decode(bytes)?, bytes: bytes.to_vec() })
     }
 
     /// SHA-256 of the bytes, hexadecimal.
@@ -74,19 +74,19 @@ mod tests {
 
     #[test]
     fn a_table_id_is_its_content_hash() {
-        let table = EvidenceTable::freeze(counts(5));
-        assert_eq!(table, EvidenceTable::freeze(counts(5)));
-        assert_ne!(table.id(), EvidenceTable::freeze(counts(6)).id());
-        assert_eq!(EvidenceTable::read(table.id(), table.bytes()), Ok(table.clone()));
+        let table = OutcomeCountsTable::freeze(counts(5));
+        assert_eq!(table, OutcomeCountsTable::freeze(counts(5)));
+        assert_ne!(table.id(), OutcomeCountsTable::freeze(counts(6)).id());
+        assert_eq!(OutcomeCountsTable::read(table.id(), table.bytes()), Ok(table.clone()));
     }
 
     #[test]
     fn a_table_with_the_wrong_id_is_rejected() {
-        let first = EvidenceTable::freeze(counts(5));
-        let second = EvidenceTable::freeze(counts(6));
-        assert!(EvidenceTable::read(first.id(), second.bytes()).is_err());
+        let first = OutcomeCountsTable::freeze(counts(5));
+        let second = OutcomeCountsTable::freeze(counts(6));
+        assert!(OutcomeCountsTable::read(first.id(), second.bytes()).is_err());
         let mut damaged = first.bytes().to_vec();
         *damaged.last_mut().expect("bytes") ^= 1;
-        assert!(EvidenceTable::read(first.id(), &damaged).is_err());
+        assert!(OutcomeCountsTable::read(first.id(), &damaged).is_err());
     }
 }

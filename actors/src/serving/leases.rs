@@ -1,7 +1,7 @@
-//! The units of totals (stocks, budgets, shared caps) that this node has leased from the store and not yet used.
+//! The units of quotas (stocks, budgets, shared caps) that this node has leased from the store and not yet used.
 //!
-//! A node has one lease request per total in flight. It requests what its waiting turns need, plus spare units for a few seconds
-//! of recent demand, and returns the spares when demand ends. A crash loses the leases, so a total may be undersold but never
+//! A node has one lease request per quota in flight. It requests what its waiting turns need, plus spare units for a few seconds
+//! of recent demand, and returns the spares when demand ends. A crash loses the leases, so a quota may be undersold but never
 //! oversold. For how a turn uses units, see [`super::shard`].
 
 use crate::serving::options::Uptime;
@@ -15,23 +15,23 @@ use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Weak};
 use std::time::Duration;
-use storage::{Store, StoreError, TOTAL_RETENTION_MS, TotalLease};
+use storage::{QUOTA_RETENTION_MS, QuotaLease, Store, StoreError};
 use tokio::sync::{Mutex as AsyncMutex, OwnedMutexGuard};
 use tokio::time::sleep;
 
-/// Maximum spare units per node and total, which bounds the loss in a crash.
+/// Maximum spare units per node and quota, which bounds the loss in a crash.
 const SPARE_MAX: u64 = 1_024;
-/// The cluster's spare units are at most a total's limit divided by this.
+/// The cluster's spare units are at most a quota's limit divided by this.
 const SPARE_DIVISOR: u64 = 10;
-/// Totals up to this limit get no spare units: each unit matters, and they are too few to strain the store.
-const SMALL_TOTAL: u32 = 500;
+/// Quotas up to this limit get no spare units: each unit matters, and they are too few to strain the store.
+const SMALL_QUOTA: u32 = 500;
 /// Spare units leased for each unit of recent demand.
 const SPARE_PER_DEMAND: u64 = 4;
 /// Spare units are returned once they exceed this many for each unit of recent demand.
 const RETAINED_PER_DEMAND: u64 = 16;
 /// Recent demand is halved, and excess units are returned, at this interval.
 const MAINTENANCE_INTERVAL: Duration = Duration::from_secs(1);
-/// How long to cache whether a total is exhausted in the store.
+/// How long to cache whether a quota is exhausted in the store.
 const EXHAUSTION_TTL_MS: u64 = 2_000;
 /// Maximum attempts per lease request, which may conflict with other nodes' requests.
 const ATTEMPTS_MAX: u32 = 3;
@@ -50,7 +50,7 @@ pub(crate) struct Leases {
 #[derive(Default)]
 struct State {
     totals: BTreeMap<Name, Lease>,
-    /// The global totals that the store has recently reported as exhausted.
+    /// The global quotas that the store has recently reported as exhausted.
     sold_out: Vec<Name>,
 }
 
@@ -68,7 +68,7 @@ struct Lease {
     request_lock: Arc<AsyncMutex<()>>,
 }
 
-/// Units of one total that a turn needs, and that the node does not hold.
+/// Units of one quota that a turn needs, and that the node does not hold.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Shortage {
     pub name: Name,
@@ -111,7 +111,7 @@ impl Leases {
         Arc::new(Leases { store, ownership, uptime, state: Mutex::default(), has_sold_out: false.into() })
     }
 
-    /// The global totals that are known to be exhausted. An input of every decision.
+    /// The global quotas that are known to be exhausted. An input of every decision.
     pub fn sold_out(&self) -> Vec<UnitsLeft> {
         if !self.has_sold_out.load(Ordering::Relaxed) {
             return Vec::new();
@@ -123,7 +123,7 @@ impl Leases {
         names.map(|name| UnitsLeft { name: Name::clone(name), units: 0 }).collect()
     }
 
-    /// Takes all units of `taken`, or takes none and returns the shortages. A total in `required` only needs a unit on some node or in the
+    /// Takes all units of `taken`, or takes none and returns the shortages. A quota in `required` only needs a unit on some node or in the
     /// store, and counts as a shortage until that is confirmed.
     pub fn take(&self, taken: &[TakenUnit], required: &[TakenUnit]) -> Vec<Shortage> {
         if taken.is_empty() && required.is_empty() {
@@ -206,15 +206,15 @@ impl Leases {
                 return Ok(());
             }
             lease.spare_max = spare_max;
-            // If decisions only check this total, the waiting turns may need no units, so theirs are limited like spares.
+            // If decisions only check this quota, the waiting turns may need no units, so theirs are limited like spares.
             let waiter_units =
                 (lease.waiter_count().saturating_sub(1) * *needed as u64).min(limit / SPARE_DIVISOR);
             (needed - lease.units) as u64 + waiter_units.max(lease.spare_units(SPARE_PER_DEMAND))
         };
         let (granted, is_exhausted) = if *needed == 0 {
-            (0, Some(self.store.granted_total(name).await? >= limit))
+            (0, Some(self.store.granted_quota(name).await? >= limit))
         } else {
-            let granted = self.store.lease_total(TotalLease { name: name.to_string(), units, limit }).await?;
+            let granted = self.store.lease_quota(QuotaLease { name: name.to_string(), units, limit }).await?;
             (granted, (granted < units).then_some(true))
         };
         let mut state = self.state();
@@ -231,7 +231,7 @@ impl Leases {
 
     /// This node's share of the spare units, in proportion to the shards it owns.
     fn spare_max(&self, limit: u32) -> u64 {
-        if limit <= SMALL_TOTAL {
+        if limit <= SMALL_QUOTA {
             return 0;
         }
         let placement = self.ownership.placement();
@@ -296,7 +296,7 @@ impl Leases {
         if units == 0 {
             return;
         }
-        let result = self.store.release_total(&name, units).await;
+        let result = self.store.release_quota(&name, units).await;
         let mut state = self.state();
         let lease = state.totals.entry(Name::clone(&name)).or_default();
         lease.cached_exhaustion = None;
@@ -315,7 +315,7 @@ impl Leases {
         let now_ms = self.uptime.ms();
         let State { totals, sold_out } = &mut *state;
         totals.retain(|_, lease| {
-            let is_open = lease.window_end.is_none_or(|end| now.since_ms(end) < TOTAL_RETENTION_MS);
+            let is_open = lease.window_end.is_none_or(|end| now.since_ms(end) < QUOTA_RETENTION_MS);
             let is_used = lease.units != 0 || lease.demand > 0 || lease.is_exhausted(now_ms).is_some();
             is_open && is_used || lease.waiter_count() > 0
         });

@@ -28,11 +28,11 @@ storage::declare_metrics! {
         "journeys that were not entered because their customers were in too many others";
     counter DEFINITION_LOADS = "actors_definition_loads_total",
         "journey versions and removed offers that turns did not find in memory, by kind (journey or offer) and outcome: loaded, absent or failed";
-    counter EVIDENCE_WRITES = "actors_evidence_rounds_total",
+    counter OUTCOME_COUNT_WRITES = "actors_evidence_rounds_total",
         "attempts to store outcome counts, by outcome: kept or failed";
-    counter EVIDENCE_TABLES = "actors_evidence_tables_total",
+    counter OUTCOME_COUNT_TABLES = "actors_evidence_tables_total",
         "outcome count tables activated; each one updates the priors";
-    counter EVIDENCE_DROPPED = "actors_evidence_dropped_total",
+    counter OUTCOMES_DROPPED = "actors_evidence_dropped_total",
         "outcomes not counted because the limit of offer and channel pairs is reached";
     counter TIMERS = "actors_wakes_total", "customer timers fired, by outcome: done or failed";
     counter TIMER_REMOVALS = "actors_due_rows_total",
@@ -84,19 +84,19 @@ pub(crate) fn record_timer_removal(is_removed: bool) {
 }
 
 /// Counts an attempt to store merged outcome counts.
-pub fn record_evidence_write(is_stored: bool) {
+pub fn record_counts_write(is_stored: bool) {
     let outcome = if is_stored { "kept" } else { "failed" };
-    metrics::counter!(EVIDENCE_WRITES, "outcome" => outcome).increment(1);
+    metrics::counter!(OUTCOME_COUNT_WRITES, "outcome" => outcome).increment(1);
 }
 
 /// Counts the activation of a table of outcome counts on this node.
-pub fn record_evidence_published() {
-    metrics::counter!(EVIDENCE_TABLES).increment(1);
+pub fn record_counts_published() {
+    metrics::counter!(OUTCOME_COUNT_TABLES).increment(1);
 }
 
 /// Counts outcomes dropped because the table is full of other offer and channel pairs.
-pub fn record_evidence_dropped(outcomes: u64) {
-    metrics::counter!(EVIDENCE_DROPPED).increment(outcomes);
+pub fn record_outcomes_dropped(outcomes: u64) {
+    metrics::counter!(OUTCOMES_DROPPED).increment(outcomes);
 }
 
 /// The turn metrics of one command type.

@@ -55,7 +55,7 @@ impl DeltaChain {
             ids.extend(delta.iter().flat_map(|(latest, _)| latest.ids.iter().cloned()));
             record_used(store, &ids, now).await?;
             let stored = delta.map_or_else(|| bytes.to_vec(), |(_, delta)| delta);
-            store.put_evidence_table(id, stored.into()).await?;
+            store.put_learned_table(id, stored.into()).await?;
         } else {
             record_used(store, &ids, now).await?;
         }
@@ -74,7 +74,7 @@ async fn chain_ids(store: &dyn Store, id: &Name) -> Result<Vec<Name>, StoreError
     let mut ids = Vec::new();
     let mut next = Some(Name::clone(id));
     while let Some(table_id) = next.take().filter(|_| ids.len() <= CHAIN_LENGTH_MAX) {
-        if let Some(stored) = store.evidence_table(&table_id).await? {
+        if let Some(stored) = store.learned_table(&table_id).await? {
             next = base_of(&stored).map(Name::from);
             ids.push(table_id);
         }
@@ -96,7 +96,7 @@ pub async fn read_with_base(
     id: &str,
     cached: Option<(&str, &[u8])>,
 ) -> Result<Option<Vec<u8>>, StoreError> {
-    let Some(mut stored) = store.evidence_table(id).await? else { return Ok(None) };
+    let Some(mut stored) = store.learned_table(id).await? else { return Ok(None) };
     let mut deltas = Vec::new();
     while let Some(base) = base_of(&stored).map(str::to_owned) {
         deltas.push(stored);
@@ -106,7 +106,7 @@ pub async fn read_with_base(
         }
         stored = match cached.filter(|(cached_id, _)| *cached_id == base) {
             Some((_, bytes)) => bytes.into(),
-            None => store.evidence_table(&base).await?.ok_or_else(missing)?,
+            None => store.learned_table(&base).await?.ok_or_else(missing)?,
         };
     }
     let mut table = stored.to_vec();
@@ -162,7 +162,7 @@ pub async fn purge(store: &dyn Store, before: Timestamp, now: Timestamp) -> Resu
         }
     }
     for table in &expired {
-        store.delete_evidence_table(table).await?;
+        store.delete_learned_table(table).await?;
     }
     for day in first..end {
         if let Some(record) = store.value(&day_key(day)).await? {
@@ -189,7 +189,7 @@ fn parse_table_ids(record: Option<&str>) -> BTreeSet<&str> {
 mod tests {
     use super::*;
     use storage::memory::Memory;
-    use storage::{EvidenceStore, KeyValueStore};
+    use storage::{KeyValueStore, LearnedTableStore};
 
     fn at(day: i64) -> Timestamp {
         Timestamp::from_ms(day * DAY_MS)
@@ -212,7 +212,7 @@ mod tests {
         let mut bytes = 0;
         for hour in 0..60 {
             let id = format!("t{hour}");
-            bytes += store.evidence_table(&id).await.expect("read").expect("stored").len();
+            bytes += store.learned_table(&id).await.expect("read").expect("stored").len();
             assert_eq!(read(&store, &id).await, Ok(Some(table(hour))), "{id}");
         }
         assert!(bytes < 60 * 4_000 / 10, "{bytes}");

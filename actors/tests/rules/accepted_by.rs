@@ -117,7 +117,7 @@ fn the_target_is_frozen_and_the_order_reads_the_event() {
     let expected = [("last", 6.0), ("sum", 16.0), ("target", 15.0)];
     assert_eq!(*data, expected.map(|(field, number)| (field.into(), Value::Number(number))));
     assert_eq!(outcome.contacts[0].response(), Some("accepted"));
-    assert_eq!(outcome.evidence.iter().map(|change| change.outcomes.accepted()).sum::<u64>(), 1);
+    assert_eq!(outcome.count_changes.iter().map(|change| change.outcomes.accepted()).sum::<u64>(), 1);
 }
 
 #[test]

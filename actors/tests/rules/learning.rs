@@ -19,7 +19,7 @@ use learning::impressions::Impression;
 use learning::interactions::InteractionBody;
 use learning::upper::UpperTiers;
 use learning::{
-    EvidenceTable, InteractionTable, OutcomeChange, OutcomeCounts, Outcomes, PriorTable, TrainingExample,
+    InteractionTable, OutcomeChange, OutcomeCounts, OutcomeCountsTable, Outcomes, PriorTable, TrainingExample,
 };
 use proptest::prelude::*;
 use std::sync::Arc;
@@ -44,7 +44,7 @@ impl Counted {
 
     fn apply(&mut self, command: &Command) -> Reply {
         let outcome = self.subject.apply(command);
-        for change in &outcome.evidence {
+        for change in &outcome.count_changes {
             assert!(outcome.changed, "evidence comes with a save");
             self.counts.add(change);
         }
@@ -141,7 +141,7 @@ fn nothing_is_counted_where_priors_are_frozen() {
     assert!(ann.counts.is_empty() && ann.subject.customer().impressions.is_empty());
 }
 
-fn table(pairs: &[(&str, &str, i64, i64)]) -> Arc<EvidenceTable> {
+fn table(pairs: &[(&str, &str, i64, i64)]) -> Arc<OutcomeCountsTable> {
     let mut counts = OutcomeCounts::default();
     for (offer, channel, shown, accepted) in pairs {
         let outcomes = Outcomes::new(*shown, 0, *accepted);
@@ -152,7 +152,7 @@ fn table(pairs: &[(&str, &str, i64, i64)]) -> Arc<EvidenceTable> {
             impression: Impression::default(),
         });
     }
-    Arc::new(EvidenceTable::freeze(counts))
+    Arc::new(OutcomeCountsTable::freeze(counts))
 }
 
 #[test]
@@ -161,7 +161,7 @@ fn evidence_changes_the_order_and_only_in_its_channel() {
     // data-xl is worth 240 x 0.03 = 7.2 and data-s 60 x 0.05 = 3. After 90 unanswered impressions of data-xl its prior is 0.3 /
     // 100: 0.72.
     let evidence = table(&[("data-xl", "app", 90, 0)]);
-    ann.subject.active = ann.subject.active.clone().with_evidence(evidence);
+    ann.subject.active = ann.subject.active.clone().with_outcome_counts(evidence);
     assert_eq!(&*ann.decide("app", Direction::Inbound).items[0].offer, "data-s");
     let mut bob = Counted::new(learning());
     bob.subject.active = ann.subject.active.clone();
@@ -173,14 +173,14 @@ fn another_playbook_keeps_what_was_learned() {
     let evidence = table(&[("data-xl", "app", 90, 0)]);
     let now = Timestamp::from_ms(0);
     let active_playbook = ActivePlaybook::new(PlaybookState::new(learning(), now));
-    active_playbook.set_evidence(&evidence);
+    active_playbook.replace_outcome_counts(&evidence);
     let next = playbook_with(&[("learning: {enabled: false}", "learning: {strength: 90}")]);
     active_playbook.switch(PlaybookState::new(Arc::clone(&next), now));
     let current = active_playbook.current();
-    assert_eq!(*current.priors, PriorTable::from_evidence(&next, &evidence));
-    assert_eq!(current.priors.evidence(), Some(evidence.id()));
+    assert_eq!(*current.priors, PriorTable::from_outcome_counts(&next, &evidence));
+    assert_eq!(current.priors.counts_table_id(), Some(evidence.id()));
     active_playbook.switch(PlaybookState::new(playbook(), now));
-    assert_eq!(active_playbook.current().priors.evidence(), None, "frozen");
+    assert_eq!(active_playbook.current().priors.counts_table_id(), None, "frozen");
 }
 
 proptest! {
@@ -193,7 +193,7 @@ proptest! {
         let accepted = (shown as f64 * rate) as i64;
         let evidence = table(&[("data-xl", "app", shown, accepted), ("coupon", "sms", shown, accepted)]);
         let mut ann = Counted::new(learning());
-        ann.subject.active = ann.subject.active.clone().with_evidence(Arc::clone(&evidence));
+        ann.subject.active = ann.subject.active.clone().with_outcome_counts(Arc::clone(&evidence));
         for (step, hours) in steps {
             ann.subject.wait(hours * HOUR_MS);
             match step {
@@ -301,8 +301,8 @@ fn no_response_counts_when_the_response_window_closes() {
     let ix = playbook.offer_ix(&shown.items[0].offer).expect("an offer");
     let learned = |counts: &OutcomeCounts, now: Timestamp| {
         let mut counts = counts.clone();
-        counts.settle(now);
-        PriorTable::from_evidence(&playbook, &EvidenceTable::freeze(counts)).prior_logit(ix, "app")
+        counts.close_response_windows(now);
+        PriorTable::from_outcome_counts(&playbook, &OutcomeCountsTable::freeze(counts)).prior_logit(ix, "app")
     };
     let written = PriorTable::from_playbook(&playbook).prior_logit(ix, "app");
     let now = ann.subject.now;

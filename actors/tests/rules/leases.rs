@@ -14,7 +14,7 @@ use playbook::base::decision_request::Direction;
 use std::sync::Arc;
 use std::time::Duration;
 use storage::faulty::{Fault, Faulty, Gate, Operation};
-use storage::{Memory, StoreError, TotalStore};
+use storage::{Memory, QuotaStore, StoreError};
 use tokio::time::{Instant, sleep};
 
 fn playbook(cap: &str) -> String {
@@ -64,7 +64,7 @@ async fn a_failed_lease_is_an_error_to_retry_and_never_used_up() {
         [Fault::Busy, Fault::SkipThenUnknown, Fault::FailBefore(StoreError::Unavailable("off".into()))];
     for (customer, fault) in (0..).zip(faults) {
         store.set_fault_policy(move |call| {
-            if call.operation == Operation::LeaseTotal { fault.clone() } else { Fault::Pass }
+            if call.operation == Operation::LeaseQuota { fault.clone() } else { Fault::Pass }
         });
         let failed = decide(&region, customer).await;
         assert!(
@@ -76,7 +76,7 @@ async fn a_failed_lease_is_an_error_to_retry_and_never_used_up() {
     }
     // The last unit is granted after its caller has given up, and is not lost.
     let gate = Gate::new();
-    store.queue(Operation::LeaseTotal, Fault::HoldAfter(gate.clone()));
+    store.queue(Operation::LeaseQuota, Fault::HoldAfter(gate.clone()));
     assert!(matches!(decide(&region, 3).await, Err(TurnError::Unavailable(_))));
     gate.open();
     assert_eq!((decide(&region, 3).await, decide(&region, 4).await), (Ok(true), Ok(false)));
@@ -85,16 +85,16 @@ async fn a_failed_lease_is_an_error_to_retry_and_never_used_up() {
 #[actix::test]
 async fn spare_units_follow_demand_and_an_idle_node_returns_them() {
     let (store, region) = start(3_000);
-    assert_eq!((decide(&region, 0).await, store.granted_total("stock@").await), (Ok(true), Ok(1)));
+    assert_eq!((decide(&region, 0).await, store.granted_quota("stock@").await), (Ok(true), Ok(1)));
     for customer in 1..200 {
         assert_eq!(decide(&region, customer).await, Ok(true));
     }
-    assert!((201..=500).contains(&store.granted_total("stock@").await.expect("a total")));
-    assert!(store.calls(Operation::LeaseTotal) <= 10);
+    assert!((201..=500).contains(&store.granted_quota("stock@").await.expect("a total")));
+    assert!(store.calls(Operation::LeaseQuota) <= 10);
     sleep(Duration::from_secs(12)).await;
-    assert_eq!(store.granted_total("stock@").await, Ok(200));
+    assert_eq!(store.granted_quota("stock@").await, Ok(200));
     let calls = || {
-        [Operation::LeaseTotal, Operation::ReleaseTotal, Operation::GrantedTotal]
+        [Operation::LeaseQuota, Operation::ReleaseQuota, Operation::GrantedQuota]
             .map(|kind| store.calls(kind))
     };
     let before = calls();

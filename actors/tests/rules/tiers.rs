@@ -186,8 +186,8 @@ fn an_offer_with_few_outcomes_is_drawn_more_often_and_an_earlier_table_draws_as_
     let playbook = world(OFFERS, "model: interactions", 1.0);
     let table = learned(&playbook, 20_000, ChallengerResult::default(), UpperTiers::default());
     assert_eq!(table.upper.outcomes_by_offer.iter().sum::<u32>(), 20_000);
-    let of_others = |outcomes_of: Vec<u32>| {
-        let upper = UpperTiers { outcomes_by_offer: outcomes_of, ..UpperTiers::default() };
+    let of_others = |offer_outcome_count: Vec<u32>| {
+        let upper = UpperTiers { outcomes_by_offer: offer_outcome_count, ..UpperTiers::default() };
         let (mut subject, _) = new_subject(&playbook, 1);
         subject.active =
             subject.active.clone().with_models(Arc::new(InteractionTable::freeze(table.body.clone(), upper)));

@@ -17,7 +17,7 @@ use std::sync::Arc;
 use std::time::Duration;
 use storage::faulty::{Fault, Faulty, Operation};
 use storage::memory::Memory;
-use storage::{Store, StoreError, TotalStore};
+use storage::{QuotaStore, Store, StoreError};
 use tokio::time::Instant;
 
 const LIMIT: usize = 20;
@@ -108,7 +108,7 @@ impl World {
         let percent = self.faults_percent;
         self.faulty.set_fault_policy(move |call| {
             let counted =
-                matches!(call.operation, Operation::Save | Operation::LeaseTotal | Operation::ReleaseTotal);
+                matches!(call.operation, Operation::Save | Operation::LeaseQuota | Operation::ReleaseQuota);
             match draws.below(100) {
                 drawn if !counted || drawn >= percent => Fault::Pass,
                 drawn if drawn % 4 == 0 => Fault::ApplyThenUnknown,
@@ -182,7 +182,7 @@ impl World {
     }
 
     async fn granted(&self) -> usize {
-        self.store.granted_total("stock@").await.expect("a total") as usize
+        self.store.granted_quota("stock@").await.expect("a total") as usize
     }
 }
 
@@ -198,7 +198,7 @@ async fn overshot(seed: u64, faults_percent: u64, spoil: bool) -> bool {
         }
         if spoil {
             // A unit that somebody uses is given back as well.
-            world.store.release_total("stock@", 1).await.expect("given back");
+            world.store.release_quota("stock@", 1).await.expect("given back");
         }
         match world.draws.below(3) {
             0 => world.take_over(None).await,

@@ -69,8 +69,8 @@ pub fn moments<const N: usize>(catalogue: &Catalogue, scorers: [Scorer; N], quic
         upper,
     ));
     scorers.map(|scorer| {
-        let priors =
-            PriorTable::from_playbook(playbook).with_learned(LearnedTiers::new(playbook, &table, scorer));
+        let priors = PriorTable::from_playbook(playbook)
+            .with_learned_tiers(LearnedTiers::new(playbook, &table, scorer));
         DecisionEnv { priors: Arc::new(priors), ..catalogue.moment.clone() }
     })
 }

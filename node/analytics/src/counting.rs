@@ -1,9 +1,11 @@
-//! Counts the fact log on all nodes: reports, outcome counts and the size of the learner's sample.
+//! Aggregates the fact logs into report totals, outcome counts and the number of training examples.
 //!
-//! The node that is responsible for a log sums its new facts into a [`Delta`](delta::Delta), and submits that as one row. One node, the
-//! [`merger`], adds the deltas of all logs to the stored totals in numbered rounds, and publishes the table of outcome counts that
-//! decisions use. A log has one delta in flight, which starts at the log's merged position. A delta is therefore merged exactly once,
-//! whichever node computed it and however often it was submitted.
+//! 1. Each fact log is assigned to one node, which sums the log's new facts into a [`Delta`](delta::Delta) and stores it as one row.
+//! 2. A singleton job, the [`merger`], adds the pending deltas to the stored totals. Each such batch is a numbered *round*.
+//! 3. The merger publishes the outcome counts as a learned table, which decisions use.
+//!
+//! A log has at most one pending delta, which starts at the offset where the last merged one ended. Each fact is therefore counted
+//! exactly once, even if a delta is submitted twice or by another node.
 
 pub mod delta;
 pub mod merger;
@@ -43,7 +45,7 @@ const MERGE_POLL_INTERVAL: (Duration, Duration) = (Duration::from_millis(25), Du
 /// The delay before a restart.
 const RETRY_AFTER: Duration = Duration::from_secs(2);
 
-/// Starts the jobs that count, merge and fetch tables.
+/// Starts the jobs that aggregate facts, merge deltas and load newly published outcome counts.
 pub(crate) fn start_jobs(core: &Arc<Core>) {
     core.per_log(Job::periodic(COUNTER_JOB, TICK).retry_after(RETRY_AFTER), count_log);
     core.singleton(
@@ -132,7 +134,7 @@ async fn merge_until_superseded(core: &Core, job: &JobContext, mut merger: Merge
             }
             let pause = (busy_since.elapsed() / 2).clamp(ROUND_PAUSE.0, ROUND_PAUSE.1);
             let merged = merger.merge(pause, (core.clock)()).await;
-            actors::serving::metrics::record_evidence_write(merged.is_ok());
+            actors::serving::metrics::record_counts_write(merged.is_ok());
             match merged? {
                 MergeOutcome::Superseded => return Ok(()),
                 MergeOutcome::Idle => {}

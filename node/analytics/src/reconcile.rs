@@ -2,7 +2,7 @@
 
 use crate::counting::merger::skip_rounds;
 use crate::learner::shared::LearnerState;
-use actors::serving::evidence::CURRENT_TABLE;
+use actors::serving::outcome_counts::CURRENT_TABLE;
 use actors::serving::tables;
 use storage::{Store, StoreError};
 
@@ -24,7 +24,7 @@ pub(crate) async fn reconcile(store: &dyn Store) -> Result<(), StoreError> {
 /// Returns whether a table is missing. A delta whose base is missing is deleted, because it would prevent that id from being stored again.
 async fn discard_if_missing(store: &dyn Store, id: &str) -> Result<bool, StoreError> {
     match tables::read(store, id).await {
-        Err(StoreError::Corrupt(_)) => store.delete_evidence_table(id).await.map(|()| true),
+        Err(StoreError::Corrupt(_)) => store.delete_learned_table(id).await.map(|()| true),
         result => Ok(result?.is_none()),
     }
 }

@@ -208,7 +208,7 @@ async fn spent_parts(core: &Core, name: &str) -> Result<u64, RunError> {
         result => result?,
     };
     let total = Unit { cap: run.budget_counter_name(), from: None, to: None }.name();
-    let leased = run.uncharged_parts.unwrap_or(0) + core.store.granted_total(&total).await?;
+    let leased = run.uncharged_parts.unwrap_or(0) + core.store.granted_quota(&total).await?;
     count_pass(core, &mut run).await?;
     Ok(run.counts.parts.max(leased))
 }

@@ -2,7 +2,7 @@
 
 use crate::decisions::{find_decision, with_titles};
 use actix_web::{HttpRequest, web};
-use actors::serving::evidence::load_evidence_table;
+use actors::serving::outcome_counts::load_outcome_counts;
 use engine::customer::trace::view_from_row;
 use engine::decision::log::LoggedDecision;
 use learning::PriorTable;
@@ -121,7 +121,7 @@ async fn load_priors(
 ) -> Result<Arc<PriorTable>, storage::StoreError> {
     let priors = match logged.evidence.as_deref() {
         None => PriorTable::from_playbook(playbook),
-        Some(id) => PriorTable::from_evidence(playbook, &load_evidence_table(&*core.store, id).await?),
+        Some(id) => PriorTable::from_outcome_counts(playbook, &load_outcome_counts(&*core.store, id).await?),
     };
     let learned = match logged.interactions.as_deref() {
         None => LearnedTiers::default(),
@@ -130,7 +130,7 @@ async fn load_priors(
             LearnedTiers::new(playbook, &Arc::new(read_table(&*core.store, id).await?), scorer)
         }
     };
-    Ok(Arc::new(priors.with_learned(learned)))
+    Ok(Arc::new(priors.with_learned_tiers(learned)))
 }
 
 /// A stored contact as the API shows it.

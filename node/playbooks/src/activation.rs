@@ -11,7 +11,7 @@ use super::{PlaybookError, Playbooks, ScheduledPlaybook};
 use cluster::command::OperatorRequest;
 use cluster::state::Refusal;
 use cluster::view::JoinState;
-use learning::EvidenceTable;
+use learning::OutcomeCountsTable;
 use learning::active::PlaybookState;
 use node_runtime::routing::NodeState;
 use node_runtime::routing::cluster_change::change_cluster;
@@ -127,15 +127,15 @@ impl Playbooks {
     pub async fn resume(
         &self,
         node: &NodeState,
-        evidence: Option<Arc<EvidenceTable>>,
+        outcome_counts: Option<Arc<OutcomeCountsTable>>,
     ) -> Result<Option<String>, PlaybookError> {
         let _guard = self.change_lock.lock().await;
         let Some(id) = self.last_committed(node.ownership()).await? else { return Ok(None) };
         let history = self.store.activations().await?;
         let mut active = PlaybookState::new(self.with_catalogue(&id).await?, self.learning_since(&history));
         active.phases = self.phases(&active.playbook, &history).await?;
-        node.activate_playbook(match evidence {
-            Some(evidence) => active.with_evidence(evidence),
+        node.activate_playbook(match outcome_counts {
+            Some(outcome_counts) => active.with_outcome_counts(outcome_counts),
             None => active,
         });
         Ok(Some(id))

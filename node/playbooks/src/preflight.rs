@@ -154,9 +154,9 @@ pub fn to_response(task: &Task<PreflightOutput>) -> PreflightAnswer {
 pub fn as_if_active(core: &Core, playbook: Arc<Playbook>) -> PlaybookState {
     let Some(current) = core.node.playbook() else { return PlaybookState::new(playbook, (core.clock)()) };
     let active = current
-        .evidence
+        .outcome_counts
         .into_iter()
-        .fold(PlaybookState::new(playbook, current.learning_since), PlaybookState::with_evidence);
+        .fold(PlaybookState::new(playbook, current.learning_since), PlaybookState::with_outcome_counts);
     current.interactions.into_iter().fold(active, PlaybookState::with_models)
 }
 

@@ -33,8 +33,9 @@ pub(super) async fn resume_playbook(
             None => playbooks.set_first_playbook(&initial, cluster).await.map_err(playbook_error)?,
         }
     }
-    let evidence = actors::serving::evidence::load_initial_evidence(&*core.store, (core.clock)()).await?;
-    let active_id = match (playbooks.resume(&core.node, evidence).await, previous) {
+    let outcome_counts =
+        actors::serving::outcome_counts::load_initial_outcome_counts(&*core.store, (core.clock)()).await?;
+    let active_id = match (playbooks.resume(&core.node, outcome_counts).await, previous) {
         (Ok(Some(id)), _) => id,
         (Ok(None), _) => return Ok(false),
         // A restart would fail again, and a rollback needs a running node.

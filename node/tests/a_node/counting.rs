@@ -159,7 +159,7 @@ fn the_sample_has_impressions_acceptances_trials_and_outcomes_but_no_ids_and_out
 
     (0..3).for_each(|_| cluster.catch_up().unwrap());
     let requests = || {
-        [Operation::Rows, Operation::WriteRows, Operation::Decision, Operation::EvidenceTable]
+        [Operation::Rows, Operation::WriteRows, Operation::Decision, Operation::LearnedTable]
             .map(|operation| site.store.calls(operation))
     };
     let before = requests();

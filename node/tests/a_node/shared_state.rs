@@ -9,7 +9,7 @@ use playbook::Timestamp;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use storage::faulty::{Faulty, Operation};
-use storage::{Memory, RowRange, RowStore, Store, TotalStore};
+use storage::{Memory, QuotaStore, RowRange, RowStore, Store};
 
 struct Setup {
     cluster: TestCluster,
@@ -105,12 +105,12 @@ fn nobody_is_refused_while_a_tenth_of_a_stock_is_left_and_a_unit_takes_a_tenth_o
     assert_eq!(count(&clients, 200..2_700, is_shown), 2_500);
     let sold = 2_700 + count(&clients, 2_700..3_100, is_shown);
     cluster.stop().unwrap();
-    let calls = [Operation::LeaseTotal, Operation::ReleaseTotal, Operation::GrantedTotal];
+    let calls = [Operation::LeaseQuota, Operation::ReleaseQuota, Operation::GrantedQuota];
     let calls: u64 = calls.iter().map(|kind| store.calls(*kind)).sum();
     println!("{sold} units sold with {calls} calls");
     // Over CQL a call is one Paxos request, and another for each conflict.
     assert!(sold <= 3_000 && 2 * calls <= 300, "{sold} units, {calls} calls");
-    assert_eq!(wait(store.granted_total("stock@")), Ok(sold as u64), "a stop returns the rest");
+    assert_eq!(wait(store.granted_quota("stock@")), Ok(sold as u64), "a stop returns the rest");
 }
 
 #[test]

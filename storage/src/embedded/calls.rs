@@ -9,9 +9,10 @@ use crate::decision_chain;
 use crate::key_value::scan_start;
 use crate::{
     Activation, ContactRow, CustomerKey, CustomerPage, CustomerStore, DecisionLog, DecisionRow, DueIndex,
-    DueRow, Erasure, EvidenceStore, FactLog, FactOffset, FactPage, Fence, KeyValueStore, LogInfo, Page,
-    PlanRow, PlaybookRow, PlaybookStore, PurgeProgress, Record, RecordWrite, RetentionCutoffs, Save, Store,
-    StoreError, StoredCustomer, StoredDictionary, StoredFacts, TokenRange, TotalLease, TotalStore, metrics,
+    DueRow, Erasure, FactLog, FactOffset, FactPage, Fence, KeyValueStore, LearnedTableStore, LogInfo, Page,
+    PlanRow, PlaybookRow, PlaybookStore, PurgeProgress, QuotaLease, QuotaStore, Record, RecordWrite,
+    RetentionCutoffs, Save, Store, StoreError, StoredCustomer, StoredDictionary, StoredFacts, TokenRange,
+    metrics,
 };
 use crate::{Row, RowRange, RowStore};
 use async_trait::async_trait;
@@ -187,32 +188,32 @@ impl PlaybookStore for Embedded {
 }
 
 #[async_trait]
-impl EvidenceStore for Embedded {
-    async fn shard_evidence(&self, part: u32) -> Result<Vec<Vec<u8>>, StoreError> {
+impl LearnedTableStore for Embedded {
+    async fn legacy_shard_counts(&self, part: u32) -> Result<Vec<Vec<u8>>, StoreError> {
         self.read(move |reader| reader.evidence(part)).await
     }
 
-    async fn delete_shard_evidence(&self) -> Result<(), StoreError> {
-        self.write(Write::DeleteShardEvidence).await.map(drop)
+    async fn delete_legacy_shard_counts(&self) -> Result<(), StoreError> {
+        self.write(Write::DeleteLegacyShardCounts).await.map(drop)
     }
 
-    async fn put_evidence_table(&self, id: &str, body: Arc<[u8]>) -> Result<(), StoreError> {
+    async fn put_learned_table(&self, id: &str, body: Arc<[u8]>) -> Result<(), StoreError> {
         let id = id.to_owned();
-        self.write(Write::PutEvidenceTable { id, body }).await.map(drop)
+        self.write(Write::PutLearnedTable { id, body }).await.map(drop)
     }
 
-    async fn delete_evidence_table(&self, id: &str) -> Result<(), StoreError> {
+    async fn delete_learned_table(&self, id: &str) -> Result<(), StoreError> {
         let id = id.to_owned();
-        self.write(Write::DeleteEvidenceTable(id)).await.map(drop)
+        self.write(Write::DeleteLearnedTable(id)).await.map(drop)
     }
 
-    async fn evidence_tables(&self) -> Result<Vec<String>, StoreError> {
-        self.read(|reader| reader.evidence_tables()).await
+    async fn learned_table_ids(&self) -> Result<Vec<String>, StoreError> {
+        self.read(|reader| reader.learned_table_ids()).await
     }
 
-    async fn evidence_table(&self, id: &str) -> Result<Option<Arc<[u8]>>, StoreError> {
+    async fn learned_table(&self, id: &str) -> Result<Option<Arc<[u8]>>, StoreError> {
         let id = id.to_owned();
-        self.read(move |reader| reader.evidence_table(&id)).await
+        self.read(move |reader| reader.learned_table(&id)).await
     }
 }
 
@@ -316,22 +317,22 @@ impl DueIndex for Embedded {
 }
 
 #[async_trait]
-impl TotalStore for Embedded {
-    async fn lease_total(&self, lease: TotalLease) -> Result<u64, StoreError> {
-        match self.write(Write::LeaseTotal(lease)).await? {
+impl QuotaStore for Embedded {
+    async fn lease_quota(&self, lease: QuotaLease) -> Result<u64, StoreError> {
+        match self.write(Write::LeaseQuota(lease)).await? {
             WriteOutcome::Leased(units) => Ok(units),
             _ => Ok(0),
         }
     }
 
-    async fn release_total(&self, name: &str, units: u64) -> Result<(), StoreError> {
-        let write = Write::ReleaseTotal { name: name.to_owned(), units };
+    async fn release_quota(&self, name: &str, units: u64) -> Result<(), StoreError> {
+        let write = Write::ReleaseQuota { name: name.to_owned(), units };
         self.write(write).await.map(drop)
     }
 
-    async fn granted_total(&self, name: &str) -> Result<u64, StoreError> {
+    async fn granted_quota(&self, name: &str) -> Result<u64, StoreError> {
         let name = name.to_owned();
-        self.read(move |reader| reader.granted_total(&name)).await
+        self.read(move |reader| reader.granted_quota(&name)).await
     }
 
     async fn totals(&self) -> Result<Vec<(String, u64)>, StoreError> {

@@ -22,7 +22,7 @@ pub(super) struct Purge<'c> {
     inputs: Statement<'c>,
     records: Statement<'c>,
     plain_rows: Statement<'c>,
-    totals: TotalPurge<'c>,
+    totals: QuotaPurge<'c>,
 }
 
 struct TablePurge<'c> {
@@ -40,7 +40,7 @@ impl<'c> Purge<'c> {
             older_decisions: TablePurge::prepare(conn, "older_decisions")?,
             plans: TablePurge::prepare(conn, "plans")?,
             facts: FactPurge::prepare(conn)?,
-            totals: TotalPurge::prepare(conn)?,
+            totals: QuotaPurge::prepare(conn)?,
             inputs: conn.prepare(&format!(
                 "delete from decision_inputs where rowid in (
                      select rowid from decision_inputs where at_ms < ?1 limit {ROWS_MAX})"
@@ -86,19 +86,19 @@ impl<'c> Purge<'c> {
     }
 }
 
-/// Goes through the totals by name, and deletes those that have expired.
-struct TotalPurge<'c> {
+/// Goes through the quotas by name, and deletes those that have expired.
+struct QuotaPurge<'c> {
     names: Statement<'c>,
     remove: Statement<'c>,
     /// The last name of the step before; `None` once the round has reached the end.
     after: Option<String>,
 }
 
-impl<'c> TotalPurge<'c> {
-    fn prepare(conn: &'c Connection) -> Result<TotalPurge<'c>> {
+impl<'c> QuotaPurge<'c> {
+    fn prepare(conn: &'c Connection) -> Result<QuotaPurge<'c>> {
         let names = format!("select name from totals where name > ?1 order by name limit {ROWS_MAX}");
         let remove = conn.prepare("delete from totals where name = ?1")?;
-        Ok(TotalPurge { names: conn.prepare(&names)?, remove, after: None })
+        Ok(QuotaPurge { names: conn.prepare(&names)?, remove, after: None })
     }
 
     /// Returns whether more names remain.
@@ -106,9 +106,9 @@ impl<'c> TotalPurge<'c> {
         let Some(after) = self.after.take() else { return Ok(false) };
         let mut names: Vec<String> =
             self.names.query_map([after], |row| row.get(0))?.collect::<Result<_>>()?;
-        let ended_by_ms = now_ms.saturating_sub(crate::TOTAL_RETENTION_MS);
+        let ended_by_ms = now_ms.saturating_sub(crate::QUOTA_RETENTION_MS);
         for name in &names {
-            if crate::total_store::window_end_ms(name).is_some_and(|end_ms| end_ms <= ended_by_ms) {
+            if crate::quota_store::window_end_ms(name).is_some_and(|end_ms| end_ms <= ended_by_ms) {
                 self.remove.execute([name])?;
             }
         }

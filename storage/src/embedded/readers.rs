@@ -62,15 +62,15 @@ prepared! {
         activations = "select playbook_id, at_ms from activations order by number";
         dictionary = "select version, body from dictionary";
         partitions_after = "select distinct part from plain_rows where part > ?1 order by part limit ?2";
-        granted_total = "select granted from totals where name = ?1";
+        granted_quota = "select granted from totals where name = ?1";
         totals = "select name, granted from totals order by name";
         evidence = "select body from evidence where shard % ?1 = ?2 order by shard";
-        evidence_table = "select body from evidence_tables where id = ?1";
+        learned_table = "select body from evidence_tables where id = ?1";
         due =
             "select at_ms, customer, key from due where shard = ?1 and at_ms < ?2
              order by at_ms, customer, key limit ?3";
         due_shards = "select distinct shard from due where shard > ?1 order by shard limit ?2";
-        evidence_tables = "select id from evidence_tables order by id";
+        learned_table_ids = "select id from evidence_tables order by id";
         record = RECORD;
         keys_from = "select key from records where key >= ?1 order by key limit ?2";
     }
@@ -198,7 +198,7 @@ impl Reader<'_> {
     }
 
     pub(super) fn evidence(&mut self, part: u32) -> Result<Vec<Vec<u8>>> {
-        self.evidence.query_map([crate::evidence_store::LEGACY_PARTS, part], |row| row.get(0))?.collect()
+        self.evidence.query_map([crate::learned_table_store::LEGACY_PARTS, part], |row| row.get(0))?.collect()
     }
 
     pub(super) fn due(&mut self, shard: u32, until_ms: i64, rows_max: usize) -> Result<Vec<DueRow>> {
@@ -226,16 +226,16 @@ impl Reader<'_> {
         self.keys_from.query_map(params![start, limit], |row| row.get(0))?.collect()
     }
 
-    pub(super) fn evidence_tables(&mut self) -> Result<Vec<String>> {
-        self.evidence_tables.query_map([], |row| row.get(0))?.collect()
+    pub(super) fn learned_table_ids(&mut self) -> Result<Vec<String>> {
+        self.learned_table_ids.query_map([], |row| row.get(0))?.collect()
     }
 
-    pub(super) fn evidence_table(&mut self, id: &str) -> Result<Option<Arc<[u8]>>> {
-        self.evidence_table.query_row([id], |row| bytes(row, 0)).optional()
+    pub(super) fn learned_table(&mut self, id: &str) -> Result<Option<Arc<[u8]>>> {
+        self.learned_table.query_row([id], |row| bytes(row, 0)).optional()
     }
 
-    pub(super) fn granted_total(&mut self, name: &str) -> Result<u64> {
-        let granted = self.granted_total.query_row([name], |row| row.get::<_, i64>(0)).optional()?;
+    pub(super) fn granted_quota(&mut self, name: &str) -> Result<u64> {
+        let granted = self.granted_quota.query_row([name], |row| row.get::<_, i64>(0)).optional()?;
         Ok(granted.map_or(0, |granted| granted as u64))
     }
 

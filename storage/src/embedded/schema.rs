@@ -31,7 +31,7 @@ const CHECKPOINT_BUSY_TIMEOUT: Duration = Duration::from_millis(20);
 /// Entry `n` migrates schema version `n` to `n + 1`. Never change a released migration.
 const MIGRATIONS: [&str; 10] = [
     CUSTOMERS_AND_PLAYBOOKS,
-    EVIDENCE_TOTALS_AND_TIMERS,
+    LEARNING_QUOTAS_AND_TIMERS,
     PLANS,
     FACTS,
     CHANGES,
@@ -60,7 +60,7 @@ create table dictionary(
     one integer primary key check(one = 1), version integer not null, body blob not null) strict;
 ";
 
-const EVIDENCE_TOTALS_AND_TIMERS: &str = "
+const LEARNING_QUOTAS_AND_TIMERS: &str = "
 create table evidence(shard integer primary key, fence integer not null, body blob not null) strict;
 create table due(
     shard integer not null, at_ms integer not null, customer text not null, key text not null,

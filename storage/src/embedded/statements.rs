@@ -14,8 +14,8 @@ use crate::compare_and_set::{
     validate_save,
 };
 use crate::{
-    Activation, CustomerKey, DueRow, Erasure, Fence, PlaybookRow, Save, StoreError, StoredDictionary,
-    TotalLease, grantable,
+    Activation, CustomerKey, DueRow, Erasure, Fence, PlaybookRow, QuotaLease, Save, StoreError,
+    StoredDictionary, grantable,
 };
 use rusqlite::{OptionalExtension, Result, Statement, params};
 
@@ -59,13 +59,13 @@ prepared! {
         delete_plain_row = "delete from plain_rows where part = ?1 and key = ?2 and version <= ?3";
         delete_partition = "delete from plain_rows where part = ?1 and version <= ?2";
         find_total = "select granted from totals where name = ?1";
-        put_total = "insert or replace into totals(name, granted) values(?1,?2)";
-        release_total = "update totals set granted = max(0, granted - ?2) where name = ?1";
-        delete_shard_evidence = "delete from evidence";
+        put_quota = "insert or replace into totals(name, granted) values(?1,?2)";
+        release_quota = "update totals set granted = max(0, granted - ?2) where name = ?1";
+        delete_legacy_shard_counts = "delete from evidence";
         put_due = "insert or ignore into due(shard, at_ms, customer, key) values(?1,?2,?3,?4)";
         remove_due = "delete from due where shard = ?1 and at_ms = ?2 and customer = ?3 and key = ?4";
-        put_evidence_table = "insert or ignore into evidence_tables(id, body) values(?1,?2)";
-        delete_evidence_table = "delete from evidence_tables where id = ?1";
+        put_learned_table = "insert or ignore into evidence_tables(id, body) values(?1,?2)";
+        delete_learned_table = "delete from evidence_tables where id = ?1";
         probe = PROBE;
         page_count = "pragma page_count";
     }
@@ -114,14 +114,14 @@ impl WriterStatements<'_> {
                 self.delete_partition.execute(params![partition, version])?;
                 Ok(Ok(WriteOutcome::Written))
             }
-            Write::LeaseTotal(lease) => self.lease_total(lease),
-            Write::ReleaseTotal { name, units } => {
+            Write::LeaseQuota(lease) => self.lease_quota(lease),
+            Write::ReleaseQuota { name, units } => {
                 let units = i64::try_from(*units).unwrap_or(i64::MAX);
-                self.release_total.execute(params![name, units])?;
+                self.release_quota.execute(params![name, units])?;
                 Ok(Ok(WriteOutcome::Written))
             }
-            Write::DeleteShardEvidence => {
-                self.delete_shard_evidence.execute([])?;
+            Write::DeleteLegacyShardCounts => {
+                self.delete_legacy_shard_counts.execute([])?;
                 Ok(Ok(WriteOutcome::Written))
             }
             Write::Record { key, expected, record } => {
@@ -141,12 +141,12 @@ impl WriterStatements<'_> {
             }
             Write::PutDue(rows) => execute_for_timers(&mut self.put_due, rows),
             Write::RemoveDue(rows) => execute_for_timers(&mut self.remove_due, rows),
-            Write::PutEvidenceTable { id, body } => {
-                self.put_evidence_table.execute(params![id, &body[..]])?;
+            Write::PutLearnedTable { id, body } => {
+                self.put_learned_table.execute(params![id, &body[..]])?;
                 Ok(Ok(WriteOutcome::Written))
             }
-            Write::DeleteEvidenceTable(id) => {
-                self.delete_evidence_table.execute([id])?;
+            Write::DeleteLearnedTable(id) => {
+                self.delete_learned_table.execute([id])?;
                 Ok(Ok(WriteOutcome::Written))
             }
             Write::Fold { rows_max } => self.changes.fold(*rows_max).map(|()| Ok(WriteOutcome::Written)),
@@ -286,14 +286,14 @@ impl WriterStatements<'_> {
         Ok(Ok(WriteOutcome::Written))
     }
 
-    fn lease_total(&mut self, lease: &TotalLease) -> Result<Result<WriteOutcome, StoreError>> {
+    fn lease_quota(&mut self, lease: &QuotaLease) -> Result<Result<WriteOutcome, StoreError>> {
         let granted = self.find_total.query_row([&lease.name], |row| row.get::<_, i64>(0)).optional()?;
         let granted = granted.map_or(0, |granted| granted as u64);
-        // SQLite integers are signed, and no real total gets this high.
-        let lease = TotalLease { limit: lease.limit.min(i64::MAX as u64), ..lease.clone() };
+        // SQLite integers are signed, and no real quota gets this high.
+        let lease = QuotaLease { limit: lease.limit.min(i64::MAX as u64), ..lease.clone() };
         let units = grantable(granted, &lease);
         if units > 0 {
-            self.put_total.execute(params![lease.name, (granted + units) as i64])?;
+            self.put_quota.execute(params![lease.name, (granted + units) as i64])?;
         }
         Ok(Ok(WriteOutcome::Leased(units)))
     }

@@ -14,8 +14,8 @@ use crate::Row;
 use crate::key_value::HOLDS_KEY;
 use crate::metrics::{self, Stopwatch};
 use crate::{
-    Activation, CustomerKey, DueRow, Erasure, Fence, PlaybookRow, PurgeProgress, Record, RetentionCutoffs,
-    Save, StoreError, StoredDictionary, StoredFacts, TotalLease,
+    Activation, CustomerKey, DueRow, Erasure, Fence, PlaybookRow, PurgeProgress, QuotaLease, Record,
+    RetentionCutoffs, Save, StoreError, StoredDictionary, StoredFacts,
 };
 use rusqlite::{Connection, ErrorCode, ffi};
 use std::sync::Arc;
@@ -53,12 +53,12 @@ pub(super) enum Write {
         expected_count: u64,
     },
     PutDictionary(StoredDictionary),
-    LeaseTotal(TotalLease),
-    ReleaseTotal {
+    LeaseQuota(QuotaLease),
+    ReleaseQuota {
         name: String,
         units: u64,
     },
-    DeleteShardEvidence,
+    DeleteLegacyShardCounts,
     RestoreFacts(Vec<StoredFacts>),
     /// Deletes the key if `record` is `None`.
     Record {
@@ -73,11 +73,11 @@ pub(super) enum Write {
     },
     PutDue(Vec<DueRow>),
     RemoveDue(Vec<DueRow>),
-    PutEvidenceTable {
+    PutLearnedTable {
         id: String,
         body: Arc<[u8]>,
     },
-    DeleteEvidenceTable(String),
+    DeleteLearnedTable(String),
     PurgeExpired(RetentionCutoffs),
     /// Moves the oldest changes into their customers' rows.
     Fold {
@@ -98,17 +98,17 @@ impl Write {
             Write::PutPlaybook(_)
             | Write::Activate { .. }
             | Write::PutDictionary(_)
-            | Write::DeleteShardEvidence
+            | Write::DeleteLegacyShardCounts
             | Write::RestoreFacts(_)
             | Write::Record { .. }
             | Write::Rows(_)
             | Write::DeletePartition { .. }
             | Write::PutDue(_)
             | Write::RemoveDue(_)
-            | Write::LeaseTotal(_)
-            | Write::ReleaseTotal { .. }
-            | Write::PutEvidenceTable { .. }
-            | Write::DeleteEvidenceTable(_)
+            | Write::LeaseQuota(_)
+            | Write::ReleaseQuota { .. }
+            | Write::PutLearnedTable { .. }
+            | Write::DeleteLearnedTable(_)
             | Write::PurgeExpired(_)
             | Write::Fold { .. }
             | Write::Probe

@@ -3,10 +3,10 @@
 //! Every step is safe to repeat. Customers are left to the caller, who can decode them.
 
 use super::Scylla;
-use super::evidence_store::body_id;
+use super::learned_table_store::body_id;
 use super::playbook_store::dictionary_id;
 use crate::shared_log::{Head, LogStage, LogStore};
-use crate::{EvidenceStore, PlaybookStore, StoreError, StoredDictionary};
+use crate::{LearnedTableStore, PlaybookStore, StoreError, StoredDictionary};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The amount by which reconciliation raises each fact log's term. It exceeds the terms that pass during a backup, because a later term's
@@ -72,7 +72,7 @@ impl Scylla {
         Ok(missing)
     }
 
-    /// Points the `dictionary` table to the newest dictionary, and unlists incomplete playbooks and evidence tables so that they can be
+    /// Points the `dictionary` table to the newest dictionary, and unlists incomplete playbooks and learned tables so that they can be
     /// stored again.
     pub async fn reconcile_bodies(&self) -> Result<(), StoreError> {
         let client = &self.client;
@@ -88,7 +88,7 @@ impl Scylla {
             client.read_all::<(String, i32)>("SELECT id, pieces FROM ks.evidence_tables").await?
         {
             if counts.get(&body_id(&id)).is_none_or(|count| *count < chunk_count) {
-                self.delete_evidence_table(&id).await?;
+                self.delete_learned_table(&id).await?;
             }
         }
         let unlist =

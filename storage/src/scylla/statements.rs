@@ -82,12 +82,12 @@ statements! {
     history: read "SELECT epoch, node, claimed_at FROM ks.ownership_history WHERE one = 'all' LIMIT 100";
     holders: read "SELECT holder FROM ks.ownership_history WHERE one = 'all'";
     evidence: read "SELECT body FROM ks.evidence WHERE part = ?";
-    delete_evidence: write "DELETE FROM ks.evidence WHERE part = ?";
-    put_evidence_table: write "INSERT INTO ks.evidence_tables (id, pieces) VALUES (?, ?) IF NOT EXISTS";
-    delete_evidence_table: write "DELETE FROM ks.evidence_tables WHERE id = ? IF EXISTS";
+    delete_shard_counts: write "DELETE FROM ks.evidence WHERE part = ?";
+    put_learned_table: write "INSERT INTO ks.evidence_tables (id, pieces) VALUES (?, ?) IF NOT EXISTS";
+    delete_learned_table: write "DELETE FROM ks.evidence_tables WHERE id = ? IF EXISTS";
     delete_chunk: write "DELETE FROM ks.bodies WHERE id = ? AND piece = ?";
-    evidence_table: read "SELECT pieces FROM ks.evidence_tables WHERE id = ?";
-    evidence_tables: read "SELECT id FROM ks.evidence_tables";
+    learned_table: read "SELECT pieces FROM ks.evidence_tables WHERE id = ?";
+    learned_table_ids: read "SELECT id FROM ks.evidence_tables";
     put_due_bucket: write "INSERT INTO ks.due_hours (shard, hour, noted) VALUES (?, ?, ?) USING TIMESTAMP ?";
     remove_due_bucket: write "DELETE FROM ks.due_hours USING TIMESTAMP ? WHERE shard = ? AND hour = ?";
     first_due_shards: read "SELECT DISTINCT shard FROM ks.due_hours LIMIT ?";
@@ -101,8 +101,8 @@ statements! {
          key = ?";
     due: read "SELECT at, customer, key FROM ks.due WHERE shard = ? AND hour = ? AND at < ? LIMIT ?";
     due_row: read "SELECT at FROM ks.due WHERE shard = ? AND hour = ? AND at = ? AND customer = ? AND key = ?";
-    put_first_total: write "INSERT INTO ks.totals (name, granted) VALUES (?, ?) IF NOT EXISTS USING TTL ?";
-    put_total: write "UPDATE ks.totals USING TTL ? SET granted = ? WHERE name = ? IF granted = ?";
+    put_first_quota: write "INSERT INTO ks.totals (name, granted) VALUES (?, ?) IF NOT EXISTS USING TTL ?";
+    put_quota: write "UPDATE ks.totals USING TTL ? SET granted = ? WHERE name = ? IF granted = ?";
     total: serial_read "SELECT granted FROM ks.totals WHERE name = ?";
     committed_total: read "SELECT granted FROM ks.totals WHERE name = ?";
     totals: read "SELECT name FROM ks.totals";

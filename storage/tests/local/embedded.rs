@@ -518,14 +518,14 @@ async fn decisions_from_before_an_upgrade_are_read_replaced_forgotten_and_erased
 
 #[tokio::test]
 async fn totals_are_purged_two_weeks_after_their_windows() {
-    use storage::{TOTAL_RETENTION_MS, TotalLease, TotalStore};
+    use storage::{QUOTA_RETENTION_MS, QuotaLease, QuotaStore};
     let (_dir, store) = temp_store(EmbeddedOptions::default()).unwrap();
     let ended = (0..300).map(|home| format!("home/{home}@0-1000"));
     let names: Vec<String> = ended.chain(["home/1@1000-2000".to_owned(), "stock-1@".to_owned()]).collect();
     let leases =
-        names.iter().map(|name| store.lease_total(TotalLease { name: name.clone(), units: 1, limit: 1 }));
+        names.iter().map(|name| store.lease_quota(QuotaLease { name: name.clone(), units: 1, limit: 1 }));
     futures_util::future::try_join_all(leases).await.unwrap();
-    let records_ms = 1_000 + TOTAL_RETENTION_MS;
+    let records_ms = 1_000 + QUOTA_RETENTION_MS;
     let before = RetentionCutoffs {
         contacts_ms: 0,
         decisions_ms: 0,

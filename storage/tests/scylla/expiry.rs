@@ -131,16 +131,16 @@ async fn the_servers_remove_an_expired_record() {
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs cql"]
 async fn a_total_expires_two_weeks_after_its_window() {
-    use storage::{TOTAL_RETENTION_MS, TotalLease, TotalStore};
+    use storage::{QUOTA_RETENTION_MS, QuotaLease, QuotaStore};
     let options = keyspace(&server()).await;
     let store = connect(&options).await;
     let windowed = format!("home/1@0-{}", store.server_clock_ms().await.unwrap() + 3_600_000);
     let session = session(&options).await;
-    let expected_s = (TOTAL_RETENTION_MS / 1_000) as i32 + 3_600;
+    let expected_s = (QUOTA_RETENTION_MS / 1_000) as i32 + 3_600;
     let text = format!("SELECT TTL(granted) FROM {}.totals WHERE name = ?", options.keyspace);
     // The first lease inserts, and the second updates.
     for name in [&*windowed, &*windowed, "stock@", "stock@"] {
-        assert_eq!(store.lease_total(TotalLease { name: name.into(), units: 1, limit: 2 }).await, Ok(1));
+        assert_eq!(store.lease_quota(QuotaLease { name: name.into(), units: 1, limit: 2 }).await, Ok(1));
         let rows = session.query_unpaged(&*text, (name,)).await.unwrap().into_rows_result().unwrap();
         let ttl_s = rows.first_row::<(Option<i32>,)>().unwrap().0;
         assert_eq!(ttl_s.is_some(), name == windowed);

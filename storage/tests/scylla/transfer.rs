@@ -9,8 +9,8 @@ use storage::contract::{customer, save};
 use storage::transfer::{CopyStats, CustomerDecoder, copy};
 use storage::{
     Activation, ContactRow, CustomerKey, DecisionRow, DueRow, Embedded, EmbeddedOptions, Fence, Page,
-    PlanRow, PlaybookRow, Save, Scylla, ScyllaOptions, Store, StoreError, StoredCustomer, StoredDictionary,
-    TotalLease,
+    PlanRow, PlaybookRow, QuotaLease, Save, Scylla, ScyllaOptions, Store, StoreError, StoredCustomer,
+    StoredDictionary,
 };
 
 const ALL: Page = Page { from_ms: i64::MIN, to_ms: i64::MAX, after: None, rows_max: 1000 };
@@ -94,11 +94,11 @@ async fn fill(store: &dyn Store) {
     }
     for version in 1..=3 {
         store.put_dictionary(StoredDictionary { version, body: Arc::from([version as u8]) }).await.unwrap();
-        store.put_evidence_table(&format!("table {version}"), Arc::from([7])).await.unwrap();
+        store.put_learned_table(&format!("table {version}"), Arc::from([7])).await.unwrap();
         let name = format!("phones {version}");
-        store.lease_total(TotalLease { name, units: version * 10, limit: 100 }).await.unwrap();
+        store.lease_quota(QuotaLease { name, units: version * 10, limit: 100 }).await.unwrap();
     }
-    store.release_total("phones 2", 3).await.unwrap();
+    store.release_quota("phones 2", 3).await.unwrap();
 }
 
 /// A store's contents in canonical order, without fences, which the next owner replaces.
@@ -122,8 +122,8 @@ async fn everything(store: &dyn Store) -> Vec<String> {
     for (id, _) in store.playbooks().await.unwrap() {
         all.push(format!("{:?}", store.playbook(&id).await.unwrap()));
     }
-    for id in store.evidence_tables().await.unwrap() {
-        all.push(format!("{id} {:?}", store.evidence_table(&id).await.unwrap()));
+    for id in store.learned_table_ids().await.unwrap() {
+        all.push(format!("{id} {:?}", store.learned_table(&id).await.unwrap()));
     }
     all.sort();
     all.push(format!("{:?}", store.activations().await.unwrap()));

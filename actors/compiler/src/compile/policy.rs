@@ -37,7 +37,7 @@ const FENCES_MAX: usize = 100_000;
 /// A higher cap is assumed to be a typo.
 const CAP_LIMIT_MAX: i64 = 100_000;
 /// Upper limit of a global cap, above any customer base.
-const TOTAL_LIMIT_MAX: i64 = 4_000_000_000;
+const QUOTA_LIMIT_MAX: i64 = 4_000_000_000;
 
 pub fn tenant(source: &Source, cx: &mut CompileContext<'_>) -> Tenant {
     let mut tenant = tenant_default();
@@ -181,7 +181,7 @@ fn cap(raw: &RawCap, cx: &mut CompileContext<'_>) -> Option<Cap> {
     };
     let matches = cx.rule(&raw.matches, &label);
     let is_total = subject == Some(CapSubject::OfferTotal);
-    let limit_max = if is_total { TOTAL_LIMIT_MAX } else { CAP_LIMIT_MAX };
+    let limit_max = if is_total { QUOTA_LIMIT_MAX } else { CAP_LIMIT_MAX };
     if !(0..=limit_max).contains(&raw.limit.value) {
         let message = format!("{label}: the limit is {}", raw.limit.value);
         cx.error(raw.limit.at, message, format!("give a number from 0 to {limit_max}"));

@@ -41,7 +41,7 @@ pub struct Forecast {
 }
 
 impl Customer {
-    /// Evaluates a run's request without recording a decision. Ignores blocklists and totals.
+    /// Evaluates a run's request without recording a decision. Ignores blocklists and quotas.
     pub fn forecast(&self, request: &DecisionRequest, active: &PlaybookState, now: Timestamp) -> Forecast {
         let decide = |request: &DecisionRequest, now| {
             let turn = Turn { active, now, before: &[], units_left: &[], addresses: None };

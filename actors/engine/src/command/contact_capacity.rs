@@ -75,7 +75,7 @@ fn max_window_ms(window: CapWindow) -> i64 {
         CapWindow::Calendar(CalendarUnit::Week) => 7,
         CapWindow::Calendar(CalendarUnit::Month) => 31,
         CapWindow::Calendar(CalendarUnit::Quarter) => 92,
-        // Totals are not counted here.
+        // Quotas are not counted here.
         CapWindow::Lifetime => 0,
     };
     days * DAY_MS

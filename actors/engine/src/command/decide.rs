@@ -170,7 +170,7 @@ impl Customer {
         let contact_summary = effects.contact_summary.map(ContactHistory::from_summary);
         // A decision for later display is not an impression yet.
         let is_shown = request.delivery != Delivery::Prefetch;
-        let evidence = if is_shown { self.record_inbound_impression(&decision, playbook) } else { None };
+        let count_change = if is_shown { self.record_inbound_impression(&decision, playbook) } else { None };
         let reserved =
             effects.contacts.iter().map(|contact| facts::from_contact(contact, "reserved", turn.now));
         let mut decision_fact = facts::from_decision(&decision, &request);
@@ -194,7 +194,7 @@ impl Customer {
             request,
             snapshot: decision_inputs(before, contact_summary.as_ref()),
             learning_since: turn.active.learning_since,
-            evidence: env.priors.evidence().cloned(),
+            evidence: env.priors.counts_table_id().cloned(),
             units_left: env.units_left,
             time_zones: Some(active_tzdb_version().into()),
             interactions: env.priors.learned_name().cloned(),
@@ -208,7 +208,7 @@ impl Customer {
             facts: new_facts,
             contacts: effects.contacts,
             decisions: vec![logged],
-            evidence: evidence.into_iter().collect(),
+            count_changes: count_change.into_iter().collect(),
             units: UnitChanges { taken: effects.taken_units, required, ..UnitChanges::default() },
             ..Outcome::changed(Reply::Decision(Arc::clone(&decision)))
         };

@@ -24,7 +24,7 @@ pub struct Turn<'a> {
     pub now: Timestamp,
     /// The customer's encoded state before the turn; empty for a new customer.
     pub before: &'a [u8],
-    /// Totals that are nearly or fully exhausted. All others are assumed to suffice.
+    /// Quotas that are nearly or fully exhausted. All others are assumed to suffice.
     pub units_left: &'a [UnitsLeft],
     /// Blocklist lookups for the customer's addresses. `None` where nothing is sent; the blocklists then count as empty.
     pub addresses: Option<&'a AddressLookups>,
@@ -46,8 +46,8 @@ pub struct Outcome {
     /// The decisions in their stored form; filled in when the command is done.
     pub frames: Vec<Frame>,
     /// Changes to the outcome counts, saved with the facts.
-    pub evidence: Vec<OutcomeChange>,
-    /// Units of totals taken and released.
+    pub count_changes: Vec<OutcomeChange>,
+    /// Units of quotas taken and released.
     pub units: UnitChanges,
     /// Timer changes; filled in when the command is done.
     pub timers: TimerChanges,
@@ -85,7 +85,7 @@ impl Outcome {
             traces: Vec::new(),
             decisions: Vec::new(),
             frames: Vec::new(),
-            evidence: Vec::new(),
+            count_changes: Vec::new(),
             units: UnitChanges::default(),
             timers: TimerChanges::default(),
             has_new_unsent: false,
@@ -112,7 +112,7 @@ impl Outcome {
             self.contacts.push(contact);
         }
         self.decisions.extend(other.decisions);
-        self.evidence.extend(other.evidence);
+        self.count_changes.extend(other.count_changes);
         self.units.merge(other.units);
         self.plans.extend(other.plans);
         self.dispatches.extend(other.dispatches);

@@ -1,8 +1,8 @@
 //! Applies a response: updates the contact, suppresses rejected offers, and ends an answered top recommendation.
 
-use crate::command::evidence::{is_learning_channel, no_response_at, outcome_change};
 use crate::command::orders::OrderReceipt;
 use crate::command::outcome::{Outcome, Turn};
+use crate::command::outcome_counting::{is_learning_channel, no_response_at, outcome_change};
 use crate::command::response_window::{EXPIRED, Presentation, REPEATED};
 use crate::command::results::REACHED;
 use crate::command::stock::OUT_OF_STOCK;
@@ -119,8 +119,8 @@ impl Customer {
             }
             None => (ReceiptEffect::First, None),
         };
-        let evidence =
-            self.record_response_evidence(response, &target, updated_contact.as_ref().zip(before), playbook);
+        let count_change =
+            self.count_response_outcome(response, &target, updated_contact.as_ref().zip(before), playbook);
         let (plan, ledger_entry) =
             self.issue_accepted_plan(response, &target, updated_contact.as_ref(), at, playbook);
         let is_accepted = response.kind == ResponseKind::Accepted && effect == ReceiptEffect::First;
@@ -177,7 +177,7 @@ impl Customer {
         });
         let mut outcome = Outcome {
             changed: is_new || by_id.or(by_content).is_some() || ledger_entry.is_some(),
-            evidence: evidence.into_iter().collect(),
+            count_changes: count_change.into_iter().collect(),
             plans: ledger_entry.into_iter().collect(),
             orders: order.into_iter().collect(),
             units,
@@ -315,7 +315,7 @@ impl Customer {
 
     /// The response's change to the outcome counts: an outbound contact's transition, or a new response to an inbound top
     /// recommendation.
-    fn record_response_evidence(
+    fn count_response_outcome(
         &mut self,
         response: &Response,
         target: &ResponseTarget,

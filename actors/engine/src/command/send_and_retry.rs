@@ -176,7 +176,7 @@ impl Customer {
     }
 
     /// Queues a message without a decision, and reserves its cap slot now. During deferring quiet hours, it is checked again and sent when
-    /// they end. Takes units of shared caps, but of no other totals.
+    /// they end. Takes units of shared caps, but of no other quotas.
     ///
     /// # Errors
     /// The objection that prevents sending. Nothing is changed.

@@ -8,7 +8,7 @@ use crate::customer::contact_history::ReceiptEffect;
 use crate::decision::Basis;
 use crate::decision::contact_policy::{SendingSpan, is_capped};
 use crate::decision::context::DecisionInputs;
-use crate::decision::totals::{TakenUnit, units_of};
+use crate::decision::totals::{TakenUnit, required_quota_units};
 use playbook::base::decision_request::{DecisionRequest, Direction};
 use playbook::base::response::ResponseKind;
 use playbook::base::timestamp::Timestamp;
@@ -80,7 +80,7 @@ impl Customer {
                 && cap.matches.holds(&AcceptanceInputs { inputs, offer }).unwrap_or(lacks_tag_access)
             {
                 let span = SendingSpan { from: now, until: now.plus_ms(1) };
-                let units = units_of(cap, self, span, &playbook.tenant.zone);
+                let units = required_quota_units(cap, self, span, &playbook.tenant.zone);
                 taken.extend(units.into_iter().map(|unit| TakenUnit { unit, limit: cap.limit }));
             }
         }

@@ -1,4 +1,4 @@
-//! Passes a cancelled message's units of totals on to the message that replaces it.
+//! Passes a cancelled message's units of quotas on to the message that replaces it.
 //!
 //! Units are returned only after the save. Without this, the replacement would find a stock used up by its own predecessor.
 

@@ -7,7 +7,7 @@
 use crate::decision::log::LoggedDecision;
 use crate::decision::{Arm, Decision, Item};
 use learning::active::PlaybookState;
-use learning::{EvidenceTable, InteractionTable};
+use learning::{InteractionTable, OutcomeCountsTable};
 use playbook::arms::{explore_share, shown_probability};
 use playbook::base::customer_id::CustomerId;
 use playbook::base::decision_request::Delivery;
@@ -57,17 +57,17 @@ impl Backtest {
     /// Sets the model for both playbooks. It must be older than the decisions added afterwards.
     pub fn use_model(
         &mut self,
-        evidence: Option<&Arc<EvidenceTable>>,
+        outcome_counts: Option<&Arc<OutcomeCountsTable>>,
         table: Option<&Arc<InteractionTable>>,
     ) {
         for active in &mut self.playbooks {
             let learns = active.playbook.learning.strength().is_some();
             let untrained = PlaybookState::new(Arc::clone(&active.playbook), active.learning_since);
-            let learned = evidence
+            let learned = outcome_counts
                 .filter(|_| learns)
                 .cloned()
                 .into_iter()
-                .fold(untrained, PlaybookState::with_evidence);
+                .fold(untrained, PlaybookState::with_outcome_counts);
             *active = table.filter(|_| learns).cloned().into_iter().fold(learned, PlaybookState::with_models);
         }
     }

@@ -14,7 +14,7 @@ use crate::decision::context::ContactInputs;
 use crate::decision::holdout;
 use crate::decision::off_limits::off_limits_until;
 use crate::decision::protection::{active_pauses, blocking_campaign, exclusive_campaigns, is_service};
-use crate::decision::totals::{TakenUnit, is_total, units_of};
+use crate::decision::totals::{TakenUnit, is_total, required_quota_units};
 use crate::decision::windows::{next_quiet_start, quiet_until, quiet_until_all};
 use playbook::base::timestamp::Timestamp;
 use playbook::base::value::Name;
@@ -136,7 +136,7 @@ pub fn shared_cap_units(
     let matching =
         shared.filter(|cap| cap.counts != CountedContacts::Accepted && inputs.is_subject_to(&cap.matches));
     let units_for_cap = |cap: &Cap| {
-        let units = units_of(cap, customer, sending, &playbook.tenant.zone).into_iter();
+        let units = required_quota_units(cap, customer, sending, &playbook.tenant.zone).into_iter();
         units.map(|unit| TakenUnit { unit, limit: cap.limit }).collect::<Vec<_>>()
     };
     matching.flat_map(units_for_cap).collect()

@@ -210,7 +210,7 @@ pub(crate) fn explain(
 }
 
 fn models(cx: &DecisionContext<'_>, env: &DecisionEnv) -> Vec<String> {
-    let evidence = env.priors.evidence().map(|id| format!("evidence:{id}"));
+    let evidence = env.priors.counts_table_id().map(|id| format!("evidence:{id}"));
     let learned = env.priors.learned_name().map(|name| format!("interactions:{name}"));
     let policy = env.priors.central().filter(|_| central::applies(cx)).map(|_| "central-1".to_owned());
     let effects = env.priors.effects().map(|_| "incremental-1".to_owned());

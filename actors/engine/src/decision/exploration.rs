@@ -153,14 +153,15 @@ fn weigh_gaps(
     let best = &list[0];
     let gap_scale = GAP_SCALE * (model.outcomes(&cx.inputs.request.channel) as f64).sqrt();
     let gap = |scored: &ScoredOffer| (best.propensity * (1.0 - scored.priority / best.priority)).max(0.0);
-    let with_outcomes = |scored: &ScoredOffer| Some((*scored, model.outcomes_of(scored.ix)?));
-    let mean = list.iter().filter_map(|scored| model.outcomes_of(scored.ix)).map(f64::from).sum::<f64>()
-        / list.len() as f64;
+    let with_outcomes = |scored: &ScoredOffer| Some((*scored, model.offer_outcome_count(scored.ix)?));
+    let mean =
+        list.iter().filter_map(|scored| model.offer_outcome_count(scored.ix)).map(f64::from).sum::<f64>()
+            / list.len() as f64;
     let weight = |scored: &ScoredOffer| {
         let uncertainty = with_outcomes(best)
             .zip(with_outcomes(scored))
             .map_or(0.0, |(best, scored)| gap_uncertainty(best, scored));
-        let outcomes = model.outcomes_of(scored.ix).filter(|_| cx.revision >= Revision::R1);
+        let outcomes = model.offer_outcome_count(scored.ix).filter(|_| cx.revision >= Revision::R1);
         let floor = outcomes.map_or(0.0, |outcomes| floor(outcomes, mean, best.propensity));
         uncertainty.max(floor).max(1.0 / (list.len() as f64 + gap_scale * gap(scored)))
     };

@@ -34,7 +34,7 @@ use std::sync::Arc;
 /// Up to this many contacts (about 3 KB) are logged in full. Beyond that, only what the decision derived from them.
 const CONTACTS_LOGGED_MAX: usize = 16;
 
-/// All inputs needed to replay a decision, apart from the playbook and evidence that it refers to. This also covers off-policy evaluation:
+/// All inputs needed to replay a decision, apart from the playbook and outcome counts that it refers to. This also covers off-policy evaluation:
 /// the features (snapshot and request), each item's propensity and value, the probability that the first item ranked first, the arm, and
 /// the models.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -47,7 +47,7 @@ pub struct LoggedDecision {
     pub snapshot: Vec<u8>,
     /// When learning started, which positions the decision on the exploration schedule.
     pub learning_since: Timestamp,
-    /// The evidence table that updated the priors; `None` if the playbook's priors were used unchanged.
+    /// The outcome counts table that updated the priors; `None` if the playbook's priors were used unchanged.
     #[serde(default)]
     pub evidence: Option<Name>,
     /// The remaining units of global caps, as given to the decision.
@@ -114,17 +114,17 @@ impl LoggedDecision {
         Ok(LoggedDecision { time_zones, interactions, fallback, address, trial, revision, ..logged })
     }
 
-    /// Replays the decision with its playbook and evidence, and explains the result for every offer.
+    /// Replays the decision with its playbook and outcome counts, and explains the result for every offer.
     ///
     /// # Errors
-    /// [`Unreadable`] when the logged customer can't be read, or the priors are from other evidence.
+    /// [`Unreadable`] when the logged customer can't be read, or the priors are from other outcome counts.
     pub fn explain(
         &self,
         customer: &CustomerId,
         playbook: &Playbook,
         priors: &Arc<PriorTable>,
     ) -> Result<Explanation, Unreadable> {
-        if priors.evidence() != self.evidence.as_ref() {
+        if priors.counts_table_id() != self.evidence.as_ref() {
             let expected = self.evidence.as_deref().unwrap_or("none");
             return Err(Unreadable::new(
                 "priors",

@@ -20,7 +20,7 @@ use crate::decision::propensity::{AffinityModel, LearnedModel, PropensityInput, 
 use crate::decision::protection::{active_pauses, blocking_campaign, exclusive_campaigns, is_service};
 use crate::decision::reason::ExclusionReason;
 use crate::decision::script::check_text;
-use crate::decision::totals::{CONTACT_CAPACITY, TakenUnit, is_total, total_use, units_of};
+use crate::decision::totals::{CONTACT_CAPACITY, TakenUnit, is_total, required_quota_units, total_use};
 use crate::decision::windows::{quiet_until, quiet_until_all};
 use crate::decision::{Basis, CapUse, DecisionEnv, QuietHold, Revision, extras, open_experiment, trigger};
 use jiff::tz::TimeZone;
@@ -122,8 +122,9 @@ impl<'a> DecisionContext<'a> {
         let applies = |cap: &&Cap| outbound || cap.counts != CountedContacts::Reserved;
         let applicable: Vec<&Cap> = playbook.caps.iter().filter(applies).collect();
         let totals = applicable.iter().filter(|cap| is_total(cap));
-        let units: Vec<(&Cap, Vec<Unit>)> =
-            totals.map(|cap| (*cap, units_of(cap, customer, sending, &playbook.tenant.zone))).collect();
+        let units: Vec<(&Cap, Vec<Unit>)> = totals
+            .map(|cap| (*cap, required_quota_units(cap, customer, sending, &playbook.tenant.zone)))
+            .collect();
         let usage_of = |cap: &Cap| match units.iter().find(|(total, _)| std::ptr::eq(*total, cap)) {
             Some((_, units)) => total_use(cap, units, &env.units_left),
             None => cap_use(cap, &customer.contacts, slot),
@@ -576,7 +577,7 @@ impl<'a> DecisionContext<'a> {
             return Vec::new();
         }
         let inputs = self.inputs.with_offer(offer);
-        // An offer passes a full total only if the customer holds a unit of it already.
+        // An offer passes a full quota only if the customer holds a unit of it already.
         let is_full =
             |cap: &Cap| self.caps.iter().any(|(_, usage)| usage.id == cap.id && usage.used >= usage.limit);
         let matching = self.units.iter().filter(|(cap, _)| {

@@ -12,12 +12,12 @@ use playbook::base::value::Name;
 use playbook::experiments::Experiment;
 use playbook::phases::report_id;
 
-/// The name prefix of a stopped experiment, which is passed and logged with the totals. Their names contain `@`, so none
+/// The name prefix of a stopped experiment, which is passed and logged with the quotas. Their names contain `@`, so none
 /// collides.
 const STOPPED_PREFIX: &str = "stopped experiment ";
 /// The name prefix of an experiment's budget.
 const BUDGET_PREFIX: &str = "budget of experiment ";
-/// The name prefix of an experiment whose id was used before. Its `units` are the phase whose totals apply.
+/// The name prefix of an experiment whose id was used before. Its `units` are the phase whose quotas apply.
 const REUSED_PREFIX: &str = "reused experiment ";
 
 /// The state of experiments outside the playbook, as decision inputs.

@@ -1,7 +1,7 @@
-//! Totals: caps across all customers (a stock, a budget, a sender's quota), or across those who share an address or household.
+//! Quotas: caps across all customers (a stock, a budget, a sending limit), or across those who share an address or household.
 //!
 //! A contact takes a unit in every window in which it may be sent, and releases the unused ones. A decision does not see the
-//! global balance: its input, which is logged, lists the totals that are locally low or exhausted. For how units are allocated,
+//! global balance: its input, which is logged, lists the quotas that are locally low or exhausted. For how units are allocated,
 //! see `actors::serving::shard`.
 
 use crate::customer::Customer;
@@ -16,19 +16,19 @@ use playbook::base::value::Name;
 use playbook::contact_rules::{Cap, CapSubject, CapWindow};
 use serde::{Deserialize, Serialize};
 
-/// The remaining units of a total in one window, as given to a decision.
+/// The remaining units of a quota in one window, as given to a decision.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct UnitsLeft {
-    /// Identifies the total and the window; see [`Unit::name`].
+    /// Identifies the quota and the window; see [`Unit::name`].
     pub name: Name,
     /// The number of units available to this decision.
     pub units: u32,
 }
 
-/// Passed with the totals when the customer has no room for another contact. Their names contain `@`, so none collides.
+/// Passed with the quotas when the customer has no room for another contact. Their names contain `@`, so none collides.
 pub const CONTACT_CAPACITY: &str = "contacts";
 
-/// A unit that a decision takes, with the limit of its total.
+/// A unit that a decision takes, with the limit of its quota.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct TakenUnit {
     pub unit: Unit,
@@ -40,7 +40,7 @@ pub struct TakenUnit {
 pub struct UnitChanges {
     /// Units taken by new contacts. The turn may commit only if they are available.
     pub taken: Vec<TakenUnit>,
-    /// Units that accepting the decision would take. The turn may commit only if their totals are not exhausted.
+    /// Units that accepting the decision would take. The turn may commit only if their quotas are not exhausted.
     pub required: Vec<TakenUnit>,
     /// Units released by contacts that were not sent, or were sent in another window.
     pub released: Vec<Unit>,
@@ -73,8 +73,13 @@ pub fn is_total(cap: &Cap) -> bool {
     matches!(cap.subject, CapSubject::OfferTotal | CapSubject::Shared(_))
 }
 
-/// The units of a total that a contact sent within `sending` takes. Windows use the tenant's time zone, since customers share them.
-pub fn units_of(cap: &Cap, customer: &Customer, sending: SendingSpan, tenant_zone: &TimeZone) -> Vec<Unit> {
+/// The units of a quota that a contact sent within `sending` takes. Windows use the tenant's time zone, since customers share them.
+pub fn required_quota_units(
+    cap: &Cap,
+    customer: &Customer,
+    sending: SendingSpan,
+    tenant_zone: &TimeZone,
+) -> Vec<Unit> {
     let Some(name) = counter_name(cap, customer) else { return Vec::new() };
     let last = sending.until.plus_ms(-1).max(sending.from);
     match cap.window {
@@ -106,7 +111,7 @@ fn rolling_units(name: &Name, length_ms: i64, (first, last): (Timestamp, Timesta
     indices.map(unit).collect()
 }
 
-/// The total's counter name. A shared value appears only as a hash that ignores case and whitespace. A customer without the tag
+/// The quota's counter name. A shared value appears only as a hash that ignores case and whitespace. A customer without the tag
 /// shares nothing.
 fn counter_name(cap: &Cap, customer: &Customer) -> Option<Name> {
     let CapSubject::Shared(tag) = cap.subject else { return Some(Name::clone(&cap.id)) };
@@ -124,8 +129,8 @@ fn counter_name(cap: &Cap, customer: &Customer) -> Option<Name> {
     Some(format!("{}/{hash:032x}", cap.id).into())
 }
 
-/// A total's usage as the decision sees it: zero unless it is locally low. It frees up after its last exhausted window; a
-/// lifetime total never does.
+/// A quota's usage as the decision sees it: zero unless it is locally low. It frees up after its last exhausted window; a
+/// lifetime quota never does.
 pub fn total_use(cap: &Cap, units: &[Unit], units_left: &[UnitsLeft]) -> CapUse {
     let remaining = |unit: &Unit| {
         let name = unit.name();
@@ -176,7 +181,7 @@ mod tests {
         let unit_names = |at_ms: i64| {
             let at = Timestamp::from_ms(at_ms);
             let cap = cap(CapWindow::Rolling { length_ms });
-            let units = units_of(
+            let units = required_quota_units(
                 &cap,
                 &blank_customer(),
                 SendingSpan { from: at, until: at.plus_ms(1) },
@@ -202,7 +207,8 @@ mod tests {
     fn a_contact_takes_a_unit_in_every_window_it_may_be_sent_in() {
         let berlin = TimeZone::get("Europe/Berlin").expect("a zone");
         let check = |window: CapWindow, from: &str, lifetime_ms: i64, expected: usize| {
-            let units = units_of(&cap(window), &blank_customer(), sending(from, lifetime_ms), &berlin);
+            let units =
+                required_quota_units(&cap(window), &blank_customer(), sending(from, lifetime_ms), &berlin);
             assert_eq!(units.len(), expected, "{from}: {units:?}");
             let mut names: Vec<_> = units.iter().map(Unit::name).collect();
             names.dedup();
@@ -219,8 +225,12 @@ mod tests {
     #[test]
     fn a_total_is_as_full_as_its_fullest_window() {
         let cap = cap(CapWindow::Calendar(CalendarUnit::Month));
-        let units =
-            units_of(&cap, &blank_customer(), sending("2026-11-30T12:00:00Z", DAY_MS), &TimeZone::UTC);
+        let units = required_quota_units(
+            &cap,
+            &blank_customer(),
+            sending("2026-11-30T12:00:00Z", DAY_MS),
+            &TimeZone::UTC,
+        );
         let check = |left: [Option<u32>; 2], used: u32, next_free_at: Option<&str>| {
             let units_left: Vec<UnitsLeft> = units
                 .iter()

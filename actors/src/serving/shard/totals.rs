@@ -1,6 +1,6 @@
-//! How a turn takes units of totals from the node's [leases](crate::serving::leases).
+//! How a turn takes units of quotas from the node's [leases](crate::serving::leases).
 //!
-//! A command is first applied optimistically. If the node lacks units, it leases them and applies the command again. A total counts as
+//! A command is first applied optimistically. If the node lacks units, it leases them and applies the command again. A quota counts as
 //! exhausted only if the store says so; a failed lease is a retryable error.
 
 use crate::serving::call::CustomerCall;
@@ -15,12 +15,12 @@ use engine::command::outcome::Outcome;
 use engine::decision::totals::{UnitChanges, UnitsLeft};
 use tokio::time::Instant;
 
-/// Rounds of shortages handled even after the deadline: enough for a lease, its result, and a second total.
+/// Rounds of shortages handled even after the deadline: enough for a lease, its result, and a second quota.
 const ROUNDS_MIN: u32 = 4;
 
 impl Shard {
     /// Applies the command, and takes its units before any other turn can.
-    pub(super) async fn apply_within_totals(
+    pub(super) async fn apply_within_quotas(
         &self,
         call: &CustomerCall,
         active: &ActiveCustomer,

@@ -88,13 +88,13 @@ impl Shard {
         if customer.snapshot.is_err() && *call.command == Command::Erase {
             return self.erase(call, &customer).await;
         }
-        let (mut outcome, update) = self.apply_within_totals(call, &customer).await?;
+        let (mut outcome, update) = self.apply_within_quotas(call, &customer).await?;
         *finished_timers = std::mem::take(&mut outcome.timers.to_remove);
         let is_new_customer = customer.stored.is_none() && matches!(update, EntryUpdate::Save(_));
         let revision = match update {
             EntryUpdate::Save(snapshot) => self.save_with_units(call, customer, snapshot, &outcome).await?,
             EntryUpdate::Unchanged => {
-                // A dry run checks totals but consumes no units.
+                // A dry run checks quotas but consumes no units.
                 self.settle_units(&outcome.units, call.deadline).await;
                 if matches!(*call.command, Command::Timer(_)) {
                     self.settle_unknown_writes(call, &customer).await?;
@@ -249,7 +249,7 @@ impl Shard {
             && outcome.dispatches.iter().any(|message| !backlog.busy_for(&message.channel).is_zero())
     }
 
-    /// Stores the timer, saves, and settles units of totals. A save with an unknown outcome consumes its units.
+    /// Stores the timer, saves, and settles units of quotas. A save with an unknown outcome consumes its units.
     async fn save_with_units(
         &self,
         call: &CustomerCall,
@@ -372,12 +372,12 @@ impl Shard {
     }
 
     fn fact_row(&self, outcome: &Outcome, revision: u64) -> Option<FactRow> {
-        if outcome.facts.is_empty() && outcome.evidence.is_empty() {
+        if outcome.facts.is_empty() && outcome.count_changes.is_empty() {
             return None;
         }
         let (mut body, mut personal) = fact::encode(&outcome.facts);
         fact::append_revision(&mut personal, revision);
-        fact::append_outcome_changes(&mut body, &outcome.evidence);
+        fact::append_outcome_changes(&mut body, &outcome.count_changes);
         let at_ms = (self.shared.clock)().ms();
         Some(FactRow { at_ms, body: body.into(), personal: personal.into(), owner: self.owner.clone() })
     }

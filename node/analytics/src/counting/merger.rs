@@ -211,8 +211,8 @@ impl Merger {
             let (version, bucket) = self.buckets.entry(key.clone()).or_default();
             if *version < round {
                 *version = round;
-                actors::serving::metrics::record_evidence_dropped(bucket.merge_bounded(added));
-                bucket.settle(now);
+                actors::serving::metrics::record_outcomes_dropped(bucket.merge_bounded(added));
+                bucket.close_response_windows(now);
                 let partition = OUTCOMES_PARTITION.to_owned();
                 let value = bucket.encode();
                 rows.push(Row { partition, key, version: round, value, expires_at_ms: None });

@@ -3,9 +3,9 @@
 use super::merger::Merger;
 use super::{FALLBACK_INTERVAL, TICK, idle_with_timeout};
 use crate::learner::run_blocking;
-use actors::serving::evidence::{CURRENT_TABLE, load_evidence_table, load_evidence_table_with_base};
+use actors::serving::outcome_counts::{CURRENT_TABLE, load_outcome_counts, load_outcome_counts_with_base};
 use actors::serving::tables::DeltaChain;
-use learning::EvidenceTable;
+use learning::OutcomeCountsTable;
 use learning::schedule::table_is_due;
 use node_runtime::jobs::{Job, JobContext};
 use node_runtime::store::kv::{Document, Format, Revision};
@@ -27,14 +27,14 @@ pub(super) fn start_job(core: &Arc<Core>) {
                 None => idle_with_timeout(job, TICK).await,
             };
         };
-        let current = active.evidence.as_deref();
+        let current = active.outcome_counts.as_deref();
         let id = core.store.value(CURRENT_TABLE).await?;
         if let Some(id) = id.filter(|id| current.is_none_or(|current| **current.id() != **id)) {
-            let table = Arc::new(load_evidence_table_with_base(&*core.store, &id, current).await?);
+            let table = Arc::new(load_outcome_counts_with_base(&*core.store, &id, current).await?);
             // Updating the priors of a large catalogue takes milliseconds.
             let node = Arc::clone(&core.node);
             run_blocking(move || node.set_outcome_counts(&table)).await?;
-            actors::serving::metrics::record_evidence_published();
+            actors::serving::metrics::record_counts_published();
         }
         Ok(())
     });
@@ -44,7 +44,7 @@ pub(super) fn start_job(core: &Arc<Core>) {
 pub(super) struct Publisher {
     revision: Revision,
     chain: DeltaChain,
-    last: EvidenceTable,
+    last: OutcomeCountsTable,
     /// When the earliest open response window in `last` closes.
     next_window_close: Option<Timestamp>,
     published_at: Instant,
@@ -54,8 +54,8 @@ impl Publisher {
     pub async fn open(store: &dyn Store) -> Result<Publisher, StoreError> {
         let (id, revision) = Document::with_format(store, CURRENT_TABLE, Format::TEXT).read().await?;
         let last = match id {
-            Some(id) => load_evidence_table(store, &id).await?,
-            None => EvidenceTable::freeze(learning::OutcomeCounts::default()),
+            Some(id) => load_outcome_counts(store, &id).await?,
+            None => OutcomeCountsTable::freeze(learning::OutcomeCounts::default()),
         };
         let next_window_close = last.counts().next_window_end();
         Ok(Publisher {
@@ -84,9 +84,9 @@ impl Publisher {
             return Ok(true);
         }
         let mut counts = merger.outcome_counts();
-        counts.settle(now);
+        counts.close_response_windows(now);
         self.next_window_close = counts.next_window_end();
-        self.last = run_blocking(move || EvidenceTable::freeze(counts)).await?;
+        self.last = run_blocking(move || OutcomeCountsTable::freeze(counts)).await?;
         self.chain.put(store, self.last.id(), self.last.bytes(), now).await?;
         self.published_at = Instant::now();
         let id = self.last.id().to_string();

@@ -6,9 +6,9 @@ use super::delta::Delta;
 use super::merger::PLAN_KEY;
 use crate::results::counts::Activity;
 use crate::results::rows::{ACTIVITY_KEY, GroupsByDay, activity_partition, groups_partition};
-use actors::serving::evidence::{CURRENT_TABLE, sum_legacy_counts};
+use actors::serving::outcome_counts::{CURRENT_TABLE, sum_legacy_counts};
 use actors::serving::tables::DeltaChain;
-use learning::EvidenceTable;
+use learning::OutcomeCountsTable;
 use node_runtime::consumer::{Checkpoint, Consumer};
 use node_runtime::store::kv::{Document, Format};
 use playbook::Timestamp;
@@ -16,8 +16,8 @@ use playbook::base::day::TimeZone;
 use playbook::base::msgpack;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
-use storage::evidence_store::delete_legacy_counts;
 use storage::key_value::all_keys;
+use storage::learned_table_store::delete_legacy_counts;
 use storage::{Row, Store, StoreError};
 
 /// The record with the legacy counter's position. Its rows have the keys `results:day:DAY` and `results:KIND:MONTH:ID`.
@@ -69,7 +69,7 @@ pub(super) async fn migrate_legacy(
         return Ok(None);
     }
     if !delta.outcomes.is_empty() {
-        let table = EvidenceTable::freeze(delta.outcomes.clone());
+        let table = OutcomeCountsTable::freeze(delta.outcomes.clone());
         DeltaChain::default().put(store, table.id(), table.bytes(), now).await?;
         store.compare_and_set(CURRENT_TABLE, None, table.id()).await?;
         store.compare_and_set(HAS_LEGACY_OUTCOMES, None, "yes").await?;

@@ -25,8 +25,8 @@ const PAIRS_DEFAULT: usize = 1_000;
 /// `GET /v1/learning`
 ///
 /// # Errors
-/// 400 `bad_limit`, 404 `no_playbook` before the first activation, and 404 `unknown_offer` or 422 `unknown_channel` for an unknown name
-/// without counts.
+/// 400 `bad_limit`, 404 `no_playbook` before the first activation, and 404 `unknown_offer` or 422 `unknown_channel` if the result is
+/// empty because the query names an offer or channel that the playbook lacks.
 pub async fn show(core: web::Data<Core>, query: web::Query<LearningQuery>) -> ApiResult<LearningAnswer> {
     let query = query.into_inner();
     let limit = query.limit.unwrap_or(PAIRS_DEFAULT);
@@ -42,17 +42,18 @@ pub async fn show(core: web::Data<Core>, query: web::Query<LearningQuery>) -> Ap
     }
     let truncated = items.len() > limit;
     items.truncate(limit);
-    let applied = active.evidence.as_ref().map_or(0, |table| table.counts().changes());
-    // The table is in memory, so a store failure can be ignored.
+    let applied = active.outcome_counts.as_ref().map_or(0, |table| table.counts().changes());
+    // The store only supplies the number of unpublished changes. If the read fails, report none.
     let progress = Progress::read(&*core.store).await.ok().flatten();
     let counted = progress.map_or(0, |progress| progress.outcome_changes).max(applied);
     let strength = active.playbook.learning.strength();
-    let totals =
-        || active.evidence.iter().flat_map(|table| table.counts().iter()).map(|(.., outcomes)| outcomes);
+    let totals = || {
+        active.outcome_counts.iter().flat_map(|table| table.counts().iter()).map(|(.., outcomes)| outcomes)
+    };
     Ok(reply::json(&LearningAnswer {
         enabled: strength.is_some(),
         strength,
-        evidence: active.priors.evidence().cloned(),
+        evidence: active.priors.counts_table_id().cloned(),
         model: learned_model(&active),
         impressions: totals().map(Outcomes::shown).sum(),
         accepted: totals().map(Outcomes::accepted).sum(),
@@ -68,7 +69,7 @@ fn learned_model(active: &PlaybookState) -> LearnedModelAnswer {
     let active_tier = priors.model().map_or(ModelChoice::Bayes, |model| model.scorer().tier());
     let fallback = priors.fallback();
     let choice = active.playbook.learning.model();
-    // A table may hold the incremental model alone.
+    // Skip a learned table that holds only the uplift model and no trained propensity model.
     let scoring = active.interactions.as_ref().filter(|table| table.body.training_size > 0);
     let reason = match (active.playbook.learning, fallback.map(|fallback| fallback.fault), scoring) {
         (Learning::Frozen, ..) => "learning is disabled in the playbook",
@@ -133,7 +134,7 @@ fn check_names(playbook: &Playbook, query: &LearningQuery) -> Result<(), Problem
 }
 
 fn learned_priors(active: &PlaybookState, query: &LearningQuery, limit: usize) -> Vec<LearnedPriorAnswer> {
-    let Some(table) = &active.evidence else { return Vec::new() };
+    let Some(table) = &active.outcome_counts else { return Vec::new() };
     let matches_filter =
         |filter: &Option<String>, name: &Name| filter.as_ref().is_none_or(|filter| **filter == **name);
     let pairs = table.counts().iter();

@@ -23,10 +23,11 @@ pub(crate) fn start_job(core: &Arc<Core>) {
         let store = core.store.for_bulk().unwrap_or_else(|| Arc::clone(&core.store));
         let clock = &core.clock;
         let active = core.node.playbook();
-        let evidence = active.as_ref().and_then(|active| active.evidence.as_ref()).map(|table| table.id());
+        let counts_table =
+            active.as_ref().and_then(|active| active.outcome_counts.as_ref()).map(|table| table.id());
         let learned = active.as_ref().and_then(|active| active.interactions.as_ref()).map(|table| table.id());
         let mut renewal = Ok(());
-        for table in evidence.into_iter().chain(learned) {
+        for table in counts_table.into_iter().chain(learned) {
             renewal = renewal.and(tables::retain(&*store, table, clock()).await);
         }
         let before = Timestamp::from_ms(cutoffs_at(&core.options, clock()).decisions_ms);

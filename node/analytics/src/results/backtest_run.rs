@@ -4,13 +4,13 @@
 //! time. Both playbooks use a model named by a logged decision, never one newer than the decision. For the estimates, see
 //! [`engine::decision::backtest`].
 
-use actors::serving::evidence::load_evidence_table;
+use actors::serving::outcome_counts::load_outcome_counts;
 use engine::customer::fact::decode;
 use engine::decision::backtest::{Backtest, BacktestResult};
 use engine::decision::log::LoggedDecision;
 use learning::active::PlaybookState;
 use learning::tiers::Scorer;
-use learning::{EvidenceTable, InteractionTable};
+use learning::{InteractionTable, OutcomeCountsTable};
 use node_runtime::consumer::{Checkpoint, Consumer};
 use node_runtime::store::model_tables::read_table;
 use playbook::base::customer_id::CustomerId;
@@ -104,8 +104,8 @@ pub(crate) async fn replay(
         let accepted = Arc::clone(&accepted);
         // Use the blocking pool, since decisions over a large catalogue take milliseconds each.
         let task = tokio::task::spawn_blocking(move || {
-            if let Some((evidence, interactions)) = &model {
-                backtest.use_model(evidence.as_ref(), interactions.as_ref());
+            if let Some((counts_table, interactions)) = &model {
+                backtest.use_model(counts_table.as_ref(), interactions.as_ref());
             }
             let mut unreadable = 0;
             for (customer, row) in rows {
@@ -127,22 +127,22 @@ pub(crate) async fn replay(
 async fn load_model(
     store: &dyn Store,
     logged: &LoggedDecision,
-) -> Result<(Option<Arc<EvidenceTable>>, Option<Arc<InteractionTable>>), StoreError> {
+) -> Result<(Option<Arc<OutcomeCountsTable>>, Option<Arc<InteractionTable>>), StoreError> {
     fn if_stored<T>(result: Result<T, StoreError>) -> Result<Option<Arc<T>>, StoreError> {
         match result {
             Err(StoreError::Corrupt(_)) => Ok(None),
             result => result.map(|table| Some(Arc::new(table))),
         }
     }
-    let evidence = match logged.evidence.as_deref() {
-        Some(id) => if_stored(load_evidence_table(store, id).await)?,
+    let counts_table = match logged.evidence.as_deref() {
+        Some(id) => if_stored(load_outcome_counts(store, id).await)?,
         None => None,
     };
     let interactions = match logged.interactions.as_deref() {
         Some(name) => if_stored(read_table(store, Scorer::parse_name(name).0).await)?,
         None => None,
     };
-    Ok((evidence, interactions))
+    Ok((counts_table, interactions))
 }
 
 fn replay_decision(

@@ -2,7 +2,7 @@
 
 #![allow(clippy::unwrap_used, reason = "a test")]
 
-use actors::serving::evidence::load_initial_evidence;
+use actors::serving::outcome_counts::load_initial_outcome_counts;
 use compiler::compile::compile;
 use engine::customer::fact::{Fact, FactFields, FactKind, append_outcome_changes, encode};
 use learning::impressions::Impression;
@@ -19,8 +19,8 @@ use playbook::{Dictionary, Playbook, Timestamp};
 use serde_json::json;
 use std::sync::Arc;
 use std::time::Duration;
-use storage::evidence_store::{legacy_counts, legacy_counts_partition};
 use storage::faulty::{Fault, Faulty, Gate, Operation};
+use storage::learned_table_store::{legacy_counts, legacy_counts_partition};
 use storage::{FactOffset, Memory, Row, Store, StoreError, StoredFacts};
 
 const BEGIN_MS: i64 = 1_767_225_600_000;
@@ -269,7 +269,7 @@ async fn released_counts_are_moved_once_even_if_a_row_was_ahead_and_the_move_is_
             expires_at_ms: None,
         };
         inner.write_rows(vec![row(0), row(63)], 0).await.unwrap();
-        let first_table = load_initial_evidence(&*inner, time(0)).await.unwrap();
+        let first_table = load_initial_outcome_counts(&*inner, time(0)).await.unwrap();
         assert!(Progress::read_for_totals(&*inner).await.is_err(), "no empty report before the move");
 
         let faulty = Faulty::new(Arc::clone(&inner));
@@ -283,7 +283,7 @@ async fn released_counts_are_moved_once_even_if_a_row_was_ahead_and_the_move_is_
         let counts = count_all(&inner, time(0)).await.outcome_counts();
         assert_reports(&*inner, 30).await;
         assert_eq!(counts.get("released", "app").shown(), 2);
-        assert_eq!(load_initial_evidence(&*inner, time(0)).await.unwrap(), first_table);
+        assert_eq!(load_initial_outcome_counts(&*inner, time(0)).await.unwrap(), first_table);
         assert_eq!(legacy_counts(&*inner, 63).await, Ok(Vec::new()));
         for (key, _) in &records {
             assert_eq!(inner.value(key).await, Ok(None), "{key}");

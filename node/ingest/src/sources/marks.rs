@@ -7,7 +7,7 @@ use crate::sources::progress::ReadMark;
 use futures_util::future::try_join_all;
 use std::collections::BTreeMap;
 use std::sync::Arc;
-use storage::{Store, StoreError, TotalLease};
+use storage::{QuotaLease, Store, StoreError};
 
 /// Marks by partition.
 pub type PartitionMarks = BTreeMap<i32, ReadMark>;
@@ -26,8 +26,8 @@ impl SourceMarks {
 
     /// Loads a partition's mark; zero if it was never read.
     pub async fn load(&self, partition: i32) -> Result<ReadMark, StoreError> {
-        let next = self.store.granted_total(&self.next_name(partition)).await?;
-        let newest = self.store.granted_total(&self.newest_name(partition)).await?;
+        let next = self.store.granted_quota(&self.next_name(partition)).await?;
+        let newest = self.store.granted_quota(&self.newest_name(partition)).await?;
         let to_i64 = |total| i64::try_from(total).unwrap_or(i64::MAX);
         Ok(ReadMark { next: to_i64(next), newest_ms: to_i64(newest) })
     }
@@ -48,14 +48,14 @@ impl SourceMarks {
     /// Resets the mark of a recreated topic, whose offsets start over.
     pub async fn restart(&self, partition: i32) -> Result<(), StoreError> {
         let name = self.next_name(partition);
-        let total = self.store.granted_total(&name).await?;
-        self.store.release_total(&name, total).await
+        let total = self.store.granted_quota(&name).await?;
+        self.store.release_quota(&name, total).await
     }
 
     /// Raises a total to at least `value` by leasing the difference.
     async fn raise(&self, name: String, value: i64) -> Result<(), StoreError> {
         let value = u64::try_from(value).unwrap_or(0);
-        self.store.lease_total(TotalLease { name, units: value, limit: value }).await.map(|_| ())
+        self.store.lease_quota(QuotaLease { name, units: value, limit: value }).await.map(|_| ())
     }
 
     fn next_name(&self, partition: i32) -> String {

@@ -12,7 +12,7 @@ use engine::decision::Decision;
 use learning::active::{ActivePlaybook, PlaybookState};
 use learning::scoring_time::SCORING_MAX;
 use learning::tiers::TierFault;
-use learning::{EvidenceTable, InteractionTable};
+use learning::{InteractionTable, OutcomeCountsTable};
 use parking_lot::RwLock;
 use playbook::TagNumber;
 use playbook::base::command_error::CommandError;
@@ -134,9 +134,9 @@ impl NodeState {
     }
 
     /// Sets the outcome counts that decisions use from the next turn on.
-    pub fn set_outcome_counts(&self, table: &Arc<EvidenceTable>) {
+    pub fn set_outcome_counts(&self, table: &Arc<OutcomeCountsTable>) {
         if let Some(local) = self.region() {
-            local.playbook.set_evidence(table);
+            local.playbook.replace_outcome_counts(table);
         }
     }
 

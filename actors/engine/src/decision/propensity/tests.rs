@@ -3,7 +3,7 @@
 use super::*;
 use compiler::compile::compile;
 use learning::impressions::Impression;
-use learning::{EvidenceTable, OutcomeChange, OutcomeCounts, Outcomes};
+use learning::{OutcomeChange, OutcomeCounts, OutcomeCountsTable, Outcomes};
 use playbook::affinity::tag_as_f64;
 use playbook::base::timestamp::Timestamp;
 use playbook::rules::inputs_map::InputsMap;
@@ -31,7 +31,7 @@ fn playbook() -> Playbook {
     playbook_of(PLAYBOOK)
 }
 
-fn evidence(channel: &str, shown: i64, accepted: i64) -> EvidenceTable {
+fn outcome_counts(channel: &str, shown: i64, accepted: i64) -> OutcomeCountsTable {
     let mut counts = OutcomeCounts::default();
     let outcomes = Outcomes::new(shown, 0, accepted);
     counts.add(&OutcomeChange {
@@ -46,7 +46,7 @@ fn evidence(channel: &str, shown: i64, accepted: i64) -> EvidenceTable {
         outcomes,
         impression: Impression::default(),
     });
-    EvidenceTable::freeze(counts)
+    OutcomeCountsTable::freeze(counts)
 }
 
 fn number_tag(playbook: &Playbook, id: &str) -> TagNumber {
@@ -106,7 +106,7 @@ fn the_base_tier_matches_worked_examples() {
     check("app", Some(12_000.0), Some(false), &written, 0.064_398_5);
     check("app", Some(1e9), None, &written, 0.431_410_5);
     // (3 + 10) / (100 + 100) = 0.065 in app alone; sms stays. 0.065 / 0.935 x e^0.8 = 0.1547167 -> 0.1339868.
-    let learned = PriorTable::from_evidence(&playbook, &evidence("app", 100, 10));
+    let learned = PriorTable::from_outcome_counts(&playbook, &outcome_counts("app", 100, 10));
     check("app", None, None, &learned, 0.065);
     check("sms", None, None, &learned, 0.02);
     check("web", None, None, &learned, 0.03);
@@ -116,9 +116,9 @@ fn the_base_tier_matches_worked_examples() {
 #[test]
 fn frozen_priors_ignore_evidence() {
     let playbook = playbook_of(&PLAYBOOK.replace("enabled: true", "enabled: false"));
-    let learned = PriorTable::from_evidence(&playbook, &evidence("app", 100, 10));
+    let learned = PriorTable::from_outcome_counts(&playbook, &outcome_counts("app", 100, 10));
     assert_eq!(learned, PriorTable::from_playbook(&playbook));
-    assert_eq!(learned.evidence(), None);
+    assert_eq!(learned.counts_table_id(), None);
 }
 
 proptest! {
@@ -130,7 +130,7 @@ proptest! {
         let accepted = (shown as f64 * rate) as i64;
         let p = |usage: f64, shown: i64, accepted: i64| {
             let facts = facts(&playbook, Some(usage), None);
-            let priors = PriorTable::from_evidence(&playbook, &evidence("app", shown, accepted));
+            let priors = PriorTable::from_outcome_counts(&playbook, &outcome_counts("app", shown, accepted));
             AffinityModel { priors: &priors, affinity: &playbook.index.affinity }.propensity(&offer_at_moment(&playbook, "app", &facts))
         };
         let now = p(usage, shown, accepted);
@@ -227,7 +227,7 @@ fn every_model_adds_up() {
     let playbook = playbook();
     let usage = number_tag(&playbook, "usage");
     let prepaid = number_tag(&playbook, "prepaid");
-    let priors = PriorTable::from_evidence(&playbook, &evidence("app", 100, 10));
+    let priors = PriorTable::from_outcome_counts(&playbook, &outcome_counts("app", 100, 10));
     for (mb, is_prepaid) in [(None, None), (Some(0.0), Some(true)), (Some(9_000.0), Some(true))] {
         let facts = facts(&playbook, mb, is_prepaid);
         let seen = offer_at_moment(&playbook, "app", &facts);

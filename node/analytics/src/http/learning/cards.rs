@@ -55,7 +55,7 @@ fn cards(active: &PlaybookState) -> Vec<ModelCard> {
         reads: tag_ids(playbook, playbook.index.affinity.features.iter().map(|feature| feature.tag)),
         since: Some(Time(active.learning_since)),
         learned_from: active
-            .evidence
+            .outcome_counts
             .as_ref()
             .map(|table| table.counts().iter().map(|(.., outcomes)| outcomes.shown()).sum()),
         ..tier_card(

@@ -70,7 +70,7 @@ impl Customer {
     /// Credits this turn's outcome counts to the customer's experiment arm.
     pub(super) fn record_experiment_outcomes(&mut self, turn: Turn<'_>, outcome: &Outcome) {
         let playbook = &turn.active.playbook;
-        if outcome.evidence.is_empty() || playbook.experiments.is_empty() {
+        if outcome.count_changes.is_empty() || playbook.experiments.is_empty() {
             return;
         }
         let request = DecisionRequest::new("", Direction::Inbound);
@@ -82,7 +82,7 @@ impl Customer {
         let Some(assignment) = assign(&inputs, &units_left) else { return };
         let id = turn.active.phases.report_id(&assignment.experiment.id);
         let arm = Name::clone(&assignment.arm.id);
-        for change in &outcome.evidence {
+        for change in &outcome.count_changes {
             self.experiments.record(&id, &arm, change.outcomes, turn.now);
         }
     }

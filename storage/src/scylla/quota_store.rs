@@ -1,11 +1,11 @@
-//! Totals, updated by compare-and-set (LWT). Units are leased in batches, so this is much rarer than a save.
+//! Quotas, updated by compare-and-set (LWT). Units are leased in batches, so this is much rarer than a save.
 //!
 //! The read need not be serial, because the LWT validates it. An attempt with an unknown outcome is not retried: its units may be
 //! lost, as the contract allows.
 
 use super::{Scylla, outcome};
-use crate::total_store::window_end_ms;
-use crate::{StoreError, TOTAL_RETENTION_MS, TotalLease, TotalStore, grantable};
+use crate::quota_store::window_end_ms;
+use crate::{QUOTA_RETENTION_MS, QuotaLease, QuotaStore, StoreError, grantable};
 use async_trait::async_trait;
 use scylla::statement::prepared::PreparedStatement;
 
@@ -13,7 +13,7 @@ use scylla::statement::prepared::PreparedStatement;
 const TRIES_MAX: usize = 16;
 
 impl Scylla {
-    /// Returns `None` if the total does not exist.
+    /// Returns `None` if the quota does not exist.
     async fn granted(&self, read: &PreparedStatement, name: &str) -> Result<Option<u64>, StoreError> {
         let response = self.client.read(read, (name,)).await?;
         let row = response.maybe_first_row::<(i64,)>().map_err(|error| outcome::decode_error(&error))?;
@@ -23,21 +23,21 @@ impl Scylla {
     async fn set_granted(&self, name: &str, before: Option<u64>, granted: u64) -> Result<bool, StoreError> {
         let granted = i64::try_from(granted).map_err(|error| outcome::decode_error(&error))?;
         let ttl_s = window_end_ms(name).map_or(0, |end_ms| {
-            let remaining_s = (end_ms / 1_000 - self.clock.now_s()).max(0) + TOTAL_RETENTION_MS / 1_000;
+            let remaining_s = (end_ms / 1_000 - self.clock.now_s()).max(0) + QUOTA_RETENTION_MS / 1_000;
             self.clock.ttl_s(i32::try_from(remaining_s).unwrap_or(i32::MAX))
         });
         match before {
             None => {
-                self.client.compare_and_set(&self.statements.put_first_total, (name, granted, ttl_s)).await
+                self.client.compare_and_set(&self.statements.put_first_quota, (name, granted, ttl_s)).await
             }
             Some(before) => {
                 let values = (ttl_s, granted, name, before as i64);
-                self.client.compare_and_set(&self.statements.put_total, values).await
+                self.client.compare_and_set(&self.statements.put_quota, values).await
             }
         }
     }
 
-    async fn lease_units(&self, lease: &TotalLease) -> Result<u64, StoreError> {
+    async fn lease_units(&self, lease: &QuotaLease) -> Result<u64, StoreError> {
         for _ in 0..TRIES_MAX {
             let before = self.granted(&self.statements.committed_total, &lease.name).await?;
             let units = grantable(before.unwrap_or(0), lease);
@@ -62,7 +62,7 @@ impl Scylla {
 }
 
 impl Scylla {
-    /// Scans the small table, for transfers only. Each total is then read serially, to settle any LWT in progress.
+    /// Scans the small table, for transfers only. Each quota is then read serially, to settle any LWT in progress.
     async fn all_granted(&self) -> Result<Vec<(String, u64)>, StoreError> {
         let response = self.client.read(&self.statements.totals, ()).await?;
         let names = response.rows::<(String,)>().map_err(|error| outcome::decode_error(&error))?;
@@ -79,16 +79,16 @@ impl Scylla {
 }
 
 #[async_trait]
-impl TotalStore for Scylla {
-    async fn lease_total(&self, lease: TotalLease) -> Result<u64, StoreError> {
+impl QuotaStore for Scylla {
+    async fn lease_quota(&self, lease: QuotaLease) -> Result<u64, StoreError> {
         self.lease_units(&lease).await
     }
 
-    async fn release_total(&self, name: &str, units: u64) -> Result<(), StoreError> {
+    async fn release_quota(&self, name: &str, units: u64) -> Result<(), StoreError> {
         self.release_units(name, units).await
     }
 
-    async fn granted_total(&self, name: &str) -> Result<u64, StoreError> {
+    async fn granted_quota(&self, name: &str) -> Result<u64, StoreError> {
         Ok(self.granted(&self.statements.total, name).await?.unwrap_or(0))
     }
 

@@ -1,14 +1,14 @@
-//! Immutable evidence tables, and the outcome counts that earlier releases stored for each shard.
+//! Immutable learned tables, and the outcome counts that earlier releases stored for each shard.
 
 use super::{Scylla, outcome};
-use crate::evidence_store::LEGACY_PARTS;
-use crate::{EvidenceStore, StoreError};
+use crate::learned_table_store::LEGACY_PARTS;
+use crate::{LearnedTableStore, StoreError};
 use async_trait::async_trait;
 use std::sync::Arc;
 
 impl Scylla {
     async fn table_chunk_count(&self, id: &str) -> Result<Option<i32>, StoreError> {
-        let response = self.client.read(&self.statements.evidence_table, (id,)).await?;
+        let response = self.client.read(&self.statements.learned_table, (id,)).await?;
         let row = response.maybe_first_row::<(i32,)>().map_err(|error| outcome::decode_error(&error))?;
         Ok(row.map(|(chunk_count,)| chunk_count))
     }
@@ -18,13 +18,13 @@ impl Scylla {
             return Ok(());
         }
         let chunk_count = self.put_body(&body_id(id), body).await?;
-        self.client.compare_and_set(&self.statements.put_evidence_table, (id, chunk_count)).await.map(drop)
+        self.client.compare_and_set(&self.statements.put_learned_table, (id, chunk_count)).await.map(drop)
     }
 
     /// Deletes the index row first, so that chunks left by a failure are never read.
     async fn delete_table(&self, id: &str) -> Result<(), StoreError> {
         let Some(chunk_count) = self.table_chunk_count(id).await? else { return Ok(()) };
-        self.client.compare_and_set(&self.statements.delete_evidence_table, (id,)).await?;
+        self.client.compare_and_set(&self.statements.delete_learned_table, (id,)).await?;
         for chunk in 0..chunk_count {
             self.client.write(&self.statements.delete_chunk, (body_id(id), chunk)).await?;
         }
@@ -33,7 +33,7 @@ impl Scylla {
 
     /// Scans a whole CQL table, which is small. Only transfers call this.
     async fn table_ids(&self) -> Result<Vec<String>, StoreError> {
-        let response = self.client.read(&self.statements.evidence_tables, ()).await?;
+        let response = self.client.read(&self.statements.learned_table_ids, ()).await?;
         let rows = response.rows::<(String,)>().map_err(|error| outcome::decode_error(&error))?;
         rows.map(|row| row.map(|(id,)| id).map_err(|error| outcome::decode_error(&error))).collect()
     }
@@ -51,33 +51,33 @@ pub(super) fn body_id(table: &str) -> String {
 }
 
 #[async_trait]
-impl EvidenceStore for Scylla {
-    async fn shard_evidence(&self, part: u32) -> Result<Vec<Vec<u8>>, StoreError> {
+impl LearnedTableStore for Scylla {
+    async fn legacy_shard_counts(&self, part: u32) -> Result<Vec<Vec<u8>>, StoreError> {
         let response = self.client.read(&self.statements.evidence, (part as i32,)).await?;
         let rows = response.rows::<(Vec<u8>,)>().map_err(|error| outcome::decode_error(&error))?;
         rows.map(|row| row.map(|(body,)| body).map_err(|error| outcome::decode_error(&error))).collect()
     }
 
-    async fn delete_shard_evidence(&self) -> Result<(), StoreError> {
+    async fn delete_legacy_shard_counts(&self) -> Result<(), StoreError> {
         for part in 0..LEGACY_PARTS {
-            self.client.write(&self.statements.delete_evidence, (part as i32,)).await?;
+            self.client.write(&self.statements.delete_shard_counts, (part as i32,)).await?;
         }
         Ok(())
     }
 
-    async fn put_evidence_table(&self, id: &str, body: Arc<[u8]>) -> Result<(), StoreError> {
+    async fn put_learned_table(&self, id: &str, body: Arc<[u8]>) -> Result<(), StoreError> {
         self.put_table(id, &body).await
     }
 
-    async fn delete_evidence_table(&self, id: &str) -> Result<(), StoreError> {
+    async fn delete_learned_table(&self, id: &str) -> Result<(), StoreError> {
         self.delete_table(id).await
     }
 
-    async fn evidence_tables(&self) -> Result<Vec<String>, StoreError> {
+    async fn learned_table_ids(&self) -> Result<Vec<String>, StoreError> {
         self.table_ids().await
     }
 
-    async fn evidence_table(&self, id: &str) -> Result<Option<Arc<[u8]>>, StoreError> {
+    async fn learned_table(&self, id: &str) -> Result<Option<Arc<[u8]>>, StoreError> {
         self.table(id).await
     }
 }
