@@ -328,7 +328,7 @@ fn compile_sections(
     // Each message step keeps its own conditions, since it may outlive this playbook.
     let conditions = std::mem::take(&mut cx.conditions);
     let journeys = journeys::journeys(source, &journey_dependencies, &mut cx);
-    orders::advise_dead_ends(source, &offers, &journeys, &mut cx);
+    orders::lint_missing_fulfilment(source, &offers, &journeys, &mut cx);
     let learning = policy::learning(source, &mut cx);
     let objective = policy::objective(source, &results, &mut cx);
     let large_contents = std::mem::take(&mut cx.large_contents);
@@ -414,7 +414,7 @@ fn compile_sections(
         |tag: &&playbook::Tag| tag.basis.as_ref().is_some_and(|basis| basis.consent.is_some());
     playbook.consent_tags = playbook.tags.values().filter(requires_consent).map(|tag| tag.number).collect();
     playbook.consent_tags.sort_unstable();
-    tag_advice::advise_use_cases(source, &playbook, &affinities, diagnostics);
+    tag_advice::lint_use_case_tags(source, &playbook, &affinities, diagnostics);
     playbook.index = OfferIndex::new(&playbook, &affinities);
     playbook.read_tags = read_tags(&playbook);
     playbook

@@ -234,7 +234,8 @@ sections! {
     /// One of an event's `updates`; `changes` holds operations such as `set` and `sum`, and `terms` their parameters
     Update {
         tag: Option<Text>, changes: BTreeMap<String, Text>, terms: BTreeMap<String, Text>, at: Vec<Text>,
-        when: Option<Text>, place: Located<()>,
+        when: Option<Text>,
+        #[serde(rename = "place")] position: Located<()>,
     }
     /// One of `offers`
     Offer {
@@ -362,9 +363,9 @@ sections! {
     /// One of an arm's `levers`
     ArmLever { lever: Located<f64>, group: Option<Text>, family: Option<Text>, offer: Option<Text>, }
     /// One of `price_plans`
-    PricePlan { id: Text, unit: Text, volume: Measure, price: Measure, lasts: Text, accept_within: Option<Text>, }
+    PricePlan { id: Text, unit: Text, volume: PlanQuantity, price: PlanQuantity, lasts: Text, accept_within: Option<Text>, }
     /// `volume` or `price` of a price plan
-    Measure {
+    PlanQuantity {
         formula: Text, step: Option<Located<f64>>, round: Option<Text>, min: Option<Located<f64>>,
         max: Option<Located<f64>>, outside: Option<Text>,
     }

@@ -210,7 +210,7 @@ impl DiagnosticSink {
     /// Adds a suggestion.
     pub fn advise(&mut self, at: FilePosition, message: impl Into<String>, fix: impl Into<String>) {
         let advice = self.diagnostic(Severity::Warning, at, message.into(), fix.into());
-        if !self.is_advice_full() {
+        if !self.is_advice_limit_reached() {
             self.advice.push(advice);
         }
     }
@@ -258,7 +258,7 @@ impl DiagnosticSink {
     }
 
     /// Whether further advice would be discarded.
-    pub fn is_advice_full(&self) -> bool {
+    pub fn is_advice_limit_reached(&self) -> bool {
         self.is_errors_only || self.has_errors() || self.advice.len() >= DIAGNOSTICS_MAX
     }
 

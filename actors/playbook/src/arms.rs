@@ -160,7 +160,7 @@ fn hash_to_unit(text: &str, seed: u64) -> f64 {
     (xxh3_64_with_seed(text.as_bytes(), seed) >> 11) as f64 / (1u64 << 53) as f64
 }
 
-crate::word_enum! {
+crate::string_enum! {
     /// The customer's measurement group for a decision.
     #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
     pub enum Arm {

@@ -42,7 +42,7 @@ pub enum CapWindow {
     Lifetime,
 }
 
-crate::word_enum! {
+crate::string_enum! {
     #[derive(Clone, Copy, Debug, PartialEq, Eq)]
     pub enum CalendarUnit {
         /// Midnight to midnight.
@@ -92,7 +92,7 @@ impl SuppressionRule {
     }
 }
 
-crate::word_enum! {
+crate::string_enum! {
     /// The offers that a suppression covers.
     #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, serde::Serialize, serde::Deserialize)]
     pub enum SuppressScope {

@@ -17,7 +17,7 @@ use std::sync::Arc;
 #[serde(transparent)]
 pub struct TagNumber(pub u32);
 
-crate::word_enum! {
+crate::string_enum! {
     #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
     pub enum TagKind {
         Int = "int",

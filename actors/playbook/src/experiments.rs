@@ -58,7 +58,7 @@ pub struct Experiment {
     pub excluded_until: OnceLock<Vec<Timestamp>>,
 }
 
-crate::word_enum! {
+crate::string_enum! {
     /// The statistic of a KPI that is compared.
     #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
     pub enum Measure {

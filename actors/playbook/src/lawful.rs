@@ -7,7 +7,7 @@ use crate::base::case_folding::is_same_name;
 use crate::base::value::Name;
 use std::fmt;
 
-crate::word_enum! {
+crate::string_enum! {
     /// The legal grounds for storing a tag.
     #[derive(Clone, Copy, Debug, PartialEq, Eq)]
     pub enum LawfulBasisKind {

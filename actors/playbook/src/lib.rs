@@ -318,7 +318,7 @@ impl Objective {
     }
 }
 
-crate::word_enum! {
+crate::string_enum! {
     /// The model tier that scores offers.
     #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
     pub enum ModelChoice {

@@ -21,7 +21,7 @@ pub struct BestHour {
     pub otherwise: Option<u8>,
 }
 
-crate::word_enum! {
+crate::string_enum! {
     #[derive(Clone, Copy, Debug, PartialEq, Eq)]
     pub enum OfferKind {
         /// Something to buy.

@@ -10,7 +10,7 @@ use crate::locale::look_up_language;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
-crate::word_enum! {
+crate::string_enum! {
     #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
     pub enum ReplyIntent {
         /// Opt out.

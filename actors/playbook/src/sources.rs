@@ -80,7 +80,7 @@ pub struct BrokerUser {
     pub mechanism: Mechanism,
 }
 
-crate::word_enum! {
+crate::string_enum! {
     /// The SASL mechanism.
     #[derive(Clone, Copy, Debug, PartialEq, Eq)]
     pub enum Mechanism {

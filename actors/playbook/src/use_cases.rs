@@ -13,7 +13,7 @@ pub const PILOT_SHARE_MAX: f64 = 0.2;
 /// The default share of customers in a pilot.
 pub const PILOT_SHARE: f64 = 0.05;
 
-crate::word_enum! {
+crate::string_enum! {
     /// The stages of a use case's rollout, in order.
     #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
     pub enum RolloutStage {

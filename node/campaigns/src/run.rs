@@ -127,7 +127,7 @@ pub enum RunState {
     Ended,
 }
 
-playbook::word_enum! {
+playbook::string_enum! {
     /// Why a run has ended.
     #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
     #[serde(rename_all = "snake_case")]

@@ -2,7 +2,7 @@
 
 use maud::{Markup, Render, html};
 
-playbook::word_enum! {
+playbook::string_enum! {
     /// The semantic colour of a component. The accompanying text always conveys the same meaning.
     #[derive(Clone, Copy, Debug, PartialEq, Eq)]
     pub enum Tone {

@@ -20,7 +20,7 @@ use schemars::{JsonSchema, Schema, SchemaGenerator};
 use std::collections::{HashMap, HashSet};
 use std::sync::OnceLock;
 
-playbook::word_enum! {
+playbook::string_enum! {
     /// An HTTP method.
     #[derive(Clone, Copy, Debug, PartialEq, Eq)]
     pub enum Method {

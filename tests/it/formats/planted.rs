@@ -16,7 +16,7 @@ const SOURCE: &str = r#"
     /// Pauses sending.
     #[derive(Serialize, Deserialize)]
     struct Hold { scope: Scope, parent: Option<Box<Hold>>, start: Millis, end: Millis, }
-    word_enum! { enum Arm { Test = "test", Control = "control", } }
+    string_enum! { enum Arm { Test = "test", Control = "control", } }
 
     struct Customer { pauses: Vec<Hold>, visits: u64 }
     sections! { 1 => pauses, 2 => visits, }
@@ -69,7 +69,7 @@ fn a_refactoring_goes_unnoticed() {
         ("pauses", "active"),
         ("PREFIX", "ROOT"),
         ("key", "path"),
-        ("word_enum", "named_enum"),
+        ("string_enum", "named_enum"),
         ("Control", "Holdout"),
         ("Pauses sending.", "A sending pause."),
         ("-- first", "-- initial"),

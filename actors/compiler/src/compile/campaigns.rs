@@ -18,7 +18,7 @@ pub fn check_exclusive(entries: &[CalendarEntry], positions: &[FilePosition], cx
         entries.iter().zip(positions.iter().copied()).filter(|(entry, _)| entry.exclusive).collect();
     exclusive.shared_sort_by_key(|(entry, _)| entry.from);
     for (ix, (entry, _)) in exclusive.iter().enumerate() {
-        if cx.is_advice_full() {
+        if cx.is_advice_limit_reached() {
             return;
         }
         let may_share_customers = |(other, _): &&(&CalendarEntry, FilePosition)| {

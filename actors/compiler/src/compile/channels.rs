@@ -54,7 +54,7 @@ const PARQUET_EVERY_MS_MAX: i64 = 10 * MINUTE_MS;
 /// Limited because each feed reads the log separately.
 const FEEDS_MAX: usize = 32;
 
-playbook::word_enum! {
+playbook::string_enum! {
     #[derive(Clone, Copy, PartialEq)]
     enum Kind {
         Inbound = "inbound",

@@ -135,8 +135,8 @@ impl<'a> CompileContext<'a> {
     }
 
     /// Whether further advice would be discarded.
-    pub fn is_advice_full(&self) -> bool {
-        self.diagnostics.is_advice_full()
+    pub fn is_advice_limit_reached(&self) -> bool {
+        self.diagnostics.is_advice_limit_reached()
     }
 
     /// Whether only errors are of interest.

@@ -145,7 +145,7 @@ impl<'a> UpdateCompiler<'a> {
         kinds: &mut UpdateKinds,
         causes: &mut Vec<(&'a str, Update)>,
     ) -> Option<EventChange> {
-        let at = self.raw.place.at;
+        let at = self.raw.position.at;
         let mut changes = self.raw.changes.iter();
         let (Some((operation, text)), None) = (changes.next(), changes.next()) else {
             let message = format!("{}: an update has {} changes", self.label, self.raw.changes.len());

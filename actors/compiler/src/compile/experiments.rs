@@ -42,7 +42,7 @@ pub fn experiments(
         ArmScope { offers: &offers, scope_resolver, metrics: &metrics, zone, costs, source, texts };
     let compile = |raw| experiment(raw, &arm_scope, cx);
     let experiments: Vec<Experiment> = source.experiments.iter().filter_map(compile).collect();
-    advise_starved(source, &experiments, cx);
+    lint_unreachable_experiments(source, &experiments, cx);
     experiments
 }
 
@@ -50,7 +50,7 @@ pub fn experiments(
 const BUILTIN_METRICS: [&str; 2] = ["accepted", "clicked"];
 
 /// Warns of experiments that can get no participants because an earlier one enrols everybody.
-fn advise_starved(source: &Source, experiments: &[Experiment], cx: &mut CompileContext<'_>) {
+fn lint_unreachable_experiments(source: &Source, experiments: &[Experiment], cx: &mut CompileContext<'_>) {
     let enrols_everyone = |experiment: &&Experiment| {
         experiment.enabled
             && experiment.ramp_buckets >= BUCKETS

@@ -223,7 +223,7 @@ fn zone(text: &Text, label: &str, cx: &mut CompileContext<'_>) -> Option<TimeZon
 fn hours(raw: &raw::OpenHours, label: &str, cx: &mut CompileContext<'_>) -> Option<OpenHours> {
     let label = format!("{label}, hours");
     if raw.local.is_empty() {
-        return cx.fail(raw.place.at, format!("{label} specify no time"), "add local: [\"10:00-20:00\"]");
+        return cx.fail(raw.position.at, format!("{label} specify no time"), "add local: [\"10:00-20:00\"]");
     }
     Some(OpenHours {
         local: raw.local.iter().filter_map(|text| span(text, &label, cx)).collect(),
@@ -286,7 +286,7 @@ fn variant(
 ) -> Variant {
     if raw.language.is_none() && raw.tone.is_none() {
         let message = format!("{label}: a variant names neither language nor tone");
-        cx.error(raw.place.at, message, "add language: de or tone: casual");
+        cx.error(raw.position.at, message, "add language: de or tone: casual");
     }
     for (channel, content) in &raw.content {
         if content_key(channel, cx).is_none() {

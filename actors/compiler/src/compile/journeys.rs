@@ -7,7 +7,7 @@ use super::extras::use_case;
 use super::mails::{MailContext, apply_layout};
 use super::orders::{self, OrderCatalogue};
 use super::shared_texts::SharedTexts;
-use super::text_advice::{Channels, advise_journey};
+use super::text_advice::{Channels, lint_journey_texts};
 use super::texts::{JourneyPlaceholders, PlaceholderScope, check_texts};
 use super::times::{DayBound, parse_time};
 use crate::source::journeys::After;
@@ -191,7 +191,7 @@ fn compile_journey(
         is_archived: journey.archived.as_ref().is_some_and(|flag| flag.value),
     };
     step_graph::check(&compiled, journey, cx);
-    advise_journey(journey, &compiled, &compiler.events, scope.dependencies, cx);
+    lint_journey_texts(journey, &compiled, &compiler.events, scope.dependencies, cx);
     Some(compiled)
 }
 
@@ -355,7 +355,7 @@ impl JourneyCompiler<'_, '_> {
         }
         if condition.is_some() && !always_ends && timeout_ms.is_none() {
             let fix = "add timeout: 30d and else: STEP";
-            cx.warning(wait.place.at, format!("{label} may wait for ever"), fix);
+            cx.warning(wait.position.at, format!("{label} may wait for ever"), fix);
         }
         let then = self.next_step(step, label, cx);
         let otherwise = match (&step.otherwise, timeout_ms) {
@@ -388,7 +388,7 @@ impl JourneyCompiler<'_, '_> {
             }
             _ => {
                 let fix = "give one of for: 30d, until: a time, a time tag or a rule, event: TYPE";
-                return cx.fail(wait.place.at, format!("{label}: wait needs one condition"), fix);
+                return cx.fail(wait.position.at, format!("{label}: wait needs one condition"), fix);
             }
         })
     }

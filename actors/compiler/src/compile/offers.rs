@@ -6,7 +6,7 @@ use super::extras::{FitRule, extras};
 use super::orders::OrderCatalogue;
 use super::price_plans::PlanCatalogue;
 use super::shared_texts::SharedTexts;
-use super::text_advice::{Channels, advise_offer};
+use super::text_advice::{Channels, lint_offer_texts};
 use super::texts::{OfferPlaceholders, PlaceholderScope, check_texts, check_title, content_key};
 use super::times::{DayBound, parse_time};
 use super::{partners, relations};
@@ -108,7 +108,7 @@ pub fn offers(
         let raw = &*dependencies.texts.expand_offer(raw, cx);
         let raw = &*super::mails::apply_offer_layouts(raw, cx);
         let offer = offer(raw, dependencies, &calendar, cx);
-        advise_offer(raw, &offer, dependencies.channels, cx);
+        lint_offer_texts(raw, &offer, dependencies.channels, cx);
         offers.push(offer);
         let label = format!("offer {}", raw.id.value);
         affinities.push(raw.affinity.iter().filter_map(|term| affinity(term, &label, cx)).collect());

@@ -184,7 +184,7 @@ pub fn channels_for_orders(source: &Source) -> BTreeSet<&str> {
 }
 
 /// Warns of offers whose acceptance triggers no fulfilment.
-pub fn advise_dead_ends(
+pub fn lint_missing_fulfilment(
     source: &Source,
     offers: &[Offer],
     journeys: &JourneyCatalogue,
@@ -202,7 +202,7 @@ pub fn advise_dead_ends(
             matches!(offer.kind, OfferKind::Offer | OfferKind::Service | OfferKind::Retention);
         let has_follow_up =
             offer.order().is_some() || offer.price_plan().is_some() || with_accept_step.contains(&offer.id);
-        if can_be_accepted && !has_follow_up && !cx.is_advice_full() {
+        if can_be_accepted && !has_follow_up && !cx.is_advice_limit_reached() {
             let message = format!("offer {} can be accepted, but acceptance triggers nothing", offer.id);
             let fix = "add order: ID, or a step on_accept to the journey that offers it; kind: info has nothing to accept";
             cx.advise(raw.id.at, message, fix);

@@ -1,7 +1,7 @@
 //! Compiles `price_plans`. Formulas may read only the customer; steps and bounds are fixed-point numbers.
 
 use super::context::CompileContext;
-use crate::source::{Located, Measure as RawMeasure, Offer, PricePlan as Raw, Source};
+use crate::source::{Located, Offer, PlanQuantity, PricePlan as Raw, Source};
 use playbook::base::nearest::suggest;
 use playbook::base::timestamp::DAY_MS;
 use playbook::base::value::Name;
@@ -90,7 +90,7 @@ fn price_plan(raw: &Raw, currency: &Name, cx: &mut CompileContext<'_>) -> Option
 }
 
 /// The minimum volume defaults to one step, so that no plan is empty.
-fn volume(raw: &RawMeasure, label: &str, cx: &mut CompileContext<'_>) -> Option<BoundedNumber> {
+fn volume(raw: &PlanQuantity, label: &str, cx: &mut CompileContext<'_>) -> Option<BoundedNumber> {
     let Some(step) = &raw.step else {
         return cx.fail(
             raw.formula.at,
@@ -121,7 +121,7 @@ fn volume(raw: &RawMeasure, label: &str, cx: &mut CompileContext<'_>) -> Option<
 
 /// The step defaults to the currency's minor unit.
 fn price(
-    raw: &RawMeasure,
+    raw: &PlanQuantity,
     currency: &Name,
     label: &str,
     cx: &mut CompileContext<'_>,
@@ -148,7 +148,7 @@ fn price(
 }
 
 fn bounded_number(
-    raw: &RawMeasure,
+    raw: &PlanQuantity,
     (step, decimals): (i64, u8),
     min_default: i64,
     label: &str,
@@ -206,7 +206,7 @@ fn to_fixed_point(
 fn check_context_reads(
     amount: &BoundedNumber,
     allowed: Option<&str>,
-    raw: &RawMeasure,
+    raw: &PlanQuantity,
     label: &str,
     cx: &mut CompileContext<'_>,
 ) {

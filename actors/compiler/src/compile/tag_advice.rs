@@ -9,13 +9,15 @@ use playbook::{Affinity, Playbook, TagNumber};
 use std::collections::{BTreeSet, HashMap, HashSet};
 
 /// Warns of tags that use cases should list. `affinities` is parallel to the playbook's offers.
-pub fn advise_use_cases(
+pub fn lint_use_case_tags(
     source: &Source,
     playbook: &Playbook,
     affinities: &[Vec<Affinity>],
     diagnostics: &mut DiagnosticSink,
 ) {
-    if diagnostics.is_advice_full() || playbook.use_cases.iter().all(|use_case| use_case.tags.is_empty()) {
+    if diagnostics.is_advice_limit_reached()
+        || playbook.use_cases.iter().all(|use_case| use_case.tags.is_empty())
+    {
         return;
     }
     let mut tags_read: HashMap<&Name, HashSet<TagNumber>> = HashMap::new();

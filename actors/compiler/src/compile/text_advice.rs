@@ -37,9 +37,9 @@ const CODE_CHARS: usize = 14;
 const BOOL_CHARS: usize = 4;
 
 /// Warns if an offer can't be presented in some channel or to some customers, or needs more than one SMS part.
-pub fn advise_offer(raw: &RawOffer, offer: &Offer, channels: &Channels, cx: &mut CompileContext<'_>) {
-    let can_advise = (1..=CHANNELS_MAX).contains(&channels.len()) && !cx.is_advice_full();
-    if !can_advise || offer.kind == OfferKind::Nothing {
+pub fn lint_offer_texts(raw: &RawOffer, offer: &Offer, channels: &Channels, cx: &mut CompileContext<'_>) {
+    let should_lint = (1..=CHANNELS_MAX).contains(&channels.len()) && !cx.is_advice_limit_reached();
+    if !should_lint || offer.kind == OfferKind::Nothing {
         return;
     }
     let label = format!("offer {}", offer.id);
@@ -87,7 +87,7 @@ pub fn advise_offer(raw: &RawOffer, offer: &Offer, channels: &Channels, cx: &mut
 }
 
 /// Warns if a journey's message is empty, may lack a placeholder's value, or needs more than one SMS part.
-pub fn advise_journey(
+pub fn lint_journey_texts(
     raw: &raw::Journey,
     journey: &Journey,
     events: &[&EventType],
@@ -175,7 +175,7 @@ impl TextLinter<'_> {
             cx.advise(content.at, message, format!("add a default: {{{{ {name} | 'words' }}}}"));
         }
         if send_channels.iter().any(|channel| channel.sms.is_some()) {
-            self.advise_length(content, label, cx);
+            self.lint_sms_length(content, label, cx);
         }
     }
 
@@ -188,7 +188,7 @@ impl TextLinter<'_> {
         tag.is_some_and(|tag| !(self.is_guaranteed)(tag))
     }
 
-    fn advise_length(&self, content: &Located<Value>, label: &str, cx: &mut CompileContext<'_>) {
+    fn lint_sms_length(&self, content: &Located<Value>, label: &str, cx: &mut CompileContext<'_>) {
         let sms_text = text_message(&content.value, |text| self.longest_rendering(text, cx));
         let length = TextMessageLength::from_text(&sms_text);
         if length.parts < 2 {

@@ -1,7 +1,7 @@
 //! The optional parts of an offer as written, and the sections that belong to them.
 
 use super::fields::Fields;
-use super::{Located, Measure, PricePlan, Text, sections};
+use super::{Located, PlanQuantity, PricePlan, Text, sections};
 use crate::text::NodeKind;
 use playbook::base::value::Value;
 use serde::{Deserialize, Serialize};
@@ -38,13 +38,16 @@ sections! {
     /// `place` of an offer
     Place { lat: Located<f64>, lon: Located<f64>, within_m: Located<f64>, zone: Option<Text>, }
     /// One of an offer's `hours`
-    OpenHours { local: Vec<Text>, days: Vec<Text>, holidays: Vec<Text>, place: Located<()>, }
+    OpenHours {
+        local: Vec<Text>, days: Vec<Text>, holidays: Vec<Text>,
+        #[serde(rename = "place")] position: Located<()>,
+    }
     /// `trigger` of an offer
     Trigger { at: Text, lives: Text, }
     /// One of an offer's `variants`
     Variant {
         language: Option<Text>, tone: Option<Text>, title: Option<Text>, content: BTreeMap<String, Located<Value>>,
-        place: Located<()>,
+        #[serde(rename = "place")] position: Located<()>,
     }
     /// One of `fit`
     Fit {
@@ -53,11 +56,11 @@ sections! {
     /// One of `partners`
     Partner { id: Text, tags: Vec<Text>, audience_min: Option<Located<i64>>, }
     /// `languages`
-    Languages { tag: Option<Text>, tone_tag: Option<Text>, words: BTreeMap<String, Words>,
+    Languages { tag: Option<Text>, tone_tag: Option<Text>, words: BTreeMap<String, LocaleSettings>,
         #[serde(default, skip_serializing_if = "Option::is_none")] default: Option<Text>,
     }
     /// The built-in phrases and formats of one of `languages`
-    Words {
+    LocaleSettings {
         why_this: Option<Text>, presented_before: Option<Text>, yes: Option<Text>, no: Option<Text>, thousands: Option<Text>, decimal: Option<Text>,
         #[serde(default, skip_serializing_if = "Option::is_none")] date: Option<Text>,
         #[serde(default, skip_serializing_if = "Option::is_none")] money: Option<Text>,
@@ -126,7 +129,7 @@ fn open_hours(fields: &mut Fields<'_>) -> Option<OpenHours> {
     let local = fields.texts("local");
     let days = fields.texts("days");
     let holidays = fields.texts("holidays");
-    Some(OpenHours { local, days, holidays, place: Located { value: (), at: fields.position() } })
+    Some(OpenHours { local, days, holidays, position: Located { value: (), at: fields.position() } })
 }
 
 fn trigger(fields: &mut Fields<'_>) -> Option<Trigger> {
@@ -142,7 +145,7 @@ fn variant(fields: &mut Fields<'_>) -> Option<Variant> {
     let tone = fields.text("tone");
     let title = fields.text("title");
     let position = Located { value: (), at: fields.position() };
-    Some(Variant { language, tone, title, content: fields.values("content"), place: position })
+    Some(Variant { language, tone, title, content: fields.values("content"), position })
 }
 
 pub(super) fn fit(fields: &mut Fields<'_>) -> Option<Fit> {
@@ -157,14 +160,14 @@ pub(super) fn fit(fields: &mut Fields<'_>) -> Option<Fit> {
 pub(super) fn price_plan(fields: &mut Fields<'_>) -> Option<PricePlan> {
     let id = fields.id("id", "price plan");
     let unit = fields.text("unit");
-    let volume = measure("volume", fields);
-    let price = measure("price", fields);
+    let volume = plan_quantity("volume", fields);
+    let price = plan_quantity("price", fields);
     let lasts = fields.text("lasts");
     let accept_within = fields.text("accept_within");
     Some(PricePlan { id: id?, unit: unit?, volume: volume?, price: price?, lasts: lasts?, accept_within })
 }
 
-fn measure(key: &'static str, fields: &mut Fields<'_>) -> Option<Measure> {
+fn plan_quantity(key: &'static str, fields: &mut Fields<'_>) -> Option<PlanQuantity> {
     let mut inner = fields.inner(key)?;
     let formula = inner.expression("formula");
     let step = inner.number("step");
@@ -173,7 +176,7 @@ fn measure(key: &'static str, fields: &mut Fields<'_>) -> Option<Measure> {
     let max = inner.number("max");
     let outside = inner.text("outside");
     inner.close();
-    Some(Measure { formula: formula?, step, round, min, max, outside })
+    Some(PlanQuantity { formula: formula?, step, round, min, max, outside })
 }
 
 pub(super) fn partner(fields: &mut Fields<'_>) -> Option<Partner> {
@@ -188,7 +191,7 @@ pub(super) fn languages(mut fields: Fields<'_>) -> Languages {
     let tone_tag = fields.text("tone_tag");
     let default = fields.text("default");
     let read = |mut fields: Fields<'_>| {
-        let phrases = Words {
+        let phrases = LocaleSettings {
             why_this: fields.text("why_this"),
             presented_before: fields.text("told_before"),
             yes: fields.text("yes"),

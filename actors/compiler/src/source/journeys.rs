@@ -34,7 +34,7 @@ sections! {
     /// `wait` of a step
     Wait {
         length: Option<Text>, until: Option<Text>, event: Option<Text>, when: Option<Text>, timeout: Option<Text>,
-        place: Located<()>,
+        #[serde(rename = "place")] position: Located<()>,
     }
     /// One of a step's `branch`
     Branch { when: Option<Text>, then: Text, }
@@ -161,7 +161,7 @@ fn wait(mut wait: Fields<'_>) -> Wait {
     let when = wait.expression("when");
     let timeout = wait.text("timeout");
     wait.close();
-    Wait { length, until, event, when, timeout, place: position }
+    Wait { length, until, event, when, timeout, position }
 }
 
 fn message(mut message: Fields<'_>) -> Option<Message> {

@@ -300,7 +300,7 @@ fn update(fields: &mut Fields<'_>) -> Option<Update> {
         terms: parameters,
         at: fields.texts("at"),
         when: fields.expression("when"),
-        place: Located { value: (), at: fields.position() },
+        position: Located { value: (), at: fields.position() },
     })
 }
 

@@ -22,7 +22,7 @@ use playbook::channels::BILLING;
 use playbook::contact_rules::OnQuiet;
 use playbook::lawful::needs_consent;
 
-playbook::word_enum! {
+playbook::string_enum! {
     /// The reason why a message has not been sent yet.
     #[derive(Clone, Copy, Debug, PartialEq, Eq)]
     pub enum WaitReason {

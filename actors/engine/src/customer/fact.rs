@@ -14,7 +14,7 @@ use serde::{Deserialize, Serialize, Serializer};
 use serde_bytes::Bytes;
 use std::borrow::Cow;
 
-playbook::word_enum! {
+playbook::string_enum! {
     /// The type of a fact.
     #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
     pub enum FactKind {

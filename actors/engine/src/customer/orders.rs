@@ -73,7 +73,7 @@ pub struct Order {
     pub is_doubtful: bool,
 }
 
-playbook::word_enum! {
+playbook::string_enum! {
     #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
     pub enum OrderState {
         /// The system has not accepted the order yet.

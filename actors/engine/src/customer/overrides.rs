@@ -13,7 +13,7 @@ pub const OVERRIDE_DURATION_MS_MAX: i64 = 90 * DAY_MS;
 /// Maximum length of the reason and of the author.
 pub const OVERRIDE_TEXT_BYTES_MAX: usize = 256;
 
-playbook::word_enum! {
+playbook::string_enum! {
     #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
     pub enum OverrideAction {
         /// Ranks the offer first wherever it is allowed.

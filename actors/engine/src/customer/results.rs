@@ -44,7 +44,7 @@ pub const RUN_CONTROL: &str = "campaign_control";
 /// The groups that have no counterpart in a control group.
 pub const UNCOMPARED: [&str; 3] = [TEST, LISTED, FOLLOW_UP];
 
-playbook::word_enum! {
+playbook::string_enum! {
     /// The subject of a report.
     #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
     pub enum ReportKind {

@@ -97,7 +97,7 @@ pub struct Score {
     pub contributions: Vec<(Name, f64)>,
 }
 
-playbook::word_enum! {
+playbook::string_enum! {
     /// The stages of a decision, in their order.
     #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
     pub enum DecisionStage {

@@ -107,7 +107,7 @@ pub struct Finding {
     pub text: String,
 }
 
-playbook::word_enum! {
+playbook::string_enum! {
     /// The severity of a finding.
     #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
     pub enum FindingSeverity {

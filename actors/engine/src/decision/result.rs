@@ -62,7 +62,7 @@ impl Treatment {
     }
 }
 
-playbook::word_enum! {
+playbook::string_enum! {
     /// The data that a decision may use.
     #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
     pub enum Basis {

@@ -69,7 +69,7 @@ impl ConsentRecord {
     }
 }
 
-crate::word_enum! {
+crate::string_enum! {
     #[derive(Clone, Copy, Debug, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
     pub enum ConsentState {
         Granted = "granted",

@@ -165,7 +165,7 @@ impl Delivery {
     }
 }
 
-crate::word_enum! {
+crate::string_enum! {
     /// The side that initiated an interaction.
     #[derive(Clone, Copy, Debug, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
     pub enum Direction {

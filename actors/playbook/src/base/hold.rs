@@ -20,7 +20,7 @@ const RECHECK_AFTER_MS_MAX: i64 = 5 * MINUTE_MS;
 /// Minimum recheck interval.
 const RECHECK_AFTER_MS_MIN: i64 = 1_000;
 
-crate::word_enum! {
+crate::string_enum! {
     /// The kind of target that a hold stops.
     #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
     pub enum HoldScope {

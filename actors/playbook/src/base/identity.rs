@@ -241,7 +241,7 @@ pub struct Link {
     pub merged: bool,
 }
 
-crate::word_enum! {
+crate::string_enum! {
     #[derive(Clone, Copy, Debug, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
     pub enum LinkState {
         /// Requested. The alias's entry may not point here yet.

@@ -1,6 +1,6 @@
 //! Response kinds and their originators.
 
-crate::word_enum! {
+crate::string_enum! {
     /// A delivery status or a customer's response.
     #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, serde::Serialize, serde::Deserialize)]
     pub enum ResponseKind {
@@ -35,7 +35,7 @@ impl ResponseKind {
     }
 }
 
-crate::word_enum! {
+crate::string_enum! {
     /// The originator of a response.
     #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
     pub enum ResponseBy {

@@ -52,7 +52,7 @@ fn intern(text: &str) -> Option<&'static str> {
 ///
 /// The names have no effect on serde, and so none on stored formats.
 #[macro_export]
-macro_rules! word_enum {
+macro_rules! string_enum {
     (
         $(#[$attribute:meta])*
         $vis:vis enum $name:ident { $($(#[$variant_attribute:meta])* $variant:ident = $text:expr,)+ }

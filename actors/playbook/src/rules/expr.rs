@@ -85,7 +85,7 @@ pub enum Literal {
     Text(Name),
 }
 
-crate::word_enum! {
+crate::string_enum! {
     #[derive(Clone, Copy, Debug, PartialEq, Eq)]
     pub enum Comparison {
         Equal = "==",
@@ -97,7 +97,7 @@ crate::word_enum! {
     }
 }
 
-crate::word_enum! {
+crate::string_enum! {
     /// Arithmetic on numbers.
     #[derive(Clone, Copy, Debug, PartialEq, Eq)]
     pub enum Operation {

@@ -14,7 +14,7 @@ pub const DEFAULT_EQUIVALENCE_MARGIN: f64 = 0.2;
 /// With fewer customers, the variance estimate is too poor to show equivalence.
 const EQUIVALENCE_CUSTOMERS_MIN: f64 = 30.0;
 
-crate::word_enum! {
+crate::string_enum! {
     /// The result of comparing a group with a baseline.
     #[derive(Clone, Copy, Debug, PartialEq, Eq)]
     pub enum GroupVerdict {

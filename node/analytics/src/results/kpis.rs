@@ -10,7 +10,7 @@ use std::collections::{BTreeMap, BTreeSet};
 /// The row for activity without an offer, channel or arm.
 const NONE: &str = "none";
 
-playbook::word_enum! {
+playbook::string_enum! {
     /// The dimension to group by.
     #[derive(Clone, Copy, Debug, PartialEq, Eq)]
     pub enum KpisBy {

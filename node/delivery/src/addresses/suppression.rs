@@ -17,7 +17,7 @@ const LIFTS_MAX: usize = 256;
 /// The version of an entry is a time in microseconds.
 const VERSIONS_PER_MS: i64 = 1_000;
 
-playbook::word_enum! {
+playbook::string_enum! {
     /// Why an address is on the built-in list.
     #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
     #[serde(rename_all = "snake_case")]

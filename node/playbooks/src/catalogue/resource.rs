@@ -39,7 +39,7 @@ const SHAPES: [AttributeShape; 6] = [
     ),
 ];
 
-playbook::word_enum! {
+playbook::string_enum! {
     /// The type of a resource. Referenced kinds sort before the kinds that refer to them.
     #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
     pub enum ResourceKind {

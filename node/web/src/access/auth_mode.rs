@@ -5,7 +5,7 @@
 
 use node_runtime::options::AccessMode;
 
-playbook::word_enum! {
+playbook::string_enum! {
     /// Which requests need a token.
     #[derive(Clone, Copy, Debug, PartialEq, Eq)]
     pub enum AuthMode {

@@ -2,7 +2,7 @@
 
 use crate::rng::Rng;
 
-playbook::word_enum! {
+playbook::string_enum! {
     /// A kind of call. Reports list them in this order.
     #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
     pub enum Operation {

@@ -112,14 +112,14 @@ impl UpdateCompiler<'_> {
         let is_present = |name: &&str| self.raw.terms.contains_key(*name);
         for name in required.iter().filter(|name| !is_present(name)) {
             let message = format!("{}: {operation} lacks {name}", self.label);
-            cx.error(self.raw.place.at, message, format!("add {}", example(name)));
+            cx.error(self.raw.position.at, message, format!("add {}", example(name)));
             is_valid = false;
         }
         let time_ranges: Vec<&str> =
             ["window", "month", "months"].into_iter().filter(|name| is_present(name)).collect();
         if let [first, second, ..] = time_ranges[..] {
             let message = format!("{}: {operation} has {first} and {second}", self.label);
-            cx.error(self.raw.place.at, message, "keep one of them");
+            cx.error(self.raw.position.at, message, "keep one of them");
             is_valid = false;
         }
         is_valid.then_some(())
@@ -140,7 +140,11 @@ impl UpdateCompiler<'_> {
         let raw = &self.raw.at;
         if raw.is_empty() || raw.len() > THRESHOLDS_MAX {
             let message = format!("{}: crosses has {} thresholds", self.label, raw.len());
-            return cx.fail(self.raw.place.at, message, format!("give 1 to {THRESHOLDS_MAX}: at: [80, 100]"));
+            return cx.fail(
+                self.raw.position.at,
+                message,
+                format!("give 1 to {THRESHOLDS_MAX}: at: [80, 100]"),
+            );
         }
         let mut thresholds: Vec<f64> = Vec::new();
         for text in raw {
