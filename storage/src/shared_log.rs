@@ -27,7 +27,7 @@ use writer::{LocalLog, WaitingTurn};
 pub const CHANGED_KEY: &str = "fact-logs";
 /// The interval for calling [`SharedLog::publish`], and thus the lag of readers on other nodes.
 pub const PUBLISH_EVERY: Duration = Duration::from_millis(500);
-/// The interval for calling [`SharedLog::settle_local`] and [`SharedLog::recover`].
+/// The interval for calling [`SharedLog::resolve_local_in_doubt`] and [`SharedLog::recover`].
 pub const SETTLE_EVERY: Duration = Duration::from_secs(1);
 
 /// How long a writer may rely on a read showing that its log is not being recovered.

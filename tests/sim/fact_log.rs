@@ -235,7 +235,7 @@ impl Cluster {
                 loop {
                     let (_retried, interval) = match job {
                         0 => (process.log().publish(process.is_serving(&process.name)).await, PUBLISH_EVERY),
-                        1 => (process.log().settle_local(&*process).await, SETTLE_EVERY),
+                        1 => (process.log().resolve_local_in_doubt(&*process).await, SETTLE_EVERY),
                         _ => (process.log().recover(&*process).await, SETTLE_EVERY),
                     };
                     sleep(interval).await;

@@ -204,7 +204,7 @@ sections! {
     /// One of `tags`
     Tag {
         id: Text, kind: Text, values: Vec<Text>, max_age: Option<Text>, private: bool, text: Option<Text>,
-        reason: Option<Text>, translations: Option<BTreeMap<String, TagWords>>,
+        reason: Option<Text>, translations: Option<BTreeMap<String, TranslatedTagTexts>>,
         #[serde(default, skip_serializing_if = "Option::is_none")]
         basis: Option<Text>,
         #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -228,7 +228,7 @@ sections! {
         sigmoid: Option<Located<f64>>, bits: Option<Located<i64>>, trees: Vec<Text>,
     }
     /// A tag's display name and reason in another language
-    TagWords { text: Option<Text>, reason: Option<Text>, }
+    TranslatedTagTexts { text: Option<Text>, reason: Option<Text>, }
     /// One of `events`
     Event { id: Text, data: BTreeMap<String, Text>, updates: Vec<Update>, }
     /// One of an event's `updates`; `changes` holds operations such as `set` and `sum`, and `terms` their parameters

@@ -4,11 +4,11 @@
 
 mod yaml;
 
-pub use playbook::base::nearest::{nearest, suggestion_suffix, typo_of};
+pub use playbook::base::nearest::{nearest, suggestion_suffix, typo_correction};
 pub use yaml::resolve_plain_scalar as plain_scalar;
 
 use crate::parallel::map_split_at;
-use playbook::base::typed_text::{BOM, Damage, find_damage, is_invisible};
+use playbook::base::typed_text::{BOM, EditorArtifact, find_editor_artifacts, is_invisible};
 use playbook::base::version::ClusterVersion;
 use playbook::diagnostic::{Diagnostic, Severity};
 use playbook::rules::RuleError;
@@ -332,7 +332,7 @@ fn read(file: u32, text: &str, diagnostics: &mut DiagnosticSink) -> Option<Node>
         diagnostics.error(FilePosition { file, line }, message, fix);
         return None;
     }
-    if let Some(Damage { line, message, fix }) = find_damage(text) {
+    if let Some(EditorArtifact { line, message, fix }) = find_editor_artifacts(text) {
         // Only a warning for a stored playbook, which was once accepted and must still load.
         diagnostics.report_unknown_name(
             FilePosition { file, line: u32::try_from(line).unwrap_or(u32::MAX) },

@@ -80,7 +80,7 @@ use crate::decision::item::ItemWriter;
 use crate::decision::offer_checks::DecisionContext;
 use crate::decision::reserve::reserve;
 use arbitration::{Lead, RankedList, ScoredOffer};
-use central::Steering;
+use central::SendPolicyChoice;
 use exploration::ExplorationSampler;
 use incremental::{SteeredChoice, choose_and_steer};
 use kernel::Kernel;
@@ -363,12 +363,12 @@ struct Choice {
 }
 
 impl Choice {
-    fn apply_steering(&mut self, steering: Steering, withheld: &mut WithheldCounts) {
-        match steering {
-            Steering::Send(probability) => {
+    fn apply_send_choice(&mut self, send_choice: SendPolicyChoice, withheld: &mut WithheldCounts) {
+        match send_choice {
+            SendPolicyChoice::Send(probability) => {
                 self.list.iter_mut().for_each(|listed| listed.shown_probability *= probability)
             }
-            Steering::Silent(reason, _) => {
+            SendPolicyChoice::Silent(reason, _) => {
                 withheld.record_indefinite(reason, self.list.len());
                 self.list.clear();
                 self.lineage = None;

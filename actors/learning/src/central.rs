@@ -6,7 +6,7 @@
 
 use crate::binary_features::{BinaryFeature, active_features_of, derive_features};
 use crate::boosting::FeatureSet;
-use crate::fitted_q::{ActionValues, Experience, Transition, best_action};
+use crate::fitted_q::{ActionValues, Transition, TransitionBatch, best_action};
 use playbook::base::sort::SharedSort;
 use playbook::base::timestamp::Timestamp;
 use playbook::base::value::Name;
@@ -117,7 +117,8 @@ impl CentralPolicy {
             next: next.map(|next| (state(next), families.available_actions(next))),
         };
         let steps: Vec<Transition> = pairs.iter().map(step).collect();
-        let experience = Experience::new(&steps[..training_len], features.len(), families.action_count());
+        let experience =
+            TransitionBatch::new(&steps[..training_len], features.len(), families.action_count());
         let values = experience.iterate(DISCOUNT);
         let state_value =
             |(state, available): (FeatureSet, u64)| best_action(&values.predict(&state), available).1;

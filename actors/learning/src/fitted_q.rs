@@ -42,7 +42,7 @@ pub struct ActionValues {
 }
 
 /// Transitions, with their states deduplicated.
-pub struct Experience<'a> {
+pub struct TransitionBatch<'a> {
     steps: &'a [Transition],
     states: Vec<FeatureSet>,
     /// For each step, the indices of its state and of the next state.
@@ -51,7 +51,7 @@ pub struct Experience<'a> {
     actions: usize,
 }
 
-impl<'a> Experience<'a> {
+impl<'a> TransitionBatch<'a> {
     /// Actions are numbered from 0, up to [`ACTIONS_MAX`].
     pub fn new(steps: &'a [Transition], feature_count: usize, actions: usize) -> Self {
         let mut states = Vec::new();
@@ -64,7 +64,7 @@ impl<'a> Experience<'a> {
         };
         let state_indices =
             steps.iter().map(|step| (intern(step.state), step.next.map(|next| intern(next.0)))).collect();
-        Experience { steps, states, state_indices, feature_count, actions }
+        TransitionBatch { steps, states, state_indices, feature_count, actions }
     }
 
     /// Estimates the optimal action values for the given discount factor.
@@ -74,7 +74,7 @@ impl<'a> Experience<'a> {
 
     /// The value of each state under a policy learned from these transitions.
     ///
-    /// The values of [`Experience::iterate`] are too high for that: it picks the actions whose errors are largest, and each round adds
+    /// The values of [`TransitionBatch::iterate`] are too high for that: it picks the actions whose errors are largest, and each round adds
     /// that again. So a policy is learned from each half of the steps and evaluated on the other (cross-fitting).
     pub fn cross_fitted_values(&self, discount: f64, states: &[FeatureSet]) -> Vec<f64> {
         let mut halves = [Vec::new(), Vec::new()];
@@ -82,7 +82,7 @@ impl<'a> Experience<'a> {
             halves[(xxh3_64(&ix.to_le_bytes()) & 1) as usize].push(*step);
         }
         let [first, second] = halves.each_ref().map(|steps| {
-            Experience::new(
+            TransitionBatch::new(
                 if steps.is_empty() { self.steps } else { steps },
                 self.feature_count,
                 self.actions,
@@ -218,7 +218,7 @@ mod tests {
         };
         let steps: Vec<_> = (0..4_000).map(step).collect();
         let states: Vec<_> = (0..16).map(state).collect();
-        let experience = Experience::new(&steps, 4, 4);
+        let experience = TransitionBatch::new(&steps, 4, 4);
         let values = experience.iterate(0.8);
         let in_sample =
             states.iter().map(|state| best_action(&values.predict(state), u64::MAX).1).sum::<f64>() / 16.0;
@@ -242,7 +242,7 @@ mod tests {
             })
             .repeat(200);
         let check = |discount: f64, expected: [f64; 2]| {
-            let found = Experience::new(&steps, 1, 2).iterate(discount).predict(&green);
+            let found = TransitionBatch::new(&steps, 1, 2).iterate(discount).predict(&green);
             assert!(found.iter().zip(expected).all(|(a, b)| (a - b).abs() < 0.01 + 0.03 * b), "{found:?}");
         };
         check(0.0, [0.0, 1.0]);

@@ -392,7 +392,7 @@ impl Playbook {
     pub fn adapter(&self, channel: &str) -> Option<&Adapter> {
         match channel {
             channels::BILLING if self.billing.is_some() => self.billing.as_ref(),
-            _ => match vouchers::pool_of(channel) {
+            _ => match vouchers::voucher_pool_name(channel) {
                 Some(pool) => self.vouchers.get(pool).map(|pool| &pool.adapter),
                 None => self.channels.get(channel)?.adapter.as_ref(),
             },

@@ -7,7 +7,7 @@ use crate::base::case_folding::{fold_name, is_same_name};
 use crate::base::command_error::CommandError;
 use crate::base::consent::{ANY_CHANNEL, ConsentRecord, ConsentState};
 use crate::base::decision_request::DecisionRequest;
-use crate::base::nearest::{nearest, typo_of};
+use crate::base::nearest::{nearest, typo_correction};
 use crate::base::value::Name;
 use crate::channels::PREFERRED;
 use std::borrow::Cow;
@@ -180,7 +180,7 @@ impl Vocabulary {
 
     /// A typo resolves to one purpose. Any other unknown name could mean every messaging purpose.
     fn candidate_purposes(&self, input: &str, siblings: &[ConsentRecord]) -> Vec<Name> {
-        if let Some(corrected) = typo_of(input, PURPOSES) {
+        if let Some(corrected) = typo_correction(input, PURPOSES) {
             return vec![corrected.into()];
         }
         let is_named = |purpose: &&Name| siblings.iter().any(|other| is_same_name(&other.purpose, purpose));

@@ -29,6 +29,6 @@ pub fn channel_of(pool: &str) -> String {
 }
 
 /// The pool of a virtual voucher channel.
-pub fn pool_of(channel: &str) -> Option<&str> {
+pub fn voucher_pool_name(channel: &str) -> Option<&str> {
     channel.strip_prefix(CHANNEL_PREFIX)
 }

@@ -20,7 +20,7 @@ pub struct RateLimiter {
 
 /// The result of [`RateLimiter::try_acquire`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Allowance {
+pub struct RateLimitResult {
     /// Whether the operation may proceed.
     pub is_allowed: bool,
     /// Operations per second.
@@ -58,7 +58,7 @@ impl RateLimiter {
     }
 
     /// Takes a slot if the credit covers it. A refusal costs nothing.
-    pub fn try_acquire(&self, now: Duration, per_second: u32) -> Allowance {
+    pub fn try_acquire(&self, now: Duration, per_second: u32) -> RateLimitResult {
         let now_ns = nanos(now);
         let limit = per_second.max(1);
         let interval_ns = interval_ns(f64::from(limit));
@@ -69,7 +69,7 @@ impl RateLimiter {
         let credit_ns = now_ns - slot_end(next_ns);
         let is_allowed = credit_ns >= 0;
         let reset_ns = if is_allowed { self.burst_ns - credit_ns } else { -credit_ns };
-        Allowance {
+        RateLimitResult {
             is_allowed,
             limit,
             remaining: u32::try_from(credit_ns.max(0) / interval_ns).unwrap_or(limit),

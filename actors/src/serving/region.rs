@@ -58,7 +58,7 @@ pub struct Region {
 
 /// How many customers are in memory.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Residency {
+pub struct ResidentCounts {
     /// Customers in memory.
     pub customers: u64,
     /// Bytes of their encoded states, including per-customer overhead.
@@ -230,8 +230,8 @@ impl Region {
     }
 
     /// Current memory use and calls in flight.
-    pub fn residency(&self) -> Residency {
-        Residency {
+    pub fn residency(&self) -> ResidentCounts {
+        ResidentCounts {
             customers: self.shared.resident_customers.load(Ordering::Relaxed),
             bytes: self.shared.resident_bytes.load(Ordering::Relaxed),
             calls: self.shared.in_flight.load(Ordering::Relaxed),

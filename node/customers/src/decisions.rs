@@ -32,7 +32,7 @@ use node_web::{Core, path_parameter};
 use playbook::base::case_folding::is_same_name;
 use playbook::base::customer_id::CustomerId;
 use playbook::base::decision_request::{DecisionRequest, Direction};
-use playbook::vouchers::pool_of;
+use playbook::vouchers::voucher_pool_name;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::sleep;
@@ -185,7 +185,7 @@ pub async fn record_response(
 pub(crate) async fn wait_for_code(core: &Core, customer: &CustomerId, receipt: &mut OrderReceipt) {
     let is_voucher = core.node.playbook().is_some_and(|active| {
         let order = active.playbook.orders.get(&receipt.order);
-        order.is_some_and(|order| pool_of(&order.to).is_some())
+        order.is_some_and(|order| voucher_pool_name(&order.to).is_some())
     });
     if !is_voucher {
         return;

@@ -67,18 +67,18 @@ struct SteadyTime {
 
 impl SteadyTime {
     fn advance(&mut self, now: Reading) -> i64 {
-        let leap_ms = now.origin_ms().saturating_sub(self.origin_ms);
-        if leap_ms.saturating_abs() <= JUMP_THRESHOLD_MS {
+        let jump_size_ms = now.origin_ms().saturating_sub(self.origin_ms);
+        if jump_size_ms.saturating_abs() <= JUMP_THRESHOLD_MS {
             if self.jump.take().is_some() {
                 warn!("the system clock is back to normal: its jump had no effect");
             }
             self.origin_ms = now.origin_ms();
         } else if self.jump_has_persisted(now) {
-            warn!(leap_ms, "the system clock's jump has persisted: the node now follows it");
+            warn!(jump_size_ms, "the system clock's jump has persisted: the node now follows it");
             *self = SteadyTime { latest_ms: i64::MIN, origin_ms: now.origin_ms(), jump: None };
         } else if self.jump.is_none_or(|jump| !is_same_jump(jump, now)) {
             warn!(
-                leap_ms,
+                jump_size_ms,
                 follows_after_ms = JUMP_GRACE_MS,
                 "the system clock jumped, and the node continues on its own time: correct the clock if it \
                  is wrong"

@@ -4,7 +4,7 @@
 //! per-request metrics are cached, because a look-up builds and hashes strings, which costs more than the update. The recorder
 //! must be installed before the first request ([`crate::telemetry`]), and never drops a metric.
 
-use actors::serving::region::Residency;
+use actors::serving::region::ResidentCounts;
 use metrics::{Counter, counter, gauge};
 use playbook::base::version::ClusterVersion;
 use std::sync::LazyLock;
@@ -93,7 +93,7 @@ pub(crate) fn set_certificate_days_left(days: f64) {
     gauge!(CERTIFICATE).set(days);
 }
 
-pub fn set_node_gauges(residency: Residency, in_flight: usize, ready: bool) {
+pub fn set_node_gauges(residency: ResidentCounts, in_flight: usize, ready: bool) {
     gauge!(CUSTOMERS).set(residency.customers as f64);
     gauge!(BYTES).set(residency.bytes as f64);
     gauge!(VERSION).set(f64::from(ClusterVersion::active().0));

@@ -10,7 +10,7 @@ use crate::numbers::Decimal;
 use crate::text_format::encoding_by_name;
 use encoding_rs::Encoding;
 use jiff::tz::TimeZone;
-use playbook::base::typed_text::{BOM, Damage, find_damage};
+use playbook::base::typed_text::{BOM, EditorArtifact, find_editor_artifacts};
 use playbook::base::zones::find_zone;
 use saphyr::{LoadableYamlNode, Yaml};
 use serde_json::Value;
@@ -104,7 +104,7 @@ const KEYS: &str = "customer, source, columns, constants, encoding, separator, d
 impl Mapping {
     /// Reads a mapping file.
     pub fn parse(text: &str) -> Result<Self, String> {
-        if let Some(Damage { line, message, fix }) = find_damage(text) {
+        if let Some(EditorArtifact { line, message, fix }) = find_editor_artifacts(text) {
             return Err(format!("line {line}: {message}; {fix}"));
         }
         let documents =

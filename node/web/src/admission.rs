@@ -23,7 +23,7 @@ use actix_web::http::header::{
     ACCEPT, AUTHORIZATION, HOST, HeaderMap, HeaderName, HeaderValue, RETRY_AFTER, WWW_AUTHENTICATE,
 };
 use actix_web::{HttpMessage, HttpRequest, HttpResponse, web};
-use actors::serving::rate_limiter::Allowance;
+use actors::serving::rate_limiter::RateLimitResult;
 use base64::prelude::{BASE64_STANDARD, Engine};
 use node_api::audit::AuditEntry;
 use node_api::limits::elide_middle;
@@ -150,7 +150,7 @@ pub async fn identify(core: &Core, secret: &str) -> Result<Arc<LoadedToken>, Tok
 pub fn finish_response(response: ServiceResponse<BoxBody>) -> ServiceResponse<BoxBody> {
     let (caller, allowance) = {
         let extensions = response.request().extensions();
-        (extensions.get::<Caller>().cloned(), extensions.get::<Allowance>().copied())
+        (extensions.get::<Caller>().cloned(), extensions.get::<RateLimitResult>().copied())
     };
     let Some(token) = caller.as_ref().and_then(Caller::token) else { return response };
     let mut response = revocation::guard_response_body(response, token);
@@ -334,7 +334,7 @@ fn unauthorized(detail: String, challenge: &'static str) -> HttpResponse {
     response
 }
 
-fn rate_limited_response(allowance: Allowance) -> HttpResponse {
+fn rate_limited_response(allowance: RateLimitResult) -> HttpResponse {
     metrics::count_refused_access("rate_limited");
     let detail =
         format!("this token may make {} calls per second on each node; try again later", allowance.limit);
@@ -344,7 +344,7 @@ fn rate_limited_response(allowance: Allowance) -> HttpResponse {
     response
 }
 
-fn add_rate_limit_headers(headers: &mut HeaderMap, allowance: Allowance) {
+fn add_rate_limit_headers(headers: &mut HeaderMap, allowance: RateLimitResult) {
     headers.insert(LIMIT, allowance.limit.into());
     headers.insert(REMAINING, allowance.remaining.into());
     headers.insert(RESET, allowance.reset_s.into());

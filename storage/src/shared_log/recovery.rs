@@ -29,7 +29,7 @@ impl SharedLog<'_> {
     }
 
     /// Resolves the local log's in-doubt turns. Those whose customers are unreachable are left for the next call.
-    pub async fn settle_local(self, cluster: &dyn LogCluster) -> Result<(), StoreError> {
+    pub async fn resolve_local_in_doubt(self, cluster: &dyn LogCluster) -> Result<(), StoreError> {
         let in_doubt = self.with_local_log(|local| (local.id(), local.in_doubt().collect::<Vec<_>>()));
         let Some((id, in_doubt)) = in_doubt else { return Ok(()) };
         let settle = async |(offset, customer): &(FactOffset, Arc<str>)| {
@@ -86,7 +86,7 @@ impl SharedLog<'_> {
             cursor.read(self.store, TURNS_PER_BATCH).await?;
             let rows = std::mem::take(&mut cursor.rows);
             let Some((segment, last)) = rows.last() else { break };
-            join_all(rows.iter().map(|(segment, turn)| self.settle_row(cluster, *segment, turn)))
+            join_all(rows.iter().map(|(segment, turn)| self.resolve_in_doubt_row(cluster, *segment, turn)))
                 .await
                 .into_iter()
                 .collect::<Result<(), _>>()?;
@@ -114,7 +114,7 @@ impl SharedLog<'_> {
         Ok(())
     }
 
-    async fn settle_row(
+    async fn resolve_in_doubt_row(
         self,
         cluster: &dyn LogCluster,
         segment: Segment,

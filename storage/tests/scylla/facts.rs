@@ -140,7 +140,7 @@ async fn a_turn_that_arrives_after_the_next_owners_read_is_not_published() {
     };
     assert_eq!(published().await, ["1 1"]);
     second.save(Save { before: read, ..turn(&whose, 2, 2) }).await.unwrap();
-    log(&first).settle_local(&node).await.unwrap();
+    log(&first).resolve_local_in_doubt(&node).await.unwrap();
     assert_eq!(node.certain_count.get(), 1);
     log(&first).release().await.unwrap();
     assert_eq!(published().await, ["1 1", "2 2"]);

@@ -5,7 +5,7 @@ use super::times::duration;
 use crate::edition::Edition;
 use crate::parallel::map_halves;
 use crate::source::{Located, Offer, Source, Text};
-use crate::text::{DiagnosticSink, FilePosition, nearest, typo_of};
+use crate::text::{DiagnosticSink, FilePosition, nearest, typo_correction};
 use playbook::base::case_folding::is_same_name;
 use playbook::base::nearest::suggest;
 use playbook::base::value::{Name, Value};
@@ -209,7 +209,7 @@ impl<'a> CompileContext<'a> {
     /// Resolves a purpose and reports likely typos, which would bypass consent and caps.
     pub fn purpose(&mut self, text: &Text, label: impl Display) -> Name {
         let is_known = PURPOSES.iter().any(|purpose| is_same_name(purpose, &text.value));
-        if let Some(suggestion) = typo_of(&text.value, PURPOSES).filter(|_| !is_known) {
+        if let Some(suggestion) = typo_correction(&text.value, PURPOSES).filter(|_| !is_known) {
             let message = format!("{label}: {} is not a known purpose", text.value);
             self.report_unknown_name(text.at, message, format!("did you mean {suggestion}?"));
         }

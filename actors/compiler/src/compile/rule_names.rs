@@ -4,7 +4,7 @@
 //! the request context and are not declared.
 
 use crate::source::{Source, Text};
-use crate::text::typo_of;
+use crate::text::typo_correction;
 use playbook::base::case_folding::is_same_name;
 use playbook::base::decision_request::Direction;
 use playbook::fields::{EXTERNAL, MESSAGE, TEXT_FIELDS};
@@ -161,7 +161,7 @@ fn misspelt_field(path: &str) -> Option<RuleError> {
     if TEXT_FIELDS.contains(&path) {
         return None;
     }
-    let suggestion = typo_of(path, TEXT_FIELDS)?;
+    let suggestion = typo_correction(path, TEXT_FIELDS)?;
     let fix = format!(
         "did you mean c.{suggestion}? A field of your own context needs a name less like it, such as c.session.{path}"
     );

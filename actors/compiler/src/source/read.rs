@@ -4,8 +4,8 @@ use super::fields::Fields;
 use super::keys::{self, PLAYBOOK};
 use super::shape::{Keys, Shape};
 use super::{
-    Affinity, Event, Located, Model, Offer, Order, SharedText, Source, Tag, TagWords, Tenant, Text, Update,
-    Voucher, channels, extras, read_policy,
+    Affinity, Event, Located, Model, Offer, Order, SharedText, Source, Tag, Tenant, Text, TranslatedTagTexts,
+    Update, Voucher, channels, extras, read_policy,
 };
 use crate::edition;
 use crate::parallel::map_halves;
@@ -234,7 +234,7 @@ fn tag(fields: &mut Fields<'_>) -> Option<Tag> {
     let reason = fields.text("reason");
     let translations =
         fields.maps("translations").into_iter().map(|(language, fields)| (language, tag_translation(fields)));
-    let translations: BTreeMap<String, TagWords> = translations.collect();
+    let translations: BTreeMap<String, TranslatedTagTexts> = translations.collect();
     let translations = (!translations.is_empty()).then_some(translations);
     Some(Tag {
         id: id?,
@@ -268,8 +268,8 @@ fn model(fields: &mut Fields<'_>) -> Option<Model> {
     Some(Model { id: id?, offer, since, inputs, base, sigmoid, bits, trees })
 }
 
-fn tag_translation(mut fields: Fields<'_>) -> TagWords {
-    let translation = TagWords { text: fields.text("text"), reason: fields.text("reason") };
+fn tag_translation(mut fields: Fields<'_>) -> TranslatedTagTexts {
+    let translation = TranslatedTagTexts { text: fields.text("text"), reason: fields.text("reason") };
     fields.close();
     translation
 }

@@ -177,7 +177,7 @@ impl Customer {
         decision_fact.body = facts::with_origin(decision_fact.body, Some(&origin));
         decision_fact.body = decision_fact
             .body
-            .with_some("state", self.repeats_offer(pending, &decision).then_some("repeated"));
+            .with_optional_field("state", self.repeats_offer(pending, &decision).then_some("repeated"));
         let window_ms = playbook.objective.window_ms().unwrap_or(0);
         let trial = trial.filter(|trial| {
             self.experiments.results.open_trials.try_start(&trial.offer, turn.now, window_ms)

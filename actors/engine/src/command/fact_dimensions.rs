@@ -80,15 +80,18 @@ fn with_costs(body: FactFields, contact: Option<&Contact>, active: &PlaybookStat
         contact.filter(|_| proves_sent(&body)).map(|contact| Charge::from_contact(contact, playbook));
     let message_cost = charge.map(|charge| charge.cost).filter(|cost| *cost > 0.0);
     let body = body
-        .with_some("parts", charge.map(|charge| f64::from(charge.parts)))
-        .with_some("message_cost", message_cost);
+        .with_optional_field("parts", charge.map(|charge| f64::from(charge.parts)))
+        .with_optional_field("message_cost", message_cost);
     let is_accepted =
         body.text("response").is_some_and(|response| **response == *"accepted") && body.flag("applied");
     let offer = body.text("offer").filter(|_| is_accepted).and_then(|id| active.offer_or_removed(id));
     let offer_cost = acceptance_cost(offer, contact.filter(|_| is_accepted));
     let partner_pays = offer.and_then(|offer| offer.extras.as_ref()?.partner_pays);
     let partner = offer.and_then(|offer| offer.partner()).filter(|_| partner_pays.is_some());
-    body.with_some("cost", message_cost.into_iter().chain(offer_cost).reduce(|sum, cost| sum + cost))
-        .with_some("partner", partner)
-        .with_some("partner_pays", partner_pays)
+    body.with_optional_field(
+        "cost",
+        message_cost.into_iter().chain(offer_cost).reduce(|sum, cost| sum + cost),
+    )
+    .with_optional_field("partner", partner)
+    .with_optional_field("partner_pays", partner_pays)
 }

@@ -32,9 +32,9 @@ impl Outcome {
 /// Adds the fields of an origin to a fact's body.
 pub(crate) fn with_origin(body: FactFields, origin: Option<&Origin>) -> FactFields {
     let run = origin.and_then(Origin::run);
-    body.with_some("origin", origin.map(Origin::to_string).as_ref())
-        .with_some("campaign", run.map(|run_round| &run_round.run))
-        .with_some(
+    body.with_optional_field("origin", origin.map(Origin::to_string).as_ref())
+        .with_optional_field("campaign", run.map(|run_round| &run_round.run))
+        .with_optional_field(
             "round",
             run.filter(|run_round| run_round.round > 0).map(|run_round| f64::from(run_round.round)),
         )
@@ -46,20 +46,20 @@ pub(crate) fn from_decision(decision: &Decision, request: &DecisionRequest) -> F
             .with("offer", &item.offer)
             .with("propensity", item.propensity)
             .with("shown_probability", item.shown_probability)
-            .with_some("price", item.price)
+            .with_optional_field("price", item.price)
     });
     let experiment = decision.experiment.as_ref();
     let body = FactFields::new()
         .with("channel", &decision.channel)
         .with("direction", decision.direction.as_str())
-        .with_some("placement", request.placement.as_ref())
-        .with_some("purpose", request.purpose.as_ref())
+        .with_optional_field("placement", request.placement.as_ref())
+        .with_optional_field("purpose", request.purpose.as_ref())
         .with("playbook", &decision.playbook)
         .with("arm", decision.arm.as_str())
         .with("basis", decision.basis.as_str())
-        .with_some("experiment", experiment.map(|treatment| &treatment.experiment))
-        .with_some("experiment_arm", experiment.map(|treatment| &treatment.arm))
-        .with_some("withheld_offer", decision.counterfactual.as_ref())
+        .with_optional_field("experiment", experiment.map(|treatment| &treatment.experiment))
+        .with_optional_field("experiment_arm", experiment.map(|treatment| &treatment.arm))
+        .with_optional_field("withheld_offer", decision.counterfactual.as_ref())
         .with("offers", offers.collect::<Vec<_>>())
         .with(
             "withheld",
@@ -68,9 +68,9 @@ pub(crate) fn from_decision(decision: &Decision, request: &DecisionRequest) -> F
     let first_contact_id = decision.items.first().and_then(|item| item.contact_id.as_ref());
     let personal = FactFields::new()
         .with("decision_id", &decision.decision_id)
-        .with_some("contact_id", first_contact_id)
-        .with_some("request_id", request.request_id.as_ref())
-        .with_some("line", decision.line.as_ref());
+        .with_optional_field("contact_id", first_contact_id)
+        .with_optional_field("request_id", request.request_id.as_ref())
+        .with_optional_field("line", decision.line.as_ref());
     Fact { kind: FactKind::Decision, at: decision.at, body, personal }
 }
 
@@ -86,8 +86,8 @@ pub(crate) fn from_contact(contact: &Contact, state: InternedStr, at: Timestamp)
     let body = with_origin(body, contact.origin.as_ref());
     let personal = FactFields::new()
         .with("contact_id", &contact.id)
-        .with_some("decision_id", Some(&contact.decision_id))
-        .with_some("line", contact.line.as_ref());
+        .with_optional_field("decision_id", Some(&contact.decision_id))
+        .with_optional_field("line", contact.line.as_ref());
     Fact { kind: FactKind::Contact, at, body, personal }
 }
 
@@ -107,21 +107,21 @@ pub(crate) fn from_response(
     let body = FactFields::new()
         .with("response", response.kind.as_str())
         .with("offer", offer)
-        .with_some("channel", contact.map(|contact| &contact.channel))
+        .with_optional_field("channel", contact.map(|contact| &contact.channel))
         .with("by", response.by.as_str())
         .with("applied", code.is_none())
-        .with_some("code", code)
-        .with_some(
+        .with_optional_field("code", code)
+        .with_optional_field(
             "reason_code",
             response.reason.as_deref().filter(|_| response.by == ResponseBy::Agent).map(reason_code),
         );
     let body = with_origin(body, contact.and_then(|contact| contact.origin.as_ref()));
     let decision_id = contact.map(|contact| &contact.decision_id).or(response.decision_id.as_ref());
     let personal = FactFields::new()
-        .with_some("decision_id", decision_id)
-        .with_some("contact_id", contact.map(|contact| &contact.id))
-        .with_some("response_id", response.response_id.as_ref())
-        .with_some("reason", response.reason.as_ref());
+        .with_optional_field("decision_id", decision_id)
+        .with_optional_field("contact_id", contact.map(|contact| &contact.id))
+        .with_optional_field("response_id", response.response_id.as_ref())
+        .with_optional_field("reason", response.reason.as_ref());
     Fact { kind: FactKind::Response, at, body, personal }
 }
 
@@ -137,12 +137,15 @@ pub(crate) fn from_consent(record: &ConsentRecord) -> Fact {
         .with("purpose", &record.purpose)
         .with("channel", &record.channel)
         .with("state", record.state.as_str())
-        .with_some("expires_at", record.expires_at)
-        .with_some("zone_shift_ms", (record.zone_shift_ms != 0).then(|| f64::from(record.zone_shift_ms)));
+        .with_optional_field("expires_at", record.expires_at)
+        .with_optional_field(
+            "zone_shift_ms",
+            (record.zone_shift_ms != 0).then(|| f64::from(record.zone_shift_ms)),
+        );
     let personal = FactFields::new()
-        .with_some("basis", record.basis.as_ref())
-        .with_some("source", record.source.as_ref())
-        .with_some("text_version", record.text_version.as_ref());
+        .with_optional_field("basis", record.basis.as_ref())
+        .with_optional_field("source", record.source.as_ref())
+        .with_optional_field("text_version", record.text_version.as_ref());
     Fact { kind: FactKind::Consent, at: record.at, body, personal }
 }
 
@@ -168,10 +171,10 @@ pub(crate) fn from_journey(instance: &JourneyInstance, event: JourneyEvent<'_>, 
         .with("journey", &instance.journey)
         .with("event", event_name)
         .with("step", &instance.step)
-        .with_some("migrated", matches!(event, JourneyEvent::Migrated).then_some(true))
-        .with_some("goal", goal)
-        .with_some("reason", reason);
-    let personal = FactFields::new().with_some("key", instance.key.as_ref());
+        .with_optional_field("migrated", matches!(event, JourneyEvent::Migrated).then_some(true))
+        .with_optional_field("goal", goal)
+        .with_optional_field("reason", reason);
+    let personal = FactFields::new().with_optional_field("key", instance.key.as_ref());
     Fact { kind: FactKind::Journey, at, body, personal }
 }
 
@@ -200,12 +203,12 @@ pub(crate) fn from_plan(entry: &LedgerEntry) -> Fact {
                 .with("price", terms.price())
                 .with("currency", &terms.currency);
             let personal = FactFields::new().with("instance", &terms.instance);
-            (body, personal.with_some("line", terms.line.as_ref()))
+            (body, personal.with_optional_field("line", terms.line.as_ref()))
         }
         LedgerEntry::Cancelled(cancelled) => {
             let personal = FactFields::new().with("instance", &cancelled.instance);
             let body = FactFields::new().with("event", "cancelled");
-            (body, personal.with_some("reason", cancelled.reason.as_ref()))
+            (body, personal.with_optional_field("reason", cancelled.reason.as_ref()))
         }
     };
     Fact { kind: FactKind::Plan, at: entry.at(), body, personal }
@@ -227,8 +230,8 @@ pub(crate) fn from_outcome(
     let body = FactFields::new()
         .with("outcome", &rule.id)
         .with("event", &*event.kind)
-        .with_some("amount", amount)
-        .with_some("worth", worth);
+        .with_optional_field("amount", amount)
+        .with_optional_field("worth", worth);
     let personal = FactFields::new().with("event_id", &*event.id).with("event_source", &*event.source);
     Fact { kind: FactKind::Outcome, at, body, personal }
 }
@@ -239,13 +242,13 @@ pub(crate) fn from_order(order: &Order) -> Fact {
         .with("state", order.state.as_str())
         .with("order", &order.order)
         .with("channel", &order.channel)
-        .with_some("offer", order.offer.as_ref())
-        .with_some("journey", order.journey.as_ref().map(|instance| &instance.journey));
+        .with_optional_field("offer", order.offer.as_ref())
+        .with_optional_field("journey", order.journey.as_ref().map(|instance| &instance.journey));
     let personal = FactFields::new()
         .with("order_id", &order.key)
-        .with_some("decision_id", order.decision_id.as_ref())
-        .with_some("line", order.line.as_ref())
-        .with_some("code", order.code.as_ref())
-        .with_some("reason", order.reason.as_ref());
+        .with_optional_field("decision_id", order.decision_id.as_ref())
+        .with_optional_field("line", order.line.as_ref())
+        .with_optional_field("code", order.code.as_ref())
+        .with_optional_field("reason", order.reason.as_ref());
     Fact { kind: FactKind::Order, at: order.changed_at, body, personal }
 }

@@ -14,7 +14,7 @@ use playbook::base::identity::IdentityReply;
 use playbook::base::timestamp::Timestamp;
 use playbook::base::value::Name;
 use playbook::feeds::has_subscriber;
-use playbook::vouchers::pool_of;
+use playbook::vouchers::voucher_pool_name;
 use serde::{Deserialize, Serialize};
 
 /// Reserved entries: enough to spread the bounces of a large campaign over a cluster.
@@ -123,7 +123,7 @@ impl JournalRecord {
                     (!erasure.subject_hashes.is_empty()).then(|| erasure.subject_hashes.clone());
                 let body =
                     FactFields::new().with("key_id", &erasure.key_id).with("hashes", erasure.hashes.clone());
-                body.with_some("subject_hashes", subject_hashes)
+                body.with_optional_field("subject_hashes", subject_hashes)
             }
             JournalRecord::Revocation(revocation) => {
                 FactFields::new().with("token", &revocation.token).with("ends_at", &revocation.ends_at)
@@ -157,7 +157,7 @@ impl Customer {
         }
         // A separate fact, because the order's fact loses its code when the customer is erased.
         for order in outcome.orders.iter().filter(|_| has_subscriber(feeds, FactKind::Voucher.as_str())) {
-            if let (Some(pool), Some(code)) = (pool_of(&order.channel), &order.code) {
+            if let (Some(pool), Some(code)) = (voucher_pool_name(&order.channel), &order.code) {
                 let body = FactFields::new().with("pool", pool).with("code", code);
                 outcome.facts.push(fact(FactKind::Voucher, turn.now, body));
             }

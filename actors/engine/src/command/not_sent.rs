@@ -151,7 +151,7 @@ impl UnsentMessage {
             .with("state", if self.is_withheld() { "withheld" } else { "not_sent" })
             .with("code", self.counted_code())
             .with("channel", &self.channel);
-        let personal = FactFields::new().with_some("contact_id", self.contact_id.as_ref());
+        let personal = FactFields::new().with_optional_field("contact_id", self.contact_id.as_ref());
         Fact {
             kind: FactKind::Delivery,
             at: self.at,

@@ -52,7 +52,7 @@ impl Customer {
                 fact.body = std::mem::take(&mut fact.body).with("waiting", f64::from(change));
                 continue;
             }
-            let body = FactFields::new().with("origin", &origin).with_some("campaign", campaign);
+            let body = FactFields::new().with("origin", &origin).with_optional_field("campaign", campaign);
             let body = body.with("waiting", f64::from(change));
             outcome.emit(Fact { kind: FactKind::Delivery, at: now, body, personal: FactFields::new() });
         }

@@ -67,7 +67,7 @@ impl Fact {
     /// Adds the channel in which the offer was shown, unless it is empty.
     #[must_use]
     pub fn with_channel(mut self, channel: &Name) -> Self {
-        self.body = self.body.with_some("channel", Some(channel));
+        self.body = self.body.with_optional_field("channel", Some(channel));
         self
     }
 
@@ -138,7 +138,7 @@ impl FactFields {
     }
 
     /// Adds the field unless the value is `None` or an empty string.
-    pub fn with_some(self, name: &'static str, value: Option<impl Into<FactValue>>) -> Self {
+    pub fn with_optional_field(self, name: &'static str, value: Option<impl Into<FactValue>>) -> Self {
         match value.map(Into::into) {
             Some(FactValue::Text(text)) if text.is_empty() => self,
             Some(value) => self.with(name, value),
@@ -297,7 +297,9 @@ mod tests {
         let offer = |n: u8| {
             let fields =
                 FactFields::new().with("offer", &format!("größe-{n}")).with("propensity", 1.0 / f64::from(n));
-            fields.with_some("price", (n != 3).then_some(9.9)).with("kind", if n == 5 { "test" } else { "" })
+            fields
+                .with_optional_field("price", (n != 3).then_some(9.9))
+                .with("kind", if n == 5 { "test" } else { "" })
         };
         let offers: Vec<_> = (1..8).map(offer).chain([FactFields::new(), FactFields::new()]).collect();
         let names = vec![Name::from("not_eligible"), Name::from("cap")];
@@ -324,7 +326,7 @@ mod tests {
             kind: FactKind::Decision,
             at: Timestamp::from_ms(7),
             body: FactFields::new().with("pinned", true).with("offers", vec![offer]),
-            personal: FactFields::new().with("decision_id", "d-1").with_some("line", None::<&str>),
+            personal: FactFields::new().with("decision_id", "d-1").with_optional_field("line", None::<&str>),
         };
         let (bodies, personal) = encode(&[fact.clone(), fact]);
         let read = |personal: &[u8]| decode::<BTreeMap<String, Plain>>(&bodies, personal).expect("readable");

@@ -29,7 +29,7 @@ const PRESSURE_DAYS: i64 = 30;
 
 /// The policy's choice between sending and staying silent.
 #[derive(Clone, Copy, Debug)]
-pub(crate) enum Steering {
+pub(crate) enum SendPolicyChoice {
     /// Send an offer. Holds the probability of sending.
     Send(f64),
     /// Send nothing. Holds the reason and the probability with which an offer would have been sent.
@@ -41,7 +41,7 @@ pub(crate) fn steer(
     cx: &DecisionContext<'_>,
     selection: &mut Selection,
     env: &DecisionEnv,
-) -> Option<Steering> {
+) -> Option<SendPolicyChoice> {
     let options = options(cx, selection).filter(|options| !options.is_empty())?;
     let (without_policy, reason) = match env.priors.central() {
         Some(_) => (None, ExclusionReason::BetterLater),
@@ -68,10 +68,10 @@ pub(crate) fn steer(
     }
     let inverted_share = inversion_share(cx, env);
     Some(match (chosen, arms::is_inverted(&env.decision_id, inverted_share)) {
-        (Some(_), false) => Steering::Send(1.0 - inverted_share),
-        (None, true) => Steering::Send(inverted_share),
-        (None, false) => Steering::Silent(reason, inverted_share),
-        (Some(_), true) => Steering::Silent(ExclusionReason::SilenceExplored, 1.0 - inverted_share),
+        (Some(_), false) => SendPolicyChoice::Send(1.0 - inverted_share),
+        (None, true) => SendPolicyChoice::Send(inverted_share),
+        (None, false) => SendPolicyChoice::Silent(reason, inverted_share),
+        (Some(_), true) => SendPolicyChoice::Silent(ExclusionReason::SilenceExplored, 1.0 - inverted_share),
     })
 }
 

@@ -340,7 +340,7 @@ fn describe_exclusion(
         },
         ExclusionReason::Holdout => mismatch(
             "not in a control group".to_owned(),
-            cx.holdout_of(offer)
+            cx.applicable_holdout(offer)
                 .map(|holdout| format!("in control group {}", holdout.id))
                 .or_else(|| cx.withholding_run.map(|run| format!("in the control group of campaign {run}")))
                 .unwrap_or_default(),

@@ -102,7 +102,7 @@ impl<'a> MarketingAction<'a> {
     }
 
     /// The holdout that withholds this action from the customer.
-    pub fn holdout_of(self, customer: &str) -> Option<&'a Holdout> {
+    pub fn applicable_holdout(self, customer: &str) -> Option<&'a Holdout> {
         self.holdouts().find(|holdout| is_in_holdout(holdout, customer))
     }
 }
@@ -126,7 +126,7 @@ pub(crate) fn objection(
     playbook: &Playbook,
     now: Timestamp,
 ) -> Option<Objection> {
-    let holdout = MarketingAction::from_contact(contact, playbook, now)?.holdout_of(customer)?;
+    let holdout = MarketingAction::from_contact(contact, playbook, now)?.applicable_holdout(customer)?;
     let detail = format!("the customer is in control group {}", holdout.id);
     Some(Objection { code: "holdout", detail, until: None, on_hit: None })
 }

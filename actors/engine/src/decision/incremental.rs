@@ -6,7 +6,7 @@
 //! [`learning::uplift`].
 
 use crate::decision::arbitration::{Lead, ScoredOffer};
-use crate::decision::central::{self, Steering};
+use crate::decision::central::{self, SendPolicyChoice};
 use crate::decision::holdout::MarketingAction;
 use crate::decision::offer_checks::DecisionContext;
 use crate::decision::protection::is_service;
@@ -65,13 +65,16 @@ pub(super) fn choose_and_steer(
     env: &DecisionEnv,
     ranker: &mut impl Ranker,
 ) -> SteeredChoice {
-    let policy_steering = central::steer(cx, selection, env);
+    let policy_send_choice = central::steer(cx, selection, env);
     let mut choice = explore_or_choose(cx, leading, selection, env, ranker);
     if cx.inputs.playbook.objective.window_ms().is_none() {
-        choice.apply_steering(policy_steering.unwrap_or(Steering::Send(1.0)), &mut selection.withheld);
+        choice.apply_send_choice(
+            policy_send_choice.unwrap_or(SendPolicyChoice::Send(1.0)),
+            &mut selection.withheld,
+        );
         return SteeredChoice {
             choice,
-            is_silent: matches!(policy_steering, Some(Steering::Silent(..))),
+            is_silent: matches!(policy_send_choice, Some(SendPolicyChoice::Silent(..))),
             trial: None,
         };
     }
@@ -79,19 +82,19 @@ pub(super) fn choose_and_steer(
         let trial = explore_below_silence(cx, selection, &mut choice, ranker);
         return SteeredChoice { choice, is_silent: false, trial };
     };
-    let steering = policy_steering.or_else(|| steering(cx, leading, selection, &first));
-    let is_silent = matches!(steering, Some(Steering::Silent(..)));
-    match steering {
+    let send_choice = policy_send_choice.or_else(|| send_choice(cx, leading, selection, &first));
+    let is_silent = matches!(send_choice, Some(SendPolicyChoice::Silent(..)));
+    match send_choice {
         // The rest of a displayed list stays, or its gains would be credited to the first offer.
-        Some(Steering::Silent(reason, _)) if has_useful_runner_up(cx, &choice) => {
+        Some(SendPolicyChoice::Silent(reason, _)) if has_useful_runner_up(cx, &choice) => {
             choice.list.remove(0);
             selection.withheld.record_indefinite(reason, 1);
         }
-        Some(Steering::Silent(reason, _)) => {
+        Some(SendPolicyChoice::Silent(reason, _)) => {
             withhold_marketing(cx, selection, reason);
             choice = explore_or_choose(cx, leading, selection, env, ranker);
         }
-        Some(send) => choice.apply_steering(send, &mut selection.withheld),
+        Some(send) => choice.apply_send_choice(send, &mut selection.withheld),
         None => {}
     }
     // Keep a harmful offer in first position: it is either the current top recommendation or being explored.
@@ -99,19 +102,21 @@ pub(super) fn choose_and_steer(
     let mut is_first = !is_silent;
     choice.list.retain(|listed| std::mem::take(&mut is_first) || !is_harmful(cx, &listed.scored));
     selection.withheld.record_indefinite(ExclusionReason::NegativeEffect, len_before - choice.list.len());
-    let trial = steering.and_then(|(Steering::Send(probability) | Steering::Silent(_, probability))| {
-        Some(Trial::new(non_exempt_offer(cx, &first)?, &first, probability, !is_silent))
-    });
+    let trial = send_choice.and_then(
+        |(SendPolicyChoice::Send(probability) | SendPolicyChoice::Silent(_, probability))| {
+            Some(Trial::new(non_exempt_offer(cx, &first)?, &first, probability, !is_silent))
+        },
+    );
     SteeredChoice { choice, is_silent, trial }
 }
 
 /// Whether the first offer is presented; `None`: it is exempt.
-fn steering(
+fn send_choice(
     cx: &DecisionContext<'_>,
     leading: &LeadingOffer<'_>,
     selection: &Selection,
     first: &ScoredOffer,
-) -> Option<Steering> {
+) -> Option<SendPolicyChoice> {
     // Showing the top recommendation again is exempt, but sending it again is another contact.
     let is_resent = cx.inputs.request.direction == Direction::Outbound
         && leading.repeated.is_some()
@@ -121,7 +126,7 @@ fn steering(
         None => selection.list.first()?,
     };
     if cx.revision < Revision::R1 {
-        return steering_of_revision_0(cx, best);
+        return revision_0_send_choice(cx, best);
     }
     let (probability, reason) = match (is_harmful(cx, first), is_harmful(cx, best)) {
         (false, _) => (1.0 - inversion_share(cx), ExclusionReason::SilenceExplored),
@@ -129,28 +134,28 @@ fn steering(
         (true, true) => (inversion_share(cx), ExclusionReason::NegativeEffect),
     };
     Some(if is_sampled(cx, Some(non_exempt_offer(cx, first)?), probability) {
-        Steering::Send(probability)
+        SendPolicyChoice::Send(probability)
     } else {
-        Steering::Silent(reason, probability)
+        SendPolicyChoice::Silent(reason, probability)
     })
 }
 
 /// For replays: one sample for all offers, from which control groups were deducted.
-fn steering_of_revision_0(cx: &DecisionContext<'_>, best: &ScoredOffer) -> Option<Steering> {
+fn revision_0_send_choice(cx: &DecisionContext<'_>, best: &ScoredOffer) -> Option<SendPolicyChoice> {
     let marketing =
         MarketingAction::from_offer(non_exempt_offer(cx, best)?, cx.inputs.playbook, cx.inputs.now);
     let share = inversion_share(cx);
     let withheld = (share - (1.0 - marketing.treated_share())).max(0.0);
     Some(if is_harmful(cx, best) {
         if is_sampled(cx, None, share) {
-            Steering::Send(share)
+            SendPolicyChoice::Send(share)
         } else {
-            Steering::Silent(ExclusionReason::NegativeEffect, share)
+            SendPolicyChoice::Silent(ExclusionReason::NegativeEffect, share)
         }
     } else if is_sampled(cx, None, withheld) {
-        Steering::Silent(ExclusionReason::SilenceExplored, 1.0 - withheld)
+        SendPolicyChoice::Silent(ExclusionReason::SilenceExplored, 1.0 - withheld)
     } else {
-        Steering::Send(1.0 - withheld)
+        SendPolicyChoice::Send(1.0 - withheld)
     })
 }
 

@@ -527,14 +527,15 @@ impl<'a> DecisionContext<'a> {
 
     /// Whether one of the customer's control groups withholds the offer.
     pub fn is_held_out(&self, offer: &Offer) -> bool {
-        self.holdout_of(offer).is_some() || self.withholding_run.is_some() && !is_service(&offer.purpose)
+        self.applicable_holdout(offer).is_some()
+            || self.withholding_run.is_some() && !is_service(&offer.purpose)
     }
 
     /// The holdout that withholds the offer. Depends on the offer's purpose, and on the offer fields that holdout rules read.
-    pub fn holdout_of(&self, offer: &Offer) -> Option<&'a Holdout> {
+    pub fn applicable_holdout(&self, offer: &Offer) -> Option<&'a Holdout> {
         let DecisionInputs { customer, playbook, now, .. } = self.inputs;
         let marketing = self.is_in_control.then(|| MarketingAction::from_offer(offer, playbook, now))?;
-        let id = &marketing.holdout_of(customer.id())?.id;
+        let id = &marketing.applicable_holdout(customer.id())?.id;
         playbook.holdouts.iter().find(|holdout| holdout.id == *id)
     }
 

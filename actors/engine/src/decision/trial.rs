@@ -85,7 +85,7 @@ impl Trial {
         let marketing = MarketingAction::from_offer(playbook.offer(&trial.offer)?, playbook, env.now);
         if is_sole_marketing_offer {
             trial.probability *= marketing.treated_share();
-        } else if marketing.holdout_of(customer.id()).is_some() {
+        } else if marketing.applicable_holdout(customer.id()).is_some() {
             return None;
         }
         trial.probability *= run.map_or(1.0, |run| 1.0 - f64::from(run.control_buckets) / BUCKETS as f64);

@@ -32,7 +32,7 @@ pub fn suggestion_suffix<'a>(input: &str, candidates: impl IntoIterator<Item = &
 
 /// The candidate of which `input` is almost certainly a typo. In short words an insertion, deletion or transposition counts, but not a
 /// substitution: `link` is not `line`.
-pub fn typo_of<'a>(input: &str, candidates: impl IntoIterator<Item = &'a str>) -> Option<&'a str> {
+pub fn typo_correction<'a>(input: &str, candidates: impl IntoIterator<Item = &'a str>) -> Option<&'a str> {
     let length = input.chars().count();
     let distance_max = if length < 7 { 1 } else { 2 };
     let is_typo = |candidate: &&str| {
@@ -94,7 +94,7 @@ mod tests {
     fn a_typo_needs_a_closer_match_than_a_suggestion() {
         let check = |input: &str, expected: Option<&str>| {
             let candidates = ["purpose", "channel", "line", "kind", "owner", "offer"];
-            assert_eq!(typo_of(input, candidates), expected, "{input}");
+            assert_eq!(typo_correction(input, candidates), expected, "{input}");
         };
         check("purpos", Some("purpose"));
         check("prupose", Some("purpose"));

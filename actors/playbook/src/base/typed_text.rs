@@ -11,7 +11,7 @@ const DASHES: [char; 6] = ['–', '—', '−', '‑', '•', '·'];
 
 /// A place where an editing tool has changed YAML.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Damage {
+pub struct EditorArtifact {
     /// The line, from 1.
     pub line: usize,
     pub message: String,
@@ -68,7 +68,7 @@ fn is_special_space(ch: char) -> bool {
 }
 
 /// Finds the first damage in a YAML text. Anything after it cannot be scanned reliably.
-pub fn find_damage(text: &str) -> Option<Damage> {
+pub fn find_editor_artifacts(text: &str) -> Option<EditorArtifact> {
     let text = text.trim_start_matches(BOM);
     if text.is_ascii()
         && !["```", "\t", "&quot;", "&nbsp;", "* "].iter().any(|pattern| text.contains(pattern))
@@ -76,7 +76,7 @@ pub fn find_damage(text: &str) -> Option<Damage> {
         return None;
     }
     let (at, message, fix) = Scanner { text, offset: 0, flow_depth: 0 }.scan().err()?;
-    Some(Damage { line: 1 + text[..at].matches('\n').count(), message, fix })
+    Some(EditorArtifact { line: 1 + text[..at].matches('\n').count(), message, fix })
 }
 
 /// The byte offset, message and fix of some damage.
@@ -295,7 +295,7 @@ mod tests {
             ("a: &quot;x&quot;\n", 1, "&quot;"),
             ("a: |\n  “x”\nb: “y”\n", 3, "typographic quote"),
         ] {
-            let found = find_damage(text).unwrap_or_else(|| panic!("nothing found in {text:?}"));
+            let found = find_editor_artifacts(text).unwrap_or_else(|| panic!("nothing found in {text:?}"));
             assert!(found.line == line && found.message.contains(cause), "{text:?}: {found:?}");
         }
     }
@@ -312,7 +312,7 @@ mod tests {
             "{\n\t\"a\":\"“x”\",\n\t\"b\": [\"–\"]\n}\n",
             "a: t.x * 2\n",
         ] {
-            assert_eq!(find_damage(text), None, "{text:?}");
+            assert_eq!(find_editor_artifacts(text), None, "{text:?}");
         }
     }
 

@@ -83,7 +83,7 @@ impl Shard {
     }
 
     /// Settles the units that a saved turn releases or owes.
-    pub(super) async fn settle_units(&self, changes: &UnitChanges, deadline: Instant) {
+    pub(super) async fn apply_quota_changes(&self, changes: &UnitChanges, deadline: Instant) {
         self.charge_owed_units(changes);
         if !changes.released.is_empty() {
             Box::pin(with_store_timeout(deadline, self.shared.leases.release(&changes.released))).await;

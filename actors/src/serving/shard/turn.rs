@@ -95,9 +95,9 @@ impl Shard {
             EntryUpdate::Save(snapshot) => self.save_with_units(call, customer, snapshot, &outcome).await?,
             EntryUpdate::Unchanged => {
                 // A dry run checks quotas but consumes no units.
-                self.settle_units(&outcome.units, call.deadline).await;
+                self.apply_quota_changes(&outcome.units, call.deadline).await;
                 if matches!(*call.command, Command::Timer(_)) {
-                    self.settle_unknown_writes(call, &customer).await?;
+                    self.resolve_in_doubt_writes(call, &customer).await?;
                 }
                 self.claim_row(call, &customer).await?
             }
@@ -265,7 +265,7 @@ impl Shard {
             Err(error) => Err(error),
         };
         match &result {
-            Ok(_) => self.settle_units(&outcome.units, call.deadline).await,
+            Ok(_) => self.apply_quota_changes(&outcome.units, call.deadline).await,
             Err(TurnError::MaybeApplied(_)) => self.charge_owed_units(&outcome.units),
             Err(_) => self.release_units(&outcome.units),
         }
@@ -325,7 +325,7 @@ impl Shard {
     }
 
     /// Settles earlier writes with unknown outcomes. The sender of a timer command may rely on this.
-    async fn settle_unknown_writes(
+    async fn resolve_in_doubt_writes(
         &self,
         call: &CustomerCall,
         active: &ActiveCustomer,

@@ -107,7 +107,7 @@ impl ModelStats {
 
     /// Whether an hour may be waiting to be added.
     pub fn is_behind(&self, now: Timestamp) -> bool {
-        self.checked_hour < settled_hour(now.ms())
+        self.checked_hour < first_open_hour(now.ms())
     }
 
     /// Adds the hours that are due, and returns whether there were any. After an error, the statistics must be reloaded.
@@ -130,7 +130,7 @@ impl ModelStats {
         let first_hours = self.next_hours;
         for _ in 0..STEPS_MAX {
             let [impression_hour, trial_hour] = self.next_hours;
-            let hours = impression_hour..settled_hour(counted_ms);
+            let hours = impression_hour..first_open_hour(counted_ms);
             if let Some(hours) = backlog.next_step(Stratum::Decisions, hours, size, self.propensity.is_some())
             {
                 let entries = backlog.entries(store, Stratum::Decisions, &hours).await?;
@@ -138,7 +138,7 @@ impl ModelStats {
                 self.next_hours[0] = hours.end;
             }
             if let Some(window_ms) = playbook.objective.window_ms() {
-                let hours = trial_hour..settled_hour(counted_ms - window_ms - LATE_OUTCOME_MS);
+                let hours = trial_hour..first_open_hour(counted_ms - window_ms - LATE_OUTCOME_MS);
                 if let Some(hours) = backlog.next_step(Stratum::Treated, hours, size, self.effects.is_some())
                 {
                     let entries = backlog.entries(store, Stratum::Treated, &hours).await?;
@@ -147,7 +147,7 @@ impl ModelStats {
                 }
             }
             if self.next_hours == [impression_hour, trial_hour] {
-                self.checked_hour = settled_hour(counted_ms);
+                self.checked_hour = first_open_hour(counted_ms);
                 break;
             }
         }
@@ -214,6 +214,6 @@ fn batches<T>(examples: &[T], size: usize) -> std::slice::Chunks<'_, T> {
 }
 
 /// The first hour that may still get responses.
-fn settled_hour(now_ms: i64) -> i64 {
+fn first_open_hour(now_ms: i64) -> i64 {
     (now_ms - SETTLE_DELAY_MS).div_euclid(HOUR_MS)
 }

@@ -247,7 +247,7 @@ impl QueueWorker {
             return;
         }
         let SendOutcome { result, response: response_body, is_hard_bounce, is_recipient_error } =
-            match (readiness, vouchers::pool_of(&self.channel), &queued.message.order) {
+            match (readiness, vouchers::voucher_pool_name(&self.channel), &queued.message.order) {
                 (Err(reason), ..) => SendOutcome::not_sent(reason),
                 (_, Some(pool), Some(order)) => self.issue_code(pool, order).await,
                 _ => self.send_to_gateway(queued, &route).await,

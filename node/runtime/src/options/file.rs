@@ -2,7 +2,7 @@
 //!
 //! Keys are not interpreted here.
 
-use playbook::base::typed_text::{BOM, Damage, find_damage};
+use playbook::base::typed_text::{BOM, EditorArtifact, find_editor_artifacts};
 use saphyr::{LoadableYamlNode, MarkedYaml, Scalar, YamlData};
 use serde_json::Value;
 
@@ -21,7 +21,7 @@ pub(super) struct FileError {
 
 /// Parses the entries in file order. A file with only comments has no entries.
 pub(super) fn read(text: &str) -> Result<Vec<FileEntry>, FileError> {
-    if let Some(Damage { line, message, fix }) = find_damage(text) {
+    if let Some(EditorArtifact { line, message, fix }) = find_editor_artifacts(text) {
         return Err(FileError { line, message: format!("{message}; {fix}") });
     }
     let documents = MarkedYaml::load_from_str(text.trim_start_matches(BOM))

@@ -4,7 +4,7 @@ use super::local::LocalRegion;
 use super::readiness::NotReady;
 use crate::call_error::CallError;
 use actors::serving::options::Uptime;
-use actors::serving::region::{Region, Residency};
+use actors::serving::region::{Region, ResidentCounts};
 use cluster::membership::Phase;
 use cluster::state::Refusal;
 use cluster::view::{JoinState, View};
@@ -241,7 +241,7 @@ impl NodeState {
     }
 
     /// Statistics on the customers in memory.
-    pub fn residency(&self) -> Residency {
+    pub fn residency(&self) -> ResidentCounts {
         self.region().map(|local| local.region.residency()).unwrap_or_default()
     }
 

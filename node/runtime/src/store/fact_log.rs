@@ -40,7 +40,9 @@ pub(super) fn start_jobs(jobs: &Jobs, store: &Arc<dyn Store>, router: &Arc<Route
         metrics::set_in_doubt_turns(log.count_in_doubt());
         Box::pin(log.publish(cluster.is_serving(cluster.node())))
     });
-    start(Job::periodic("fact_log_doubts", SETTLE_EVERY), |log, cluster| Box::pin(log.settle_local(cluster)));
+    start(Job::periodic("fact_log_doubts", SETTLE_EVERY), |log, cluster| {
+        Box::pin(log.resolve_local_in_doubt(cluster))
+    });
     start(Job::periodic("fact_log_recovery", SETTLE_EVERY), |log, cluster| Box::pin(log.recover(cluster)));
     start(Job::periodic("fact_log_changes", INVALIDATE_INTERVAL).watching(CHANGED_KEY), |log, _| {
         log.invalidate();

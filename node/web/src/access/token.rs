@@ -4,7 +4,7 @@
 
 use crate::access::rights::Role;
 use crate::access::write_key::SiteSecret;
-use actors::serving::rate_limiter::{Allowance, RateLimiter};
+use actors::serving::rate_limiter::{RateLimitResult, RateLimiter};
 use base64::Engine;
 use base64::prelude::BASE64_URL_SAFE_NO_PAD;
 use node_runtime::random::random;
@@ -122,7 +122,7 @@ impl LoadedToken {
     }
 
     /// Counts a call against the token's rate limit on this node. `None` if it has no limit.
-    pub fn limit_rate(&self, uptime_ms: u64) -> Option<Allowance> {
+    pub fn limit_rate(&self, uptime_ms: u64) -> Option<RateLimitResult> {
         Some(self.state.limiter.try_acquire(Duration::from_millis(uptime_ms), self.stored.rate?))
     }
 

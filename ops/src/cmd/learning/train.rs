@@ -7,7 +7,7 @@ use crate::output::{format_count, print_status};
 use clap::Args;
 use learning::binary_features::{active_features_of, derive_features};
 use learning::boosting::{FEATURE_SET_MAX, FeatureSet};
-use learning::fitted_q::{ACTIONS_MAX, Experience, Transition, best_action};
+use learning::fitted_q::{ACTIONS_MAX, Transition, TransitionBatch, best_action};
 use playbook::{TagNumber, TagValue};
 use serde::Deserialize;
 use serde_json::{Map, Value, json};
@@ -76,7 +76,7 @@ pub fn run(args: &TrainArgs) -> Result<(), Failure> {
     if steps.is_empty() {
         return Err(Failure::Usage(format!("{} has no step with a known next state", args.log.display())));
     }
-    let experience = Experience::new(&steps, feature_count, log.actions.values.len());
+    let experience = TransitionBatch::new(&steps, feature_count, log.actions.values.len());
     let policy = experience.iterate(args.discount);
     let values = experience.cross_fitted_values(args.discount, &states);
     let line = |((state, features), value): ((&Value, &FeatureSet), f64)| {

@@ -36,7 +36,7 @@ impl Customer {
         let marketing =
             MarketingAction::from_step(&journey.id, &journey.purpose, &turn.active.playbook, turn.now);
         if existing_key.is_none()
-            && marketing.holdout_of(self.id()).is_some()
+            && marketing.applicable_holdout(self.id()).is_some()
             && !self.was_promised(instance, journey)
         {
             return step.otherwise.map_or_else(|| NextStep::End("holdout".into()), NextStep::To);

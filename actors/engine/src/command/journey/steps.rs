@@ -393,7 +393,7 @@ impl Customer {
         instance.due_at = Some(ignored_at);
         // A control group of the journey's use case is held out of its offers, whatever use case those have.
         let standalone = MarketingAction::from_offer(offer, playbook, turn.now);
-        let is_held_out = |marketing: MarketingAction<'_>| marketing.holdout_of(self.id()).is_some();
+        let is_held_out = |marketing: MarketingAction<'_>| marketing.applicable_holdout(self.id()).is_some();
         if is_held_out(standalone.in_journey(&instance.journey)) && !is_held_out(standalone) {
             withhold(self, instance, "holdout");
             return NextStep::Stay;

@@ -172,8 +172,9 @@ impl ReportMembership {
         let (before, after) = self.add(&added);
         let change = if is_score { after.sum - before.sum } else { added.sum };
         let entry = self.entry(metric).with("first", before.count == 0);
-        let entry =
-            entry.with_some("amount", amount.map(|_| change)).with_some("total", amount.map(|_| after.sum));
+        let entry = entry
+            .with_optional_field("amount", amount.map(|_| change))
+            .with_optional_field("total", amount.map(|_| after.sum));
         with_worth(entry, worth, self.tallies.iter().map(|tally| tally.worth).sum())
     }
 
@@ -221,16 +222,22 @@ impl ReportMembership {
     pub(super) fn entries(&self) -> Vec<FactFields> {
         let customer = self.last_day.is_none().then(|| {
             let entry = self.entry("customers").with("first", true);
-            let entry =
-                entry.with_some("chance", Some(self.probability).filter(|probability| *probability > 0.0));
-            entry.with_some("repeats", (self.repeats > 0).then(|| f64::from(self.repeats)))
+            let entry = entry.with_optional_field(
+                "chance",
+                Some(self.probability).filter(|probability| *probability > 0.0),
+            );
+            entry.with_optional_field("repeats", (self.repeats > 0).then(|| f64::from(self.repeats)))
         });
         let mut net = 0.0;
         let tallies = self.tallies.iter().map(|tally| {
             net += tally.worth;
             let sum = Some(tally.sum).filter(|sum| *sum != 0.0);
             let entry = self.entry(&tally.metric).with("first", true).with("events", f64::from(tally.count));
-            with_worth(entry.with_some("amount", sum).with_some("total", sum), tally.worth, net)
+            with_worth(
+                entry.with_optional_field("amount", sum).with_optional_field("total", sum),
+                tally.worth,
+                net,
+            )
         });
         customer.into_iter().chain(tallies).collect()
     }
@@ -247,11 +254,11 @@ impl ReportMembership {
             .with("kind", self.kind.as_str())
             .with("id", &self.id)
             .with("group", &self.group)
-            .with_some("channel", Some(&self.channel))
+            .with_optional_field("channel", Some(&self.channel))
             .with("day", &day)
             .with("what", metric)
-            .with_some("rule", (self.rule > 0).then(|| f64::from(self.rule)))
-            .with_some("segments", (!self.segments.is_empty()).then(|| self.segments.clone()))
+            .with_optional_field("rule", (self.rule > 0).then(|| f64::from(self.rule)))
+            .with_optional_field("segments", (!self.segments.is_empty()).then(|| self.segments.clone()))
     }
 }
 
