@@ -74,11 +74,11 @@ impl SteadyTime {
             }
             self.origin_ms = now.origin_ms();
         } else if self.jump_has_persisted(now) {
-            warn!(jump_size_ms, "the system clock's jump has persisted: the node now follows it");
+            warn!(leap_ms = jump_size_ms, "the system clock's jump has persisted: the node now follows it");
             *self = SteadyTime { latest_ms: i64::MIN, origin_ms: now.origin_ms(), jump: None };
         } else if self.jump.is_none_or(|jump| !is_same_jump(jump, now)) {
             warn!(
-                jump_size_ms,
+                leap_ms = jump_size_ms,
                 follows_after_ms = JUMP_GRACE_MS,
                 "the system clock jumped, and the node continues on its own time: correct the clock if it \
                  is wrong"
