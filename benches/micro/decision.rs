@@ -122,18 +122,18 @@ fn run_workload(criterion: &mut Criterion, name: &str, catalogue: &Catalogue, qu
         customers.iter().map(|customer| plain::ScanInputs::new(customer, catalogue)).collect();
     let methods: [(&str, &dyn Fn(usize)); 7] = [
         ("baseline: rules first", &|customer_ix| {
-            drop(black_box(plain::rules_first(&baselines[customer_ix])))
+            drop(black_box(plain::rules_first(&baselines[customer_ix])));
         }),
         ("baseline: score all", &|customer_ix| drop(black_box(plain::score_all(&baselines[customer_ix])))),
         ("whole decision", &|customer_ix| decide_resident(catalogue, customer_ix)),
         ("decide alone", &|customer_ix| {
-            decide_with_form(catalogue, &customers[customer_ix], SumStrategy::Cheaper)
+            decide_with_form(catalogue, &customers[customer_ix], SumStrategy::Cheaper);
         }),
         ("decide from rows", &|customer_ix| {
-            decide_with_form(catalogue, &customers[customer_ix], SumStrategy::Rows)
+            decide_with_form(catalogue, &customers[customer_ix], SumStrategy::Rows);
         }),
         ("decide from postings", &|customer_ix| {
-            decide_with_form(catalogue, &customers[customer_ix], SumStrategy::Postings)
+            decide_with_form(catalogue, &customers[customer_ix], SumStrategy::Postings);
         }),
         ("whole, just read", &|customer_ix| decide_from_store(catalogue, customer_ix)),
     ];

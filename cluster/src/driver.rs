@@ -311,7 +311,7 @@ impl Driver {
             }
             // Not logged while a starting member replays old entries.
             Command::Lost { node, .. } if self.join_state == JoinState::Member => {
-                info!(%node, "declared lost")
+                info!(%node, "declared lost");
             }
             _ => {}
         }

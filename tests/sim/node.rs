@@ -35,7 +35,7 @@ impl Clock {
     }
 
     /// How long so many of its milliseconds truly take, microseconds.
-    pub fn to_true_us(&self, ms: u64) -> u64 {
+    pub fn to_true_us(self, ms: u64) -> u64 {
         ms * 1_000 * MS / self.rate
     }
 }

@@ -93,7 +93,7 @@ fn escape_invisible(text: String) -> String {
         if is_invisible(ch) || is_format || is_blank && ch != '\n' {
             escaped += &format!("<U+{:04X}>", u32::from(ch));
         } else {
-            escaped.push(ch)
+            escaped.push(ch);
         }
     }
     escaped

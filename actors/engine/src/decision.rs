@@ -366,7 +366,7 @@ impl Choice {
     fn apply_send_choice(&mut self, send_choice: SendPolicyChoice, withheld: &mut WithheldCounts) {
         match send_choice {
             SendPolicyChoice::Send(probability) => {
-                self.list.iter_mut().for_each(|listed| listed.shown_probability *= probability)
+                self.list.iter_mut().for_each(|listed| listed.shown_probability *= probability);
             }
             SendPolicyChoice::Silent(reason, _) => {
                 withheld.record_indefinite(reason, self.list.len());

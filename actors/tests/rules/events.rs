@@ -118,7 +118,7 @@ fn a_patch_is_written_as_a_whole_or_not_at_all() {
                 assert_eq!(ann.snapshot, before);
             }
             Reply::Tags(outcome) => {
-                assert_eq!(format!("{}+{}", outcome.changed, outcome.unchanged), expected)
+                assert_eq!(format!("{}+{}", outcome.changed, outcome.unchanged), expected);
             }
             other => panic!("{other:?}"),
         }

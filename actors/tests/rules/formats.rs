@@ -61,7 +61,7 @@ fn samples() -> Vec<(&'static str, Vec<u8>)> {
 
 fn rows(subject: &Subject) -> Vec<(&'static str, Vec<u8>)> {
     let customer = subject.customer();
-    let contact = customer.contacts.iter().next().unwrap();
+    let contact = customer.contacts.iter().next().expect("a contact");
     let mut trace = Trace::default();
     trace.record(&contact.id, TraceEvent::Refused, subject.now, Some("busy"));
     let mut history = ContactHistory::clone(&customer.contacts);
@@ -75,7 +75,7 @@ fn rows(subject: &Subject) -> Vec<(&'static str, Vec<u8>)> {
         ("contact row", row_with_steps(contact, trace.steps())),
         ("packed contacts", packed),
         ("plan row", LedgerEntry::Cancelled(cancelled).to_row()),
-        ("decision row", subject.logged.last().unwrap().encode()),
+        ("decision row", subject.logged.last().expect("a decision").encode()),
         ("chain link", link.encode_body(5_000, b"frame", 5).to_vec()),
         ("chain link with inputs", link.encode_body(5_000, b"frame", 3).to_vec()),
         ("dictionary", subject.active.playbook.dictionary.encode()),

@@ -238,7 +238,7 @@ impl Driver {
         let mut trial_state = State::clone(&self.state);
         match trial_state.apply(&Command::Admit(admission.clone())) {
             Ok(()) if trial_state.version == self.state.version => {
-                self.send_welcome(&address, &admission.node)
+                self.send_welcome(&address, &admission.node);
             }
             Err(refusal) if !needs_majority => self.send_refusal(&address, admission, refusal),
             Ok(()) | Err(_) => {

@@ -113,7 +113,7 @@ impl Learner {
         if logged_fallback.replace(fallback) != fallback {
             match fallback.map(|fallback| (fallback.tier.as_str(), fallback.fault.as_str())) {
                 Some((tier, fault)) => {
-                    warn!(tier, fault, "a model tier is unhealthy: falling back to a lower tier")
+                    warn!(tier, fault, "a model tier is unhealthy: falling back to a lower tier");
                 }
                 None => info!("all model tiers are healthy again"),
             }

@@ -484,7 +484,7 @@ mod tests {
     #[test]
     fn invalid_request_field_is_rejected_by_name() {
         let check = |json: Json, code: &str| {
-            assert_eq!(parse_request(json.clone()).unwrap_err().code, code, "{json}")
+            assert_eq!(parse_request(json.clone()).unwrap_err().code, code, "{json}");
         };
         for limit in [0, 14, -1, i64::MAX] {
             check(json!({"channel": "app", "limit": limit}), "bad_limit");

@@ -353,7 +353,7 @@ mod tests {
                     assert_eq!(event.data.at("mb"), Some(&Value::Number(mb)), "{change}");
                 }
                 (Err((_, error)), Err(expected_detail)) => {
-                    assert!(error.detail.contains(expected_detail), "{error:?}")
+                    assert!(error.detail.contains(expected_detail), "{error:?}");
                 }
                 (actual, _) => panic!("{change}: {actual:?}"),
             }

@@ -191,13 +191,13 @@ mod tests {
         for (key, field) in fields {
             match (&schema["properties"][key], &schema["additionalProperties"]) {
                 (Json::Null, Json::Bool(false)) => {
-                    violations.push(format!("{path} has an unknown key {key}"))
+                    violations.push(format!("{path} has an unknown key {key}"));
                 }
                 (Json::Null, additional_schema) => {
-                    collect_violations(additional_schema, field, &format!("{path}.{key}"), violations)
+                    collect_violations(additional_schema, field, &format!("{path}.{key}"), violations);
                 }
                 (field_schema, _) => {
-                    collect_violations(field_schema, field, &format!("{path}.{key}"), violations)
+                    collect_violations(field_schema, field, &format!("{path}.{key}"), violations);
                 }
             }
         }

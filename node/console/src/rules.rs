@@ -92,7 +92,7 @@ impl RuleField {
         let mut field = RuleField { action: subfield("do"), ..RuleField::new(context, name, &original) };
         match (mode.as_str(), RuleVocabulary::from_context(context)) {
             ("rows", Some(vocabulary)) => {
-                field.input = Input::Rows(Rows::from_form(&vocabulary, name, form, &field.action))
+                field.input = Input::Rows(Rows::from_form(&vocabulary, name, form, &field.action));
             }
             ("code", _) => field.input = Input::Code(subfield("code")),
             _ => {}

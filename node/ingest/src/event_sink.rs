@@ -60,7 +60,7 @@ pub async fn post(
             match &result {
                 Ok(_) => recent.record_accepted(now, &customer, &id, &kind),
                 Err(error) => {
-                    recent.record_rejected(now, &customer, (&id, &kind), (error.code(), &error.to_string()))
+                    recent.record_rejected(now, &customer, (&id, &kind), (error.code(), &error.to_string()));
                 }
             }
             result

@@ -359,7 +359,7 @@ impl EventResults {
                 }
                 (Some(_), _) => recent.record_accepted(now, customer, id_and_type.0, id_and_type.1),
                 (None, Some((code, detail))) => {
-                    recent.record_rejected(now, customer, id_and_type, (code, detail))
+                    recent.record_rejected(now, customer, id_and_type, (code, detail));
                 }
                 (None, None) => {}
             }

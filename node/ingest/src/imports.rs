@@ -541,7 +541,7 @@ impl<F> ImportTally<F> {
             Ok(Reply::Consents { recorded, .. }) if recorded > 0 => self.response.applied += 1,
             Ok(Reply::Tags(_) | Reply::Consents { .. }) => self.response.unchanged += 1,
             Ok(Reply::Refused(refusal)) => {
-                self.add_rejected(rejected_line(index, id(), refusal.code, refusal.detail))
+                self.add_rejected(rejected_line(index, id(), refusal.code, refusal.detail));
             }
             Ok(_) => self.add_rejected(rejected_line(
                 index,

@@ -292,7 +292,7 @@ mod tests {
             Allowlist::new(Path::new("data"), "", "DWH.example, crm.example:8443, *.gw.example, [::1]:9");
         let check = |urls: &[&str], expected: bool| {
             urls.iter().for_each(|url| {
-                assert_eq!(allowlist.check(&OutboundTarget::from_url(url)).is_ok(), expected, "{url}")
+                assert_eq!(allowlist.check(&OutboundTarget::from_url(url)).is_ok(), expected, "{url}");
             });
         };
         check(

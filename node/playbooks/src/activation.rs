@@ -220,11 +220,11 @@ impl Playbooks {
                 (Ok(history), _) => return Ok(history),
                 // Another node, or the previous attempt, has appended an entry.
                 (Err(PlaybookError::Store(StoreError::Conflict { .. })), previous) => {
-                    unconfirmed_write = previous
+                    unconfirmed_write = previous;
                 }
                 // Retry to learn from the store whether the write was applied.
                 (Err(PlaybookError::Store(StoreError::MaybeApplied(detail))), None) => {
-                    unconfirmed_write = Some(detail)
+                    unconfirmed_write = Some(detail);
                 }
                 (Err(_), Some(detail)) => return Err(PlaybookError::Unconfirmed(detail)),
                 (Err(error), None) => return Err(error),

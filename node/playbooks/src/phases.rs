@@ -116,7 +116,7 @@ impl Playbooks {
             {
                 Ok(experiments) => {
                     experiments.iter().for_each(|experiment| {
-                        phases.backdate(experiment.id.value.as_str().into(), id, period)
+                        phases.backdate(experiment.id.value.as_str().into(), id, period);
                     });
                 }
                 Err(error) => warn!(playbook = %id, %error, "can't read the experiments of a playbook"),

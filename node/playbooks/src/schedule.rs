@@ -146,7 +146,7 @@ impl Playbooks {
                     return Ok(Some(id));
                 }
                 Err(error) if is_transient(&error) => {
-                    warn!(playbook = due.id, why = %error, "a scheduled activation will be retried")
+                    warn!(playbook = due.id, why = %error, "a scheduled activation will be retried");
                 }
                 Err(error) => {
                     error!(playbook = due.id, why = %error, "a scheduled playbook can't be activated");

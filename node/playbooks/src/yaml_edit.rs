@@ -513,7 +513,7 @@ caps: []
         check(set("/caps", json!([{"id": "c", "limit": 1}])), " []", "\n  - {id: c, limit: 1}");
         let insert = |index: usize| {
             move |document: &mut Json| {
-                document["offers"].as_array_mut().unwrap().insert(index, json!({"id": "c"}))
+                document["offers"].as_array_mut().unwrap().insert(index, json!({"id": "c"}));
             }
         };
         check(insert(0), "offers:\n", "offers:\n  - {id: c}\n");
@@ -534,7 +534,7 @@ caps: []
         );
         check(
             |document| {
-                document["offers"].as_array_mut().unwrap().push(json!({"channels": ["sms"], "id": "c"}))
+                document["offers"].as_array_mut().unwrap().push(json!({"channels": ["sms"], "id": "c"}));
             },
             "yes'}",
             "yes'}\n  - id: c\n    channels: [sms]",

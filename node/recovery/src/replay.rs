@@ -82,7 +82,7 @@ pub async fn replay(
             Ok(ReplayEffect::Nothing) => {}
             Err(problem) if problem.is_transient() => return Err(problem),
             Err(problem) => {
-                response.rejected.push(RejectedFact { index, detail: problem.to_document().detail })
+                response.rejected.push(RejectedFact { index, detail: problem.to_document().detail });
             }
         }
     }

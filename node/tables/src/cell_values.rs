@@ -242,7 +242,7 @@ mod tests {
     #[test]
     fn consent_aliases_are_recognised() {
         let check = |cell: &str, expected: &str| {
-            assert_eq!(consent_state(cell, &BooleanSpellings::default()), expected)
+            assert_eq!(consent_state(cell, &BooleanSpellings::default()), expected);
         };
         check("Opt-out", "withdrawn");
         check("DENIED", "denied");

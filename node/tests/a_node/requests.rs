@@ -233,7 +233,7 @@ fn response_is_compressed_on_request_and_head_omits_the_body() {
         );
         let mut text = Vec::new();
         if is_compressed {
-            GzDecoder::new(&reply.body[..]).read_to_end(&mut text).map(drop).unwrap()
+            GzDecoder::new(&reply.body[..]).read_to_end(&mut text).map(drop).unwrap();
         } else {
             text = reply.body;
         }

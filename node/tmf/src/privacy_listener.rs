@@ -36,9 +36,9 @@ pub async fn listen(
     let (event_id, at, profile) = responses::parse_resource_event(&notification, KIND, now)?;
     let customer = party_of(&profile)?;
     if is_deletion || has_ended_status(&profile) {
-        withdraw(&core, &customer, Some(at)).await?
+        withdraw(&core, &customer, Some(at)).await?;
     } else {
-        record_profile(&core, &customer, &profile, &profile, Some(at)).await?
+        record_profile(&core, &customer, &profile, &profile, Some(at)).await?;
     }
     Ok(responses::acknowledge(&event_id))
 }

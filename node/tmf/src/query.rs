@@ -80,7 +80,7 @@ impl ResourceQuery {
                 "offset" => (query.offset, query.is_paged) = (parse_number("offset", &decoded_value)?, true),
                 "limit" => {
                     (query.limit, query.is_paged) =
-                        (parse_number("limit", &decoded_value)?.min(PAGE_MAX), true)
+                        (parse_number("limit", &decoded_value)?.min(PAGE_MAX), true);
                 }
                 "sort" => query.order.extend(decoded_value.split(',').filter_map(sort_key)),
                 "filter" => return Err(not_implemented("filter, which is JSONPath")),

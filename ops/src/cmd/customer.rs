@@ -163,9 +163,9 @@ fn export(id: &str, as_text: bool, call: &CallArgs) -> Result<(), Failure> {
     let (client, _) = call.client_and_format();
     let export = client.get::<IgnoredAny>(&path(id, "/export")?)?.json();
     if as_text {
-        print(&export_text::render(&export))
+        print(&export_text::render(&export));
     } else {
-        print_json(&export)
+        print_json(&export);
     }
     Ok(())
 }

@@ -118,10 +118,10 @@ pub fn run(command: &StoreCommand) -> Result<(), Failure> {
     match command {
         StoreCommand::Backup { data_dir, out, json } => {
             node::back_up_store(data_dir, out).map_err(Failure::Failed)?;
-            if json {
-                print_json(&json!({"backup": out.to_string_lossy()}))
+            if *json {
+                print_json(&json!({"backup": out.to_string_lossy()}));
             } else {
-                print(&format_args!("backed up {} to {}", data_dir.display(), out.display()))
+                print(&format_args!("backed up {} to {}", data_dir.display(), out.display()));
             }
             Ok(())
         }

@@ -56,7 +56,7 @@ pub fn run(command: &VoucherCommand, call: &CallArgs) -> Result<(), Failure> {
             }
             match format {
                 OutputFormat::Json => {
-                    print_json(&json!({ "added": added, "known": duplicates, "pool": updated_pool }))
+                    print_json(&json!({ "added": added, "known": duplicates, "pool": updated_pool }));
                 }
                 OutputFormat::Text => {
                     let left = updated_pool.map(|pool| pool.left).show();

@@ -345,7 +345,7 @@ fn log_failure(conn: &Connection, failure: &CheckpointError, elapsed: Duration) 
              growing: find it with `fuser -v` and the file's name, and stop it"
         ),
         CheckpointError::Failed(error) => {
-            error!(file, log_bytes, error, "the write-ahead log can't be emptied")
+            error!(file, log_bytes, error, "the write-ahead log can't be emptied");
         }
     }
 }

@@ -57,7 +57,7 @@ impl RowStore for Scylla {
                     Option<i64>,
                 ) = columns.map_err(|error| outcome::decode_error(&error))?;
                 if range.descending {
-                    end.clone_from(&key)
+                    end.clone_from(&key);
                 } else {
                     start = format!("{key}\0");
                 }

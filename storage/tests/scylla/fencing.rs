@@ -176,7 +176,7 @@ async fn writes_with_equal_marks_are_one_or_the_other_and_never_mixed() {
                 assert!(found.revision == last && (of("one") || of("other")), "a mixture at revision {last}");
             }
             Err(storage::StoreError::Corrupt(reason)) if !is_whole => {
-                assert!(reason.contains("damaged"), "{reason}")
+                assert!(reason.contains("damaged"), "{reason}");
             }
             Err(error) => panic!("revision {last}: {error}"),
         }

@@ -123,7 +123,7 @@ impl Traffic {
         if ix < seats.len() {
             seats[ix] = TargetNode::new(client);
         } else {
-            seats.push(TargetNode::new(client))
+            seats.push(TargetNode::new(client));
         }
     }
 

@@ -49,7 +49,7 @@ fn incompatibilities(released: &Members, current: &Members) -> Vec<String> {
     for (name, expected) in released {
         match current.get(name) {
             Some(actual) => {
-                errors.extend(expected.difference(actual).map(|member| format!("{name} lacks {member}")))
+                errors.extend(expected.difference(actual).map(|member| format!("{name} lacks {member}")));
             }
             None => errors.push(format!("{name} is missing")),
         }
@@ -101,17 +101,17 @@ fn add_members(members: &mut BTreeSet<String>, path: &str, schema: &Json) {
                 members.extend(names.map(|name| format!("{path}:{name}")));
             }
             "enum" => {
-                members.extend(items(value).filter_map(Json::as_str).map(|value| format!("{path}={value}")))
+                members.extend(items(value).filter_map(Json::as_str).map(|value| format!("{path}={value}")));
             }
             "properties" => entries(value)
                 .for_each(|(name, field)| add_members(members, &format!("{path}.{name}"), field)),
             "items" | "x-line" => add_members(members, &format!("{path}[]"), value),
             "additionalProperties" if *value == true => {
-                add_members(members, &format!("{path}.*"), &json!({}))
+                add_members(members, &format!("{path}.*"), &json!({}));
             }
             "additionalProperties" => add_members(members, &format!("{path}.*"), value),
             "anyOf" | "oneOf" | "allOf" | "prefixItems" => {
-                items(value).for_each(|part| add_members(members, path, part))
+                items(value).for_each(|part| add_members(members, path, part));
             }
             _ => {}
         }

@@ -259,15 +259,15 @@ impl Visit<'_> for Collector<'_> {
             Item::Mod(item) if self.path(&item.ident) == "storage::contract" => {}
             Item::Mod(item) if is_released(&item.attrs) => self.add_submodule(item),
             Item::Use(item) => {
-                self.workspace.modules.get_mut(&self.scope.module).unwrap().add(&[], &item.tree)
+                self.workspace.modules.get_mut(&self.scope.module).unwrap().add(&[], &item.tree);
             }
             Item::Struct(item) => self.add_type(item.clone().into()),
             Item::Enum(item) => self.add_type(item.clone().into()),
             Item::Const(item) if is_released(&item.attrs) => {
-                self.add_constant(&item.ident, &item.ty, &item.expr)
+                self.add_constant(&item.ident, &item.ty, &item.expr);
             }
             Item::Static(item) if is_released(&item.attrs) => {
-                self.add_constant(&item.ident, &item.ty, &item.expr)
+                self.add_constant(&item.ident, &item.ty, &item.expr);
             }
             Item::Type(item) => {
                 let path = self.path(&item.ident);

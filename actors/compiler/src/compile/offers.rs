@@ -217,7 +217,7 @@ fn purpose(text: Option<&Text>, label: &str, cx: &mut CompileContext<'_>) -> Nam
         let message = format!("{label}: {} is not a known purpose", text.value);
         match nearest(&text.value, PURPOSES) {
             Some(suggestion) => {
-                cx.report_unknown_name(text.at, message, format!("did you mean {suggestion}?"))
+                cx.report_unknown_name(text.at, message, format!("did you mean {suggestion}?"));
             }
             None => cx.warning(text.at, message, format!("known values are {}", PURPOSES.join(", "))),
         }

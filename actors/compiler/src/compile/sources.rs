@@ -265,7 +265,7 @@ offers: [{id: a, kind: info, channels: [app], value: {clv: \"1\"}}]
         let check = |sources: &str, expected: &str| match compile_sources(sources) {
             Ok(_) => panic!("{sources}"),
             Err(messages) => {
-                assert!(messages.iter().any(|message| message.contains(expected)), "{sources}: {messages:?}")
+                assert!(messages.iter().any(|message| message.contains(expected)), "{sources}: {messages:?}");
             }
         };
         let source_with = |extra_keys: &str| format!("- {{{USAGE}, {extra_keys}}}");

@@ -133,7 +133,7 @@ fn check_text(
                         cx.conditions.insert(rule.into(), compiled);
                     }
                     Err((message, fix)) => {
-                        cx.report_unknown_name(at, format!("{label}, {source}: {message}"), fix)
+                        cx.report_unknown_name(at, format!("{label}, {source}: {message}"), fix);
                     }
                 }
                 continue;

@@ -220,7 +220,7 @@ mod tests {
     #[test]
     fn plain_scalars_follow_the_core_schema() {
         let check = |text: &str, expected: &str| {
-            assert_eq!(format!("{:?}", resolve_plain_scalar(text)), expected, "{text}")
+            assert_eq!(format!("{:?}", resolve_plain_scalar(text)), expected, "{text}");
         };
         check("", "Null");
         check("~", "Null");

@@ -124,7 +124,7 @@ impl RecentHashes {
     fn drop_oldest(&mut self) {
         match &mut self.stored {
             Some(stored) if !stored.is_empty() => {
-                *stored = stored.slice(size_of::<HashBytes>()..stored.len())
+                *stored = stored.slice(size_of::<HashBytes>()..stored.len());
             }
             _ => _ = self.added.remove(0),
         }

@@ -440,7 +440,7 @@ impl DerivationState {
                 state.remove_expired(*window_ms, now);
             }
             (DerivationState::Mean(state), Derived::Mean { window_ms }) => {
-                state.remove_expired(*window_ms, now)
+                state.remove_expired(*window_ms, now);
             }
             (DerivationState::Distinct(state), Derived::Distinct { window_ms }) => {
                 state.remove_expired(*window_ms, now);

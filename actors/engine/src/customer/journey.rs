@@ -257,9 +257,9 @@ impl Journeys {
             let in_group = instance.group.is_some()
                 && self.running.iter().any(|existing| existing.group == instance.group);
             if is_duplicate || is_full || in_group {
-                self.end(instance.clone(), "merged".into(), instance.since)
+                self.end(instance.clone(), "merged".into(), instance.since);
             } else {
-                self.running.push(instance.clone())
+                self.running.push(instance.clone());
             }
         }
     }

@@ -110,9 +110,9 @@ impl TagVector {
     pub fn for_each(&self, visit: impl FnMut(&TagEntry)) {
         if self.transient.is_empty() {
             // Fast path: no time-dependent values to merge in.
-            self.blocks.iter().flat_map(Block::entries).for_each(visit)
+            self.blocks.iter().flat_map(Block::entries).for_each(visit);
         } else {
-            self.iter().for_each(visit)
+            self.iter().for_each(visit);
         }
     }
 

@@ -221,10 +221,10 @@ pub fn summarize_content(content: &Value) -> String {
     for text in parts.iter().filter_map(|part| content.at(part)?.as_text()).map(str::trim) {
         // A text may begin with its title.
         if text.starts_with(&summary) {
-            text.clone_into(&mut summary)
+            text.clone_into(&mut summary);
         } else if text.is_empty() {
         } else {
-            summary.extend([": ", text])
+            summary.extend([": ", text]);
         }
     }
     summary

@@ -59,7 +59,7 @@ impl LoggedDecision {
             DecisionInputs { customer: &customer, playbook, request, basis, now, offer: Some(offer) };
         let mut affinity_logit = 0.0;
         affinities(&playbook.index.affinity, offer_ix, &inputs, |_, contribution| {
-            affinity_logit += contribution
+            affinity_logit += contribution;
         });
         let channel = &*decision.channel;
         let learned = models.iter().map(|model| {

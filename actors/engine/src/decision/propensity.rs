@@ -107,10 +107,10 @@ impl PropensityModel for LearnedModel<'_> {
 
     fn contributions(&self, input: &PropensityInput<'_, impl RuleInputs>, mut visit: impl FnMut(Term, f64)) {
         affinities(self.affinity, input.offer_ix, input.inputs, |tag, contribution| {
-            visit(Term::Tag(tag), contribution)
+            visit(Term::Tag(tag), contribution);
         });
         self.model.contributions(input.offer_ix, self.features, |tag, contribution| {
-            visit(Term::Tag(tag), contribution)
+            visit(Term::Tag(tag), contribution);
         });
     }
 

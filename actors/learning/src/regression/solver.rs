@@ -251,7 +251,7 @@ impl<'a> Solver<'a> {
             if term.feature.trend.is_empty() || self.accumulates {
                 term.is_in_model = false;
             } else {
-                term.feature.coarsen()
+                term.feature.coarsen();
             }
         }
     }

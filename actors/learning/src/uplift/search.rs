@@ -271,7 +271,7 @@ impl Problem<'_> {
             for (term, value) in &active {
                 moments[*term] += weight * value * target;
                 active.iter().for_each(|(other, other_value)| {
-                    gram[term * size + other] += weight * value * other_value
+                    gram[term * size + other] += weight * value * other_value;
                 });
             }
             total.add(ResidualSums::from_row(weight, target), 1.0);

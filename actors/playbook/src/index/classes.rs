@@ -270,7 +270,7 @@ mod tests {
         let compared_with =
             |texts: &[&str]| FieldUse::ComparedWith(texts.iter().map(|text| Name::from(*text)).collect());
         let check = |text: &str, path: &str, expected: FieldUse| {
-            assert_eq!(field_use(text, path), expected, "{text}")
+            assert_eq!(field_use(text, path), expected, "{text}");
         };
         check("c.purpose == 'marketing'", "family", compared_with(&[]));
         check("c.family == 'tv' || 'radio' != c.family", "family", compared_with(&["radio", "tv"]));

@@ -152,7 +152,7 @@ impl Expr {
                 child.visit(visitor);
             }
             Expr::All(children) | Expr::Any(children) => {
-                children.iter().for_each(|child| child.visit(visitor))
+                children.iter().for_each(|child| child.visit(visitor));
             }
             Expr::Compare(_, left, right) | Expr::Arithmetic(_, left, right) => {
                 left.visit(visitor);

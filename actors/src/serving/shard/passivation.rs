@@ -225,7 +225,7 @@ impl Shard {
         if excess_bytes > 0 {
             let activations = self.activations();
             self.update_cache(|cache| {
-                cache.free_bytes(excess_bytes, |customer| activations.is_active(customer))
+                cache.free_bytes(excess_bytes, |customer| activations.is_active(customer));
             });
         }
     }

@@ -145,7 +145,7 @@ impl Examples {
         }
         held_out.sort_by_key(|(matures_at, _)| *matures_at);
         held_out.iter().for_each(|(_, scored)| {
-            checks.record(&scored.example, scored.base_prediction, &scored.learned_predictions)
+            checks.record(&scored.example, scored.base_prediction, &scored.learned_predictions);
         });
         let mean =
             training_examples.iter().map(|row| row.weight).sum::<f64>() / training_examples.len() as f64;

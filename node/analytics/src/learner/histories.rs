@@ -106,7 +106,7 @@ impl Histories {
                 if steps.len() < CUSTOMER_STEPS_MAX {
                     self.steps += 1;
                 } else {
-                    drop(steps.pop_front())
+                    drop(steps.pop_front());
                 }
                 steps.push_back(HistoryStep {
                     decision: decision.clone(),

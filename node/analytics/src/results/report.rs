@@ -80,7 +80,7 @@ pub fn sum_groups(days: &GroupsByDay, span: &Span, filter: Filter<'_>) -> Groups
         // Rounds before the span don't count as repeats within it.
         let other_days = days.count().saturating_sub(1) as f64;
         totals.values_mut().for_each(|counts| {
-            counts.repeats = counts.repeats.min(counts.customers as f64 * other_days / 2.0)
+            counts.repeats = counts.repeats.min(counts.customers as f64 * other_days / 2.0);
         });
     }
     totals

@@ -78,7 +78,7 @@ async fn change(context: PageContext, payload: web::Payload) -> Result<HttpRespo
         match context.api.send(Method::POST, API, &recipient).await {
             Ok(()) => return Ok(context.redirect_with_notice(PATH, "The test recipient is added.")),
             Err(error) => {
-                form.add_api_error(&error, &[("customer", "customer"), ("number", "to"), ("name", "name")])
+                form.add_api_error(&error, &[("customer", "customer"), ("number", "to"), ("name", "name")]);
             }
         }
     }

@@ -82,9 +82,9 @@ mod tests {
         for round in 0..20 {
             assert_eq!(breaker.admit(round), Ok(()));
             if round % FAILURES_MAX as u64 == 0 {
-                breaker.record_success()
+                breaker.record_success();
             } else {
-                breaker.record_failure(round)
+                breaker.record_failure(round);
             }
         }
         assert_eq!(open_breaker().admit(1), Err(OPEN_INITIAL_MS - 1));

@@ -265,7 +265,7 @@ impl QueueWorker {
         self.with_breaker(&route, |breaker, now_ms| match gateway_result {
             DispatchResult::Sent | DispatchResult::Refused { .. } => breaker.record_success(),
             DispatchResult::NotSent { .. } | DispatchResult::Doubtful { .. } => {
-                breaker.record_failure(now_ms)
+                breaker.record_failure(now_ms);
             }
         });
         metrics::count_message(failure_code(&result).unwrap_or("sent"));

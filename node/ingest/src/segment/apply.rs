@@ -279,7 +279,7 @@ async fn record_subject_kinds(core: &Core, calls: &[Call]) -> Result<SubjectKind
             ids.into_iter().map(|id| SubjectKindQueue { id: id.clone(), claimed_kind, kind: None }).collect();
         let mut results = Vec::new();
         run_queues(core, queues, |SubjectKindQueue { id, kind, .. }| {
-            results.extend(kind.map(|kind| (id, kind)))
+            results.extend(kind.map(|kind| (id, kind)));
         })
         .await;
         for (id, kind) in results {

@@ -29,7 +29,7 @@ pub fn records(
         let implies_marketing = category == ADVERTISING && !is_granted && !has_marketing;
         let (purpose, channel) = scope(category, vocabulary)
             .or_else(|| implies_marketing.then(|| (MARKETING.into(), ANY_CHANNEL.into())))?;
-        let (state, at) = if is_granted {
+        let (state, at) = if *is_granted {
             (ConsentState::Granted, granted_at)
         } else {
             (ConsentState::Withdrawn, withdrawn_at)

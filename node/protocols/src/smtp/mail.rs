@@ -111,9 +111,9 @@ fn part(subtype: &str, text: &str) -> String {
                 _ => byte.is_ascii_graphic(),
             };
             if is_literal {
-                part.push(byte.into())
+                part.push(byte.into());
             } else {
-                part.push_str(&format!("={byte:02X}"))
+                part.push_str(&format!("={byte:02X}"));
             }
             column += if is_literal { 1 } else { 3 };
         }

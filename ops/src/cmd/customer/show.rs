@@ -16,7 +16,7 @@ const TEXT_MAX: usize = 50;
 pub fn render(view: &CustomerAnswer, preview: Option<&ExplanationAnswer>) -> String {
     let mut page = format!("customer {}, revision {}", view.customer, view.revision);
     if view.revision == 0 {
-        page.push_str("\nno data; the first event, tag or consent creates the customer")
+        page.push_str("\nno data; the first event, tag or consent creates the customer");
     } else {
         page.push_str(&format!(
             "\n{}",

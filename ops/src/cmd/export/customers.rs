@@ -72,7 +72,7 @@ pub fn run(args: &ExportCustomersArgs) -> Result<(), Failure> {
     };
     match &result {
         Ok(()) => {
-            print_status(&format_args!("{} customers exported to {}", format_count(count), path.display()))
+            print_status(&format_args!("{} customers exported to {}", format_count(count), path.display()));
         }
         Err(_) => drop(fs::remove_file(&temp_path)),
     }

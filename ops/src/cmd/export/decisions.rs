@@ -122,7 +122,7 @@ pub fn run(args: &ExportDecisionsArgs) -> Result<(), Failure> {
     rejects.print_location(progress.reject_bytes);
     match format {
         OutputFormat::Json => {
-            print_json(&json!({"run": progress.run, "file": args.out, "counts": progress.counts}))
+            print_json(&json!({"run": progress.run, "file": args.out, "counts": progress.counts}));
         }
         OutputFormat::Text => print(&summary(&progress.counts)),
     }

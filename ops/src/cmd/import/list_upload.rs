@@ -94,7 +94,7 @@ pub fn upload(
                     entries.push(row.customer.as_str().to_owned());
                 }
                 Some(Row::Rejected(row)) => {
-                    report_skipped(&mut counts, file, row.line, &SkipReason::Rejected(row.detail))
+                    report_skipped(&mut counts, file, row.line, &SkipReason::Rejected(row.detail));
                 }
                 None => break,
             }

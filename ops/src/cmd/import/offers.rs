@@ -80,7 +80,7 @@ pub fn run(args: &OffersArgs) -> Result<(), Failure> {
                 let offer: Value = serde_json::from_slice(&row.json).unwrap_or_default();
                 let id = offer["id"].as_str().unwrap_or_else(|| row.customer.as_str()).to_owned();
                 if seen.insert(id.clone()) {
-                    drafts.push(draft_offer(&id, &offer, &args.use_case, kpi.as_deref().unwrap_or("clv")))
+                    drafts.push(draft_offer(&id, &offer, &args.use_case, kpi.as_deref().unwrap_or("clv")));
                 } else {
                     rejected.push(Reject::new(row.line, "twice", format!("offer {id} is a duplicate")));
                 }
@@ -215,7 +215,7 @@ fn print_summary(drafts: &[DraftOffer], rejected: &[Reject], path: &Path, format
         }
         OutputFormat::Text => {
             rejected.iter().for_each(|reject| {
-                print_status(&format!("line {}: {} ({})", reject.line, reject.detail, reject.code))
+                print_status(&format!("line {}: {} ({})", reject.line, reject.detail, reject.code));
             });
             print(&format!(
                 "{} in = {} draft offers + {} rejected; {}{}",

@@ -44,7 +44,7 @@ fn format_row(preview: &Value) -> String {
     for (name, value) in row {
         match value {
             Value::Object(inner) => {
-                fields.extend(inner.iter().map(|(name, value)| format_field(name, value)))
+                fields.extend(inner.iter().map(|(name, value)| format_field(name, value)));
             }
             value => fields.push(format_field(name, value)),
         }

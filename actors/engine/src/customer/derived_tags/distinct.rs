@@ -134,7 +134,7 @@ impl Distinct {
         let new_bucket = |bucket: i64| bucket.saturating_mul(old_ms).div_euclid(bucket_ms);
         match &mut self.seen {
             DistinctCount::Exact(items) => {
-                items.iter_mut().for_each(|(_, bucket)| *bucket = new_bucket(*bucket))
+                items.iter_mut().for_each(|(_, bucket)| *bucket = new_bucket(*bucket));
             }
             DistinctCount::Sketch(registers) => {
                 registers.iter_mut().flatten().for_each(|(bucket, _)| *bucket = new_bucket(*bucket));

@@ -36,9 +36,9 @@ impl SectionFormat for TagVector {
             put_unsigned(out, u64::from(*count));
         }
         if self.needs_repartition() {
-            put_blocks(out, &self.repartition())
+            put_blocks(out, &self.repartition());
         } else {
-            put_blocks(out, &self.blocks)
+            put_blocks(out, &self.blocks);
         }
     }
 

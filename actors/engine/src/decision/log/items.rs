@@ -135,7 +135,7 @@ fn put_new<'a>(out: &mut Vec<u8>, item: &'a Item, neighbour: &Item, reasons: &mu
     );
     match fields {
         Some((current, other)) => {
-            current.iter().zip(other).for_each(|(current, other)| put_text(out, current.1, other.1))
+            current.iter().zip(other).for_each(|(current, other)| put_text(out, current.1, other.1));
         }
         None => put_bytes(
             out,

@@ -161,7 +161,7 @@ impl<'a> Panel<'a> {
                 self.add_duration("on_ignore.after", "Wait for a response", "Empty: 90 days.");
             }
             "wait" => {
-                self.add_duration("wait.for", "Duration", "Such as 3 days or 12 hours.").is_required = true
+                self.add_duration("wait.for", "Duration", "Such as 3 days or 12 hours.").is_required = true;
             }
             "event" => self.add_input("wait.event", "Event", "", self.events()).is_required = true,
             "condition" => self.add_rule("wait.until", "Condition", form),

@@ -67,12 +67,12 @@ pub(super) fn to_item(section: &str, view: &Json, before: &Json) -> Json {
     let mut put = |key: &str, value: Json| set(&mut item, &Vec::from_iter(key.split('.')), value);
     let text = |key: &str| view[key].as_str().unwrap_or_default();
     if view["match"] == from_item(section, before)["match"] {
-        put("match", before["match"].clone())
+        put("match", before["match"].clone());
     } else {
         put(
             "match",
             join_rule(&view["match"]).or_else(|| (section != "holdouts").then(|| "true".to_owned())).into(),
-        )
+        );
     }
     match section {
         "caps" => {

@@ -64,7 +64,7 @@ fn fill_template(number: f64, format: &str) -> Option<String> {
     let mut digits = number.to_string();
     let mut reversed = String::new();
     for (ch, is_digit) in template[first..].iter().rev() {
-        reversed.extend(if is_digit {
+        reversed.extend(if *is_digit {
             digits.pop().or_else(|| (*ch == '0').then_some('0'))
         } else {
             Some(*ch)
@@ -110,7 +110,7 @@ mod tests {
     #[test]
     fn numbers_are_formatted_unambiguously() {
         let check = |number: f64, format: &str, expected: &str| {
-            assert_eq!(format_numeric_cell(number, format).0, expected)
+            assert_eq!(format_numeric_cell(number, format).0, expected);
         };
         check(491_700_000_001.0, "General", "491700000001");
         check(-39.95, "0", "-39.95");
