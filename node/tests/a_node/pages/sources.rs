@@ -97,8 +97,11 @@ fn first_code(text: &str) -> Option<(Option<u16>, &str)> {
     let is_argument = !before.starts_with(')') && !before.contains([';', '{', '}']);
     let is_letter = |byte: u8| byte.is_ascii_lowercase() || byte.is_ascii_digit() || byte == b'_';
     let is_word = code.starts_with(|first: char| first.is_ascii_lowercase()) && code.bytes().all(is_letter);
+    if !is_argument || !is_word {
+        return None;
+    }
     let status = before.split_once("StatusCode::").map(|(_, name)| number(name.split(',').next().unwrap()));
-    (is_argument && is_word).then_some((status, code))
+    Some((status, code))
 }
 
 fn number(name: &str) -> u16 {
