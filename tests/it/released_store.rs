@@ -197,7 +197,7 @@ fn released() -> PathBuf {
 /// The directory of each version that has a store of the story.
 pub fn versions() -> Vec<PathBuf> {
     let dirs = released().read_dir().unwrap().map(|entry| entry.unwrap().path());
-    let mut versions: Vec<_> = dirs.filter(|dir| dir.join(PLAYBOOK).exists()).collect();
+    let mut versions: Vec<_> = dirs.filter(|dir| dir.join("embedded.ndjson").exists()).collect();
     versions.sort();
     assert!(!versions.is_empty());
     versions
