@@ -104,7 +104,7 @@
 # The role to log in as at the scylla store. Default none.
 #scylla_user: null
 
-# Its password. Default none.
+# The password of `scylla_user`. Default none.
 #scylla_password: null
 
 # A file from which `scylla_password` is read at startup. Default none.
@@ -229,8 +229,8 @@
 # of such lines still fit in memory.
 #line_bytes_max: 262144
 
-# Events in one batch at most: millions of tiny ones would take many times their size in memory. Default 262144: as
-# many as fit into 16 MiB.
+# Maximum events per batch: millions of tiny events would take many times their size in memory. Default 262144: as many as fit into 16
+# MiB.
 #batch_events_max: 262144
 
 # The timeout for receiving a buffered request body, in milliseconds; streams have no total limit.
@@ -256,7 +256,7 @@
 # that the backlog after a day of downtime leaves capacity for requests.
 #wakes_per_second_max: 2000
 
-# The timeout of a call, in milliseconds. Default 5000: nobody in a shop waits longer.
+# The timeout of a call, in milliseconds. Default 5000: about as long as a customer in a shop will wait.
 #deadline_ms: 5000
 
 # How long a graceful shutdown waits for calls in flight, in milliseconds. Default 15000: three
@@ -270,8 +270,8 @@
 # The `Retry-After` of a refused call, in seconds. Default 1: a full queue holds about a second of work.
 #retry_after_s: 1
 
-# How long a contact's row is kept, in days, 35 to 7300. Caps, refusals and consents live with the customer and do not
-# depend on it. Default 730 (two years): as far as anybody looks back.
+# How long a contact's row is kept, in days, 35 to 7300. Caps, refusals and consents are stored with the customer and do not depend on
+# it. Default 730 (two years).
 #contact_rows_days: 730
 
 # How long a decision's row is kept, in days, 35 to 7300: until then it can be explained and responses may name it.
@@ -282,8 +282,8 @@
 # learned from. Default 7300: as long as its row.
 #decision_inputs_days: 7300
 
-# How long an entry in the ledger of issued plans is kept, in days, 366 to 7300: as long as what was billed may be asked
-# about. Default 3650 (ten years).
+# How long an entry in the ledger of issued plans is kept, in days, 366 to 7300; it should cover the period in which a bill can be
+# queried. Default 3650 (ten years).
 #plan_rows_days: 3650
 
 # How long facts are kept (`GET /v1/facts`), in days, 1 to 7300: a reader that was away for longer has missed some.
@@ -310,8 +310,7 @@
 # purge and to change the playbook.
 #free_disk_bytes_min: 67108864
 
-# What is logged: a level (error, warn, info, debug, trace, off), or levels by module as in
-# `info,storage=debug`. Default info.
+# The log filter: a level (error, warn, info, debug, trace, off), or levels by module as in `info,storage=debug`. Default info.
 #log: info
 
 # How log lines are written to stderr: `text` for people, `json` for collectors. Default text.

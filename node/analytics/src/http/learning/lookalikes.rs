@@ -1,4 +1,4 @@
-//! Lookalikes: compares a segment or list with a sample of all customers. For the method, see [`learning::lookalikes`].
+//! Lookalikes: compares a segment or list with a sample of all customers. For the method, see [`learning::lookalike`].
 
 use actix_web::web;
 use engine::command::entry::StoredEntry;
