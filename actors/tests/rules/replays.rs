@@ -263,10 +263,8 @@ fn a_decision_logs_the_revision_of_the_cluster_version() {
         [ClusterVersion::V1, ClusterVersion::V2].map(Revision::for_version),
         [Revision(1), Revision(2)]
     );
-    // Another test in this process may activate a version meanwhile.
-    let before = Revision::active();
     let mut ann = Subject::consenting(crate::fixture::playbook());
     ann.decide("app", Direction::Inbound);
     let logged = LoggedDecision::decode(&ann.logged[0].encode()).expect("readable");
-    assert!([before, Revision::active()].contains(&Revision(logged.revision)));
+    assert_eq!(Revision(logged.revision), Revision::R2);
 }
