@@ -9,7 +9,7 @@ use std::sync::Arc;
 
 /// A timer. All fields form the primary key, so inserts are idempotent.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub struct DueRow {
+pub struct TimerRow {
     /// The customer's shard.
     pub shard: u32,
     /// When it is due, milliseconds since 1970 in UTC.
@@ -20,25 +20,25 @@ pub struct DueRow {
 }
 
 #[async_trait]
-pub trait DueIndex: Send + Sync {
+pub trait TimerIndex: Send + Sync {
     /// Inserts rows of one shard.
-    async fn put_due(&self, fence: Fence, rows: Vec<DueRow>) -> Result<(), StoreError>;
+    async fn put_timers(&self, fence: Fence, rows: Vec<TimerRow>) -> Result<(), StoreError>;
 
     /// Removes rows of one shard, ignoring missing ones. A former owner cannot remove a later owner's rows.
-    async fn remove_due(&self, fence: Fence, rows: Vec<DueRow>) -> Result<(), StoreError>;
+    async fn remove_timers(&self, fence: Fence, rows: Vec<TimerRow>) -> Result<(), StoreError>;
 
     /// Lets the store piggyback the removal of one shard's rows on a later request, at the latest the next read of the shard. The rows may
     /// survive a crash. Returns the rows that the caller must remove itself.
-    fn defer_due_removal(&self, _fence: Fence, rows: Vec<DueRow>) -> Vec<DueRow> {
+    fn defer_timer_removal(&self, _fence: Fence, rows: Vec<TimerRow>) -> Vec<TimerRow> {
         rows
     }
 
     /// Returns up to `rows_max` timers of a shard that are due before `until_ms`, oldest first. A shorter result means that there are no
     /// more.
-    async fn due(&self, shard: u32, until_ms: i64, rows_max: usize) -> Result<Vec<DueRow>, StoreError>;
+    async fn due(&self, shard: u32, until_ms: i64, rows_max: usize) -> Result<Vec<TimerRow>, StoreError>;
 
     /// Reads all rows of a shard without owning it. Only the owner may call [`due`](Self::due), which may also write to clean up.
-    async fn peek_due(&self, shard: u32) -> Result<Vec<DueRow>, StoreError> {
+    async fn peek_due(&self, shard: u32) -> Result<Vec<TimerRow>, StoreError> {
         self.due(shard, i64::MAX, usize::MAX).await
     }
 

@@ -5,10 +5,10 @@
 
 use crate::key_value::ChangeListener;
 use crate::{
-    Activation, ContactRow, CustomerKey, CustomerPage, CustomerStore, DecisionLog, DecisionRow, DueIndex,
-    DueRow, Erasure, FactLog, FactOffset, FactPage, Fence, KeyValueStore, LearnedTableStore, Page, PlanRow,
-    PlaybookRow, PlaybookStore, PurgeProgress, QuotaLease, QuotaStore, Record, RecordWrite, RetentionCutoffs,
-    Save, Store, StoreError, StoredCustomer, StoredDictionary, StoredFacts, TokenRange,
+    Activation, ContactRow, CustomerKey, CustomerPage, CustomerStore, DecisionLog, DecisionRow, Erasure,
+    FactLog, FactOffset, FactPage, Fence, KeyValueStore, LearnedTableStore, Page, PlanRow, PlaybookRow,
+    PlaybookStore, PurgeProgress, QuotaLease, QuotaStore, Record, RecordWrite, RetentionCutoffs, Save, Store,
+    StoreError, StoredCustomer, StoredDictionary, StoredFacts, TimerIndex, TimerRow, TokenRange,
 };
 use crate::{Row, RowRange, RowStore};
 use async_trait::async_trait;
@@ -48,8 +48,8 @@ pub enum Operation {
     LearnedTable,
     LearnedTableIds,
     DeleteLearnedTable,
-    PutDue,
-    RemoveDue,
+    PutTimers,
+    RemoveTimers,
     Due,
     Facts,
     RestoreFacts,
@@ -353,11 +353,11 @@ forward! {
 }
 
 forward! {
-    impl DueIndex {
-        fn put_due(fence: Fence, rows: Vec<DueRow>) -> () => PutDue, fence;
-        fn remove_due(fence: Fence, rows: Vec<DueRow>) -> () => RemoveDue, fence;
-        fn due(shard: u32, until_ms: i64, rows_max: usize) -> Vec<DueRow> => Due;
-        fn peek_due(shard: u32) -> Vec<DueRow> => Due;
+    impl TimerIndex {
+        fn put_timers(fence: Fence, rows: Vec<TimerRow>) -> () => PutTimers, fence;
+        fn remove_timers(fence: Fence, rows: Vec<TimerRow>) -> () => RemoveTimers, fence;
+        fn due(shard: u32, until_ms: i64, rows_max: usize) -> Vec<TimerRow> => Due;
+        fn peek_due(shard: u32) -> Vec<TimerRow> => Due;
         fn due_shards(after: Option<u32>, limit: usize) -> Vec<u32> => Due;
     }
 }

@@ -37,7 +37,7 @@ pub use customer_store::{
     ScanCursor, StoredCustomer, TokenRange, token_range,
 };
 pub use decision_log::{DecisionLog, Page};
-pub use due_index::{DueIndex, DueRow};
+pub use due_index::{TimerIndex, TimerRow};
 pub use embedded::{CompactionStats, Embedded};
 pub use error::StoreError;
 pub use fact_log::{FactLog, FactOffset, FactPage, FactRow, LogInfo, OwnerCheck, StoredFacts};
@@ -60,7 +60,7 @@ pub trait Store:
     + DecisionLog
     + PlaybookStore
     + LearnedTableStore
-    + DueIndex
+    + TimerIndex
     + QuotaStore
     + FactLog
     + KeyValueStore
@@ -73,7 +73,7 @@ impl<S> Store for S where
         + DecisionLog
         + PlaybookStore
         + LearnedTableStore
-        + DueIndex
+        + TimerIndex
         + QuotaStore
         + FactLog
         + KeyValueStore

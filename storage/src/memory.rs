@@ -8,11 +8,11 @@ use crate::decision_chain;
 use crate::key_value::{ChangeListener, scan_start};
 use crate::retention::RetentionState;
 use crate::{
-    Activation, ContactRow, CustomerKey, CustomerPage, CustomerStore, DecisionLog, DecisionRow, DueIndex,
-    DueRow, Erasure, FactLog, FactOffset, FactPage, FactRow, Fence, KeyValueStore, LearnedTableStore,
-    LogInfo, Page, PlanRow, PlaybookRow, PlaybookStore, PurgeProgress, QuotaLease, QuotaStore, Record,
-    RecordWrite, RetentionCutoffs, Save, ScanCursor, StoreError, StoredCustomer, StoredDictionary,
-    StoredFacts, TokenRange, grantable,
+    Activation, ContactRow, CustomerKey, CustomerPage, CustomerStore, DecisionLog, DecisionRow, Erasure,
+    FactLog, FactOffset, FactPage, FactRow, Fence, KeyValueStore, LearnedTableStore, LogInfo, Page, PlanRow,
+    PlaybookRow, PlaybookStore, PurgeProgress, QuotaLease, QuotaStore, Record, RecordWrite, RetentionCutoffs,
+    Save, ScanCursor, StoreError, StoredCustomer, StoredDictionary, StoredFacts, TimerIndex, TimerRow,
+    TokenRange, grantable,
 };
 use crate::{Row, RowRange, RowStore};
 use async_trait::async_trait;
@@ -40,7 +40,7 @@ struct Tables {
     dictionary: Option<StoredDictionary>,
     totals: BTreeMap<String, u64>,
     learned_table_ids: BTreeMap<String, Arc<[u8]>>,
-    due: BTreeSet<DueRow>,
+    due: BTreeSet<TimerRow>,
     facts: BTreeMap<FactOffset, StoredFacts>,
     /// The last offset of each log that has ever had facts.
     fact_logs: BTreeMap<u32, i64>,
@@ -498,13 +498,13 @@ impl KeyValueStore for Memory {
 }
 
 #[async_trait]
-impl DueIndex for Memory {
-    async fn put_due(&self, _fence: Fence, rows: Vec<DueRow>) -> Result<(), StoreError> {
+impl TimerIndex for Memory {
+    async fn put_timers(&self, _fence: Fence, rows: Vec<TimerRow>) -> Result<(), StoreError> {
         self.tables().due.extend(rows);
         Ok(())
     }
 
-    async fn remove_due(&self, _fence: Fence, rows: Vec<DueRow>) -> Result<(), StoreError> {
+    async fn remove_timers(&self, _fence: Fence, rows: Vec<TimerRow>) -> Result<(), StoreError> {
         let mut tables = self.tables();
         for row in &rows {
             tables.due.remove(row);
@@ -512,7 +512,7 @@ impl DueIndex for Memory {
         Ok(())
     }
 
-    async fn due(&self, shard: u32, until_ms: i64, rows_max: usize) -> Result<Vec<DueRow>, StoreError> {
+    async fn due(&self, shard: u32, until_ms: i64, rows_max: usize) -> Result<Vec<TimerRow>, StoreError> {
         let tables = self.tables();
         let due = tables.due.iter().filter(|row| row.shard == shard && row.at_ms < until_ms);
         Ok(due.take(rows_max).cloned().collect())

@@ -5,8 +5,8 @@
 
 use crate::key_value::{Change, all_keys, update};
 use crate::{
-    CustomerKey, DueRow, Fence, Page, QuotaLease, RowRange, Save, Store, StoreError, StoredCustomer,
-    StoredDictionary, Ttl,
+    CustomerKey, Fence, Page, QuotaLease, RowRange, Save, Store, StoreError, StoredCustomer,
+    StoredDictionary, TimerRow, Ttl,
 };
 use futures_util::future::try_join_all;
 use std::sync::Arc;
@@ -44,7 +44,7 @@ pub trait CustomerDecoder {
     fn hash_of(&self, id: &str) -> u64;
 
     /// Returns the customer's row for the target's timer index, or `None` if it has no timer.
-    fn due(&self, id: &Arc<str>, snapshot: &[u8]) -> Result<Option<DueRow>, StoreError>;
+    fn due(&self, id: &Arc<str>, snapshot: &[u8]) -> Result<Option<TimerRow>, StoreError>;
 }
 
 /// Copies `from` into `to`, calling `on_progress` after each batch. Skips records that have expired by `now_ms`.
@@ -72,7 +72,7 @@ pub async fn copy(
         for (id, stored) in page.customers {
             // Write the timer first, as a turn does: an extra row is harmless, but a missing one never fires.
             if let Some(row) = decoder.due(&id, &stored.snapshot)? {
-                to.put_due(Fence(0), vec![row]).await?;
+                to.put_timers(Fence(0), vec![row]).await?;
                 stats.due += 1;
             }
             let customer = CustomerKey { hash: decoder.hash_of(&id), id };
@@ -287,8 +287,8 @@ mod tests {
             xxhash_rust::xxh3::xxh3_64(id.as_bytes())
         }
 
-        fn due(&self, id: &Arc<str>, snapshot: &[u8]) -> Result<Option<DueRow>, StoreError> {
-            let row = |hour: &u8| DueRow {
+        fn due(&self, id: &Arc<str>, snapshot: &[u8]) -> Result<Option<TimerRow>, StoreError> {
+            let row = |hour: &u8| TimerRow {
                 shard: 3,
                 at_ms: i64::from(*hour) * 3_600_000,
                 customer: Arc::clone(id),

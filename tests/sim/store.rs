@@ -364,16 +364,16 @@ impl KeyValueStore for Client {
 }
 
 #[async_trait]
-impl DueIndex for Client {
-    async fn put_due(&self, _: Fence, _: Vec<DueRow>) -> Result<(), StoreError> {
+impl TimerIndex for Client {
+    async fn put_timers(&self, _: Fence, _: Vec<TimerRow>) -> Result<(), StoreError> {
         Ok(())
     }
 
-    async fn remove_due(&self, _: Fence, _: Vec<DueRow>) -> Result<(), StoreError> {
+    async fn remove_timers(&self, _: Fence, _: Vec<TimerRow>) -> Result<(), StoreError> {
         Ok(())
     }
 
-    async fn due(&self, _: u32, _: i64, _: usize) -> Result<Vec<DueRow>, StoreError> {
+    async fn due(&self, _: u32, _: i64, _: usize) -> Result<Vec<TimerRow>, StoreError> {
         Ok(Default::default())
     }
 

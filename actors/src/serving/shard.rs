@@ -29,7 +29,7 @@ use passivation::CustomerCache;
 use playbook::base::customer_id::CustomerId;
 use std::sync::atomic::Ordering;
 use std::sync::{Arc, mpsc};
-use storage::{DueRow, OwnerCheck};
+use storage::{OwnerCheck, TimerRow};
 use tokio::sync::oneshot;
 
 /// A call and its reply channel.
@@ -163,7 +163,7 @@ impl Shard {
     async fn end_turn(
         &self,
         customer: &CustomerId,
-        finished_timers: Vec<DueRow>,
+        finished_timers: Vec<TimerRow>,
         priority: CallPriority,
         failure: Option<TurnError>,
     ) {

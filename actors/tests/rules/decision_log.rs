@@ -17,7 +17,7 @@ use learning::active::PlaybookState;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use storage::faulty::{Fault, Operation};
-use storage::{CustomerKey, DueRow, Fence, Memory, Page, RetentionCutoffs, Save, Store, StoreError};
+use storage::{CustomerKey, Fence, Memory, Page, RetentionCutoffs, Save, Store, StoreError, TimerRow};
 
 const ALL: Page = Page { from_ms: i64::MIN, to_ms: i64::MAX, after: None, rows_max: 1_000 };
 
@@ -192,7 +192,7 @@ impl storage::transfer::CustomerDecoder for NobodyDue {
         id(customer).hash64()
     }
 
-    fn due(&self, _: &Arc<str>, _: &[u8]) -> Result<Option<DueRow>, StoreError> {
+    fn due(&self, _: &Arc<str>, _: &[u8]) -> Result<Option<TimerRow>, StoreError> {
         Ok(None)
     }
 }

@@ -25,7 +25,7 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 use storage::faulty::{Fault, Faulty, Gate, Operation};
 use storage::memory::Memory;
-use storage::{DueIndex, DueRow, Fence, Store};
+use storage::{Fence, Store, TimerIndex, TimerRow};
 use tokio::time::{Instant, sleep, timeout};
 
 type Released = Arc<Mutex<Vec<(ShardId, Epoch)>>>;
@@ -441,9 +441,9 @@ async fn a_timer_under_an_alias_fires_for_a_customer_on_another_node() {
     let linked = add_alias(&Everywhere(&bench), &id(ann), &id(&alias), None).await.expect("asked");
     linked.expect("an alias of ann's");
     let due =
-        DueRow { shard: shard_of(&alias).0, at_ms: 0, customer: alias.as_str().into(), key: "wake".into() };
+        TimerRow { shard: shard_of(&alias).0, at_ms: 0, customer: alias.as_str().into(), key: "wake".into() };
     let n1 = &bench.nodes[0];
-    n1.store.put_due(Fence(1), vec![due]).await.expect("noted");
+    n1.store.put_timers(Fence(1), vec![due]).await.expect("noted");
     let round = n1.region.fire_due_timers_through(|| Everywhere(&bench)).await;
     assert_eq!((round.fired, round.failed), (1, 0));
 }

@@ -81,8 +81,8 @@ fn steps() -> impl Strategy<Value = Vec<Step>> {
     ];
     let broken = prop_oneof![
         Just(Operation::Save),
-        Just(Operation::PutDue),
-        Just(Operation::RemoveDue),
+        Just(Operation::PutTimers),
+        Just(Operation::RemoveTimers),
         Just(Operation::Load),
         Just(Operation::Due)
     ];

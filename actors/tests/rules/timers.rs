@@ -17,7 +17,7 @@ use std::sync::atomic::{AtomicI64, Ordering};
 use std::time::Duration;
 use storage::faulty::{Fault, Faulty, Gate, Operation};
 use storage::memory::Memory;
-use storage::{DueRow, Fence, Store, StoreError};
+use storage::{Fence, Store, StoreError, TimerRow};
 use tokio::time::Instant;
 
 const SHARDS: u32 = 4;
@@ -86,7 +86,7 @@ impl Bench {
     }
 
     /// Every row there is.
-    pub async fn rows(&self) -> Vec<DueRow> {
+    pub async fn rows(&self) -> Vec<TimerRow> {
         let mut rows = Vec::new();
         for shard in 0..SHARDS {
             rows.extend(self.stored.due(shard, i64::MAX, 9_999).await.expect("rows"));
@@ -95,7 +95,7 @@ impl Bench {
     }
 
     /// Waits until exactly these rows are left. Rows are removed after the timer's turn has replied.
-    pub async fn assert_rows(&self, expected: &[DueRow]) {
+    pub async fn assert_rows(&self, expected: &[TimerRow]) {
         let deadline = Instant::now() + Duration::from_secs(10);
         while self.rows().await != expected {
             assert!(Instant::now() < deadline, "left: {:?}, expected: {expected:?}", self.rows().await);
@@ -103,13 +103,13 @@ impl Bench {
         }
     }
 
-    fn row(&self, customer: &str, at: Timestamp) -> DueRow {
+    fn row(&self, customer: &str, at: Timestamp) -> TimerRow {
         let shard = self.ownership.route(id(customer).hash64()).shard.0;
-        DueRow { shard, at_ms: at.ms(), customer: customer.into(), key: "wake".into() }
+        TimerRow { shard, at_ms: at.ms(), customer: customer.into(), key: "wake".into() }
     }
 
     async fn put(&self, customer: &str, at: Timestamp) {
-        self.stored.put_due(Fence(1), vec![self.row(customer, at)]).await.expect("noted");
+        self.stored.put_timers(Fence(1), vec![self.row(customer, at)]).await.expect("noted");
     }
 }
 
@@ -151,7 +151,7 @@ async fn a_failed_timer_fires_again() {
     let bench = bench();
     bench.put("ann", noon()).await;
     let away = || Fault::FailBefore(StoreError::Unavailable("switched off".into()));
-    for operation in [Operation::Due, Operation::Load, Operation::RemoveDue] {
+    for operation in [Operation::Due, Operation::Load, Operation::RemoveTimers] {
         bench.store.queue(operation, away());
     }
     let mut rounds = 0;

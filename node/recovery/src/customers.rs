@@ -12,7 +12,7 @@ use playbook::{Dictionary, TagValue, Timestamp};
 use std::sync::Arc;
 use storage::decision_chain::ChainLink;
 use storage::scylla::ScannedCustomer;
-use storage::{CustomerKey, DueIndex, Fence, Scylla, StoreError, token_range};
+use storage::{CustomerKey, Fence, Scylla, StoreError, TimerIndex, token_range};
 use tokio::task::JoinSet;
 
 /// The number of token ranges read concurrently, each with one or two requests in flight.
@@ -92,7 +92,7 @@ impl CustomerPass {
             _ => Vec::new(),
         };
         if let Some(epoch) = self.repair_epoch {
-            self.store.put_due(Fence(epoch), missing_timers.clone()).await?;
+            self.store.put_timers(Fence(epoch), missing_timers.clone()).await?;
             if is_chain_broken || has_unknown_tags || scanned.is_rolled_back {
                 self.store.rewrite(scanned, &repaired, epoch).await?;
             }

@@ -8,10 +8,10 @@ use super::writer::{QueuedWrite, Write, WriteOutcome};
 use crate::decision_chain;
 use crate::key_value::scan_start;
 use crate::{
-    Activation, ContactRow, CustomerKey, CustomerPage, CustomerStore, DecisionLog, DecisionRow, DueIndex,
-    DueRow, Erasure, FactLog, FactOffset, FactPage, Fence, KeyValueStore, LearnedTableStore, LogInfo, Page,
-    PlanRow, PlaybookRow, PlaybookStore, PurgeProgress, QuotaLease, QuotaStore, Record, RecordWrite,
-    RetentionCutoffs, Save, Store, StoreError, StoredCustomer, StoredDictionary, StoredFacts, TokenRange,
+    Activation, ContactRow, CustomerKey, CustomerPage, CustomerStore, DecisionLog, DecisionRow, Erasure,
+    FactLog, FactOffset, FactPage, Fence, KeyValueStore, LearnedTableStore, LogInfo, Page, PlanRow,
+    PlaybookRow, PlaybookStore, PurgeProgress, QuotaLease, QuotaStore, Record, RecordWrite, RetentionCutoffs,
+    Save, Store, StoreError, StoredCustomer, StoredDictionary, StoredFacts, TimerIndex, TimerRow, TokenRange,
     metrics,
 };
 use crate::{Row, RowRange, RowStore};
@@ -298,16 +298,16 @@ impl KeyValueStore for Embedded {
 }
 
 #[async_trait]
-impl DueIndex for Embedded {
-    async fn put_due(&self, _fence: Fence, rows: Vec<DueRow>) -> Result<(), StoreError> {
-        self.write(Write::PutDue(rows)).await.map(drop)
+impl TimerIndex for Embedded {
+    async fn put_timers(&self, _fence: Fence, rows: Vec<TimerRow>) -> Result<(), StoreError> {
+        self.write(Write::PutTimers(rows)).await.map(drop)
     }
 
-    async fn remove_due(&self, _fence: Fence, rows: Vec<DueRow>) -> Result<(), StoreError> {
-        self.write(Write::RemoveDue(rows)).await.map(drop)
+    async fn remove_timers(&self, _fence: Fence, rows: Vec<TimerRow>) -> Result<(), StoreError> {
+        self.write(Write::RemoveTimers(rows)).await.map(drop)
     }
 
-    async fn due(&self, shard: u32, until_ms: i64, rows_max: usize) -> Result<Vec<DueRow>, StoreError> {
+    async fn due(&self, shard: u32, until_ms: i64, rows_max: usize) -> Result<Vec<TimerRow>, StoreError> {
         self.read(move |reader| reader.due(shard, until_ms, rows_max)).await
     }
 

@@ -9,8 +9,8 @@ use super::queue::{AbandonOnDrop, Queue};
 use super::schema::slots;
 use super::statements::RECORD;
 use crate::{
-    Activation, ContactRow, CustomerKey, CustomerPage, DecisionRow, DueRow, Fence, Page, PlanRow,
-    PlaybookRow, Record, ScanCursor, StoredCustomer, StoredDictionary, TokenRange,
+    Activation, ContactRow, CustomerKey, CustomerPage, DecisionRow, Fence, Page, PlanRow, PlaybookRow,
+    Record, ScanCursor, StoredCustomer, StoredDictionary, TimerRow, TokenRange,
 };
 use rusqlite::{Connection, OptionalExtension, Result, Row, Statement, params};
 use std::sync::Arc;
@@ -201,10 +201,10 @@ impl Reader<'_> {
         self.evidence.query_map([crate::learned_table_store::LEGACY_PARTS, part], |row| row.get(0))?.collect()
     }
 
-    pub(super) fn due(&mut self, shard: u32, until_ms: i64, rows_max: usize) -> Result<Vec<DueRow>> {
+    pub(super) fn due(&mut self, shard: u32, until_ms: i64, rows_max: usize) -> Result<Vec<TimerRow>> {
         let row = |row: &Row<'_>| {
             let customer = Arc::from(row.get_ref(1)?.as_str()?);
-            Ok(DueRow { shard, at_ms: row.get(0)?, customer, key: row.get(2)? })
+            Ok(TimerRow { shard, at_ms: row.get(0)?, customer, key: row.get(2)? })
         };
         let limit = i64::try_from(rows_max).unwrap_or(i64::MAX);
         self.due.query_map(params![shard, until_ms, limit], row)?.collect()

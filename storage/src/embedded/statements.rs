@@ -14,8 +14,8 @@ use crate::compare_and_set::{
     validate_save,
 };
 use crate::{
-    Activation, CustomerKey, DueRow, Erasure, Fence, PlaybookRow, QuotaLease, Save, StoreError,
-    StoredDictionary, grantable,
+    Activation, CustomerKey, Erasure, Fence, PlaybookRow, QuotaLease, Save, StoreError, StoredDictionary,
+    TimerRow, grantable,
 };
 use rusqlite::{OptionalExtension, Result, Statement, params};
 
@@ -62,8 +62,8 @@ prepared! {
         put_quota = "insert or replace into totals(name, granted) values(?1,?2)";
         release_quota = "update totals set granted = max(0, granted - ?2) where name = ?1";
         delete_legacy_shard_counts = "delete from evidence";
-        put_due = "insert or ignore into due(shard, at_ms, customer, key) values(?1,?2,?3,?4)";
-        remove_due = "delete from due where shard = ?1 and at_ms = ?2 and customer = ?3 and key = ?4";
+        put_timers = "insert or ignore into due(shard, at_ms, customer, key) values(?1,?2,?3,?4)";
+        remove_timers = "delete from due where shard = ?1 and at_ms = ?2 and customer = ?3 and key = ?4";
         put_learned_table = "insert or ignore into evidence_tables(id, body) values(?1,?2)";
         delete_learned_table = "delete from evidence_tables where id = ?1";
         probe = PROBE;
@@ -139,8 +139,8 @@ impl WriterStatements<'_> {
                 self.facts.restore(turns)?;
                 Ok(Ok(WriteOutcome::Written))
             }
-            Write::PutDue(rows) => execute_for_timers(&mut self.put_due, rows),
-            Write::RemoveDue(rows) => execute_for_timers(&mut self.remove_due, rows),
+            Write::PutTimers(rows) => execute_for_timers(&mut self.put_timers, rows),
+            Write::RemoveTimers(rows) => execute_for_timers(&mut self.remove_timers, rows),
             Write::PutLearnedTable { id, body } => {
                 self.put_learned_table.execute(params![id, &body[..]])?;
                 Ok(Ok(WriteOutcome::Written))
@@ -302,7 +302,7 @@ impl WriterStatements<'_> {
 /// Needs no fence check, since one process owns the file.
 fn execute_for_timers(
     statement: &mut Statement<'_>,
-    rows: &[DueRow],
+    rows: &[TimerRow],
 ) -> Result<Result<WriteOutcome, StoreError>> {
     for row in rows {
         statement.execute(params![row.shard, row.at_ms, &*row.customer, row.key])?;

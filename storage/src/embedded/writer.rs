@@ -14,8 +14,8 @@ use crate::Row;
 use crate::key_value::HOLDS_KEY;
 use crate::metrics::{self, Stopwatch};
 use crate::{
-    Activation, CustomerKey, DueRow, Erasure, Fence, PlaybookRow, PurgeProgress, QuotaLease, Record,
-    RetentionCutoffs, Save, StoreError, StoredDictionary, StoredFacts,
+    Activation, CustomerKey, Erasure, Fence, PlaybookRow, PurgeProgress, QuotaLease, Record,
+    RetentionCutoffs, Save, StoreError, StoredDictionary, StoredFacts, TimerRow,
 };
 use rusqlite::{Connection, ErrorCode, ffi};
 use std::sync::Arc;
@@ -71,8 +71,8 @@ pub(super) enum Write {
         partition: String,
         version: i64,
     },
-    PutDue(Vec<DueRow>),
-    RemoveDue(Vec<DueRow>),
+    PutTimers(Vec<TimerRow>),
+    RemoveTimers(Vec<TimerRow>),
     PutLearnedTable {
         id: String,
         body: Arc<[u8]>,
@@ -103,8 +103,8 @@ impl Write {
             | Write::Record { .. }
             | Write::Rows(_)
             | Write::DeletePartition { .. }
-            | Write::PutDue(_)
-            | Write::RemoveDue(_)
+            | Write::PutTimers(_)
+            | Write::RemoveTimers(_)
             | Write::LeaseQuota(_)
             | Write::ReleaseQuota { .. }
             | Write::PutLearnedTable { .. }

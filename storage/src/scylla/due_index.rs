@@ -5,7 +5,7 @@
 //! owner's deletes lose.
 
 use super::{Scylla, outcome};
-use crate::{DueIndex, DueRow, Fence, StoreError};
+use crate::{Fence, StoreError, TimerIndex, TimerRow};
 use async_trait::async_trait;
 use futures_util::future::try_join_all;
 use parking_lot::{Mutex, MutexGuard};
@@ -41,10 +41,10 @@ impl HourLocks {
 
 /// Pending removals by shard, each with its write timestamp. A row that is reinserted meanwhile gets a later timestamp and survives.
 #[derive(Default)]
-pub(super) struct DeferredRemovals(Mutex<HashMap<u32, Vec<(DueRow, i64)>>>);
+pub(super) struct DeferredRemovals(Mutex<HashMap<u32, Vec<(TimerRow, i64)>>>);
 
 impl DeferredRemovals {
-    fn lock(&self) -> MutexGuard<'_, HashMap<u32, Vec<(DueRow, i64)>>> {
+    fn lock(&self) -> MutexGuard<'_, HashMap<u32, Vec<(TimerRow, i64)>>> {
         self.0.lock()
     }
 }
@@ -54,14 +54,14 @@ type Write<'a> = (&'a PreparedStatement, Vec<CqlValue>);
 
 impl Scylla {
     /// Whether a timer will fire: its row is stored, and its hour is listed.
-    pub async fn has_due(&self, row: &DueRow) -> Result<bool, StoreError> {
+    pub async fn has_due(&self, row: &TimerRow) -> Result<bool, StoreError> {
         let hour = bucket_of(row.at_ms);
         let response = self.client.read(&self.statements.due_row, Vec::from_iter(key_values(row))).await?;
         Ok(response.rows_num() > 0 && !self.listed_hours(row.shard, hour..=hour).await?.is_empty())
     }
 
     /// Sends one request per row, which also lists the row's hour and carries the shard's deferred removals.
-    async fn insert_timers(&self, fence: Fence, rows: &[DueRow]) -> Result<(), StoreError> {
+    async fn insert_timers(&self, fence: Fence, rows: &[TimerRow]) -> Result<(), StoreError> {
         let Some(shard) = rows.first().map(|row| row.shard) else { return Ok(()) };
         let _shared_guard = self.hour_locks.for_shard(shard).read().await;
         for row in rows {
@@ -69,14 +69,14 @@ impl Scylla {
             let timestamp = CqlValue::BigInt(attempt.timestamp.micros());
             let put = key_values(row).chain([timestamp.clone()]).collect();
             let listing = key_values(row).take(2).chain([timestamp.clone(), timestamp]).collect();
-            let writes = vec![(&self.statements.put_due, put), (&self.statements.put_due_bucket, listing)];
+            let writes = vec![(&self.statements.put_timers, put), (&self.statements.put_due_bucket, listing)];
             self.write_with_deferred(shard, writes).await?;
             attempt.mark_applied();
         }
         Ok(())
     }
 
-    async fn remove_timers(&self, fence: Fence, rows: &[DueRow]) -> Result<(), StoreError> {
+    async fn remove_timers(&self, fence: Fence, rows: &[TimerRow]) -> Result<(), StoreError> {
         for row in rows {
             let attempt = self.write_clock.attempt(clock_key(row.shard), fence)?;
             self.write_with_deferred(row.shard, vec![self.removal(row, attempt.timestamp.micros())]).await?;
@@ -87,16 +87,16 @@ impl Scylla {
 
     /// Flushes a customer's deferred removals before an erasure, since timer rows contain the customer id.
     pub(super) async fn flush_deferred_for(&self, customer: &str) -> Result<(), StoreError> {
-        let belongs_to_customer = |(row, _): &&(DueRow, i64)| *row.customer == *customer;
+        let belongs_to_customer = |(row, _): &&(TimerRow, i64)| *row.customer == *customer;
         let shard =
-            self.due_removals.lock().values().flatten().find(belongs_to_customer).map(|(row, _)| row.shard);
+            self.timer_removals.lock().values().flatten().find(belongs_to_customer).map(|(row, _)| row.shard);
         let Some(shard) = shard else { return Ok(()) };
         self.write_with_deferred(shard, Vec::new()).await
     }
 
     /// On failure the removals are lost, and their timers fire spuriously after the shard's next read.
     async fn write_with_deferred(&self, shard: u32, writes: Vec<Write<'_>>) -> Result<(), StoreError> {
-        let deferred = self.due_removals.lock().remove(&shard).unwrap_or_default();
+        let deferred = self.timer_removals.lock().remove(&shard).unwrap_or_default();
         if writes.is_empty() && deferred.is_empty() {
             return Ok(());
         }
@@ -110,9 +110,9 @@ impl Scylla {
         self.client.write_all(&statements, &values).await
     }
 
-    fn removal(&self, row: &DueRow, timestamp: i64) -> Write<'_> {
+    fn removal(&self, row: &TimerRow, timestamp: i64) -> Write<'_> {
         (
-            &self.statements.remove_due,
+            &self.statements.remove_timers,
             [CqlValue::BigInt(timestamp)].into_iter().chain(key_values(row)).collect(),
         )
     }
@@ -126,7 +126,7 @@ impl Scylla {
         shard: u32,
         until_ms: Option<i64>,
         rows_max: usize,
-    ) -> Result<Vec<DueRow>, StoreError> {
+    ) -> Result<Vec<TimerRow>, StoreError> {
         let is_owner = until_ms.is_some();
         let until_ms = until_ms.unwrap_or(i64::MAX);
         self.write_with_deferred(shard, Vec::new()).await?;
@@ -176,13 +176,13 @@ impl Scylla {
         hour: i64,
         until_ms: i64,
         rows_max: usize,
-    ) -> Result<Vec<DueRow>, StoreError> {
+    ) -> Result<Vec<TimerRow>, StoreError> {
         let limit = i32::try_from(rows_max).unwrap_or(i32::MAX);
         let response = self.client.read(&self.statements.due, (shard as i32, hour, until_ms, limit)).await?;
         let rows = response.rows::<(i64, String, String)>().map_err(|error| outcome::decode_error(&error))?;
         let row = |row: Result<(i64, String, String), _>| {
             let (at_ms, customer, key) = row.map_err(|error| outcome::decode_error(&error))?;
-            Ok(DueRow { shard, at_ms, customer: customer.into(), key })
+            Ok(TimerRow { shard, at_ms, customer: customer.into(), key })
         };
         rows.map(row).collect()
     }
@@ -198,7 +198,7 @@ impl Scylla {
 }
 
 /// A row's primary key.
-fn key_values(row: &DueRow) -> std::array::IntoIter<CqlValue, 5> {
+fn key_values(row: &TimerRow) -> std::array::IntoIter<CqlValue, 5> {
     let hour = CqlValue::BigInt(bucket_of(row.at_ms));
     let at = CqlValue::BigInt(row.at_ms);
     let customer = CqlValue::Text(row.customer.to_string());
@@ -216,17 +216,17 @@ fn clock_key(shard: u32) -> u64 {
 }
 
 #[async_trait]
-impl DueIndex for Scylla {
-    async fn put_due(&self, fence: Fence, rows: Vec<DueRow>) -> Result<(), StoreError> {
+impl TimerIndex for Scylla {
+    async fn put_timers(&self, fence: Fence, rows: Vec<TimerRow>) -> Result<(), StoreError> {
         self.insert_timers(fence, &rows).await
     }
 
-    async fn remove_due(&self, fence: Fence, rows: Vec<DueRow>) -> Result<(), StoreError> {
+    async fn remove_timers(&self, fence: Fence, rows: Vec<TimerRow>) -> Result<(), StoreError> {
         self.remove_timers(fence, &rows).await
     }
 
-    fn defer_due_removal(&self, fence: Fence, mut rows: Vec<DueRow>) -> Vec<DueRow> {
-        let mut removals = self.due_removals.lock();
+    fn defer_timer_removal(&self, fence: Fence, mut rows: Vec<TimerRow>) -> Vec<TimerRow> {
+        let mut removals = self.timer_removals.lock();
         rows.retain(|row| {
             let deferred = removals.entry(row.shard).or_default();
             let attempt = self.write_clock.attempt(clock_key(row.shard), fence);
@@ -239,11 +239,11 @@ impl DueIndex for Scylla {
         rows
     }
 
-    async fn due(&self, shard: u32, until_ms: i64, rows_max: usize) -> Result<Vec<DueRow>, StoreError> {
+    async fn due(&self, shard: u32, until_ms: i64, rows_max: usize) -> Result<Vec<TimerRow>, StoreError> {
         self.due_rows(shard, Some(until_ms), rows_max).await
     }
 
-    async fn peek_due(&self, shard: u32) -> Result<Vec<DueRow>, StoreError> {
+    async fn peek_due(&self, shard: u32) -> Result<Vec<TimerRow>, StoreError> {
         self.due_rows(shard, None, usize::MAX).await
     }
 

@@ -94,9 +94,9 @@ statements! {
     next_due_shards: read "SELECT DISTINCT shard FROM ks.due_hours WHERE token(shard) > token(?) LIMIT ?";
     due_buckets: read
         "SELECT hour, noted FROM ks.due_hours WHERE shard = ? AND hour >= ? AND hour <= ? LIMIT ?";
-    put_due: write
+    put_timers: write
         "INSERT INTO ks.due (shard, hour, at, customer, key) VALUES (?, ?, ?, ?, ?) USING TIMESTAMP ?";
-    remove_due: write
+    remove_timers: write
         "DELETE FROM ks.due USING TIMESTAMP ? WHERE shard = ? AND hour = ? AND at = ? AND customer = ? AND \
          key = ?";
     due: read "SELECT at, customer, key FROM ks.due WHERE shard = ? AND hour = ? AND at < ? LIMIT ?";

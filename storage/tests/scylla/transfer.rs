@@ -8,9 +8,9 @@ use std::time::Duration;
 use storage::contract::{customer, save};
 use storage::transfer::{CopyStats, CustomerDecoder, copy};
 use storage::{
-    Activation, ContactRow, CustomerKey, DecisionRow, DueRow, Embedded, EmbeddedOptions, Fence, Page,
-    PlanRow, PlaybookRow, QuotaLease, Save, Scylla, ScyllaOptions, Store, StoreError, StoredCustomer,
-    StoredDictionary,
+    Activation, ContactRow, CustomerKey, DecisionRow, Embedded, EmbeddedOptions, Fence, Page, PlanRow,
+    PlaybookRow, QuotaLease, Save, Scylla, ScyllaOptions, Store, StoreError, StoredCustomer,
+    StoredDictionary, TimerRow,
 };
 
 const ALL: Page = Page { from_ms: i64::MIN, to_ms: i64::MAX, after: None, rows_max: 1000 };
@@ -28,8 +28,8 @@ impl CustomerDecoder for Hours {
         customer(number.unwrap_or_default()).hash
     }
 
-    fn due(&self, id: &Arc<str>, snapshot: &[u8]) -> Result<Option<DueRow>, StoreError> {
-        let row = |hour: &u8| DueRow {
+    fn due(&self, id: &Arc<str>, snapshot: &[u8]) -> Result<Option<TimerRow>, StoreError> {
+        let row = |hour: &u8| TimerRow {
             shard: u32::from(*hour) % 3,
             at_ms: i64::from(*hour) * HOUR_MS,
             customer: Arc::clone(id),
@@ -132,7 +132,7 @@ async fn everything(store: &dyn Store) -> Vec<String> {
     all
 }
 
-async fn due(store: &dyn Store) -> Vec<DueRow> {
+async fn due(store: &dyn Store) -> Vec<TimerRow> {
     let mut all = Vec::new();
     for shard in 0..3 {
         all.extend(store.due(shard, i64::MAX, 100).await.unwrap());
@@ -141,7 +141,7 @@ async fn due(store: &dyn Store) -> Vec<DueRow> {
 }
 
 /// Those who wait, as their snapshots say.
-fn waiting() -> Vec<DueRow> {
+fn waiting() -> Vec<TimerRow> {
     let row = |n: u64| Hours.due(&customer(n).id, &snapshot(n, turns(n))).unwrap();
     let mut rows: Vec<_> = (0..CUSTOMERS).filter_map(row).collect();
     rows.sort();

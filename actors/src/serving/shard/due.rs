@@ -12,19 +12,19 @@ use crate::serving::timers::queue::Row;
 use engine::command::entry::StoredEntry;
 use playbook::base::customer_id::CustomerId;
 use playbook::base::timestamp::Timestamp;
-use storage::DueRow;
+use storage::TimerRow;
 use tokio::time::Instant;
 
 /// All timer rows use the same key, since a customer has a single timer.
 const KEY: &str = "wake";
 
 /// The row for an entry's next timer, or `None` if nothing is scheduled.
-pub fn due_row(id: &CustomerId, entry: &StoredEntry, shard: u32) -> Option<DueRow> {
+pub fn due_row(id: &CustomerId, entry: &StoredEntry, shard: u32) -> Option<TimerRow> {
     entry.next_due(id).map(|at| row(shard, id, at))
 }
 
-fn row(shard: u32, customer: &CustomerId, at: Timestamp) -> DueRow {
-    DueRow { shard, at_ms: at.ms(), customer: customer.to_arc(), key: KEY.to_owned() }
+fn row(shard: u32, customer: &CustomerId, at: Timestamp) -> TimerRow {
+    TimerRow { shard, at_ms: at.ms(), customer: customer.to_arc(), key: KEY.to_owned() }
 }
 
 impl Shard {
@@ -39,7 +39,7 @@ impl Shard {
         let span = TraceSpan::for_store_request("store timer", call.traceparent.as_ref());
         let result = with_store_timeout(
             call.deadline,
-            self.shared.store_for(call.priority).put_due(self.fence(), rows),
+            self.shared.store_for(call.priority).put_timers(self.fence(), rows),
         )
         .await;
         span.end_with(result.as_ref());
@@ -54,27 +54,27 @@ impl Shard {
     }
 
     /// Removes finished rows. A row left behind fires a spurious timer, which removes it.
-    pub(super) async fn remove_timers(&self, rows: Vec<DueRow>, priority: CallPriority) {
+    pub(super) async fn remove_timers(&self, rows: Vec<TimerRow>, priority: CallPriority) {
         if rows.is_empty() {
             return;
         }
         let result = with_store_timeout(
             Instant::now(),
-            self.shared.store_for(priority).remove_due(self.fence(), rows),
+            self.shared.store_for(priority).remove_timers(self.fence(), rows),
         )
         .await;
         metrics::record_timer_removal(matches!(result, Some(Ok(()))));
     }
 
     /// Cancels the retry timer of a message whose result is known. Returns the rows that are still to be removed.
-    pub(super) fn cancel_timers(&self, rows: Vec<DueRow>) -> Vec<DueRow> {
+    pub(super) fn cancel_timers(&self, rows: Vec<TimerRow>) -> Vec<TimerRow> {
         for row in &rows {
             self.shared.timers.queue().remove(&Row::new(row.shard, row.at_ms, row.customer.clone()));
         }
-        self.shared.store.defer_due_removal(self.fence(), rows)
+        self.shared.store.defer_timer_removal(self.fence(), rows)
     }
 
-    pub(super) fn due_rows(&self, customer: &CustomerId, times: Vec<Timestamp>) -> Vec<DueRow> {
+    pub(super) fn due_rows(&self, customer: &CustomerId, times: Vec<Timestamp>) -> Vec<TimerRow> {
         times.into_iter().map(|at| row(self.id.0, customer, at)).collect()
     }
 }

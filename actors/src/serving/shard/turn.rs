@@ -31,7 +31,7 @@ use std::sync::Arc;
 use std::time::Duration;
 use storage::decision_chain::{CHAIN_GRACE_MS, ChainLink};
 use storage::{
-    ContactRow, CustomerKey, DecisionRow, DueRow, FactRow, Fence, PlanRow, Save, StoreError, StoredCustomer,
+    ContactRow, CustomerKey, DecisionRow, FactRow, Fence, PlanRow, Save, StoreError, StoredCustomer, TimerRow,
 };
 use tokio::time::{Instant, timeout_at};
 
@@ -58,7 +58,7 @@ impl Shard {
     pub(super) async fn run_turn(
         &self,
         mut call: CustomerCall,
-    ) -> (Result<CallResponse, TurnError>, Vec<DueRow>) {
+    ) -> (Result<CallResponse, TurnError>, Vec<TimerRow>) {
         let started_at = Instant::now();
         let turn_metrics = metrics::turn_metrics(&call.command);
         let span = TraceSpan::child("turn", SpanKind::Internal, &mut call.traceparent);

@@ -19,7 +19,7 @@ use storage::scylla::{
     Claim, Claimant, Heartbeats, Inspection, MigrationReport, inspect, migrate_checked, run_contract,
 };
 use storage::transfer::{CopyStats, CustomerDecoder, copy};
-use storage::{DueRow, Embedded, EmbeddedOptions, Scylla, ScyllaOptions, StoreError};
+use storage::{Embedded, EmbeddedOptions, Scylla, ScyllaOptions, StoreError, TimerRow};
 use tokio::time::{Instant, sleep};
 use tracing::warn;
 
@@ -285,7 +285,7 @@ impl CustomerDecoder for CustomerKeys {
         CustomerId::new(id).map_or(0, |id| id.hash64())
     }
 
-    fn due(&self, id: &Arc<str>, snapshot: &[u8]) -> Result<Option<DueRow>, StoreError> {
+    fn due(&self, id: &Arc<str>, snapshot: &[u8]) -> Result<Option<TimerRow>, StoreError> {
         let Some(id) = CustomerId::new(id) else { return Ok(None) };
         let shard = self.shard_count.shard_of(id.hash64());
         let snapshot =
