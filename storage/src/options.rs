@@ -10,7 +10,7 @@ pub struct EmbeddedOptions {
     /// caches the rest and the readers' pages. A larger cache slows commits, because SQLite scans all of it whenever a commit splits a
     /// page, as most decisions do.
     pub cache_bytes: usize,
-    /// The limit on unfolded deltas plus the in-memory states of their customers. Default 64 MiB, about 20,000 active customers. With 0,
+    /// The limit on uncompacted deltas plus the in-memory states of their customers. Default 64 MiB, about 20,000 active customers. With 0,
     /// every state is written in place.
     pub changes_bytes_max: usize,
     /// The maximum number of writes per commit. Default 512: larger groups gain little throughput and add latency to every write.

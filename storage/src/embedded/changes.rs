@@ -1,4 +1,4 @@
-//! Deltas (changes) of frequently saved customers: appended to one table, and later folded into the customers' rows.
+//! Deltas (changes) of frequently saved customers: appended to one table, and later compacted into the customers' rows.
 //!
 //! An in-place update writes a page twice, whereas all deltas of a commit share one page, and a row is written once for many
 //! deltas. A customer's state is its row plus its deltas with higher revisions. The writer reports each transaction's outcome.
@@ -9,15 +9,15 @@ use rusqlite::{Connection, Error, OptionalExtension, Result, Row, Statement, ffi
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 
-/// The number of deltas that triggers folding. It bounds the recovery work after a crash.
+/// The number of deltas that triggers compaction. It bounds the recovery work after a crash.
 const PENDING_MAX: usize = 1 << 17;
 /// A larger delta saves little compared with writing a page.
 const DELTA_BYTES_MAX: usize = 2_048;
 /// Larger snapshots are written in place, because crash recovery copies the snapshot once per delta.
 const SNAPSHOT_BYTES_MAX: usize = 128 << 10;
-/// The size of the cache of recently saved customers. Those saved less often would be folded after every delta.
+/// The size of the cache of recently saved customers. Those saved less often would be compacted after every delta.
 const RECENT_SAVE_SLOTS: usize = 1 << 15;
-/// The maximum number of deltas that a fold step drops per row that it may write.
+/// The maximum number of deltas that a compaction step drops per row that it may write.
 const DELTAS_PER_ROW: usize = 16;
 
 /// The writer's view of the `changes` table.
@@ -110,7 +110,7 @@ impl<'c> Changes<'c> {
         Ok(())
     }
 
-    /// Returns a customer's latest state, if it has unfolded deltas.
+    /// Returns a customer's latest state, if it has uncompacted deltas.
     pub fn latest(&self, key: i64) -> Option<LatestState> {
         self.latest.get(key)
     }
@@ -125,7 +125,7 @@ impl<'c> Changes<'c> {
         let number = self.last_number + 1;
         let has_deltas = latest.is_some();
         let is_hot = self.record_save(key) || has_deltas;
-        // The cap bounds growth if folding fails or lags.
+        // The cap bounds growth if compaction fails or lags.
         if is_hot && save.snapshot.len() <= SNAPSHOT_BYTES_MAX && !self.usage_reaches(125) {
             let before = latest.map_or_else(|| self.load_row(key, number), Ok)?;
             if before.stored.revision + 1 == save.revision
@@ -146,7 +146,7 @@ impl<'c> Changes<'c> {
         self.write_in_place(key, &stored)
     }
 
-    /// Removes all of a customer's deltas, including those already folded into its row.
+    /// Removes all of a customer's deltas, including those already compacted into its row.
     pub fn erase(&mut self, key: i64) -> Result<()> {
         for change in self.pending.iter().filter(|change| change.key == key) {
             self.remove.execute([change.number, change.number])?;
@@ -155,7 +155,7 @@ impl<'c> Changes<'c> {
         Ok(())
     }
 
-    /// Whether it is time to fold.
+    /// Whether it is time to compact.
     pub fn is_full(&self) -> bool {
         !self.is_empty() && self.usage_reaches(100)
     }
@@ -165,7 +165,7 @@ impl<'c> Changes<'c> {
     }
 
     /// Drops the oldest deltas and updates the rows that lack them, at most `rows_max` rows, in key order.
-    pub fn fold(&mut self, rows_max: usize) -> Result<()> {
+    pub fn compact(&mut self, rows_max: usize) -> Result<()> {
         let mut stale_rows = BTreeMap::new();
         let mut last = 0;
         for change in self.pending.iter().skip(self.dropped_count).take(rows_max * DELTAS_PER_ROW) {

@@ -1,4 +1,4 @@
-//! The latest states of customers with unfolded deltas (`changes`), shared by the writer and the readers.
+//! The latest states of customers with uncompacted deltas (`changes`), shared by the writer and the readers.
 //!
 //! Readers check here before the file. An entry is removed only after its row is committed.
 
@@ -16,7 +16,7 @@ const OVERHEAD_BYTES: usize = 180;
 pub(super) struct LatestState {
     pub id: Arc<str>,
     pub stored: StoredCustomer,
-    /// The number of the first delta not yet folded into the row.
+    /// The number of the first delta not yet compacted into the row.
     pub first_delta: i64,
 }
 

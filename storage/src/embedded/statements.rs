@@ -79,7 +79,7 @@ struct CustomerSlot {
     /// `None` if the customer is absent and all slots for its hash are taken.
     key: Option<i64>,
     stored: StoredVersion,
-    /// Set if the row has unfolded deltas.
+    /// Set if the row has uncompacted deltas.
     latest: Option<LatestState>,
 }
 
@@ -149,7 +149,9 @@ impl WriterStatements<'_> {
                 self.delete_learned_table.execute([id])?;
                 Ok(Ok(WriteOutcome::Written))
             }
-            Write::Fold { rows_max } => self.changes.fold(*rows_max).map(|()| Ok(WriteOutcome::Written)),
+            Write::Compact { rows_max } => {
+                self.changes.compact(*rows_max).map(|()| Ok(WriteOutcome::Written))
+            }
             Write::Probe => self.probe.execute([]).map(|_| Ok(WriteOutcome::Written)),
             Write::PurgeExpired(cutoffs) => Ok(Ok(WriteOutcome::Purged(self.purge.step(*cutoffs)?))),
             Write::Rewrite => Ok(Err(StoreError::Unavailable("the file is rewritten automatically".into()))),

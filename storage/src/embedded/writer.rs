@@ -33,10 +33,10 @@ const LINGER_CALLERS_MAX: usize = 128;
 /// they queue for the CPU anyway, and fewer flushes save CPU time.
 const LINGER_PER_CALLER: Duration = Duration::from_micros(200);
 const LINGER_BOUNDS: (Duration, Duration) = (Duration::from_millis(1), Duration::from_millis(3));
-/// The row budget of a fold step, unless the preceding group was larger. It blocks other writes for about a millisecond.
-const FOLDED_ROWS_MIN: usize = 24;
-/// The row budget of a fold step during shutdown, when no writes are waiting.
-const FOLDED_ROWS_AT_SHUTDOWN: usize = 4_096;
+/// The row budget of a compaction step, unless the preceding group was larger. It blocks other writes for about a millisecond.
+const COMPACTED_ROWS_MIN: usize = 24;
+/// The row budget of a compaction step during shutdown, when no writes are waiting.
+const COMPACTED_ROWS_AT_SHUTDOWN: usize = 4_096;
 
 /// An operation for the writer thread.
 pub(super) enum Write {
@@ -80,7 +80,7 @@ pub(super) enum Write {
     DeleteLearnedTable(String),
     PurgeExpired(RetentionCutoffs),
     /// Moves the oldest changes into their customers' rows.
-    Fold {
+    Compact {
         rows_max: usize,
     },
     /// Tests whether the disk accepts writes, without changing data.
@@ -110,7 +110,7 @@ impl Write {
             | Write::PutLearnedTable { .. }
             | Write::DeleteLearnedTable(_)
             | Write::PurgeExpired(_)
-            | Write::Fold { .. }
+            | Write::Compact { .. }
             | Write::Probe
             | Write::Rewrite => i64::MIN,
         }
@@ -172,14 +172,14 @@ pub(super) fn run(
         let rewrites: Vec<_> = group.extract_if(.., is_rewrite).collect();
         let mut callers = group.len();
         if !group.is_empty() {
-            let rows_max = group.len().max(FOLDED_ROWS_MIN);
+            let rows_max = group.len().max(COMPACTED_ROWS_MIN);
             let replies = commit(conn, &mut statements, group, checkpoints, marker, disk);
             // Count before replying, so that a caller who immediately writes again is not counted twice.
             callers += queue.len();
             replies.into_iter().for_each(|(reply, result)| drop(reply.send(result)));
             checkpoints.on_commit(conn);
             if statements.changes.is_full() {
-                fold(conn, &mut statements, rows_max, checkpoints, disk);
+                compact(conn, &mut statements, rows_max, checkpoints, disk);
             }
         }
         if !rewrites.is_empty() {
@@ -193,14 +193,14 @@ pub(super) fn run(
             );
         }
     }
-    // Fold all deltas, so that the rows of a closed store are up to date.
+    // Compact all deltas, so that the rows of a closed store are up to date.
     while !statements.changes.is_empty()
-        && fold(conn, &mut statements, FOLDED_ROWS_AT_SHUTDOWN, checkpoints, disk)
+        && compact(conn, &mut statements, COMPACTED_ROWS_AT_SHUTDOWN, checkpoints, disk)
     {}
 }
 
-/// Runs one fold step and returns whether it succeeded. It has its own transaction, so a failure affects no caller and loses no data.
-fn fold(
+/// Runs one compaction step and returns whether it succeeded. It has its own transaction, so a failure affects no caller and loses no data.
+fn compact(
     conn: &Connection,
     statements: &mut WriterStatements<'_>,
     rows_max: usize,
@@ -211,7 +211,7 @@ fn fold(
         return false;
     }
     let write_guard = checkpoints.begin_writing();
-    let results = commit_group(conn, statements, &[&Write::Fold { rows_max }], disk);
+    let results = commit_group(conn, statements, &[&Write::Compact { rows_max }], disk);
     drop(write_guard);
     checkpoints.on_commit(conn);
     results.iter().all(Result::is_ok)

@@ -1,4 +1,4 @@
-//! The embedded store's unfolded deltas are transparent to callers, even after a crash.
+//! The embedded store's uncompacted deltas are transparent to callers, even after a crash.
 
 use futures_util::future::join_all;
 use proptest::prelude::*;
@@ -133,7 +133,7 @@ proptest! {
     #![proptest_config(ProptestConfig::with_cases(32))]
 
     #[test]
-    fn last_save_is_read_after_any_folding_erasure_or_crash(steps in steps(), bytes_max in 0..30_000_usize) {
+    fn last_save_is_read_after_any_compaction_erasure_or_crash(steps in steps(), bytes_max in 0..30_000_usize) {
         tokio::runtime::Builder::new_current_thread().build().unwrap().block_on(play(steps, options(bytes_max)));
     }
 }
@@ -147,7 +147,7 @@ async fn changes_are_kept_up_to_their_bound() {
 }
 
 #[tokio::test]
-async fn a_crash_between_two_steps_of_folding_loses_nothing() {
+async fn a_crash_between_two_steps_of_compaction_loses_nothing() {
     let (dir, store) = busy(40_000, 2).await;
     let mut most = 0;
     for revision in 3..400 {
@@ -163,7 +163,7 @@ async fn a_crash_between_two_steps_of_folding_loses_nothing() {
         }
         most = count;
     }
-    panic!("nothing was folded");
+    panic!("nothing was compacted");
 }
 
 #[tokio::test]
@@ -204,7 +204,7 @@ async fn a_missing_delta_is_reported_and_not_skipped() {
 }
 
 #[tokio::test]
-async fn reads_during_folding_see_all_acknowledged_writes() {
+async fn reads_during_compaction_see_all_acknowledged_writes() {
     const LAST: u64 = 500;
     let (_dir, store) = temp_store(options(3_500)).unwrap();
     store.save(turn(0, 1, 0)).await.unwrap();
