@@ -18,7 +18,7 @@ use node_api::url::encode;
 use node_tables::TableError;
 use node_tables::cell_values::bare_id;
 use node_tables::cells::quoted;
-use node_tables::column_plan::TableSubject;
+use node_tables::column_plan::TableSchema;
 use node_tables::fields::{FieldKind, RowKind};
 use node_tables::mapping::Mapping;
 use node_tables::table_layout::TableRecord;
@@ -111,9 +111,9 @@ fn is_consents(form: &Form) -> bool {
 }
 
 /// Reads the playbook again, because this request may have published attributes.
-fn subject(context: &PageContext, form: &Form, created: &[NewAttribute]) -> TableSubject {
+fn subject(context: &PageContext, form: &Form, created: &[NewAttribute]) -> TableSchema {
     if is_consents(form) {
-        return TableSubject::plain(RowKind::Consents);
+        return TableSchema::plain(RowKind::Consents);
     }
     let active = context.core.node.playbook();
     let tags = active.iter().flat_map(|active| {
@@ -125,7 +125,7 @@ fn subject(context: &PageContext, form: &Form, created: &[NewAttribute]) -> Tabl
     });
     let declared = tags.map(|tag| (tag.id.to_string(), FieldKind::from_tag_kind(tag.kind)));
     let declared_fields = declared.chain(created.iter().map(|new| (new.edit.id.clone(), new.kind))).collect();
-    TableSubject { declared_fields, ..TableSubject::plain(RowKind::Tags) }
+    TableSchema { declared_fields, ..TableSchema::plain(RowKind::Tags) }
 }
 
 /// `None` if the form has errors.

@@ -10,7 +10,7 @@ use flate2::Compression;
 use flate2::read::{ZlibDecoder, ZlibEncoder};
 use maud::{Markup, html};
 use node_tables::TableError;
-use node_tables::column_plan::TableSubject;
+use node_tables::column_plan::TableSchema;
 use node_tables::mapping::Mapping;
 use node_tables::table::Table;
 use node_tables::table_layout::{TableLayout, TableReader, TableRecord};
@@ -39,7 +39,7 @@ pub struct Upload {
 
 impl Upload {
     /// Reads the newly uploaded file, or the one that the form carries. Returns `None` after recording an error on the field `file`.
-    pub async fn read(form: &Form, subject: TableSubject) -> Option<Upload> {
+    pub async fn read(form: &Form, subject: TableSchema) -> Option<Upload> {
         let name = form.text("file").to_owned();
         let packed = form.text(CONTENTS_FIELD).to_owned();
         let uploaded = form.file("file").map(|(_, bytes)| Bytes::copy_from_slice(bytes));
@@ -56,7 +56,7 @@ impl Upload {
     }
 
     /// Checks the whole file against a mapping.
-    pub fn table(&self, mapping: &Mapping, subject: &TableSubject) -> Result<Table, TableError> {
+    pub fn table(&self, mapping: &Mapping, subject: &TableSchema) -> Result<Table, TableError> {
         Table::detect(&|| Ok(self.reader()), self.text_format.clone(), mapping, subject)
     }
 
@@ -85,12 +85,7 @@ impl Upload {
         ui::card(&format!("First rows of {}", self.name), rows)
     }
 
-    fn open(
-        name: String,
-        packed: String,
-        bytes: Bytes,
-        subject: &TableSubject,
-    ) -> Result<Upload, TableError> {
+    fn open(name: String, packed: String, bytes: Bytes, subject: &TableSchema) -> Result<Upload, TableError> {
         let reopen = || -> io::Result<Box<dyn Read + Send>> { Ok(Box::new(Cursor::new(bytes.clone()))) };
         check_decompressed_size(&reopen, UNPACKED_BYTES_MAX)?;
         let text_format = TextFormat::detect(&reopen, None)?;
@@ -151,7 +146,7 @@ fn unpack(packed: &str) -> Result<Bytes, TableError> {
 
 #[cfg(test)]
 impl Upload {
-    pub fn from_text(text: &'static str, subject: &TableSubject) -> Result<Upload, TableError> {
+    pub fn from_text(text: &'static str, subject: &TableSchema) -> Result<Upload, TableError> {
         Upload::open(String::new(), String::new(), text.into(), subject)
     }
 }

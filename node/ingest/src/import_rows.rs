@@ -5,7 +5,7 @@ use crate::lines::Line;
 use actix_web::web;
 use bytes::Bytes;
 use node_tables::TableError;
-use node_tables::column_plan::TableSubject;
+use node_tables::column_plan::TableSchema;
 use node_tables::file_lines::FileLines;
 use node_tables::mapping::Mapping;
 use node_tables::row::{Reject, Row};
@@ -48,7 +48,7 @@ impl ImportRows {
         body: Arc<BufferedBody>,
         is_ndjson: bool,
         mapping: &Mapping,
-        schema: &TableSubject,
+        schema: &TableSchema,
     ) -> Result<ImportRows, TableError> {
         if is_ndjson {
             return Ok(ImportRows {
@@ -73,7 +73,7 @@ impl ImportRows {
         prefix: &Bytes,
         rest: ChunkReader,
         mapping: &Mapping,
-        schema: &TableSubject,
+        schema: &TableSchema,
     ) -> Result<ImportRows, TableError> {
         let reopen = || -> io::Result<Box<dyn Read + Send>> { Ok(Box::new(Cursor::new(prefix.clone()))) };
         let text = TextFormat::detect(&reopen, mapping.encoding)?;

@@ -29,7 +29,7 @@ use node_api::strict;
 use node_delivery::gateway::holds::HoldRegistry;
 use node_runtime::call_error::CallError;
 use node_tables::cell_values::{bare_id, was_converted_to_number};
-use node_tables::column_plan::TableSubject;
+use node_tables::column_plan::TableSchema;
 use node_tables::consent_line::{is_opt_out, normalize};
 use node_tables::fields::{FieldKind, FieldList, RowKind};
 use node_tables::mapping::Mapping;
@@ -224,7 +224,7 @@ async fn apply_all(core: &Core, mut rows: ImportRows, tally: &mut impl RowTally)
 }
 
 /// The fields that a table's rows may have, and the defaults for missing ones.
-fn table_schema(kind: RowKind, core: &Core, query: &ImportQuery, mapping: &Mapping) -> TableSubject {
+fn table_schema(kind: RowKind, core: &Core, query: &ImportQuery, mapping: &Mapping) -> TableSchema {
     let active = core.node.playbook();
     let declared_fields = match (kind, &active) {
         (RowKind::Tags, Some(active)) => {
@@ -244,12 +244,12 @@ fn table_schema(kind: RowKind, core: &Core, query: &ImportQuery, mapping: &Mappi
     let source_or_default = || source.clone().unwrap_or_else(|| "import".to_owned());
     let defaults = match kind {
         RowKind::Tags => vec![("source", source_or_default()), ("as_of", at)],
-        RowKind::Consents => TableSubject::opt_out(source_or_default(), at),
+        RowKind::Consents => TableSchema::opt_out(source_or_default(), at),
         RowKind::Events => vec![("specversion", "1.0".to_owned()), ("source", source_or_default())],
         RowKind::Aliases => Vec::new(),
         _ => source.into_iter().map(|source| ("source", source)).collect(),
     };
-    TableSubject { kind, declared_fields, defaults }
+    TableSchema { kind, declared_fields, defaults }
 }
 
 /// Each customer's lines, with their indexes in the body.

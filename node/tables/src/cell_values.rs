@@ -96,7 +96,7 @@ pub fn is_non_text_null(cell: &str) -> bool {
 }
 
 /// Whether a row's first cell labels it as a spreadsheet's totals row.
-pub fn is_total(cell: &str) -> bool {
+pub fn is_totals_label(cell: &str) -> bool {
     ["total", "totals", "grand total", "sum", "summe", "gesamt", "gesamtsumme", "somme", "suma", "totale"]
         .iter()
         .any(|label| cell.eq_ignore_ascii_case(label))

@@ -3,7 +3,7 @@
 mod by_position;
 
 use crate::cell_values::{
-    BooleanSpellings, bare_id, clean_cell, consent_state, is_non_text_null, is_null, is_total,
+    BooleanSpellings, bare_id, clean_cell, consent_state, is_non_text_null, is_null, is_totals_label,
     was_converted_to_number,
 };
 use crate::cells::Cells;
@@ -28,7 +28,7 @@ const ID_COLUMNS: [&str; 8] =
 
 /// The kind of rows in a table, with their available fields and default values.
 #[derive(Clone, Debug)]
-pub struct TableSubject {
+pub struct TableSchema {
     pub kind: RowKind,
     /// Fields that the playbook declares: tags, or the data of events.
     pub declared_fields: FieldList,
@@ -36,10 +36,10 @@ pub struct TableSubject {
     pub defaults: Vec<(&'static str, String)>,
 }
 
-impl TableSubject {
+impl TableSchema {
     /// Rows that have only the fields of their kind.
-    pub fn plain(kind: RowKind) -> TableSubject {
-        TableSubject { kind, declared_fields: FieldList::default(), defaults: Vec::new() }
+    pub fn plain(kind: RowKind) -> TableSchema {
+        TableSchema { kind, declared_fields: FieldList::default(), defaults: Vec::new() }
     }
 
     /// The field that a column of this name stands for.
@@ -133,7 +133,7 @@ impl CellError {
 impl ColumnPlan {
     /// Binds a table's columns according to its mapping and subject. Fails before any row is used, with a message that says what
     /// to fix.
-    pub fn new(header: &[String], mapping: &Mapping, subject: &TableSubject) -> Result<Self, String> {
+    pub fn new(header: &[String], mapping: &Mapping, subject: &TableSchema) -> Result<Self, String> {
         let header: Vec<String> = header.iter().map(|name| mapping.name_of(name).to_owned()).collect();
         let customer = id_column_index(&header, mapping, subject)?;
         let mut columns = Vec::new();
@@ -204,7 +204,7 @@ impl ColumnPlan {
     pub fn row(&self, line: u64, cells: &Cells, raw_record: String) -> Row {
         let customer =
             Some(bare_id(cells.get(self.customer))).filter(|id| !is_non_text_null(id)).unwrap_or_default();
-        if is_total(customer) {
+        if is_totals_label(customer) {
             let detail = format!(
                 "`{customer}` is not a valid {}: it looks like a totals row",
                 self.kind.customer_field()
@@ -334,7 +334,7 @@ impl ColumnPlan {
 }
 
 impl PlannedColumn {
-    fn new(index: usize, name: &str, rule: ValueColumn, subject: &TableSubject) -> Result<Self, String> {
+    fn new(index: usize, name: &str, rule: ValueColumn, subject: &TableSchema) -> Result<Self, String> {
         let in_data = rule.target.strip_prefix("data.").filter(|_| subject.kind == RowKind::Events);
         let declared = subject.declared_fields.find(in_data.unwrap_or(&rule.target));
         let built_in = built_in_field(subject.kind, &rule.target);
@@ -373,7 +373,7 @@ impl PlannedColumn {
         field: &str,
         literal: &str,
         mapping: &Mapping,
-        subject: &TableSubject,
+        subject: &TableSchema,
     ) -> Result<Self, String> {
         let mut column = PlannedColumn::new(0, field, ValueColumn::new(field), subject)?;
         column.dates = mapping.dates.unwrap_or_default();
@@ -512,7 +512,7 @@ fn time_text(time: ParsedTime, kind: FieldKind, zone: Option<&TimeZone>) -> Stri
 }
 
 /// The index of the id column: the one that the mapping names, the one with the id field's name, or else the first.
-fn id_column_index(header: &[String], mapping: &Mapping, subject: &TableSubject) -> Result<usize, String> {
+fn id_column_index(header: &[String], mapping: &Mapping, subject: &TableSchema) -> Result<usize, String> {
     let index_of = |name: &str| header.iter().position(|column| column == name);
     let mapped_names = mapping.columns.iter().flat_map(|columns| columns.keys());
     if let Some(name) = mapped_names.chain(&mapping.customer).find(|name| index_of(name).is_none()) {
@@ -574,7 +574,7 @@ pub(super) fn built_in_field(kind: RowKind, name: &str) -> Option<(&'static str,
     kind.built_in_fields().iter().find(|(field, _)| name_key(field) == name_key(name)).copied()
 }
 
-fn unknown_column(column: &str, target: &str, subject: &TableSubject) -> String {
+fn unknown_column(column: &str, target: &str, subject: &TableSchema) -> String {
     let built_in = subject.kind.built_in_fields().iter().map(|(field, _)| *field);
     let closest = nearest(target, built_in.chain(subject.declared_fields.names()));
     let suggestion = closest.map_or_else(|| ".".to_owned(), |closest| format!("; did you mean {closest}?"));

@@ -1,6 +1,6 @@
 //! Parses and validates the mappings of a playbook's folder sources. Does not access the folders.
 
-use crate::column_plan::{ColumnPlan, TableSubject};
+use crate::column_plan::{ColumnPlan, TableSchema};
 use crate::fields::{FieldKind, FieldList, RowKind};
 use crate::mapping::Mapping;
 use playbook::sources::FolderSource;
@@ -16,7 +16,7 @@ pub const NO_ID: &str = "row-without-id";
 pub fn parse_source_mapping(
     source: &FolderSource,
     playbook: &Playbook,
-) -> Result<(Mapping, TableSubject), String> {
+) -> Result<(Mapping, TableSchema), String> {
     let mapping =
         Mapping::parse(&serde_json::to_string(&source.mapping).map_err(|error| error.to_string())?)?;
     let kind = mapping.constants.get("type");
@@ -31,7 +31,7 @@ pub fn parse_source_mapping(
     let event_source = mapping.source.clone().unwrap_or_else(|| source.id.to_string());
     let defaults =
         vec![("specversion", "1.0".to_owned()), ("source", event_source), ("id", NO_ID.to_owned())];
-    let subject = TableSubject { kind: RowKind::Events, declared_fields, defaults };
+    let subject = TableSchema { kind: RowKind::Events, declared_fields, defaults };
     if !mapping.names.is_empty() {
         ColumnPlan::new(&mapping.names, &mapping, &subject)?;
     }

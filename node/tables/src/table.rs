@@ -2,7 +2,7 @@
 
 use crate::TableError;
 use crate::cell_values::{clean_cell, is_non_text_null};
-use crate::column_plan::{ColumnPlan, PlannedColumn, TableSubject};
+use crate::column_plan::{ColumnPlan, PlannedColumn, TableSchema};
 use crate::consent_line::is_plausible;
 use crate::dates::{DateOrder, DateStyle};
 use crate::evidence::{Evidence, Verdict};
@@ -52,7 +52,7 @@ impl Table {
         reopen: &Reopen<'_>,
         text: TextFormat,
         mapping: &Mapping,
-        subject: &TableSubject,
+        subject: &TableSchema,
     ) -> Result<Table, TableError> {
         Table::detect_parallel(1, reopen, text, mapping, subject)
     }
@@ -63,7 +63,7 @@ impl Table {
         reopen: &Reopen<'_>,
         text: TextFormat,
         mapping: &Mapping,
-        subject: &TableSubject,
+        subject: &TableSchema,
     ) -> Result<Table, TableError> {
         let is_mapped = |name: &str| {
             mapping.columns.as_ref().is_some_and(|columns| columns.contains_key(mapping.name_of(name)))
@@ -365,7 +365,7 @@ mod tests {
     use crate::fields::{FieldKind, RowKind};
     use std::io::Cursor;
 
-    fn tags() -> TableSubject {
+    fn tags() -> TableSchema {
         let kinds = [
             ("name", FieldKind::Text),
             ("age", FieldKind::Int),
@@ -375,7 +375,7 @@ mod tests {
             ("paid_at", FieldKind::Time),
         ];
         let declared_fields = kinds.map(|(name, kind)| (name.to_owned(), kind)).into_iter().collect();
-        TableSubject { kind: RowKind::Tags, declared_fields, defaults: Vec::new() }
+        TableSchema { kind: RowKind::Tags, declared_fields, defaults: Vec::new() }
     }
 
     /// Parses a file of tags into one summary per row, or returns the detection error.

@@ -6,7 +6,7 @@
 use super::ids::IdPath;
 use super::notifications::ResourceChange;
 use super::query::ResourceQuery;
-use super::resource_store::{IMPORT_JOBS, LATEST_MAX, Resource, check_size, placeholder_holder};
+use super::resource_store::{IMPORT_JOBS, LATEST_MAX, Resource, check_size, synthetic_partition_id};
 use super::{catalogue, ids, responses};
 use actix_web::{HttpRequest, rt, web};
 use actors::serving::error::TurnError;
@@ -98,24 +98,24 @@ pub async fn remove(core: web::Data<Core>, IdPath(id): IdPath) -> Result<(), Pro
     if find(&core, &id).await?["status"] == "Running" {
         return Err(Problem::conflict("read_only", "the job is running; delete it when it has ended"));
     }
-    IMPORT_JOBS.remove(&core, &IMPORT_JOBS.get(&core, &[placeholder_holder(&id)], &id).await?).await?;
+    IMPORT_JOBS.remove(&core, &IMPORT_JOBS.get(&core, &[synthetic_partition_id(&id)], &id).await?).await?;
     Ok(())
 }
 
 async fn find(core: &Core, id: &str) -> Result<Json, Problem> {
     let stored = IMPORT_JOBS
-        .first(core, &[placeholder_holder(id)], id)
+        .first(core, &[synthetic_partition_id(id)], id)
         .await?
         .ok_or_else(|| responses::not_found(KIND, id))?;
     Ok(with_current_status((core.clock)(), stored))
 }
 
 async fn store(core: &Core, id: &str, job: &Json) -> Result<(), Problem> {
-    let existing = IMPORT_JOBS.first(core, &[placeholder_holder(id)], id).await?;
+    let existing = IMPORT_JOBS.first(core, &[synthetic_partition_id(id)], id).await?;
     IMPORT_JOBS
         .put(
             core,
-            Resource::new(placeholder_holder(id), id, (core.clock)().ms(), job.clone()),
+            Resource::new(synthetic_partition_id(id), id, (core.clock)().ms(), job.clone()),
             existing.as_ref(),
         )
         .await
@@ -194,7 +194,7 @@ mod tests {
     #[test]
     fn job_without_heartbeats_is_reported_as_failed() {
         let check = |status: &str, heartbeat_age_ms: i64, expected: &str| {
-            let stored = Resource::new(placeholder_holder("j"), "j", 0, json!({"status": status}));
+            let stored = Resource::new(synthetic_partition_id("j"), "j", 0, json!({"status": status}));
             assert_eq!(with_current_status(Timestamp::from_ms(heartbeat_age_ms), stored)["status"], expected);
         };
         check("Running", HEARTBEAT_TIMEOUT_MS, "Running");

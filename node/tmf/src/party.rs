@@ -1,6 +1,6 @@
 //! Resolves a party to all customer ids that may hold its resources, and erases and exports those resources.
 
-use super::resource_store::{ALL, placeholder_holder};
+use super::resource_store::{ALL, synthetic_partition_id};
 use super::upgrade::ensure_upgraded;
 use engine::command::view::CustomerView;
 use node_delivery::addresses::customer_addresses;
@@ -79,5 +79,5 @@ async fn address_holders(core: &Core, ids: &[CustomerId]) -> Result<Vec<Customer
     }
     addresses.sort_unstable();
     addresses.dedup();
-    Ok(addresses.iter().map(|address| placeholder_holder(address)).collect())
+    Ok(addresses.iter().map(|address| synthetic_partition_id(address)).collect())
 }

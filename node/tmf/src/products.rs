@@ -9,7 +9,7 @@ use super::ownership::{self, NO_OFFERING, customer_of, has_ended, offering_of};
 use super::party::Party;
 use super::query::ResourceQuery;
 use super::resource_store::{
-    LATEST_MAX, PRODUCTS, RESOURCES_PER_HOLDER_MAX, Resource, check_size, is_customer, placeholder_holder,
+    LATEST_MAX, PRODUCTS, RESOURCES_PER_HOLDER_MAX, Resource, check_size, is_customer, synthetic_partition_id,
 };
 use super::{ids, offerings, responses};
 use actix_web::{HttpRequest, web};
@@ -260,7 +260,7 @@ async fn apply_update(
     let holder = match (&owner, &existing) {
         (Some(owner), Some(existing)) if owner.ids.contains(&existing.holder) => existing.holder.clone(),
         (Some(owner), _) => owner.holder(),
-        (None, _) => placeholder_holder(&id),
+        (None, _) => synthetic_partition_id(&id),
     };
     let at_ms = at.unwrap_or(now).ms().max(existing.as_ref().map_or(i64::MIN, |existing| existing.at_ms));
     let is_partial =

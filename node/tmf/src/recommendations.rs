@@ -6,7 +6,7 @@
 use super::ids::IdPath;
 use super::query::ResourceQuery;
 use super::recommended_item::recommended_items;
-use super::resource_store::{RECOMMENDATIONS, Resource, check_size, is_customer, placeholder_holder};
+use super::resource_store::{RECOMMENDATIONS, Resource, check_size, is_customer, synthetic_partition_id};
 use super::{ids, responses};
 use actix_web::{HttpRequest, rt, web};
 use engine::decision::Decision;
@@ -137,7 +137,7 @@ async fn recommend_for_visitor(
     RECOMMENDATIONS.stage(
         core,
         &mut writes,
-        Resource::new(placeholder_holder(&id), &id, (core.clock)().ms(), resource.clone()),
+        Resource::new(synthetic_partition_id(&id), &id, (core.clock)().ms(), resource.clone()),
         None,
     );
     RECOMMENDATIONS.commit(core, writes).await?;
@@ -166,7 +166,7 @@ fn expiring_writes(core: &Core) -> RowWrites<'_> {
 async fn find(request: &HttpRequest, core: &Core, id: &str) -> Result<Option<Json>, Problem> {
     let Some((customer, decision_id)) = ids::split_resource_id(id) else {
         return Ok(RECOMMENDATIONS
-            .first(core, &[placeholder_holder(id)], id)
+            .first(core, &[synthetic_partition_id(id)], id)
             .await?
             .map(|stored| stored.body));
     };

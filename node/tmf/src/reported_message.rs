@@ -2,7 +2,7 @@
 
 use super::ids;
 use super::party::Party;
-use super::resource_store::{is_customer, placeholder_holder};
+use super::resource_store::{is_customer, synthetic_partition_id};
 use engine::command::external_contact::external_contact_id;
 use node_api::external_contact::ContactReport;
 use node_api::time::Time;
@@ -27,7 +27,7 @@ const IDENTIFYING_ATTRIBUTES: [&str; 5] = ["id", "content", "messageType", "rece
 
 /// The receivers stored under one holder. No holder stores another's receivers, so that erasing a customer removes every copy.
 pub struct MessagePart {
-    /// A customer, or a placeholder from [`placeholder_holder`] if the address matches no customer.
+    /// A customer, or a placeholder from [`synthetic_partition_id`] if the address matches no customer.
     pub holder: CustomerId,
     /// The receivers as submitted.
     pub receivers: Vec<Json>,
@@ -85,7 +85,7 @@ pub async fn split_by_holder(core: &Core, message: &Json, name: &str) -> Result<
     }
     match parts.first_mut() {
         Some(first) => first.receivers.extend(unidentified),
-        None => parts.push(MessagePart { holder: placeholder_holder(name), receivers: unidentified }),
+        None => parts.push(MessagePart { holder: synthetic_partition_id(name), receivers: unidentified }),
     }
     Ok(parts)
 }
@@ -115,7 +115,7 @@ pub async fn holder_for_address(core: &Core, address: &str) -> Result<CustomerId
     let (address, _) = playbook.normalize_address(address);
     match find_customer_by_address(core, &address, &playbook).await? {
         Some(customer) => Ok(Party::resolve(core, &customer).await?.holder()),
-        None => Ok(placeholder_holder(&address)),
+        None => Ok(synthetic_partition_id(&address)),
     }
 }
 

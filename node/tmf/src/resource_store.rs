@@ -1,7 +1,7 @@
 //! Stores resources as submitted, including data that the customer's state does not model, such as names and serial numbers.
 //!
 //! A resource is a row in the partition of its *holder*, normally a customer, and so is erased with the customer. A resource without a
-//! customer has a placeholder holder ([`placeholder_holder`]). Two kinds of shared rows point to resources: an index for ids that do not
+//! customer has a placeholder holder ([`synthetic_partition_id`]). Two kinds of shared rows point to resources: an index for ids that do not
 //! contain the customer, and a list of the latest resources of each kind.
 
 use super::upgrade::ensure_upgraded;
@@ -113,7 +113,7 @@ impl Resource {
 }
 
 /// Derives a holder for a resource without a known customer from a name, such as an address.
-pub fn placeholder_holder(name: &str) -> CustomerId {
+pub fn synthetic_partition_id(name: &str) -> CustomerId {
     CustomerId::new(&format!("{PLACEHOLDER_PREFIX}{}", digest(name)))
         .expect("a prefixed digest is a valid customer id")
 }

@@ -2,7 +2,7 @@
 
 use super::party::{Party, normalize_id};
 use super::resource_store::{
-    ALL, CUSTOMERS, MESSAGES, PRIVACY, PRODUCTS, Resource, ResourceStore, placeholder_holder,
+    ALL, CUSTOMERS, MESSAGES, PRIVACY, PRODUCTS, Resource, ResourceStore, synthetic_partition_id,
 };
 use super::{customers, ids, messages, ownership, privacy};
 use futures_util::future::try_join_all;
@@ -57,7 +57,7 @@ async fn move_resource(core: &Core, kind: ResourceStore, old: LegacyResource) ->
     for customer in &old.customers {
         holders.push(Party::resolve(core, customer).await?.holder());
     }
-    let holder = holders.first().cloned().unwrap_or_else(|| placeholder_holder(&old.id));
+    let holder = holders.first().cloned().unwrap_or_else(|| synthetic_partition_id(&old.id));
     let name = ids::split_resource_id(&old.id).map_or(&*old.id, |(_, name)| name);
     let mut resource = Resource::new(holder, name, old.at_ms, old.body);
     match kind {

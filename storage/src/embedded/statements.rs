@@ -58,7 +58,7 @@ prepared! {
              on conflict do update set version = ?3, value = ?4, expires_at_ms = ?5 where version <= ?3";
         delete_plain_row = "delete from plain_rows where part = ?1 and key = ?2 and version <= ?3";
         delete_partition = "delete from plain_rows where part = ?1 and version <= ?2";
-        find_total = "select granted from totals where name = ?1";
+        select_granted_units = "select granted from totals where name = ?1";
         put_quota = "insert or replace into totals(name, granted) values(?1,?2)";
         release_quota = "update totals set granted = max(0, granted - ?2) where name = ?1";
         delete_legacy_shard_counts = "delete from evidence";
@@ -289,7 +289,8 @@ impl WriterStatements<'_> {
     }
 
     fn lease_quota(&mut self, lease: &QuotaLease) -> Result<Result<WriteOutcome, StoreError>> {
-        let granted = self.find_total.query_row([&lease.name], |row| row.get::<_, i64>(0)).optional()?;
+        let granted =
+            self.select_granted_units.query_row([&lease.name], |row| row.get::<_, i64>(0)).optional()?;
         let granted = granted.map_or(0, |granted| granted as u64);
         // SQLite integers are signed, and no real quota gets this high.
         let lease = QuotaLease { limit: lease.limit.min(i64::MAX as u64), ..lease.clone() };

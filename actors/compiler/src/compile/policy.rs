@@ -180,8 +180,8 @@ fn cap(raw: &RawCap, cx: &mut CompileContext<'_>) -> Option<Cap> {
         None => Some(CapSubject::Customer),
     };
     let matches = cx.rule(&raw.matches, &label);
-    let is_total = subject == Some(CapSubject::OfferTotal);
-    let limit_max = if is_total { QUOTA_LIMIT_MAX } else { CAP_LIMIT_MAX };
+    let is_quota = subject == Some(CapSubject::OfferTotal);
+    let limit_max = if is_quota { QUOTA_LIMIT_MAX } else { CAP_LIMIT_MAX };
     if !(0..=limit_max).contains(&raw.limit.value) {
         let message = format!("{label}: the limit is {}", raw.limit.value);
         cx.error(raw.limit.at, message, format!("give a number from 0 to {limit_max}"));
@@ -197,8 +197,8 @@ fn cap(raw: &RawCap, cx: &mut CompileContext<'_>) -> Option<Cap> {
         .map_or(Some(CountedContacts::Reserved), |text| cx.keyword(text, &label, &choices));
     let is_shared = matches!(subject, Some(CapSubject::Shared(_)));
     let window = match (&raw.calendar, &raw.rolling) {
-        (None, None) if is_total || counts == Some(CountedContacts::Accepted) => Some(CapWindow::Lifetime),
-        (_, Some(rolling)) if is_total => {
+        (None, None) if is_quota || counts == Some(CountedContacts::Accepted) => Some(CapWindow::Lifetime),
+        (_, Some(rolling)) if is_quota => {
             let fix =
                 "write window: {calendar: month}, or leave the window out for a total for its whole life";
             cx.fail(rolling.at, format!("{label} is a total, and totals can't have a rolling window"), fix)
@@ -216,7 +216,7 @@ fn cap(raw: &RawCap, cx: &mut CompileContext<'_>) -> Option<Cap> {
         let mut report = |problem: &str, fix: &str| {
             cx.error(text.at, format!("{label} counts acceptances, and {problem}"), fix.to_owned());
         };
-        if subject.is_some() && !is_total && !is_shared {
+        if subject.is_some() && !is_quota && !is_shared {
             report(
                 "is not over several customers",
                 "add subject: offer_total, or subject: {tag: t.household}",

@@ -9,7 +9,7 @@ use crate::customer::journey::Journeys;
 use crate::customer::recommendations::TopRecommendation;
 use crate::customer::{Customer, window_retention_ms};
 use crate::decision::contact_policy::counts_against;
-use crate::decision::totals::is_total;
+use crate::decision::totals::is_quota;
 use learning::active::PlaybookState;
 use playbook::Playbook;
 use playbook::base::limits::{CONTACT_RESPONSE_PERIOD_MS, ITEMS_MAX};
@@ -60,7 +60,7 @@ impl ContactRetention<'_> {
             || self.recommendations.iter().any(|recommendation| recommendation.offer == *offer)
             || self.journeys.offers(offer)
             || self.playbook.caps.iter().any(|cap| {
-                !is_total(cap)
+                !is_quota(cap)
                     && age_ms <= window_retention_ms(max_window_ms(cap.window))
                     && counts_against(cap, contact, &self.playbook.vocabulary)
             })

@@ -15,7 +15,7 @@ use crate::customer::trace::{TraceEvent, TraceStep};
 use crate::decision::CapUse;
 use crate::decision::contact_policy::{RequestedSlot, SendingSpan, cap_use};
 use crate::decision::script::external_value;
-use crate::decision::totals::is_total;
+use crate::decision::totals::is_quota;
 use playbook::Playbook;
 use playbook::base::consent::ConsentRecord;
 use playbook::base::customer_id::CustomerId;
@@ -227,7 +227,7 @@ impl Customer {
             caps: playbook
                 .caps
                 .iter()
-                .filter(|cap| !is_total(cap))
+                .filter(|cap| !is_quota(cap))
                 .map(|cap| cap_use(cap, &self.contacts, slot))
                 .collect(),
             refusals: self

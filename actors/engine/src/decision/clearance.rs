@@ -14,7 +14,7 @@ use crate::decision::context::ContactInputs;
 use crate::decision::holdout;
 use crate::decision::off_limits::off_limits_until;
 use crate::decision::protection::{active_pauses, blocking_campaign, exclusive_campaigns, is_service};
-use crate::decision::totals::{TakenUnit, is_total, required_quota_units};
+use crate::decision::totals::{TakenUnit, is_quota, required_quota_units};
 use crate::decision::windows::{next_quiet_start, quiet_until, quiet_until_all};
 use playbook::base::timestamp::Timestamp;
 use playbook::base::value::Name;
@@ -114,7 +114,7 @@ pub fn caps_matched(
     let tags_may_be_used =
         customer.consents.permits_profiling(&contact.channel, &playbook.default_bases, now);
     let inputs = SendingInputs { contact, customer, playbook, tags_may_be_used, now };
-    let candidates = playbook.caps.iter().filter(|cap| !is_total(cap) && is_evaluated_on_reservation(cap));
+    let candidates = playbook.caps.iter().filter(|cap| !is_quota(cap) && is_evaluated_on_reservation(cap));
     candidates.filter(|cap| inputs.is_subject_to(&cap.matches)).map(|cap| Name::clone(&cap.id)).collect()
 }
 

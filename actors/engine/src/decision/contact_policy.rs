@@ -5,7 +5,7 @@
 
 use crate::customer::contact_history::{Contact, ContactEntry, ContactHistory};
 use crate::decision::context::{ContactInputs, DecisionInputs};
-use crate::decision::totals::is_total;
+use crate::decision::totals::is_quota;
 use crate::decision::windows::{calendar_window, next_calendar_windows};
 use crate::decision::{Basis, CapUse};
 use jiff::tz::TimeZone;
@@ -69,7 +69,7 @@ pub fn find_cap_filled_by_others(
     contact: &Contact,
     slot: RequestedSlot<'_>,
 ) -> Option<CapUse> {
-    if is_total(cap) || !counts_against(cap, &ContactEntry::from_contact(contact), slot.vocabulary) {
+    if is_quota(cap) || !counts_against(cap, &ContactEntry::from_contact(contact), slot.vocabulary) {
         return None;
     }
     let is_reserved = history.get(&contact.id).is_some();

@@ -332,7 +332,7 @@ fn describe_exclusion(
             "the customer's best send time".to_owned(),
             format!("it begins at {until}; then it is decided again"),
         ),
-        ExclusionReason::Paused => match cx.pause_of(offer) {
+        ExclusionReason::Paused => match cx.sales_pause_for(offer) {
             Some(pause) => {
                 mismatch(format!("not {}", pause.when.public_text()), format!("paused by {}", pause.id))
             }
@@ -352,7 +352,7 @@ fn describe_exclusion(
             )
         }),
         ExclusionReason::Held => {
-            let description = cx.hold_of(offer).map_or_else(String::new, |hold| hold.description());
+            let description = cx.sending_pause_for(offer).map_or_else(String::new, |hold| hold.description());
             mismatch("not on hold".to_owned(), description)
         }
         ExclusionReason::NotFinite => mismatch(

@@ -13,7 +13,7 @@ use crate::decision::explanation::{Explanation, explain};
 use crate::decision::offer_checks::DecisionContext;
 use crate::decision::open_experiment::stopped_marker;
 use crate::decision::result::Lineage;
-use crate::decision::totals::{UnitsLeft, is_total};
+use crate::decision::totals::{UnitsLeft, is_quota};
 use crate::decision::trial::Trial;
 use crate::decision::{CapUse, Decision, DecisionEnv, Item, Revision, central, decide};
 use learning::PriorTable;
@@ -237,7 +237,7 @@ pub(crate) fn contact_summary(cx: &DecisionContext<'_>, lineage: Option<&Lineage
     if contacts.len() <= CONTACTS_LOGGED_MAX {
         return None;
     }
-    let counted = cx.caps.iter().filter(|(cap, _)| !is_total(cap));
+    let counted = cx.caps.iter().filter(|(cap, _)| !is_quota(cap));
     let summarize = |usage: &CapUse| CapSummary {
         cap: Name::clone(&usage.id),
         used: usage.used,

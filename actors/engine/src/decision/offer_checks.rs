@@ -20,7 +20,7 @@ use crate::decision::propensity::{AffinityModel, LearnedModel, PropensityInput, 
 use crate::decision::protection::{active_pauses, blocking_campaign, exclusive_campaigns, is_service};
 use crate::decision::reason::ExclusionReason;
 use crate::decision::script::check_text;
-use crate::decision::totals::{CONTACT_CAPACITY, TakenUnit, is_total, required_quota_units, total_use};
+use crate::decision::totals::{CONTACT_CAPACITY, TakenUnit, is_quota, required_quota_units, total_use};
 use crate::decision::windows::{quiet_until, quiet_until_all};
 use crate::decision::{Basis, CapUse, DecisionEnv, QuietHold, Revision, extras, open_experiment, trigger};
 use jiff::tz::TimeZone;
@@ -121,7 +121,7 @@ impl<'a> DecisionContext<'a> {
         };
         let applies = |cap: &&Cap| outbound || cap.counts != CountedContacts::Reserved;
         let applicable: Vec<&Cap> = playbook.caps.iter().filter(applies).collect();
-        let totals = applicable.iter().filter(|cap| is_total(cap));
+        let totals = applicable.iter().filter(|cap| is_quota(cap));
         let units: Vec<(&Cap, Vec<Unit>)> = totals
             .map(|cap| (*cap, required_quota_units(cap, customer, sending, &playbook.tenant.zone)))
             .collect();
@@ -352,7 +352,7 @@ impl<'a> DecisionContext<'a> {
         if let Some(until) = self.off_limits.filter(|_| !is_service(&offer.purpose)) {
             return Err(ExclusionReason::OffLimits(until));
         }
-        if self.pause_of(offer).is_some() {
+        if self.sales_pause_for(offer).is_some() {
             return Err(ExclusionReason::Paused);
         }
         Ok(())
@@ -380,7 +380,7 @@ impl<'a> DecisionContext<'a> {
     }
 
     /// The active pause that covers the offer. Depends on the offer's purpose.
-    pub fn pause_of(&self, offer: &Offer) -> Option<&'a Pause> {
+    pub fn sales_pause_for(&self, offer: &Offer) -> Option<&'a Pause> {
         self.pauses.iter().copied().find(|pause| pause.suspends(&offer.purpose))
     }
 
@@ -430,8 +430,8 @@ impl<'a> DecisionContext<'a> {
         suppressed.or_else(blocked).or_else(held)
     }
 
-    /// The hold that stops the offer.
-    pub fn hold_of(&self, offer: &Offer) -> Option<&Hold> {
+    /// The sending pause that stops the offer.
+    pub fn sending_pause_for(&self, offer: &Offer) -> Option<&Hold> {
         let inputs = &self.inputs;
         self.holds.as_ref()?.find_blocking(&offer_hold_attributes(
             offer,

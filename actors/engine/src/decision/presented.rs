@@ -14,7 +14,7 @@ use crate::decision::propensity::PropensityModel;
 use crate::decision::protection::is_service;
 use crate::decision::relations;
 use crate::decision::result::Item;
-use crate::decision::totals::is_total;
+use crate::decision::totals::is_quota;
 use playbook::base::decision_request::Direction;
 use playbook::contact_rules::{Cap, CountedContacts};
 use playbook::layers::Layer;
@@ -33,7 +33,7 @@ pub(crate) fn find_leading<'a>(cx: &DecisionContext<'a>) -> Option<(&'a Presente
             let ix = inputs.playbook.offer_ix(&presented.original.offer)?;
             let offer = &inputs.playbook.offers[ix];
             let leads = is_still_eligible(cx, offer)
-                && cx.pause_of(offer).is_none()
+                && cx.sales_pause_for(offer).is_none()
                 && cx.find_refusal_or_block(offer).is_none()
                 && !cx.lacks_contact_capacity(offer)
                 && !has_full_cap(cx, offer, presented.holds_unit)
@@ -96,13 +96,13 @@ fn is_still_eligible<'a>(cx: &DecisionContext<'a>, offer: &'a Offer) -> bool {
 
 /// Whether a full cap blocks the offer. A global cap does not if the customer already holds one of its units.
 fn has_full_cap(cx: &DecisionContext<'_>, offer: &Offer, holds_unit: bool) -> bool {
-    let is_held = |cap: &Cap| holds_unit && is_total(cap) && cap.counts != CountedContacts::Accepted;
+    let is_held = |cap: &Cap| holds_unit && is_quota(cap) && cap.counts != CountedContacts::Accepted;
     cx.matching_full_caps(offer).any(|ix| !is_held(cx.caps[ix].0))
 }
 
 /// Whether the offer may be resent, which is subject to the same checks as any contact.
 fn may_be_sent(cx: &DecisionContext<'_>, offer: &Offer) -> bool {
-    cx.hold_of(offer).is_none()
+    cx.sending_pause_for(offer).is_none()
         && cx.address_exclusion(offer).is_none()
         && cx.exclusive_campaign(offer).is_none()
         && (cx.off_limits.is_none() || is_service(&offer.purpose))

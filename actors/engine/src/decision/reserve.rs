@@ -3,7 +3,7 @@
 use crate::customer::contact_history::{Contact, Reservation};
 use crate::decision::offer_checks::DecisionContext;
 use crate::decision::result::Decision;
-use crate::decision::totals::{TakenUnit, is_total};
+use crate::decision::totals::{TakenUnit, is_quota};
 use crate::decision::{ListedOffer, contact_policy, ends_at};
 use playbook::base::decision_request::Direction;
 use playbook::base::limits::CONTACT_TTL_MS;
@@ -42,7 +42,7 @@ pub(crate) fn reserve(
         let matched_caps = playbook
             .caps
             .iter()
-            .filter(|cap| !is_total(cap) && contact_policy::is_evaluated_on_reservation(cap))
+            .filter(|cap| !is_quota(cap) && contact_policy::is_evaluated_on_reservation(cap))
             .filter(matching);
         let units = cx.units_to_take(offer);
         let key = cx.inputs.request.contact_key.filter(|_| outbound);

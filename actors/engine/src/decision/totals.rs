@@ -69,7 +69,7 @@ impl UnitChanges {
 }
 
 /// Whether a cap is counted across customers.
-pub fn is_total(cap: &Cap) -> bool {
+pub fn is_quota(cap: &Cap) -> bool {
     matches!(cap.subject, CapSubject::OfferTotal | CapSubject::Shared(_))
 }
 

@@ -13,7 +13,7 @@ use maud::{Markup, html};
 use node_api::audience::{AudienceChange, AudienceChangeAnswer, AudienceLoadAnswer};
 use node_api::url::encode;
 use node_tables::TableError;
-use node_tables::column_plan::TableSubject;
+use node_tables::column_plan::TableSchema;
 use node_tables::fields::RowKind;
 use node_tables::list::ListCounts;
 use node_tables::mapping::Mapping;
@@ -65,7 +65,7 @@ pub(super) async fn submit(
 ) -> Result<HttpResponse, ApiError> {
     context.require(Right::LoadAudiences)?;
     let mut form = context.read_form(payload).await?;
-    let subject = TableSubject::plain(RowKind::Customers);
+    let subject = TableSchema::plain(RowKind::Customers);
     let Some(upload) = Upload::read(&form, subject.clone()).await else {
         return page(&context, &id, &form, &html! {}).await;
     };
@@ -102,7 +102,7 @@ fn preview(context: &PageContext, id: &str, form: &Form, upload: &Upload) -> Htt
 
 fn parse(upload: &Upload, column: &str) -> Result<IdFile, TableError> {
     let mapping = Mapping { customer: (!column.is_empty()).then(|| column.to_owned()), ..Mapping::default() };
-    let table = upload.table(&mapping, &TableSubject::plain(RowKind::Customers))?;
+    let table = upload.table(&mapping, &TableSchema::plain(RowKind::Customers))?;
     let name = upload.name.clone();
     let column = table.id_column().to_owned();
     let mut file = IdFile { name, column, ids: Vec::new(), unreadable: Vec::new() };
@@ -204,7 +204,7 @@ mod tests {
     #[test]
     fn the_id_column_is_detected_or_must_be_chosen() {
         let read = |text: &'static str, column: &str| {
-            let upload = Upload::from_text(text, &TableSubject::plain(RowKind::Customers));
+            let upload = Upload::from_text(text, &TableSchema::plain(RowKind::Customers));
             let file = upload.and_then(|upload| parse(&upload, column)).map_err(|error| error.to_string())?;
             let ids: Vec<String> = file.ids.into_iter().map(|(_, id)| id).collect();
             Ok::<_, String>((ids.join("|"), file.unreadable.len()))

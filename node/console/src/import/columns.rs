@@ -7,7 +7,7 @@ use crate::ui;
 use crate::upload::{COLUMNS_MAX, Upload};
 use maud::{Markup, html};
 use node_api::playbook_edit::ItemEdit;
-use node_tables::column_plan::TableSubject;
+use node_tables::column_plan::TableSchema;
 use node_tables::fields::{FieldKind, RowKind, name_key};
 use node_web::access::rights::Right;
 use serde_json::{Map, Value as Json, json};
@@ -40,7 +40,7 @@ pub(super) struct NewAttribute {
 }
 
 /// Preselects each column's target from its name. Unrecognised columns are left to the user.
-pub(super) fn prefill(context: &PageContext, upload: &Upload, subject: &TableSubject, form: &mut Form) {
+pub(super) fn prefill(context: &PageContext, upload: &Upload, subject: &TableSchema, form: &mut Form) {
     let has_id = upload.columns().iter().any(|name| subject.field(name) == Some(CUSTOMER));
     for (index, name) in mappable(upload) {
         let target = subject.field(name).or((index == 0 && !has_id).then_some(CUSTOMER));
@@ -57,7 +57,7 @@ pub(super) fn prefill(context: &PageContext, upload: &Upload, subject: &TableSub
 }
 
 /// Reads the user's choices, and records missing or contradictory ones as form errors.
-pub(super) fn read(upload: &Upload, subject: &TableSubject, form: &Form) -> Columns {
+pub(super) fn read(upload: &Upload, subject: &TableSchema, form: &Form) -> Columns {
     let formats = ["decimal", "dates"].into_iter().filter(|key| form.has(key));
     let mut mapping: Json = formats.map(|key| (key, form.text(key))).collect();
     let mut rules = Map::new();
@@ -102,7 +102,7 @@ pub(super) fn read(upload: &Upload, subject: &TableSubject, form: &Form) -> Colu
     Columns { mapping: mapping.to_string(), aliases: customer.zip(alias), created }
 }
 
-pub(super) fn fields(context: &PageContext, upload: &Upload, subject: &TableSubject, form: &Form) -> Markup {
+pub(super) fn fields(context: &PageContext, upload: &Upload, subject: &TableSchema, form: &Form) -> Markup {
     let is_tags = subject.kind == RowKind::Tags;
     let mut fixed = vec![("", "Choose…"), (CUSTOMER, "Customer ID"), (SKIP, "Skip this column")];
     if is_tags && context.may(Right::Draft) {
@@ -162,7 +162,7 @@ mod tests {
     #[test]
     fn choices_become_a_mapping_with_unused_attribute_ids() {
         let declared_fields = [("age".to_owned(), FieldKind::Int)].into_iter().collect();
-        let subject = TableSubject { declared_fields, ..TableSubject::plain(RowKind::Tags) };
+        let subject = TableSchema { declared_fields, ..TableSchema::plain(RowKind::Tags) };
         let upload =
             Upload::from_text("Kunde;Alter;Age;5G ready;Note: x\nc-1;40;old;yes;-\n", &subject).unwrap();
         let form =

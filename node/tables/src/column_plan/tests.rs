@@ -16,7 +16,7 @@ fn header(names: &str) -> Vec<String> {
     names.split(',').map(str::to_owned).collect()
 }
 
-fn subject(kind: RowKind) -> TableSubject {
+fn subject(kind: RowKind) -> TableSchema {
     let tags = [
         ("tenure_months", FieldKind::Int),
         ("contract_term", FieldKind::Text),
@@ -26,7 +26,7 @@ fn subject(kind: RowKind) -> TableSubject {
         ("t", FieldKind::Text),
     ];
     let free_fields = tags.map(|(name, kind)| (name.to_owned(), kind)).into_iter().collect();
-    TableSubject { kind, declared_fields: free_fields, defaults: Vec::new() }
+    TableSchema { kind, declared_fields: free_fields, defaults: Vec::new() }
 }
 
 fn plan(kind: RowKind, mapping: &str, names: &str) -> Result<ColumnPlan, String> {
@@ -106,7 +106,7 @@ fn contact_and_event_fields_match_the_api_layout() {
 #[test]
 fn list_of_customers_is_read_as_opt_outs() {
     let defaults = ["purpose", "channel", "state", "at"].map(|field| (field, field.to_uppercase())).to_vec();
-    let subject = TableSubject { defaults, ..subject(RowKind::Consents) };
+    let subject = TableSchema { defaults, ..subject(RowKind::Consents) };
     let plan = |names: &str| ColumnPlan::new(&header(names), &Mapping::default(), &subject).unwrap();
     assert_eq!(
         row(&plan("msisdn"), "c1"),

@@ -5,7 +5,7 @@ use super::opened_file::OpenedFile;
 use super::send::{ImportRoute, TransferArgs, send};
 use crate::error::Failure;
 use clap::Args;
-use node_tables::column_plan::TableSubject;
+use node_tables::column_plan::TableSchema;
 use node_tables::fields::RowKind;
 use std::path::PathBuf;
 
@@ -26,7 +26,7 @@ pub struct AliasesArgs {
 }
 
 pub fn run(args: &AliasesArgs) -> Result<(), Failure> {
-    let subject = || Ok(TableSubject::plain(RowKind::Aliases));
+    let subject = || Ok(TableSchema::plain(RowKind::Aliases));
     let read_line = Box::new(|line, text: &str| read_with_defaults(line, text, &[]));
     let file = OpenedFile::open(&args.file, &args.transfer.read_mapping()?, subject, read_line)?;
     send(file, ImportRoute::import("/v1/imports/aliases"), &args.transfer)

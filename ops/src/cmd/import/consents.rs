@@ -17,7 +17,7 @@ use crate::output::{OutputFormat, format_count, print_status};
 use clap::Args;
 use node_api::hold::{HeldAnswer, HeldCustomersBody, HoldBody, HoldScopeWord};
 use node_api::url::encode;
-use node_tables::column_plan::TableSubject;
+use node_tables::column_plan::TableSchema;
 use node_tables::consent_line::{UTC_ASSUMED, normalize};
 use node_tables::fields::{FieldList, RowKind};
 use node_tables::row::Row;
@@ -83,9 +83,9 @@ pub fn run(args: &ConsentsArgs) -> Result<(), Failure> {
     let source =
         args.source.clone().or_else(|| mapping.source.clone()).unwrap_or_else(|| "import".to_owned());
     let json_defaults = [("source", source.clone()), ("at", at.to_string())];
-    let defaults = TableSubject::opt_out(source, at.to_string());
+    let defaults = TableSchema::opt_out(source, at.to_string());
     let subject =
-        || Ok(TableSubject { kind: RowKind::Consents, declared_fields: FieldList::default(), defaults });
+        || Ok(TableSchema { kind: RowKind::Consents, declared_fields: FieldList::default(), defaults });
     let time_mapping = mapping.clone();
     let utc_warning = Once::new();
     let read_line = Box::new(move |line, text: &str| {

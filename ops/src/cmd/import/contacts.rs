@@ -5,7 +5,7 @@ use super::opened_file::OpenedFile;
 use super::send::{ImportRoute, TransferArgs, send};
 use crate::error::Failure;
 use clap::Args;
-use node_tables::column_plan::TableSubject;
+use node_tables::column_plan::TableSchema;
 use node_tables::fields::{FieldList, RowKind};
 use std::path::PathBuf;
 
@@ -30,7 +30,7 @@ pub fn run(args: &ContactsArgs) -> Result<(), Failure> {
     let defaults: Vec<_> = mapping.source.iter().map(|source| ("source", source.clone())).collect();
     let json_defaults = defaults.clone();
     let subject =
-        || Ok(TableSubject { kind: RowKind::Contacts, declared_fields: FieldList::default(), defaults });
+        || Ok(TableSchema { kind: RowKind::Contacts, declared_fields: FieldList::default(), defaults });
     let read_line = Box::new(move |line, text: &str| read_with_defaults(line, text, &json_defaults));
     let file = OpenedFile::open(&args.file, &mapping, subject, read_line)?;
     send(file, ImportRoute::import("/v1/imports/contacts"), &args.transfer)

@@ -10,7 +10,7 @@ use crate::clock;
 use crate::error::Failure;
 use crate::output::{OutputFormat, print_status};
 use clap::Args;
-use node_tables::column_plan::TableSubject;
+use node_tables::column_plan::TableSchema;
 use node_tables::fields::RowKind;
 use std::path::PathBuf;
 
@@ -43,7 +43,7 @@ pub fn run(args: &EventsArgs) -> Result<(), Failure> {
     let subject = || {
         let declared_fields = declared_types::event_data(&args.transfer.call.client_and_format().0)?;
         let defaults = vec![("specversion", "1.0".to_owned()), ("source", source)];
-        Ok(TableSubject { kind: RowKind::Events, declared_fields, defaults })
+        Ok(TableSchema { kind: RowKind::Events, declared_fields, defaults })
     };
     let mut file = OpenedFile::open(&args.file, &mapping, subject, Box::new(read_event))?;
     print_status(&file);

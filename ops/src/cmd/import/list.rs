@@ -4,7 +4,7 @@ use super::input_file::Input;
 use super::opened_file::{OpenedFile, table_failure};
 use crate::error::{Failure, file_failure};
 use crate::output::print_status;
-use node_tables::column_plan::TableSubject;
+use node_tables::column_plan::TableSchema;
 use node_tables::fields::RowKind;
 use node_tables::first_line::is_prose;
 use node_tables::mapping::Mapping;
@@ -14,7 +14,7 @@ use std::path::Path;
 
 /// Opens a one-column list, and prints its detected format.
 pub(super) fn open_list(path: &Path, mapping: &Mapping, kind: RowKind) -> Result<OpenedFile, Failure> {
-    let subject = || Ok(TableSubject::plain(kind));
+    let subject = || Ok(TableSchema::plain(kind));
     let read_line =
         |line, _: &str| Row::Rejected(Reject::new(line, "bad_value", "write one value per line, not JSON"));
     let file = OpenedFile::open(path, mapping, subject, Box::new(read_line))?;

@@ -10,7 +10,7 @@ use crate::output::{OutputFormat, print, print_json, print_status};
 use clap::Args;
 use compiler::text::{DiagnosticSink, read_all};
 use node_playbooks::directory::read_directory;
-use node_tables::column_plan::TableSubject;
+use node_tables::column_plan::TableSchema;
 use node_tables::fields::{FieldList, RowKind};
 use node_tables::row::{Reject, Row, validated_row};
 use playbook::rules::parse::parse;
@@ -51,11 +51,7 @@ pub struct OffersArgs {
 pub fn run(args: &OffersArgs) -> Result<(), Failure> {
     let mapping = args.table.read_mapping()?;
     let subject = || {
-        Ok(TableSubject {
-            kind: RowKind::Offers,
-            declared_fields: FieldList::default(),
-            defaults: Vec::new(),
-        })
+        Ok(TableSchema { kind: RowKind::Offers, declared_fields: FieldList::default(), defaults: Vec::new() })
     };
     let read_line = Box::new(|line, text: &str| {
         let offer: Value = serde_json::from_str(text).unwrap_or_default();

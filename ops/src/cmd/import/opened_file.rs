@@ -8,7 +8,7 @@ use crate::error::{Failure, file_failure};
 use crate::output::bytes_bar;
 use indicatif::ProgressBar;
 use node_tables::TableError;
-use node_tables::column_plan::TableSubject;
+use node_tables::column_plan::TableSchema;
 use node_tables::file_lines::FileLines;
 use node_tables::first_line::is_prose;
 use node_tables::mapping::Mapping;
@@ -54,7 +54,7 @@ impl OpenedFile {
     pub fn open(
         path: &Path,
         mapping: &Mapping,
-        subject: impl FnOnce() -> Result<TableSubject, Failure>,
+        subject: impl FnOnce() -> Result<TableSchema, Failure>,
         read_line: ReadLine,
     ) -> Result<OpenedFile, Failure> {
         let failure = |error: TableError| table_failure(path, error);
@@ -107,7 +107,7 @@ impl OpenedFile {
         path: PathBuf,
         files: Vec<InputFile>,
         mapping: &Mapping,
-        subject: &TableSubject,
+        subject: &TableSchema,
         read_line: Arc<ReadLine>,
     ) -> Result<OpenedFile, Failure> {
         let mapping = Mapping { separator: Some(','), ..mapping.clone() };

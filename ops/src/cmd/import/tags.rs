@@ -12,7 +12,7 @@ use crate::error::Failure;
 use crate::output::{OutputFormat, print_status};
 use clap::Args;
 use node_api::tag_quality::RefusedValuesBody;
-use node_tables::column_plan::TableSubject;
+use node_tables::column_plan::TableSchema;
 use node_tables::fields::RowKind;
 use node_tables::row::{Reject, Row};
 use playbook::base::limits::PAST_MAX_MS;
@@ -104,7 +104,7 @@ fn import(path: &Path, args: &TagsArgs, transfer: &TransferArgs) -> Result<(), F
     let json_defaults = defaults.clone();
     let subject = || {
         let declared_fields = declared_types::tags(&transfer.call.client_and_format().0)?;
-        Ok(TableSubject { kind: RowKind::Tags, declared_fields, defaults })
+        Ok(TableSchema { kind: RowKind::Tags, declared_fields, defaults })
     };
     let read_line = Box::new(move |line, text: &str| read_with_defaults(line, text, &json_defaults));
     let mut file = OpenedFile::open(path, &mapping, subject, read_line)?;

@@ -15,7 +15,7 @@ use crate::sources::{EventStatus, subjects};
 use actix_web::web;
 use engine::command::event::Event;
 use node_tables::TableError;
-use node_tables::column_plan::TableSubject;
+use node_tables::column_plan::TableSchema;
 use node_tables::folder::{NO_ID, parse_source_mapping};
 use node_tables::mapping::Mapping;
 use node_tables::row::Reject;
@@ -175,7 +175,7 @@ fn open_checked_rows(
     body: &Arc<BufferedBody>,
     source: &FolderSource,
     mapping: &Mapping,
-    schema: &TableSubject,
+    schema: &TableSchema,
 ) -> Result<ImportRows, Failure> {
     let rows = |end: u64| {
         let rows = ImportRows::from_buffered(Arc::clone(body), false, mapping, schema).map_err(refused)?;
