@@ -193,6 +193,12 @@ impl DiagnosticSink {
         self.push(Severity::Error, at, message.into(), fix.into());
     }
 
+    /// Adds an error that reveals whether a tag exists, or which values it has.
+    pub fn tag_error(&mut self, at: FilePosition, tag: &str, message: String, fix: String) {
+        let diagnostic = self.diagnostic(Severity::Error, at, message, fix);
+        self.record(Diagnostic { tag: Some(tag.to_owned()), ..diagnostic });
+    }
+
     /// Reports a duplicate, with the other position if it is in another file.
     pub fn report_duplicate(&mut self, subject: &str, at: FilePosition, other: FilePosition) {
         let elsewhere = match self.files.get(other.file as usize).filter(|_| other.file != at.file) {
@@ -275,6 +281,7 @@ impl DiagnosticSink {
             line: at.line as usize,
             message: escape_invisible(message),
             fix: escape_invisible(fix),
+            tag: None,
         }
     }
 

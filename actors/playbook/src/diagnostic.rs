@@ -15,6 +15,9 @@ pub struct Diagnostic {
     pub message: String,
     /// The suggested fix.
     pub fix: String,
+    /// The tag that the diagnostic concerns, declared or not, unless the message quotes it as `t.NAME`. Used for redaction.
+    #[serde(skip)]
+    pub tag: Option<String>,
 }
 
 /// Whether a diagnostic blocks activation.

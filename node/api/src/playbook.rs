@@ -192,6 +192,9 @@ pub struct MistakeAnswer {
     /// In the response to an edit: the path within an edited item, such as `offers.data-m.price`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub path: Option<String>,
+    /// See [`Diagnostic::tag`].
+    #[serde(skip)]
+    pub tag: Option<String>,
 }
 
 impl MistakeAnswer {
@@ -208,6 +211,7 @@ impl MistakeAnswer {
             what: diagnostic.message.clone(),
             fix: diagnostic.fix.clone(),
             path: None,
+            tag: diagnostic.tag.clone(),
         }
     }
 }

@@ -74,6 +74,7 @@ impl DestinationPolicy {
                     line,
                     message: format!("{owner}: {target} {message}{suffix}"),
                     fix: fix.to_owned(),
+                    tag: None,
                 }
             };
         violations.into_iter().map(diagnostic).collect()
@@ -99,6 +100,7 @@ impl Playbooks {
             line,
             message,
             fix: "set the node option links_url".to_owned(),
+            tag: None,
         })
     }
 

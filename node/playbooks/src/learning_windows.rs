@@ -35,5 +35,6 @@ pub(crate) fn check(playbook: &Playbook, inputs_days: u32, files: &PlaybookFiles
             "`{key}` learns from decisions of {days} days, but their inputs expire after {inputs_days}"
         ),
         fix: format!("raise the node option decision_inputs_days to {days}, or shorten the window"),
+        tag: None,
     })
 }

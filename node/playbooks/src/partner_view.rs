@@ -62,19 +62,17 @@ impl PartnerView<'_> {
     }
 
     /// Rewrites a diagnostic that would reveal a private tag, a tag's values, or another partner. `input_words` are the words that the
-    /// partner sent.
-    ///
-    /// This depends on four phrases of the compiler's diagnostics. `node/tests/a_node/drafts.rs` has a case for each.
-    pub(crate) fn redact(self, message: &mut String, fix: &mut String, input_words: &HashSet<&str>) {
+    /// partner sent, and `tag` is [`MistakeAnswer::tag`]. The result depends on the names in the diagnostic, not on its wording.
+    pub(crate) fn redact(
+        self,
+        message: &mut String,
+        fix: &mut String,
+        tag: Option<&str>,
+        input_words: &HashSet<&str>,
+    ) {
         let is_granted = |tag: &Tag| self.partner.tags.contains(&tag.number);
-        let is_hint = ["did you mean", "values are", "one of"].iter().any(|start| fix.contains(start));
-        let is_hidden = |tag: &Tag| {
-            if is_granted(tag) {
-                tag.private && !input_words.contains(&*tag.id)
-            } else {
-                tag.private || is_hint
-            }
-        };
+        let is_unreadable = |id: &str| !self.playbook.tag(id).is_some_and(is_granted);
+        let is_hidden = |tag: &Tag| tag.private && !(is_granted(tag) && input_words.contains(&*tag.id));
         let is_other_partner = |word: &str| {
             let owner = self.playbook.offer(word).and_then(|offer| offer.owner.strip_prefix("partner:"));
             let name = owner.unwrap_or(word);
@@ -86,25 +84,33 @@ impl PartnerView<'_> {
         };
         let mentions_hidden_tag =
             words(message).chain(words(fix)).filter_map(|word| self.playbook.tag(word)).any(is_hidden);
-        if mentions_hidden_tag || message.contains("unknown tag") {
+        if mentions_hidden_tag || tag.is_some_and(is_unreadable) || tag_references(message).any(is_unreadable)
+        {
             (*message, *fix) = self.unreadable_tag();
         } else if words(message).any(|word| is_other_partner(word) && !input_words.contains(word)) {
             *message = "this does not fit another part of the playbook".to_owned();
             *fix = "ask the operator".to_owned();
-        } else if is_hint && words(fix).any(|word| is_other_partner(word) || is_internal(word)) {
-            *fix = "check its spelling".to_owned();
+        } else if words(fix).any(|word| is_other_partner(word) || is_internal(word)) {
+            *fix = "check its spelling, or ask the operator".to_owned();
         }
     }
 
     /// Applies [`Self::redact`] to each diagnostic.
     pub(crate) fn redact_all(self, mut diagnostics: Vec<MistakeAnswer>, input: &str) -> Vec<MistakeAnswer> {
         let input_words = words(input).collect();
-        diagnostics
-            .iter_mut()
-            .for_each(|diagnostic| self.redact(&mut diagnostic.what, &mut diagnostic.fix, &input_words));
+        for diagnostic in &mut diagnostics {
+            let tag = diagnostic.tag.take();
+            self.redact(&mut diagnostic.what, &mut diagnostic.fix, tag.as_deref(), &input_words);
+        }
         diagnostics.dedup();
         diagnostics
     }
+}
+
+/// The tags that a text quotes in rule syntax, as `t.NAME`.
+fn tag_references(text: &str) -> impl Iterator<Item = &str> {
+    let paths = text.split(|ch: char| !ch.is_alphanumeric() && !"_.".contains(ch));
+    paths.filter_map(|path| path.strip_prefix("t.")?.split('.').next()).filter(|id| !id.is_empty())
 }
 
 pub(crate) fn words(text: &str) -> impl Iterator<Item = &str> {

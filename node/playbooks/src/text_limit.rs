@@ -50,7 +50,7 @@ impl LongText {
         let fix = format!(
             "shorten it to {TEXT_BYTES_MAX} bytes, for example by linking images instead of embedding them"
         );
-        Diagnostic { severity: Severity::Error, file, line, message, fix }
+        Diagnostic { severity: Severity::Error, file, line, message, fix, tag: None }
     }
 }
 

@@ -53,6 +53,7 @@ pub fn check_mappings(playbook: &Playbook, files: &[(String, String)]) -> Vec<Di
             line,
             message,
             fix: "correct the mapping".to_owned(),
+            tag: None,
         })
     };
     playbook.folders.iter().filter_map(diagnose).collect()

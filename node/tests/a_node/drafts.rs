@@ -288,7 +288,7 @@ fn a_partner_learns_nothing_of_private_tags_or_other_partners() {
     node.stop().unwrap();
 }
 
-/// Redaction recognises diagnostics by their wording. No case names a private tag, so each depends on one phrase alone.
+/// No case names a private tag, which alone would cause redaction.
 #[test]
 fn diagnostics_about_unknown_or_ungranted_tags_read_the_same_to_a_partner() {
     let dir = tempfile::tempdir().unwrap();
@@ -322,6 +322,7 @@ fn diagnostics_about_unknown_or_ungranted_tags_read_the_same_to_a_partner() {
     }
     // Outside rules, the compiler has a separate diagnostic for an unknown tag.
     check("unknown tag", propose_file("affinity: [{tag: undeclared, weight: 1}]"));
+    check("misspelt value", propose_file("affinity: [{tag: tariff, equals: prepayd, weight: 1}]"));
     node.stop().unwrap();
 }
 

@@ -221,7 +221,7 @@ fn print_edition_changes(Edition(number): Edition, changes: &[Diagnostic]) {
     if changes.is_empty() {
         print(&format_args!("edition {number} would change nothing"));
     }
-    for Diagnostic { severity, file, line, message, fix } in changes {
+    for Diagnostic { severity, file, line, message, fix, .. } in changes {
         let effect = match severity {
             Severity::Error => "an error",
             Severity::Warning => "a new default",
@@ -374,7 +374,7 @@ pub fn print_diagnostics(error: CallError) -> Failure {
                 problem.mistakes.iter().cloned()
             {
                 let severity = if severity == "warning" { Severity::Warning } else { Severity::Error };
-                print(&Diagnostic { severity, file, line, message, fix });
+                print(&Diagnostic { severity, file, line, message, fix, tag: None });
             }
             print_status(&format_args!("{problem}; nothing was activated"));
             Failure::AlreadyPrinted

@@ -116,6 +116,10 @@ impl<'a> CompileContext<'a> {
         self.diagnostics.advise(at, message, fix);
     }
 
+    pub fn tag_error(&mut self, at: FilePosition, tag: &str, message: String, fix: String) {
+        self.diagnostics.tag_error(at, tag, message, fix);
+    }
+
     /// Resolves a tag, reporting an error if it is not declared.
     pub fn tag(&mut self, id: &Text, label: impl Display) -> Option<&'a Tag> {
         if let Some(tag) = self.tags.get(id.value.as_str()) {
@@ -125,7 +129,7 @@ impl<'a> CompileContext<'a> {
             return None;
         }
         let fix = suggest(&id.value, self.tags.keys().copied(), "declare it under tags");
-        self.error(id.at, format!("{label}: unknown tag {}", id.value), fix);
+        self.tag_error(id.at, &id.value, format!("{label}: unknown tag {}", id.value), fix);
         None
     }
 

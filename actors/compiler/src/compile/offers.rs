@@ -367,7 +367,9 @@ fn enum_value(
     }
     let values = dictionary.enum_values(tag);
     let fix = suggest(text, values.iter().map(|value| &**value), "use one of the tag's values");
-    cx.fail(at, format!("{label}: {text} is not a value of the tag"), fix)
+    let id = dictionary.id(tag).cloned().unwrap_or_default();
+    cx.tag_error(at, &id, format!("{label}: {text} is not a value of the tag"), fix);
+    None
 }
 
 /// Compiles contents, keyed by the canonical spelling of channel and placement.

@@ -82,7 +82,15 @@ pub async fn put(
         {
             let (message, fix) = view.unreadable_tag();
             let severity = "error".into();
-            vec![MistakeAnswer { severity, file: String::new(), line: 1, what: message, fix, path: None }]
+            vec![MistakeAnswer {
+                severity,
+                file: String::new(),
+                line: 1,
+                what: message,
+                fix,
+                path: None,
+                tag: None,
+            }]
         }
         Ok(_) => Vec::new(),
         Err(problem) if problem.code() == "invalid_playbook" => problem.to_document().mistakes,

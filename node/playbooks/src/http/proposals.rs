@@ -160,7 +160,7 @@ pub async fn audience(
     let rule = Rule::compile(&query.matches, &active.playbook.scope()).map_err(|errors| {
         let (mut message, mut fix) =
             errors.into_iter().next().map(|error| (error.message, error.fix)).unwrap_or_default();
-        view.redact(&mut message, &mut fix, &input_words);
+        view.redact(&mut message, &mut fix, None, &input_words);
         bad_segment((message, fix))
     })?;
     if let Some(tag) = rule.reads_tags().find(|tag| !partner.tags.contains(tag)) {
