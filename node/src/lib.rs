@@ -45,6 +45,7 @@ pub const FEATURES: &[Feature] = &[
     node_protocols::FEATURE,
     node_playbooks::FEATURE,
     node_campaigns::FEATURE,
+    node_simulator::FEATURE,
     node_facts::FEATURE,
     node_analytics::FEATURE,
     node_recovery::FEATURE,

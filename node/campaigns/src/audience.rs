@@ -8,9 +8,9 @@ use engine::command::campaign::Forecast;
 use engine::customer::Customer;
 use engine::customer::dedupe::IdHash;
 use engine::decision::segment::{is_member, lacks_profiling_consent};
+use engine::rendering::links::link_chars;
 use learning::active::PlaybookState;
 use node_api::campaign::audience_rule;
-use node_delivery::gateway::MessageLinks;
 use node_web::scan::compile_segment;
 use playbook::base::customer_id::CustomerId;
 use playbook::offer::Offer;
@@ -51,7 +51,7 @@ pub struct Selector {
     pub rule: Option<Arc<Rule>>,
     /// The active playbook without holds. A run waits for holds to be released, so they must not lower any customer's priority.
     pub active: PlaybookState,
-    pub links: Arc<MessageLinks>,
+    pub link_prefix_chars: u16,
     pub now: Timestamp,
 }
 
@@ -78,8 +78,12 @@ impl Selector {
         if ids[1..].iter().any(was_evaluated_as) {
             return None;
         }
-        let member =
-            Member { link_chars: self.links.link_chars(&ids[0]), ids, was_evaluated, is_marginal: false };
+        let member = Member {
+            link_chars: link_chars(self.link_prefix_chars, ids[0].as_str()),
+            ids,
+            was_evaluated,
+            is_marginal: false,
+        };
         let forecast = || customer.forecast(&run.request(&member), &self.active, now);
         let pass = run.pass.unwrap_or_default();
         Some(match pass.cutoff.filter(|_| !was_evaluated) {

@@ -75,28 +75,8 @@ pub async fn start(
         definition.segment.as_deref().map(|text| compile_active_segment(text, &active)).transpose()?;
     let mask = TagMask::from_request(&request, &core);
     mask.rounding_for_rule(&request, segment.as_ref(), None)?;
-    let mut settings = parse_settings(&body, &active.playbook)?;
-    settings.money = body
-        .budget_amount
-        .map(|amount| money_budget(amount, &definition.request.channel, &active.playbook))
-        .transpose()?;
-    settings.budget = settings.budget.or(settings.money.map(MoneyBudget::to_message_parts));
-    let journey = body.journey.as_ref().and_then(|id| active.playbook.journeys.get(id));
-    let purpose = journey.map(|journey| &journey.purpose).or(definition.request.purpose.as_ref());
-    if let Some(purpose) = purpose.filter(|purpose| is_service(purpose) && settings.control_buckets > Some(0))
-    {
-        let detail = format!("control_share: {purpose} messages reach every customer; omit it");
-        return Err(Problem::bad_request("bad_campaign", detail));
-    }
     let has_control_group = has_control_group(&definition.request, &active.playbook, now);
-    let spec = RunSpec {
-        segment: body.segment.clone(),
-        audience: definition.audience,
-        journey: body.journey.clone(),
-        channel: definition.request.channel,
-        purpose: definition.request.purpose.unwrap_or_default(),
-        offer_filter: definition.request.offer_filter,
-    };
+    let (spec, settings) = spec_and_settings(&body, definition, &active)?;
     let cursor = parse_cursor(&body)?;
     let mut run = CampaignRun::new(body.run, spec, settings.clone(), now);
     run.title = body.title;
@@ -275,6 +255,36 @@ pub(crate) fn validate_definition(
         read_stored_segment(segment, active)?;
     }
     Ok(CampaignTargeting { request, ..definition })
+}
+
+/// Converts a request, given its [validated](validate_definition) targeting.
+pub(crate) fn spec_and_settings(
+    body: &CampaignBody,
+    definition: CampaignTargeting,
+    active: &PlaybookState,
+) -> Result<(RunSpec, RunSettings), Problem> {
+    let mut settings = parse_settings(body, &active.playbook)?;
+    settings.money = body
+        .budget_amount
+        .map(|amount| money_budget(amount, &definition.request.channel, &active.playbook))
+        .transpose()?;
+    settings.budget = settings.budget.or(settings.money.map(MoneyBudget::to_message_parts));
+    let journey = body.journey.as_ref().and_then(|id| active.playbook.journeys.get(id));
+    let purpose = journey.map(|journey| &journey.purpose).or(definition.request.purpose.as_ref());
+    if let Some(purpose) = purpose.filter(|purpose| is_service(purpose) && settings.control_buckets > Some(0))
+    {
+        let detail = format!("control_share: {purpose} messages reach every customer; omit it");
+        return Err(Problem::bad_request("bad_campaign", detail));
+    }
+    let spec = RunSpec {
+        segment: body.segment.clone(),
+        audience: definition.audience,
+        journey: body.journey.clone(),
+        channel: definition.request.channel,
+        purpose: definition.request.purpose.unwrap_or_default(),
+        offer_filter: definition.request.offer_filter,
+    };
+    Ok((spec, settings))
 }
 
 pub(crate) fn parse_cursor(body: &CampaignBody) -> Result<Option<String>, FieldError> {

@@ -22,6 +22,7 @@ mod http;
 mod reach;
 mod drafts;
 mod explain;
+pub mod simulation;
 mod routes;
 mod metrics;
 

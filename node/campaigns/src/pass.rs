@@ -219,13 +219,13 @@ impl<'a> Worker<'a> {
     }
 
     fn selector(&self, active: PlaybookState, rule: Option<Arc<playbook::Rule>>) -> Selector {
-        let links = Arc::clone(&self.core.state::<Gateway>().links);
+        let link_prefix_chars = self.core.state::<Gateway>().links.prefix_chars();
         let now = (self.core.clock)();
         Selector {
             run: self.run(),
             rule,
             active: PlaybookState { holds: Arc::default(), ..active },
-            links,
+            link_prefix_chars,
             now,
         }
     }

@@ -560,9 +560,14 @@ impl CampaignRun {
             }
             return self.reopen_if_raised();
         }
+        self.advance_after(pass, &scan.counters, now, zone);
+    }
+
+    /// Moves on from a complete pass. `histogram` is the result of a ranking pass.
+    pub fn advance_after(&mut self, pass: Pass, histogram: &ScanCounters, now: Timestamp, zone: &TimeZone) {
         if pass.is_ranking {
             let remaining = self.settings.budget.unwrap_or(u64::MAX).saturating_sub(self.counts.parts);
-            self.pass = Some(Pass { is_ranking: false, cutoff: ranking::cutoff(&scan.counters, remaining) });
+            self.pass = Some(Pass { is_ranking: false, cutoff: ranking::cutoff(histogram, remaining) });
             return;
         }
         (self.unread, self.progress) = (None, 0.0);

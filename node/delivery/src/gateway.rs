@@ -13,7 +13,7 @@ mod priority_queue;
 mod channel_queue;
 mod node_share;
 pub(crate) mod pacer;
-pub(crate) mod breaker;
+pub mod breaker;
 pub mod health;
 pub mod bounce_surge;
 pub(crate) mod queue_full;

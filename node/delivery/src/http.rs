@@ -3,7 +3,6 @@
 pub mod blocklists;
 pub mod channel_tests;
 pub mod holds;
-pub mod journey_previews;
 pub mod links;
 pub mod message_tests;
 pub mod test_recipients;
@@ -33,9 +32,6 @@ pub(crate) const ROUTES: &[Route] = &[
         .errors(&[400, 503]),
     route!(Post, "/v1/message-previews", "previewMessages", SeePlaybooks, message_tests::preview)
         .summary("Preview an offer's rendered messages, with their parts and cost. Sends nothing.")
-        .errors(&[400, 404, 409, 413, 422, 503]),
-    route!(Post, "/v1/journey-previews", "previewJourney", SeePlaybooks, journey_previews::preview)
-        .summary("A dry run of a journey for one customer: the steps and messages; stores and sends nothing.")
         .errors(&[400, 404, 409, 413, 422, 503]),
     route!(Post, "/v1/channel-tests", "testChannel", Publish, channel_tests::test)
         .summary("Test a channel's connection, also with unpublished edits. Sends no message.")

@@ -12,6 +12,8 @@ pub mod vouchers;
 mod http;
 mod metrics;
 
+pub use http::holds::check_subject as check_hold_subject;
+
 use gateway::Gateway;
 use gateway::holds::HoldRegistry;
 use node_web::feature::Feature;

@@ -9,8 +9,15 @@ use quote::ToTokens;
 use syn::{Data, Expr, Type};
 
 /// Types in these modules count only if a record or another stored type refers to them.
-const NOT_STORED: &[&str] =
-    &["node_api", "node_console", "node_outbound", "node_protocols", "node_tables", "node_runtime::options"];
+const NOT_STORED: &[&str] = &[
+    "node_api",
+    "node_console",
+    "node_outbound",
+    "node_protocols",
+    "node_simulator",
+    "node_tables",
+    "node_runtime::options",
+];
 
 /// The exceptions: types of the API that are written to rows, to the parameters of scans, or to peers.
 fn stored_api_types() -> Vec<String> {

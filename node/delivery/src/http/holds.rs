@@ -87,7 +87,7 @@ pub async fn release(core: web::Data<Core>, HoldPath(hold): HoldPath) -> ApiResu
 }
 
 /// Rejects a subject that the playbook does not have, because a typo would silently pause nothing.
-fn check_subject(hold: &Hold, playbook: &Playbook) -> Result<(), Problem> {
+pub fn check_subject(hold: &Hold, playbook: &Playbook) -> Result<(), Problem> {
     let offers = || playbook.offers.iter();
     let subjects: BTreeSet<&Name> = match hold.scope {
         HoldScope::All | HoldScope::Run => return Ok(()),
