@@ -57,6 +57,7 @@ use orders::{BillingWithOrders, Orders};
 use outbox::drafts::OutboxWithDrafts;
 use overrides::Overrides;
 use plans::Plans;
+use playbook::base::arithmetic::Arithmetic;
 use playbook::base::customer_id::CustomerId;
 use playbook::base::identity::LinkState;
 use playbook::base::limits::{CLOCK_STEP_MS_MAX, CONTACT_RETENTION_MS_MIN, CONTACT_TTL_MS};
@@ -124,6 +125,8 @@ pub struct Customer {
     pub(crate) test_release: Section<bool>,
     /// Changes in this turn that may trigger journeys. Not stored.
     pub(crate) pending_changes: ChangedTags,
+    /// For rules and for tags that are summed when read. Not stored; a replay sets that of its revision.
+    pub(crate) arithmetic: Arithmetic,
 }
 
 impl Customer {
@@ -288,9 +291,9 @@ impl Customer {
     /// `now` with the customer's calendar, which is looked up only if a derived tag needs it.
     pub(crate) fn local_now(&self, playbook: &Playbook, now: Timestamp) -> LocalNow {
         if !playbook.has_calendar_tags {
-            return LocalNow { now, calendar: Calendar::default() };
+            return LocalNow { now, calendar: Calendar::default(), arithmetic: self.arithmetic };
         }
-        LocalNow { now, calendar: self.calendar(playbook, now) }
+        LocalNow { now, calendar: self.calendar(playbook, now), arithmetic: self.arithmetic }
     }
 
     /// The customer's zone and billing day.

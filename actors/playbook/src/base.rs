@@ -7,6 +7,7 @@ pub mod zones;
 mod windows_zones;
 pub mod value;
 pub mod value_map;
+pub mod arithmetic;
 pub mod case_folding;
 pub mod typed_text;
 pub mod nearest;

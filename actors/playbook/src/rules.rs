@@ -16,6 +16,7 @@ pub mod explain;
 pub mod inputs_map;
 
 use crate::audiences::Audience;
+use crate::base::arithmetic::Arithmetic;
 use crate::base::timestamp::Timestamp;
 use crate::base::value::{Name, Value};
 use crate::base::version::ClusterVersion;
@@ -47,6 +48,10 @@ pub trait RuleInputs {
     /// `event.time`; outside events there is none.
     fn event_time(&self) -> Option<Timestamp> {
         None
+    }
+    /// A replay returns the arithmetic of its decision.
+    fn arithmetic(&self) -> Arithmetic {
+        Arithmetic::active()
     }
     /// `owns('x')`: whether the customer owns the product.
     fn owns(&self, _product: &str) -> bool {
@@ -412,11 +417,12 @@ impl Formula {
         self.0.code.scalar(inputs)
     }
 
-    /// The value of a constant formula; `None` if it has inputs or cannot be computed.
+    /// The value of a constant formula; `None` if it has inputs, depends on the [`Arithmetic`] or cannot be computed.
     pub fn constant(&self) -> Option<f64> {
         let mut reads = false;
         self.0.code.visit(&mut |node| reads |= node.reads_input());
-        if reads { None } else { self.value(&NoInputs) }
+        let value = self.value(&NoInputs(Arithmetic::Decimal));
+        if reads || value != self.value(&NoInputs(Arithmetic::Binary)) { None } else { value }
     }
 
     /// Tags the formula reads, each once.
@@ -460,9 +466,13 @@ impl Formula {
 }
 
 /// Empty inputs, for evaluating constants.
-struct NoInputs;
+struct NoInputs(Arithmetic);
 
 impl RuleInputs for NoInputs {
+    fn arithmetic(&self) -> Arithmetic {
+        self.0
+    }
+
     fn now(&self) -> Timestamp {
         Timestamp::from_ms(0)
     }

@@ -89,6 +89,7 @@ mod accepted_by;
 mod spelling;
 mod events;
 mod derived;
+mod decimal_sums;
 mod life_cycle;
 mod kernel;
 mod experiments;

@@ -150,6 +150,7 @@ impl Customer {
             log_chain: _,
             test_release: _,
             pending_changes: _,
+            arithmetic: _,
         } = self;
         let undeclared = tags.iter().filter(|entry| {
             !playbook.tags.contains_key(&entry.number) && !playbook.is_list_tag(entry.number)

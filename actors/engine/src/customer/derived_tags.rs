@@ -27,6 +27,7 @@ use dwell::{Dwell, LocationSample};
 use interval_join::{IntervalJoin, JoinBounds, JoinSide};
 use ledger::{Ledger, LedgerStep};
 use months::Months;
+use playbook::base::arithmetic::Arithmetic;
 use playbook::base::timestamp::Timestamp;
 use playbook::base::unreadable::Unreadable;
 use playbook::base::value::Name;
@@ -54,6 +55,8 @@ pub struct LocalNow {
     pub now: Timestamp,
     /// The default calendar if no tag depends on it.
     pub calendar: Calendar,
+    /// Sums up buckets and months when a tag is read.
+    pub arithmetic: Arithmetic,
 }
 
 /// An input to a derived tag, from an event or a direct write.
@@ -390,12 +393,14 @@ impl DerivationState {
         let now = local_now.now;
         match (self, derived) {
             (DerivationState::Sum(state), Derived::Window { window_ms, fold }) => {
-                Some(state.value(*window_ms, *fold, now).unwrap_or(0.0))
+                Some(state.value(*window_ms, *fold, now, local_now.arithmetic).unwrap_or(0.0))
             }
             (DerivationState::Extreme(state), Derived::Window { window_ms, fold }) => {
-                state.value(*window_ms, *fold, now)
+                state.value(*window_ms, *fold, now, local_now.arithmetic)
             }
-            (DerivationState::Mean(state), Derived::Mean { window_ms }) => state.value(*window_ms, now),
+            (DerivationState::Mean(state), Derived::Mean { window_ms }) => {
+                state.value(*window_ms, now, local_now.arithmetic)
+            }
             (DerivationState::Decaying(state), Derived::Ewma { half_life_ms }) => {
                 Some(state.value(now, *half_life_ms))
             }
@@ -403,7 +408,7 @@ impl DerivationState {
                 Some(state.value(*window_ms, now))
             }
             (DerivationState::Months(state), Derived::Months(selector)) => {
-                state.value(*selector, now, &local_now.calendar)
+                state.value(*selector, now, &local_now.calendar, local_now.arithmetic)
             }
             (DerivationState::Levels(state), Derived::Crosses { per, .. }) => {
                 Some(state.value(local_now.calendar.period(*per, now)))

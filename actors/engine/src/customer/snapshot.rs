@@ -20,6 +20,7 @@ use crate::customer::Customer;
 use crate::customer::alias::{ALIAS_VERSION, Alias};
 use crate::customer::journey::ChangedTags;
 use crate::customer::section::{Section, SectionBytes};
+use playbook::base::arithmetic::Arithmetic;
 use playbook::base::customer_id::CustomerId;
 use playbook::base::unreadable::Unreadable;
 use playbook::base::varint::put_unsigned;
@@ -42,7 +43,12 @@ macro_rules! sections {
 
         /// A customer backed by these ranges. Decodes nothing.
         fn with_sections(id: &CustomerId, ranges: &SectionRanges) -> Customer {
-            Customer { id: id.clone(), $($field: ranges.section($number)),+, pending_changes: ChangedTags::default() }
+            Customer {
+                id: id.clone(),
+                $($field: ranges.section($number)),+,
+                pending_changes: ChangedTags::default(),
+                arithmetic: Arithmetic::active(),
+            }
         }
 
         /// Decodes every section.

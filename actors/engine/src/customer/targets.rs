@@ -3,6 +3,7 @@
 //! Each presentation has its own target, so a failed message affects no other. For presentation and acceptance, see
 //! [`crate::command::targets`].
 
+use playbook::base::arithmetic::Arithmetic;
 use playbook::base::decision_request::Direction;
 use playbook::base::sort::SharedSort;
 use playbook::base::timestamp::{DAY_MS, Timestamp};
@@ -76,7 +77,7 @@ impl Target {
     pub(crate) fn add(&mut self, amount: Amount) {
         let is_full = self.amounts.len() >= AMOUNTS_MAX;
         match self.amounts.last_mut() {
-            Some(last) if is_full => last.amount += amount.amount,
+            Some(last) if is_full => last.amount = Arithmetic::Decimal.sum(last.amount, amount.amount),
             _ => self.amounts.push(amount),
         }
         self.amounts.shared_sort_by_key(|contribution| contribution.at);
@@ -96,7 +97,8 @@ impl Target {
 
     /// The sum so far. A reversal can't take it below zero.
     pub fn sum(&self) -> f64 {
-        self.counted().fold(0.0, |sum, contribution| (sum + contribution.amount).max(0.0))
+        self.counted()
+            .fold(0.0, |sum, contribution| Arithmetic::Decimal.sum(sum, contribution.amount).max(0.0))
     }
 
     /// The time of the last positive contribution, if the sum reaches the target.

@@ -10,6 +10,7 @@ use crate::customer::derived_tags::LocalNow;
 use crate::customer::feedback::Feedback;
 use crate::customer::orders::Order;
 use crate::customer::tags::TagVector;
+use playbook::base::arithmetic::Arithmetic;
 use playbook::base::consent::{ConsentRecord, ConsentState};
 use playbook::base::customer_id::CustomerId;
 use playbook::base::timestamp::Timestamp;
@@ -190,7 +191,7 @@ impl Customer {
         let newer = if theirs.as_of > ours.as_of { (other, theirs) } else { (&*self, ours) };
         let source = Name::clone(newer.0.tags.source(newer.1));
         let fold = |left: f64, right: f64| match playbook.sole_fold_op(tag.number) {
-            Some(FoldOp::Add) => Some(left + right),
+            Some(FoldOp::Add) => Some(Arithmetic::Decimal.sum(left, right)),
             Some(FoldOp::Max) => Some(left.max(right)),
             Some(FoldOp::Min) => Some(left.min(right)),
             Some(FoldOp::Take) | None => None,

@@ -3,6 +3,7 @@
 use crate::customer::Customer;
 use crate::customer::contact_history::{Contact, ContactEntry, EXTERNAL};
 use crate::decision::Basis;
+use playbook::base::arithmetic::Arithmetic;
 use playbook::base::decision_request::DecisionRequest;
 use playbook::base::timestamp::Timestamp;
 use playbook::offer::Offer;
@@ -34,6 +35,10 @@ impl<'a> DecisionInputs<'a> {
 }
 
 impl RuleInputs for DecisionInputs<'_> {
+    fn arithmetic(&self) -> Arithmetic {
+        self.customer.arithmetic
+    }
+
     fn tag(&self, tag: TagNumber) -> Option<&TagValue> {
         match self.basis {
             Basis::Full => self.customer.fresh_tag(tag, self.playbook, self.now),

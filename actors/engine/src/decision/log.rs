@@ -170,6 +170,7 @@ impl LoggedDecision {
     ) -> Result<Decision, Unreadable> {
         let (mut customer, mut env) = self.restore_inputs(customer, &active.playbook, &active.priors)?;
         env.revision = Revision::active();
+        customer.arithmetic = env.revision.arithmetic();
         customer.invalidate_recommendations();
         let request = DecisionRequest { limit: ITEMS_MAX, ..self.request.clone() };
         Ok(decide(&customer, &active.playbook, &request, &env).decision)
@@ -208,6 +209,7 @@ impl LoggedDecision {
         }
         let mut customer =
             if self.snapshot.is_empty() { Customer::new(id) } else { Customer::decode(id, &self.snapshot)? };
+        customer.arithmetic = Revision(self.revision).arithmetic();
         customer.refresh(playbook, self.decision.at);
         Ok(customer)
     }

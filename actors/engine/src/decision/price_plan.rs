@@ -7,6 +7,7 @@ use crate::customer::plans::PlanTerms;
 use crate::decision::arbitration::has_all_inputs;
 use crate::decision::context::DecisionInputs;
 use crate::decision::reason::ExclusionReason;
+use playbook::base::arithmetic::Arithmetic;
 use playbook::base::timestamp::Timestamp;
 use playbook::base::value::Name;
 use playbook::fields::reads_plan_fields;
@@ -125,6 +126,10 @@ pub struct UsageInputs<'a, 'b> {
 }
 
 impl RuleInputs for UsageInputs<'_, '_> {
+    fn arithmetic(&self) -> Arithmetic {
+        self.inputs.arithmetic()
+    }
+
     fn tag(&self, tag: TagNumber) -> Option<&TagValue> {
         let DecisionInputs { customer, playbook, now, .. } = self.inputs;
         self.inputs.tag(tag).filter(|_| !customer.has_empty_month(tag, playbook, *now))
@@ -165,6 +170,10 @@ impl<'a> PlanInputs<'a> {
 }
 
 impl RuleInputs for PlanInputs<'_> {
+    fn arithmetic(&self) -> Arithmetic {
+        self.inputs.arithmetic()
+    }
+
     fn tag(&self, tag: TagNumber) -> Option<&TagValue> {
         self.inputs.tag(tag)
     }

@@ -6,6 +6,7 @@ use crate::decision::localiser::{Localised, Localiser};
 use crate::rendering::large_content::{self, RenderedContent};
 use crate::rendering::links::UNSIGNED_LINK;
 use crate::rendering::template::{Input, MissingValuePolicy, RenderError, fill_content, fill_text};
+use playbook::base::arithmetic::Arithmetic;
 use playbook::conditions::Conditions;
 use playbook::contents::Content;
 use playbook::fields::LINK_PLACEHOLDERS;
@@ -104,6 +105,10 @@ impl<W: Fn(&str) -> Option<Operand>> Renderer<'_, W> {
 }
 
 impl<W> RuleInputs for Renderer<'_, W> {
+    fn arithmetic(&self) -> Arithmetic {
+        self.inputs.arithmetic()
+    }
+
     fn tag(&self, tag: TagNumber) -> Option<&TagValue> {
         self.inputs.tag(tag)
     }

@@ -1,5 +1,6 @@
 //! Revisions of the decision logic. See "Change a decision" in CONTRIBUTING.md.
 
+use playbook::base::arithmetic::Arithmetic;
 use playbook::base::version::ClusterVersion;
 
 /// Selects the logic of a decision. It is logged with the decision, and a replay uses the logged one.
@@ -16,6 +17,11 @@ impl Revision {
     #[inline]
     pub fn active() -> Revision {
         Revision::for_version(ClusterVersion::active())
+    }
+
+    /// Since `R2`, rules, formulas and windowed sums are exact for decimal amounts.
+    pub fn arithmetic(self) -> Arithmetic {
+        if self >= Revision::R2 { Arithmetic::Decimal } else { Arithmetic::Binary }
     }
 
     /// The newest revision that all nodes of a cluster at this version implement.

@@ -9,6 +9,7 @@
 use super::expr::{Comparison, Expr, Literal, Operation};
 use super::{RuleInputs, Scalar};
 use crate::audiences::NOT_A_MEMBER;
+use crate::base::arithmetic::Arithmetic;
 use crate::base::case_folding::is_same_name;
 use crate::base::timestamp::DAY_MS;
 use crate::dictionary::TagValue;
@@ -65,7 +66,7 @@ impl Expr {
                 _ => None,
             },
             Expr::Arithmetic(operation, left, right) => {
-                apply_arithmetic(*operation, left.scalar(inputs)?, right.scalar(inputs)?)
+                apply_arithmetic(inputs.arithmetic(), *operation, left.scalar(inputs)?, right.scalar(inputs)?)
             }
             Expr::Negate(inner) => match inner.scalar(inputs)? {
                 Scalar::Int(int) => {
@@ -158,7 +159,12 @@ impl Scalar<'_> {
     }
 }
 
-fn apply_arithmetic<'a>(operation: Operation, left: Scalar<'_>, right: Scalar<'_>) -> Option<Scalar<'a>> {
+fn apply_arithmetic<'a>(
+    arithmetic: Arithmetic,
+    operation: Operation,
+    left: Scalar<'_>,
+    right: Scalar<'_>,
+) -> Option<Scalar<'a>> {
     if let (Scalar::Int(left), Scalar::Int(right)) = (left, right) {
         let exact = match operation {
             Operation::Add => left.checked_add(right),
@@ -173,10 +179,10 @@ fn apply_arithmetic<'a>(operation: Operation, left: Scalar<'_>, right: Scalar<'_
     let left = left.as_number()?;
     let right = right.as_number()?;
     let result = match operation {
-        Operation::Add => left + right,
-        Operation::Subtract => left - right,
-        Operation::Multiply => left * right,
-        Operation::Divide => left / right,
+        Operation::Add => arithmetic.sum(left, right),
+        Operation::Subtract => arithmetic.sum(left, -right),
+        Operation::Multiply => arithmetic.product(left, right),
+        Operation::Divide => arithmetic.quotient(left, right),
     };
     result.is_finite().then_some(Scalar::Number(result))
 }

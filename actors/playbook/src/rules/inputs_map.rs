@@ -1,6 +1,7 @@
 //! A map-backed implementation of `RuleInputs`, for tests.
 
 use super::{RuleInputs, Scalar};
+use crate::base::arithmetic::Arithmetic;
 use crate::base::timestamp::Timestamp;
 use crate::base::value::Value;
 use crate::base::value_map::ValueMap;
@@ -55,6 +56,11 @@ impl InputsMap {
 }
 
 impl RuleInputs for InputsMap {
+    /// As in CEL, with which tests compare the results.
+    fn arithmetic(&self) -> Arithmetic {
+        Arithmetic::Binary
+    }
+
     fn tag(&self, tag: TagNumber) -> Option<&TagValue> {
         self.tags.get(&tag)
     }

@@ -5,6 +5,7 @@
 
 use super::window::{SlidingWindow, WindowEnd};
 use playbook::WindowFold;
+use playbook::base::arithmetic::Arithmetic;
 use playbook::base::limits::LATE_MAX_MS;
 use playbook::base::timestamp::Timestamp;
 use serde::{Deserialize, Serialize};
@@ -78,7 +79,7 @@ impl IntervalJoin {
 
     /// Counted events near a cause, in the window.
     pub fn value(&self, bounds: JoinBounds, now: Timestamp) -> f64 {
-        self.matched.value(bounds.window_ms, WindowFold::Sum, now).unwrap_or(0.0)
+        self.matched.value(bounds.window_ms, WindowFold::Sum, now, Arithmetic::Binary).unwrap_or(0.0)
     }
 
     /// The time of the newest event.

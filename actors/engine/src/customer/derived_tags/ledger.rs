@@ -1,6 +1,7 @@
 //! A number that events both set and increment. These operations do not commute, so they are replayed in event-time order.
 
 use super::reorder_buffer::{OrderedStep, ReorderBuffer};
+use playbook::base::arithmetic::Arithmetic;
 use playbook::base::timestamp::Timestamp;
 use serde::{Deserialize, Serialize};
 
@@ -28,10 +29,10 @@ impl LedgerStep {
             (LedgerStep::Set(value), _) => value,
             (LedgerStep::Unset, _) | (LedgerStep::Take(_), None) => return None,
             (LedgerStep::Add(amount) | LedgerStep::Max(amount) | LedgerStep::Min(amount), None) => amount,
-            (LedgerStep::Add(amount), Some(old)) => old + amount,
+            (LedgerStep::Add(amount), Some(old)) => Arithmetic::Decimal.sum(old, amount),
             (LedgerStep::Max(amount), Some(old)) => old.max(amount),
             (LedgerStep::Min(amount), Some(old)) => old.min(amount),
-            (LedgerStep::Take(amount), Some(old)) => (old - amount).max(0.0),
+            (LedgerStep::Take(amount), Some(old)) => Arithmetic::Decimal.sum(old, -amount).max(0.0),
         };
         if new.is_finite() { Some(new) } else { old }
     }

@@ -2,6 +2,7 @@
 
 use super::calendar::Calendar;
 use playbook::MonthSelector;
+use playbook::base::arithmetic::Arithmetic;
 use playbook::base::timestamp::Timestamp;
 use serde::{Deserialize, Serialize};
 
@@ -53,7 +54,13 @@ impl Months {
     }
 
     /// The selected month's sum, or the mean of the complete months since the first event. `None` if there is no such month.
-    pub fn value(&self, selector: MonthSelector, now: Timestamp, calendar: &Calendar) -> Option<f64> {
+    pub fn value(
+        &self,
+        selector: MonthSelector,
+        now: Timestamp,
+        calendar: &Calendar,
+        arithmetic: Arithmetic,
+    ) -> Option<f64> {
         let current = calendar.month(now);
         let sum_of = |month: i64| {
             let found = self.sums.binary_search_by_key(&month, |(month, _)| *month);
@@ -66,8 +73,8 @@ impl Months {
             }
             MonthSelector::MeanOf(count) => {
                 let from = self.first.max(current - i64::from(count));
-                let complete = current - from;
-                (complete > 0).then(|| (from..current).map(sum_of).sum::<f64>() / complete as f64)
+                let total = (from..current).map(sum_of).reduce(|total, sum| arithmetic.sum(total, sum))?;
+                Some(arithmetic.quotient(total, (current - from) as f64))
             }
         }
     }
@@ -98,7 +105,7 @@ impl Months {
 
     fn add(&mut self, month: i64, amount: f64) {
         match self.sums.binary_search_by_key(&month, |(month, _)| *month) {
-            Ok(ix) => self.sums[ix].1 += amount,
+            Ok(ix) => self.sums[ix].1 = Arithmetic::Decimal.sum(self.sums[ix].1, amount),
             Err(ix) => self.sums.insert(ix, (month, amount)),
         }
     }

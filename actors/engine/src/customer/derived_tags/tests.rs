@@ -20,7 +20,7 @@ fn at(ms: i64) -> Timestamp {
 
 fn local_now(ms: i64) -> LocalNow {
     let zone = TimeZone::get("Europe/Berlin").expect("a zone");
-    LocalNow { now: at(ms), calendar: Calendar { zone, bill_day: 5 } }
+    LocalNow { now: at(ms), calendar: Calendar { zone, bill_day: 5 }, arithmetic: Arithmetic::Decimal }
 }
 
 fn number(value: Option<(DerivedValue, Timestamp)>) -> Option<f64> {

@@ -2,6 +2,7 @@
 //!
 //! Negative amounts are ignored, so the sum is monotonic and event order is irrelevant.
 
+use playbook::base::arithmetic::Arithmetic;
 use playbook::base::timestamp::Timestamp;
 use serde::{Deserialize, Serialize};
 
@@ -44,12 +45,12 @@ impl ThresholdSums {
     ) {
         self.newest = self.newest.max(at);
         let period = self.period(period);
-        period.sum += amount.max(0.0);
+        period.sum = Arithmetic::Decimal.sum(period.sum, amount.max(0.0));
         let reached = match unit {
             ThresholdUnit::Amount => Some(period.sum),
-            ThresholdUnit::PercentOf(base) => {
-                base.filter(|base| *base > 0.0).map(|base| period.sum / base * 100.0)
-            }
+            ThresholdUnit::PercentOf(base) => base
+                .filter(|base| *base > 0.0)
+                .map(|base| Arithmetic::Decimal.quotient(period.sum * 100.0, base)),
         };
         for threshold in thresholds {
             if reached.is_some_and(|reached| reached >= *threshold) && !period.crossed.contains(threshold) {
@@ -64,7 +65,7 @@ impl ThresholdSums {
         self.newest = self.newest.max(other.newest);
         for theirs in &other.periods {
             let ours = self.period(theirs.number);
-            ours.sum += theirs.sum;
+            ours.sum = Arithmetic::Decimal.sum(ours.sum, theirs.sum);
             let newly_crossed =
                 theirs.crossed.iter().filter(|threshold| !ours.crossed.contains(threshold)).copied();
             let newly_crossed: Vec<f64> = newly_crossed.collect();

@@ -4,6 +4,7 @@
 //! arrive in any order.
 
 use playbook::WindowFold;
+use playbook::base::arithmetic::Arithmetic;
 use playbook::base::timestamp::Timestamp;
 use serde::{Deserialize, Serialize};
 
@@ -76,10 +77,18 @@ impl SlidingWindow {
     }
 
     /// The aggregate; `None` if the window is empty.
-    pub fn value(&self, window_ms: i64, fold: WindowFold, now: Timestamp) -> Option<f64> {
+    pub fn value(
+        &self,
+        window_ms: i64,
+        fold: WindowFold,
+        now: Timestamp,
+        arithmetic: Arithmetic,
+    ) -> Option<f64> {
         let first = first_bucket(window_ms, self.bucket_ms, now);
         let inside = self.buckets.iter().filter(|(bucket, _)| *bucket >= first);
-        inside.map(|(_, number)| *number).reduce(|aggregate, number| combine(fold, aggregate, number))
+        inside
+            .map(|(_, number)| *number)
+            .reduce(|aggregate, number| combine(fold, aggregate, number, arithmetic))
     }
 
     /// The time of the newest event.
@@ -102,15 +111,15 @@ impl SlidingWindow {
     fn put(&mut self, number: f64, at: Timestamp, fold: WindowFold) {
         let bucket = at.ms().div_euclid(self.bucket_ms);
         match self.buckets.binary_search_by_key(&bucket, |(number, _)| *number) {
-            Ok(ix) => self.buckets[ix].1 = combine(fold, self.buckets[ix].1, number),
+            Ok(ix) => self.buckets[ix].1 = combine(fold, self.buckets[ix].1, number, Arithmetic::Decimal),
             Err(ix) => self.buckets.insert(ix, (bucket, number)),
         }
     }
 }
 
-fn combine(fold: WindowFold, left: f64, right: f64) -> f64 {
+fn combine(fold: WindowFold, left: f64, right: f64, arithmetic: Arithmetic) -> f64 {
     match fold {
-        WindowFold::Sum => left + right,
+        WindowFold::Sum => arithmetic.sum(left, right),
         WindowFold::Min => left.min(right),
         WindowFold::Max => left.max(right),
     }
@@ -139,9 +148,9 @@ impl Mean {
     }
 
     /// The mean of the window's events; `None` when there are none in it.
-    pub fn value(&self, window_ms: i64, now: Timestamp) -> Option<f64> {
-        let sum = self.sum.value(window_ms, WindowFold::Sum, now)?;
-        Some(sum / self.count.value(window_ms, WindowFold::Sum, now)?)
+    pub fn value(&self, window_ms: i64, now: Timestamp, arithmetic: Arithmetic) -> Option<f64> {
+        let sum = self.sum.value(window_ms, WindowFold::Sum, now, arithmetic)?;
+        Some(arithmetic.quotient(sum, self.count.value(window_ms, WindowFold::Sum, now, arithmetic)?))
     }
 
     /// The time of the newest event.
