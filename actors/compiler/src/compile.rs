@@ -10,6 +10,7 @@ mod tags;
 mod alias_kinds;
 mod web;
 mod events;
+mod month_series;
 mod accepted_by;
 mod offers;
 mod models;
@@ -391,6 +392,7 @@ fn compile_sections(
         journeys,
         fences,
         has_calendar_tags: false,
+        month_series: Vec::new(),
         consent_tags: Vec::new(),
         read_tags: HashSet::new(),
         located_offers,
@@ -407,6 +409,7 @@ fn compile_sections(
         best_hour,
         index: OfferIndex::default(),
     };
+    playbook.month_series = month_series::group_tags(&playbook);
     playbook.has_calendar_tags = playbook.tags.values().any(|tag| {
         matches!(tag.derived, Some(playbook::Derived::Months(_) | playbook::Derived::Crosses { .. }))
     });

@@ -7,6 +7,7 @@ pub mod outcome;
 pub mod event;
 pub mod tags;
 pub mod tag_row;
+mod month_import;
 pub mod audiences;
 mod consents;
 pub(crate) mod decide;

@@ -172,6 +172,8 @@ pub struct Playbook {
     pub fences: Fences,
     /// Whether any tag is derived over months or other periods of the customer's calendar.
     pub has_calendar_tags: bool,
+    /// Groups of monthly tags that count the same amounts, and therefore share imported months.
+    pub month_series: Vec<Vec<TagNumber>>,
     /// Tags whose lawful basis is a specific consent, by number.
     pub consent_tags: Vec<TagNumber>,
     /// Tags read by any rule, value, weight or affinity. Changing one can change a decision.

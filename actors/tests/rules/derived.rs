@@ -356,7 +356,7 @@ fn imported_monthly_value_belongs_to_the_tags_month() {
     let used = 10.0;
     assert_eq!(months(&mut ann), as_values([100.0 + used, 4000.0, 3000.0]));
     ann.wait(20 * DAY_MS);
-    assert_eq!(months(&mut ann), as_values([0.0, used, (3000.0 + used) / 2.0]));
+    assert_eq!(months(&mut ann), as_values([0.0, 100.0 + used, (2.0 * 3000.0 + 100.0 + used) / 3.0]));
 }
 
 #[test]

@@ -90,6 +90,7 @@ mod spelling;
 mod events;
 mod derived;
 mod decimal_sums;
+mod imported_months;
 mod life_cycle;
 mod kernel;
 mod experiments;

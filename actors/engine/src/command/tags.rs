@@ -68,16 +68,20 @@ impl Customer {
             return Outcome { rejected_tag, ..Outcome::unchanged(Reply::Refused(refusal)) };
         }
         let source: Name = source.into();
+        let mut writes = self.tags.merge(plain, as_of, &source);
+        // The plain tags may include the billing day and the zone.
         let local_now = self.local_now(playbook, turn.now);
         let applied_event = AppliedEvent { playbook, data: &Value::Null, at: as_of, local_now };
-        let mut writes = self.tags.merge(plain, as_of, &source);
         for (tag, value) in others {
             let write = match value {
                 None => self.unset(tag, as_of, &applied_event.local_now),
                 Some(value) => {
-                    let stage_write =
-                        if is_stage(playbook, tag) { self.set_stage(&value, &applied_event) } else { None };
-                    stage_write.unwrap_or_else(|| {
+                    let special_write = if is_stage(playbook, tag) {
+                        self.set_stage(&value, &applied_event)
+                    } else {
+                        self.import_month(tag, &value, &applied_event)
+                    };
+                    special_write.unwrap_or_else(|| {
                         self.write_tag(tag, value, as_of, &source, &applied_event.local_now)
                     })
                 }

@@ -10,7 +10,7 @@ mod by_tag;
 mod window;
 mod distinct;
 pub(crate) mod calendar;
-mod months;
+pub(crate) mod months;
 pub(crate) mod thresholds;
 pub(crate) mod interval_join;
 pub(crate) mod reorder_buffer;
@@ -26,12 +26,12 @@ use distinct::Distinct;
 use dwell::{Dwell, LocationSample};
 use interval_join::{IntervalJoin, JoinBounds, JoinSide};
 use ledger::{Ledger, LedgerStep};
-use months::Months;
+use months::{MonthImport, Months};
 use playbook::base::arithmetic::Arithmetic;
 use playbook::base::timestamp::Timestamp;
 use playbook::base::unreadable::Unreadable;
 use playbook::base::value::Name;
-use playbook::{Derived, Scalar, TagNumber, WindowFold};
+use playbook::{Derived, Scalar, Tag, TagNumber, WindowFold};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use thresholds::{ThresholdSums, ThresholdUnit};
@@ -160,6 +160,25 @@ impl Derivations {
         } else {
             self.record(tag, derived, TagInput::Amount(amount), at, || None, local_now);
         }
+    }
+
+    /// Sets months of a monthly tag, and keeps its others. Returns whether anything changed.
+    pub(crate) fn import_month(&mut self, tag: &Tag, import: MonthImport, local_now: &LocalNow) -> bool {
+        let Some(Derived::Months(selector)) = tag.derived else { return false };
+        if self.tombstones.supersedes(tag.number, import.at) {
+            return false;
+        }
+        let mut months = match self.states.get(tag.number) {
+            Some(DerivationState::Months(months)) => months.clone(),
+            _ => Months::new(import.at, &local_now.calendar),
+        };
+        months.import(import, selector, &local_now.calendar);
+        let state = DerivationState::Months(months);
+        let is_changed = self.states.get(tag.number) != Some(&state);
+        if is_changed {
+            self.states.insert(tag.number, state);
+        }
+        is_changed
     }
 
     /// Discards inputs before `at`, in whole buckets or months.

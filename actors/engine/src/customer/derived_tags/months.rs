@@ -5,20 +5,32 @@ use playbook::MonthSelector;
 use playbook::base::arithmetic::Arithmetic;
 use playbook::base::timestamp::Timestamp;
 use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
 
 /// Sums by month.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Months {
-    /// The month of the first event. Earlier months are unknown.
+    /// The first month that was counted or imported. Earlier months are unknown.
     first: i64,
     /// (month, sum), sorted.
     sums: Vec<(i64, f64)>,
     newest: Timestamp,
+    /// By month: the time as of which its sum was imported. The sum includes all earlier events. Since `ClusterVersion::V2`.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    imported: BTreeMap<i64, Timestamp>,
+}
+
+/// The value that a tag with this selector had at a time.
+#[derive(Clone, Copy, Debug)]
+pub struct MonthImport {
+    pub selector: MonthSelector,
+    pub amount: f64,
+    pub at: Timestamp,
 }
 
 impl Months {
     pub fn new(at: Timestamp, calendar: &Calendar) -> Self {
-        Months { first: calendar.month(at), sums: Vec::new(), newest: at }
+        Months { first: calendar.month(at), sums: Vec::new(), newest: at, imported: BTreeMap::new() }
     }
 
     /// The state after a direct write of `amount`, which is assigned to the selected month, or to the previous one for a mean.
@@ -33,12 +45,41 @@ impl Months {
             MonthSelector::MeanOf(_) => 1,
         };
         let month = calendar.month(at) - back;
-        Months { first: month, sums: vec![(month, amount)], newest: at }
+        Months { first: month, sums: vec![(month, amount)], newest: at, imported: BTreeMap::new() }
     }
 
-    /// Adds an amount to the month of that time.
+    /// Sets the imported month, or each month of a mean, unless it has newer data. `selector` is that of this state's own tag.
+    pub fn import(&mut self, import: MonthImport, selector: MonthSelector, calendar: &Calendar) {
+        let current = calendar.month(import.at);
+        let oldest = current - months_back(import.selector);
+        let is_mean = matches!(import.selector, MonthSelector::MeanOf(_));
+        let latest = if is_mean { current - 1 } else { oldest };
+        self.first = self.first.min(oldest);
+        for month in oldest.max(current - months_back(selector))..=latest {
+            // A mean wins a tie, so that its tag has the imported value in any order of columns.
+            let is_newer = |at: &Timestamp| *at > import.at || (*at == import.at && !is_mean);
+            let has_newer_events = month == current
+                && self.newest > import.at
+                && self.sums.iter().any(|(other, _)| *other == month);
+            // The tag that was written decides that for its series: the others' `newest` may be of another month.
+            if self.imported.get(&month).is_some_and(is_newer)
+                || (has_newer_events && selector == import.selector)
+            {
+                continue;
+            }
+            self.sums.retain(|(other, _)| *other != month);
+            self.add(month, import.amount);
+            self.imported.insert(month, import.at);
+            self.newest = self.newest.max(import.at);
+        }
+    }
+
+    /// Adds an amount to the month of that time, unless an import includes it.
     pub fn record(&mut self, amount: f64, at: Timestamp, calendar: &Calendar) {
         let month = calendar.month(at);
+        if self.imported.get(&month).is_some_and(|imported_at| at < *imported_at) {
+            return;
+        }
         self.first = self.first.min(month);
         self.newest = self.newest.max(at);
         self.add(month, amount);
@@ -50,6 +91,10 @@ impl Months {
         self.newest = self.newest.max(other.newest);
         for (month, sum) in &other.sums {
             self.add(*month, *sum);
+        }
+        for (month, at) in &other.imported {
+            let latest = self.imported.entry(*month).or_insert(*at);
+            *latest = (*latest).max(*at);
         }
     }
 
@@ -96,10 +141,8 @@ impl Months {
 
     /// Drops months that `selector` no longer covers.
     pub fn remove_expired(&mut self, selector: MonthSelector, now: Timestamp, calendar: &Calendar) {
-        let months_back = match selector {
-            MonthSelector::Back(months) | MonthSelector::MeanOf(months) => i64::from(months),
-        };
-        let oldest = calendar.month(now) - months_back;
+        let oldest = calendar.month(now) - months_back(selector);
+        self.imported.retain(|month, _| *month >= oldest);
         self.sums.retain(|(month, _)| *month >= oldest);
     }
 
@@ -116,4 +159,10 @@ impl Months {
         self.first = self.first.max(month);
         self.sums.retain(|(other, _)| *other >= month);
     }
+}
+
+/// The age of the oldest month that a selector reads.
+fn months_back(selector: MonthSelector) -> i64 {
+    let (MonthSelector::Back(months) | MonthSelector::MeanOf(months)) = selector;
+    i64::from(months)
 }
