@@ -64,6 +64,11 @@ pub enum NodeKind {
 }
 
 impl Node {
+    /// Whether this is the root of a file whose only key is `scenarios`. Such a file is no part of the playbook.
+    pub fn is_scenario_file(&self) -> bool {
+        matches!(&self.kind, NodeKind::Map(entries) if entries.len() == 1 && entries[0].0 == "scenarios")
+    }
+
     /// Describes the value's type, for diagnostics.
     pub fn type_description(&self) -> &'static str {
         match self.kind {

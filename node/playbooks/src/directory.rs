@@ -3,6 +3,7 @@
 use super::compiling::run_blocking;
 use crate::PlaybookFiles;
 use compiler::compile;
+use compiler::text::{DiagnosticSink, Node, read_all};
 use node_runtime::error::NodeError;
 use playbook::Name;
 use playbook::base::typed_text::decode;
@@ -20,6 +21,8 @@ const DEPTH_MAX: usize = 16;
 #[derive(Debug, Default)]
 pub struct Directory {
     pub files: PlaybookFiles,
+    /// The files for `playbook test`, which are no part of the playbook.
+    pub scenarios: PlaybookFiles,
     /// All other files, and hidden directories.
     pub ignored: Vec<String>,
 }
@@ -50,6 +53,7 @@ pub fn list_directory(dir: &Path) -> Result<Directory, NodeError> {
     let mut directory = Directory::default();
     collect_files(dir, Path::new(""), &mut directory)?;
     directory.files.sort();
+    directory.scenarios.sort();
     directory.ignored.sort();
     Ok(directory)
 }
@@ -82,15 +86,30 @@ fn collect_files(root: &Path, subdir: &Path, directory: &mut Directory) -> Resul
         } else if is_playbook_file(&name.to_string_lossy()) {
             let bytes = fs::read(&path).map_err(|error| read_error(&path, &error))?;
             let text = decode(bytes).map_err(|error| read_error(&path, &error))?;
-            directory.files.push((name.display().to_string(), text));
+            let file = (name.display().to_string(), text);
+            if is_scenario_file(&file) {
+                directory.scenarios.push(file);
+            } else {
+                directory.files.push(file);
+            }
         } else {
             directory.ignored.push(name.display().to_string());
         }
-        if directory.files.len() > FILES_MAX {
+        if directory.files.len() + directory.scenarios.len() > FILES_MAX {
             return Err(read_error(root, &format!("more than {FILES_MAX} files")));
         }
     }
     Ok(())
+}
+
+/// A file that can't be parsed is classified by its name, so that a broken scenario does not keep a node from starting.
+fn is_scenario_file(file: &(String, String)) -> bool {
+    let (name, text) = file;
+    if !text.contains("scenarios") {
+        return false;
+    }
+    let nodes = read_all(std::slice::from_ref(file), &mut DiagnosticSink::lenient());
+    nodes.first().map_or(name.contains(".test."), Node::is_scenario_file)
 }
 
 /// Office programs begin their lock files with `~$`.
@@ -119,7 +138,7 @@ mod tests {
         ] {
             fs::write(dir.path().join(name), text).unwrap();
         }
-        let Directory { files, ignored } = read_directory(dir.path()).unwrap();
+        let Directory { files, ignored, .. } = read_directory(dir.path()).unwrap();
         assert_eq!(ignored, [".old.yaml", "README.md"]);
         let expected = [("offers/a.YML", "a"), ("offers/b.json", "b"), ("tags.yaml", "t")];
         assert_eq!(files, expected.map(|(name, text)| (name.to_string(), text.to_string())));

@@ -1,21 +1,18 @@
 //! A dry run of a journey: the engine's own commands, applied to a copy of a customer under a simulated clock.
 //!
-//! Nothing is stored or sent. Gateways accept every message, no holds apply, and shared budgets and blocklists are not consulted.
+//! Nothing is stored or sent. Gateways accept every message, no holds apply, stocks and budgets are unused, and blocklists are empty.
 
+use crate::simulator::Simulator;
+use crate::timeline::{RecordKind, SentMessage};
 use actix_web::{HttpRequest, web};
-use engine::command::dispatch_report::{DispatchReport, DispatchResult};
 use engine::command::event::{Event, EventOutcome};
 use engine::command::journey::entry::RunEntry;
 use engine::command::orders::OrderReport;
-use engine::command::outcome::{Outcome, Turn};
 use engine::command::respond::Response;
-use engine::command::send_and_retry::OutboundMessage;
 use engine::command::tags::TagPatch;
 use engine::command::{Command, Reply};
 use engine::customer::Customer;
-use engine::customer::fact::{Fact, FactFields, FactKind};
 use engine::customer::journey::Journeys;
-use engine::rendering::large_content::expand;
 use learning::active::PlaybookState;
 use node_api::journey::preview::{JourneyPreview, JourneyPreviewAnswer, PreviewedStep};
 use node_api::time::Time;
@@ -42,13 +39,14 @@ use playbook::base::timestamp::{DAY_MS, MINUTE_MS};
 use playbook::journeys::{Action, OfferStep, Wait, WaitCondition};
 use playbook::vocabulary::PURPOSES;
 use playbook::{Journey, Name, Playbook, TagKind, Timestamp, Value};
-use std::collections::{BTreeMap, VecDeque};
+use serde_json::Value as Json;
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
-/// A journey may loop or wait for ever, so a dry run stops after this time, this many steps or this many timers.
+/// A journey may loop or wait for ever, so a dry run stops after this time, this many steps or this many turns.
 const HORIZON_MS: i64 = 730 * DAY_MS;
 const STEPS_MAX: usize = 100;
-const TIMERS_MAX: usize = 1_000;
+const TURNS_MAX: usize = 3_000;
 
 /// `POST /v1/journey-previews`
 ///
@@ -102,7 +100,11 @@ pub async fn preview(
         *customer.journeys = Journeys::default();
     }
     let response = JourneyPreviewAnswer::default();
-    let run = Box::new(DryRun { params, active, journey, customer, now, response, offer_contact: None });
+    let mut simulator = Simulator::new(active, now);
+    simulator.gateways.refuse_orders = params.orders_fail;
+    simulator.insert(&customer);
+    let id = customer.customer_id().clone();
+    let run = Box::new(DryRun { params, simulator, journey, id, response, offer_contact: None });
     Ok(reply::json(&core.blocking_pool.run(move || run.run()).await??))
 }
 
@@ -118,10 +120,9 @@ fn test_customer(playbook: &Playbook, journey: &Journey) -> Customer {
 
 struct DryRun {
     params: JourneyPreview,
-    active: PlaybookState,
+    simulator: Simulator,
     journey: Arc<Journey>,
-    customer: Box<Customer>,
-    now: Timestamp,
+    id: CustomerId,
     response: JourneyPreviewAnswer,
     /// The contact that carried the current step's offer, until the customer responds.
     offer_contact: Option<String>,
@@ -130,24 +131,23 @@ struct DryRun {
 impl DryRun {
     fn run(mut self) -> Result<JourneyPreviewAnswer, Problem> {
         self.enter()?;
-        let horizon = self.now.plus_ms(HORIZON_MS);
+        let horizon = self.simulator.now.plus_ms(HORIZON_MS);
         let mut handled_steps = 0;
-        for _ in 0..TIMERS_MAX {
+        while self.simulator.turn_times.len() < TURNS_MAX {
             let step_count = self.response.steps.len();
             let has_ended = self.response.end.is_some();
             if step_count == 0
                 || step_count >= STEPS_MAX
-                || has_ended && self.customer.outbox.next_message_at().is_none()
+                || has_ended && self.simulator.customer(&self.id).outbox.next_message_at().is_none()
             {
                 break;
             }
             let is_new = std::mem::replace(&mut handled_steps, step_count) < step_count;
             if let Some(command) = (!has_ended).then(|| self.simulate_reaction(is_new)).flatten() {
-                self.now = self.now.plus_ms(MINUTE_MS);
-                self.apply(command)?;
-            } else if let Some(at) = self.customer.next_due().filter(|at| *at < horizon) {
-                self.now = at.max(self.now);
-                self.apply(Command::Timer(at))?;
+                self.simulator.now = self.simulator.now.plus_ms(MINUTE_MS);
+                self.apply(&command)?;
+            } else if self.simulator.step(horizon) {
+                self.deliver_messages();
             } else {
                 break;
             }
@@ -157,7 +157,7 @@ impl DryRun {
 
     fn enter(&mut self) -> Result<(), Problem> {
         if self.params.customer.is_none() {
-            let declared = self.active.playbook.vocabulary.messaging_purposes.iter().cloned();
+            let declared = self.simulator.active.playbook.vocabulary.messaging_purposes.iter().cloned();
             let grant = |purpose| ConsentRecord {
                 purpose,
                 channel: "any".into(),
@@ -165,27 +165,27 @@ impl DryRun {
                 basis: None,
                 source: None,
                 text_version: None,
-                at: self.now,
+                at: self.simulator.now,
                 expires_at: None,
                 zone_shift_ms: 0,
             };
             let grants = PURPOSES.map(Name::from).into_iter().chain(declared).map(grant).collect();
-            self.apply(Command::PutConsents(grants))?;
+            self.apply(&Command::PutConsents(grants))?;
         }
         let (unset, set): (Vec<_>, Vec<_>) =
             std::mem::take(&mut self.params.set).into_iter().partition(|(_, value)| *value == Value::Null);
         let unset = unset.into_iter().map(|(tag, _)| tag).collect();
-        self.apply(Command::PatchTags(TagPatch { source: "preview".into(), as_of: None, set, unset }))?;
+        self.apply(&Command::PatchTags(TagPatch { source: "preview".into(), as_of: None, set, unset }))?;
         let entry = RunEntry {
             journey: Name::clone(&self.journey.id),
-            since: self.now,
+            since: self.simulator.now,
             run: None,
             control_buckets: 0,
         };
         let entry = Command::EnterJourney(Box::new(entry));
-        self.apply(self.journey.entry.on.as_ref().map_or_else(|| entry.clone(), |kind| self.event(kind)))?;
+        self.apply(&self.journey.entry.on.as_ref().map_or_else(|| entry.clone(), |kind| self.event(kind)))?;
         if self.response.steps.is_empty() {
-            self.response.obstacle = match self.try_on_copy(&entry) {
+            self.response.obstacle = match self.simulator.try_command(&self.id, &entry) {
                 Reply::JourneyEntered { refusal_code: Some(code) } => Some(code),
                 _ => Some("entry_condition".to_owned()),
             };
@@ -199,14 +199,16 @@ impl DryRun {
         match &journey.step(&self.response.steps.last()?.step)?.action {
             Action::Offer(step) => {
                 let response = match self.offer_contact.take() {
-                    Some(contact) => Response::to_contact(&contact, ResponseKind::Rejected, self.now),
+                    Some(contact) => {
+                        Response::to_contact(&contact, ResponseKind::Rejected, self.simulator.now)
+                    }
                     None => is_new.then(|| self.evaluate_offer(step))??,
                 };
                 let kind = if self.params.accepts? { ResponseKind::Accepted } else { ResponseKind::Rejected };
                 Some(Command::Respond(Response { kind, at: None, ..response }))
             }
             Action::Order(_) if is_new => {
-                let order_id = self.customer.orders().all().last()?.key.to_string();
+                let order_id = self.simulator.customer(&self.id).orders().all().last()?.key.to_string();
                 let is_done = !self.params.orders_fail;
                 Some(Command::ReportOrder(OrderReport {
                     order_id,
@@ -225,7 +227,7 @@ impl DryRun {
 
     /// Records why an offer was not sent. For a step that does not send, simulates a visit to the offer's first channel.
     fn evaluate_offer(&mut self, step: &OfferStep) -> Option<Response> {
-        let playbook = Arc::clone(&self.active.playbook);
+        let playbook = Arc::clone(&self.simulator.active.playbook);
         let offer = playbook.offer(&step.offer)?;
         let request = match &step.send {
             Some(channel) => DecisionRequest {
@@ -243,122 +245,108 @@ impl DryRun {
                 DecisionRequest::new(inbound.map_or("app", |channel| &**channel), Direction::Inbound)
             }
         };
-        let Reply::DryRun(logged) = self.try_on_copy(&Command::DryRun(Box::new(request))) else {
+        let Reply::DryRun(logged) = self.simulator.try_command(&self.id, &Command::DryRun(Box::new(request)))
+        else {
             return None;
         };
         let Some(item) = logged.decision.items.iter().find(|item| item.offer == step.offer) else {
-            let explanation =
-                logged.explain(self.customer.customer_id(), &playbook, &self.active.priors).ok()?;
+            let explanation = logged.explain(&self.id, &playbook, &self.simulator.active.priors).ok()?;
             let offer_result =
                 explanation.offer_results.iter().find(|offer_result| offer_result.offer == step.offer)?;
             self.response.steps.last_mut()?.obstacle = Some(offer_result.code.to_owned());
             return None;
         };
         let previewed_step = self.response.steps.last_mut().filter(|_| step.send.is_none())?;
-        record_sent(previewed_step, self.now, &logged.decision.channel, &item.content);
+        record_sent(previewed_step, self.simulator.now, &logged.decision.channel, to_json(&item.content));
         Some(Response {
             contact_id: None,
             decision_id: Some(logged.decision.decision_id.clone()),
             shown: Some(vec![Name::clone(&step.offer)]),
-            ..Response::to_contact("", ResponseKind::Rejected, self.now)
+            ..Response::to_contact("", ResponseKind::Rejected, self.simulator.now)
         })
     }
 
     fn event(&self, kind: &Name) -> Command {
-        let declared = self.active.playbook.events.get(kind).into_iter().flat_map(|event| &event.data);
+        let declared =
+            self.simulator.active.playbook.events.get(kind).into_iter().flat_map(|event| &event.data);
         let fields = declared.filter_map(|(path, field)| {
             let blank = || match field.kind {
                 TagKind::Int | TagKind::Number => Value::Int(0),
                 TagKind::Bool => Value::Bool(false),
                 TagKind::Enum | TagKind::Text => Value::Text(String::new()),
-                TagKind::Time => Value::Text(self.now.to_string()),
+                TagKind::Time => Value::Text(self.simulator.now.to_string()),
             };
             Some((&**path, self.params.data.get(&**path).cloned().or((!field.optional).then(blank))?))
         });
         Command::Events(vec![Event {
-            id: format!("{}-{}", self.now.ms(), self.response.steps.len()).into(),
+            id: format!("{}-{}", self.simulator.now.ms(), self.response.steps.len()).into(),
             source: "/preview".into(),
             kind: (**kind).into(),
-            at: Some(self.now),
+            at: Some(self.simulator.now),
             data: nested(fields.collect()),
         }])
     }
 
     /// Applies a command, followed by a simulated gateway report for each message that it dispatches.
-    fn apply(&mut self, command: Command) -> Result<(), Problem> {
+    fn apply(&mut self, command: &Command) -> Result<(), Problem> {
         let is_input = matches!(command, Command::PatchTags(_) | Command::Events(_));
-        let mut commands = VecDeque::from([command]);
-        while let Some(command) = commands.pop_front().filter(|_| self.response.steps.len() < STEPS_MAX) {
-            let before = self.customer.encode();
-            let outcome = self.customer.apply(&command, turn(&self.active, self.now, &before));
-            self.record_steps(&outcome);
-            for message in &outcome.dispatches {
-                self.record_message(message);
-                let result = if message.order.is_some() && self.params.orders_fail {
-                    DispatchResult::Refused { reason: "dry run".to_owned() }
-                } else {
-                    DispatchResult::Sent
-                };
-                let contact_id = message.contact_id.clone();
-                let attempt = message.attempt;
-                commands.push_back(Command::Dispatched(DispatchReport {
-                    contact_id,
-                    attempt,
-                    result,
-                    at: self.now,
-                }));
-            }
-            match outcome.reply {
-                Reply::Refused(error) if is_input => return Err(error.into()),
-                Reply::Events(mut outcomes) => {
-                    if let Some(EventOutcome::Rejected(error)) = outcomes.pop() {
-                        return Err(error.into());
+        let reply = self.simulator.run_turn(&self.id, command, None);
+        self.deliver_messages();
+        match reply {
+            Reply::Refused(error) if is_input => Err(error.into()),
+            Reply::Events(mut outcomes) => match outcomes.pop() {
+                Some(EventOutcome::Rejected(error)) => Err(error.into()),
+                _ => Ok(()),
+            },
+            _ => Ok(()),
+        }
+    }
+
+    fn deliver_messages(&mut self) {
+        self.read_timeline();
+        while self.response.steps.len() < STEPS_MAX
+            && self.simulator.turn_times.len() < TURNS_MAX
+            && self.simulator.deliver_next()
+        {
+            self.read_timeline();
+        }
+    }
+
+    /// Moves the simulator's new records into the response.
+    fn read_timeline(&mut self) {
+        for record in std::mem::take(&mut self.simulator.timeline) {
+            match record.kind {
+                RecordKind::Message(message) => self.record_message(&message),
+                RecordKind::Withheld { subject, code, .. } => self.record_withheld(&subject, code),
+                RecordKind::Journey { journey, event, detail }
+                    if journey == self.journey.id && self.response.end.is_none() =>
+                {
+                    match &*event {
+                        "entered" | "step" => self.record_step(detail),
+                        "ended" => self.response.end = Some(detail),
+                        _ => {}
                     }
                 }
                 _ => {}
             }
         }
-        Ok(())
     }
 
-    fn try_on_copy(&self, command: &Command) -> Reply {
-        self.customer.clone().apply(command, turn(&self.active, self.now, &self.customer.encode())).reply
-    }
-
-    fn record_steps(&mut self, outcome: &Outcome) {
-        for Fact { kind, body, .. } in &outcome.facts {
-            if *kind == FactKind::Delivery {
-                self.record_withheld(body);
-            }
-            if *kind != FactKind::Journey || body.text("journey") != Some(&self.journey.id) {
-                continue;
-            }
-            match (body.text("event").map(|event| &**event), body.text("step").cloned()) {
-                _ if self.response.end.is_some() => {}
-                (Some("entered" | "step"), Some(step)) => {
-                    let at = Time(self.now);
-                    let sent_at = None;
-                    let channel = None;
-                    let content = None;
-                    let blocked_reason = None;
-                    self.response.steps.push(PreviewedStep {
-                        step,
-                        at,
-                        sent_at,
-                        channel,
-                        content,
-                        obstacle: blocked_reason,
-                    });
-                    self.offer_contact = None;
-                }
-                (Some("ended"), _) => self.response.end = body.text("reason").cloned(),
-                _ => {}
-            }
-        }
+    fn record_step(&mut self, step: Name) {
+        let at = Time(self.simulator.now);
+        self.response.steps.push(PreviewedStep {
+            step,
+            at,
+            sent_at: None,
+            channel: None,
+            content: None,
+            obstacle: None,
+        });
+        self.offer_contact = None;
     }
 
     /// Records why a message was withheld. That fact directly follows the fact of its message step.
-    fn record_withheld(&mut self, body: &FactFields) {
+    fn record_withheld(&mut self, subject: &str, code: String) {
         let Some(last) = self.response.steps.last_mut() else { return };
         let journey = Name::clone(&self.journey.id);
         let step = Name::clone(&last.step);
@@ -366,27 +354,26 @@ impl DryRun {
             .journey
             .step(&step)
             .is_some_and(|definition| matches!(definition.action, Action::Message(_)));
-        let origin = Name::from(Origin::Journey { journey, step, entered_by: None }.to_string());
-        if is_message && body.text("origin") == Some(&origin) {
-            last.obstacle = body.text("code").map(|code| code.to_string());
+        let origin = Origin::Journey { journey, step, entered_by: None }.to_string();
+        if is_message && subject == origin {
+            last.obstacle = Some(code);
         }
     }
 
-    fn record_message(&mut self, message: &OutboundMessage) {
+    fn record_message(&mut self, message: &SentMessage) {
         let journey = &self.journey;
         let last = self.response.steps.len().saturating_sub(1);
         let is_source_step = |(index, step): &(usize, &mut PreviewedStep)| match journey
             .step(&step.step)
             .map(|definition| &definition.action)
         {
-            _ if message.order.is_some() || step.sent_at.is_some() => false,
+            _ if step.sent_at.is_some() => false,
             Some(Action::Message(_)) => message.offer == journey.id && step.obstacle.is_none(),
             Some(Action::Offer(offer)) => message.offer == offer.offer && *index == last,
             _ => false,
         };
         if let Some((_, step)) = self.response.steps.iter_mut().enumerate().find(is_source_step) {
-            let content = expand(&message.content, &self.active.playbook).unwrap_or_default();
-            record_sent(step, self.now, &message.channel, &content);
+            record_sent(step, self.simulator.now, &message.channel, message.content.clone());
             if message.offer != journey.id {
                 self.offer_contact = Some(message.contact_id.clone());
             }
@@ -394,13 +381,9 @@ impl DryRun {
     }
 }
 
-fn record_sent(step: &mut PreviewedStep, at: Timestamp, channel: &Name, content: &Value) {
+fn record_sent(step: &mut PreviewedStep, at: Timestamp, channel: &Name, content: Json) {
     (step.sent_at, step.obstacle) = (Some(Time(at)), None);
-    (step.channel, step.content) = (Some(Name::clone(channel)), Some(to_json(content)));
-}
-
-fn turn<'a>(active: &'a PlaybookState, now: Timestamp, before: &'a [u8]) -> Turn<'a> {
-    Turn { active, now, before, units_left: &[], addresses: None }
+    (step.channel, step.content) = (Some(Name::clone(channel)), Some(content));
 }
 
 /// Builds a nested map from values and their dotted paths.

@@ -1,6 +1,9 @@
 //! Runs the engine under a simulated clock, without a store or a network: for journey dry runs and `rapport playbook test`.
 
 mod journey_preview;
+pub mod scenario;
+mod simulator;
+pub mod timeline;
 
 use node_web::feature::Feature;
 use node_web::route;

@@ -4,6 +4,7 @@ pub mod files;
 mod diff;
 mod preflight;
 mod pull;
+mod test;
 mod uses;
 
 use crate::client::{CallError, Client, TypedResponse, raw_items};
@@ -41,6 +42,8 @@ pub enum PlaybookCommand {
         #[arg(long)]
         json: bool,
     },
+    /// Run the directory's scenarios without a node; fails if a message or order is missing or unexpected
+    Test(test::TestArgs),
     /// Show what this directory would change in the node's active playbook
     Diff {
         /// Directory of YAML or JSON files
@@ -133,6 +136,7 @@ pub fn run(command: PlaybookCommand) -> Result<(), Failure> {
         PlaybookCommand::Validate { dir, edition, json } => {
             validate(&dir, edition.map(Edition), OutputFormat::from_json_flag(json))
         }
+        PlaybookCommand::Test(args) => test::run(&args),
         PlaybookCommand::Diff { dir, call } => diff_with_node(&dir, &call),
         PlaybookCommand::Uses(args) => uses::run(args),
         PlaybookCommand::TestChannel { channel, call } => {
@@ -172,7 +176,7 @@ fn open(call: &CallArgs) -> (Client, OutputFormat) {
 
 /// Prints all diagnostics to stdout and a summary to stderr. Fails if any diagnostic is an error.
 fn validate(dir: &Path, edition: Option<Edition>, format: OutputFormat) -> Result<(), Failure> {
-    let Directory { files, ignored } = files::read_all(dir)?;
+    let Directory { files, ignored, .. } = files::read_all(dir)?;
     let (playbook, diagnostics) = match compile::compile(&files, &Dictionary::default()) {
         Ok(compiled) => match node_tables::folder::check_mappings(&compiled.playbook, &files) {
             errors if errors.is_empty() => (Some(compiled.playbook), compiled.warnings),

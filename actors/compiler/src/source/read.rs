@@ -138,6 +138,10 @@ fn section(name: &str, node: &Node, source: &mut Source, diagnostics: &RefCell<D
         "languages" => {
             source.languages = Fields::section(node, "languages", diagnostics).map(extras::languages);
         }
+        "scenarios" => {
+            let fix = "keep them in a file of their own, such as NAME.test.yaml, and do not upload it";
+            diagnostics.borrow_mut().error(node.at, "scenarios are no part of a playbook", fix);
+        }
         _ => {
             let fix =
                 suggest(name, PLAYBOOK.names(), &format!("the sections are {}", PLAYBOOK.names().join(", ")));

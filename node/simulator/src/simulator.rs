@@ -1,0 +1,200 @@
+//! Customers, timers, quotas, holds and campaign runs in memory, under a clock that jumps to the next due work.
+//!
+//! Turns are the engine's own. Blocklists are empty, nothing is learned, and rates are unlimited.
+
+mod aliases;
+mod gateways;
+mod quotas;
+mod recording;
+
+pub use gateways::GatewayBehaviour;
+
+use crate::timeline::{Record, RecordKind};
+use engine::command::entry::{EntryUpdate, StoredEntry};
+use engine::command::outcome::{Outcome, Turn};
+use engine::command::{Command, Reply};
+use engine::customer::Customer;
+use engine::customer::snapshot::Snapshot;
+use engine::decision::totals::UnitsLeft;
+use gateways::Gateways;
+use learning::active::PlaybookState;
+use node_api::campaign::CampaignBody;
+use node_campaigns::simulation::{Population, SimulatedRun};
+use node_web::error::Problem;
+use playbook::base::customer_id::CustomerId;
+use playbook::base::hold::Holds;
+use playbook::base::identity::AliasRoute;
+use playbook::{Name, Timestamp};
+use quotas::Quotas;
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+/// Ends a simulation that loops. A message that is held for a year takes about this many turns.
+pub const TURNS_MAX: usize = 100_000;
+
+/// The simulation has reached [`TURNS_MAX`].
+pub struct TooManyTurns;
+
+pub struct Simulator {
+    pub active: PlaybookState,
+    pub now: Timestamp,
+    pub timeline: Vec<Record>,
+    /// The time of each turn and of each pass over the customers.
+    pub turn_times: Vec<Timestamp>,
+    /// The times of those passes alone.
+    pub scan_times: Vec<Timestamp>,
+    pub gateways: Gateways,
+    /// Customers and aliases, encoded as in a store.
+    entries: BTreeMap<CustomerId, Snapshot>,
+    timers: BTreeSet<(Timestamp, CustomerId)>,
+    quotas: Quotas,
+    runs: Vec<SimulatedRun>,
+    /// The waiting messages of each customer that the timeline already shows.
+    waiting: BTreeMap<CustomerId, Vec<(Timestamp, String, &'static str)>>,
+}
+
+impl Simulator {
+    pub fn new(active: PlaybookState, now: Timestamp) -> Self {
+        Simulator {
+            active,
+            now,
+            timeline: Vec::new(),
+            turn_times: Vec::new(),
+            scan_times: Vec::new(),
+            gateways: Gateways::default(),
+            entries: BTreeMap::new(),
+            timers: BTreeSet::new(),
+            quotas: Quotas::default(),
+            runs: Vec::new(),
+            waiting: BTreeMap::new(),
+        }
+    }
+
+    /// Adds a copy of an existing customer.
+    pub fn insert(&mut self, customer: &Customer) {
+        let id = customer.customer_id();
+        self.timers.extend(customer.next_due().map(|at| (at, id.clone())));
+        self.entries.insert(id.clone(), customer.snapshot());
+    }
+
+    /// The customer with this id or alias, which is empty if it is unknown.
+    pub fn customer(&self, id: &CustomerId) -> Customer {
+        match self.entries.get(id).map(|snapshot| StoredEntry::open(id, snapshot)) {
+            Some(StoredEntry::Customer(customer)) => *customer,
+            Some(StoredEntry::Alias(alias)) => self.customer(&alias.customer),
+            None => Customer::new(id),
+        }
+    }
+
+    /// Does all work that is due until `until`, each at its time.
+    pub fn advance_to(&mut self, until: Timestamp) -> Result<(), TooManyTurns> {
+        while self.step(until) {
+            if self.turn_times.len() > TURNS_MAX {
+                return Err(TooManyTurns);
+            }
+        }
+        self.now = self.now.max(until);
+        Ok(())
+    }
+
+    /// Makes the next delivery attempt, fires the next timer or runs the next campaign pass. Returns false if none is due until `until`.
+    pub fn step(&mut self, until: Timestamp) -> bool {
+        if self.deliver_next() {
+            return true;
+        }
+        let timer_at = self.timers.first().map(|(at, _)| *at);
+        let runs = self.runs.iter().enumerate();
+        let next_run =
+            runs.filter_map(|(index, run)| Some((run.due_at(&self.active, self.now)?, index))).min();
+        let due_at = timer_at.into_iter().chain(next_run.map(|(at, _)| at)).min();
+        let Some(due_at) = due_at.filter(|at| *at <= until) else { return false };
+        self.now = self.now.max(due_at);
+        if timer_at == Some(due_at)
+            && let Some((at, customer)) = self.timers.first().cloned()
+        {
+            self.run_turn(&customer, &Command::Timer(at), None);
+        } else if let Some((_, index)) = next_run {
+            let mut run = self.runs.remove(index);
+            let active = self.active.clone();
+            let now = self.now;
+            self.turn_times.push(now);
+            self.scan_times.push(now);
+            run.run_pass(self, &active, now);
+            self.runs.insert(index, run);
+        }
+        true
+    }
+
+    pub fn start_campaign(&mut self, campaign: &CampaignBody) -> Result<(), Problem> {
+        self.runs.push(SimulatedRun::new(campaign, &self.active, self.now)?);
+        let deadlines = self.runs.iter().filter_map(|run| Some((Name::from(run.name()), run.deadline()?)));
+        self.active.holds = Arc::new(Holds::clone(&self.active.holds).with_deadlines(deadlines.collect()));
+        Ok(())
+    }
+
+    /// Applies a command and saves the result. Its messages wait for [`Simulator::deliver_next`].
+    pub fn run_turn(&mut self, id: &CustomerId, command: &Command, via: Option<&AliasRoute>) -> Reply {
+        self.turn_times.push(self.now);
+        let mut units_left = self.quotas.sold_out();
+        let (outcome, update) = loop {
+            let (outcome, update) = self.evaluate(id, command, via, &units_left);
+            match self.quotas.settle(&outcome.units, &mut units_left) {
+                Ok(true) => break (outcome, update),
+                Ok(false) => {}
+                Err(error) => return Reply::Refused(error),
+            }
+        };
+        match update {
+            EntryUpdate::Unchanged => {}
+            EntryUpdate::Save(snapshot) => drop(self.entries.insert(id.clone(), snapshot)),
+            EntryUpdate::Delete => drop(self.entries.remove(id)),
+        }
+        self.timers.extend(outcome.timers.to_insert.map(|at| (at, id.clone())));
+        for at in &outcome.timers.to_remove {
+            self.timers.remove(&(*at, id.clone()));
+        }
+        self.record_outcome(id, &outcome);
+        self.gateways.queue.extend(outcome.dispatches);
+        outcome.reply
+    }
+
+    /// The reply to a command, without its effects.
+    pub fn try_command(&self, id: &CustomerId, command: &Command) -> Reply {
+        self.evaluate(id, command, None, &[]).0.reply
+    }
+
+    pub fn record(&mut self, customer: Option<&CustomerId>, kind: RecordKind) {
+        self.timeline.push(Record { at: self.now, customer: customer.cloned(), kind });
+    }
+
+    fn evaluate(
+        &self,
+        id: &CustomerId,
+        command: &Command,
+        via: Option<&AliasRoute>,
+        units_left: &[UnitsLeft],
+    ) -> (Outcome, EntryUpdate) {
+        let before = self.entries.get(id).cloned().unwrap_or_else(Snapshot::empty);
+        let turn =
+            Turn { active: &self.active, now: self.now, before: before.bytes(), units_left, addresses: None };
+        StoredEntry::open(id, &before).apply(id, command, via, turn)
+    }
+}
+
+impl Population for Simulator {
+    fn customers(&self) -> Vec<Customer> {
+        let open = |(id, snapshot): (&CustomerId, &Snapshot)| match StoredEntry::open(id, snapshot) {
+            StoredEntry::Customer(customer) => Some(*customer),
+            StoredEntry::Alias(_) => None,
+        };
+        self.entries.iter().filter_map(open).collect()
+    }
+
+    fn apply(&mut self, customer: &CustomerId, command: &Command) -> Reply {
+        self.run_turn(customer, command, None)
+    }
+
+    fn record_skipped(&mut self, customer: &CustomerId, run: &str, code: &str) {
+        self.record(Some(customer), RecordKind::withheld(&format!("campaign:{run}"), code, None));
+    }
+}

@@ -1,0 +1,127 @@
+//! Gateways and fulfilment systems that respond at once, behind the node's circuit breaker.
+
+use super::Simulator;
+use crate::timeline::{RecordKind, SentMessage};
+use engine::command::at_most_once::AttemptClaim;
+use engine::command::dispatch_report::{DispatchReport, DispatchResult};
+use engine::command::orders::OrderReport;
+use engine::command::send_and_retry::OutboundMessage;
+use engine::command::waiting::DelayReason;
+use engine::command::{Command, Reply};
+use engine::rendering::large_content::expand;
+use engine::rendering::plain_text::with_plain_text;
+use node_api::value::to_json;
+use node_delivery::gateway::breaker::Breaker;
+use playbook::Name;
+use playbook::vouchers::voucher_pool_name;
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
+
+playbook::string_enum! {
+    /// How the system behind a channel responds.
+    #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+    pub enum GatewayBehaviour {
+        Accept = "accept",
+        /// Also reports each order as done.
+        Done = "done",
+        /// Also reports each order as failed.
+        Fail = "fail",
+        Refuse = "refuse",
+        Unavailable = "unavailable",
+        Timeout = "timeout",
+    }
+}
+
+#[derive(Default)]
+pub struct Gateways {
+    /// By channel. Other channels accept everything, and other voucher pools always have a code.
+    pub behaviours: BTreeMap<Name, GatewayBehaviour>,
+    /// Whether all channels refuse orders.
+    pub refuse_orders: bool,
+    pub(super) queue: VecDeque<OutboundMessage>,
+    breakers: BTreeMap<Name, Breaker>,
+    received_orders: BTreeSet<Name>,
+}
+
+impl Simulator {
+    /// Makes one delivery attempt, and reports its result to the customer. Returns false if nothing is queued.
+    pub fn deliver_next(&mut self) -> bool {
+        let Some(message) = self.gateways.queue.pop_front() else { return false };
+        if let Some(report) = self.attempt_delivery(&message) {
+            self.run_turn(&message.customer, &report, None);
+        }
+        true
+    }
+
+    fn attempt_delivery(&mut self, message: &OutboundMessage) -> Option<Command> {
+        let at = self.now;
+        let contact_id = || message.contact_id.clone();
+        let attempt = message.attempt;
+        let report = |result| Command::Dispatched(DispatchReport { contact_id: contact_id(), attempt, result, at });
+        let is_voucher = voucher_pool_name(&message.channel).is_some();
+        let behaviour = match self.gateways.behaviours.get(&message.channel) {
+            _ if self.gateways.refuse_orders && message.order.is_some() => GatewayBehaviour::Refuse,
+            Some(behaviour) => *behaviour,
+            None if is_voucher => GatewayBehaviour::Done,
+            None => GatewayBehaviour::Accept,
+        };
+        if let Err(open_ms) = self.pass_breaker(&message.channel, behaviour) {
+            let reason = DelayReason::GatewayFailing.as_str().to_owned();
+            return Some(report(DispatchResult::NotSent { reason, not_before: Some(at.plus_ms(open_ms as i64)) }));
+        }
+        if message.is_at_most_once {
+            let claim = Command::ClaimAttempt(AttemptClaim { contact_id: contact_id(), attempt });
+            if self.run_turn(&message.customer, &claim, None) != (Reply::Dispatched { recorded: true }) {
+                return None;
+            }
+        }
+        if let Some(order) = &message.order && self.gateways.received_orders.insert(Name::clone(&order.key)) {
+            self.record(Some(&message.customer), RecordKind::Order(order.clone()));
+        }
+        let reason = format!("simulated: {}", behaviour.as_str());
+        Some(match behaviour {
+            GatewayBehaviour::Refuse => report(DispatchResult::Refused { reason }),
+            GatewayBehaviour::Unavailable => report(DispatchResult::NotSent { reason, not_before: None }),
+            GatewayBehaviour::Timeout => report(DispatchResult::Doubtful { reason }),
+            GatewayBehaviour::Done | GatewayBehaviour::Fail if message.order.is_some() => {
+                let is_done = behaviour == GatewayBehaviour::Done;
+                let code = (is_voucher && is_done).then(|| "TEST-CODE".to_owned());
+                Command::ReportOrder(OrderReport { order_id: contact_id(), is_done, reason: None, at: None, code })
+            }
+            _ => {
+                if message.order.is_none() && message.instruction.is_none() {
+                    self.record_message(message);
+                }
+                report(DispatchResult::Sent)
+            }
+        })
+    }
+
+    /// Counts an attempt, or returns for how many milliseconds the channel's breaker stays open.
+    fn pass_breaker(&mut self, channel: &Name, behaviour: GatewayBehaviour) -> Result<(), u64> {
+        let now_ms = u64::try_from(self.now.ms()).unwrap_or(0);
+        let breaker = self.gateways.breakers.entry(Name::clone(channel)).or_default();
+        if let Some(adapter) = self.active.playbook.adapter(channel) {
+            breaker.limit_to(adapter.retry_max_ms.unsigned_abs(), now_ms);
+        }
+        breaker.admit(now_ms)?;
+        match behaviour {
+            GatewayBehaviour::Unavailable | GatewayBehaviour::Timeout => breaker.record_failure(now_ms),
+            _ => breaker.record_success(),
+        }
+        Ok(())
+    }
+
+    fn record_message(&mut self, message: &OutboundMessage) {
+        let customer = self.customer(&message.customer);
+        let content = expand(&message.content, &self.active.playbook).unwrap_or_default().into_owned();
+        let sent = SentMessage {
+            contact_id: message.contact_id.clone(),
+            channel: Name::clone(&message.channel),
+            offer: Name::clone(&message.offer),
+            origin: customer.contacts.get(&message.contact_id).and_then(|contact| contact.origin.clone()),
+            to: message.to.clone(),
+            content: to_json(&with_plain_text(content)),
+        };
+        self.record(Some(&message.customer), RecordKind::Message(Box::new(sent)));
+    }
+}

@@ -1,0 +1,41 @@
+//! Stocks, budgets and other quotas, counted exactly. A node leases their units from its store instead.
+
+use engine::decision::totals::{UnitChanges, UnitsLeft};
+use playbook::Name;
+use playbook::base::command_error::CommandError;
+use std::collections::BTreeMap;
+
+/// The remaining units of each quota that a turn has asked for.
+#[derive(Default)]
+pub struct Quotas(BTreeMap<Name, i64>);
+
+impl Quotas {
+    pub fn sold_out(&self) -> Vec<UnitsLeft> {
+        let exhausted = self.0.iter().filter(|(_, remaining)| **remaining <= 0);
+        exhausted.map(|(name, _)| UnitsLeft { name: Name::clone(name), units: 0 }).collect()
+    }
+
+    /// Books a turn's units. If some are lacking, lowers `units_left` instead and returns false: the command must be applied again.
+    pub fn settle(&mut self, changes: &UnitChanges, units_left: &mut Vec<UnitsLeft>) -> Result<bool, CommandError> {
+        let mut needs = BTreeMap::<Name, i64>::new();
+        let taken = changes.taken.iter().map(|quota| (quota, 1));
+        for (quota, count) in taken.chain(changes.required.iter().map(|quota| (quota, 0))) {
+            self.0.entry(quota.unit.name()).or_insert(i64::from(quota.limit));
+            *needs.entry(quota.unit.name()).or_default() += count;
+        }
+        if let Some((name, _)) = needs.iter().find(|(name, needed)| self.0[*name] < (**needed).max(1)) {
+            match units_left.iter_mut().find(|quota| quota.name == *name) {
+                None => units_left.push(UnitsLeft { name: Name::clone(name), units: self.0[name].max(0) as u32 }),
+                Some(quota) if quota.units > 0 => quota.units = 0,
+                Some(_) => return Err(CommandError { code: "unavailable", detail: format!("quota {name} is used up") }),
+            }
+            return Ok(false);
+        }
+        let owed = changes.owed.iter().map(|unit| (unit.name(), 1));
+        let released = changes.released.iter().map(|unit| (unit.name(), -1));
+        for (name, count) in needs.into_iter().chain(owed).chain(released) {
+            self.0.entry(name).and_modify(|remaining| *remaining -= count);
+        }
+        Ok(true)
+    }
+}

@@ -1,0 +1,70 @@
+//! Adds the outcome of a turn to the timeline, with the engine's reason for everything that it withholds or delays.
+
+use super::Simulator;
+use crate::timeline::RecordKind;
+use engine::command::Reply;
+use engine::command::outcome::Outcome;
+use engine::command::waiting::WaitReason;
+use engine::customer::Customer;
+use engine::customer::fact::{Fact, FactKind};
+use engine::customer::orders::OrderState;
+use playbook::base::customer_id::CustomerId;
+
+impl Simulator {
+    pub(super) fn record_outcome(&mut self, id: &CustomerId, outcome: &Outcome) {
+        let customer = self.customer(id);
+        let decisions = outcome.decisions.iter().map(|logged| RecordKind::Decision(Box::new(logged.clone())));
+        let orders = outcome.orders.iter().filter(|order| order.state != OrderState::Waiting);
+        let orders = orders.map(|order| RecordKind::OrderState(Box::new(order.clone())));
+        let facts = outcome.facts.iter().filter_map(|fact| from_fact(fact, &customer));
+        for kind in from_reply(&outcome.reply).into_iter().chain(orders).chain(facts).chain(decisions) {
+            self.record(Some(id), kind);
+        }
+        if outcome.changed {
+            self.record_waiting(&customer);
+        }
+    }
+
+    /// Records each waiting message once per reason.
+    fn record_waiting(&mut self, customer: &Customer) {
+        let id = customer.customer_id();
+        for pending in customer.pending_dispatches(&self.active.playbook, self.now) {
+            let pending = pending.with_holds(&self.active.holds, &self.active.playbook);
+            let subject = pending.origin.as_ref().map_or_else(|| pending.channel.to_string(), ToString::to_string);
+            let code = pending.reason.as_str();
+            let key = (pending.since, subject.clone(), code);
+            let recorded = self.waiting.entry(id.clone()).or_default();
+            if pending.reason != WaitReason::InFlight && !recorded.contains(&key) {
+                recorded.push(key);
+                self.record(Some(id), RecordKind::Waiting { subject, code });
+            }
+        }
+    }
+}
+
+fn from_reply(reply: &Reply) -> Option<RecordKind> {
+    match reply {
+        Reply::Response(outcome) => Some(RecordKind::withheld("response", outcome.code?, outcome.detail.as_deref())),
+        Reply::TextReceived(outcome) => Some(RecordKind::withheld("reply", outcome.code?, outcome.detail.as_deref())),
+        _ => None,
+    }
+}
+
+fn from_fact(fact: &Fact, customer: &Customer) -> Option<RecordKind> {
+    let text = |field: &str| fact.body.text(field).cloned();
+    match (fact.kind, text("code")) {
+        // The reply has the code of a response.
+        (FactKind::Response, _) => None,
+        (_, Some(code)) if !fact.body.flag("retracted") => {
+            let subject = ["origin", "order", "journey", "channel"].into_iter().find_map(text)?;
+            let unsent = customer.outbox.unsent().iter().rfind(|unsent| unsent.at == fact.at && unsent.code == code);
+            Some(RecordKind::withheld(&subject, &code, unsent.map(|unsent| unsent.detail.as_str())))
+        }
+        (FactKind::Journey, None) => Some(RecordKind::Journey {
+            journey: text("journey")?,
+            event: text("event")?,
+            detail: ["goal", "reason", "step"].into_iter().find_map(text)?,
+        }),
+        _ => None,
+    }
+}
