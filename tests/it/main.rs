@@ -52,6 +52,7 @@ mod vouchers;
 mod plans;
 mod playbooks;
 mod preflight;
+mod scenarios;
 mod cli;
 mod demo;
 mod lints;

@@ -42,7 +42,7 @@ pub enum GatewayResponse {
     Hold,
 }
 
-type Script = Box<dyn Fn(&Json) -> u16 + Send>;
+type Script = Box<dyn Fn(&Json) -> GatewayResponse + Send>;
 
 struct State {
     /// Overrides `response`.
@@ -84,6 +84,11 @@ impl Gateway {
 
     /// Starts a gateway that responds to each body with the status that `script` returns.
     pub fn scripted(script: impl Fn(&Json) -> u16 + Send + 'static) -> Self {
+        Gateway::with_responder(move |body| GatewayResponse::Status(script(body)))
+    }
+
+    /// Like [`Gateway::scripted`], for responses with a body.
+    pub fn with_responder(script: impl Fn(&Json) -> GatewayResponse + Send + 'static) -> Self {
         let gateway = Gateway::new();
         gateway.state().script = Some(Box::new(script));
         gateway
@@ -158,7 +163,7 @@ impl Drop for Gateway {
 fn serve(mut connection: TcpStream, state: &(Mutex<State>, Condvar)) {
     let Some(posted) = read(&connection) else { return };
     let mut guard = state.0.lock();
-    let scripted = guard.script.as_ref().map(|script| GatewayResponse::Status(script(&posted.body)));
+    let scripted = guard.script.as_ref().map(|script| script(&posted.body));
     guard.received.push(posted);
     guard.held += 1;
     while guard.response == GatewayResponse::Hold && !guard.stopping {
