@@ -414,7 +414,8 @@ impl Playbook {
 
     /// The names available to a rule that is compiled later, such as a run's segment.
     pub fn scope(&self) -> rules::Scope<'_> {
-        let mut scope = rules::Scope::from_tags(&self.dictionary, self.tags.values());
+        let mut scope =
+            rules::Scope::from_tags(&self.dictionary, self.tags.values()).with_zone(self.tenant.zone.clone());
         self.audiences.iter().for_each(|(id, audience)| scope.add_audience(id, audience));
         scope
     }

@@ -9,6 +9,7 @@
 
 pub mod parse;
 pub mod expr;
+pub mod functions;
 mod check;
 mod lower;
 mod eval;
@@ -23,6 +24,7 @@ use crate::base::version::ClusterVersion;
 use crate::dictionary::{Dictionary, TagKind, TagNumber, TagValue};
 use crate::{DataField, Tag};
 pub use expr::{Comparison, Literal, PastResponse};
+use jiff::tz::TimeZone;
 pub use lower::{Predicate, Test};
 use std::collections::{BTreeMap, HashMap, HashSet};
 use std::sync::Arc;
@@ -59,6 +61,10 @@ pub trait RuleInputs {
     }
     /// `responded(..)`; `None` where there is no customer, or its behaviour may not be used.
     fn responded(&self, _past: &PastResponse) -> Option<bool> {
+        None
+    }
+    /// The customer's zone; `None`: the tenant's.
+    fn zone(&self) -> Option<TimeZone> {
         None
     }
     /// `now()`.
@@ -117,6 +123,7 @@ pub struct Scope<'a> {
     private: Arc<HashSet<TagNumber>>,
     data: Option<&'a BTreeMap<Name, DataField>>,
     audiences: Arc<BTreeMap<Name, expr::Expr>>,
+    zone: TimeZone,
 }
 
 impl<'a> Scope<'a> {
@@ -128,6 +135,7 @@ impl<'a> Scope<'a> {
             private: Arc::default(),
             data: None,
             audiences: Arc::default(),
+            zone: TimeZone::UTC,
         }
     }
 
@@ -140,6 +148,12 @@ impl<'a> Scope<'a> {
                 scope.with_tag(&tag.id, tag.kind)
             }
         })
+    }
+
+    /// Sets the tenant's zone, in which dates are read.
+    #[must_use]
+    pub fn with_zone(self, zone: TimeZone) -> Self {
+        Scope { zone, ..self }
     }
 
     /// Adds `t.<id>`, if the dictionary has it with this type.
@@ -353,9 +367,7 @@ impl Rule {
     #[inline]
     pub fn reads_clock(&self) -> bool {
         let mut is_read = false;
-        let mut visitor = |node: &expr::Expr| {
-            is_read |= matches!(node, expr::Expr::Now | expr::Expr::DaysSince(_) | expr::Expr::Responded(_));
-        };
+        let mut visitor = |node: &expr::Expr| is_read |= node.reads_clock();
         self.rest().into_iter().for_each(|rest| rest.visit(&mut visitor));
         is_read
     }

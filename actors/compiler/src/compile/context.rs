@@ -6,9 +6,11 @@ use crate::edition::Edition;
 use crate::parallel::map_halves;
 use crate::source::{Located, Offer, Source, Text};
 use crate::text::{DiagnosticSink, FilePosition, nearest, typo_correction};
+use jiff::tz::TimeZone;
 use playbook::base::case_folding::is_same_name;
 use playbook::base::nearest::suggest;
 use playbook::base::value::{Name, Value};
+use playbook::base::zones::find_zone;
 use playbook::conditions::Conditions;
 use playbook::placeholder;
 use playbook::rules::{RuleError, Scope, parse};
@@ -49,7 +51,8 @@ impl<'a> CompileContext<'a> {
         vocabulary: &'a Vocabulary,
         diagnostics: &'a mut DiagnosticSink,
     ) -> Self {
-        let scope = Scope::from_tags(dictionary, declared.values());
+        let zone = source.tenant.as_ref().and_then(|tenant| find_zone(&tenant.zone.as_ref()?.value));
+        let scope = Scope::from_tags(dictionary, declared.values()).with_zone(zone.unwrap_or(TimeZone::UTC));
         let tags: HashMap<&str, &Tag> = declared.values().map(|tag| (&*tag.id, tag)).collect();
         let bases = declared.values().filter_map(|tag| Some((tag.number, tag.basis.as_deref()?)));
         let restricted_tags = bases.filter(|(_, basis)| !basis.purposes.is_empty()).collect();

@@ -387,6 +387,10 @@ impl RuleInputs for EventInputs<'_> {
         Some(self.customer.refusals.has_response(past, self.now()))
     }
 
+    fn zone(&self) -> Option<jiff::tz::TimeZone> {
+        Some(self.customer.zone(self.event.playbook, self.now()))
+    }
+
     fn now(&self) -> Timestamp {
         self.event.local_now.now
     }

@@ -398,6 +398,10 @@ impl RuleInputs for OrderInputs<'_> {
         self.customer_inputs.responded(past)
     }
 
+    fn zone(&self) -> Option<jiff::tz::TimeZone> {
+        self.customer_inputs.zone()
+    }
+
     fn now(&self) -> Timestamp {
         self.customer_inputs.now()
     }

@@ -115,6 +115,10 @@ impl RuleInputs for AcceptanceInputs<'_> {
         self.inputs.responded(past)
     }
 
+    fn zone(&self) -> Option<jiff::tz::TimeZone> {
+        self.inputs.zone()
+    }
+
     fn now(&self) -> Timestamp {
         self.inputs.now
     }

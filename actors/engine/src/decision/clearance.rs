@@ -312,6 +312,10 @@ impl RuleInputs for SendingInputs<'_> {
         self.tags_may_be_used.then(|| self.customer.refusals.has_response(past, self.now))
     }
 
+    fn zone(&self) -> Option<jiff::tz::TimeZone> {
+        Some(self.customer.zone(self.playbook, self.now))
+    }
+
     fn now(&self) -> Timestamp {
         self.now
     }

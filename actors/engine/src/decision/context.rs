@@ -79,6 +79,10 @@ impl RuleInputs for DecisionInputs<'_> {
         (self.basis == Basis::Full).then(|| self.customer.refusals.has_response(past, self.now))
     }
 
+    fn zone(&self) -> Option<jiff::tz::TimeZone> {
+        Some(self.customer.zone(self.playbook, self.now))
+    }
+
     fn now(&self) -> Timestamp {
         self.now
     }

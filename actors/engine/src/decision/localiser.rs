@@ -215,15 +215,8 @@ impl<'a> Localiser<'a> {
         TimeValue { at, day: self.zone().to_datetime(at.to_jiff()).date() }
     }
 
-    /// A date without a time is stored as midnight in UTC or in the tenant's zone. It names that day in every zone.
     pub(crate) fn date_or_instant(&self, at: Timestamp) -> TimeValue {
-        let as_date = |zone: &TimeZone| {
-            let [before, day] = [at.plus_ms(-1), at].map(|at| zone.to_datetime(at.to_jiff()).date());
-            (before != day).then_some(TimeValue { at, day })
-        };
-        as_date(&self.playbook.tenant.zone)
-            .or_else(|| as_date(&TimeZone::UTC))
-            .unwrap_or_else(|| self.instant(at))
+        at.as_date(&self.playbook.tenant.zone).map_or_else(|| self.instant(at), |day| TimeValue { at, day })
     }
 
     /// The text of the best variant: one for language and tone precedes one for either, `de-AT` precedes `de`, and the first

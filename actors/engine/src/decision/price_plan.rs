@@ -144,6 +144,10 @@ impl RuleInputs for UsageInputs<'_, '_> {
         self.inputs.owns(product)
     }
 
+    fn zone(&self) -> Option<jiff::tz::TimeZone> {
+        self.inputs.zone()
+    }
+
     fn now(&self) -> Timestamp {
         self.inputs.now
     }
@@ -189,6 +193,10 @@ impl RuleInputs for PlanInputs<'_> {
 
     fn owns(&self, product: &str) -> bool {
         self.inputs.owns(product)
+    }
+
+    fn zone(&self) -> Option<jiff::tz::TimeZone> {
+        self.inputs.zone()
     }
 
     fn now(&self) -> Timestamp {

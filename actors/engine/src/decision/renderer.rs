@@ -129,6 +129,10 @@ impl<W> RuleInputs for Renderer<'_, W> {
         self.inputs.responded(past)
     }
 
+    fn zone(&self) -> Option<jiff::tz::TimeZone> {
+        self.inputs.zone()
+    }
+
     fn now(&self) -> Timestamp {
         self.inputs.now
     }

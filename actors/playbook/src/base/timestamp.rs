@@ -51,6 +51,18 @@ impl Timestamp {
         zone.to_timestamp(jiff::tz::Offset::UTC.to_datetime(self.to_jiff())).map_or(self, Timestamp::from)
     }
 
+    pub fn local_date(self, zone: &jiff::tz::TimeZone) -> jiff::civil::Date {
+        zone.to_datetime(self.to_jiff()).date()
+    }
+
+    /// A date without a time is stored as midnight in UTC or in the tenant's zone. It names that day in every zone.
+    pub fn as_date(self, tenant_zone: &jiff::tz::TimeZone) -> Option<jiff::civil::Date> {
+        let starting_day = |zone: &jiff::tz::TimeZone| {
+            Some(self.local_date(zone)).filter(|day| *day != self.plus_ms(-1).local_date(zone))
+        };
+        starting_day(tenant_zone).or_else(|| starting_day(&jiff::tz::TimeZone::UTC))
+    }
+
     /// The moment `ms` later (or earlier, when negative).
     #[inline]
     pub fn plus_ms(self, ms: i64) -> Self {

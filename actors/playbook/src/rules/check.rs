@@ -2,6 +2,7 @@
 //!
 //! Context fields are dynamically typed, so comparisons with them are checked at evaluation.
 
+mod functions;
 mod names;
 
 use super::expr::{Comparison, Expr, Literal, Operation, PastResponse};
@@ -195,10 +196,7 @@ impl Checker<'_> {
             ("responded", _) => Some((self.past_response(args)?, ExprType::Bool)),
             ("has", [RuleTree::Path(path)]) => self.presence(path),
             ("has", _) => self.fail("has() takes one tag or field".into(), "write has(t.<tag>)"),
-            _ => self.fail(
-                format!("{name}() is given {} values", args.len()),
-                "write owns('<offer>'), days_since(t.<tag>) or now()",
-            ),
+            _ => self.function_call(name, args),
         }
     }
 
@@ -239,7 +237,7 @@ impl Checker<'_> {
                         "a time is compared with {}",
                         if left_type == ExprType::Time { right_type } else { left_type }.description()
                     ),
-                    "compare it with now(), event.time or another time, or use days_since()",
+                    "compare it with now(), date('2026-01-31'), event.time or another time, or use days_since()",
                 );
             }
             _ if left_type.is_assignable_to(right_type) || right_type.is_assignable_to(left_type) => {}
@@ -254,7 +252,7 @@ impl Checker<'_> {
                 return self.fail(message, "compare values of one type");
             }
         }
-        Some(Expr::Compare(comparison, Box::new(left_expr), Box::new(right_expr)))
+        Some(Expr::Compare(comparison, self.align_date(left_expr, right), self.align_date(right_expr, left)))
     }
 
     fn enum_comparison(

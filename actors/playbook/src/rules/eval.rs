@@ -59,6 +59,7 @@ impl Expr {
             Expr::Data(field) => inputs.data(field),
             Expr::EventTime => inputs.event_time().map(Scalar::Time),
             Expr::Now => Some(Scalar::Time(inputs.now())),
+            Expr::Call(call) => call.evaluate(inputs),
             Expr::DaysSince(since) => match since.scalar(inputs)? {
                 Scalar::Time(since) => {
                     Some(Scalar::Number(inputs.now().since_ms(since) as f64 / DAY_MS as f64))

@@ -93,6 +93,7 @@ fn missing(expr: &Expr, inputs: &impl RuleInputs, formatter: &ExprFormatter<'_>)
         | Expr::Owns(inner)
         | Expr::DaysSince(inner)
         | Expr::In(inner, _) => missing(inner, inputs, formatter),
+        Expr::Call(call) => call.arguments.iter().find_map(|argument| missing(argument, inputs, formatter)),
         _ => None,
     }
 }
@@ -226,6 +227,13 @@ impl<'a> ExprFormatter<'a> {
             Expr::Now => "now()".into(),
             Expr::HasTag(_) | Expr::HasContext(_) | Expr::HasData(_) => format!("has({})", self.name(expr)),
             Expr::Owns(product) => format!("owns({})", self.format(product)),
+            Expr::Call(call) => {
+                let arguments = self.format_joined(&call.arguments, ", ");
+                match call.function.name() {
+                    Some(name) => format!("{name}({arguments})"),
+                    None => arguments,
+                }
+            }
             Expr::DaysSince(since) => format!("days_since({})", self.format(since)),
             Expr::EnumIn { tag, values, negated } => {
                 let texts: Vec<String> =

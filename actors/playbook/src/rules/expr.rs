@@ -1,5 +1,6 @@
 //! The typed expression tree of a rule, with tags resolved to numbers.
 
+use super::functions::{Function, FunctionCall};
 use crate::base::response::ResponseKind;
 use crate::base::value::Name;
 use crate::dictionary::{TagKind, TagNumber};
@@ -35,6 +36,8 @@ pub enum Expr {
     Responded(Box<PastResponse>),
     /// `days_since(t.x)`
     DaysSince(Box<Expr>),
+    /// `round(x)`
+    Call(Box<FunctionCall>),
     /// An enum tag is one of (or, negated, none of) the values.
     EnumIn {
         tag: TagNumber,
@@ -158,6 +161,7 @@ impl Expr {
                 left.visit(visitor);
                 right.visit(visitor);
             }
+            Expr::Call(call) => call.arguments.iter().for_each(|child| child.visit(visitor)),
             _ => {}
         }
     }
@@ -172,7 +176,16 @@ impl Expr {
             | Expr::In(child, _) => vec![child],
             Expr::All(children) | Expr::Any(children) => children.iter().collect(),
             Expr::Compare(_, left, right) | Expr::Arithmetic(_, left, right) => vec![left, right],
+            Expr::Call(call) => call.arguments.iter().collect(),
             _ => Vec::new(),
+        }
+    }
+
+    /// Whether this node itself depends on the current time.
+    pub fn reads_clock(&self) -> bool {
+        match self {
+            Expr::Call(call) => matches!(call.function, Function::DaysToAnniversary(_)),
+            other => matches!(other, Expr::Now | Expr::DaysSince(_) | Expr::Responded(_)),
         }
     }
 
@@ -185,16 +198,13 @@ impl Expr {
                 | Expr::Context(_)
                 | Expr::Data(_)
                 | Expr::EventTime
-                | Expr::Now
                 | Expr::HasTag(_)
                 | Expr::HasContext(_)
                 | Expr::HasData(_)
                 | Expr::Owns(_)
                 | Expr::InListAudience(_)
-                | Expr::Responded(_)
-                | Expr::DaysSince(_)
                 | Expr::EnumIn { .. }
-        )
+        ) || self.reads_clock()
     }
 
     /// Whether the condition can evaluate to `outcome` only if the tag is present.

@@ -18,6 +18,14 @@ pub const FUNCTIONS: &VersionedNames = &[
     ("responded", ClusterVersion::V1),
     ("days_since", ClusterVersion::V1),
     ("now", ClusterVersion::V1),
+    ("date", ClusterVersion::V2),
+    ("days_to_anniversary", ClusterVersion::V2),
+    ("round", ClusterVersion::V2),
+    ("floor", ClusterVersion::V2),
+    ("ceil", ClusterVersion::V2),
+    ("min", ClusterVersion::V2),
+    ("max", ClusterVersion::V2),
+    ("number", ClusterVersion::V2),
     ("test_release", ClusterVersion::TEST),
 ];
 

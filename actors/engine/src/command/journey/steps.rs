@@ -89,6 +89,10 @@ impl RuleInputs for JourneyInputs<'_> {
         self.may_read_tags.then(|| self.customer.refusals.has_response(past, self.now))
     }
 
+    fn zone(&self) -> Option<jiff::tz::TimeZone> {
+        Some(self.customer.zone(self.playbook, self.now))
+    }
+
     fn now(&self) -> Timestamp {
         self.now
     }
