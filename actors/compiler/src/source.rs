@@ -263,6 +263,8 @@ sections! {
     /// One of `suppress`
     Suppress {
         on: Text, by: Option<Text>, count: Option<Located<i64>>, within: Option<Text>, scope: Text, channels: Vec<Text>, then: Text,
+        /// Since `ClusterVersion::V2`.
+        #[serde(default, skip_serializing_if = "Option::is_none")] matches: Option<Text>,
     }
     /// One of `quiet_hours`
     QuietHours {

@@ -73,6 +73,8 @@ pub struct SuppressionRule {
     pub on: crate::base::response::ResponseKind,
     /// Counts only responses from this originator; `None`: from any.
     pub by: Option<crate::base::response::ResponseBy>,
+    /// Counts only responses to the offers that match; `None`: to any.
+    pub matches: Option<Rule>,
     /// The number of responses that triggers the suppression.
     pub count: u32,
     /// The window in which responses are counted; `None` for unlimited.

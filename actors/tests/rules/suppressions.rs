@@ -33,6 +33,7 @@ const OFFERS: [(&str, &str); 3] = [("data-s", "data"), ("data-xl", "data"), ("ph
 fn rule(on: ResponseKind, count: u32, within_days: Option<i64>, scope: SuppressScope) -> SuppressionRule {
     let within_ms = within_days.map(|days| days * DAY_MS);
     SuppressionRule {
+        matches: None,
         on,
         by: None,
         count,
@@ -68,7 +69,12 @@ fn subject(offer: usize) -> ResponseSubject {
 }
 
 fn record(refusals: &mut Refusals, (at, kind, by, offer): Word, rule: &SuppressionRule) -> Vec<String> {
-    refusals.record(SuppressionInput { kind, by, at: day(at) }, &subject(offer), std::slice::from_ref(rule))
+    refusals.record(
+        SuppressionInput { kind, by, at: day(at) },
+        &subject(offer),
+        std::slice::from_ref(rule),
+        &|_, _| true,
+    )
 }
 
 /// Since when and until when each id is suppressed.

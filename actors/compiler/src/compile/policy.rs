@@ -294,7 +294,9 @@ fn suppression(raw: &RawSuppress, cx: &mut CompileContext<'_>) -> Option<Suppres
         raw.channels.iter().filter_map(|name| cx.channel(&name.value, name.at, label)).collect();
     let count = u32::try_from(count.value).ok();
     let by = optional(&raw.by, |text| cx.keyword(text, label, &ResponseBy::NAMES));
+    let matches = optional(&raw.matches, |text| offer_rule(text, "match of a suppression", cx));
     Some(SuppressionRule {
+        matches: matches?,
         on: on?,
         by: by?,
         count: count?,
@@ -338,7 +340,8 @@ pub fn holdouts(source: &Source, cx: &mut CompileContext<'_>) -> Vec<Holdout> {
             let use_case_rule =
                 raw.use_case.as_ref().and_then(|text| rule_for_use_case(text, raw, source, cx));
             let matches = use_case_rule.as_ref().or(raw.matches.as_ref());
-            let matches = matches.and_then(|text| holdout_rule(text, raw, cx));
+            let matches =
+                matches.and_then(|text| offer_rule(text, &format!("match of holdout {}", raw.id.value), cx));
             let use_case = raw.use_case.as_ref().map(|text| text.value.as_str().into());
             holdouts.push(Holdout { id, buckets, salt, matches, use_case });
         }
@@ -406,10 +409,9 @@ pub fn use_cases(source: &Source, cx: &mut CompileContext<'_>) -> Vec<UseCase> {
     use_cases
 }
 
-/// Holdout membership depends only on salt and customer, so the rule may only select offers.
-fn holdout_rule(text: &Text, raw: &RawHoldout, cx: &mut CompileContext<'_>) -> Option<Rule> {
-    let label = format!("match of holdout {}", raw.id.value);
-    let rule = cx.rule(text, &label)?;
+/// Compiles a rule that selects offers, regardless of the customer and the request.
+fn offer_rule(text: &Text, label: &str, cx: &mut CompileContext<'_>) -> Option<Rule> {
+    let rule = cx.rule(text, label)?;
     let request_field = rule.reads_context().iter().find(|path| !OFFER_FIELDS.contains(&&***path));
     if rule.reads_tags().next().is_some() || rule.reads_history() || request_field.is_some() {
         let fix = format!("read only c.{}", OFFER_FIELDS.join(", c."));

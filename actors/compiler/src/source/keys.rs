@@ -688,11 +688,13 @@ keys! {
         "on": OneOf(&["rejected", "ignored", "clicked", "accepted"]), required;
         /// Only responses given by this party. Default: either.
         "by": OneOf(&["customer", "agent"]);
+        /// Only responses to these offers, such as `c.family != 'bundle'`. It reads only the offer's fields. Default: all.
+        "match": Expression, title("rule"), since(ClusterVersion::V2);
         /// After this many of them, 1 to 256.
         "count": Int => 1;
         /// The window in which responses are counted, 366 days at most. Default: unlimited.
         "within": Text, title("duration");
-        /// Which offers are suppressed. `partner` means those of the same owner.
+        /// Which offers are suppressed. `partner` means those of the same owner, unless that is `own`.
         "scope": OneOf(&["offer", "family", "group", "partner", "all"]), required;
         /// Where it is suppressed. Default: everywhere.
         "channels": List(&Expression), title("list of channels");

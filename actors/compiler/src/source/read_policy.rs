@@ -66,7 +66,8 @@ pub(super) fn suppress(fields: &mut Fields<'_>) -> Option<Suppress> {
     let within = fields.text("within");
     let channels = fields.texts("channels");
     let by = fields.text("by");
-    Some(Suppress { on: on?, by, count, within, scope: scope?, channels, then: then? })
+    let matches = fields.expression("match");
+    Some(Suppress { on: on?, by, count, within, scope: scope?, channels, then: then?, matches })
 }
 
 pub(super) fn quiet_hours(fields: &mut Fields<'_>) -> Option<QuietHours> {

@@ -140,7 +140,7 @@ impl Customer {
         let suppressed = match effect {
             ReceiptEffect::First => {
                 let input = SuppressionInput { kind: response.kind, by: response.by, at };
-                self.refusals.record(input, &target.subject, &playbook.suppress)
+                self.record_for_suppression(input, &target.subject, updated_contact.as_ref(), playbook)
             }
             ReceiptEffect::EarlierThanKnown | ReceiptEffect::Duplicate => Vec::new(),
         };

@@ -2,7 +2,11 @@
 //!
 //! A refused offer is never made again. Only erasing the customer removes a permanent refusal.
 
-use crate::customer::contact_history::Contact;
+mod matching;
+
+use crate::customer::contact_history::{Contact, MESSAGE};
+use crate::decision::Revision;
+use crate::decision::protection::is_service;
 use playbook::Playbook;
 use playbook::base::case_folding::is_same_name;
 use playbook::base::limits::{RESPONSE_RETENTION_MS, RESPONSES_MAX};
@@ -17,6 +21,8 @@ use serde::{Deserialize, Serialize};
 
 /// The scope id of a suppression that covers all offers.
 const EVERYTHING: &str = "*";
+/// Marks a response to a journey that has the same id as an offer. Since `ClusterVersion::V2`.
+const JOURNEY_PREFIX: &str = "journey:";
 
 /// The suppressions, and the responses that may yet trigger one, oldest first.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
@@ -126,6 +132,29 @@ impl OfferSuppression {
         is_same_id(self.scope, &self.id, id) || makes_same_plan()
     }
 
+    /// Nothing withholds a regulatory offer, and only a response to a service offer itself withholds that.
+    fn applies_to_purpose(&self, purpose: &str, revision: Revision) -> bool {
+        match purpose {
+            _ if revision < Revision::R2 => true,
+            "regulatory" => false,
+            "service" => self.scope == SuppressScope::Offer,
+            _ => true,
+        }
+    }
+
+    /// Whether the suppression covers a journey's message, whose contact has the journey's id in place of an offer's.
+    fn covers_message(&self, subject: &ResponseSubject, playbook: &Playbook) -> bool {
+        if self.scope != SuppressScope::Offer {
+            return self.covers_subject(subject);
+        }
+        self.id.strip_prefix(JOURNEY_PREFIX) == Some(&*subject.offer)
+            || (self.id == subject.offer && playbook.offer(&self.id).is_none())
+    }
+
+    fn covers_subject(&self, subject: &ResponseSubject) -> bool {
+        is_same_id(self.scope, &self.id, &subject.id(self.scope))
+    }
+
     fn is_in_effect(&self, channel: &str, now: Timestamp) -> bool {
         let covers_channel = || self.channels.iter().any(|other| is_same_name(other, channel));
         self.is_active_at(now) && (self.channels.is_empty() || covers_channel())
@@ -156,7 +185,21 @@ impl Refusals {
         channel: &str,
         now: Timestamp,
     ) -> Option<&OfferSuppression> {
-        let matching = self.in_effect(channel, now).filter(|suppression| suppression.covers(offer, playbook));
+        self.find_in_revision(offer, playbook, channel, now, Revision::active())
+    }
+
+    /// Like [`Self::find_for_offer`], for a decision, which may be a replay.
+    pub fn find_in_revision(
+        &self,
+        offer: &Offer,
+        playbook: &Playbook,
+        channel: &str,
+        now: Timestamp,
+        revision: Revision,
+    ) -> Option<&OfferSuppression> {
+        let matching = self.in_effect(channel, now).filter(|suppression| {
+            suppression.covers(offer, playbook) && suppression.applies_to_purpose(&offer.purpose, revision)
+        });
         matching.max_by_key(|suppression| suppression.until.map_or(i64::MAX, Timestamp::ms))
     }
 
@@ -171,14 +214,22 @@ impl Refusals {
     }
 
     /// The suppression that now blocks an existing contact.
-    pub fn find_for_subject(
+    pub fn find_for_contact(
         &self,
-        subject: &ResponseSubject,
-        channel: &str,
+        contact: &Contact,
+        playbook: &Playbook,
         now: Timestamp,
     ) -> Option<&OfferSuppression> {
-        let matching = self.in_effect(channel, now).filter(|suppression| {
-            is_same_id(suppression.scope, &suppression.id, &subject.id(suppression.scope))
+        let revision = Revision::active();
+        let subject = ResponseSubject::from(contact);
+        let matching = self.in_effect(&contact.channel, now).filter(|suppression| {
+            if *contact.kind == *MESSAGE && revision >= Revision::R2 {
+                return !is_service(&contact.purpose) && suppression.covers_message(&subject, playbook);
+            }
+            let plan_offer = playbook.offer(&contact.offer).filter(|offer| offer.price_plan().is_some());
+            let is_covered = suppression.covers_subject(&subject)
+                || plan_offer.is_some_and(|offer| suppression.covers(offer, playbook));
+            is_covered && suppression.applies_to_purpose(&contact.purpose, revision)
         });
         matching.max_by_key(|suppression| suppression.until.map_or(i64::MAX, Timestamp::ms))
     }
@@ -189,6 +240,7 @@ impl Refusals {
         input: SuppressionInput,
         subject: &ResponseSubject,
         rules: &[SuppressionRule],
+        is_counted: &dyn Fn(&SuppressionRule, &ResponseSubject) -> bool,
     ) -> Vec<String> {
         let SuppressionInput { kind, by, at } = input;
         if !kind.may_suppress() {
@@ -197,8 +249,13 @@ impl Refusals {
         self.responses.push(CountedResponse { kind, subject: subject.clone(), at, by });
         self.normalize_responses();
         let mut newly_suppressed = Vec::new();
-        for rule in rules.iter().filter(|rule| rule.on == kind && rule.counts_responses_by(by)) {
-            let Some((first, last)) = self.threshold_times(input, subject, rule) else { continue };
+        for rule in rules
+            .iter()
+            .filter(|rule| rule.on == kind && rule.counts_responses_by(by) && is_counted(rule, subject))
+        {
+            let Some((first, last)) = self.threshold_times(input, subject, rule, is_counted) else {
+                continue;
+            };
             let id = subject.id(rule.scope);
             let until = rule.duration_ms.map(|for_ms| last.plus_ms(for_ms));
             let added =
@@ -276,11 +333,15 @@ impl Refusals {
         input: SuppressionInput,
         subject: &ResponseSubject,
         rule: &SuppressionRule,
+        is_counted: &dyn Fn(&SuppressionRule, &ResponseSubject) -> bool,
     ) -> Option<(Timestamp, Timestamp)> {
         let id = subject.id(rule.scope);
         let counts = |response: &&CountedResponse| {
             let is_match = || is_same_id(rule.scope, &response.subject.id(rule.scope), &id);
-            response.kind == input.kind && rule.counts_responses_by(response.by) && is_match()
+            response.kind == input.kind
+                && rule.counts_responses_by(response.by)
+                && is_match()
+                && is_counted(rule, &response.subject)
         };
         let times: Vec<Timestamp> =
             self.responses.iter().filter(counts).map(|response| response.at).collect();

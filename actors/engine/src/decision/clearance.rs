@@ -6,7 +6,6 @@
 use crate::customer::Customer;
 use crate::customer::contact_history::{Contact, EXTERNAL, MESSAGE};
 use crate::customer::overrides::OverrideAction;
-use crate::customer::suppression::ResponseSubject;
 use crate::decision::contact_policy::{
     RequestedSlot, SendingSpan, find_cap_filled_by_others, is_capped, is_evaluated_on_reservation,
 };
@@ -237,15 +236,7 @@ fn check_pauses(inputs: &SendingInputs<'_>) -> Option<Objection> {
 }
 
 fn check_refusals(inputs: &SendingInputs<'_>) -> Option<Objection> {
-    let contact = inputs.contact;
-    let subject = ResponseSubject::from(contact);
-    let refusals = &inputs.customer.refusals;
-    let channel = &contact.channel;
-    let plan_refusal = || {
-        let offer = inputs.playbook.offer(&contact.offer).filter(|offer| offer.price_plan().is_some())?;
-        refusals.find_for_offer(offer, inputs.playbook, channel, inputs.now)
-    };
-    let refusal = refusals.find_for_subject(&subject, channel, inputs.now).or_else(plan_refusal)?;
+    let refusal = inputs.customer.refusals.find_for_contact(inputs.contact, inputs.playbook, inputs.now)?;
     let code = if refusal.until.is_some() { "suppressed" } else { "refused" };
     let detail = format!("the customer refused {} {}", refusal.scope.as_str(), refusal.id);
     Some(Objection { code, detail, until: refusal.until, on_hit: None })
@@ -253,6 +244,9 @@ fn check_refusals(inputs: &SendingInputs<'_>) -> Option<Objection> {
 
 /// Objects if an override blocks the offer.
 fn check_overrides(inputs: &SendingInputs<'_>) -> Option<Objection> {
+    if *inputs.contact.kind == *MESSAGE {
+        return None;
+    }
     let mut overrides = inputs.customer.overrides.in_effect(inputs.now);
     let block = overrides.find(|candidate| {
         candidate.action == OverrideAction::Block && candidate.offer == inputs.contact.offer

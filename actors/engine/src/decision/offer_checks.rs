@@ -421,7 +421,8 @@ impl<'a> DecisionContext<'a> {
     pub fn find_refusal_or_block(&self, offer: &Offer) -> Option<ExclusionReason> {
         let request = self.inputs.request;
         let DecisionInputs { customer, playbook, now, .. } = self.inputs;
-        let suppressed = customer.refusals.find_for_offer(offer, playbook, &request.channel, now);
+        let suppressed =
+            customer.refusals.find_in_revision(offer, playbook, &request.channel, now, self.revision);
         let suppressed = suppressed.map(|suppression| {
             suppression.until.map_or(ExclusionReason::Refused, ExclusionReason::Suppressed)
         });
