@@ -1,7 +1,8 @@
 //! Compiled journeys: multi-step flows for one customer. For their execution, see `engine::customer::journey`.
 
 use super::{Formula, Rule, TagNumber, TagValue, UseCase};
-use crate::base::timestamp::Timestamp;
+use crate::base::day::{Day, TimeZone};
+use crate::base::timestamp::{DAY_MS, Timestamp};
 use crate::base::value::{Name, Value};
 use crate::conditions::Conditions;
 use crate::contact_rules::CalendarUnit;
@@ -34,7 +35,7 @@ impl JourneyCatalogue {
                 journeys.by_event.entry(Name::clone(event)).or_default().push(ix);
                 continue;
             }
-            let Some(when) = &entry.when else { continue };
+            let (Some(when), None) = (&entry.when, entry.daily_minute) else { continue };
             for tag in when.reads_tags() {
                 let listeners = journeys.by_tag.entry(tag).or_default();
                 if listeners.last() != Some(&ix) {
@@ -56,6 +57,15 @@ impl JourneyCatalogue {
     pub fn get(&self, id: &str) -> Option<&Arc<Journey>> {
         let ix = self.list.binary_search_by(|journey| (*journey.id).cmp(id)).ok()?;
         self.list.get(ix)
+    }
+
+    /// The distinct times of `entry.daily`, in ascending order.
+    pub fn daily_minutes(&self) -> Vec<u16> {
+        let open = self.iter().filter(|journey| !journey.is_archived);
+        let mut minutes = Vec::from_iter(open.filter_map(|journey| journey.entry.daily_minute));
+        minutes.sort_unstable();
+        minutes.dedup();
+        minutes
     }
 
     /// Whether a change of this tag can trigger entry into a journey.
@@ -120,6 +130,34 @@ impl Journey {
         self.use_case.as_ref().is_none_or(|use_case| use_case.is_rolled_out_to(customer))
     }
 
+    /// Whether the journey sends something, and all of it is service or regulatory.
+    pub fn sends_only_notices<'a>(&'a self, offer_purpose: &dyn Fn(&str) -> Option<&'a str>) -> bool {
+        let purposes = Vec::from_iter(self.steps.iter().filter_map(|step| match &step.action {
+            Action::Message(message) => Some(&*message.purpose),
+            Action::Offer(step) => Some(offer_purpose(&step.offer).unwrap_or_default()),
+            _ => None,
+        }));
+        !purposes.is_empty() && purposes.iter().all(|purpose| matches!(*purpose, "service" | "regulatory"))
+    }
+
+    /// Whether a customer without consent to profiling may fail to enter, or take another path.
+    pub fn needs_profiling(&self) -> bool {
+        let is_profiling = |rule: &Option<Rule>| rule.as_ref().is_some_and(Rule::is_profiling);
+        let reads_tags = |step: &JourneyStep| match &step.action {
+            Action::Branch(branches) => branches.iter().any(|(when, _)| is_profiling(when)),
+            Action::Wait(wait) => match &wait.condition {
+                WaitCondition::Condition(rule) => rule.is_profiling(),
+                WaitCondition::Event { when, .. } => is_profiling(when),
+                other => matches!(other, WaitCondition::TimeInTag { .. }),
+            },
+            _ => false,
+        };
+        let has_tag_key =
+            matches!(&self.entry.reentry, Reentry::PerKey(key) if key.reads_tags().next().is_some());
+        !self.is_service()
+            && (has_tag_key || is_profiling(&self.entry.when) || self.steps.iter().any(reads_tags))
+    }
+
     /// Whether this is a service or regulatory journey, which reads tags regardless of consent.
     pub fn is_service(&self) -> bool {
         matches!(&*self.purpose, "service" | "regulatory")
@@ -133,12 +171,24 @@ pub struct JourneyEntry {
     pub on: Option<Name>,
     /// A rule that must be true on entry.
     pub when: Option<Rule>,
+    /// If set, `when` is evaluated only once a day, this many minutes after the tenant's midnight.
+    pub daily_minute: Option<u16>,
     pub reentry: Reentry,
     /// Older events are historical: they trigger no entry, and end no wait that started after them.
     pub within_ms: i64,
 }
 
 impl JourneyEntry {
+    /// Whether the delay of [`Reentry::After`] has passed. A daily entry counts calendar days, because its scan may reach a customer a
+    /// little earlier than the last time.
+    pub fn has_waited(&self, delay_ms: i64, entered_at: Timestamp, now: Timestamp, zone: &TimeZone) -> bool {
+        if self.daily_minute.is_none() {
+            return now.since_ms(entered_at) >= delay_ms;
+        }
+        let days = Day::from_timestamp(now, zone).since(Day::from_timestamp(entered_at, zone));
+        i64::from(days) * DAY_MS >= delay_ms
+    }
+
     /// Whether an event is too old to trigger entry.
     pub fn is_historical(&self, happened_at: Timestamp, now: Timestamp) -> bool {
         now.since_ms(happened_at) > self.within_ms

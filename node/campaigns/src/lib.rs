@@ -16,6 +16,7 @@ mod dependencies;
 mod schedule;
 mod ranking;
 mod rounds;
+pub mod daily;
 mod rounding;
 mod pass;
 mod http;
@@ -36,8 +37,11 @@ pub const FEATURE: Feature = Feature {
         setup.states.insert(rejects::RejectsUpgrade(RowMigration::new("upgraded/campaign-rejects")));
         Ok(())
     },
-    start_jobs: rounds::start_job,
-    scans: &[pass::KIND, reach::KIND],
+    start_jobs: |core| {
+        rounds::start_job(core);
+        daily::start_job(core);
+    },
+    scans: &[pass::KIND, reach::KIND, daily::KIND],
     dependents: Some(|core| Box::pin(dependencies::open_runs(core))),
     describe_metrics: metrics::describe,
     erase: Some(|core, _| Box::pin(rejects::ensure_upgraded(core))),

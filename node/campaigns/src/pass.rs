@@ -40,11 +40,11 @@ pub const KIND: ScanKind = ScanKind {
 };
 
 /// Concurrent evaluations per node: enough to batch the store's commits, but few compared with other callers.
-const IN_FLIGHT_MAX: usize = 64;
+pub(crate) const IN_FLIGHT_MAX: usize = 64;
 /// The minimum and maximum customers to evaluate per page. A page should take about [`PAGE_SECONDS`] seconds.
 const PAGE_MEMBERS: (f64, f64) = (10.0, 200.0);
 const PAGE_SECONDS: f64 = 2.0;
-const PAGE_ROWS_MAX: usize = 1_000;
+pub(crate) const PAGE_ROWS_MAX: usize = 1_000;
 /// How much idle time between pages the rate limiter makes up for. A larger burst would delay other decisions.
 const CATCH_UP: Duration = Duration::from_millis(100);
 /// The first and the longest pause before a customer is tried again.

@@ -17,7 +17,7 @@ use storage::ScanCursor;
 use tracing::info;
 
 /// How often a waiting run is compared with the clock and the holds. This reads only memory.
-const CHECK_INTERVAL: Duration = Duration::from_millis(500);
+pub(crate) const CHECK_INTERVAL: Duration = Duration::from_millis(500);
 
 /// Starts the job that has one instance for each open run.
 pub(crate) fn start_job(core: &Arc<Core>) {

@@ -1,5 +1,6 @@
 //! Compiles `journeys`: resolves names and validates the step graph.
 
+mod entry_checks;
 mod step_graph;
 
 use super::context::{CompileContext, optional};
@@ -88,6 +89,7 @@ pub fn journeys(
     let journeys: Vec<Journey> =
         with_steps.filter_map(|journey| compile_journey(journey, &scope, cx)).collect();
     report_unused_offers(source, &journeys, cx);
+    entry_checks::warn_of_missed_customers(source, &journeys, cx);
     JourneyCatalogue::new(journeys)
 }
 
@@ -261,14 +263,17 @@ impl JourneyCompiler<'_, '_> {
             None => &no_data,
         };
         let when = optional(&entry.when, |text| self.rule(text, data, cx))?;
+        let daily_minute =
+            optional(&entry.daily, |text| entry_checks::daily_minute(text, entry, &label, cx))?;
         if entry.on.is_none()
+            && daily_minute.is_none()
             && when.as_ref().is_none_or(|when| when.reads_tags().next().is_none() && !when.reads_products())
         {
             let message = format!("{label}: it has no entry condition");
             return cx.fail(
                 entry.position.at,
                 message,
-                "add on: EVENT, or when: a rule over tags or products",
+                "add on: EVENT, or when: a rule over tags or products; a rule on time alone needs daily",
             );
         }
         let reentry = match (&entry.reentry, &entry.key) {
@@ -300,6 +305,7 @@ impl JourneyCompiler<'_, '_> {
         let within_ms =
             optional(&entry.within, |text| cx.duration(text, &label))?.unwrap_or(EVENT_AGE_DEFAULT_MS);
         Some(JourneyEntry {
+            daily_minute,
             on: entry.on.as_ref().map(|on| on.value.as_str().into()),
             when,
             reentry,

@@ -168,7 +168,7 @@ pub fn span_minutes(text: &str) -> Option<(u16, u16)> {
 }
 
 /// `24:00` is the end of a day.
-fn minute_of_day(text: &str) -> Option<u16> {
+pub(super) fn minute_of_day(text: &str) -> Option<u16> {
     let (hour, minute) = text.trim().split_once(':')?;
     if hour.len() != 2
         || minute.len() != 2

@@ -60,6 +60,9 @@ pub struct Entry {
     pub within: Option<Text>,
     #[serde(rename = "place")]
     pub position: Located<()>,
+    /// Since `ClusterVersion::V2`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub daily: Option<Text>,
 }
 
 /// The keys that select a step's action.
@@ -72,11 +75,12 @@ pub(super) fn journey(fields: &mut Fields<'_>) -> Option<Journey> {
             let position = Located { value: (), at: entry.position() };
             let when = entry.expression("when");
             let on = entry.text("on");
+            let daily = entry.text("daily");
             let reentry = entry.text("reentry");
             let key = entry.expression("key");
             let within = entry.text("within");
             entry.close();
-            Entry { when, on, reentry, key, within, position }
+            Entry { when, on, daily, reentry, key, within, position }
         }
         None => Entry::default(),
     };

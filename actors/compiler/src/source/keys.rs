@@ -979,6 +979,8 @@ keys! {
         "when": Expression, title("rule");
         /// An event of this type triggers entry. Default: a change of a tag that `when` reads does.
         "on": Text, title("event type");
+        /// Instead of `on`: `when` is evaluated for all customers at this time of each day, such as `10:00`, in the tenant's zone.
+        "daily": Text, title("time of day"), since(ClusterVersion::V2);
         /// When a customer may re-enter: `never`, a duration, `per day`, `per week`, `per month`, `per quarter`, or `per key`.
         "reentry": Text => "never";
         /// An event that is older than this on arrival does not trigger entry.

@@ -4,6 +4,7 @@
 //! [`crate::customer::journey`].
 
 pub mod entry;
+mod daily;
 pub(crate) mod steps;
 mod waits;
 pub(crate) mod message;

@@ -33,7 +33,7 @@ pub struct RunEntry {
     pub journey: Name,
     /// When the round started. Any later entry is attributed to this round, which makes the command idempotent.
     pub since: Timestamp,
-    /// `None` in a preview.
+    /// `None` in a preview and in a daily entry.
     pub run: Option<RunRound>,
     /// The size of the run's own control group, in hash buckets.
     pub control_buckets: u16,
@@ -219,7 +219,9 @@ impl Customer {
             && journey.is_rolled_out_to(self.id())
             && last.is_none_or(|last| match journey.entry.reentry {
                 Reentry::Never | Reentry::PerKey(_) => false,
-                Reentry::After { ms } => turn.now.since_ms(last) >= ms,
+                Reentry::After { ms } => {
+                    journey.entry.has_waited(ms, last, turn.now, &turn.active.playbook.tenant.zone)
+                }
                 Reentry::Per(unit) => {
                     let calendar = self.calendar(&turn.active.playbook, turn.now);
                     calendar.period(unit, last) < calendar.period(unit, turn.now)

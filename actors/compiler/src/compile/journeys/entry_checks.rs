@@ -1,0 +1,60 @@
+//! Compiles `entry.daily`, and warns of journeys that would silently miss customers.
+
+use crate::compile::context::CompileContext;
+use crate::compile::times::minute_of_day;
+use crate::source::{Source, Text, journeys as raw};
+use playbook::Journey;
+use playbook::rules::expr::Expr;
+
+pub(super) fn daily_minute(
+    text: &Text,
+    entry: &raw::Entry,
+    label: &str,
+    cx: &mut CompileContext<'_>,
+) -> Option<u16> {
+    if entry.on.is_some() {
+        return cx.fail(text.at, format!("{label}: it has both daily and on"), "keep one of them");
+    }
+    if entry.when.is_none() {
+        return cx.fail(text.at, format!("{label}: daily has no rule to evaluate"), "add when: RULE");
+    }
+    let minute = minute_of_day(&text.value).filter(|minute| *minute < 24 * 60);
+    if minute.is_none() {
+        cx.error(text.at, format!("{label}: daily is {}", text.value), "write a time from 00:00 to 23:59");
+    }
+    minute
+}
+
+pub(super) fn warn_of_missed_customers(source: &Source, journeys: &[Journey], cx: &mut CompileContext<'_>) {
+    for journey in journeys.iter().filter(|journey| !journey.is_archived) {
+        let id = &journey.id;
+        let Some(raw) = source.journeys.iter().find(|raw| *raw.id.value == **id) else { continue };
+        if let Some(when) = raw.entry.when.as_ref().filter(|_| lacks_daily(journey)) {
+            let message = format!(
+                "journey {id}, entry: the rule depends on time, but is evaluated only when a tag changes"
+            );
+            cx.warning(when.at, message, "add daily: \"10:00\" to evaluate it for everybody once a day");
+        }
+        if journey.needs_profiling() && journey.sends_only_notices(&|offer| offer_purpose(source, offer)) {
+            let message = format!(
+                "journey {id} sends only service or regulatory messages, but skips customers without consent to profiling"
+            );
+            cx.warning(raw.id.at, message, "give the journey purpose: service or purpose: regulatory");
+        }
+    }
+}
+
+/// `responded()` is exempt: it usually narrows another trigger.
+fn lacks_daily(journey: &Journey) -> bool {
+    let entry = &journey.entry;
+    let mut reads_clock = false;
+    if let Some(rest) = entry.when.as_ref().and_then(|when| when.rest()) {
+        rest.visit(&mut |node| reads_clock |= node.reads_clock() && !matches!(node, Expr::Responded(_)));
+    }
+    reads_clock && entry.on.is_none() && entry.daily_minute.is_none()
+}
+
+fn offer_purpose<'a>(source: &'a Source, id: &str) -> Option<&'a str> {
+    let offer = source.offers.iter().find(|offer| offer.id.value == id)?;
+    Some(offer.purpose.as_ref()?.value.as_str())
+}
