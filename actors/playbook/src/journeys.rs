@@ -130,14 +130,13 @@ impl Journey {
         self.use_case.as_ref().is_none_or(|use_case| use_case.is_rolled_out_to(customer))
     }
 
-    /// Whether the journey sends something, and all of it is service or regulatory.
-    pub fn sends_only_notices<'a>(&'a self, offer_purpose: &dyn Fn(&str) -> Option<&'a str>) -> bool {
-        let purposes = Vec::from_iter(self.steps.iter().filter_map(|step| match &step.action {
+    /// The purpose of each message and offer. It is empty for an offer whose purpose is unknown.
+    pub fn sent_purposes<'a>(&'a self, offer_purpose: &dyn Fn(&str) -> Option<&'a str>) -> Vec<&'a str> {
+        Vec::from_iter(self.steps.iter().filter_map(|step| match &step.action {
             Action::Message(message) => Some(&*message.purpose),
             Action::Offer(step) => Some(offer_purpose(&step.offer).unwrap_or_default()),
             _ => None,
-        }));
-        !purposes.is_empty() && purposes.iter().all(|purpose| matches!(*purpose, "service" | "regulatory"))
+        }))
     }
 
     /// Whether a customer without consent to profiling may fail to enter, or take another path.

@@ -10,7 +10,9 @@ use crate::strict;
 use crate::time::Time;
 use playbook::arms::BUCKETS;
 use playbook::base::decision_request::{DecisionRequest, Delivery, Direction, OfferFilter, RunParams};
+use playbook::base::version::ClusterVersion;
 use playbook::channels::PREFERRED;
+use playbook::rules::RuleError;
 use playbook::{Name, Playbook};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -85,6 +87,10 @@ pub struct CampaignBody {
     pub days: Option<Vec<String>>,
     /// Start after this page of customers: a `next_cursor` of `GET /v1/customers`.
     pub after: Option<String>,
+    /// Also reach customers without consent to profiling: the audience, the offers' rules and the texts read their tags. Only for
+    /// service and regulatory messages.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub notice: bool,
 }
 
 /// A request to estimate a campaign's reach.
@@ -123,6 +129,9 @@ pub struct ReachBody {
     pub limit: Option<i64>,
     /// `next_cursor` of the previous page.
     pub cursor: Option<String>,
+    /// Count as for a campaign with `notice`.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub notice: bool,
 }
 
 /// Options for submitting a campaign.
@@ -151,6 +160,8 @@ pub struct CampaignTargeting {
     pub journey: Option<Name>,
     /// The decision request for each customer.
     pub request: DecisionRequest,
+    /// See [`CampaignBody::notice`].
+    pub is_notice: bool,
 }
 
 /// Combines an audience and a segment rule into one rule that requires both.
@@ -221,7 +232,7 @@ impl TargetingFields {
             ..DecisionRequest::new(self.channel, Direction::Outbound)
         };
         let segment = audience_rule(self.audience.as_deref(), self.segment.as_deref());
-        Ok(CampaignTargeting { audience: self.audience, segment, journey: None, request })
+        Ok(CampaignTargeting { audience: self.audience, segment, journey: None, request, is_notice: false })
     }
 }
 
@@ -257,6 +268,10 @@ impl CampaignBody {
                 "budget_amount must be above 0, and can't be combined with budget",
             ));
         }
+        if self.notice && !ClusterVersion::V2.is_active() {
+            let RuleError { message, fix } = RuleError::needs_version("notice", ClusterVersion::V2);
+            return Err(FieldError::new("bad_campaign", format!("{message}; {fix}")));
+        }
         let has_budget = self.budget.is_some() || self.budget_amount.is_some();
         let has_send_options =
             offers.is_some() || use_case.is_some() || has_budget || self.best_first == Some(true);
@@ -271,6 +286,7 @@ impl CampaignBody {
             ));
         };
         Ok(CampaignTargeting {
+            is_notice: self.notice,
             journey,
             ..TargetingFields { segment, audience, channel, purpose, offers, use_case }.validate()?
         })
@@ -280,12 +296,13 @@ impl CampaignBody {
 impl ReachBody {
     /// A campaign run for the same audience and offers, with the default schedule.
     pub fn into_campaign(self, run: String) -> CampaignBody {
-        let ReachBody { journey, segment, audience, channel, purpose, offers, use_case, .. } = self;
+        let ReachBody { journey, notice, segment, audience, channel, purpose, offers, use_case, .. } = self;
         CampaignBody {
             run,
             segment,
             audience,
             channel: Some(channel),
+            notice,
             journey,
             purpose,
             offers,
@@ -303,7 +320,12 @@ impl ReachBody {
         let campaign = CampaignBody { control_share, ..self.into_campaign(run) };
         let mut targeting = campaign.targeting()?;
         let control_buckets = campaign.control_buckets()?.unwrap_or(0);
-        let run_params = RunParams { run: campaign.run.into(), control_buckets, ..RunParams::default() };
+        let run_params = RunParams {
+            run: campaign.run.into(),
+            control_buckets,
+            is_notice: campaign.notice,
+            ..RunParams::default()
+        };
         targeting.request.run = Some(Box::new(run_params));
         Ok((targeting, page))
     }
@@ -339,6 +361,9 @@ pub struct CampaignAnswer {
     pub channel: Name,
     /// The purpose of the messages.
     pub purpose: Name,
+    /// Whether it also reaches customers without consent to profiling.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub notice: bool,
     /// The offers that the run sends.
     pub offers: Option<Vec<Name>>,
     /// The use case whose offers the run sends.
@@ -457,7 +482,8 @@ pub struct CampaignTrouble {
 /// A warning about a campaign.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct CampaignWarning {
-    /// Advice: `no_control_group`, `faster_than_gateway`. Problems: `cannot_send`, `offer_unavailable`, `cap_collision`, `price_increase`.
+    /// Advice: `no_control_group`, `faster_than_gateway`. Problems: `cannot_send`, `offer_unavailable`, `cap_collision`, `price_increase`,
+    /// `skips_customers`.
     pub code: EnumStr,
     /// The warning, with advice.
     pub text: String,

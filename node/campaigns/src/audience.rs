@@ -7,7 +7,7 @@ use super::run::{CampaignRun, RunSpec};
 use engine::command::campaign::Forecast;
 use engine::customer::Customer;
 use engine::customer::dedupe::IdHash;
-use engine::decision::segment::{is_member, lacks_profiling_consent};
+use engine::decision::segment::CampaignSegment;
 use engine::rendering::links::link_chars;
 use learning::active::PlaybookState;
 use node_api::campaign::audience_rule;
@@ -69,11 +69,12 @@ impl Selector {
         let was_evaluated = was_evaluated_as(&ids[0])
             || run.journey_entry().is_some_and(|entry| customer.has_entered_since(&entry));
         // The evaluation may have changed what the rule reads.
-        if let Some(rule) = self.rule.as_ref().filter(|_| !was_evaluated)
-            && !is_member(rule, &customer, playbook, &run.spec.channel, now)
-        {
-            return lacks_profiling_consent(rule, &customer, playbook, &run.spec.channel, now)
-                .then_some(Selection::NoConsent);
+        let rule = self.rule.as_deref().filter(|_| !was_evaluated);
+        let segment = CampaignSegment { rule, channel: &run.spec.channel, is_notice: run.spec.is_notice };
+        match segment.contains(&customer, playbook, now) {
+            None => return Some(Selection::NoConsent),
+            Some(false) => return None,
+            Some(true) => {}
         }
         if ids[1..].iter().any(was_evaluated_as) {
             return None;
@@ -105,6 +106,9 @@ impl Selector {
 pub fn validate_spec(spec: &RunSpec, playbook: &Playbook) -> Result<Option<Arc<Rule>>, String> {
     let rule = audience_rule(spec.audience.as_deref(), spec.segment.as_deref());
     let rule = rule.map(|text| compile_segment(&text, playbook).map(Arc::new)).transpose()?;
+    if spec.is_notice {
+        crate::notice::validate(spec, rule.as_deref(), playbook)?;
+    }
     if let Some(id) = &spec.journey {
         return playbook
             .journeys

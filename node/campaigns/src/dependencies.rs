@@ -83,6 +83,8 @@ impl Dependent for CampaignRun {
             Err(reason) => return vec![self.user().breakage("cannot_send", reason)],
         };
         let mut problems = Vec::new();
+        let skipping = crate::notice::skipped_customers_warning(&self.spec, &offers, playbook);
+        problems.extend(skipping.map(|text| self.user().breakage("skips_customers", text)));
         let price = part_cost(playbook, &self.spec.channel);
         if let Some(money) = self.settings.money.filter(|money| price > Some(money.part_cost)) {
             let text = format!(

@@ -15,7 +15,7 @@ use engine::command::journey::entry::RunEntry;
 use engine::customer::Customer;
 use engine::decision::log::LoggedDecision;
 use engine::decision::main_reason::PROFILING;
-use engine::decision::segment::{is_member, lacks_profiling_consent};
+use engine::decision::segment::CampaignSegment;
 use learning::active::PlaybookState;
 use node_api::campaign::audience_rule;
 use node_api::delivery::RunExplanation;
@@ -127,8 +127,10 @@ fn current_exclusion_reason(
     let playbook = &active.playbook;
     let channel = &run.spec.channel;
     customer.refresh(playbook, now);
-    if let Some(rule) = rule.filter(|rule| !is_member(rule, &customer, playbook, channel, now)) {
-        let lacks_consent = lacks_profiling_consent(rule, &customer, playbook, channel, now);
+    let is_member =
+        CampaignSegment { rule, channel, is_notice: run.spec.is_notice }.contains(&customer, playbook, now);
+    if is_member != Some(true) {
+        let lacks_consent = is_member.is_none();
         return if lacks_consent { PROFILING } else { "not_in_audience" }.to_owned();
     }
     let exclusion_reason = match run.journey_entry() {

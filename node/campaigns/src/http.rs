@@ -251,8 +251,16 @@ pub(crate) fn validate_definition(
         let unknown = |reason| Problem::invalid("unknown_audience", format!("audience {id}: {reason}"));
         compile_segment(&rule, playbook).map_err(unknown)?;
     }
-    if let Some(segment) = &definition.segment {
-        read_stored_segment(segment, active)?;
+    let rule = definition.segment.as_ref().map(|segment| read_stored_segment(segment, active)).transpose()?;
+    if definition.is_notice {
+        let spec = RunSpec {
+            purpose: request.purpose.clone().unwrap_or_default(),
+            offer_filter: request.offer_filter.clone(),
+            journey: definition.journey.clone(),
+            ..RunSpec::default()
+        };
+        crate::notice::validate(&spec, rule.as_ref(), playbook)
+            .map_err(|reason| Problem::bad_request("bad_campaign", reason))?;
     }
     Ok(CampaignTargeting { request, ..definition })
 }
@@ -277,6 +285,7 @@ pub(crate) fn spec_and_settings(
         return Err(Problem::bad_request("bad_campaign", detail));
     }
     let spec = RunSpec {
+        is_notice: definition.is_notice,
         segment: body.segment.clone(),
         audience: definition.audience,
         journey: body.journey.clone(),
@@ -446,6 +455,7 @@ async fn to_response(
         journey: run.spec.journey,
         channel: run.spec.channel,
         purpose: run.spec.purpose,
+        notice: run.spec.is_notice,
         offers,
         use_case,
         rate: run.settings.per_second,

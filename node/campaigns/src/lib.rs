@@ -12,6 +12,7 @@ mod registry;
 mod rejects;
 mod evaluation;
 mod audience;
+mod notice;
 mod dependencies;
 mod schedule;
 mod ranking;

@@ -6,7 +6,7 @@ use engine::command::journey::entry::{ENTRY_CONDITION, RunEntry};
 use engine::customer::Customer;
 use engine::decision::reach::Reach;
 use engine::decision::script::external_value;
-use engine::decision::segment::{is_member, lacks_profiling_consent};
+use engine::decision::segment::CampaignSegment;
 use learning::active::PlaybookState;
 use node_api::campaign::{CampaignTargeting, ReachBody, ReachCountAnswer, ReachPage, SegmentExample};
 use node_api::job::ScanState;
@@ -194,10 +194,12 @@ impl DryRun {
         let now = self.now;
         customer.refresh(playbook, now);
         let mut reach = Reach::default();
-        if let Some(rule) =
-            self.segment.as_ref().filter(|rule| !is_member(rule, customer, playbook, channel, now))
-        {
-            return lacks_profiling_consent(rule, customer, playbook, channel, now).then_some(reach);
+        let segment =
+            CampaignSegment { rule: self.segment.as_ref(), channel, is_notice: self.request.is_notice() };
+        match segment.contains(customer, playbook, now) {
+            None => return Some(reach),
+            Some(false) => return None,
+            Some(true) => {}
         }
         if let Some(entry) = &self.entry {
             let exclusion_reason = customer.entry_refusal_code(entry, &self.active, now);

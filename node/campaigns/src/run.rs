@@ -46,6 +46,9 @@ pub struct RunSpec {
     /// The journey that its customers enter, instead of a decision.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub journey: Option<Name>,
+    /// See [`RunParams::is_notice`]. Since `ClusterVersion::V2`.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_notice: bool,
 }
 
 /// A run's rate, schedule and budget. These may change while it runs.
@@ -654,6 +657,7 @@ impl CampaignRun {
             parts_charged: 0,
             control_buckets: self.settings.control_buckets.unwrap_or(0),
             is_recurring: self.settings.interval().is_some(),
+            is_notice: self.spec.is_notice,
         };
         DecisionRequest {
             purpose: Some(Name::clone(&self.spec.purpose)),

@@ -2,7 +2,7 @@
 
 use actix_web::{HttpRequest, web};
 use engine::customer::Customer;
-use engine::decision::segment::{is_member, lacks_profiling_consent};
+use engine::decision::segment::CampaignSegment;
 use node_api::count::{CountAnswer, CountBody};
 use node_api::job::ScanState;
 use node_runtime::jobs::JobResult;
@@ -118,7 +118,7 @@ impl Segment {
     pub fn evaluate(&self, customer: &mut Customer) -> Option<bool> {
         let Segment { rule: Some(rule), playbook, channel, now } = self else { return Some(true) };
         customer.refresh(playbook, *now);
-        let is_member = is_member(rule, customer, playbook, channel, *now);
-        (is_member || lacks_profiling_consent(rule, customer, playbook, channel, *now)).then_some(is_member)
+        let segment = CampaignSegment { rule: Some(rule), channel, is_notice: false };
+        segment.contains(customer, playbook, *now).map_or(Some(false), |is_member| is_member.then_some(true))
     }
 }

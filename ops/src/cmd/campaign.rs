@@ -76,6 +76,9 @@ pub struct CampaignRunArgs {
     /// Purpose of the messages
     #[arg(long, default_value = "marketing")]
     pub purpose: String,
+    /// Also reach customers without consent to profiling; only for service and regulatory messages
+    #[arg(long)]
+    pub notice: bool,
     /// Only this offer; ineligible customers are skipped. Can be repeated
     #[arg(long, value_name = "ID", conflicts_with = "use_case")]
     pub offer: Vec<Name>,
@@ -147,6 +150,7 @@ impl CampaignRunArgs {
             use_case: self.use_case.clone(),
             journey: self.journey.clone(),
             run: Some(self.run.clone()),
+            notice: self.notice,
             control_share: self.control,
             ..ReachBody::default()
         }

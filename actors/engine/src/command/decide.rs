@@ -17,6 +17,7 @@ use crate::decision::{
     Decision, DecisionEffects, DecisionEnv, QuietHold, Revision, best_hour, central, decide,
 };
 use playbook::base::decision_request::{DecisionRequest, Delivery, Direction};
+use playbook::base::origin::Origin;
 use playbook::base::timestamp::Timestamp;
 use playbook::base::version::ClusterVersion;
 use playbook::base::zones::active_tzdb_version;
@@ -112,7 +113,10 @@ impl Customer {
         before: &[u8],
         turn: Turn<'_>,
     ) -> Outcome {
-        let Some(params) = &pending.request.run else {
+        // A resent notice has run parameters, but belongs to no run.
+        let Some(params) =
+            pending.request.run.as_ref().filter(|_| pending.request.origin() != Origin::Resend)
+        else {
             return self.record_effects(pending, request, effects, env, before, turn);
         };
         let (params, units) = match self.charge_run(pending.request, params, &effects, turn) {

@@ -6,7 +6,7 @@ use crate::command::send_and_retry::{MessageToSend, PendingRequest};
 use crate::customer::Customer;
 use crate::customer::outbox::OutboundContent;
 use crate::decision::holds::CODE;
-use playbook::base::decision_request::DecisionRequest;
+use playbook::base::decision_request::{DecisionRequest, RunParams};
 use playbook::base::hold::HoldAttributes;
 use playbook::base::origin::Origin;
 use playbook::base::value::Name;
@@ -38,7 +38,9 @@ impl Customer {
                 let request = DecisionRequest {
                     request_id: None,
                     contact_key: None,
-                    run: None,
+                    run: request
+                        .is_notice()
+                        .then(|| Box::new(RunParams { is_notice: true, ..RunParams::default() })),
                     explicit_origin: Some(Box::new(Origin::Resend)),
                     ..request
                 };

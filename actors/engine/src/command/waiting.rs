@@ -218,7 +218,12 @@ impl Customer {
             purpose: deferred.request.purpose.clone(),
             offer: None,
             journey: None,
-            run: deferred.request.run.as_ref().map(|params| Name::clone(&params.run)),
+            run: deferred
+                .request
+                .run
+                .as_ref()
+                .map(|params| Name::clone(&params.run))
+                .filter(|run| !run.is_empty()),
             origin: Some(deferred.request.origin()),
             since: deferred.since,
             reason: match is_quiet {

@@ -25,6 +25,12 @@ pub struct DecisionInputs<'a> {
 }
 
 impl<'a> DecisionInputs<'a> {
+    /// The inputs of an offer's rules and texts, for which a notice needs no consent to profiling. Scoring and learning always do.
+    #[must_use]
+    pub fn for_rules_and_texts(self) -> Self {
+        if self.request.is_notice() { DecisionInputs { basis: Basis::Full, ..self } } else { self }
+    }
+
     #[must_use]
     pub fn with_offer<'b>(self, offer: &'b Offer) -> DecisionInputs<'b>
     where

@@ -285,7 +285,7 @@ fn describe_exclusion(
             None => (None, None),
         },
         ExclusionReason::Rule(layer) | ExclusionReason::MissingTag(layer) => {
-            let inputs = cx.inputs.with_offer(offer);
+            let inputs = cx.inputs.with_offer(offer).for_rules_and_texts();
             match layer.rule(offer).map(|rule| rule.check(&inputs, &cx.inputs.playbook.dictionary)) {
                 Some(Verdict::Fail { needed, actual }) => mismatch(needed, actual),
                 Some(Verdict::Missing { name }) => {

@@ -40,11 +40,19 @@ impl<'a> Localiser<'a> {
     pub fn new(inputs: &'a DecisionInputs<'_>) -> Localiser<'a> {
         let DecisionInputs { customer, playbook, now, .. } = *inputs;
         let languages = &playbook.languages;
+        let tag_text = |tag: TagNumber| {
+            let value = if inputs.request.is_notice() {
+                customer.fresh_tag(tag, playbook, now)
+            } else {
+                inputs.tag(tag)
+            };
+            text_of(playbook, tag, value?)
+        };
         let customer_language = match inputs.context("language") {
             Some(Scalar::Text(text)) => Some(text),
-            _ => languages.tag.and_then(|tag| text_of(playbook, tag, inputs.tag(tag)?)),
+            _ => languages.tag.and_then(tag_text),
         };
-        let tone = languages.tone_tag.and_then(|tag| text_of(playbook, tag, inputs.tag(tag)?));
+        let tone = languages.tone_tag.and_then(tag_text);
         let phrases =
             look_up_language(customer_language, &languages.phrases).unwrap_or(&languages.default_phrases);
         let placement_key = find_placement_key(inputs, playbook);

@@ -391,7 +391,7 @@ impl<'a> DecisionContext<'a> {
     pub fn passes_rules(&self, offer: &Offer) -> Result<(), ExclusionReason> {
         let inputs = self.inputs.with_offer(offer);
         for layer in Layer::ALL {
-            match layer.rule(offer).map(|rule| rule.holds(&inputs)) {
+            match layer.rule(offer).map(|rule| rule.holds(&inputs.for_rules_and_texts())) {
                 None | Some(Some(true)) => {}
                 Some(Some(false)) => return Err(ExclusionReason::Rule(layer)),
                 Some(None) => return Err(ExclusionReason::MissingTag(layer)),

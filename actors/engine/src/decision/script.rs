@@ -173,7 +173,7 @@ fn renderer<'a>(
     plan: Option<&'a PlanTerms>,
     localiser: &Localiser<'a>,
 ) -> Renderer<'a, impl Fn(&str) -> Option<Operand> + use<'a>> {
-    let inputs: DecisionInputs<'a> = cx.inputs.with_offer(offer);
+    let inputs: DecisionInputs<'a> = cx.inputs.with_offer(offer).for_rules_and_texts();
     let localiser = localiser.for_offer(offer);
     let fields = move |name: &str| {
         let number = |number: f64| Operand::number(number, localiser.number(number));

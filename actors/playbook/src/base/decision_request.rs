@@ -58,6 +58,9 @@ pub struct RunParams {
     /// Whether the run has several rounds.
     #[serde(default)]
     pub is_recurring: bool,
+    /// Whether rules and texts read tags without consent to profiling. Since `ClusterVersion::V2`.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_notice: bool,
 }
 
 /// Rows are positional. Unset trailing fields are omitted, so a request without them is encoded as in earlier releases.
@@ -121,6 +124,12 @@ impl DecisionRequest {
             run: None,
             explicit_origin: None,
         }
+    }
+
+    /// See [`RunParams::is_notice`].
+    #[inline]
+    pub fn is_notice(&self) -> bool {
+        self.run.as_ref().is_some_and(|params| params.is_notice)
     }
 
     /// The request's origin, before an offer is selected.

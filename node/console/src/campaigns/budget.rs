@@ -72,6 +72,7 @@ pub(super) async fn change(
     let CampaignBody { segment, audience, channel, purpose, offers, use_case, .. } = plan::to_body(&run);
     let mut body = CampaignBody {
         run: id.to_string(),
+        notice: run.notice,
         segment,
         audience,
         channel,

@@ -57,6 +57,7 @@ impl Plan {
 
     pub fn read_content(&mut self, form: &Form, playbook: &Playbook) {
         let body = &mut self.body;
+        body.notice = form.has("notice");
         // The form has no field for the purpose. It follows the offers, or stays as the API has set it.
         let explicit_purpose =
             body.purpose.take().filter(|_| body.offers.is_none() && body.use_case.is_none());
@@ -236,6 +237,7 @@ pub fn to_body(run: &CampaignAnswer) -> CampaignBody {
         hours: list(&run.hours),
         days: list(&run.days),
         after: None,
+        notice: run.notice,
         control_share: Some(run.control_share).filter(|share| *share > 0.0),
     }
 }
@@ -261,6 +263,7 @@ pub fn to_form(body: &CampaignBody, playbook: &Playbook) -> Form {
         ("budget", &body.budget.map(|parts| parts.to_string()).unwrap_or_default()),
         ("amount", &body.budget_amount.map(numbers::to_input_value).unwrap_or_default()),
         ("control", &body.control_share.unwrap_or(0.0).to_string()),
+        ("notice", if body.notice { "true" } else { "" }),
         ("best_first", if body.best_first == Some(true) { "true" } else { "" }),
     ]);
     body.offers.iter().flatten().for_each(|id| form.add("offer", id));
@@ -311,6 +314,7 @@ pub fn settings(context: &PageContext, body: &CampaignBody) -> Vec<(&'static str
                 .filter(|purpose| *purpose != "marketing")
                 .map(|purpose| capitalize(&humanize(purpose))),
         ),
+        ("Notice", body.notice.then(|| "Also for customers without consent to profiling".to_owned())),
         ("Start", Some(body.start.as_ref().and_then(time).unwrap_or_else(|| "At launch".to_owned()))),
         ("End", body.end.as_ref().and_then(time)),
         ("Repeats", body.every.as_ref().map(|every| format!("Every {every}"))),

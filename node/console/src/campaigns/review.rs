@@ -58,6 +58,7 @@ pub(super) async fn respond(wizard: &Wizard<'_>, form: &Form) -> Result<HttpResp
         offers: body.offers.clone(),
         use_case: body.use_case.clone(),
         journey: body.journey.clone(),
+        notice: body.notice,
         ..ReachBody::default()
     };
     let sample = reach::estimate(context, &reach_request).await;

@@ -70,6 +70,7 @@ pub(super) fn content_step(context: &PageContext, form: &Form, playbook: &Playbo
         @else if offers.len() > DROPDOWN_OPTIONS_MAX { (offer.hint("Its name or ID. Leave it empty for each customer's best offer.").text()) }
         @else { (offer.select(options("Best offer for each customer", form.text("offer"), offers.into_iter()))) }
         (form.field("channel", "Channel").radios(channels.iter().map(|id| (id, capitalize(&channel(id))))))
+        (form.field("notice", "Service or regulatory notice: also reach customers without consent to profiling").checkbox())
         details open[form.has("use_case") || form.has("journey")] {
             summary { "Instead of an offer" }
             div.fields {

@@ -14,6 +14,36 @@ const FEATURES: &[Feature] = &[
         request: |client| publish_file(client, "edition.yaml", "edition: 2"),
     },
     Feature {
+        since: ClusterVersion::V2,
+        keyword: "round",
+        request: |client| publish_item(client, "audiences", "whole", &json!({"match": "round(t.age) > 1"})),
+    },
+    Feature {
+        since: ClusterVersion::V2,
+        keyword: "match",
+        request: |client| {
+            let text = "suppress: [{on: clicked, count: 99, scope: offer, match: 'true', then: 1d}]";
+            publish_file(client, "clicks.yaml", text)
+        },
+    },
+    Feature {
+        since: ClusterVersion::V2,
+        keyword: "daily",
+        request: |client| {
+            let entry = json!({"when": "t.age > 200", "daily": "10:00"});
+            let journey = json!({"entry": entry, "steps": [{"id": "done", "exit": "done"}]});
+            publish_item(client, "journeys", "by-time", &journey)
+        },
+    },
+    Feature {
+        since: ClusterVersion::V2,
+        keyword: "notice",
+        request: |client| {
+            let run = json!({"run": "terms", "channel": "sms", "purpose": "regulatory", "notice": true});
+            client.json("POST", "/v1/campaigns?dry_run=true", &run)
+        },
+    },
+    Feature {
         since: ClusterVersion::TEST,
         keyword: "test_release",
         request: |client| publish_file(client, "key.yaml", "test_release: 1"),

@@ -35,7 +35,7 @@ pub(super) fn warn_of_missed_customers(source: &Source, journeys: &[Journey], cx
             );
             cx.warning(when.at, message, "add daily: \"10:00\" to evaluate it for everybody once a day");
         }
-        if journey.needs_profiling() && journey.sends_only_notices(&|offer| offer_purpose(source, offer)) {
+        if journey.needs_profiling() && sends_only_notices(journey, source) {
             let message = format!(
                 "journey {id} sends only service or regulatory messages, but skips customers without consent to profiling"
             );
@@ -52,6 +52,11 @@ fn lacks_daily(journey: &Journey) -> bool {
         rest.visit(&mut |node| reads_clock |= node.reads_clock() && !matches!(node, Expr::Responded(_)));
     }
     reads_clock && entry.on.is_none() && entry.daily_minute.is_none()
+}
+
+fn sends_only_notices(journey: &Journey, source: &Source) -> bool {
+    let purposes = journey.sent_purposes(&|offer| offer_purpose(source, offer));
+    !purposes.is_empty() && purposes.iter().all(|purpose| matches!(*purpose, "service" | "regulatory"))
 }
 
 fn offer_purpose<'a>(source: &'a Source, id: &str) -> Option<&'a str> {

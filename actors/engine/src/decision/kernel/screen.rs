@@ -29,11 +29,17 @@ pub fn screen(
         scratch.marked.fill(index.offer_count);
         check_marked(cx, scratch, withheld, |offer| cx.passes_request_filter(offer).err());
     }
-    for layer in Layer::ALL.into_iter().filter(|layer| index.rules.used_layers[*layer as usize]) {
-        let failed = scratch.survivors.subtract(&scratch.fail[layer as usize]);
-        withheld.record_indefinite(ExclusionReason::Rule(layer), failed);
-        let unknown = scratch.survivors.subtract(&scratch.unknown[layer as usize]);
-        withheld.record_indefinite(ExclusionReason::MissingTag(layer), unknown);
+    if cx.inputs.request.is_notice() {
+        // The tag scan feeds the scores too, so it skips customers without consent to profiling.
+        scratch.marked.fill(index.offer_count);
+        check_marked(cx, scratch, withheld, |offer| cx.passes_rules(offer).err());
+    } else {
+        for layer in Layer::ALL.into_iter().filter(|layer| index.rules.used_layers[*layer as usize]) {
+            let failed = scratch.survivors.subtract(&scratch.fail[layer as usize]);
+            withheld.record_indefinite(ExclusionReason::Rule(layer), failed);
+            let unknown = scratch.survivors.subtract(&scratch.unknown[layer as usize]);
+            withheld.record_indefinite(ExclusionReason::MissingTag(layer), unknown);
+        }
     }
     for ix in index.rules.unindexed.iter() {
         let offer = &offers[ix as usize];
