@@ -62,6 +62,13 @@ pub(super) async fn show(context: PageContext) -> Result<HttpResponse, ApiError>
                 capitalize(policy.on.as_str()),
                 pluralize(policy.count.into(), "time")
             ))
+            .note(
+                policy
+                    .matches
+                    .as_ref()
+                    .map(|rule| crate::rules::sentence(&context, rule.text()))
+                    .unwrap_or_default(),
+            )
         })
         .column("Suppresses", |(_, policy)| {
             let scope = match policy.scope {

@@ -7,6 +7,7 @@ use crate::page_context::PageContext;
 use node_web::masks::TagMask;
 use playbook::rules::Scope;
 use playbook::rules::expr::ANY_OFFER;
+use playbook::rules::functions::parse_date;
 use playbook::rules::parse::{RuleTree, parse};
 use playbook::{Playbook, Tag, TagKind};
 use std::collections::BTreeMap;
@@ -18,7 +19,7 @@ pub const AUDIENCE: &str = "in_audience";
 pub const PRODUCT: &str = "owns";
 pub const RESPONSE: &str = "responded";
 
-/// Operators by key and label. Each list begins with its default.
+/// Operators by key and label. Each list begins with its default. A key with a space is a function and a comparison.
 pub type Operators = &'static [(&'static str, &'static str)];
 
 const NUMBER_OPERATORS: Operators = &[
@@ -42,8 +43,22 @@ const TIME_OPERATORS: Operators = &[
     (">", "is more than"),
     (">=", "is at least"),
     ("between", "is between"),
+    ("date <", "is before"),
+    ("date >=", "is on or after"),
+    ("days_to_anniversary ==", "has its anniversary in"),
+    ("days_to_anniversary <=", "has its anniversary within"),
     ("has", "is known"),
     ("!has", "is unknown"),
+];
+const TEXT_OPERATORS: Operators = &[
+    ("==", "is"),
+    ("!=", "is not"),
+    ("in", "is one of"),
+    ("!in", "is none of"),
+    ("has", "is known"),
+    ("!has", "is unknown"),
+    ("number <=", "is a number of at most"),
+    ("number >=", "is a number of at least"),
 ];
 const RESPONSE_OPERATORS: Operators = &[
     ("accepted", "accepted"),
@@ -86,6 +101,11 @@ pub type RowErrors = BTreeMap<usize, String>;
 impl Row {
     fn new(subject: &str, operator: &str, values: Vec<String>) -> Row {
         Row { subject: subject.to_owned(), operator: operator.to_owned(), values, ..Row::default() }
+    }
+
+    /// The function of the operator, or empty.
+    pub fn function(&self) -> &str {
+        self.operator.split_once(' ').map_or("", |(function, _)| function)
     }
 
     pub fn value(&self) -> &str {
@@ -247,7 +267,8 @@ impl<'a> RuleVocabulary<'a> {
             (PRODUCT, _) => &[("==", "owned"), ("!=", "not owned")],
             (RESPONSE, _) => RESPONSE_OPERATORS,
             (_, Some(TagKind::Bool)) => &[("==", "is"), ("has", "is known"), ("!has", "is unknown")],
-            (_, Some(TagKind::Enum | TagKind::Text)) => &NUMBER_OPERATORS[..6],
+            (_, Some(TagKind::Enum)) => &NUMBER_OPERATORS[..6],
+            (_, Some(TagKind::Text)) => TEXT_OPERATORS,
             (_, Some(TagKind::Time)) => TIME_OPERATORS,
             _ => NUMBER_OPERATORS,
         }
@@ -320,11 +341,16 @@ impl<'a> RuleVocabulary<'a> {
                     _ => tag_row(path, "in", vec![items.join("; ")]),
                 }
             }
-            RuleTree::Compare(comparison, left, right) => match &**left {
-                RuleTree::Path(path) => tag_row(path, comparison.as_str(), vec![literal(right)?]),
-                RuleTree::Call(name, arguments) if name == "days_since" => {
+            RuleTree::Compare(comparison, left, right) => match (&**left, &**right) {
+                (RuleTree::Path(path), RuleTree::Call(name, arguments)) if name == "date" => {
+                    let [date] = &arguments[..] else { return None };
+                    tag_row(path, &format!("date {}", comparison.as_str()), vec![literal(date)?])
+                }
+                (RuleTree::Path(path), _) => tag_row(path, comparison.as_str(), vec![literal(right)?]),
+                (RuleTree::Call(name, arguments), _) => {
                     let [RuleTree::Path(path)] = &arguments[..] else { return None };
-                    tag_row(path, comparison.as_str(), vec![literal(right)?])
+                    let operator = format!("{name} {}", comparison.as_str());
+                    tag_row(path, operator.trim_start_matches("days_since "), vec![literal(right)?])
                 }
                 _ => return None,
             },
@@ -369,6 +395,13 @@ impl<'a> RuleVocabulary<'a> {
 fn tag_code(tag: &Tag, row: &Row, negation: &str) -> Result<String, String> {
     let subject = &row.subject;
     let value = row.value();
+    if let Some((function, comparison)) = row.operator.split_once(' ') {
+        if function == "date" {
+            let date = parse_date(value).ok_or("Enter a date, such as 2026-01-31.")?;
+            return Ok(format!("{subject} {comparison} date('{date}')"));
+        }
+        return Ok(format!("{function}({subject}) {comparison} {}", numbers::parse(value)?));
+    }
     let operand = if tag.kind == TagKind::Time { format!("days_since({subject})") } else { subject.clone() };
     let to_literal = |text: &str| match tag.kind {
         TagKind::Int => numbers::parse_whole(text).map(|number| number.to_string()),

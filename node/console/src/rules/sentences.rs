@@ -56,9 +56,17 @@ impl RuleVocabulary<'_> {
             RuleTree::Path(path) => self.name(path)?,
             RuleTree::Has(path) => format!("{} is known", self.name(path)?),
             RuleTree::List(children) => list(children)?,
-            RuleTree::Call(name, children) => {
-                format!("{} {}", humanize(name), list(children)?).trim().to_owned()
-            }
+            RuleTree::Call(name, children) => match (name.as_str(), &children[..]) {
+                ("date", [RuleTree::Text(date)]) => date.clone(),
+                ("days_to_anniversary", [date]) => format!("days to the anniversary of {}", operand(date)?),
+                ("round", [value]) => format!("{} rounded", operand(value)?),
+                ("floor", [value]) => format!("{} rounded down", operand(value)?),
+                ("ceil", [value]) => format!("{} rounded up", operand(value)?),
+                ("number", [text]) => format!("{} as a number", operand(text)?),
+                ("min", _) => format!("the lowest of ({})", list(children)?),
+                ("max", _) => format!("the highest of ({})", list(children)?),
+                _ => format!("{} {}", humanize(name), list(children)?).trim().to_owned(),
+            },
             RuleTree::Negate(inner) => format!("−{}", operand(inner)?),
             RuleTree::Not(inner) => format!("not ({})", self.expression(inner)?),
             RuleTree::In(left, right) => format!("{} is one of {}", operand(left)?, operand(right)?),
@@ -124,6 +132,11 @@ fn describe_tag_row(tag: &Tag, row: &Row, label: &str) -> String {
         None => format!("{} ago", days(text)),
     };
     match (tag.kind, row.operator.trim_start_matches('!')) {
+        _ if row.function() == "days_to_anniversary" && value == "0" => {
+            format!("{name} has its anniversary today")
+        }
+        _ if row.function() == "days_to_anniversary" => format!("{name} {label} {}", days(value)),
+        _ if !row.function().is_empty() => format!("{name} {label} {value}"),
         (TagKind::Bool, "has") => format!("“{name}” {label}"),
         (TagKind::Bool, _) if value == "true" => name.to_string(),
         (TagKind::Bool, _) => format!("“{name}” does not apply"),

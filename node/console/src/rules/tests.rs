@@ -62,6 +62,10 @@ fn a_rule_opens_as_rows_that_give_the_same_rule_and_reads_as_a_sentence() {
             "Contract end is within the next 30 days",
         );
         check("days_since(t.end) >= 0 && days_since(t.end) <= 1", "Contract end is within the last 1 day");
+        check("t.end >= date('2026-01-31')", "Contract end is on or after 2026-01-31");
+        check("days_to_anniversary(t.end) == 0", "Contract end has its anniversary today");
+        check("days_to_anniversary(t.end) <= 7", "Contract end has its anniversary within 7 days");
+        check("number(t.city) <= 6", "City is a number of at most 6");
         check("days_since(t.end) < -60", "Contract end is more than 60 days ahead");
         check("!responded('rejected', '*', 30)", "Did not decline any offer in the last 30 days");
     });
@@ -75,6 +79,7 @@ fn other_rules_stay_code_and_name_no_private_tag() {
             assert_eq!(terms.sentence(rule), sentence);
         };
         check("t.bill > 2 * (t.age + 1)", "Bill is more than 2 × (age + 1)");
+        check("ceil(t.bill) > min(t.age, 5)", "Bill rounded up is more than the lowest of (age, 5)");
         check("c.channel == 'sms'", "Channel is “sms”");
         check("t.city in ['a, b']", "City is one of “a, b”");
         check("t.app && t.risk * 2 > 0.7", "Uses the app and a private condition holds");

@@ -189,6 +189,10 @@ impl View<'_> {
                 }
                 (_, Some(TagKind::Enum), _) => (self.select(index, choose, self.enum_values(tag))),
                 (.., "in") => (self.input(index, "value", "Values", "first; second; third")),
+                _ if !row.function().is_empty() => {
+                    (self.input(index, "value", "Value", ""))
+                    @if row.function() == "days_to_anniversary" { span.rule-unit { "days (0 is today)" } }
+                }
                 (_, kind, operator) => {
                     (self.input(index, "value", "Value", ""))
                     @if operator == "between" { span.rule-unit { "and" } (self.input(index, "limit", "Up to", "")) }
@@ -226,10 +230,11 @@ impl View<'_> {
     fn input(&self, index: usize, suffix: &str, label: &str, placeholder: &str) -> Markup {
         let row = &self.rows.0[index];
         let value = if suffix == "limit" { &row.limit } else { row.value() };
+        let kind = if row.function() == "date" { "date" } else { "text" };
         html! {
             label {
                 (self.caption(index, label))
-                input type="text" name=(self.name(index, suffix)) value=(value) placeholder=(placeholder)
+                input type=(kind) name=(self.name(index, suffix)) value=(value) placeholder=(placeholder)
                     autocomplete="off" dir="auto";
             }
         }

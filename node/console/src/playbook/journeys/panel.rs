@@ -94,6 +94,8 @@ impl<'a> Panel<'a> {
         let hint = "Not set: customers enter when a change of an attribute makes the condition true.";
         self.add_input("entry.on", "Entry event", hint, self.events());
         self.add_rule("entry.when", "Entry condition", form);
+        let hint = "Such as 10:00, instead of an event. For conditions that become true as time passes.";
+        self.add_input("entry.daily", "Check daily at", hint, Kind::Text);
         let reentry_options = [
             ("never", "Never"),
             ("per day", "Once a day"),

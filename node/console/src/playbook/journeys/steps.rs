@@ -98,7 +98,10 @@ pub(super) fn describe_entry(context: &PageContext, item: &Json) -> Option<Strin
     match (item["entry"]["on"].as_str(), rule) {
         (Some(event), Some(rule)) => Some(format!("On {event}, if: {rule}")),
         (Some(event), None) => Some(format!("On {event}")),
-        (None, rule) => rule,
+        (None, rule) => match item["entry"]["daily"].as_str() {
+            Some(time) => Some(format!("Daily at {time}, if: {}", rule?)),
+            None => rule,
+        },
     }
 }
 

@@ -62,6 +62,7 @@ pub(super) const SETTINGS: &[Setting] = &[
                 ("on", "Response", Select(Fixed(&[
                     ("rejected", "Rejected"), ("ignored", "Ignored"), ("clicked", "Clicked"), ("accepted", "Accepted"),
                 ])), ""),
+                ("match", "Only for offers where", Text, "A rule such as c.family != 'bundle'. Empty: all offers."),
                 ("count", "Number of times", Number, "Empty: once."),
                 ("within", "Within", Duration, "Such as 90 days. Empty: ever."),
                 ("by", "Given by", Select(Fixed(&[("", "Anybody"), ("customer", "The customer"), ("agent", "An agent")])), ""),

@@ -68,7 +68,7 @@ pub(super) fn to_item(section: &str, view: &Json, before: &Json) -> Json {
     let text = |key: &str| view[key].as_str().unwrap_or_default();
     if view["match"] == from_item(section, before)["match"] {
         put("match", before["match"].clone());
-    } else {
+    } else if section != "suppress" {
         put(
             "match",
             join_rule(&view["match"]).or_else(|| (section != "holdouts").then(|| "true".to_owned())).into(),
