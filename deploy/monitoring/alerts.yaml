@@ -174,6 +174,15 @@ groups:
             blocklist`.
           runbook_url: docs/how-to/opt-outs-and-blocklists.md#keep-a-list-up-to-date
 
+      - alert: RapportRegulatoryMessageNotSent
+        expr: sum by (namespace) (increase(actors_regulatory_messages_not_sent_total{job="rapport"}[1h])) > 0
+        labels: {severity: ticket}
+        annotations:
+          summary: "{{ $value | humanize }} regulatory messages were not sent in the last hour"
+          description: >-
+            Customers lack a notice that you may have to give. Find the reason in its campaign or journey, fix it, and send it again.
+          runbook_url: docs/how-to/messages-not-sent.md#regulatory-messages
+
       - alert: RapportErasureOverdue
         expr: max by (namespace) (node_erasure_requests_overdue{job="rapport"}) > 0
         for: 10m

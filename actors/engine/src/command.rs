@@ -37,6 +37,7 @@ pub mod dispatch_report;
 mod manual_resend;
 mod unit_reuse;
 mod not_sent;
+pub mod regulatory;
 pub mod waiting;
 mod waiting_counts;
 pub mod journey;

@@ -21,6 +21,8 @@ storage::declare_metrics! {
          by zero";
     counter DECISIONS_OVERRIDDEN = "actors_decisions_overridden_total",
         "decisions changed by an override, by action: pin or block";
+    counter REGULATORY_NOT_SENT = "actors_regulatory_messages_not_sent_total",
+        "regulatory messages that were withheld or given up, except by their own rules or a journey's exit";
     counter PLANS = "actors_plans_total", "entries in the ledger of price plans: issued or cancelled";
     counter ORDERS = "actors_orders_total",
         "state changes of orders to other systems, by state: waiting (created), taken, done or failed";
@@ -43,6 +45,11 @@ storage::declare_metrics! {
          previous owner";
     histogram TURN_SECONDS = "actors_turn_seconds" in Seconds,
         "turn duration, from its start until it is saved";
+}
+
+/// Call it with 0 at start-up: an alert sees no increase in the first sample of a series.
+pub fn record_regulatory_not_sent(count: usize) {
+    metrics::counter!(REGULATORY_NOT_SENT).increment(count as u64);
 }
 
 /// Records how long a completed or cancelled handover paused a shard.

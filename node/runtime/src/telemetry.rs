@@ -63,6 +63,7 @@ pub fn start(options: &NodeOptions, describe: &dyn Fn()) -> Result<PrometheusHan
     crate::metrics::set_build_info();
     describe();
     actors::serving::metrics::describe();
+    actors::serving::metrics::record_regulatory_not_sent(0);
     storage::metrics::describe();
     Ok(installed.insert(handle).clone())
 }

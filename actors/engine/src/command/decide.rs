@@ -1,6 +1,7 @@
 //! Handles a decision request: decides, reserves, records and logs in one turn.
 
 use crate::command::outcome::{Outcome, Turn};
+use crate::command::regulatory::MissedMessage;
 use crate::command::send_and_retry::PendingRequest;
 use crate::command::{Reply, facts, repeats};
 use crate::customer::Customer;
@@ -9,6 +10,7 @@ use crate::customer::dedupe::{FingerprintMatch, IdHash};
 use crate::customer::snapshot::logged::decision_inputs;
 use crate::decision::blocklists::{BLOCKLISTED, NO_ADDRESS};
 use crate::decision::log::LoggedDecision;
+use crate::decision::main_reason::main_reason;
 use crate::decision::open_experiment::experiment_states;
 use crate::decision::reserve::contact_id;
 use crate::decision::totals::{CONTACT_CAPACITY, UnitChanges, UnitsLeft};
@@ -182,6 +184,14 @@ impl Customer {
         decision_fact.body = decision_fact
             .body
             .with_optional_field("state", self.repeats_offer(pending, &decision).then_some("repeated"));
+        // A request that waits is recorded when it is given up.
+        let may_wait = pending.give_up_at.is_some()
+            || effects.quiet_hold.is_some_and(|hold| hold.on_hit == OnQuiet::Defer);
+        let is_withheld = request.delivery.uses_outbox() && decision.items.is_empty() && !may_wait;
+        let code = is_withheld.then(|| main_reason(&decision.withheld, decision.basis));
+        let missed_messages = Vec::from_iter(code.map(|code| MissedMessage::from_request(&request, code)));
+        decision_fact.body =
+            decision_fact.body.with_optional_field("code", code.filter(|_| ClusterVersion::V2.is_active()));
         let window_ms = playbook.objective.window_ms().unwrap_or(0);
         let trial = trial.filter(|trial| {
             self.experiments.results.open_trials.try_start(&trial.offer, turn.now, window_ms)
@@ -210,6 +220,7 @@ impl Customer {
         };
         let mut outcome = Outcome {
             facts: new_facts,
+            missed_messages,
             contacts: effects.contacts,
             decisions: vec![logged],
             count_changes: count_change.into_iter().collect(),

@@ -5,6 +5,7 @@
 use crate::command::at_most_once::DOUBTFUL;
 use crate::command::facts::with_origin;
 use crate::command::outcome::{Outcome, Turn};
+use crate::command::regulatory::MissedMessage;
 use crate::customer::Customer;
 use crate::customer::contact_history::Contact;
 use crate::customer::fact::{Fact, FactFields, FactKind};
@@ -22,6 +23,9 @@ const ERASED: &str = "erased";
 
 impl Customer {
     pub(super) fn record_not_sent(&mut self, unsent: UnsentMessage, outcome: &mut Outcome) {
+        let contact = unsent.contact_id.as_ref().and_then(|id| self.contacts.get(id));
+        let purpose = contact.map(|contact| Name::clone(&contact.purpose));
+        outcome.missed_messages.push(MissedMessage::from_unsent(&unsent, purpose));
         outcome.emit(unsent.fact());
         self.outbox.push_unsent(unsent);
     }
@@ -66,6 +70,9 @@ impl Customer {
         if earlier.as_ref().map(|unsent| &unsent.code) != latest.as_ref().map(|unsent| &unsent.code) {
             outcome.facts.extend(earlier.map(|unsent| unsent.retraction(now)));
             outcome.facts.extend(latest.as_ref().map(UnsentMessage::fact));
+            outcome
+                .missed_messages
+                .extend(latest.as_ref().map(|unsent| MissedMessage::from_unsent(unsent, None)));
         }
         if let Some(latest) = latest {
             self.outbox.push_unsent(latest);

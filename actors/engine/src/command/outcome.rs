@@ -2,6 +2,7 @@
 
 use crate::command::Reply;
 use crate::command::addresses::{AddressLookups, RecipientChange};
+use crate::command::regulatory::MissedMessage;
 use crate::command::send_and_retry::OutboundMessage;
 use crate::command::timer::TimerChanges;
 use crate::customer::contact_history::Contact;
@@ -53,6 +54,7 @@ pub struct Outcome {
     pub timers: TimerChanges,
     /// Whether the customer has gained an unsent message; filled in when the command is done.
     pub has_new_unsent: bool,
+    pub missed_messages: Vec<MissedMessage>,
     /// Ledger entries for plans issued and cancelled.
     pub plans: Vec<LedgerEntry>,
     /// Messages to dispatch to channel adapters once the turn is saved.
@@ -89,6 +91,7 @@ impl Outcome {
             units: UnitChanges::default(),
             timers: TimerChanges::default(),
             has_new_unsent: false,
+            missed_messages: Vec::new(),
             plans: Vec::new(),
             dispatches: Vec::new(),
             recipients: Vec::new(),
@@ -115,6 +118,7 @@ impl Outcome {
         self.count_changes.extend(other.count_changes);
         self.units.merge(other.units);
         self.plans.extend(other.plans);
+        self.missed_messages.extend(other.missed_messages);
         self.dispatches.extend(other.dispatches);
         self.recipients.extend(other.recipients);
         self.facts.extend(other.facts);

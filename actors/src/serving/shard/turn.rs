@@ -110,6 +110,11 @@ impl Shard {
             self.shared.options.dispatcher.enqueue(message, self.epoch.0);
         }
         outcome.decisions.iter().for_each(|logged| metrics::record_decision(&logged.decision));
+        if !outcome.missed_messages.is_empty() {
+            metrics::record_regulatory_not_sent(
+                outcome.count_missed_regulatory(&self.shared.playbook.current().playbook),
+            );
+        }
         metrics::record_ledger_entries(&outcome.plans);
         metrics::record_order_transitions(&outcome.orders);
         metrics::record_refused_journeys(outcome.refused_journeys);
