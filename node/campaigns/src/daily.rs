@@ -57,7 +57,10 @@ async fn start_rounds(core: &Core, job: &JobContext) -> JobResult {
             let mut latest = Vec::new();
             for minute in active.playbook.journeys.daily_minutes() {
                 let previous = rounds.iter().copied().find(|round| round.minute == minute);
-                let previous = previous.unwrap_or(DailyRound { minute, since: (core.clock)() });
+                let previous = match previous {
+                    Some(round) => round,
+                    None => DailyRound { minute, since: published_at(core, &active.playbook.id).await? },
+                };
                 latest.push(start_if_due(core, previous, &active.playbook.tenant.zone).await?);
             }
             if latest != rounds {
@@ -67,6 +70,13 @@ async fn start_rounds(core: &Core, job: &JobContext) -> JobResult {
         }
         job.idle().await;
     }
+}
+
+/// A round is not lost if the job first sees its time after it has passed, as after a restart.
+async fn published_at(core: &Core, playbook_id: &str) -> JobResult<Timestamp> {
+    let now = (core.clock)();
+    let activation = core.store.activations().await?.pop().filter(|last| last.playbook_id == playbook_id);
+    Ok(activation.map_or(now, |activation| Timestamp::from_ms(activation.at_ms).min(now)))
 }
 
 /// Returns the latest round that has started. Of several missed rounds, only the last is made up. Repeating the call starts no second scan.
