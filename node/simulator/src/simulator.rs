@@ -19,6 +19,7 @@ use engine::decision::totals::UnitsLeft;
 use gateways::Gateways;
 use learning::active::PlaybookState;
 use node_api::campaign::CampaignBody;
+use node_campaigns::daily::next_start;
 use node_campaigns::simulation::{Population, SimulatedRun};
 use node_web::error::Problem;
 use playbook::base::customer_id::CustomerId;
@@ -49,8 +50,18 @@ pub struct Simulator {
     timers: BTreeSet<(Timestamp, CustomerId)>,
     quotas: Quotas,
     runs: Vec<SimulatedRun>,
+    /// The next round of `entry.daily`, by minute of the day.
+    daily_rounds: BTreeMap<u16, Timestamp>,
     /// The waiting messages of each customer that the timeline already shows.
     waiting: BTreeMap<CustomerId, Vec<(Timestamp, String, &'static str)>>,
+}
+
+/// Scheduled work, in the order in which it runs at the same instant.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+enum Work {
+    Timer(CustomerId),
+    DailyEntries(u16),
+    Campaign(usize),
 }
 
 impl Simulator {
@@ -66,6 +77,7 @@ impl Simulator {
             timers: BTreeSet::new(),
             quotas: Quotas::default(),
             runs: Vec::new(),
+            daily_rounds: BTreeMap::new(),
             waiting: BTreeMap::new(),
         }
     }
@@ -97,32 +109,39 @@ impl Simulator {
         Ok(())
     }
 
-    /// Makes the next delivery attempt, fires the next timer or runs the next campaign pass. Returns false if none is due until `until`.
+    /// Makes the next delivery attempt, fires the next timer or runs the next scan. Returns false if none is due until `until`.
     pub fn step(&mut self, until: Timestamp) -> bool {
         if self.deliver_next() {
             return true;
         }
-        let timer_at = self.timers.first().map(|(at, _)| *at);
+        let timer = self.timers.first().map(|(at, customer)| (*at, Work::Timer(customer.clone())));
+        let daily = self.daily_rounds.iter().map(|(minute, at)| (*at, Work::DailyEntries(*minute)));
         let runs = self.runs.iter().enumerate();
-        let next_run =
-            runs.filter_map(|(index, run)| Some((run.due_at(&self.active, self.now)?, index))).min();
-        let due_at = timer_at.into_iter().chain(next_run.map(|(at, _)| at)).min();
-        let Some(due_at) = due_at.filter(|at| *at <= until) else { return false };
+        let runs = runs
+            .filter_map(|(index, run)| Some((run.due_at(&self.active, self.now)?, Work::Campaign(index))));
+        let next = timer.into_iter().chain(daily).chain(runs).min();
+        let Some((due_at, work)) = next.filter(|(at, _)| *at <= until) else { return false };
         self.now = self.now.max(due_at);
-        if timer_at == Some(due_at)
-            && let Some((at, customer)) = self.timers.first().cloned()
-        {
-            self.run_turn(&customer, &Command::Timer(at), None);
-        } else if let Some((_, index)) = next_run {
-            let mut run = self.runs.remove(index);
-            let active = self.active.clone();
-            let now = self.now;
-            self.turn_times.push(now);
-            self.scan_times.push(now);
-            run.run_pass(self, &active, now);
-            self.runs.insert(index, run);
+        if !matches!(work, Work::Timer(_)) {
+            self.turn_times.push(self.now);
+            self.scan_times.push(self.now);
+        }
+        match work {
+            Work::Timer(customer) => drop(self.run_turn(&customer, &Command::Timer(due_at), None)),
+            Work::DailyEntries(minute) => self.run_daily_entries(minute),
+            Work::Campaign(index) => {
+                let mut run = self.runs.remove(index);
+                let active = self.active.clone();
+                run.run_pass(self, &active, due_at);
+                self.runs.insert(index, run);
+            }
         }
         true
+    }
+
+    /// Plans the next round of `entry.daily` for this time of day.
+    pub fn schedule_daily_entries(&mut self, minute: u16) {
+        self.daily_rounds.insert(minute, next_start(minute, self.now, &self.active.playbook.tenant.zone));
     }
 
     pub fn start_campaign(&mut self, campaign: &CampaignBody) -> Result<(), Problem> {
@@ -165,6 +184,16 @@ impl Simulator {
 
     pub fn record(&mut self, customer: Option<&CustomerId>, kind: RecordKind) {
         self.timeline.push(Record { at: self.now, customer: customer.cloned(), kind });
+    }
+
+    fn run_daily_entries(&mut self, minute: u16) {
+        for mut customer in self.customers() {
+            customer.refresh(&self.active.playbook, self.now);
+            for entry in customer.daily_entries(minute, self.now, &self.active, self.now) {
+                self.run_turn(customer.customer_id(), &Command::EnterJourney(Box::new(entry)), None);
+            }
+        }
+        self.schedule_daily_entries(minute);
     }
 
     fn evaluate(

@@ -206,10 +206,14 @@ fn create_site(
 }
 
 fn finish_scans(cluster: &TestCluster, client: &Client) {
-    until("the campaigns to finish their rounds", || {
+    until("all scans to finish", || {
         cluster.catch_up().unwrap();
-        let response = client.get("/v1/campaigns").ok();
-        response["campaigns"].as_array().unwrap().iter().all(|run| run["state"] != "running").then_some(())
+        let is_idle = |path: &str, list: &str| {
+            let response = client.get(path).ok();
+            let items = response[list].as_array();
+            items.into_iter().flatten().all(|item| item["state"] != "running")
+        };
+        (is_idle("/v1/campaigns", "campaigns") && is_idle("/v1/jobs", "scans")).then_some(())
     });
     cluster.settle().unwrap();
 }

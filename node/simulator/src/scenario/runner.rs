@@ -24,6 +24,9 @@ impl Scenario {
     /// Runs the scenario from an empty state, with the playbook for which it was read.
     pub fn run(&self, playbook: &Arc<Playbook>) -> Report {
         let mut simulator = Simulator::new(PlaybookState::new(Arc::clone(playbook), self.start), self.start);
+        for minute in playbook.journeys.daily_minutes() {
+            simulator.schedule_daily_entries(minute);
+        }
         let mut failures = Vec::new();
         if self.play(&mut simulator, &mut failures).is_ok() {
             failures.extend(self.check_records(&simulator.timeline));
