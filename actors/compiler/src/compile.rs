@@ -33,6 +33,7 @@ mod replies;
 mod policy;
 mod campaigns;
 mod channels;
+mod csv_columns;
 mod http_channel;
 mod protocols;
 mod addresses;

@@ -431,6 +431,9 @@ sections! {
         server: BTreeMap<String, Text>,
         #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
         tlvs: BTreeMap<String, Text>,
+        /// Since `ClusterVersion::V2`.
+        #[serde(default, skip_serializing_if = "Vec::is_empty")]
+        columns: Vec<Text>,
     }
     /// One of `sources`
     EventSource {

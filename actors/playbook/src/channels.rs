@@ -7,6 +7,9 @@ use crate::http_channel::HttpChannel;
 use crate::protocols::Alphabet;
 use std::sync::Arc;
 
+/// The first columns of a channel's CSV file. Erasure and `import responses` rely on them.
+pub const CSV_ID_COLUMNS: [&str; 2] = ["customer", "contact_id"];
+
 /// A channel's configuration.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Channel {
@@ -27,6 +30,8 @@ pub struct Channel {
 /// A channel's destination, limits and retry policy.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Adapter {
+    /// The columns of a CSV file; empty for JSON lines and other destinations.
+    pub csv_columns: Vec<Name>,
     /// `None` for orders of a voucher code from a pool, which the node fulfils itself.
     pub destination: Option<Destination>,
     /// How long one attempt may take.

@@ -12,7 +12,7 @@ use std::os::unix::fs::FileExt;
 use std::path::Path;
 
 /// Serialises writes, so that lines do not interleave.
-static WRITE_LOCK: Mutex<()> = Mutex::new(());
+pub(crate) static WRITE_LOCK: Mutex<()> = Mutex::new(());
 /// The start of the line that replaces an erased customer's line. Spaces pad it to the original length.
 const ERASED: &str = "{\"erased\":true";
 
@@ -34,21 +34,23 @@ pub fn append_line(path: &Path, body: &[u8]) -> DispatchResult {
 /// whole line is about to be written again.
 pub fn append_whole_lines(path: &Path, lines: &[u8]) -> DispatchResult {
     let _guard = WRITE_LOCK.lock();
-    let append = || {
-        let (folder, mut file) = open(path)?;
-        let length = file.metadata()?.len();
-        let intact_length = end_of_last_line(&file)?;
-        if intact_length < length {
-            file.set_len(intact_length)?;
-        }
-        file.write_all(lines)?;
-        file.sync_data()?;
-        sync_folder(&folder)
-    };
-    match append() {
+    match append_after_last_line(path, lines) {
         Ok(()) => DispatchResult::Sent,
         Err(error) => DispatchResult::Doubtful { reason: format!("{}: {error}", path.display()) },
     }
+}
+
+/// The caller holds [`WRITE_LOCK`].
+pub(crate) fn append_after_last_line(path: &Path, lines: &[u8]) -> io::Result<()> {
+    let (folder, mut file) = open(path)?;
+    let length = file.metadata()?.len();
+    let intact_length = end_of_last_line(&file)?;
+    if intact_length < length {
+        file.set_len(intact_length)?;
+    }
+    file.write_all(lines)?;
+    file.sync_data()?;
+    sync_folder(&folder)
 }
 
 /// Opens or creates the file as a writer would, and adds nothing.
@@ -60,7 +62,7 @@ pub fn check_writable(path: &Path, _: &[u8]) -> DispatchResult {
 }
 
 /// The offset after the last newline.
-fn end_of_last_line(file: &File) -> io::Result<u64> {
+pub(crate) fn end_of_last_line(file: &File) -> io::Result<u64> {
     let mut end = file.metadata()?.len();
     let mut buffer = [0; 4096];
     while end > 0 {
@@ -129,7 +131,7 @@ fn refers_to_any(value: &Value, customers: &[CustomerId]) -> bool {
 }
 
 /// Opens the parent directory and the file.
-fn open(path: &Path) -> io::Result<(File, File)> {
+pub(crate) fn open(path: &Path) -> io::Result<(File, File)> {
     let folder = File::open(path.parent().unwrap_or(path))?;
     Ok((folder, OpenOptions::new().create(true).read(true).append(true).open(path)?))
 }

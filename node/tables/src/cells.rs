@@ -103,6 +103,13 @@ pub fn csv_line(row: &Value) -> String {
     Vec::from_iter(row.as_array().into_iter().flatten().map(|value| quoted(&cell(value), ','))).join(",")
 }
 
+/// A CSV cell without line breaks. Formulas are escaped, but a number such as `+49 170 5550100` stays as it is, for a dialler to read.
+pub fn single_line_cell(text: &str) -> String {
+    let text = text.replace(['\r', '\n'], " ");
+    let is_number = text.chars().all(|ch| ch.is_ascii_digit() || "+-. ()/".contains(ch));
+    quoted(&if is_number { text } else { without_formulas(&text) }, ',')
+}
+
 /// Puts `'` before every character that could start a formula. A spreadsheet that expects another separator ignores our quotes, so a cell
 /// may also start after a semicolon, a tab or a line break.
 fn without_formulas(text: &str) -> String {

@@ -9,8 +9,10 @@ use actix_web::web;
 use engine::command::view::CustomerView;
 use engine::command::{Command, Reply};
 use engine::customer::Customer;
+use node_outbound::csv_file::erase_rows;
 use node_outbound::file::erase_lines;
 use node_runtime::routing::Priority;
+use node_tables::cells::single_line_cell;
 use playbook::Destination;
 use playbook::base::consent::ConsentRecord;
 use playbook::base::customer_id::CustomerId;
@@ -81,10 +83,13 @@ pub async fn erase_from_files(
         _ => None,
     };
     let files: Vec<PathBuf> = destinations.into_iter().filter_map(file).collect();
+    let cells = Vec::from_iter(ids.iter().map(|id| single_line_cell(id.as_str())));
     let ids = ids.to_vec();
     let erased = web::block(move || {
         files.iter().try_for_each(|file| {
-            erase_lines(file, &ids).map(drop).map_err(|error| format!("{}: {error}", file.display()))
+            erase_rows(file, &cells)
+                .and_then(|is_csv| if is_csv { Ok(()) } else { erase_lines(file, &ids).map(drop) })
+                .map_err(|error| format!("{}: {error}", file.display()))
         })
     });
     let erased = erased.await.map_err(|error| Problem::internal("internal", error.to_string()))?;

@@ -386,6 +386,7 @@ fn adapter(
     }
     let bounces_max = raw.bounces_max.as_ref().map_or(BOUNCES_MAX, |share| share.value);
     Adapter {
+        csv_columns: super::csv_columns::compile(raw, label, cx),
         destination: Some(destination),
         timeout_ms,
         in_flight_max,

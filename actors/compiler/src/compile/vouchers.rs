@@ -15,6 +15,7 @@ const POOLS_MAX: usize = 1_000;
 const WARN_BELOW: i64 = 100;
 /// Codes are requested one at a time, in order.
 const POOL_ADAPTER: Adapter = Adapter {
+    csv_columns: Vec::new(),
     destination: None,
     timeout_ms: 5_000,
     in_flight_max: 1,

@@ -26,6 +26,7 @@ pub(super) fn channels(node: &Node, diagnostics: &RefCell<DiagnosticSink>) -> BT
         let bounces_max = fields.number("bounces_max");
         let server = server(&mut fields);
         let tlvs = fields.expressions("tlvs");
+        let columns = fields.texts("columns");
         let sms = fields.flag("sms");
         Some((
             name.clone(),
@@ -39,6 +40,7 @@ pub(super) fn channels(node: &Node, diagnostics: &RefCell<DiagnosticSink>) -> BT
                 server,
                 tlvs,
                 sms,
+                columns,
                 ..channel(fields)?
             },
         ))

@@ -1109,8 +1109,10 @@ keys! {
         "delivery": OneOf(&["at_least_once", "at_most_once"]);
         /// The provider that delivers the messages. Rules read it as `c.provider`. Default: the channel's name.
         "provider": Text;
-        /// With `file`: the file, in JSON lines.
+        /// With `file`: the file, in JSON lines unless it has `columns`.
         "path": Text;
+        /// With `file`: writes [CSV](../../how-to/work-with-a-call-centre.md) with `customer`, `contact_id` and these fields.
+        "columns": List(&Text), since(ClusterVersion::V2);
         /// With `kafka`: `host:port`, comma-separated.
         "brokers": Text;
         /// With `kafka`: the topic.

@@ -1,11 +1,15 @@
-//! The kind `file`: one line of JSON for each message, with group commit. The attempts in flight share a write and its flushes.
+//! The kind `file`: one line of JSON or CSV for each message, with group commit. The attempts in flight share a write and its flushes.
 
 use super::{ChannelKind, Outgoing, Probe, SendOutcome};
 use engine::command::dispatch_report::DispatchResult;
 use futures_util::future::LocalBoxFuture;
+use node_api::value::text_at;
+use node_outbound::csv_file::append_rows;
 use node_outbound::file::{self, append_line};
+use node_tables::cells::single_line_cell;
 use node_web::Core;
 use playbook::{Destination, Name};
+use serde_json::Value as Json;
 use std::cell::RefCell;
 use std::rc::Rc;
 use std::sync::Arc;
@@ -27,7 +31,14 @@ pub(super) fn open(_: &Arc<Core>, _: &Name, destination: &Destination) -> Option
 impl ChannelKind for FileChannel {
     fn send<'a>(&'a self, outgoing: &'a Outgoing<'a>) -> LocalBoxFuture<'a, SendOutcome> {
         Box::pin(async move {
-            let write = |lines: Vec<u8>| outgoing.transport.append(&self.path, lines, append_line);
+            let columns = &outgoing.adapter.csv_columns;
+            let write = |lines: Vec<u8>| {
+                if columns.is_empty() {
+                    outgoing.transport.append(&self.path, lines, append_line)
+                } else {
+                    outgoing.transport.append(&self.path, to_csv(columns, &lines).into_bytes(), append_rows)
+                }
+            };
             match outgoing.json() {
                 Ok(line) => self.append(line, write).await.into(),
                 Err(failed) => failed,
@@ -65,6 +76,27 @@ impl FileChannel {
         senders.into_iter().for_each(|sender| drop(sender.send(result.clone())));
         result
     }
+}
+
+/// Converts JSON lines to a table with a header.
+fn to_csv(columns: &[Name], json_lines: &[u8]) -> String {
+    let row = |cell: &dyn Fn(&str) -> String| {
+        Vec::from_iter(columns.iter().map(|column| single_line_cell(&cell(column)))).join(",") + "\n"
+    };
+    let mut table = row(&|column| column.to_owned());
+    for line in json_lines.split(|byte| *byte == b'\n') {
+        let fields: Json = serde_json::from_slice(line).unwrap_or_default();
+        table += &row(&|column| {
+            let substitute = match column {
+                // Erasure must also find a test message that has a customer's data.
+                "customer" => text_at(&fields, "filled_for"),
+                "contact_id" => text_at(&fields, "order_id"),
+                _ => None,
+            };
+            substitute.or_else(|| text_at(&fields, column)).unwrap_or_default()
+        });
+    }
+    table
 }
 
 #[cfg(test)]

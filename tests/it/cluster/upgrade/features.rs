@@ -10,6 +10,14 @@ use serde_json::{Value as Json, json};
 const FEATURES: &[Feature] = &[
     Feature {
         since: ClusterVersion::V2,
+        keyword: "columns",
+        request: |client| {
+            let channel = json!({"kind": "file", "path": "calls.csv", "columns": ["offer"]});
+            publish_item(client, "channels", "calls", &channel)
+        },
+    },
+    Feature {
+        since: ClusterVersion::V2,
         keyword: "edition",
         request: |client| publish_file(client, "edition.yaml", "edition: 2"),
     },
