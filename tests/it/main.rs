@@ -30,6 +30,7 @@ mod pilot;
 mod smtp;
 mod http_channel;
 mod campaigns;
+mod call_lists;
 mod one_conversation;
 mod facts;
 mod feeds;

@@ -27,6 +27,7 @@ pub mod plans;
 mod billing;
 pub mod orders;
 pub mod external_contact;
+pub mod imported_response;
 pub(crate) mod contact_capacity;
 pub mod addresses;
 mod clearance;
@@ -157,6 +158,8 @@ pub enum Command {
     /// Queue a message on the node that owns the called id, which names a session with a gateway. No customer is read.
     /// The number is the epoch of the owner that dispatched it.
     Relay(Box<OutboundMessage>, u64),
+    /// Record a response to an offer that another tool made. Since `ClusterVersion::V2`.
+    ImportResponse(imported_response::ImportedResponse),
 }
 
 impl Command {
@@ -169,7 +172,7 @@ impl Command {
             Command::Respond(response) => response.response_id.is_some(),
             Command::PatchTags(patch) => patch.as_of.is_some(),
             Command::ImportRow(row) => row.as_of.is_some(),
-            Command::SetMembership(_) => true,
+            Command::SetMembership(_) | Command::ImportResponse(_) => true,
             Command::DryRun(_)
             | Command::Clearance(_)
             | Command::View
@@ -407,6 +410,7 @@ impl Customer {
             Command::Decide(request) => self.on_decide(request, turn),
             Command::DryRun(request) => self.on_dry_run(request, turn),
             Command::Respond(response) => self.on_response(response, turn),
+            Command::ImportResponse(response) => self.on_imported_response(response, turn),
             Command::ReceiveText(text) => self.on_text(text, turn),
             Command::PutConsents(records) => self.on_consents(&self.without_sdk_repeats(records), turn),
             Command::PatchTags(patch) => self.on_patch(patch, turn),

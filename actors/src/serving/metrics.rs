@@ -162,7 +162,7 @@ pub(crate) fn turn_metrics(command: &Command) -> &'static TurnMetrics {
         Command::Events(_) => turns!("events"),
         Command::Decide(_) => turns!("decide"),
         Command::DryRun(_) => turns!("look"),
-        Command::Respond(_) => turns!("respond"),
+        Command::Respond(_) | Command::ImportResponse(_) => turns!("respond"),
         Command::PutConsents(_) => turns!("put_consents"),
         Command::PatchTags(_) | Command::ImportRow(_) => turns!("patch_tags"),
         Command::SetMembership(_) => turns!("set_membership"),

@@ -36,6 +36,7 @@ pub mod segment;
 pub mod import;
 pub mod external_contact;
 pub mod response;
+pub mod response_import;
 pub mod text_reply;
 pub mod callback;
 pub mod decision;

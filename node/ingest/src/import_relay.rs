@@ -42,6 +42,8 @@ pub(super) enum ImportFormat {
         now: Timestamp,
         mapping: Option<String>,
     },
+    /// Since `ClusterVersion::V2`.
+    Responses,
 }
 
 /// The lines for one node, each with its index in the body.

@@ -3,6 +3,7 @@
 //! For the sending hold during a consent import, see [`super::import_hold`].
 
 mod aliases;
+mod responses;
 mod tag_lines;
 
 use crate::batches;
@@ -17,6 +18,7 @@ use crate::lines::{Line, LineFormat};
 use actix_web::http::header::CONTENT_TYPE;
 use actix_web::{HttpRequest, web};
 use aliases::AliasLines;
+use engine::command::response_window::REPEATED;
 use engine::command::{Command, Reply};
 use futures_util::future::join;
 use learning::active::PlaybookState;
@@ -39,7 +41,10 @@ use node_web::reply::{self, ApiResult};
 use node_web::{Core, request};
 use playbook::base::consent::ConsentRecord;
 use playbook::base::customer_id::CustomerId;
+use playbook::base::version::ClusterVersion;
+use playbook::rules::RuleError;
 use playbook::{Timestamp, Vocabulary};
+use responses::ResponseLines;
 use serde::de::DeserializeOwned;
 use std::sync::Arc;
 use tag_lines::TagLines;
@@ -80,6 +85,22 @@ pub async fn contacts(
 ) -> ApiResult<ImportAnswer> {
     let mut tally = ImportTally::new(ContactLines);
     import_rows(&request, &core, payload, &query, RowKind::Contacts, &mut tally).await?;
+    tally.into_response()
+}
+
+/// `POST /v1/imports/responses`
+pub async fn responses(
+    request: HttpRequest,
+    core: web::Data<Core>,
+    query: web::Query<ImportQuery>,
+    payload: web::Payload,
+) -> ApiResult<ImportAnswer> {
+    if !ClusterVersion::V2.is_active() {
+        let RuleError { message, fix } = RuleError::needs_version("importing responses", ClusterVersion::V2);
+        return Err(Problem::bad_request("bad_request", format!("{message}; {fix}")));
+    }
+    let mut tally = ImportTally::new(ResponseLines);
+    import_rows(&request, &core, payload, &query, RowKind::Responses, &mut tally).await?;
     tally.into_response()
 }
 
@@ -143,6 +164,7 @@ pub(super) async fn apply_relayed(core: &Core, format: ImportFormat, lines: Vec<
     match format {
         ImportFormat::Tags { header } => apply(core, TagLines::for_relay(active, header).ok()?, lines).await,
         ImportFormat::Aliases => apply(core, AliasLines, lines).await,
+        ImportFormat::Responses => apply(core, ResponseLines, lines).await,
         ImportFormat::Contacts => apply(core, ContactLines, lines).await,
         ImportFormat::Consents { now, mapping } => {
             apply(core, ConsentLines::new(now, active, mapping).ok()?, lines).await
@@ -246,7 +268,7 @@ fn table_schema(kind: RowKind, core: &Core, query: &ImportQuery, mapping: &Mappi
         RowKind::Tags => vec![("source", source_or_default()), ("as_of", at)],
         RowKind::Consents => TableSchema::opt_out(source_or_default(), at),
         RowKind::Events => vec![("specversion", "1.0".to_owned()), ("source", source_or_default())],
-        RowKind::Aliases => Vec::new(),
+        RowKind::Aliases | RowKind::Responses => Vec::new(),
         _ => source.into_iter().map(|source| ("source", source)).collect(),
     };
     TableSchema { kind, declared_fields, defaults }
@@ -540,6 +562,13 @@ impl<F> ImportTally<F> {
             Ok(Reply::Tags(outcome)) if outcome.changed > 0 => self.response.applied += 1,
             Ok(Reply::Consents { recorded, .. }) if recorded > 0 => self.response.applied += 1,
             Ok(Reply::Tags(_) | Reply::Consents { .. }) => self.response.unchanged += 1,
+            Ok(Reply::Response(outcome)) => match outcome.code {
+                None if outcome.applied => self.response.applied += 1,
+                None | Some(REPEATED) => self.response.unchanged += 1,
+                Some(code) => {
+                    self.add_rejected(rejected_line(index, id(), code, outcome.detail.unwrap_or_default()))
+                }
+            },
             Ok(Reply::Refused(refusal)) => {
                 self.add_rejected(rejected_line(index, id(), refusal.code, refusal.detail));
             }

@@ -3,6 +3,7 @@
 use crate::{audiences, event_sink, events, imports, list_sizes, recent_events, segment};
 use node_api::event::CloudEvent;
 use node_api::import::{AliasLine, ConsentLine, ContactLine, TagLine};
+use node_api::response_import::ResponseLine;
 use node_web::limits::Limits;
 use node_web::route;
 use node_web::routes::{JSON, NDJSON, OCTET_STREAM, Route, schema_of};
@@ -83,6 +84,14 @@ pub(crate) const ROUTES: &[Route] = &[
         .accepts(&[
             (NDJSON, schema_of::<ContactLine>),
             (OCTET_STREAM, schema_of::<ContactLine>),
+            ("text/csv", schema_of::<String>),
+        ])
+        .errors(&[400, 413, 429, 503, 507]),
+    route!(Post, "/v1/imports/responses", "importResponses", Ingest, imports::responses)
+        .summary("Record a call centre's results or another tool's responses: a stream of lines, or a table.")
+        .accepts(&[
+            (NDJSON, schema_of::<ResponseLine>),
+            (OCTET_STREAM, schema_of::<ResponseLine>),
             ("text/csv", schema_of::<String>),
         ])
         .errors(&[400, 413, 429, 503, 507]),

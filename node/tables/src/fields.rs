@@ -15,6 +15,8 @@ pub enum RowKind {
     Aliases,
     /// Contacts that another tool made.
     Contacts,
+    /// Results of contacts, and responses to the offers of another tool.
+    Responses,
     /// Consents and opt-outs.
     Consents,
     /// Campaigns of another tool, each with the id of an offer.
@@ -82,15 +84,21 @@ impl RowKind {
             RowKind::Offers => "id",
             RowKind::Codes => "code",
             RowKind::Addresses => "address",
-            RowKind::Tags | RowKind::Aliases | RowKind::Contacts | RowKind::Consents | RowKind::Customers => {
-                "customer"
-            }
+            RowKind::Tags
+            | RowKind::Aliases
+            | RowKind::Contacts
+            | RowKind::Responses
+            | RowKind::Consents
+            | RowKind::Customers => "customer",
         }
     }
 
     /// Whether a table of this kind may have just one column. Such lists often come without a header.
     pub fn may_be_list(self) -> bool {
-        !matches!(self, RowKind::Tags | RowKind::Events | RowKind::Aliases | RowKind::Contacts)
+        !matches!(
+            self,
+            RowKind::Tags | RowKind::Events | RowKind::Aliases | RowKind::Contacts | RowKind::Responses
+        )
     }
 
     /// The fields that every row of this kind can have, apart from the id.
@@ -109,6 +117,14 @@ impl RowKind {
                 ("purpose", Text),
                 ("at", Time),
                 ("line", Id),
+            ],
+            RowKind::Responses => &[
+                ("contact_id", Id),
+                ("offer", Text),
+                ("response", Text),
+                ("at", Time),
+                ("reason", Text),
+                ("by", Text),
             ],
             RowKind::Consents => &[
                 ("purpose", Text),

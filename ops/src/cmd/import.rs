@@ -8,6 +8,7 @@ mod tags;
 mod aliases;
 mod events;
 mod contacts;
+mod responses;
 mod consents;
 mod blocklist;
 mod audience;
@@ -52,6 +53,9 @@ pub enum ImportCommand {
     /// Record contacts that another tool made: customer, source, id, campaign, channel, at
     #[command(after_help = CONTACTS_HELP)]
     Contacts(ContactsArgs),
+    /// Record a call centre's results, or the rejections that another tool collected
+    #[command(after_help = responses::RESPONSES_HELP)]
+    Responses(responses::ResponsesArgs),
     /// Import opt-ins and opt-outs from another system; marketing to these customers pauses meanwhile
     #[command(after_help = CONSENTS_HELP)]
     Consents(ConsentsArgs),
@@ -70,6 +74,7 @@ pub fn run(command: &ImportCommand) -> Result<(), Failure> {
         ImportCommand::Aliases(args) => aliases::run(args),
         ImportCommand::Events(args) => events::run(args),
         ImportCommand::Contacts(args) => contacts::run(args),
+        ImportCommand::Responses(args) => responses::run(args),
         ImportCommand::Consents(args) => consents::run(args),
         ImportCommand::Blocklist(args) => blocklist::run(args),
         ImportCommand::Audience(args) => audience::run(args),

@@ -280,6 +280,14 @@ impl Refusals {
         self.responses.iter().filter(is_same).any(|response| response.at > after)
     }
 
+    /// Whether exactly this response is recorded.
+    pub fn contains(&self, input: SuppressionInput, offer: &str) -> bool {
+        self.responses.iter().any(|response| {
+            (response.kind, response.by, response.at) == (input.kind, input.by, input.at)
+                && *response.subject.offer == *offer
+        })
+    }
+
     /// Whether there is a response that a rule's `responded()` looks for.
     pub fn has_response(&self, past: &PastResponse, now: Timestamp) -> bool {
         let recent = self.responses.iter().filter(|response| now.since_ms(response.at) < past.days * DAY_MS);

@@ -10,6 +10,14 @@ use serde_json::{Value as Json, json};
 const FEATURES: &[Feature] = &[
     Feature {
         since: ClusterVersion::V2,
+        keyword: "responses",
+        request: |client| {
+            let line = json!({"customer": "called", "contact_id": "c-0", "response": "rejected"});
+            client.lines("/v1/imports/responses", &line.to_string())
+        },
+    },
+    Feature {
+        since: ClusterVersion::V2,
         keyword: "columns",
         request: |client| {
             let channel = json!({"kind": "file", "path": "calls.csv", "columns": ["offer"]});

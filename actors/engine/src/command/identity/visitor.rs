@@ -118,7 +118,10 @@ fn identifies_person(command: &Command) -> bool {
         Command::ImportRow(row) => row.columns.source != SEGMENT_SOURCE,
         Command::PutConsents(records) => !records.iter().all(is_from_segment),
         Command::Decide(request) => request.direction == Direction::Inbound,
-        Command::ReceiveText(_) | Command::PutOverride(_) | Command::RecordExternalContact(_) => true,
+        Command::ReceiveText(_)
+        | Command::PutOverride(_)
+        | Command::RecordExternalContact(_)
+        | Command::ImportResponse(_) => true,
         Command::Identity(step) => {
             matches!(**step, IdentityStep::RecordAlias { .. } | IdentityStep::OpenMerge { .. })
         }

@@ -1,0 +1,34 @@
+//! `rapport import responses`: imports a call centre's results or another tool's responses, from a table or NDJSON.
+
+use super::json_row::read_with_defaults;
+use super::opened_file::OpenedFile;
+use super::send::{ImportRoute, TransferArgs, send};
+use crate::error::Failure;
+use clap::Args;
+use node_tables::column_plan::TableSchema;
+use node_tables::fields::RowKind;
+use std::path::PathBuf;
+
+pub const RESPONSES_HELP: &str = "\
+Columns are customer, response, contact_id, offer, at, reason and by. A mapping can name them and translate their values: \
+`columns: {Result: {field: response, values: {SALE: accepted, NO: rejected}}}`.
+
+A row with the contact_id of a call list is an ordinary response, so an acceptance places its order. A row without one is history: \
+it needs offer and at, counts in the `suppress` rules, and places no order. Repeating an import is harmless.";
+
+/// `rapport import responses`.
+#[derive(Debug, Args)]
+pub struct ResponsesArgs {
+    /// A table (.csv, .tsv, .txt, .xlsx, .parquet) or JSON lines (.ndjson), optionally compressed (.gz)
+    pub file: PathBuf,
+    #[command(flatten)]
+    pub transfer: TransferArgs,
+}
+
+pub fn run(args: &ResponsesArgs) -> Result<(), Failure> {
+    let mapping = args.transfer.read_mapping()?;
+    let schema = || Ok(TableSchema::plain(RowKind::Responses));
+    let read_line = Box::new(|line, text: &str| read_with_defaults(line, text, &[]));
+    let file = OpenedFile::open(&args.file, &mapping, schema, read_line)?;
+    send(file, ImportRoute::import("/v1/imports/responses"), &args.transfer)
+}
