@@ -21,6 +21,7 @@ mod stock;
 pub(crate) mod targets;
 pub mod response_window;
 mod presentation;
+mod presented_price;
 pub mod text_reply;
 mod overrides;
 pub mod plans;

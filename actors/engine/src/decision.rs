@@ -213,7 +213,10 @@ pub fn decide_with(
         leading.repeated.filter(|_| choice.lineage.is_some()).and_then(|repeated| repeated.plan.as_ref());
     let writer = ItemWriter { cx: &cx, ranker, localiser: Localiser::new(&cx.inputs) };
     let item_at = |(position, listed)| {
-        let mut item = writer.render(listed, position, presented_terms.filter(|_| position == 0));
+        let presented_price =
+            presented::price_in_texts(leading.presented.filter(|_| position == 0), env.revision);
+        let mut item =
+            writer.render(listed, position, presented_terms.filter(|_| position == 0), presented_price);
         presented::present_again(
             leading.presented.filter(|_| position == 0),
             &writer.localiser,
@@ -614,5 +617,6 @@ fn new_top_recommendation(
         arm: decision.arm,
         shown_probability: first.shown_probability,
         plan: first.plan.clone(),
+        price: None,
     })
 }

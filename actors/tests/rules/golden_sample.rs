@@ -121,6 +121,7 @@ pub fn with_history() -> Subject {
         amounts: vec![Amount { at: ann.now, amount: 5.0, is_in_flight: false }],
         event: vec![("amount".into(), Value::Int(5))],
         state: TargetState::Open,
+        price: None,
     });
     assert_eq!(customer.log_decisions(&ann.logged).len(), ann.logged.len());
     ann.snapshot = customer.encode();

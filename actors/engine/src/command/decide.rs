@@ -1,6 +1,7 @@
 //! Handles a decision request: decides, reserves, records and logs in one turn.
 
 use crate::command::outcome::{Outcome, Turn};
+use crate::command::presented_price::record_prices;
 use crate::command::regulatory::MissedMessage;
 use crate::command::send_and_retry::PendingRequest;
 use crate::command::{Reply, facts, repeats};
@@ -153,6 +154,7 @@ impl Customer {
         turn: Turn<'_>,
     ) -> Outcome {
         let playbook = &turn.active.playbook;
+        record_prices(&mut effects, playbook);
         let origin = self.attribute_contacts(&mut effects, &request, turn);
         // Must run before the decision changes the customer.
         let trial = Trial::from_decision(self, playbook, &request, &env, &effects);

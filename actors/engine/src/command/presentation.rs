@@ -127,9 +127,14 @@ impl Customer {
                 arm: Arm::Optimised,
                 shown_probability: 1.0,
                 plan,
+                price: None,
             },
         };
-        let price = playbook.offer(offer).and_then(|offer| offer.price).filter(|_| original.plan.is_none());
+        let list_price = playbook.offer(offer).and_then(|offer| offer.price);
+        let price = self
+            .presented_price(response, target)
+            .map_or(list_price, |price| price.amount)
+            .filter(|_| original.plan.is_none());
         let presented = PresentedOffer {
             original,
             presentations: vec![source.presentation],

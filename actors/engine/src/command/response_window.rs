@@ -4,13 +4,14 @@
 
 use crate::command::respond::{Response, ResponseTarget};
 use crate::customer::Customer;
-use crate::customer::recommendations::TopRecommendation;
+use crate::customer::recommendations::{PresentedPrice, TopRecommendation};
 use crate::decision::log::LoggedDecision;
 use playbook::Playbook;
 use playbook::base::decision_request::{Delivery, Direction};
 use playbook::base::response::ResponseKind;
 use playbook::base::timestamp::Timestamp;
 use playbook::base::value::Name;
+use playbook::base::version::ClusterVersion;
 use playbook::base::word::InternedStr;
 
 /// The response arrived after its window closed.
@@ -91,6 +92,7 @@ impl Customer {
             channel: Name::clone(&recommendation.channel),
             direction: Direction::Inbound,
             ends_at: None,
+            shown: recommendation.price.map(|price| vec![(Name::clone(&recommendation.offer), price)]),
         });
         response.presentation.clone().or(from_state)
     }
@@ -111,16 +113,24 @@ pub struct Presentation {
     pub direction: Direction,
     /// The response deadline of a decision that was made ahead of its display.
     pub ends_at: Option<Timestamp>,
+    /// The offers with their prices. Since `ClusterVersion::V2`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub shown: Option<Vec<(Name, PresentedPrice)>>,
 }
 
 impl From<&LoggedDecision> for Presentation {
     fn from(logged: &LoggedDecision) -> Self {
         let decision = &logged.decision;
+        let prices = decision
+            .items
+            .iter()
+            .map(|item| (Name::clone(&item.offer), PresentedPrice { amount: item.price }));
         Presentation {
             at: decision.at,
             channel: Name::clone(&decision.channel),
             direction: decision.direction,
             ends_at: (logged.request.delivery == Delivery::Prefetch).then_some(decision.expires_at),
+            shown: ClusterVersion::V2.is_active().then(|| prices.collect()),
         }
     }
 }

@@ -5,6 +5,7 @@ use crate::command::Reply;
 use crate::command::event::{AppliedEvent, Event};
 use crate::command::orders::OrderCause;
 use crate::command::outcome::{Outcome, Turn};
+use crate::command::presented_price::price_to_store;
 use crate::command::respond::{Response, ResponseTarget};
 use crate::command::response_window::Presentation;
 use crate::customer::Customer;
@@ -62,6 +63,7 @@ impl Customer {
                 amounts: Vec::new(),
                 event: Vec::new(),
                 state: TargetState::Open,
+                price: price_to_store(decision, &offer.id, playbook),
             };
             self.targets.add(target, now);
         }
@@ -195,6 +197,7 @@ impl Customer {
                 channel: Name::clone(&target.channel),
                 direction: target.direction,
                 ends_at: None,
+                shown: target.price.map(|price| vec![(Name::clone(&target.offer), price)]),
             }),
             ..Response::to_contact("", ResponseKind::Accepted, at.max(target.decided_at.plus_ms(1)))
         };

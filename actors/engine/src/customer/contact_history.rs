@@ -8,6 +8,7 @@ mod history;
 mod packed_contacts;
 mod summary;
 
+use crate::customer::recommendations::PresentedPrice;
 pub use history::ContactHistory;
 pub(in crate::customer) use history::PlainContacts;
 use learning::Outcomes;
@@ -65,6 +66,9 @@ pub struct Contact {
     /// `None` for an inbound contact, or one without an origin.
     #[serde(default)]
     pub charge: Option<Charge>,
+    /// The price that the decision presented. Since `ClusterVersion::V2`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub price: Option<PresentedPrice>,
 }
 
 /// The cost of a message, incurred when it is sent.
@@ -241,6 +245,7 @@ impl Contact {
             response_window_ms: reservation.response_window_ms,
             origin: None,
             charge: None,
+            price: None,
         }
     }
 
@@ -465,6 +470,7 @@ mod tests {
             response_window_ms: None,
             origin: None,
             charge: None,
+            price: None,
         }
     }
 

@@ -41,6 +41,13 @@ pub struct PresentedOffer {
     pub holds_unit: bool,
 }
 
+/// An offer's price in one decision. Since `ClusterVersion::V2`.
+#[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
+pub struct PresentedPrice {
+    /// `None` if the offer was presented without a price.
+    pub amount: Option<f64>,
+}
+
 /// When and where an offer was presented.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct ChannelPresentation {
@@ -74,6 +81,9 @@ pub struct TopRecommendation {
     /// The plan offered with it.
     #[serde(default)]
     pub plan: Option<PlanTerms>,
+    /// The price that the decision presented. Since `ClusterVersion::V2`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub price: Option<PresentedPrice>,
 }
 
 /// The values that a request must match to reuse a top recommendation.
@@ -230,6 +240,7 @@ mod tests {
             arm: Arm::Optimised,
             shown_probability: 1.0,
             plan: None,
+            price: None,
         }
     }
 

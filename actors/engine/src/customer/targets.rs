@@ -3,6 +3,7 @@
 //! Each presentation has its own target, so a failed message affects no other. For presentation and acceptance, see
 //! [`crate::command::targets`].
 
+use crate::customer::recommendations::PresentedPrice;
 use playbook::base::arithmetic::Arithmetic;
 use playbook::base::decision_request::Direction;
 use playbook::base::sort::SharedSort;
@@ -49,6 +50,9 @@ pub struct Target {
     /// The data of the event that reached the target, for the order.
     pub event: Vec<(Name, Value)>,
     pub state: TargetState,
+    /// The price that the decision presented. Since `ClusterVersion::V2`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub price: Option<PresentedPrice>,
 }
 
 /// One event's contribution to a target.

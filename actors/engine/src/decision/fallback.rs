@@ -9,7 +9,7 @@ use crate::decision::full_scan::{FullScan, rank};
 use crate::decision::item::ItemWriter;
 use crate::decision::localiser::Localiser;
 use crate::decision::offer_checks::DecisionContext;
-use crate::decision::presented::present_again;
+use crate::decision::presented::{present_again, price_in_texts};
 use crate::decision::protection::is_service;
 use crate::decision::{
     Arm, Decision, DecisionEnv, Item, LeadingOffer, ListedOffer, Withheld, ends_at, lineage,
@@ -70,6 +70,7 @@ pub fn decide_without_turn(
             &listed,
             position,
             repeated.and_then(|recommendation| recommendation.plan.as_ref()),
+            price_in_texts(presented.filter(|_| position == 0), env.revision),
         );
         present_again(presented.filter(|_| position == 0), &writer.localiser, &cx.inputs, &mut item);
         item

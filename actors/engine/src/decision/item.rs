@@ -21,6 +21,7 @@ impl<W: Ranker> ItemWriter<'_, '_, W> {
         listed: &ListedOffer,
         position: usize,
         presented_terms: Option<&PlanTerms>,
+        presented_price: Option<f64>,
     ) -> Item {
         let ItemWriter { cx, ranker, localiser } = self;
         let offer = &cx.inputs.playbook.offers[listed.scored.ix];
@@ -28,7 +29,8 @@ impl<W: Ranker> ItemWriter<'_, '_, W> {
         let reasons = script::reasons(cx, listed.scored.ix, *ranker, localiser);
         let new_terms = || price_plan::terms(offer, &cx.inputs.with_offer(offer), cx.decision_id());
         let plan = presented_terms.cloned().or_else(new_terms);
-        let rendered = script::content(cx, offer, plan.as_ref(), localiser);
+        let price = presented_price.or(offer.price);
+        let rendered = script::content(cx, offer, plan.as_ref(), price, localiser);
         Item {
             rank: position + 1,
             offer: Name::clone(&offer.id),
@@ -44,7 +46,7 @@ impl<W: Ranker> ItemWriter<'_, '_, W> {
             price: plan.as_ref().map(PlanTerms::price).or(offer.price),
             content: rendered.content,
             reference: rendered.reference.map(Box::new),
-            script: script::script(cx, offer, plan.as_ref(), &reasons, localiser),
+            script: script::script(cx, offer, plan.as_ref(), price, &reasons, localiser),
             reasons,
             partner_pays: offer.extras.as_ref().and_then(|extras| extras.partner_pays),
             plan,

@@ -12,9 +12,9 @@ use crate::decision::localiser::Localiser;
 use crate::decision::offer_checks::DecisionContext;
 use crate::decision::propensity::PropensityModel;
 use crate::decision::protection::is_service;
-use crate::decision::relations;
 use crate::decision::result::Item;
 use crate::decision::totals::is_quota;
+use crate::decision::{Revision, relations};
 use playbook::base::decision_request::Direction;
 use playbook::contact_rules::{Cap, CountedContacts};
 use playbook::layers::Layer;
@@ -41,6 +41,11 @@ pub(crate) fn find_leading<'a>(cx: &DecisionContext<'a>) -> Option<(&'a Presente
             leads.then(|| (presented, current_score(cx, ix)))
         },
     )
+}
+
+/// The price that a presented offer's texts repeat. In the first revision they showed the playbook's current price.
+pub(crate) fn price_in_texts(presented: Option<&PresentedOffer>, revision: Revision) -> Option<f64> {
+    presented?.price.filter(|_| revision >= Revision::R2)
 }
 
 /// Restores an item's presented price, and adds when and where it was presented, for the agent.

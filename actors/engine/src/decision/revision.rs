@@ -11,6 +11,8 @@ impl Revision {
     /// Release 0.2. It added withholding per offer and the exploration floor, and stopped deferring a run's holdouts.
     pub const R1: Revision = Revision(1);
     /// Release 0.3. Suppressions spare regulatory offers, and service offers unless their scope is the offer.
+    ///
+    /// The texts of an offer that is presented again show its original price.
     pub const R2: Revision = Revision(2);
 
     /// The revision of new decisions. Decision logic reads [`super::DecisionEnv::revision`] instead.

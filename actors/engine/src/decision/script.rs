@@ -67,9 +67,10 @@ pub(crate) fn content(
     cx: &DecisionContext<'_>,
     offer: &Offer,
     plan: Option<&PlanTerms>,
+    price: Option<f64>,
     localiser: &Localiser<'_>,
 ) -> RenderedContent {
-    let renderer = renderer(cx, offer, plan, localiser);
+    let renderer = renderer(cx, offer, plan, price, localiser);
     let channel = &cx.inputs.request.channel;
     // If the arm's text cannot be rendered, fall back to the offer's, so that all arms present the offer to the same customers.
     let arm_content = cx
@@ -99,7 +100,7 @@ pub(crate) fn preview(
     let arm_content = arm
         .and_then(|assignment| localiser.arm_content(assignment.arm, &offer.id, offer.variants(), channel));
     let content = arm_content.or_else(|| localiser.content(&offer.content, offer.variants(), channel))?;
-    Some(renderer(cx, offer, plan, localiser).preview(content))
+    Some(renderer(cx, offer, plan, offer.price, localiser).preview(content))
 }
 
 /// Whether the offer can be rendered for the channel. Without content its title is used; a message that we send never falls back
@@ -112,7 +113,7 @@ pub(crate) fn check_text(
     let request = cx.inputs.request;
     let is_sent = request.delivery.uses_outbox();
     let Renderer { inputs, event, localiser, conditions, fields, on_missing } =
-        renderer(cx, offer, None, localiser);
+        renderer(cx, offer, None, offer.price, localiser);
     // Assume that plan placeholders resolve: the offer passes screening only if its plan can be quoted.
     let fields =
         |name: &str| if name.starts_with("plan.") { Some(Operand::text(name)) } else { fields(name) };
@@ -134,10 +135,11 @@ pub fn script(
     cx: &DecisionContext<'_>,
     offer: &Offer,
     plan: Option<&PlanTerms>,
+    price: Option<f64>,
     reasons: &[ReasonText],
     localiser: &Localiser<'_>,
 ) -> String {
-    let renderer = renderer(cx, offer, plan, localiser);
+    let renderer = renderer(cx, offer, plan, price, localiser);
     let localiser = &renderer.localiser;
     let arm_content = cx
         .assignment
@@ -171,6 +173,7 @@ fn renderer<'a>(
     cx: &'a DecisionContext<'_>,
     offer: &'a Offer,
     plan: Option<&'a PlanTerms>,
+    price: Option<f64>,
     localiser: &Localiser<'a>,
 ) -> Renderer<'a, impl Fn(&str) -> Option<Operand> + use<'a>> {
     let inputs: DecisionInputs<'a> = cx.inputs.with_offer(offer).for_rules_and_texts();
@@ -178,7 +181,7 @@ fn renderer<'a>(
     let fields = move |name: &str| {
         let number = |number: f64| Operand::number(number, localiser.number(number));
         match name {
-            PRICE => localiser.price(offer.price?),
+            PRICE => localiser.price(price?),
             TARGET => target_of(&inputs, offer).map(number),
             "plan.volume" => Some(number(plan?.volume)),
             "plan.unit" => Some(Operand::text(&*plan?.unit)),
