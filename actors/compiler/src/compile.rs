@@ -331,6 +331,7 @@ fn compile_sections(
     let conditions = std::mem::take(&mut cx.conditions);
     let journeys = journeys::journeys(source, &journey_dependencies, &mut cx);
     orders::lint_missing_fulfilment(source, &offers, &journeys, &mut cx);
+    orders::lint_late_acceptances(source, &offers, &journeys, &mut cx);
     let learning = policy::learning(source, &mut cx);
     let objective = policy::objective(source, &results, &mut cx);
     let large_contents = std::mem::take(&mut cx.large_contents);

@@ -6,6 +6,7 @@
 use crate::source::{Located, Source};
 use crate::text::{DiagnosticSink, FilePosition};
 use playbook::base::version::ClusterVersion;
+use playbook::replies::REPLY_EVENT;
 use std::fmt::Display;
 
 /// All editions, each with the cluster version that introduced it.
@@ -63,7 +64,39 @@ pub(crate) fn resolve_defaults(source: &mut Source) -> Vec<ResolvedDefault> {
     if Edition::from_source(source) >= Edition::TEST {
         resolver.set_default(&mut source.family_max, 1, FilePosition { file: 0, line: 1 }, "family_max");
     }
+    if Edition::from_source(source) >= Edition::SECOND {
+        resolve_sales_defaults(source, &mut resolver);
+    }
     resolver.resolved
+}
+
+/// The defaults that keep an order to what its customer agreed to.
+fn resolve_sales_defaults(source: &mut Source, resolver: &mut Resolver) {
+    for order in &mut source.orders {
+        for (name, key) in
+            [("recheck", &mut order.recheck), ("release_on_failure", &mut order.release_on_failure)]
+        {
+            resolver.set_default(key, true, order.id.at, format_args!("order {}: {name}", order.id.value));
+        }
+    }
+    for journey in &mut source.journeys {
+        let reply_waits: Vec<String> = journey
+            .path
+            .iter()
+            .filter_map(|step| {
+                let event = step.wait.as_ref()?.event.as_ref()?;
+                (event.value == REPLY_EVENT).then(|| step.id.value.clone())
+            })
+            .collect();
+        for step in &mut journey.path {
+            if let Some(message) = &mut step.message
+                && step.then.as_ref().is_some_and(|next| reply_waits.contains(&next.value))
+            {
+                let name = format!("journey {}, step {}: claims_replies", journey.id.value, step.id.value);
+                resolver.set_default(&mut message.claims_replies, true, step.id.at, name);
+            }
+        }
+    }
 }
 
 #[derive(Default)]

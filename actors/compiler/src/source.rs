@@ -302,7 +302,26 @@ sections! {
         #[serde(default, skip_serializing_if = "Option::is_none")]
         voucher: Option<Text>,
         data: BTreeMap<String, Text>, done_when: Option<Text>, report_within: Option<Text>,
+        /// Since `ClusterVersion::V2`.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        cost: Option<Text>,
+        /// Since `ClusterVersion::V2`.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        limit: Option<OrderLimit>,
+        /// Since `ClusterVersion::V2`.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        budget: Option<OrderBudget>,
+        /// Since `ClusterVersion::V2`.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        recheck: Option<Located<bool>>,
+        /// Since `ClusterVersion::V2`.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        release_on_failure: Option<Located<bool>>,
     }
+    /// An order's `limit`. Since `ClusterVersion::V2`
+    OrderLimit { count: Located<i64>, calendar: Option<Text>, rolling: Option<Text>, }
+    /// An order's `budget`. Since `ClusterVersion::V2`
+    OrderBudget { amount: Located<f64>, calendar: Option<Text>, }
     /// One of `blocklists`
     Blocklist { id: Text, kind: Text, country: Option<Text>, channels: Vec<Text>, purposes: Vec<Text>, max_age: Option<Text>, }
     /// One of `vouchers`
@@ -472,6 +491,9 @@ sections! {
         /// Omitted from the canonical form when empty, to keep playbook ids stable.
         #[serde(default, skip_serializing_if = "Vec::is_empty")]
         start: Vec<Text>,
+        /// Since `ClusterVersion::V2`.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        refused: Option<Text>,
     }
     /// `preferred_channel`
     PreferredChannel { tag: Option<Text>, order: Vec<Text>, }

@@ -125,6 +125,28 @@ impl Journey {
         self.steps.iter().find(|step| *step.id == *id)
     }
 
+    /// The orders that accepting a step's offer may place first, without another offer in between.
+    pub fn orders_after_acceptance(&self, offer_step: &OfferStep) -> Vec<&Name> {
+        let mut orders = Vec::new();
+        let mut is_visited = vec![false; self.steps.len()];
+        let mut pending = vec![offer_step.accept];
+        while let Some(target) = pending.pop() {
+            let Some(ix) = target.filter(|ix| is_visited.get(*ix) == Some(&false)) else { continue };
+            is_visited[ix] = true;
+            match &self.steps[ix].action {
+                Action::Order(step) => orders.push(&step.order),
+                Action::Wait(wait) => pending.extend([wait.then, wait.otherwise]),
+                Action::Branch(branches) => pending.extend(branches.iter().map(|(_, then)| *then)),
+                Action::Message(step) => {
+                    pending.extend([step.then, step.otherwise, step.capped.and_then(|capped| capped.then)]);
+                }
+                Action::SetTag { then, .. } | Action::Goal { then, .. } => pending.push(*then),
+                Action::Offer(_) | Action::Exit { .. } => {}
+            }
+        }
+        orders
+    }
+
     /// Whether the rollout of the journey's use case includes the customer.
     pub fn is_rolled_out_to(&self, customer: &str) -> bool {
         self.use_case.as_ref().is_none_or(|use_case| use_case.is_rolled_out_to(customer))
@@ -336,4 +358,6 @@ pub struct MessageStep {
     pub otherwise: StepTarget,
     /// The transition if a cap blocks the message.
     pub capped: Option<DelayedTransition>,
+    /// Whether a YES or NO answers this message instead of an older offer.
+    pub claims_replies: bool,
 }

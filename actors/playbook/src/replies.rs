@@ -10,6 +10,9 @@ use crate::locale::look_up_language;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
+/// The event type of replies, if the playbook declares it.
+pub const REPLY_EVENT: &str = "rapport.reply";
+
 crate::string_enum! {
     #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
     pub enum ReplyIntent {
@@ -30,6 +33,8 @@ crate::string_enum! {
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Replies {
     keywords: BTreeMap<String, Vec<(Name, ReplyIntent)>>,
+    /// The text for a refused YES, by language.
+    pub refusal_texts: BTreeMap<Name, String>,
 }
 
 impl Replies {
@@ -59,6 +64,14 @@ impl Replies {
             ReplyIntent::Unknown if builtin_phrases::is_opt_in(text) => ReplyIntent::Start,
             declared => declared,
         }
+    }
+
+    /// The text for a refused YES: in the customer's language, else in that of the keyword, else in any.
+    pub fn refusal_text(&self, keyword: &str, language: Option<&str>) -> Option<&String> {
+        let mut meanings = self.keywords.get(&normalize_keyword(keyword)).into_iter().flatten();
+        look_up_language(language, &self.refusal_texts)
+            .or_else(|| meanings.find_map(|(language, _)| self.refusal_texts.get(language)))
+            .or_else(|| self.refusal_texts.values().next())
     }
 
     /// A stop keyword applies in every language. Other keywords from a different language apply if all languages that declare

@@ -356,6 +356,14 @@ impl Rule {
         found
     }
 
+    /// Whether the rule has `has(c.x)`, which is false, not unknown, without a request.
+    pub fn tests_for_context(&self) -> bool {
+        let mut found = false;
+        let mut visitor = |node: &expr::Expr| found |= matches!(node, expr::Expr::HasContext(_));
+        self.rest().into_iter().for_each(|rest| rest.visit(&mut visitor));
+        found
+    }
+
     /// Whether the rule can be true only if the tag is present.
     pub fn requires_tag(&self, tag: TagNumber) -> bool {
         let requires =

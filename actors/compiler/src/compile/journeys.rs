@@ -564,6 +564,7 @@ impl JourneyCompiler<'_, '_> {
         let then = self.next_step(step, label, cx)?;
         let otherwise = optional(&step.otherwise, |text| self.target(text, cx))?.unwrap_or(then);
         Some(MessageStep {
+            claims_replies: message.claims_replies.as_ref().is_some_and(|flag| flag.value),
             channel,
             purpose,
             content,

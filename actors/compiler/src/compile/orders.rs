@@ -3,16 +3,21 @@
 use super::context::CompileContext;
 use super::text_advice::Channels;
 use super::vouchers::{self, PoolCatalogue};
+use crate::edition::Edition;
 use crate::source::{Order as Raw, Source, Text};
 use playbook::base::case_folding::is_same_name;
+use playbook::base::decision_request::Direction;
 use playbook::base::nearest::suggest;
 use playbook::base::timestamp::DAY_MS;
 use playbook::base::value::Name;
+use playbook::contact_rules::{CalendarUnit, CapWindow};
 use playbook::journeys::Action;
 use playbook::offer::{Offer, OfferKind};
-use playbook::orders::{DoneWhen, OrderTemplate};
+use playbook::orders::{
+    COST_MAX, DoneWhen, OrderBudget, OrderLimit, OrderTemplate, RESULT_EVENT, RESULT_FIELDS,
+};
 use playbook::vouchers::channel_of;
-use playbook::{DataField, EventType, JourneyCatalogue};
+use playbook::{DataField, EventType, Formula, JourneyCatalogue};
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 
 /// Maximum orders per playbook, and fields per order.
@@ -22,6 +27,10 @@ const FIELDS_MAX: usize = 32;
 const REPORT_WITHIN_MS: i64 = 7 * DAY_MS;
 /// Maximum timeout for an order's result.
 const REPORT_WITHIN_MS_MAX: i64 = 90 * DAY_MS;
+/// Maximum `count` of a limit. The customer stores the time of each counted order.
+const LIMIT_MAX: i64 = 100;
+/// Maximum `amount` of a budget, so that it can be counted in whole fractions of the currency.
+const BUDGET_MAX: f64 = 1e11;
 
 /// Orders by id.
 pub type OrderCatalogue = BTreeMap<Name, OrderTemplate>;
@@ -34,6 +43,7 @@ pub fn orders(
     cx: &mut CompileContext<'_>,
 ) -> OrderCatalogue {
     cx.check_unique(source.orders.iter().map(|order| &order.id), "order");
+    check_result_event(source, cx);
     if let Some(first_excess) = source.orders.get(ORDERS_MAX) {
         let message = format!("there are {} orders", source.orders.len());
         cx.error(first_excess.id.at, message, format!("use at most {ORDERS_MAX}"));
@@ -64,7 +74,106 @@ pub(super) fn template(
         Some((field.as_str().into(), formula))
     };
     let data = order.data.iter().filter_map(field).collect();
-    Some(OrderTemplate { done_when: done_when(order, label, cx), to: to?, data })
+    Some(OrderTemplate {
+        done_when: done_when(order, label, cx),
+        cost: order.cost.as_ref().and_then(|text| cost(text, event_fields, label, cx)),
+        limit: limit(order, label, cx),
+        budget: budget(order, label, cx),
+        recheck: has_recheck(order),
+        release_on_failure: order.release_on_failure.as_ref().is_some_and(|flag| flag.value),
+        to: to?,
+        data,
+    })
+}
+
+fn has_recheck(order: &Raw) -> bool {
+    order.recheck.as_ref().is_some_and(|flag| flag.value)
+}
+
+fn cost(
+    text: &Text,
+    event_fields: &BTreeMap<Name, DataField>,
+    label: &str,
+    cx: &mut CompileContext<'_>,
+) -> Option<Formula> {
+    let label = format!("{label}, cost");
+    cx.value_formula(text, event_fields, &label)?;
+    let compiled = Formula::number(&text.value, &cx.scope().with_data(event_fields));
+    let formula = cx.ok_or_report(compiled, text, &label)?;
+    if formula.reads_private() {
+        return cx.fail(
+            text.at,
+            format!("{label} reads a private tag"),
+            "use other tags: facts and reports show the cost",
+        );
+    }
+    if let Some(amount) = formula.constant().filter(|amount| !(0.0..=COST_MAX).contains(amount)) {
+        return cx.fail(
+            text.at,
+            format!("{label} is {amount}"),
+            format!("give a number from 0 to {COST_MAX}"),
+        );
+    }
+    Some(formula)
+}
+
+fn limit(order: &Raw, label: &str, cx: &mut CompileContext<'_>) -> Option<OrderLimit> {
+    let raw = order.limit.as_ref()?;
+    if !(0..=LIMIT_MAX).contains(&raw.count.value) {
+        let message = format!("{label}: the count of its limit is {}", raw.count.value);
+        return cx.fail(raw.count.at, message, format!("give a number from 0 to {LIMIT_MAX}"));
+    }
+    let window = match (&raw.calendar, &raw.rolling) {
+        (None, None) => CapWindow::Lifetime,
+        (Some(unit), None) => CapWindow::Calendar(cx.keyword(unit, label, &CalendarUnit::NAMES)?),
+        (None, Some(length)) => CapWindow::Rolling { length_ms: cx.duration(length, label)? },
+        (Some(unit), Some(_)) => {
+            return cx.fail(
+                unit.at,
+                format!("{label}: its limit has two windows"),
+                "keep calendar or rolling",
+            );
+        }
+    };
+    Some(OrderLimit { count: raw.count.value as usize, window })
+}
+
+fn budget(order: &Raw, label: &str, cx: &mut CompileContext<'_>) -> Option<OrderBudget> {
+    let raw = order.budget.as_ref()?;
+    if order.cost.is_none() {
+        return cx.fail(
+            raw.amount.at,
+            format!("{label} has a budget but no cost"),
+            "add the cost of one order",
+        );
+    }
+    let amount = cx.check_range(&raw.amount, 0.0, BUDGET_MAX, format_args!("the budget of {label}"))?;
+    let period = raw.calendar.as_ref().and_then(|unit| cx.keyword(unit, label, &CalendarUnit::NAMES));
+    Some(OrderBudget { amount, period })
+}
+
+/// Reports event declarations that expect an order's result and would never receive it.
+fn check_result_event(source: &Source, cx: &mut CompileContext<'_>) {
+    for event in source.events.iter().filter(|event| event.id.value.starts_with("rapport.order")) {
+        if event.id.value != RESULT_EVENT {
+            let message = format!("event {} is never raised", event.id.value);
+            cx.error_since(Edition::SECOND, event.id.at, message, format!("declare {RESULT_EVENT}"));
+            continue;
+        }
+        let fields = RESULT_FIELDS.map(|(name, kind)| format!("{name}: {}", kind.as_str()));
+        for (name, kind) in &event.data {
+            let declared = format!("{name}: {}", kind.value.trim_end_matches('?'));
+            if !fields.contains(&declared) {
+                let message = format!("event {RESULT_EVENT} has no field {declared}");
+                cx.error_since(
+                    Edition::SECOND,
+                    kind.at,
+                    message,
+                    format!("choose from {}", fields.join(", ")),
+                );
+            }
+        }
+    }
 }
 
 /// The channel of the fulfilment system, or the pseudo-channel of the voucher pool.
@@ -206,6 +315,44 @@ pub fn lint_missing_fulfilment(
             let message = format!("offer {} can be accepted, but acceptance triggers nothing", offer.id);
             let fix = "add order: ID, or a step on_accept to the journey that offers it; kind: info has nothing to accept";
             cx.advise(raw.id.at, message, fix);
+        }
+    }
+}
+
+/// Warns of offers that can still be accepted after their step was left, when `on_accept` no longer places their order.
+pub fn lint_late_acceptances(
+    source: &Source,
+    offers: &[Offer],
+    journeys: &JourneyCatalogue,
+    cx: &mut CompileContext<'_>,
+) {
+    let is_rechecked =
+        |id: &Name| source.orders.iter().any(|order| *order.id.value == **id && has_recheck(order));
+    for raw in &source.journeys {
+        let Some(journey) = journeys.get(&raw.id.value) else { continue };
+        for id in raw.path.iter().map(|step| &step.id) {
+            let Some(Action::Offer(step)) = journey.step(&id.value).map(|step| &step.action) else {
+                continue;
+            };
+            let orders = journey.orders_after_acceptance(step);
+            let Some(order) = orders.first() else { continue };
+            let Some(offer) = offers.iter().find(|offer| offer.id == step.offer) else { continue };
+            // A step stays until the end of a sent offer's own response window.
+            let outlasts_window = step.send.as_ref().is_some_and(|channel| {
+                offer.response_window_ms(channel).is_some()
+                    || step.ignore.after_ms >= Direction::Outbound.default_response_window_ms()
+            });
+            if outlasts_window
+                || offer.accepted_by().is_some()
+                || orders.iter().copied().chain(offer.order()).any(is_rechecked)
+            {
+                continue;
+            }
+            let message = format!(
+                "journey {}, step {}: after on_ignore, offer {} can be accepted without on_accept",
+                journey.id, id.value, offer.id
+            );
+            cx.warning(id.at, message, format!("set recheck: true on order {order}"));
         }
     }
 }

@@ -7,11 +7,23 @@ use playbook::replies::{Replies, ReplyIntent, normalize_keyword};
 
 /// Maximum keywords per language and meaning.
 const KEYWORDS_MAX: usize = 64;
+/// Maximum length of the text for a refused YES: a few SMS parts.
+const REFUSAL_BYTES_MAX: usize = 1_024;
 
 pub fn replies(source: &Source, cx: &mut CompileContext<'_>) -> Replies {
     let mut replies = Replies::default();
     for (language, raw) in &source.replies {
         let name: Name = language.as_str().into();
+        if let Some(text) = &raw.refused {
+            if text.value.trim().is_empty()
+                || text.value.len() > REFUSAL_BYTES_MAX
+                || text.value.contains("{{")
+            {
+                let fix = format!("write 1 to {REFUSAL_BYTES_MAX} bytes without placeholders");
+                cx.error(text.at, format!("replies, {language}: refused can't be sent"), fix);
+            }
+            replies.refusal_texts.insert(Name::clone(&name), text.value.clone());
+        }
         let lists = [
             (&raw.stop, ReplyIntent::Stop),
             (&raw.start, ReplyIntent::Start),

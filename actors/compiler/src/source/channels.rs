@@ -231,8 +231,9 @@ pub(super) fn replies(node: &Node, diagnostics: &RefCell<DiagnosticSink>) -> BTr
     let read_entry = |(language, node): &(String, Node)| {
         let mut fields = Fields::open(node, &format!("replies, {language}"), &keys::REPLIES, diagnostics)?;
         let [stop, start, yes, no] = ["stop", "start", "yes", "no"].map(|key| fields.texts(key));
+        let refused = fields.text("refused");
         fields.close();
-        Some((language.clone(), Replies { stop, yes, no, start }))
+        Some((language.clone(), Replies { stop, yes, no, start, refused }))
     };
     entries.iter().filter_map(read_entry).collect()
 }

@@ -43,6 +43,9 @@ sections! {
         channel: Text, purpose: Text, content: Located<Value>,
         #[serde(default, skip_serializing_if = "Option::is_none")] only_while: Option<Text>,
         #[serde(default, skip_serializing_if = "Vec::is_empty")] variants: Vec<Translation>,
+        /// Since `ClusterVersion::V2`.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        claims_replies: Option<Located<bool>>,
     }
     /// One of a message's `variants`
     Translation { language: Text, content: Located<Value>, }
@@ -178,6 +181,14 @@ fn message(mut message: Fields<'_>) -> Option<Message> {
         let content = variant.value("content");
         Some(Translation { language: language?, content: content? })
     });
+    let claims_replies = message.flag("claims_replies");
     message.close();
-    Some(Message { channel: channel?, purpose: purpose?, content: content?, only_while, variants })
+    Some(Message {
+        channel: channel?,
+        purpose: purpose?,
+        content: content?,
+        only_while,
+        variants,
+        claims_replies,
+    })
 }

@@ -348,6 +348,8 @@ keys! {
         "yes": List(&Expression), title("list of texts");
         /// With `folder`: further words for false.
         "no": List(&Expression), title("list of texts");
+        /// The text sent, once per message, to a customer whose YES is refused. It has no placeholders.
+        "refused": Text, since(ClusterVersion::V2);
     }
 
     LIFECYCLE {
@@ -1059,6 +1061,8 @@ keys! {
         "while": Expression, title("rule");
         /// Translations of `content`.
         "variants": List(&Object(&TRANSLATION));
+        /// A YES or NO answers this message instead of an older offer. In edition 2, on by default if the next step waits for `rapport.reply`.
+        "claims_replies": Flag, since(ClusterVersion::V2);
     }
 
     /// A message in a language.
@@ -1365,6 +1369,35 @@ keys! {
         "done_when": OneOf(&["reported", "taken"]) => "reported";
         /// A taken order fails without a report in this time, 90 days at most.
         "report_within": Text, title("duration") => "7d";
+        /// The cost of one order, for reports and `budget`. It reads the same values as `data`, except private tags.
+        "cost": Expression, title("formula"), since(ClusterVersion::V2);
+        /// The most orders for one customer, such as `{count: 3, window: {calendar: day}}`.
+        "limit": Object(&ORDER_LIMIT), since(ClusterVersion::V2);
+        /// The highest total `cost` for all customers, such as `{amount: 5000, window: {calendar: month}}`.
+        "budget": Object(&ORDER_BUDGET), since(ClusterVersion::V2);
+        /// Refuse an acceptance if its offer no longer applies. On by default in edition 2.
+        "recheck": Flag, since(ClusterVersion::V2);
+        /// After a definite failure, return the stock, cancel the price plan and lift the acceptance's suppression. On by default in edition 2.
+        "release_on_failure": Flag, since(ClusterVersion::V2);
+    }
+
+    ORDER_LIMIT {
+        /// The number of orders, 100 at most.
+        "count": Int, required, min(0), max(100);
+        /// Orders count at the time of their triggering events. Without a window, the limit never resets.
+        "window": Object(&CAP_WINDOW);
+    }
+
+    ORDER_BUDGET {
+        /// In the tenant's currency.
+        "amount": Number, required;
+        /// Orders count when they are placed. Without a window, the budget never resets.
+        "window": Object(&BUDGET_WINDOW);
+    }
+
+    BUDGET_WINDOW {
+        /// A calendar unit in the tenant's zone.
+        "calendar": OneOf(&["day", "week", "month", "quarter"]), required;
     }
 
     /// A pool of codes.

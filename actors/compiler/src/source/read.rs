@@ -4,8 +4,8 @@ use super::fields::Fields;
 use super::keys::{self, PLAYBOOK};
 use super::shape::{Keys, Shape};
 use super::{
-    Affinity, Event, Located, Model, Offer, Order, SharedText, Source, Tag, Tenant, Text, TranslatedTagTexts,
-    Update, Voucher, channels, extras, read_policy,
+    Affinity, Event, Located, Model, Offer, Order, OrderBudget, OrderLimit, SharedText, Source, Tag, Tenant,
+    Text, TranslatedTagTexts, Update, Voucher, channels, extras, read_policy,
 };
 use crate::edition;
 use crate::parallel::map_halves;
@@ -383,6 +383,11 @@ fn order(fields: &mut Fields<'_>) -> Option<Order> {
     let data = fields.expressions("data");
     let done_when = fields.text("done_when");
     let report_within = fields.text("report_within");
+    let cost = fields.expression("cost");
+    let limit = fields.inner("limit").and_then(order_limit);
+    let budget = fields.inner("budget").and_then(order_budget);
+    let recheck = fields.flag("recheck");
+    let release_on_failure = fields.flag("release_on_failure");
     (to.is_some() || voucher.is_some()).then_some(Order {
         id: id?,
         to,
@@ -390,7 +395,36 @@ fn order(fields: &mut Fields<'_>) -> Option<Order> {
         data,
         done_when,
         report_within,
+        cost,
+        limit,
+        budget,
+        recheck,
+        release_on_failure,
     })
+}
+
+fn order_limit(mut fields: Fields<'_>) -> Option<OrderLimit> {
+    let count = fields.int("count");
+    let mut calendar = None;
+    let mut rolling = None;
+    if let Some(mut window) = fields.inner("window") {
+        calendar = window.text("calendar");
+        rolling = window.text("rolling");
+        window.close();
+    }
+    fields.close();
+    Some(OrderLimit { count: count?, calendar, rolling })
+}
+
+fn order_budget(mut fields: Fields<'_>) -> Option<OrderBudget> {
+    let amount = fields.number("amount");
+    let mut calendar = None;
+    if let Some(mut window) = fields.inner("window") {
+        calendar = window.text("calendar");
+        window.close();
+    }
+    fields.close();
+    Some(OrderBudget { amount: amount?, calendar })
 }
 
 fn voucher(fields: &mut Fields<'_>) -> Option<Voucher> {
