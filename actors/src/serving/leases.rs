@@ -6,7 +6,7 @@
 
 use crate::serving::options::Uptime;
 use engine::customer::contact_history::Unit;
-use engine::decision::totals::{TakenUnit, UnitsLeft};
+use engine::decision::totals::{Spending, TakenUnit, UnitChanges, UnitsLeft};
 use futures_util::future::join_all;
 use parking_lot::{Mutex, MutexGuard};
 use playbook::base::timestamp::Timestamp;
@@ -24,7 +24,7 @@ const SPARE_MAX: u64 = 1_024;
 /// The cluster's spare units are at most a quota's limit divided by this.
 const SPARE_DIVISOR: u64 = 10;
 /// Quotas up to this limit get no spare units: each unit matters, and they are too few to strain the store.
-const SMALL_QUOTA: u32 = 500;
+const SMALL_QUOTA: u64 = 500;
 /// Spare units leased for each unit of recent demand.
 const SPARE_PER_DEMAND: u64 = 4;
 /// Spare units are returned once they exceed this many for each unit of recent demand.
@@ -72,7 +72,7 @@ struct Lease {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Shortage {
     pub name: Name,
-    total: TakenUnit,
+    total: Spending,
     needed: i64,
     /// The units that the node still holds. Set only if the store has none left.
     pub last_units: Option<u32>,
@@ -123,17 +123,24 @@ impl Leases {
         names.map(|name| UnitsLeft { name: Name::clone(name), units: 0 }).collect()
     }
 
-    /// Takes all units of `taken`, or takes none and returns the shortages. A quota in `required` only needs a unit on some node or in the
-    /// store, and counts as a shortage until that is confirmed.
-    pub fn take(&self, taken: &[TakenUnit], required: &[TakenUnit]) -> Vec<Shortage> {
-        if taken.is_empty() && required.is_empty() {
+    /// Takes all units that a turn takes or spends, or takes none and returns the shortages. A required quota only needs a unit on some node
+    /// or in the store, and counts as a shortage until that is confirmed.
+    pub fn take(&self, changes: &UnitChanges) -> Vec<Shortage> {
+        if changes.taken.is_empty() && changes.required.is_empty() && changes.spent.is_empty() {
             return Vec::new();
         }
-        let mut needs: BTreeMap<Name, (i64, &TakenUnit)> = BTreeMap::new();
-        for (total, count) in
-            taken.iter().map(|total| (total, 1)).chain(required.iter().map(|total| (total, 0)))
-        {
-            needs.entry(total.unit.name()).or_insert((0, total)).0 += count;
+        let single_unit = |taken: &TakenUnit| Spending {
+            unit: taken.unit.clone(),
+            limit: u64::from(taken.limit),
+            amount: 1,
+        };
+        let mut needs: BTreeMap<Name, (i64, Spending)> = BTreeMap::new();
+        for total in changes.taken.iter().map(single_unit).chain(changes.spent.iter().cloned()) {
+            let amount = total.amount as i64;
+            needs.entry(total.unit.name()).or_insert((0, total)).0 += amount;
+        }
+        for total in changes.required.iter().map(single_unit) {
+            needs.entry(total.unit.name()).or_insert((0, total));
         }
         let mut state = self.state();
         let now_ms = self.uptime.ms();
@@ -142,10 +149,11 @@ impl Leases {
             let lease = state.lease(name, &total.unit);
             let is_exhausted = lease.is_exhausted(now_ms);
             if lease.units < (*needed).max(1) && (*needed > 0 || is_exhausted != Some(false)) {
-                let last_units = (is_exhausted == Some(true)).then(|| lease.held_units() as u32);
+                let last_units = (is_exhausted == Some(true))
+                    .then(|| u32::try_from(lease.held_units()).unwrap_or(u32::MAX));
                 shortages.push(Shortage {
                     name: name.clone(),
-                    total: (*total).clone(),
+                    total: total.clone(),
                     needed: *needed,
                     last_units,
                 });
@@ -195,8 +203,9 @@ impl Leases {
 
     async fn request_once(&self, shortage: &Shortage) -> Result<(), StoreError> {
         let Shortage { name, total, needed, .. } = shortage;
-        let limit = u64::from(total.limit);
-        let spare_max = self.spare_max(total.limit);
+        let limit = total.limit;
+        // A budget's spares are measured in orders of this size.
+        let spare_max = self.spare_max(limit / total.amount.max(1)) * total.amount;
         let units = {
             let mut state = self.state();
             let lease = state.lease(name, &total.unit);
@@ -230,20 +239,27 @@ impl Leases {
     }
 
     /// This node's share of the spare units, in proportion to the shards it owns.
-    fn spare_max(&self, limit: u32) -> u64 {
+    fn spare_max(&self, limit: u64) -> u64 {
         if limit <= SMALL_QUOTA {
             return 0;
         }
         let placement = self.ownership.placement();
         let owned_shards = placement.count_owned_by(self.ownership.node());
         let shard_count = placement.shard_count().get();
-        (u64::from(limit) * owned_shards as u64 / (SPARE_DIVISOR * u64::from(shard_count))).min(SPARE_MAX)
+        (limit.saturating_mul(owned_shards as u64) / (SPARE_DIVISOR * u64::from(shard_count))).min(SPARE_MAX)
     }
 
     /// Adds `delta` to the lease of each unit: positive for unused units, negative for units owed.
     pub fn add<'a>(&self, units: impl IntoIterator<Item = &'a Unit>, delta: i64) {
         for unit in units {
             self.state().lease(&unit.name(), unit).units += delta;
+        }
+    }
+
+    /// Adds unspent amounts to their leases. Maintenance returns any excess to the store.
+    pub fn refund(&self, amounts: &[Spending]) {
+        for spending in amounts {
+            self.add([&spending.unit], spending.amount as i64);
         }
     }
 

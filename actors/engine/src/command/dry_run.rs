@@ -22,7 +22,7 @@ impl Customer {
         let UnitChanges { taken, required, .. } = outcome.units;
         let released = taken.iter().map(|taken| taken.unit.clone()).collect();
         Outcome {
-            units: UnitChanges { taken, required, released, owed: Vec::new() },
+            units: UnitChanges { taken, required, released, ..UnitChanges::default() },
             ..Outcome::unchanged(Reply::DryRun(Box::new(logged)))
         }
     }

@@ -35,6 +35,14 @@ pub struct TakenUnit {
     pub limit: u32,
 }
 
+/// Many units of one quota, which are taken together or not at all. Since `ClusterVersion::V2`.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Spending {
+    pub unit: Unit,
+    pub limit: u64,
+    pub amount: u64,
+}
+
 /// The units that a turn takes and releases.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct UnitChanges {
@@ -46,6 +54,10 @@ pub struct UnitChanges {
     pub released: Vec<Unit>,
     /// Units retaken by abandoned contacts that were delivered after all. They are charged even if none are left.
     pub owed: Vec<Unit>,
+    /// Amounts that new orders take from their budgets. The turn may commit only if they are available.
+    pub spent: Vec<Spending>,
+    /// Amounts returned by orders that never reached their system.
+    pub refunded: Vec<Spending>,
 }
 
 impl UnitChanges {
@@ -54,6 +66,8 @@ impl UnitChanges {
         self.required.extend(other.required);
         self.released.extend(other.released);
         self.owed.extend(other.owed);
+        self.spent.extend(other.spent);
+        self.refunded.extend(other.refunded);
     }
 
     /// Cancels out a unit that the turn both releases and takes, so that it need not be leased.

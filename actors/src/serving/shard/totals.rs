@@ -42,7 +42,7 @@ impl Shard {
                 Box::pin(self.look_up_addresses(missing, &mut addresses, call)).await;
                 continue;
             }
-            let shortages = self.shared.leases.take(&outcome.units.taken, &outcome.units.required);
+            let shortages = self.shared.leases.take(&outcome.units);
             if shortages.is_empty() {
                 if !outcome.recipients.is_empty() {
                     let result = Box::pin(self.index_recipients(&outcome.recipients, &addresses, call)).await;
@@ -85,6 +85,7 @@ impl Shard {
     /// Settles the units that a saved turn releases or owes.
     pub(super) async fn apply_quota_changes(&self, changes: &UnitChanges, deadline: Instant) {
         self.charge_owed_units(changes);
+        self.shared.leases.refund(&changes.refunded);
         if !changes.released.is_empty() {
             Box::pin(with_store_timeout(deadline, self.shared.leases.release(&changes.released))).await;
         }
@@ -98,6 +99,7 @@ impl Shard {
     /// Releases the units taken by a turn that was definitely not saved.
     pub(super) fn release_units(&self, changes: &UnitChanges) {
         self.shared.leases.add(changes.taken.iter().map(|taken| &taken.unit), 1);
+        self.shared.leases.refund(&changes.spent);
     }
 }
 
