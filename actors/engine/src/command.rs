@@ -378,7 +378,9 @@ impl Customer {
             self.send_due_messages(turn, &mut outcome);
         }
         outcome.facts.extend(outcome.plans.iter().map(facts::from_plan));
-        outcome.facts.extend(outcome.orders.iter().map(facts::from_order));
+        if !outcome.orders.is_empty() {
+            self.book_orders(turn, &mut outcome);
+        }
         // Not in every turn: most events need not decode the results.
         if outcome.changed
             && (swept_on != *self.swept_on

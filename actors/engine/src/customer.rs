@@ -24,6 +24,7 @@ pub mod plans;
 mod preferred_channels;
 pub mod billing;
 pub mod orders;
+pub mod sales;
 pub mod targets;
 pub mod outbox;
 pub mod journey;
@@ -245,6 +246,7 @@ impl Customer {
         if self.orders().has_expired(now) {
             self.billing.orders.remove_expired(now);
         }
+        self.prune_sales_ledger(playbook, now);
     }
 
     /// The tag's value if rules may use it: declared, present, not stale, and with a valid lawful basis.

@@ -502,6 +502,7 @@ fn holds(rng: &mut SeededRng, playbook: &Playbook) -> Holds {
         marketing_only: of_marketing,
         stops_experiment: false,
         is_recovery: false,
+        stops_orders: false,
     }])
 }
 

@@ -32,6 +32,7 @@ fn hold(subject: &mut Subject, holds: &[(HoldScope, &str)]) {
         marketing_only: false,
         stops_experiment: false,
         is_recovery: false,
+        stops_orders: false,
     };
     subject.active.holds = Arc::new(Holds::new(holds.iter().map(hold).collect()));
 }

@@ -189,6 +189,7 @@ fn an_offer_held_for_its_text_is_sent_with_the_corrected_one() {
         marketing_only: false,
         stops_experiment: false,
         is_recovery: false,
+        stops_orders: false,
     };
     ann.active.holds = Arc::new(Holds::new(vec![hold]));
     let result =

@@ -259,6 +259,7 @@ fn a_stopped_experiment_takes_nobody_and_its_decisions_replay() {
         marketing_only: false,
         stops_experiment: true,
         is_recovery: false,
+        stops_orders: false,
     };
     ann.active.holds = Arc::new(Holds::new(vec![stop]));
     let after = ann.decide("sms", Direction::Outbound);

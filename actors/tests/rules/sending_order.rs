@@ -158,6 +158,7 @@ fn held_message_does_not_block_others() {
         marketing_only: false,
         stops_experiment: false,
         is_recovery: false,
+        stops_orders: false,
     };
     ann.active.holds = Arc::new(Holds::new(vec![hold]));
     let other = MessageToSend { subject: "welcome".into(), ..message("other", "service", "sms") };

@@ -98,6 +98,8 @@ pub fn not_sent(code: &str) -> String {
         "held" => "sending is on hold",
         "no_adapter" => "the channel is not connected",
         "offer_gone" => "the offer was removed",
+        "order_limit" => "the customer has reached the order's limit",
+        "order_budget" => "the order's budget is used up",
         "journey_gone" => "the journey was removed",
         "id_retired" => "the number has a new owner",
         "erased" => "the customer was erased",

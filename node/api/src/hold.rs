@@ -7,6 +7,7 @@ use crate::limits::{FieldError, NAME_BYTES_MAX};
 use crate::time::Time;
 use engine::customer::overrides::OVERRIDE_TEXT_BYTES_MAX;
 use playbook::base::hold::{Hold, HoldScope, Holds};
+use playbook::base::version::ClusterVersion;
 use playbook::{Name, Timestamp};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -29,6 +30,9 @@ pub struct HoldBody {
     /// The hold's author, at most 256 bytes. With a token, the token's name is recorded instead.
     #[schemars(length(min = 1, max = 256))]
     pub by: Option<Name>,
+    /// Also pause the orders in this scope. They wait without expiring.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub orders: bool,
 }
 
 /// The scope of a hold.
@@ -61,6 +65,18 @@ impl HoldBody {
     pub fn into_hold(self, now: Timestamp) -> Result<Hold, FieldError> {
         let is_marketing = matches!(self.scope, HoldScopeWord::Marketing);
         let is_experiment = matches!(self.scope, HoldScopeWord::Experiment);
+        if self.orders && (is_marketing || is_experiment) {
+            return Err(FieldError::new(
+                "bad_hold",
+                "this scope has no orders; omit orders, or choose another scope".to_owned(),
+            ));
+        }
+        if self.orders && !ClusterVersion::V2.is_active() {
+            return Err(FieldError::new(
+                "bad_hold",
+                "orders needs cluster version 2; finalize the upgrade first".to_owned(),
+            ));
+        }
         let scope = match self.scope {
             HoldScopeWord::All | HoldScopeWord::Marketing => HoldScope::All,
             HoldScopeWord::Channel => HoldScope::Channel,
@@ -105,6 +121,7 @@ impl HoldBody {
             marketing_only: is_marketing,
             stops_experiment: is_experiment,
             is_recovery: false,
+            stops_orders: self.orders,
         })
     }
 }
@@ -125,6 +142,9 @@ pub struct HoldAnswer {
     pub by: Name,
     /// When the hold began.
     pub at: Time,
+    /// Whether orders are paused too.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub orders: bool,
 }
 
 impl HoldAnswer {
@@ -137,6 +157,7 @@ impl HoldAnswer {
             reason: Name::clone(&hold.reason),
             by: Name::clone(&hold.by),
             at: Time(hold.at),
+            orders: hold.stops_orders,
         }
     }
 }

@@ -28,7 +28,7 @@ pub struct OrderBody {
     pub to: Option<String>,
     /// The customer's line that it is for; null: all of them.
     pub line: Option<Name>,
-    /// The offer that was accepted; null if a journey placed the order.
+    /// The offer that was accepted; null if no acceptance led to the order.
     pub offer: Option<Name>,
     /// The journey that placed the order or awaits its result, if any.
     pub journey: Option<Name>,
@@ -181,7 +181,7 @@ pub struct OrderAnswer {
     pub reason: Option<Name>,
     /// A code for the customer, such as a voucher; null if there is none, or none yet.
     pub code: Option<Name>,
-    /// The offer whose acceptance placed the order; null if a journey placed it.
+    /// The offer whose acceptance led to the order, if any.
     pub offer: Option<Name>,
     /// The journey that ordered it, or waits for its result; null: none.
     pub journey: Option<Name>,
@@ -193,7 +193,7 @@ pub struct OrderAnswer {
     pub attempts: u32,
     /// When the order is dispatched again or abandoned; null if it is finished.
     pub next_at: Option<Time>,
-    /// Whether an attempt got no response, so that the order may have been fulfilled even if it failed here.
+    /// Whether an attempt or the result timed out, so that the order may have been fulfilled even if it failed here.
     pub doubtful: bool,
 }
 

@@ -194,7 +194,7 @@ pub struct ResponseAnswer {
     pub contact_state: Option<EnumStr>,
     /// The new suppressions, as `scope:id`.
     pub suppressed: Vec<String>,
-    /// Why it was not applied: repeated, expired or out_of_stock.
+    /// Why it was not applied, such as repeated, expired or out_of_stock.
     #[schemars(with = "Option<NotAppliedWord>")]
     pub code: Option<EnumStr>,
     /// A human-readable explanation of `code`.

@@ -86,7 +86,7 @@ pub struct ReplyAnswer {
     pub given_back: Vec<WithdrawnConsent>,
     /// Whether it counts as an event `rapport.reply` as well.
     pub kept: bool,
-    /// Why nothing was applied: repeated, expired, out_of_stock or no_offer.
+    /// Why nothing was applied, such as repeated, expired, out_of_stock or no_offer.
     #[schemars(with = "Option<NotAppliedWord>")]
     pub code: Option<EnumStr>,
     /// A human-readable explanation of `code`.

@@ -615,6 +615,7 @@ impl CampaignRun {
             marketing_only: false,
             stops_experiment: false,
             is_recovery: false,
+            stops_orders: false,
         });
         Some(RunDeadline { at, cancellation, revision: self.revision })
     }

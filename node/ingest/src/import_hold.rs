@@ -32,6 +32,7 @@ pub async fn hold_marketing(core: &Core, import: &str) -> Result<String, Problem
         marketing_only: true,
         stops_experiment: false,
         is_recovery: false,
+        stops_orders: false,
     };
     let hold = core.state::<HoldRegistry>().hold(&hold, &core.node).await?;
     if core.node.ownership().is_standalone() {

@@ -33,6 +33,9 @@ pub struct HoldArgs {
     /// Hold this campaign run, and the messages that it has decided or deferred
     #[arg(long, value_name = "NAME")]
     run: Option<Name>,
+    /// Also hold orders, such as rewards. They wait without expiring
+    #[arg(long, conflicts_with = "experiment")]
+    orders: bool,
     /// The reason, visible to all users
     #[arg(long)]
     reason: Name,
@@ -60,7 +63,8 @@ impl HoldArgs {
 pub fn hold(args: &HoldArgs, call: &CallArgs) -> Result<(), Failure> {
     let (client, format) = call.client_and_format();
     let (scope, id) = args.scope();
-    let body = HoldBody { scope, id, reason: args.reason.clone(), by: Some(args.by.clone()) };
+    let body =
+        HoldBody { scope, id, reason: args.reason.clone(), by: Some(args.by.clone()), orders: args.orders };
     let response = client.post::<HeldAnswer>("/v1/holds", &body)?;
     response.print(format, &describe_hold(&response));
     Ok(())
@@ -92,10 +96,11 @@ fn describe_hold(response: &HeldAnswer) -> String {
     )
 }
 
-pub fn hold_line(HoldAnswer { hold, scope, at, by, reason, .. }: &HoldAnswer) -> String {
+pub fn hold_line(HoldAnswer { hold, scope, at, by, reason, orders, .. }: &HoldAnswer) -> String {
     let state =
         if *scope == "experiment" { "A/B test stopped, sending continues" } else { "SENDING IS HELD" };
-    format!("{state}: {hold}, since {} by {by}: {reason}", at.show())
+    let with_orders = if *orders { " with orders" } else { "" };
+    format!("{state}: {hold}{with_orders}, since {} by {by}: {reason}", at.show())
 }
 
 #[cfg(test)]

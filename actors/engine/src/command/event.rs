@@ -1,5 +1,6 @@
 //! Applies an event: the updates that its type declares, in order and atomically.
 
+use crate::command::orders::Trigger;
 use crate::command::outcome::{Outcome, Turn};
 use crate::command::tags::check_timestamp;
 use crate::customer::Customer;
@@ -16,6 +17,7 @@ use playbook::base::timestamp::Timestamp;
 use playbook::base::value::{Name, Value};
 use playbook::base::value_map::ShortText;
 use playbook::dictionary::{tag_value, to_exact_int};
+use playbook::orders::RESULT_EVENT;
 use playbook::rules::PastResponse;
 use playbook::{
     Derived, EventChange, EventType, FoldOp, Formula, Playbook, RuleInputs, Scalar, Tag, TagKind, TagNumber,
@@ -57,7 +59,9 @@ impl Customer {
         self.recent.record_event(hash, turn.now);
         self.attribute_event(event, &applied_event, turn, outcome);
         self.add_event_to_targets(event, &applied_event, turn);
+        outcome.trigger = Some(Trigger { at, is_order_result: event.kind.as_str() == RESULT_EVENT });
         self.advance_journeys_on_event(&event.kind, &applied_event, turn, outcome);
+        outcome.trigger = None;
         EventOutcome::Accepted
     }
 

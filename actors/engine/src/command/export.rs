@@ -20,6 +20,7 @@ use crate::customer::overrides::Overrides;
 use crate::customer::plans::Plans;
 use crate::customer::recommendations::{PresentedOffer, TopRecommendation};
 use crate::customer::results::ReportMemberships;
+use crate::customer::sales::SalesLedger;
 use crate::customer::suppression::Refusals;
 use crate::customer::targets::Targets;
 use crate::customer::trace::Trace;
@@ -106,6 +107,9 @@ pub struct ExportState {
     /// The delivery history of recent weeks' messages.
     #[serde(skip_serializing_if = "Trace::is_empty")]
     pub trace: Trace,
+    /// The acceptances behind the orders, and the use of their limits. Since `ClusterVersion::V2`.
+    #[serde(default, skip_serializing_if = "SalesLedger::is_empty")]
+    pub sales: SalesLedger,
 }
 
 /// A tag that the active playbook does not declare.
@@ -183,6 +187,7 @@ impl Customer {
             outbox,
             billing: Billing::clone(billing),
             orders: billing.orders.clone(),
+            sales: billing.ledger.clone(),
             trials: ExperimentTallies::clone(experiments),
             results: experiments.results.clone(),
             overrides: (**overrides).clone(),

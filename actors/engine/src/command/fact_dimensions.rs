@@ -12,6 +12,7 @@ use crate::decision::context::DecisionInputs;
 use learning::active::PlaybookState;
 use playbook::base::consent::ANY_CHANNEL;
 use playbook::base::decision_request::{DecisionRequest, Direction};
+use playbook::base::timestamp::Timestamp;
 use playbook::base::value::Name;
 use playbook::outcomes::DEFAULT_OUTCOME_WINDOW_MS;
 use playbook::phases::parse_report_id;
@@ -22,7 +23,6 @@ impl Customer {
         if !outcome.facts.iter().any(is_counted) {
             return;
         }
-        let playbook = &*turn.active.playbook;
         let segments = self.segments(turn);
         for fact in outcome.facts.iter_mut().filter(|fact| is_counted(fact)) {
             let mut body = std::mem::take(&mut fact.body);
@@ -30,20 +30,23 @@ impl Customer {
                 body = body.with("segments", segments.clone());
             }
             // A decision fact already has its arm.
-            let is_holdout = |id: &str| playbook.holdouts.iter().any(|holdout| *holdout.id == *id);
-            let arm_at = |at| {
-                self.experiments.results.experiment_at(at, DEFAULT_OUTCOME_WINDOW_MS, |id| {
-                    !is_holdout(id) && turn.active.phases.includes(id, at)
-                })
-            };
             let counted_at = (fact.kind != FactKind::Decision).then_some(fact.at);
-            if let Some((experiment, arm)) = counted_at.and_then(arm_at) {
-                let experiment = Name::from(parse_report_id(experiment).0);
-                body = body.with("experiment", &experiment).with("experiment_arm", arm);
+            if let Some((experiment, arm)) = counted_at.and_then(|at| self.report_arm(at, turn)) {
+                body = body.with("experiment", &experiment).with("experiment_arm", &arm);
             }
             let contact = fact.personal.text("contact_id").and_then(|id| self.contacts.get(id));
             fact.body = with_costs(body, contact, turn.active);
         }
+    }
+
+    /// The experiment and arm under which activity at this time is counted.
+    pub(super) fn report_arm(&self, at: Timestamp, turn: Turn<'_>) -> Option<(Name, Name)> {
+        let is_holdout = |id: &str| turn.active.playbook.holdouts.iter().any(|holdout| *holdout.id == *id);
+        let (experiment, arm) =
+            self.experiments.results.experiment_at(at, DEFAULT_OUTCOME_WINDOW_MS, |id| {
+                !is_holdout(id) && turn.active.phases.includes(id, at)
+            })?;
+        Some((parse_report_id(experiment).0.into(), Name::clone(arm)))
     }
 
     /// The segments of the playbook that the customer is in.

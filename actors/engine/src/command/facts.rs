@@ -8,7 +8,7 @@ use crate::command::respond::Response;
 use crate::customer::contact_history::Contact;
 use crate::customer::fact::{Fact, FactFields, FactKind};
 use crate::customer::journey::JourneyInstance;
-use crate::customer::orders::Order;
+use crate::customer::orders::{Order, OrderState};
 use crate::customer::overrides::Override;
 use crate::customer::plans::LedgerEntry;
 use crate::decision::Decision;
@@ -241,6 +241,7 @@ pub(crate) fn from_order(order: &Order) -> Fact {
     let body = FactFields::new()
         .with("state", order.state.as_str())
         .with("order", &order.order)
+        .with_optional_field("doubtful", (order.state == OrderState::Failed).then_some(order.is_doubtful))
         .with("channel", &order.channel)
         .with_optional_field("offer", order.offer.as_ref())
         .with_optional_field("journey", order.journey.as_ref().map(|instance| &instance.journey));

@@ -1,26 +1,34 @@
 //! Orders: created by an acceptance or a journey step, sent to a fulfilment system, and tracked by its reports.
 //!
-//! An order is not a contact, so consent, caps, quiet hours and holds do not apply. For how journeys use the result, see
-//! [`super::journey`].
+//! An order is not a contact, so consent, caps and quiet hours do not apply, and a hold only if it includes orders. For how journeys use
+//! the result, see [`super::journey`].
+
+pub(super) mod acceptance;
+mod bounds;
+mod settlement;
+pub mod booking;
 
 use crate::command::dispatch_report::{DispatchReport, DispatchResult, truncate_error};
 use crate::command::journey::steps::JourneyInputs;
 use crate::command::outcome::{Outcome, Turn};
-use crate::command::respond::ResponseTarget;
 use crate::command::send_and_retry::OutboundMessage;
 use crate::command::tags::check_timestamp;
 use crate::command::{Reply, at_most_once};
 use crate::customer::Customer;
 use crate::customer::orders::{JourneyRef, Order, OrderState};
 use crate::customer::outbox::retry_delay_ms;
+use crate::customer::sales::{AcceptedTerms, OrderBound};
 use crate::customer::targets::Target;
 use crate::decision::blocklists::NO_ADDRESS;
+use crate::decision::holds::order_hold_attributes;
 use playbook::base::customer_id::CustomerId;
 use playbook::base::limits::CONTACT_TTL_MS;
+use playbook::base::origin::Origin;
 use playbook::base::timestamp::Timestamp;
 use playbook::base::value::{Name, Value};
+use playbook::base::version::ClusterVersion;
 use playbook::offer::Offer;
-use playbook::orders::DoneWhen;
+use playbook::orders::{DoneWhen, OrderTemplate};
 use playbook::rules::PastResponse;
 use playbook::{Adapter, RuleInputs, Scalar, TagNumber, TagValue};
 
@@ -72,20 +80,27 @@ impl From<&Order> for OrderReceipt {
     }
 }
 
+/// The event or acceptance that leads to an order.
+#[derive(Clone, Copy, Debug)]
+pub struct Trigger {
+    /// Its own time, by which limits count.
+    pub at: Timestamp,
+    pub is_order_result: bool,
+}
+
+impl Trigger {
+    pub(super) fn new(at: Timestamp) -> Self {
+        Trigger { at, is_order_result: false }
+    }
+}
+
 /// The acceptance or journey step that places an order.
-#[derive(Default)]
 pub(super) struct OrderCause<'a> {
     /// The seed of the order's idempotency key.
     pub key: String,
-    /// The offer that was accepted.
-    pub offer: Option<&'a Offer>,
-    /// The decision that made the offer.
-    pub decision_id: Option<&'a str>,
-    /// The channel in which the offer was accepted.
-    pub channel: Option<Name>,
-    pub line: Option<Name>,
-    /// The price presented to the customer.
-    pub price: Option<f64>,
+    pub terms: Option<&'a AcceptedTerms>,
+    pub origin: Option<Origin>,
+    pub trigger: Trigger,
     /// The journey that places the order.
     pub journey: Option<JourneyRef>,
     /// Data from the events that triggered the order.
@@ -94,50 +109,24 @@ pub(super) struct OrderCause<'a> {
     pub target: Option<&'a Target>,
 }
 
-impl Customer {
-    /// Places an accepted offer's order, once per offer and decision.
-    pub(super) fn place_accepted_order(
-        &mut self,
-        target: &ResponseTarget,
-        decision_id: &str,
-        reached_target: Option<&Target>,
-        turn: Turn<'_>,
-    ) -> Option<Order> {
-        let offer = turn.active.offer_or_removed(&target.subject.offer)?;
-        let order = offer.order()?;
-        if self.orders().for_acceptance(decision_id, &offer.id).is_some() {
-            return None;
-        }
-        let contact = target.contact.as_ref().and_then(|id| self.contacts.get(id));
-        let impression_channel = || self.impressions.only_channel(&offer.id).cloned();
-        let presented =
-            self.recommendations.presented(turn.now).find(|presented| presented.original.offer == offer.id);
-        let cause = OrderCause {
-            key: format!("{decision_id}\n{}", offer.id),
-            offer: Some(offer),
-            decision_id: Some(decision_id),
-            channel: contact.map(|contact| Name::clone(&contact.channel)).or_else(impression_channel),
-            line: contact.and_then(|contact| contact.line.clone()),
-            price: presented.and_then(|presented| presented.price).or(offer.price),
-            journey: None,
-            event: reached_target.map_or(&[], |target| &target.event),
-            target: reached_target,
-        };
-        self.place_order(order, cause, turn)
-    }
+/// An order's template: in the playbook, or else as it was removed with its offer.
+fn find_template<'a>(order: &Name, offer: Option<&Name>, turn: Turn<'a>) -> Option<&'a OrderTemplate> {
+    let active = turn.active;
+    active.playbook.orders.get(order).or_else(|| active.definitions.offer(offer?)?.orders.get(order))
+}
 
-    /// Adds an order, to be sent at the end of the turn. Returns `None` if its template is unknown.
-    pub(super) fn place_order(
-        &mut self,
-        order: &Name,
-        cause: OrderCause<'_>,
-        turn: Turn<'_>,
-    ) -> Option<Order> {
+impl Customer {
+    /// Builds an order, which has already failed if it exceeds a bound. Returns `None` if its template is unknown.
+    pub(super) fn prepare_order(&self, order: &Name, cause: OrderCause<'_>, turn: Turn<'_>) -> Option<Order> {
         let playbook = &turn.active.playbook;
-        let from_removed_offer = || turn.active.definitions.offer(&cause.offer?.id)?.orders.get(order);
-        let template = playbook.orders.get(order).or_else(from_removed_offer)?;
+        let offer_id = cause.terms.map(|terms| &terms.offer);
+        let template = find_template(order, offer_id, turn)?;
         let customer_inputs = JourneyInputs::for_purpose("service", self, None, turn);
-        let inputs = OrderInputs { customer_inputs, cause: &cause };
+        let offer = offer_id.and_then(|id| turn.active.offer_or_removed(id));
+        let inputs = OrderInputs { customer_inputs, cause: &cause, offer };
+        let cost = template.cost.as_ref().and_then(|formula| formula.value(&inputs));
+        let account = self.open_account(order, template, cost, &cause, turn);
+        let exceeded = account.exceeded;
         let field = |(field, formula): &(Name, _)| {
             let formula: &playbook::Formula = formula;
             Some((Name::clone(field), to_value(formula.scalar(&inputs)?)))
@@ -151,10 +140,10 @@ impl Customer {
             key: format!("o-{key:032x}").into(),
             order: Name::clone(order),
             channel: Name::clone(&template.to),
-            offer: cause.offer.map(|offer| Name::clone(&offer.id)),
-            decision_id: cause.decision_id.map(Name::from),
+            offer: offer_id.cloned(),
+            decision_id: cause.terms.map(|terms| Name::clone(&terms.decision_id)),
             journey: cause.journey,
-            line: cause.line,
+            line: cause.terms.and_then(|terms| terms.line.clone()),
             data,
             created_at: turn.now,
             state: OrderState::Waiting,
@@ -170,13 +159,21 @@ impl Customer {
             },
             reported_at: None,
             is_doubtful: false,
+            account: ClusterVersion::V2.is_active().then(|| Box::new(account)),
         };
-        if self.orders().is_full() {
-            let reason = "too many orders of this customer have no result yet";
-            order.settle(OrderState::Failed, Some(reason.into()), turn.now);
+        if let Some(bound) = exceeded {
+            order.settle(OrderState::Failed, Some(bound.detail().into()), turn.now);
         }
-        self.billing.orders.add(order.clone());
         Some(order)
+    }
+
+    /// Adds an order, to be sent at the end of the turn.
+    pub(super) fn place_order(&mut self, order: Order, outcome: &mut Outcome) {
+        if let Some(at) = order.account.as_ref().and_then(|account| account.counted_at) {
+            self.billing.ledger.limit_uses.entry(Name::clone(&order.order)).or_default().push(at);
+        }
+        outcome.orders.push(order.clone());
+        self.billing.orders.add(order);
     }
 
     /// Dispatches due orders and ends expired ones.
@@ -185,14 +182,14 @@ impl Customer {
             let is_due = |order: &&Order| order.next_at.is_some_and(|at| at <= turn.now);
             let due: Vec<Name> =
                 self.orders().all().iter().filter(is_due).map(|order| Name::clone(&order.key)).collect();
-            if due.is_empty() {
+            if due.is_empty() && !self.orders().all().iter().any(Order::has_new_result) {
                 return;
             }
             outcome.changed = true;
             for key in due {
                 self.process_due_order(&key, turn, outcome);
             }
-            self.advance_journeys_on_orders(turn, outcome);
+            self.apply_order_results(turn, outcome);
         }
     }
 
@@ -205,6 +202,15 @@ impl Customer {
         let Some(order) = self.billing.orders.get_mut(key) else { return };
         let needs_address = turn.active.playbook.address_source(&order.channel).is_some();
         let adapter = turn.active.playbook.adapter(&order.channel);
+        // Without a result, the system may have fulfilled the order.
+        let is_unanswered = order.account.as_ref().is_some_and(|account| account.is_in_flight);
+        order.is_doubtful |= is_unanswered || order.state == OrderState::Taken;
+        if let Some(adapter) = adapter
+            && order.state == OrderState::Waiting
+            && order.wait_if_paused(adapter, turn)
+        {
+            return;
+        }
         let reason = match (order.state, adapter) {
             (OrderState::Taken, _) => "no result was reported in time".to_owned(),
             (_, Some(adapter)) if order.is_doubtful && adapter.is_at_most_once() => {
@@ -216,9 +222,15 @@ impl Customer {
                 match address {
                     // Retry later, since the address may still be supplied.
                     None if needs_address => order.reason = Some(NO_ADDRESS.into()),
-                    _ => outcome
-                        .dispatches
-                        .push(OutboundMessage { to: address.map(|address| address.raw), ..message }),
+                    _ => {
+                        // An at-most-once attempt is in doubt only once it is claimed.
+                        if let Some(account) = &mut order.account {
+                            account.is_in_flight = !adapter.is_at_most_once();
+                        }
+                        outcome
+                            .dispatches
+                            .push(OutboundMessage { to: address.map(|address| address.raw), ..message });
+                    }
                 }
                 return;
             }
@@ -243,6 +255,9 @@ impl Customer {
         let is_at_most_once = at_most_once::applies(&turn.active.playbook, &order.channel);
         // The claim marked the order as doubtful; the actual result replaces that.
         order.is_doubtful &= !is_at_most_once;
+        if let Some(account) = &mut order.account {
+            account.is_in_flight = false;
+        }
         let has_changed_state = order.record_result(&report.result, turn.now);
         if is_at_most_once && order.is_doubtful {
             // Fail the order in this turn.
@@ -252,7 +267,7 @@ impl Customer {
         outcome.reply = Reply::Dispatched { recorded: true };
         if has_changed_state {
             outcome.orders.push(order.clone());
-            self.advance_journeys_on_orders(turn, &mut outcome);
+            self.apply_order_results(turn, &mut outcome);
         }
         Some(outcome)
     }
@@ -273,7 +288,8 @@ impl Customer {
         let is_newer =
             existing.reported_at.is_none_or(|previous_at| report.at.is_some_and(|at| at > previous_at));
         let state = if report.is_done { OrderState::Done } else { OrderState::Failed };
-        let applied = is_newer && existing.state != state;
+        let confirms_failure = !report.is_done && existing.is_doubtful;
+        let applied = is_newer && (existing.state != state || confirms_failure);
         let mut outcome = Outcome::unchanged(Reply::OrderReported { applied, order: existing.into() });
         if !is_newer {
             return outcome;
@@ -281,12 +297,16 @@ impl Customer {
         let Some(order) = self.billing.orders.get_mut(&report.order_id) else { return outcome };
         order.settle(state, report.reason.as_deref().map(truncate_error), at);
         order.reported_at = Some(at);
+        if let Some(account) = &mut order.account {
+            account.has_new_result |= applied;
+        }
+        order.is_doubtful = false;
         order.code = report.code.as_deref().map(Name::from).or(order.code.take()).filter(|_| report.is_done);
         outcome.changed = true;
         outcome.reply = Reply::OrderReported { applied, order: (&*order).into() };
         if applied {
             outcome.orders.push(order.clone());
-            self.advance_journeys_on_orders(turn, &mut outcome);
+            self.apply_order_results(turn, &mut outcome);
         }
         self.take_doubtful(&report.order_id);
         outcome
@@ -294,6 +314,30 @@ impl Customer {
 }
 
 impl Order {
+    /// The bound that made the order fail as it was placed.
+    pub(super) fn exceeded_bound(&self) -> Option<OrderBound> {
+        self.account.as_ref()?.exceeded
+    }
+
+    fn has_new_result(&self) -> bool {
+        self.account.as_ref().is_some_and(|account| account.has_new_result)
+    }
+
+    /// Returns whether a hold stops the order. Its time for attempts starts again when the hold ends.
+    fn wait_if_paused(&mut self, adapter: &Adapter, turn: Turn<'_>) -> bool {
+        let hold = turn.active.holds.find_blocking_order(&order_hold_attributes(self, &turn.active.playbook));
+        if hold.is_some() || self.is_paused() {
+            let next_at = hold.map_or(turn.now, |hold| hold.next_check_at(&self.key, turn.now));
+            self.next_at = Some(next_at);
+            self.give_up_at = next_at.plus_ms(adapter.give_up_after_ms);
+            self.reason = hold.map(|hold| hold.description().into());
+        }
+        if let Some(account) = &mut self.account {
+            account.is_paused = hold.is_some();
+        }
+        hold.is_some()
+    }
+
     /// Starts an attempt, and schedules a retry in case no result arrives.
     fn start_attempt(&mut self, customer: CustomerId, adapter: &Adapter, now: Timestamp) -> OutboundMessage {
         self.attempts += 1;
@@ -354,6 +398,7 @@ impl Order {
 struct OrderInputs<'a> {
     customer_inputs: JourneyInputs<'a>,
     cause: &'a OrderCause<'a>,
+    offer: Option<&'a Offer>,
 }
 
 impl RuleInputs for OrderInputs<'_> {
@@ -364,16 +409,19 @@ impl RuleInputs for OrderInputs<'_> {
     fn context(&self, path: &str) -> Option<Scalar<'_>> {
         let cause = self.cause;
         match path {
-            "channel" => cause.channel.as_deref().map(Scalar::Name),
-            "line" => cause.line.as_deref().map(Scalar::Text),
-            "price" => cause.price.map(Scalar::Number),
+            "channel" => cause.terms?.channel.as_deref().map(Scalar::Name),
+            "line" => cause.terms?.line.as_deref().map(Scalar::Text),
+            "price" => cause.terms?.price.map(Scalar::Number),
+            "offer" => Some(Scalar::Name(&cause.terms?.offer)),
+            "volume" => Some(Scalar::Number(cause.terms?.plan.as_ref()?.volume)),
+            "unit" => Some(Scalar::Text(&cause.terms?.plan.as_ref()?.unit)),
+            "valid_to" => Some(Scalar::Time(cause.terms?.plan.as_ref()?.valid_to)),
             "sum" => cause.target.map(|target| Scalar::Number(target.sum())),
             "target" => cause.target.map(|target| Scalar::Number(target.at_least)),
             "journey" => cause.journey.as_ref().map(|journey_ref| Scalar::Text(&journey_ref.journey)),
             _ => {
-                let offer = cause.offer?;
+                let offer = self.offer?;
                 match path {
-                    "offer" => Some(Scalar::Name(&offer.id)),
                     "family" => Some(Scalar::Name(&offer.family)),
                     "group" => Some(Scalar::Name(&offer.group)),
                     "owner" => Some(Scalar::Name(&offer.owner)),

@@ -2,6 +2,7 @@
 
 use crate::command::Reply;
 use crate::command::addresses::{AddressLookups, RecipientChange};
+use crate::command::orders::Trigger;
 use crate::command::regulatory::MissedMessage;
 use crate::command::send_and_retry::OutboundMessage;
 use crate::command::timer::TimerChanges;
@@ -69,6 +70,8 @@ pub struct Outcome {
     pub refused_journeys: usize,
     /// The tag for which a value was rejected.
     pub rejected_tag: Option<TagNumber>,
+    /// The event or response that journeys are reacting to, while they do.
+    pub trigger: Option<Trigger>,
 }
 
 /// The delivery history of one contact.
@@ -99,6 +102,7 @@ impl Outcome {
             orders: Vec::new(),
             refused_journeys: 0,
             rejected_tag: None,
+            trigger: None,
         }
     }
 

@@ -1,6 +1,7 @@
 //! Applies a response: updates the contact, suppresses rejected offers, and ends an answered top recommendation.
 
-use crate::command::orders::OrderReceipt;
+use crate::command::orders::acceptance::{PLAN_NOT_ISSUED, Purchase, refusal_detail};
+use crate::command::orders::{OrderReceipt, Trigger};
 use crate::command::outcome::{Outcome, Turn};
 use crate::command::outcome_counting::{is_learning_channel, no_response_at, outcome_change};
 use crate::command::response_window::{EXPIRED, Presentation, REPEATED};
@@ -17,6 +18,7 @@ use crate::customer::feedback::AgentFeedback;
 use crate::customer::outbox::Outbox;
 use crate::customer::plans::{Acceptance, LedgerEntry};
 use crate::customer::recommendations::TopRecommendation;
+use crate::customer::sales::OrderBound;
 use crate::customer::suppression::{ResponseSubject, SuppressionInput};
 use crate::customer::targets::Target;
 use crate::decision::best_hour::local_hour;
@@ -76,11 +78,22 @@ impl Customer {
                 .active
                 .offer_or_removed(&target.subject.offer)
                 .is_some_and(|offer| offer.accepted_by().is_some());
+        let purchase = self.find_purchase(response, &target, turn);
         let void_reason = match reached_target {
             Some(_) => None,
             None if needs_event => Some(NEEDS_EVENT),
-            None => self.ignored_response_reason(response, &target, at, playbook),
+            None => purchase
+                .as_ref()
+                .and_then(|purchase| self.find_repeat(purchase))
+                .or_else(|| self.ignored_response_reason(response, &target, at, playbook)),
         };
+        // A purchase that events have proved has already happened.
+        let refusable = purchase.as_ref().filter(|_| void_reason.is_none() && reached_target.is_none());
+        if let Some(code) = refusable.and_then(|purchase| self.recheck(purchase, turn)) {
+            return self.refuse_purchase(response, &target, code, turn);
+        }
+        // Only running `on_accept` shows which order it places, so a refusal rolls back.
+        let rollback = refusable.map(|_| self.clone());
         let stock =
             if void_reason.is_none() { self.stock_taken_by(response, &target, turn) } else { Vec::new() };
         // Do not record the id: a retry must not get `repeated`, which would look like a success.
@@ -129,13 +142,14 @@ impl Customer {
         if is_accepted {
             units.taken = stock;
         }
-        let decision_id =
-            self.response_decision_id(response, &target).filter(|_| is_accepted).map(str::to_owned);
-        let order = decision_id
-            .as_deref()
-            .and_then(|id| self.place_accepted_order(&target, id, reached_target, turn));
+        let is_plan_refused = plan.as_ref().is_some_and(|plan| !plan.issued);
+        let purchase = purchase.filter(|_| is_accepted);
         let is_new = effect != ReceiptEffect::Duplicate;
         let updated_contact = updated_contact.filter(|_| is_new);
+        let releasable = purchase
+            .as_ref()
+            .and_then(Purchase::releasable_sale_id)
+            .map(|sale| (sale, self.refusals.begin_sale()));
         // The same response to the same contact counts once, whatever its timestamp.
         let suppressed = match effect {
             ReceiptEffect::First => {
@@ -144,6 +158,9 @@ impl Customer {
             }
             ReceiptEffect::EarlierThanKnown | ReceiptEffect::Duplicate => Vec::new(),
         };
+        if let Some((sale, earlier)) = releasable {
+            self.refusals.end_sale(sale, earlier);
+        }
         let is_engagement =
             matches!(response.kind, ResponseKind::Seen | ResponseKind::Clicked | ResponseKind::Accepted);
         if is_engagement
@@ -173,13 +190,12 @@ impl Customer {
             code,
             detail: code.map(not_applied_detail),
             plan,
-            order: order.as_ref().map(OrderReceipt::from),
+            order: None,
         });
         let mut outcome = Outcome {
             changed: is_new || by_id.or(by_content).is_some() || ledger_entry.is_some(),
             count_changes: count_change.into_iter().collect(),
             plans: ledger_entry.into_iter().collect(),
-            orders: order.into_iter().collect(),
             units,
             ..Outcome::unchanged(reply)
         };
@@ -199,12 +215,48 @@ impl Customer {
                 turn,
             );
             outcome.emit(fact);
+            if let Some(purchase) = purchase {
+                self.record_sale(purchase, reached_target, turn, &mut outcome);
+            }
+            outcome.trigger = is_accepted.then_some(Trigger::new(at));
             self.advance_journeys_on_response(&target.subject.offer, response.kind, turn, &mut outcome);
+            outcome.trigger = None;
+        }
+        if let Some(unchanged) = rollback {
+            let exceeded = self.find_exceeded_bound(&outcome).map(OrderBound::as_str);
+            if let Some(code) = is_plan_refused.then_some(PLAN_NOT_ISSUED).or(exceeded) {
+                *self = unchanged;
+                return self.refuse_purchase(response, &target, code, turn);
+            }
+        }
+        if is_accepted && let Reply::Response(reply) = &mut outcome.reply {
+            reply.order = self.previous_order(response, &target);
         }
         outcome
     }
 
-    /// A duplicate, late or out-of-stock acceptance only proves that the message arrived.
+    /// Refuses an acceptance that would place an order. Its id is not recorded, so a retry is judged again; the fact is emitted once.
+    fn refuse_purchase(
+        &mut self,
+        response: &Response,
+        target: &ResponseTarget,
+        code: InternedStr,
+        turn: Turn<'_>,
+    ) -> Outcome {
+        let at = response.at.unwrap_or(turn.now);
+        let offer = &target.subject.offer;
+        let mut outcome = self.on_void_acceptance(response, target, at, code, turn);
+        let decision_id = self.response_decision_id(response, target).unwrap_or_default();
+        let hash = IdHash::response_without_id(decision_id, offer, code);
+        if !self.recent.contains_response(hash) {
+            self.recent.record_response(hash, turn.now);
+            let contact = target.contact.as_ref().and_then(|id| self.contacts.get(id));
+            outcome.emit(facts::from_response(response, offer, contact, at, Some(code)));
+        }
+        outcome
+    }
+
+    /// A duplicate, late or refused acceptance only proves that the message arrived.
     fn on_void_acceptance(
         &mut self,
         response: &Response,
@@ -251,7 +303,9 @@ impl Customer {
             outcome.emit(fact);
             outcome.contacts = vec![late_contact.clone()];
         }
-        let plan = self.previous_acceptance(response, target).filter(|_| void_reason != OUT_OF_STOCK);
+        let plan = self
+            .previous_acceptance(response, target)
+            .filter(|_| void_reason != OUT_OF_STOCK && refusal_detail(void_reason).is_none());
         let plan = plan.map(|acceptance| Acceptance {
             reason: (!acceptance.issued).then_some("too_late"),
             ..acceptance
@@ -471,7 +525,7 @@ fn not_applied_detail(code: InternedStr) -> String {
         EXPIRED => "the response window had closed",
         OUT_OF_STOCK => "the offer is out of stock, or a shared cap on its acceptances is used up",
         NEEDS_EVENT => "this offer is accepted by the event that its accepted_by names, not by a reply",
-        _ => "received before",
+        _ => refusal_detail(code).unwrap_or("received before"),
     };
     detail.to_owned()
 }
@@ -534,7 +588,7 @@ pub struct ResponseOutcome {
     pub suppressed: Vec<String>,
     /// For an acceptance: the result for the plan presented with the offer.
     pub plan: Option<Acceptance>,
-    /// Why it was not applied: `expired`, `repeated`, `out_of_stock` or `needs_event`.
+    /// Why it was not applied, such as `expired`, `repeated` or `out_of_stock`.
     #[serde(default, deserialize_with = "playbook::base::word::deserialize_interned_option")]
     pub code: Option<InternedStr>,
     /// A human-readable form of `code`.

@@ -7,12 +7,15 @@ use crate::command::assignment::offer_reports;
 use crate::command::attribution::acceptance_cost;
 use crate::command::event::{AppliedEvent, Event};
 use crate::command::facts;
+use crate::command::orders::booking::ORDER_PLACED;
 use crate::command::outcome::{Outcome, Turn};
 use crate::command::respond::Response;
 use crate::customer::Customer;
 use crate::customer::contact_history::{Charge, Contact, MESSAGE};
 use crate::customer::fact::{Fact, FactFields};
+use crate::customer::orders::Order;
 use crate::customer::results::{LISTED, ReportKind, ReportMembership, ReportOutcome};
+use crate::customer::sales::Sale;
 use crate::decision::context::DecisionInputs;
 use crate::decision::holdout::MarketingAction;
 use crate::decision::{Basis, arbitration};
@@ -47,6 +50,8 @@ struct ResponseContext<'a> {
     contact: Option<&'a Contact>,
     /// `None` for a contact without an origin.
     origin: Option<&'a Origin>,
+    /// Whether an order's booking is corrected, which concerns the reports that counted it.
+    is_order_correction: bool,
     at: Timestamp,
 }
 
@@ -86,7 +91,8 @@ impl Customer {
         let channel = contact.map_or(impression_channel, |contact| &contact.channel);
         let is_offer = contact.is_none_or(|contact| *contact.kind != *MESSAGE);
         let offer = playbook.offer(id).filter(|_| is_offer);
-        let context = ResponseContext { id, offer, contact, origin: origin.as_ref(), at };
+        let context =
+            ResponseContext { id, offer, contact, origin: origin.as_ref(), is_order_correction: false, at };
         let mut counts = Vec::new();
         if let Some(offer) = offer.filter(|_| is_counted && has_outcomes) {
             let groups = self.offer_groups(offer, Some(LISTED), turn);
@@ -111,8 +117,7 @@ impl Customer {
                 ReportOutcome { worth, ..ReportOutcome::new(&metric) },
                 turn,
             ));
-            let amount =
-                accepted.and_then(|offer| self.offer_value(offer, channel, turn)).filter(is_plausible);
+            let amount = accepted.and_then(|offer| self.offer_value(offer, channel, turn));
             if amount.is_some() {
                 let metric = format!("kpi:{}", playbook.kpi).into();
                 counts.extend(self.credit_response(
@@ -123,6 +128,30 @@ impl Customer {
             }
         }
         fact.with_counts(counts)
+    }
+
+    /// Credits an order to the reports of its sale, or else to those of the journey step that placed it.
+    pub(super) fn credit_order(
+        &mut self,
+        order: &Order,
+        sale: Option<&Sale>,
+        at: Timestamp,
+        report_outcome: ReportOutcome<'_>,
+        turn: Turn<'_>,
+    ) -> Vec<FactFields> {
+        if self.experiments.results.is_empty() {
+            return Vec::new();
+        }
+        let contact = sale.and_then(|sale| self.contacts.get(sale.contact_id.as_ref()?)).cloned();
+        let context = ResponseContext {
+            id: order.offer.as_ref().unwrap_or(&order.order),
+            offer: order.offer.as_ref().and_then(|id| turn.active.offer_or_removed(id)),
+            contact: contact.as_ref(),
+            origin: order.account.as_ref().and_then(|account| account.origin.as_ref()),
+            is_order_correction: **report_outcome.metric != *ORDER_PLACED,
+            at,
+        };
+        self.credit_response(context, report_outcome, turn)
     }
 
     fn credit_response(
@@ -136,6 +165,10 @@ impl Customer {
             Some(contact) => MarketingAction::from_contact(contact, playbook, turn.now),
             None => context.offer.map(|offer| MarketingAction::from_offer(offer, playbook, turn.now)),
         };
+        let marketing = marketing.or_else(|| {
+            let journey = playbook.journeys.get(context.origin?.step()?.0)?;
+            Some(MarketingAction::from_step(&journey.id, &journey.purpose, playbook, turn.now))
+        });
         let holdouts: Vec<&Name> =
             marketing.into_iter().flat_map(MarketingAction::holdouts).map(|holdout| &holdout.id).collect();
         let journey = match (context.origin, context.offer) {
@@ -157,6 +190,7 @@ impl Customer {
         let subject =
             step.map_or_else(|| Name::clone(context.id), |(journey, step)| step_key(journey, step).into());
         let is_credited = |membership: &&mut ReportMembership| match membership.kind {
+            _ if context.is_order_correction && membership.count(ORDER_PLACED) == 0 => false,
             // An arm is credited with everything that its customers do. Holdouts and content tests cover only certain offers.
             ReportKind::Experiment if playbook.holdouts.iter().any(|holdout| holdout.id == membership.id) => {
                 holdouts.contains(&&membership.id)
@@ -279,10 +313,11 @@ impl Customer {
     }
 
     /// An offer's value in the active KPI.
-    fn offer_value(&self, offer: &Offer, channel: &Name, turn: Turn<'_>) -> Option<f64> {
+    pub(super) fn offer_value(&self, offer: &Offer, channel: &Name, turn: Turn<'_>) -> Option<f64> {
         let request = DecisionRequest::new(Name::clone(channel), Direction::Inbound);
         arbitration::value_from_inputs(&self.decision_rule_inputs(&request, turn).with_offer(offer), offer)
             .ok()
+            .filter(is_plausible)
     }
 
     pub(super) fn decision_rule_inputs<'a>(

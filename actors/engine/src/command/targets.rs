@@ -3,13 +3,14 @@
 
 use crate::command::Reply;
 use crate::command::event::{AppliedEvent, Event};
-use crate::command::orders::OrderCause;
+use crate::command::orders::{OrderCause, Trigger};
 use crate::command::outcome::{Outcome, Turn};
 use crate::command::presented_price::price_to_store;
 use crate::command::respond::{Response, ResponseTarget};
 use crate::command::response_window::Presentation;
 use crate::customer::Customer;
-use crate::customer::orders::OrderState;
+use crate::customer::orders::Order;
+use crate::customer::sales::AcceptedTerms;
 use crate::customer::targets::{Amount, Target, TargetState};
 use crate::decision::Decision;
 use crate::decision::context::DecisionInputs;
@@ -215,20 +216,28 @@ impl Customer {
         let Some(offer) = turn.active.offer_or_removed(&target.offer) else { return };
         let Some(order) = offer.accepted_by().and_then(|rule| rule.on_reversal.as_ref()) else { return };
         let bonus = self.orders().for_acceptance(&target.decision_id, &offer.id);
-        if bonus.is_some_and(|bonus| bonus.state == OrderState::Failed && !bonus.is_doubtful) {
+        if bonus.is_some_and(Order::has_definitely_failed) {
             return;
         }
-        let cause = OrderCause {
-            key: format!("{}\n{}\nreversed", target.decision_id, offer.id),
-            offer: Some(offer),
-            decision_id: Some(&target.decision_id),
+        let terms = AcceptedTerms {
+            offer: Name::clone(&offer.id),
+            decision_id: target.decision_id.as_str().into(),
             channel: Some(Name::clone(&target.channel)),
             line: bonus.and_then(|bonus| bonus.line.clone()),
-            price: offer.price,
+            price: target.price.map_or(offer.price, |price| price.amount),
+            plan: self.plans.presented_terms(&target.decision_id, &offer.id).cloned(),
+        };
+        let cause = OrderCause {
+            key: format!("{}\n{}\nreversed", target.decision_id, offer.id),
+            terms: Some(&terms),
+            origin: bonus.and_then(|bonus| bonus.account.as_ref()?.origin.clone()),
+            trigger: Trigger::new(target.amounts.last().map_or(turn.now, |amount| amount.at)),
             journey: None,
             event: &target.event,
             target: Some(target),
         };
-        outcome.orders.extend(self.place_order(order, cause, turn));
+        if let Some(order) = self.prepare_order(order, cause, turn) {
+            self.place_order(order, outcome);
+        }
     }
 }

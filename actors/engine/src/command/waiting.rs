@@ -275,6 +275,7 @@ impl PendingDispatch {
     fn from_order(order: &Order) -> Self {
         let delay = order.reason.as_deref().and_then(DelayReason::parse);
         let reason = match &order.reason {
+            _ if order.is_paused() => WaitReason::Held,
             None => WaitReason::InFlight,
             Some(_) => delay.map_or(WaitReason::Retry, DelayReason::to_wait_reason),
         };
@@ -290,7 +291,7 @@ impl PendingDispatch {
             reason,
             attempts: order.attempts,
             next_at: order.next_at.unwrap_or(order.give_up_at),
-            give_up_at: Some(order.give_up_at),
+            give_up_at: (!order.is_paused()).then_some(order.give_up_at),
             last_error: order.reason.clone(),
         }
     }

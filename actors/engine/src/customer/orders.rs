@@ -6,7 +6,8 @@
 
 use crate::customer::billing::Billing;
 use crate::customer::journey::JourneyInstance;
-use crate::customer::section::{SectionBytes, SectionFormat, read_with_extension};
+use crate::customer::sales::{OrderAccount, SalesLedger};
+use crate::customer::section::{SectionBytes, SectionFormat};
 use playbook::base::msgpack;
 use playbook::base::sort::SharedSort;
 use playbook::base::timestamp::{DAY_MS, Timestamp};
@@ -71,6 +72,9 @@ pub struct Order {
     /// Whether the system may have accepted the order although no acknowledgement arrived.
     #[serde(default)]
     pub is_doubtful: bool,
+    /// `None` for an order of an earlier release. Since `ClusterVersion::V2`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub account: Option<Box<OrderAccount>>,
 }
 
 playbook::string_enum! {
@@ -112,6 +116,16 @@ impl Order {
         matches!(self.state, OrderState::Waiting | OrderState::Taken)
     }
 
+    /// Whether it was reported as failed, or was refused or unsent without a doubtful attempt.
+    pub fn has_definitely_failed(&self) -> bool {
+        self.state == OrderState::Failed && !self.is_doubtful
+    }
+
+    /// Whether it waits for the end of a sending pause.
+    pub fn is_paused(&self) -> bool {
+        self.account.as_ref().is_some_and(|account| account.is_paused)
+    }
+
     /// The time by which the order has a result or times out.
     pub fn result_deadline(&self) -> Timestamp {
         let last = if self.state == OrderState::Taken { self.changed_at } else { self.give_up_at };
@@ -124,6 +138,9 @@ impl Order {
 
     /// Records the final state.
     pub(crate) fn settle(&mut self, state: OrderState, reason: Option<Name>, at: Timestamp) {
+        if let Some(account) = &mut self.account {
+            account.has_new_result |= self.state != state;
+        }
         (self.state, self.reason, self.changed_at) = (state, reason, at);
         self.next_at = None;
         self.data.clear();
@@ -188,7 +205,12 @@ impl Orders {
         self.0.retain(|order| !order.is_expired(now));
         let settled = self.0.iter().filter(|order| !order.is_open()).count();
         for _ in SETTLED_MAX..settled {
-            let oldest = self.0.iter().position(|order| !order.is_open());
+            // A doubtful order may still get its result, and a new one may have yet to be booked, so they are evicted last.
+            let candidates = (0..self.0.len()).filter(|ix| !self.0[*ix].is_open());
+            let oldest = candidates.min_by_key(|ix| {
+                let order = &self.0[*ix];
+                order.created_at == now || order.state == OrderState::Failed && order.is_doubtful
+            });
             oldest.map(|ix| self.0.remove(ix));
         }
     }
@@ -203,9 +225,10 @@ impl Orders {
         self.0.shared_sort_by_key(|order| order.created_at);
     }
 
-    /// Drops the open orders after an unmerge: the survivor keeps them.
+    /// Drops the open orders after an unmerge: the survivor keeps them, and accounts for late results.
     pub fn clear_after_unmerge(&mut self) {
         self.0.retain(|order| !order.is_open());
+        self.0.iter_mut().for_each(|order| order.account = None);
     }
 }
 
@@ -214,6 +237,8 @@ impl Orders {
 pub struct BillingWithOrders {
     billing: Billing,
     pub orders: Orders,
+    /// Since `ClusterVersion::V2`.
+    pub ledger: SalesLedger,
 }
 
 impl Deref for BillingWithOrders {
@@ -233,15 +258,26 @@ impl DerefMut for BillingWithOrders {
 impl SectionFormat for BillingWithOrders {
     fn encode_section(&self, out: &mut Vec<u8>) {
         self.billing.encode_section(out);
-        if !self.orders.0.is_empty() {
+        if !self.orders.0.is_empty() || !self.ledger.is_empty() {
             // Named fields, so that later releases can add some.
             msgpack::write_named(out, &self.orders);
+        }
+        if !self.ledger.is_empty() {
+            msgpack::write_named(out, &self.ledger);
         }
     }
 
     fn decode_section(section: &SectionBytes) -> Result<Self, Unreadable> {
-        let (billing, orders) = read_with_extension(section, ["billing", "orders"])?;
-        Ok(BillingWithOrders { billing, orders })
+        let mut input = msgpack::Reader::new(section);
+        let billing = input.read().map_err(|error| Unreadable::new("billing", error))?;
+        let mut decoded = BillingWithOrders { billing, ..BillingWithOrders::default() };
+        if !input.is_at_end() {
+            decoded.orders = input.read().map_err(|error| Unreadable::new("orders", error))?;
+        }
+        if !input.is_at_end() {
+            decoded.ledger = input.read().map_err(|error| Unreadable::new("sales", error))?;
+        }
+        Ok(decoded)
     }
 }
 
@@ -272,6 +308,7 @@ mod tests {
             report_within_ms: Some(DAY_MS),
             reported_at: None,
             is_doubtful: false,
+            account: None,
         }
     }
 

@@ -340,6 +340,17 @@ impl Plans {
         Some(LedgerEntry::Cancelled(cancelled))
     }
 
+    /// Issues a cancelled plan again on the same terms. It needs a new instance id, because a cancellation is final.
+    pub fn reissue(&mut self, cancelled: &Name, instance: Name) -> Option<LedgerEntry> {
+        let mut plan = self.issued.iter().find(|plan| plan.terms.instance == *cancelled)?.clone();
+        plan.terms.instance = instance;
+        plan.cancelled_at = None;
+        self.upsert(&plan);
+        self.trim();
+        self.ledger_entry_count += 1;
+        Some(LedgerEntry::Issued(plan))
+    }
+
     /// Merges those of another customer's issued plans whose holder matches.
     pub fn absorb(&mut self, other: &Plans, is_holder: impl Fn(&CustomerId) -> bool) {
         for plan in other.issued.iter().filter(|plan| is_holder(&plan.holder)) {

@@ -43,6 +43,9 @@ pub struct OfferSuppression {
     pub at: Timestamp,
     /// The end of the suppression, or `None` if it is permanent.
     pub until: Option<Timestamp>,
+    /// The sale whose failure lifts it. Since `ClusterVersion::V2`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub sale: Option<u64>,
 }
 
 /// The offer that a response refers to, with the ids of its wider scopes.
@@ -258,13 +261,47 @@ impl Refusals {
             };
             let id = subject.id(rule.scope);
             let until = rule.duration_ms.map(|for_ms| last.plus_ms(for_ms));
-            let added =
-                OfferSuppression { scope: rule.scope, id, channels: rule.channels.clone(), at: first, until };
+            let added = OfferSuppression {
+                scope: rule.scope,
+                id,
+                channels: rule.channels.clone(),
+                at: first,
+                until,
+                sale: None,
+            };
             newly_suppressed.push(format!("{}:{}", rule.scope.as_str(), added.id));
             self.suppress(added);
         }
         self.evict_surplus();
         newly_suppressed
+    }
+
+    /// Sets the suppressions aside while a sale's acceptance is recorded, so that its own are not merged into them.
+    pub(crate) fn begin_sale(&mut self) -> Vec<OfferSuppression> {
+        std::mem::take(&mut self.suppressed)
+    }
+
+    /// Marks the suppressions since [`Refusals::begin_sale`] as the sale's, and puts the earlier ones back.
+    pub(crate) fn end_sale(&mut self, sale: u64, earlier: Vec<OfferSuppression>) {
+        for added in std::mem::replace(&mut self.suppressed, earlier) {
+            self.suppress(OfferSuppression { sale: Some(sale), ..added });
+        }
+    }
+
+    /// Removes a sale's acceptance and its suppressions. [`Refusals::absorb`] puts the result back.
+    pub(crate) fn lift(&mut self, sale: u64, offer: &Name, accepted_at: Timestamp) -> Refusals {
+        let is_acceptance = |response: &mut CountedResponse| {
+            response.kind == ResponseKind::Accepted
+                && response.subject.offer == *offer
+                && response.at == accepted_at
+        };
+        Refusals {
+            suppressed: self
+                .suppressed
+                .extract_if(.., |suppression| suppression.sale == Some(sale))
+                .collect(),
+            responses: self.responses.extract_if(.., is_acceptance).collect(),
+        }
     }
 
     /// Whether the offer got this response from the same party later than `after`.
@@ -321,6 +358,7 @@ impl Refusals {
             suppression.scope == added.scope
                 && suppression.id == added.id
                 && suppression.channels == added.channels
+                && suppression.sale == added.sale
         };
         match self.suppressed.iter_mut().find(is_same) {
             Some(existing) => {

@@ -8,7 +8,6 @@
 use crate::customer::Customer;
 use crate::customer::derived_tags::LocalNow;
 use crate::customer::feedback::Feedback;
-use crate::customer::orders::Order;
 use crate::customer::tags::TagVector;
 use playbook::base::arithmetic::Arithmetic;
 use playbook::base::consent::{ConsentRecord, ConsentState};
@@ -37,6 +36,9 @@ impl Customer {
         }
         if !other.orders().all().is_empty() {
             self.billing.orders.absorb(other.orders());
+        }
+        if !other.billing.ledger.is_empty() {
+            self.billing.ledger.absorb(&other.billing.ledger);
         }
         self.journeys.absorb(&other.journeys);
         if !other.addresses.is_empty() {
@@ -138,7 +140,8 @@ impl Customer {
         if !self.billing.is_empty() {
             self.billing.clear_after_unmerge();
         }
-        if self.orders().all().iter().any(Order::is_open) {
+        if !self.orders().all().is_empty() {
+            self.billing.ledger.sales.clear();
             self.billing.orders.clear_after_unmerge();
         }
         if !self.targets.is_empty() {

@@ -4,6 +4,7 @@
 
 use crate::customer::Customer;
 use crate::customer::contact_history::{Contact, MESSAGE};
+use crate::customer::orders::Order;
 use crate::customer::outbox::WaitingMessage;
 use crate::decision::clearance::Objection;
 use learning::active::PlaybookState;
@@ -85,6 +86,25 @@ pub fn contact_hold_attributes(
     match playbook.offer(&contact.offer) {
         Some(offer) => HoldAttributes { run, ..offer_hold_attributes(offer, &contact.channel, customer) },
         None => HoldAttributes { offer: Some(Name::clone(&contact.offer)), run, ..base },
+    }
+}
+
+/// The attributes of an order that holds match on. Its channel is that of the fulfilment system.
+pub fn order_hold_attributes(order: &Order, playbook: &Playbook) -> HoldAttributes {
+    let origin = order.account.as_ref().and_then(|account| account.origin.as_ref());
+    let offering_journey = origin.and_then(|origin| Some(origin.step()?.0));
+    HoldAttributes {
+        offer: order.offer.clone(),
+        campaign: order.offer.as_ref().and_then(|id| playbook.offer(id)?.campaign()).cloned(),
+        journeys: order
+            .journey
+            .iter()
+            .map(|instance| &instance.journey)
+            .chain(offering_journey)
+            .cloned()
+            .collect(),
+        run: origin.and_then(|origin| Some(Name::clone(&origin.run()?.run))),
+        ..HoldAttributes::for_channel(&order.channel)
     }
 }
 

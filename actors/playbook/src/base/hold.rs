@@ -57,6 +57,9 @@ pub struct Hold {
     /// Set by a restore or by `start_paused`. Unlike other holds it stops orders, vouchers and billing too.
     #[serde(rename = "of_recovery", default, skip_serializing_if = "is_false")]
     pub is_recovery: bool,
+    /// Also stops the orders in its scope. Since `ClusterVersion::V2`.
+    #[serde(default, skip_serializing_if = "is_false")]
+    pub stops_orders: bool,
 }
 
 fn is_false(flag: &bool) -> bool {
@@ -253,6 +256,11 @@ impl Holds {
         blocking.or_else(|| self.deadline(message.run.as_ref()?)?.cancellation.as_ref())
     }
 
+    /// The first hold that stops an order.
+    pub fn find_blocking_order(&self, order: &HoldAttributes) -> Option<&Hold> {
+        self.all.iter().find(|hold| hold.stops_orders && hold.stops(order))
+    }
+
     /// Encodes with field names, so that fields can be added.
     pub fn encode(&self) -> Vec<u8> {
         msgpack::to_vec_named(self)
@@ -285,6 +293,7 @@ mod tests {
             marketing_only: false,
             stops_experiment: false,
             is_recovery: false,
+            stops_orders: false,
         }
     }
 

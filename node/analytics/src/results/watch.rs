@@ -147,6 +147,7 @@ pub async fn apply_stop_rules(
             marketing_only: false,
             stops_experiment: true,
             is_recovery: false,
+            stops_orders: false,
         };
         holds.hold(&stop, node).await?;
     }

@@ -30,7 +30,8 @@ pub async fn pause(context: PageContext, payload: web::Payload) -> Result<HttpRe
         Ok(scope) if form.is_valid() => {
             let id = (!id.is_empty()).then(|| id.into());
             let by = Some(context.caller.name().into());
-            match context.api.send(Method::POST, "/v1/holds", &HoldBody { scope, id, reason, by }).await {
+            let body = HoldBody { scope, id, reason, by, orders: form.has("orders") };
+            match context.api.send(Method::POST, "/v1/holds", &body).await {
                 Ok(()) => {
                     return Ok(context.redirect_with_notice(&return_path(&form), "The pause is in effect."));
                 }
@@ -79,7 +80,7 @@ pub fn list(context: &PageContext, holds: &HoldsAnswer) -> Markup {
             @let (tone, state) = if hold.scope == "experiment" { (Tone::Neutral, " is stopped") } else { (Tone::Warn, " is paused") };
             (ui::notice(tone, html! { div.row {
                 span {
-                    strong { (describe_scope(&hold.scope, hold.id.as_deref().unwrap_or_default())) (state) }
+                    strong { (describe_scope(&hold.scope, hold.id.as_deref().unwrap_or_default())) (state) @if hold.orders { ", with orders," } }
                     " since " (context.formatter.timestamp(hold.at)) " by " bdi { (hold.by) } ": " bdi { (hold.reason) }
                 }
                 @if context.may(Right::Release) {
@@ -105,6 +106,7 @@ fn page(context: &PageContext, form: &Form) -> HttpResponse {
             (context.form_fields()) (form.errors())
             input type="hidden" name="journey" value=(form.text("journey"));
             (form.field("what", "What to pause").select(options))
+            (form.field("orders", "Pause orders too").hint("Purchases and rewards wait until you resume.").checkbox())
             (form.field("reason", "Reason").hint("Shown to the publisher or operator who resumes sending.").required().text())
             div.actions { button.primary.danger { "Pause sending" } (ui::link_button(&return_path(form), "Cancel", "")) }
         }

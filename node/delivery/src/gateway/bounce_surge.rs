@@ -155,6 +155,7 @@ async fn check(core: &Core, channel: &Name, local_window: Window, now: Timestamp
         marketing_only: false,
         stops_experiment: false,
         is_recovery: false,
+        stops_orders: false,
     };
     core.state::<HoldRegistry>().hold(&hold, &core.node).await?;
     Ok(())

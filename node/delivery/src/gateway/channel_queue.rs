@@ -25,6 +25,7 @@ use engine::command::waiting::DelayReason;
 use engine::command::{Command, Reply};
 use engine::customer::orders::Order;
 use engine::decision::blocklists::BLOCKLISTED;
+use engine::decision::holds::order_hold_attributes;
 use engine::rendering::links::{has_unsigned_link, with_signed_link};
 use engine::rendering::plain_text::with_plain_text;
 use node_api::order::OrderResult;
@@ -215,10 +216,15 @@ impl QueueWorker {
             .as_ref()
             .map(|hold_attributes| self.context.in_flight.track(contact_id, *attempt, hold_attributes));
         let holds = self.context.router.node().holds();
-        if let Some(hold) = hold_attributes
-            .as_ref()
-            .map_or_else(|| recovery_hold(&holds), |hold_attributes| holds.find_blocking(hold_attributes))
-        {
+        let order_hold = || {
+            let order = queued.message.order.as_deref()?;
+            let active = self.context.router.node().playbook()?;
+            holds.find_blocking_order(&order_hold_attributes(order, &active.playbook))
+        };
+        if let Some(hold) = hold_attributes.as_ref().map_or_else(
+            || recovery_hold(&holds).or_else(order_hold),
+            |hold_attributes| holds.find_blocking(hold_attributes),
+        ) {
             metrics::count_message("held");
             let not_before = Some(hold.next_check_at(contact_id, now));
             return self

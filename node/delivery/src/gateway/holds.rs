@@ -153,13 +153,19 @@ impl HoldRegistry {
         Ok(self.apply(self.document().peek_or_default().await?, node))
     }
 
-    /// Adds a hold. If it exists already, the original is kept and returned.
+    /// Adds a hold. If it exists already, the original is kept and returned, extended to orders if requested.
     ///
     /// # Errors
     /// After a [`HoldError`] the outcome is unknown; the call is safe to retry.
     pub async fn hold(&self, hold: &Hold, node: &NodeState) -> Result<Hold, HoldError> {
         let id = hold.id();
         let mut edit = |holds: &mut Holds| match holds.get(&id) {
+            Some(existing) if hold.stops_orders && !existing.stops_orders => {
+                let extended = Hold { stops_orders: true, ..existing.clone() };
+                holds.release(&id);
+                holds.add(extended.clone());
+                Ok(extended)
+            }
             Some(existing) => Ok(existing.clone()),
             None if holds.is_full() => Err(HoldError::TooMany),
             None => {
@@ -181,6 +187,7 @@ impl HoldRegistry {
                 return;
             }
             let before = holds.release(HoldScope::All.as_str());
+            let stops_orders = before.as_ref().is_some_and(|before| before.stops_orders);
             let reason = before.map_or_else(
                 || reason.to_owned(),
                 |before| format!("{reason}; before, {}", before.description()),
@@ -194,6 +201,7 @@ impl HoldRegistry {
                 marketing_only: false,
                 stops_experiment: false,
                 is_recovery: true,
+                stops_orders,
             };
             holds.add(hold);
             stored.version += 1;
@@ -361,6 +369,7 @@ mod tests {
             marketing_only: false,
             stops_experiment: false,
             is_recovery: false,
+            stops_orders: false,
         }
     }
 

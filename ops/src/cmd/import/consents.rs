@@ -161,6 +161,7 @@ fn place_hold(
         id: Some(id.into()),
         reason: reason.into(),
         by: Some("rapport import consents".into()),
+        orders: false,
     };
     let mut response = client.post::<HeldAnswer>("/v1/holds", &body)?;
     for _ in 0..POLLS_MAX {

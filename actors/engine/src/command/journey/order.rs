@@ -2,18 +2,53 @@
 
 use super::message::message_key;
 use super::steps::NextStep;
-use crate::command::orders::OrderCause;
+use crate::command::orders::{OrderCause, Trigger};
 use crate::command::outcome::{Outcome, Turn};
 use crate::customer::Customer;
 use crate::customer::journey::JourneyInstance;
 use crate::customer::orders::{JourneyRef, Order, OrderState};
+use crate::customer::outbox::UnsentMessage;
+use crate::customer::sales::OrderBound;
 use crate::decision::holdout::MarketingAction;
 use crate::decision::protection::is_service;
 use playbook::Journey;
 use playbook::base::response::{ResponseBy, ResponseKind};
-use playbook::base::timestamp::MINUTE_MS;
+use playbook::base::timestamp::{MINUTE_MS, Timestamp};
 use playbook::base::value::{Name, Value};
 use playbook::journeys::{Action, ORDER_CODE, OrderStep};
+
+/// The prefix of the saved field with the time at which an order counts towards its limit. The order's id follows.
+const TRIGGERED_AT: &str = "order.triggered_at:";
+/// The saved field that marks an instance that an order's result has last triggered.
+const FOLLOWS_RESULT: &str = "order.follows_result";
+
+impl JourneyInstance {
+    /// Saves what the journey's order steps need to know about the event or response that moves the instance.
+    pub(super) fn record_trigger(&mut self, journey: &Journey, trigger: Option<Trigger>, turn: Turn<'_>) {
+        let Some(trigger) = trigger else { return };
+        self.event.retain(|(field, _)| **field != *FOLLOWS_RESULT);
+        for step in &journey.steps {
+            let Action::Order(step) = &step.action else { continue };
+            if trigger.is_order_result {
+                self.save_field(FOLLOWS_RESULT, Value::Bool(true));
+            }
+            if turn.active.playbook.orders.get(&step.order).is_some_and(|template| template.limit.is_some()) {
+                self.save_field(&format!("{TRIGGERED_AT}{}", step.order), Value::Int(trigger.at.ms()));
+            }
+        }
+    }
+
+    /// A trigger's time applies once per order, so that a loop with a wait counts its later orders when it places them.
+    fn take_trigger(&mut self, order: &str, now: Timestamp) -> Trigger {
+        let saved_ix =
+            self.event.iter().position(|(field, _)| field.strip_prefix(TRIGGERED_AT) == Some(order));
+        let at = match saved_ix.map(|ix| self.event.remove(ix).1) {
+            Some(Value::Int(ms)) => Timestamp::from_ms(ms),
+            _ => now,
+        };
+        Trigger { at, is_order_result: self.event.iter().any(|(field, _)| **field == *FOLLOWS_RESULT) }
+    }
+}
 
 impl Customer {
     /// Places the order and waits, unless this acceptance has already placed it or the instance is still waiting for it.
@@ -26,7 +61,11 @@ impl Customer {
         outcome: &mut Outcome,
     ) -> NextStep {
         let journey_ref = JourneyRef::from(&*instance);
-        let is_from_this_turn = |order: &Order| outcome.orders.iter().any(|other| other.key == order.key);
+        let is_from_this_turn = |order: &Order| {
+            outcome.trigger.is_none_or(|trigger| !trigger.is_order_result)
+                && order.account.as_ref().is_none_or(|account| account.booking.is_none())
+                && outcome.orders.iter().any(|other| other.key == order.key)
+        };
         let is_reusable = |order: &&Order| match &order.journey {
             Some(other) => *other == journey_ref && order.is_open(),
             None => is_from_this_turn(order),
@@ -44,16 +83,56 @@ impl Customer {
         match existing_key.and_then(|key| self.billing.orders.get_mut(&key)) {
             Some(order) => order.journey = Some(journey_ref),
             None => {
-                let cause = OrderCause {
-                    key: format!("{}\n{}", self.id(), message_key(instance, instance.step_count)),
-                    journey: Some(journey_ref),
-                    event: &instance.event,
-                    ..OrderCause::default()
-                };
-                outcome.orders.extend(self.place_order(&step.order, cause, turn));
+                if let Err(code) = self.place_step_order(instance, step, turn, outcome) {
+                    return step.otherwise.map_or_else(|| NextStep::End(code.into()), NextStep::To);
+                }
             }
         }
         self.evaluate_order(instance, step, turn)
+    }
+
+    /// Places a step's order on the terms of the offer that the instance's customer last accepted. Fails with a reason code.
+    fn place_step_order(
+        &mut self,
+        instance: &mut JourneyInstance,
+        step: &OrderStep,
+        turn: Turn<'_>,
+        outcome: &mut Outcome,
+    ) -> Result<(), &'static str> {
+        let journey_ref = JourneyRef::from(&*instance);
+        let trigger = instance.take_trigger(&step.order, turn.now);
+        let sales = &self.billing.ledger.sales;
+        let sale_ix = sales.iter().position(|sale| sale.journeys.contains(&journey_ref));
+        // The first order fulfils the sale, and so does a retry of it.
+        let is_retried = |order: &Order| order.order == step.order && order.has_definitely_failed();
+        let fulfilled_ix = sale_ix.filter(|ix| {
+            sales[*ix].order.as_ref().is_none_or(|key| self.orders().get(key).is_some_and(is_retried))
+        });
+        let cause = OrderCause {
+            key: format!("{}\n{}", self.id(), message_key(instance, instance.step_count)),
+            terms: sale_ix.map(|ix| &sales[ix].terms),
+            origin: fulfilled_ix.map_or_else(|| Some(instance.origin()), |ix| sales[ix].origin.clone()),
+            trigger,
+            journey: Some(journey_ref),
+            event: &instance.event,
+            target: None,
+        };
+        let order = self.prepare_order(&step.order, cause, turn).ok_or("order_failed")?;
+        if let Some(ix) = fulfilled_ix {
+            self.billing.ledger.sales[ix].order = Some(Name::clone(&order.key));
+        } else if let Some(bound @ (OrderBound::Limit | OrderBound::Budget)) = order.exceeded_bound() {
+            let withheld = UnsentMessage::withheld(
+                instance.origin(),
+                &order.channel,
+                bound.as_str(),
+                bound.detail(),
+                turn.now,
+            );
+            self.record_not_sent(withheld, outcome);
+            return Err(bound.as_str());
+        }
+        self.place_order(order, outcome);
+        Ok(())
     }
 
     /// Whether the customer accepted an offer of this journey, or was sent its marketing, before the holdout applied.

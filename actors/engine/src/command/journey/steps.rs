@@ -289,6 +289,7 @@ impl Customer {
         turn: Turn<'_>,
         outcome: &mut Outcome,
     ) {
+        instance.record_trigger(journey, outcome.trigger, turn);
         for _ in 0..STEPS_PER_TURN_MAX {
             let target = match next {
                 NextStep::Stay => return self.journeys.running.push(instance),
