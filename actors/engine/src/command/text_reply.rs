@@ -3,6 +3,7 @@
 //! The playbook defines the keywords ([`playbook::replies`]).
 
 mod opt_out;
+mod sales;
 
 use crate::command::event::{Event, EventOutcome};
 use crate::command::outcome::{Outcome, Turn};
@@ -20,11 +21,9 @@ use playbook::base::response::ResponseKind;
 use playbook::base::timestamp::{DAY_MS, Timestamp};
 use playbook::base::value::{Name, Value};
 use playbook::base::word::InternedStr;
-use playbook::replies::ReplyIntent;
+use playbook::replies::{REPLY_EVENT, ReplyIntent};
 use playbook::{Playbook, TagValue};
 
-/// The event type of replies, if the playbook declares it.
-pub const REPLY_EVENT: &str = "rapport.reply";
 /// The event source of replies, which is part of their deduplication key.
 const EVENT_SOURCE: &str = "reply";
 /// A STOP refers to the channel's last message within this time. YES and NO refer to the last offer however old it is; its response window
@@ -57,7 +56,12 @@ impl Customer {
             (FingerprintMatch::Different, _) => false,
         };
         let explicit_contact = text.contact_id.as_ref().and_then(|id| self.contacts.get(id)).cloned();
-        let contact = explicit_contact.clone().or_else(|| self.find_replied_contact(text, meaning, at));
+        let claiming_message = self.find_claiming_message(text, meaning, at, turn);
+        let is_claimed = claiming_message.is_some();
+        let contact = explicit_contact
+            .clone()
+            .or(claiming_message)
+            .or_else(|| self.find_replied_contact(text, meaning, at));
         let address = self.sender_address(text, contact.as_ref(), turn);
         if is_seen && is_repeated {
             // The first call may have failed after its turn, before it added the address to the suppression list.
@@ -81,7 +85,7 @@ impl Customer {
         }
         // A STOP or NO applies to every contact that it could refer to.
         let others = match (&explicit_contact, &contact) {
-            (None, Some(contact)) => self.other_reply_candidates(text, meaning, at, contact),
+            (None, Some(contact)) if !is_claimed => self.other_reply_candidates(text, meaning, at, contact),
             _ => Vec::new(),
         };
         self.recent.record_response(hash, turn.now);
@@ -130,6 +134,13 @@ impl Customer {
             ReplyIntent::Unknown => {
                 result.detail = Some("it contains no known keyword; no response was recorded".into());
             }
+        }
+        if meaning == ReplyIntent::Yes
+            && let Some(contact) = &contact
+            && let Some(code) = result.code
+            && let Some(refusal_text) = playbook.replies.refusal_text(&text.text, language.as_deref())
+        {
+            self.send_refusal_text(refusal_text, code, contact, turn, &mut outcome);
         }
         result.is_event_applied =
             self.apply_reply_event(text, meaning, contact.as_ref(), at, turn, &mut outcome);
@@ -213,7 +224,7 @@ impl Customer {
     ) {
         let Some(contact) = contact.filter(|contact| !contact.decision_id.is_empty()) else {
             result.code = Some("no_offer");
-            result.detail = Some("no offer was sent by this channel that this could answer".into());
+            result.detail = Some("it answers no offer that this channel has sent".into());
             return;
         };
         let mut response_outcome = self.on_response(&Response::to_contact(&contact.id, kind, at), turn);
