@@ -81,8 +81,18 @@ pub struct MessageTotals {
     pub parts: u64,
     /// The cost of these parts, in the tenant's currency.
     pub message_cost: f64,
-    /// The cost of the parts and of the accepted offers.
+    /// The cost of the parts, the accepted offers and the orders.
     pub cost: f64,
+    /// Orders placed; omitted if 0. Since `ClusterVersion::V2`.
+    #[serde(default, skip_serializing_if = "is_zero")]
+    pub orders: u64,
+    /// Orders that have failed or timed out; omitted if 0. Since `ClusterVersion::V2`.
+    #[serde(default, skip_serializing_if = "is_zero")]
+    pub failed_orders: u64,
+}
+
+fn is_zero(count: &u64) -> bool {
+    *count == 0
 }
 
 impl MessageTotals {
@@ -104,6 +114,7 @@ impl MessageTotals {
     /// Clamps negative sums to zero, and removes codes without a positive count.
     pub fn normalise(&mut self) {
         self.waiting = (self.waiting as i64).max(0) as u64;
+        self.failed_orders = (self.failed_orders as i64).max(0) as u64;
         self.withheld.retain(|_, count| *count as i64 > 0);
         self.not_sent.retain(|_, count| *count as i64 > 0);
     }
@@ -126,6 +137,8 @@ impl MessageTotals {
         self.accepted += other.accepted;
         self.rejected += other.rejected;
         self.parts += other.parts;
+        self.orders += other.orders;
+        self.failed_orders = self.failed_orders.wrapping_add(other.failed_orders);
         self.message_cost += other.message_cost;
         self.cost += other.cost;
     }

@@ -170,7 +170,7 @@ pub struct GroupAnswer {
     /// The accepted value for each KPI that was ever active. The values have different units, and are never added.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub values: BTreeMap<String, f64>,
-    /// The cost of messages and accepted offers, in `currency`.
+    /// The cost of messages, accepted offers and orders, in `currency`.
     #[serde(default)]
     pub cost: f64,
     /// The cost per customer who accepted; null if none did.
@@ -190,6 +190,12 @@ pub struct GroupAnswer {
     /// Goals of a journey.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub goals: BTreeMap<String, OutcomeAnswer>,
+    /// Orders placed.
+    #[serde(default)]
+    pub orders: u64,
+    /// Orders that have failed or timed out. Their value and cost are left out.
+    #[serde(default)]
+    pub failed_orders: u64,
 }
 
 /// The net incremental value of a whole group, in the report's `currency`.
@@ -205,7 +211,7 @@ pub struct NetValueAnswer {
     pub gains: f64,
     /// The incremental loss from outcomes where less is better, such as churn. Negative if they decreased.
     pub losses: f64,
-    /// The incremental cost of messages and accepted offers.
+    /// The incremental cost of messages, accepted offers and orders.
     pub costs: f64,
     /// The net value per customer, and the verdict.
     pub per_customer: MoneyAnswer,
@@ -410,7 +416,7 @@ pub struct KpiAnswer {
     pub click_rate: ShareAnswer,
     /// Acceptances per offer presented.
     pub acceptance_rate: ShareAnswer,
-    /// The cost of messages and accepted offers, under the playbook active at the time; null if there is none.
+    /// The cost of messages, accepted offers and orders, under the playbook active at the time; null if there is none.
     pub cost: Option<f64>,
     /// The cost per acceptance.
     pub cost_per_acceptance: Option<f64>,
@@ -426,6 +432,12 @@ pub struct KpiAnswer {
     /// The totals of the playbook's `outcomes`. By offer or channel they are all in the row `none`; use reports to attribute them.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub outcomes: BTreeMap<String, KpiOutcomeAnswer>,
+    /// Orders placed.
+    #[serde(default)]
+    pub orders: u64,
+    /// Orders that have failed or timed out. Their value and cost are left out.
+    #[serde(default)]
+    pub failed_orders: u64,
 }
 
 /// The period and partner for listing leads.

@@ -68,7 +68,10 @@ fn round_messages(totals: &MessageTotals, rounding: Rounding) -> MessageTotals {
         rejected: rounding.apply(totals.rejected),
         parts: rounding.scale(totals.parts as f64, totals.sent).round() as u64,
         message_cost,
-        cost: message_cost + rounding.scale(totals.cost - totals.message_cost, totals.accepted),
+        cost: message_cost
+            + rounding.scale(totals.cost - totals.message_cost, totals.accepted.max(totals.orders)),
+        orders: rounding.apply(totals.orders),
+        failed_orders: rounding.apply(totals.failed_orders),
     }
 }
 

@@ -66,7 +66,8 @@ impl Delta {
                 1;
         }
         for fact in &facts {
-            let day = Day::from_timestamp(fact.at, zone).to_string();
+            let counted_at = fact.body.booked_at.as_deref().and_then(Timestamp::parse).unwrap_or(fact.at);
+            let day = Day::from_timestamp(counted_at, zone).to_string();
             let is_new = !self.days.contains_key(&day);
             if !self.days.entry(day.clone()).or_default().add(&fact.kind, &fact.body) && is_new {
                 self.days.remove(&day);

@@ -53,6 +53,14 @@ pub struct CountedBody {
     journey: Option<Name>,
     step: Option<Name>,
     migrated: bool,
+    order: Option<Name>,
+    /// The time at which an order counts, which is also that of its corrections.
+    pub booked_at: Option<String>,
+    sale_channel: Option<Name>,
+    /// The change in the number of orders.
+    placed: f64,
+    /// The change in the number of failed orders.
+    failed: f64,
 }
 
 impl CountedBody {
@@ -89,6 +97,8 @@ impl CountedBody {
             parts,
             message_cost,
             cost,
+            orders,
+            failed_orders,
             ..
         } = self.activity(kind);
         let change = if self.retracted { 1_u64.wrapping_neg() } else { 1 };
@@ -98,6 +108,8 @@ impl CountedBody {
             BTreeMap::from_iter(code.map(|code| (code.to_owned(), change)))
         };
         MessageTotals {
+            orders,
+            failed_orders: failed_orders as u64,
             withheld: by_code("withheld"),
             waiting: self.waiting as i64 as u64,
             not_sent: by_code("not_sent"),
@@ -138,6 +150,11 @@ impl CountedBody {
                 (counts.parts, counts.message_cost) = (self.parts as u64, self.message_cost);
                 counts.cost = self.cost.unwrap_or(0.0);
             }
+            "order" => {
+                counts.orders = self.placed as u64;
+                counts.failed_orders = self.failed as i64;
+                counts.cost = self.cost.unwrap_or(0.0);
+            }
             _ => {}
         }
         counts
@@ -149,10 +166,11 @@ impl CountedBody {
         let arm = self.experiment.as_ref().zip(self.experiment_arm.as_ref());
         let arm = arm.map(|(experiment, arm)| format!("arm:{experiment}/{arm}"));
         let offer = offer.map(|id| key_for("offer", id));
-        let channel = self.channel.as_ref().map(|id| key_for("channel", id));
+        let order = self.order.as_ref().map(|id| key_for("order", id));
+        let channel = self.sale_channel.as_ref().or(self.channel.as_ref()).map(|id| key_for("channel", id));
         let segments = self.segments.iter().map(|id| key_for("segment", id));
         let origin = self.origin.as_ref().map(|key| key_for("origin", key));
-        offer.into_iter().chain(channel).chain(origin).chain(arm).chain(segments).collect()
+        offer.into_iter().chain(channel).chain(order).chain(origin).chain(arm).chain(segments).collect()
     }
 }
 
@@ -261,8 +279,8 @@ fn default_true() -> bool {
     true
 }
 
-fn is_zero(sum: &f64) -> bool {
-    *sum == 0.0
+fn is_zero<T: Default + PartialEq>(sum: &T) -> bool {
+    *sum == T::default()
 }
 
 impl GroupCounts {
@@ -434,7 +452,7 @@ pub struct ActivityCounts {
     /// Turns in which a customer withdrew consents.
     #[serde(rename = "x", default)]
     pub opt_outs: u64,
-    /// The cost of the messages and the accepted offers.
+    /// The cost of the messages, accepted offers and orders.
     #[serde(rename = "c", default, skip_serializing_if = "is_zero")]
     pub cost: f64,
     /// The cost of the messages alone.
@@ -446,6 +464,12 @@ pub struct ActivityCounts {
     /// Less than `sent` if some messages predate the recording of origins and parts.
     #[serde(rename = "g", default)]
     pub sent_with_origin: u64,
+    /// Orders placed. Since `ClusterVersion::V2`.
+    #[serde(default, skip_serializing_if = "is_zero")]
+    pub orders: u64,
+    /// Negative while a correction has arrived before its failure. Since `ClusterVersion::V2`.
+    #[serde(default, skip_serializing_if = "is_zero")]
+    pub failed_orders: i64,
 }
 
 impl ActivityCounts {
@@ -462,6 +486,8 @@ impl ActivityCounts {
         self.cost += other.cost;
         self.message_cost += other.message_cost;
         self.parts += other.parts;
+        self.orders += other.orders;
+        self.failed_orders += other.failed_orders;
         self.sent_with_origin += other.sent_with_origin;
     }
 
@@ -484,6 +510,8 @@ impl ActivityCounts {
             cost: rest(self.cost, part.cost),
             message_cost: rest(self.message_cost, part.message_cost),
             parts: self.parts.saturating_sub(part.parts),
+            orders: self.orders.saturating_sub(part.orders),
+            failed_orders: self.failed_orders - part.failed_orders,
             sent_with_origin: self.sent_with_origin.saturating_sub(part.sent_with_origin),
         }
     }
@@ -535,6 +563,7 @@ impl Activity {
                 }
                 body.offer.as_ref()
             }
+            "order" if counts != ActivityCounts::default() => body.offer.as_ref(),
             _ => return false,
         };
         if let (Some(partner), Some(pays), Some(offer)) = (&body.partner, body.partner_pays, offer) {

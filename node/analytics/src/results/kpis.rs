@@ -109,7 +109,8 @@ pub fn leads(days: &[(String, Activity)], partner: Option<&str>) -> Vec<LeadsAns
 fn kpi_row(id: &str, counts: &ActivityCounts, outcomes: &Outcomes, playbook: Option<&Playbook>) -> KpiAnswer {
     let ActivityCounts { decisions, offered, sent, delivered, opened, clicked, accepted, rejected, .. } =
         *counts;
-    let cost = Some(counts.cost).filter(|cost| *cost > 0.0);
+    // Reversed costs may leave floating-point residue.
+    let cost = Some(counts.cost).filter(|cost| *cost > 1e-9);
     // Responses can exceed impressions, because yesterday's offer may get its response today.
     let rate = |count: u64| Share { count, total: offered.max(count) }.into();
     let outcome = |id: &str, count: &ResultCount| KpiOutcomeAnswer {
@@ -138,6 +139,8 @@ fn kpi_row(id: &str, counts: &ActivityCounts, outcomes: &Outcomes, playbook: Opt
         cost,
         cost_per_acceptance: cost.filter(|_| accepted > 0).map(|cost| cost / accepted as f64),
         parts: counts.parts,
+        orders: counts.orders,
+        failed_orders: counts.failed_orders.max(0) as u64,
         message_cost: counts.message_cost,
         legacy: counts.sent_with_origin < sent,
     }

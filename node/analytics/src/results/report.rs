@@ -5,6 +5,7 @@
 
 use crate::results::counts::{GroupCounts, ResultCount};
 use crate::results::rows::GroupsByDay;
+use engine::command::orders::booking::{ORDER_FAILED, ORDER_PLACED, ORDER_RESTORED};
 use engine::command::results::{LATE_COST, OFFERED};
 use engine::customer::results::{OPTIMISED, RUN_CONTROL, ReportKind, UNCOMPARED};
 use node_api::report::{
@@ -218,6 +219,11 @@ impl ReportSubject<'_> {
             clicked: group.tally("clicked").customers,
             accepted,
             cost,
+            orders: group.tally(ORDER_PLACED).events,
+            failed_orders: group
+                .tally(ORDER_FAILED)
+                .events
+                .saturating_sub(group.tally(ORDER_RESTORED).events),
             cost_per_acquired_customer: (accepted > 0).then(|| cost / accepted as f64),
             delivery_rate: ShareAnswer::from_counts(delivered, sent),
             open_rate: ShareAnswer::from_counts(opened, delivered),
@@ -233,7 +239,7 @@ impl ReportSubject<'_> {
                     response.values.insert(metric.to_owned(), group.tally(name).sum);
                     continue;
                 }
-                "cost" => continue,
+                "cost" | "order" => continue,
                 "outcome" => (&mut response.outcomes, pair),
                 "goal" => {
                     (&mut response.goals, if self.can_control_reach_goals() { pair } else { uncompared })
