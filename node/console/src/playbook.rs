@@ -54,7 +54,7 @@ pub fn configure(pages: &mut web::ServiceConfig) {
         .route("/offers/id/{id}/withdraw", web::post().to(partner::withdraw))
         .route("/settings/versions", web::get().to(versions::list))
         .route(
-            "/settings/{list:attributes|events|outcomes|partners|layouts|channels}",
+            "/settings/{list:attributes|events|outcomes|orders|partners|layouts|channels}",
             web::get().to(setting::lists::show),
         )
         .route("/settings/contact-policy", web::get().to(limits::show));

@@ -22,6 +22,7 @@ const SECTIONS: &[(&str, &str, &str)] = &[
     ("events", "Events", "What your systems report, and what it changes."),
     ("outcomes", "Outcomes", "What reports count as a success or a loss."),
     ("channels", "Channels", "Apps, SMSCs, mail relays and other gateways."),
+    ("orders", "Orders", "Purchases and rewards, with their costs, limits and budgets."),
     ("layouts", "E-mail layouts", "The logo, footer and frame of your e-mails."),
     ("partners", "Partners", "Other companies that propose offers."),
     ("tokens", "Access tokens", "Who may sign in or call the API."),

@@ -160,7 +160,7 @@ fn editor_path(section: &str, id: &str) -> Option<String> {
             Some(format!("{CONSOLE_PREFIX}/{section}/id/{}/edit", encode(id)))
         }
         "caps" | "holdouts" | "calendar" | "experiments" | "tags" | "events" | "outcomes" | "partners"
-        | "layouts" => Some(format!("{CONSOLE_PREFIX}/settings/edit/{section}/{}", encode(id))),
+        | "layouts" | "orders" => Some(format!("{CONSOLE_PREFIX}/settings/edit/{section}/{}", encode(id))),
         _ => None,
     }
 }

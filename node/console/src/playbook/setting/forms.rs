@@ -174,6 +174,32 @@ pub(super) const SETTINGS: &[Setting] = &[
         ],
     },
     Setting {
+        section: "orders", noun: "order", list: ("Orders", "settings/orders"), required: &[], template: "{}",
+        groups: &[
+            ("Fulfilment", &[
+                ("to", "System", Optional(Options::Channels), "The channel that carries out the order."),
+                ("voucher", "Or voucher pool", Text, ""),
+                ("data", "Data", Lines, "One field on each line, such as `price: c.price`."),
+                ("cost", "Cost per order", Formula, "In your currency, such as 1 or `data.amount * 0.1`."),
+            ]),
+            ("Limit for each customer", &[
+                ("limit.count", "Orders at most", Number, "Empty: no limit."),
+                ("limit.window.calendar", "Per calendar", Optional(Fixed(PERIODS)), ""),
+                ("limit.window.rolling", "Or within", Duration, "Such as 7 days. Neither: ever."),
+            ]),
+            ("Budget for all customers", &[
+                ("budget.amount", "Total cost at most", Number, "Empty: no budget."),
+                ("budget.window.calendar", "Renewed every", Optional(Fixed(PERIODS)), "Not set: never."),
+            ]),
+            (MORE, &[
+                ("done_when", "Done when the system", Select(Fixed(&[("reported", "Reports success"), ("taken", "Takes the order")])), ""),
+                ("report_within", "Result due within", Duration, "Empty: 7 days."),
+                ("recheck", "Refuse outdated acceptances", Select(BY_EDITION), ""),
+                ("release_on_failure", "Undo the sale after a failure", Select(BY_EDITION), "Returns the stock, and permits another attempt."),
+            ]),
+        ],
+    },
+    Setting {
         section: "partners", noun: "partner", list: ("Partners", "settings/partners"), required: &[], template: "{}",
         groups: &[("Access", &[
             ("audience_min", "Smallest audience", Number, "None of its offers may target fewer customers."),
@@ -285,6 +311,7 @@ pub(super) const OPERATIONS: &[(&str, &str)] = &[
 const PERIODS: &[(&str, &str)] =
     &[("day", "Day"), ("week", "Week"), ("month", "Month"), ("quarter", "Quarter")];
 const NO_YES: Options = Fixed(&[("false", "No"), ("true", "Yes")]);
+const BY_EDITION: Options = Fixed(&[("", "Default (yes from edition 2)"), ("true", "Yes"), ("false", "No")]);
 const YES_NO: Options = Fixed(&[("true", "Yes"), ("false", "No")]);
 const CHANNELS: Field = ("match.channel", "Channels", MultiSelect(Options::Channels), "None ticked: all.");
 const PURPOSES: Field = ("match.purpose", "Purposes", MultiSelect(Options::Purposes), "None ticked: all.");

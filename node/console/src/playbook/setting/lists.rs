@@ -18,8 +18,9 @@ use node_outbound::allowlist::address;
 use node_web::access::rights::Right;
 use node_web::page_session::CONSOLE_PREFIX;
 use playbook::Playbook;
+use playbook::contact_rules::CapWindow;
 
-/// `GET /console/settings/{attributes|events|outcomes|partners|layouts|channels}`
+/// `GET /console/settings/{attributes|events|outcomes|orders|partners|layouts|channels}`
 pub(crate) async fn show(context: PageContext, list: web::Path<String>) -> Result<HttpResponse, ApiError> {
     let playbook = active_playbook(&context)?;
     let setting = SETTINGS
@@ -30,6 +31,7 @@ pub(crate) async fn show(context: PageContext, list: web::Path<String>) -> Resul
         "tags" => attributes(&context, playbook),
         "events" => events(&context, playbook),
         "outcomes" => outcomes(&context, playbook),
+        "orders" => orders(&context, playbook),
         "partners" => partners(&context, playbook),
         "layouts" => layouts(&context, playbook),
         _ => channels(&context, playbook, &used_by::load(&context, UsedSection::Channels, None).await?),
@@ -80,6 +82,38 @@ fn outcomes(context: &PageContext, playbook: &Playbook) -> Markup {
         .actions(|outcome| edit::link(context, "outcomes", &outcome.id))
         .empty(ui::empty("No outcomes", "Without one, reports count only responses.", ""))
         .render(context)
+}
+
+fn orders(context: &PageContext, playbook: &Playbook) -> Markup {
+    let orders = Vec::from_iter(&playbook.orders);
+    Table::new("orders", &orders)
+        .column("Order", |(id, _)| Cell::text(capitalize(&humanize(id))))
+        .column("System", |(_, order)| Cell::text(capitalize(&channel(&order.to))))
+        .column("Cost", |(_, order)| {
+            order.cost.as_ref().map_or_else(Cell::none, |cost| Cell::text(cost.text()))
+        })
+        .column("Limit per customer", |(_, order)| {
+            order.limit.map_or_else(Cell::none, |limit| {
+                Cell::count(limit.count as u64).note(describe_window(limit.window))
+            })
+        })
+        .column("Budget", |(_, order)| {
+            order.budget.map_or_else(Cell::none, |budget| {
+                let window = budget.period.map_or(CapWindow::Lifetime, CapWindow::Calendar);
+                Cell::money(&context.formatter, Some(budget.amount)).note(describe_window(window))
+            })
+        })
+        .actions(|(id, _)| edit::link(context, "orders", id))
+        .empty(ui::empty("No orders", "An order asks another system to deliver a purchase or a reward.", ""))
+        .render(context)
+}
+
+fn describe_window(window: CapWindow) -> String {
+    match window {
+        CapWindow::Calendar(unit) => format!("per {}", unit.as_str()),
+        CapWindow::Rolling { length_ms } => format!("within {}", format_duration(length_ms / 1_000)),
+        CapWindow::Lifetime => "in total".to_owned(),
+    }
 }
 
 fn partners(context: &PageContext, playbook: &Playbook) -> Markup {
