@@ -216,6 +216,19 @@ pub fn all(client: &RawClient) -> Vec<Body> {
         Body {
             sent: vec![BodyFormat::Lines],
             ..object(
+                "importResponses",
+                "POST",
+                "/v1/imports/responses".into(),
+                json!({
+                    "customer": "ann", "contact_id": contact, "offer": "data-xl", "response": "clicked",
+                    "at": decision["at"], "reason": "liked it", "by": "customer"
+                }),
+                &["contact_id", "offer", "at", "reason", "by"],
+            )
+        },
+        Body {
+            sent: vec![BodyFormat::Lines],
+            ..object(
                 "importConsents",
                 "POST",
                 "/v1/imports/consents".into(),
