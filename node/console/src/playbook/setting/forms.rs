@@ -283,7 +283,13 @@ pub(super) const CHANNEL_KINDS: &[(&str, &str, &[Group])] = &[
         ]),
         SENDING,
     ]),
-    ("file", "File", &[("Destination", &[("path", "File name", Text, "In the node's data directory. For trials.")]), SENDING]),
+    ("file", "File", &[
+        ("Destination", &[
+            ("path", "File name", Text, "In the node's data directory."),
+            ("columns", "CSV columns", List, "For a call list, such as to, offer, content.text. Empty: JSON lines."),
+        ]),
+        SENDING,
+    ]),
 ];
 
 #[rustfmt::skip]
