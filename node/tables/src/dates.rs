@@ -86,7 +86,8 @@ impl DateStyle {
         let (year, month, day) = self.parse_date(day)?;
         let (clock, has_offset) = parse_time_of_day(clock)?;
         let as_utc = Timestamp::parse(&format!("{year:04}-{month:02}-{day:02}T{clock}"))?;
-        Some(ParsedTime { as_utc, has_offset })
+        // "No end" is the same in every zone.
+        Some(ParsedTime { as_utc, has_offset: has_offset || as_utc == Timestamp::MAX })
     }
 
     fn parse_date(self, text: &str) -> Option<(u16, u16, u16)> {
@@ -141,11 +142,11 @@ fn expand_compact(cell: &str) -> Option<String> {
         _ => return None,
     };
     // Reject other long numbers, such as phone numbers.
-    let is_recent = day.starts_with("19") || day.starts_with("20");
+    let is_plausible = day.starts_with("19") || day.starts_with("20") || day == "99991231";
     let year = &day[..4];
     let month = &day[4..6];
     let day = &day[6..];
-    is_recent.then(|| format!("{year}-{month}-{day} {}:{}:{seconds}{offset}", &clock[..2], &clock[2..4]))
+    is_plausible.then(|| format!("{year}-{month}-{day} {}:{}:{seconds}{offset}", &clock[..2], &clock[2..4]))
 }
 
 /// The number of a month, from its English name or abbreviation.

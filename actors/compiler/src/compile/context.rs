@@ -10,12 +10,13 @@ use jiff::tz::TimeZone;
 use playbook::base::case_folding::is_same_name;
 use playbook::base::nearest::suggest;
 use playbook::base::value::{Name, Value};
+use playbook::base::version::ClusterVersion;
 use playbook::base::zones::find_zone;
 use playbook::conditions::Conditions;
 use playbook::placeholder;
 use playbook::rules::{RuleError, Scope, parse};
 use playbook::vocabulary::PURPOSES;
-use playbook::{DataField, Dictionary, Formula, LawfulBasis, Rule, Tag, TagNumber, Vocabulary};
+use playbook::{DataField, Dictionary, Formula, LawfulBasis, Rule, Tag, TagNumber, Timestamp, Vocabulary};
 use std::collections::{BTreeMap, HashMap, HashSet};
 use std::fmt::Display;
 use std::sync::Arc;
@@ -369,6 +370,19 @@ impl<'a> CompileContext<'a> {
         if let Err(fault) = parse::check_version(rule, self.diagnostics.allowed_version(at)) {
             self.error(at, format!("{about}: {}", fault.message), fault.fix);
         }
+    }
+
+    /// Whether the input at this position may use the features of a version.
+    pub fn allows_version(&self, at: FilePosition, version: ClusterVersion) -> bool {
+        version <= self.diagnostics.allowed_version(at)
+    }
+
+    /// Parses a time with its offset. Reports "no end" while some nodes cannot read it.
+    pub fn timestamp(&mut self, text: &str, at: FilePosition) -> Option<Timestamp> {
+        if Timestamp::is_no_end(text) {
+            self.diagnostics.require_version(at, &format!("the date {text}"), ClusterVersion::V2);
+        }
+        Timestamp::parse(text)
     }
 
     /// Reports a filter that is too new for the cluster.

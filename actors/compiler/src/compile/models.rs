@@ -3,7 +3,6 @@
 use super::context::CompileContext;
 use crate::source::{Model, Source, Text};
 use playbook::affinity::logit;
-use playbook::base::timestamp::Timestamp;
 use playbook::models::{ImportedModel, LEVELS_MAX, ModelInput, ModelTree};
 use playbook::offer::Offer;
 use playbook::{Affinity, Tag, TagKind};
@@ -36,7 +35,7 @@ pub fn apply_to_offers(models: &[ImportedModel], offers: &mut [Offer], affinitie
 fn model(raw: &Model, source: &Source, cx: &mut CompileContext<'_>) -> Option<ImportedModel> {
     let label = format!("model {}", raw.id.value);
     let tag = cx.tag(&raw.id, &label)?;
-    let since = raw.since.as_ref().map(|since| Timestamp::parse(&since.value));
+    let since = raw.since.as_ref().map(|since| cx.timestamp(&since.value, since.at));
     let bits = raw.bits.as_ref().map_or(64, |bits| bits.value);
     let offer = raw.offer.as_ref().map(|id| source.offers.iter().find(|offer| offer.id.value == id.value));
     let purpose =

@@ -15,7 +15,6 @@ use crate::text::{FilePosition, nearest};
 use jiff::tz::TimeZone;
 use playbook::base::case_folding::is_same_name;
 use playbook::base::nearest::suggest;
-use playbook::base::timestamp::Timestamp;
 use playbook::base::value::{Name, Value};
 use playbook::offer::{Offer, OfferKind, Validity};
 use playbook::vocabulary::{OWN, PURPOSES};
@@ -340,7 +339,7 @@ fn equal_value(
         (TagKind::Bool, Value::Bool(value)) => Some(TagValue::Bool(*value)),
         (TagKind::Text, Value::Text(value)) => Some(TagValue::Text(value.as_str().into())),
         (TagKind::Time, Value::Text(value)) => {
-            let timestamp = Timestamp::parse(value);
+            let timestamp = cx.timestamp(value, at);
             if timestamp.is_none() {
                 cx.error(at, format!("{label}: {value} is not a time"), "write 2026-01-31T12:00:00Z");
             }

@@ -26,7 +26,7 @@ pub fn parse_time(
     label: &str,
     cx: &mut CompileContext<'_>,
 ) -> Option<Timestamp> {
-    let timestamp = Timestamp::parse(&text.value).or_else(|| day_bound(&text.value, bound, zone));
+    let timestamp = cx.timestamp(&text.value, text.at).or_else(|| day_bound(&text.value, bound, zone));
     if timestamp.is_none() {
         let message = format!("{label}: {} is not a date", text.value);
         cx.error(text.at, message, "write 2026-01-31 or 2026-01-31T12:00:00Z");

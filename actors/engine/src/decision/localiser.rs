@@ -224,6 +224,9 @@ impl<'a> Localiser<'a> {
     }
 
     pub(crate) fn date_or_instant(&self, at: Timestamp) -> TimeValue {
+        if at == Timestamp::MAX {
+            return TimeValue { at, day: jiff::civil::Date::MAX };
+        }
         at.as_date(&self.playbook.tenant.zone).map_or_else(|| self.instant(at), |day| TimeValue { at, day })
     }
 

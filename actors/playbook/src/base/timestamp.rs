@@ -31,10 +31,21 @@ impl Timestamp {
         self.0
     }
 
-    /// Parses an RFC 3339 time with its offset, truncated to milliseconds.
+    /// Parses an RFC 3339 time with its offset, truncated to milliseconds. ["No end"](Timestamp::is_no_end) is [`Timestamp::MAX`].
     pub fn parse(text: &str) -> Option<Self> {
-        let at: jiff::Timestamp = text.parse().ok()?;
-        Some(Timestamp::from_ms(at.as_millisecond()))
+        match text.parse::<jiff::Timestamp>() {
+            Ok(at) => Some(at.into()),
+            Err(_) => Timestamp::is_no_end(text).then_some(Timestamp::MAX),
+        }
+    }
+
+    /// Whether the text is 9999-12-31, which databases use for "no end", or another valid time beyond [`Timestamp::MAX`]. It needs
+    /// neither a time of day nor an offset.
+    pub fn is_no_end(text: &str) -> bool {
+        text.starts_with("9999-12-3")
+            && text.parse::<jiff::Timestamp>().is_err()
+            && jiff::fmt::temporal::Pieces::parse(text)
+                .is_ok_and(|pieces| pieces.date().day() == 31 || pieces.offset().is_some())
     }
 
     /// Parses RFC 3339, or a local time in `zone` such as `2027-01-01T00:00`. A time in a DST gap moves an hour forward; an
@@ -48,6 +59,9 @@ impl Timestamp {
 
     /// Reinterprets this UTC wall-clock time as local time in `zone`. DST is handled as in [`Timestamp::parse_in`].
     pub fn same_clock_time_in(self, zone: &jiff::tz::TimeZone) -> Self {
+        if self == Timestamp::MAX {
+            return self;
+        }
         zone.to_timestamp(jiff::tz::Offset::UTC.to_datetime(self.to_jiff())).map_or(self, Timestamp::from)
     }
 
@@ -107,6 +121,12 @@ mod tests {
         check("2026-03-01T09:00:00.1239Z", Some("2026-03-01T09:00:00.123Z"));
         check("2026-03-01T09:00:00", None);
         check("yesterday", None);
+        for no_end in
+            ["9999-12-31", "9999-12-31 23:59:59.997", "9999-12-31T23:59:59Z", "9999-12-30T23:00:00Z"]
+        {
+            assert_eq!(Timestamp::parse(no_end), Some(Timestamp::MAX), "{no_end}");
+        }
+        check("9999-12-32", None);
     }
 
     #[test]
