@@ -29,6 +29,7 @@ pub mod proposal;
 pub mod added_offers;
 pub mod excerpt;
 mod languages;
+mod liquid;
 mod replies;
 mod policy;
 mod campaigns;
@@ -508,7 +509,14 @@ fn collect_offer_tags(offer: &Offer, playbook: &Playbook, tags: &mut HashSet<pla
 
 /// A tenant for a playbook without one: UTC and euros.
 fn tenant_default() -> Tenant {
-    Tenant { zone: jiff::tz::TimeZone::UTC, currency: "EUR".into(), zone_tag: None, bill_day_tag: None }
+    Tenant {
+        zone: jiff::tz::TimeZone::UTC,
+        import_zone: None,
+        requires_consent_state: false,
+        currency: "EUR".into(),
+        zone_tag: None,
+        bill_day_tag: None,
+    }
 }
 
 #[cfg(test)]

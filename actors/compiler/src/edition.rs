@@ -66,6 +66,7 @@ pub(crate) fn resolve_defaults(source: &mut Source) -> Vec<ResolvedDefault> {
     }
     if Edition::from_source(source) >= Edition::SECOND {
         resolve_sales_defaults(source, &mut resolver);
+        resolve_regional_defaults(source, &mut resolver);
     }
     resolver.resolved
 }
@@ -96,6 +97,25 @@ fn resolve_sales_defaults(source: &mut Source, resolver: &mut Resolver) {
                 resolver.set_default(&mut message.claims_replies, true, step.id.at, name);
             }
         }
+    }
+}
+
+/// Leaves a playbook alone where the defaults make no difference: without a zone, or without languages.
+fn resolve_regional_defaults(source: &mut Source, resolver: &mut Resolver) {
+    if let Some(tenant) = &mut source.tenant
+        && let Some(zone) = &tenant.zone
+    {
+        resolver.set_default(&mut tenant.import_zone, zone.value.clone(), zone.at, "tenant.import_zone");
+    }
+    let declared =
+        source.languages.iter().flat_map(|languages| languages.default.iter().chain(&languages.tag));
+    let variants =
+        source.offers.iter().filter_map(|offer| offer.extras.as_ref()).flat_map(|extras| &extras.variants);
+    let first_language_at =
+        declared.chain(variants.filter_map(|variant| variant.language.as_ref())).next().map(|text| text.at);
+    if let Some(at) = first_language_at {
+        let separators = &mut source.languages.get_or_insert_default().separators;
+        resolver.set_default(separators, "locale".to_owned(), at, "languages.separators");
     }
 }
 

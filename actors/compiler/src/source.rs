@@ -200,7 +200,12 @@ use sections;
 
 sections! {
     /// `tenant`
-    Tenant { zone: Option<Text>, currency: Option<Text>, zone_tag: Option<Text>, bill_day_tag: Option<Text>, }
+    Tenant {
+        zone: Option<Text>, currency: Option<Text>, zone_tag: Option<Text>, bill_day_tag: Option<Text>,
+        /// Since `ClusterVersion::V2`.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        import_zone: Option<Text>,
+    }
     /// One of `tags`
     Tag {
         id: Text, kind: Text, values: Vec<Text>, max_age: Option<Text>, private: bool, text: Option<Text>,

@@ -211,7 +211,7 @@ pub fn decide_with(
     // A repeated top recommendation keeps the terms it was presented with.
     let presented_terms =
         leading.repeated.filter(|_| choice.lineage.is_some()).and_then(|repeated| repeated.plan.as_ref());
-    let writer = ItemWriter { cx: &cx, ranker, localiser: Localiser::new(&cx.inputs) };
+    let writer = ItemWriter { cx: &cx, ranker, localiser: Localiser::new(&cx.inputs, cx.revision) };
     let item_at = |(position, listed)| {
         let presented_price =
             presented::price_in_texts(leading.presented.filter(|_| position == 0), env.revision);

@@ -60,6 +60,12 @@ impl Escaper {
         self.context.read(text, self.format);
     }
 
+    /// Whether a value that is appended to the text becomes part of a link or a dial code.
+    pub fn is_in_link(&mut self, text: &str) -> bool {
+        self.scan_appended(text);
+        self.context.url(text, self.format).is_some() || self.context.is_in_bare_link(text)
+    }
+
     /// Appends a placeholder's value to the text before it.
     pub fn push_value(&mut self, text: &mut String, value: &str) {
         self.scan_appended(text);

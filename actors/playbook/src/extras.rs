@@ -227,6 +227,8 @@ pub struct Partner {
 pub struct Languages {
     /// The language of untranslated texts.
     pub default: Option<Name>,
+    /// Whether numbers without a filter have the separators of their text's language, rather than English ones.
+    pub has_local_separators: bool,
     /// The tag that holds a customer's language.
     pub tag: Option<TagNumber>,
     /// The tag that holds a customer's preferred tone.

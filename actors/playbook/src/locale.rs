@@ -1,5 +1,9 @@
 //! Matches language tags, and formats numbers, money and dates for a language. Digits are Latin, and the calendar is Gregorian.
 
+mod table;
+
+pub use table::LocaleTable;
+
 use crate::base::value::Name;
 use crate::price_plans::currency_decimals;
 use jiff::Zoned;
@@ -13,9 +17,17 @@ const OTHER_CURRENCY: &str = "XTS";
 /// Beyond this, an `f64` has no exact last digit.
 const SCALED_MAX: f64 = 1e15;
 
-/// The built-in locales, starting with English.
-static LOCALES: LazyLock<Vec<(&str, Locale<'static>)>> =
-    LazyLock::new(|| include_str!("locale/locales.tsv").lines().skip(1).map(Locale::from_row).collect());
+/// The locales of Unicode CLDR.
+pub static LOCALES: LazyLock<LocaleTable> =
+    LazyLock::new(|| LocaleTable::parse(include_str!("locale/locales.tsv")));
+/// The locales of release 0.2, with which its decisions replay.
+pub static LOCALES_0_2: LazyLock<LocaleTable> =
+    LazyLock::new(|| LocaleTable::parse(include_str!("locale/locales-0.2.tsv")));
+
+/// Whether the language has built-in formats.
+pub fn is_known_language(language: &str) -> bool {
+    LOCALES.find(language).is_some()
+}
 
 /// Whether a text in `offered` suits a reader of `wanted`: `de` suits `de`, `DE` and `de_AT`.
 pub fn matches_language(wanted: &str, offered: &str) -> bool {
@@ -48,9 +60,10 @@ pub struct FormatOverrides {
 /// How a language writes numbers, money and dates.
 #[derive(Clone, Copy, Debug)]
 pub struct Locale<'a> {
-    thousands: &'a str,
-    decimal: &'a str,
-    grouping: &'a str,
+    separators: Separators<'a>,
+    money_separators: Separators<'a>,
+    /// The currencies whose minor unit is not in use, separated by spaces.
+    whole_currencies: &'a str,
     /// The default date format.
     pub date: &'a str,
     money: Option<&'a str>,
@@ -61,20 +74,41 @@ pub struct Locale<'a> {
     weekdays: [&'a str; 2],
 }
 
+#[derive(Clone, Copy, Debug)]
+struct Separators<'a> {
+    thousands: &'a str,
+    decimal: &'a str,
+    grouping: &'a str,
+}
+
 impl<'a> Locale<'a> {
     /// `None` is English. An unknown language has English numbers and ISO 8601 dates.
-    pub fn new(language: Option<&str>, overrides: &'a FormatOverrides) -> Self {
-        let english: Locale<'a> = LOCALES[0].1;
-        let found: Option<Locale<'a>> = look_up_language(language, LOCALES.iter().copied());
-        let base =
-            found.unwrap_or(if language.is_some() { Locale { date: "%F", ..english } } else { english });
+    pub fn new(table: &'a LocaleTable, language: Option<&str>, overrides: &'a FormatOverrides) -> Self {
+        let base = match language {
+            Some(language) => {
+                table.find(language).unwrap_or_else(|| Locale { date: "%F", ..table.english() })
+            }
+            None => table.english(),
+        };
+        let overridden = |separators: Separators<'a>| Separators {
+            thousands: overrides.thousands.as_deref().unwrap_or(separators.thousands),
+            decimal: overrides.decimal.as_deref().unwrap_or(separators.decimal),
+            ..separators
+        };
         Locale {
-            thousands: overrides.thousands.as_deref().unwrap_or(base.thousands),
-            decimal: overrides.decimal.as_deref().unwrap_or(base.decimal),
+            separators: overridden(base.separators),
+            money_separators: overridden(base.money_separators),
             date: overrides.date.as_deref().unwrap_or(base.date),
             money: overrides.money.as_deref(),
             ..base
         }
+    }
+
+    /// Writes numbers as programs read them: without grouping, and with a decimal point.
+    #[must_use]
+    pub fn with_plain_digits(self) -> Self {
+        let separators = Separators { thousands: "", decimal: ".", ..self.separators };
+        Locale { separators, money_separators: separators, ..self }
     }
 
     /// Formats a number with at most `decimals` decimals.
@@ -93,7 +127,18 @@ impl<'a> Locale<'a> {
     /// An amount with its currency's decimals, and without a symbol; `None` if it is too large.
     pub fn amount(&self, amount: f64, currency: &str) -> Option<String> {
         let decimals = currency_decimals(currency);
-        Some(self.fixed_point(scale(amount, decimals)?, decimals))
+        Some(self.minor_units(scale(amount, decimals)?, decimals, currency))
+    }
+
+    /// Like `amount`, for `minor / 10^decimals`. A minor unit that is not in use appears only if omitting it would misstate the amount.
+    pub fn minor_units(&self, minor: i64, decimals: u8, currency: &str) -> String {
+        let locale = Locale { separators: self.money_separators, ..*self };
+        let unit = 10_i64.saturating_pow(decimals.into());
+        if minor % unit == 0 && self.whole_currencies.contains(currency) {
+            locale.fixed_point(minor / unit, 0)
+        } else {
+            locale.fixed_point(minor, decimals)
+        }
     }
 
     /// Like `amount`, with the currency's symbol or code.
@@ -114,18 +159,18 @@ impl<'a> Locale<'a> {
         let mut text = String::from(if scaled < 0 { "-" } else { "" });
         for (index, digit) in whole.char_indices() {
             let remaining = whole.len() - index;
-            let starts_group = match self.grouping {
+            let starts_group = match self.separators.grouping {
                 "indian" => remaining >= 3 && !remaining.is_multiple_of(2),
                 "from_10000" if whole.len() == 4 => false,
                 _ => remaining.is_multiple_of(3),
             };
             if index > 0 && starts_group {
-                text.push_str(self.thousands);
+                text.push_str(self.separators.thousands);
             }
             text.push(digit);
         }
         if decimals > 0 {
-            text.extend([self.decimal, fraction]);
+            text.extend([self.separators.decimal, fraction]);
         }
         text
     }
@@ -143,19 +188,6 @@ impl<'a> Locale<'a> {
             }
         }
         jiff::fmt::strtime::format(format.replace('\0', "%%"), at).ok()
-    }
-
-    fn from_row(row: &'a str) -> (&'a str, Self) {
-        let mut cells = row.split('\t');
-        let mut next = || cells.next().expect("the table has all columns");
-        let [language, thousands, decimal, grouping, date, money_by_currency] =
-            std::array::from_fn(|_| next());
-        let months = [next(), next()];
-        let weekdays = [next(), next()];
-        (
-            language,
-            Locale { thousands, decimal, grouping, date, money: None, money_by_currency, months, weekdays },
-        )
     }
 }
 
@@ -208,7 +240,8 @@ mod tests {
             (1e300, ["1e300", "1e300"]),
         ] {
             assert_eq!(
-                [None, Some("de")].map(|language| Locale::new(language, &overrides).number(number, 2)),
+                [None, Some("de")]
+                    .map(|language| Locale::new(&LOCALES, language, &overrides).number(number, 2)),
                 expected
             );
         }

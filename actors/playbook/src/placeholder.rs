@@ -16,6 +16,7 @@ pub const FILTERS: &VersionedNames = &[
     ("downcase", ClusterVersion::V1),
     ("capitalize", ClusterVersion::V1),
     ("phone", ClusterVersion::V1),
+    ("digits", ClusterVersion::V2),
     ("test_release", ClusterVersion::TEST),
 ];
 
@@ -52,6 +53,8 @@ pub enum Filter<'a> {
     Money,
     /// Rounds to this many decimals.
     Round(u8),
+    /// Writes a number without grouping, and with a decimal point.
+    Digits,
     Upcase,
     Downcase,
     Capitalize,
@@ -159,6 +162,7 @@ impl<'a> Filter<'a> {
                 Filter::Date(Some(unquote(format)?))
             }
             ("money", None) => Filter::Money,
+            ("digits", None) => Filter::Digits,
             ("round", decimals) => Filter::Round(
                 decimals.unwrap_or("0").parse::<u8>().ok().filter(|count| *count <= DECIMALS_MAX)?,
             ),

@@ -4,6 +4,7 @@
 
 use super::accepted_by::accepted_by;
 use super::context::CompileContext;
+use super::languages::check_language;
 use super::offers::{OfferDependencies, contents, placeholder_scope};
 use super::texts::{PlaceholderScope, check_texts, check_title, content_key};
 use super::times::{DAYS, date, span};
@@ -284,6 +285,7 @@ fn variant(
     label: &str,
     cx: &mut CompileContext<'_>,
 ) -> Variant {
+    raw.language.iter().for_each(|language| check_language(language, cx));
     if raw.language.is_none() && raw.tone.is_none() {
         let message = format!("{label}: a variant names neither language nor tone");
         cx.error(raw.position.at, message, "add language: de or tone: casual");

@@ -5,6 +5,7 @@ mod step_graph;
 
 use super::context::{CompileContext, optional};
 use super::extras::use_case;
+use super::languages::check_language;
 use super::mails::{MailContext, apply_layout};
 use super::orders::{self, OrderCatalogue};
 use super::shared_texts::SharedTexts;
@@ -533,6 +534,7 @@ impl JourneyCompiler<'_, '_> {
         let placeholders = PlaceholderScope::Journey(available);
         let dependencies = self.scope.dependencies;
         let mut compile = |raw: &Located<Value>, language: Option<&Text>| {
+            language.into_iter().for_each(|language| check_language(language, cx));
             let mut content =
                 dependencies.texts.expand_message(raw, channel.as_deref(), label, cx).into_owned();
             apply_layout(&mut content, MailContext { purpose: &purpose, language }, label, cx);

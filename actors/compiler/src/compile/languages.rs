@@ -4,7 +4,7 @@ use super::context::CompileContext;
 use crate::source::{Source, Text};
 use playbook::base::value::Name;
 use playbook::extras::LanguagePhrases;
-use playbook::locale::{DAY_DIRECTIVES, FormatOverrides, has_only_directives};
+use playbook::locale::{DAY_DIRECTIVES, FormatOverrides, has_only_directives, is_known_language};
 use playbook::{Languages, TagKind, TagNumber};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -50,13 +50,33 @@ pub fn languages(source: &Source, cx: &mut CompileContext<'_>) -> Languages {
     });
     let mut phrases: BTreeMap<Name, LanguagePhrases> = phrases.collect();
     let default_phrases = phrases.remove("default").unwrap_or_default();
+    raw.default.iter().for_each(|language| check_language(language, cx));
+    let choices = [("english", false), ("locale", true)];
+    let separators =
+        raw.separators.as_ref().and_then(|text| cx.keyword(text, "languages, separators", &choices));
     Languages {
         default: name(&raw.default),
+        has_local_separators: separators.unwrap_or(false),
         tag: selector_tag(raw.tag.as_ref(), "tag", cx),
         tone_tag: selector_tag(raw.tone_tag.as_ref(), "tone_tag", cx),
         phrases,
         default_phrases,
         translated,
+    }
+}
+
+/// Warns of a language whose formats are neither built in nor declared.
+pub fn check_language(language: &Text, cx: &mut CompileContext<'_>) {
+    let is_declared =
+        cx.source.languages.as_ref().is_some_and(|languages| languages.words.contains_key(&language.value));
+    if !is_declared && !is_known_language(&language.value) {
+        let message =
+            format!("the language {} is not known, so it gets English numbers and months", language.value);
+        cx.advise(
+            language.at,
+            message,
+            "write a code such as de or pt-BR, or set its formats in languages.words",
+        );
     }
 }
 

@@ -5,7 +5,7 @@
 use super::context::CompileContext;
 use crate::source::{Layout, Located, Offer, Source, Text};
 use playbook::Value;
-use playbook::conditions::{Token, tokens};
+use playbook::conditions::{Syntax, Token, tokens};
 use playbook::escaping::escape_html;
 use playbook::fields::LINK_PLACEHOLDERS;
 use playbook::lawful::needs_consent;
@@ -230,7 +230,8 @@ fn escape_lines(template: &str) -> String {
 
 /// Maps a template's literal text, leaving placeholders and conditions unchanged.
 fn map_literals(template: &str, map: fn(&str) -> String) -> String {
-    let mapped = tokens(template).into_iter().map(|token| match token {
+    // Queued messages find their template by its hash, so newer tags are still escaped. Their rules are unescaped when compiled.
+    let mapped = tokens(template, Syntax::Basic).into_iter().map(|token| match token {
         Token::Piece(Piece::Literal(literal)) => map(literal),
         Token::Piece(piece) => piece.source().to_owned(),
         Token::Tag { source, .. } => source.to_owned(),

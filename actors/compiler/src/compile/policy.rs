@@ -41,17 +41,24 @@ const QUOTA_LIMIT_MAX: i64 = 4_000_000_000;
 
 pub fn tenant(source: &Source, cx: &mut CompileContext<'_>) -> Tenant {
     let mut tenant = tenant_default();
+    tenant.requires_consent_state = Edition::from_source(source) >= Edition::SECOND;
     let Some(raw) = &source.tenant else { return tenant };
-    if let Some(zone) = &raw.zone {
-        match find_zone(&zone.value) {
-            Some(time_zone) => tenant.zone = time_zone,
-            None => cx.error(
+    let mut resolve_zone = |zone: &Text| {
+        find_zone(&zone.value).or_else(|| {
+            cx.fail(
                 zone.at,
                 format!("unknown time zone {}", zone.value),
                 "write an IANA name, such as Europe/Berlin",
-            ),
-        }
+            )
+        })
+    };
+    if let Some(zone) = raw.zone.as_ref().and_then(&mut resolve_zone) {
+        tenant.zone = zone;
     }
+    tenant.import_zone = raw.import_zone.as_ref().and_then(|import_zone| {
+        let is_tenant_zone = raw.zone.as_ref().is_some_and(|zone| zone.value == import_zone.value);
+        if is_tenant_zone { Some(tenant.zone.clone()) } else { resolve_zone(import_zone) }
+    });
     if let Some(currency) = &raw.currency {
         if currency.value.len() != 3 || !currency.value.bytes().all(|byte| byte.is_ascii_uppercase()) {
             cx.error(

@@ -7,7 +7,7 @@ use super::journeys::JourneyDependencies;
 use crate::source::{Located, Offer as RawOffer, journeys as raw};
 use playbook::base::value::{Name, Value};
 use playbook::channels::Channel;
-use playbook::conditions::select_branches;
+use playbook::conditions::{Syntax, select_branches};
 use playbook::contents::ANY_CHANNEL;
 use playbook::extras::TriggerTime;
 use playbook::fields::{LINK_PLACEHOLDERS, PRICE};
@@ -163,7 +163,12 @@ impl TextLinter<'_> {
             cx.advise(content.at, format!("{label} is empty"), "write the text that customers will see");
         }
         // A condition usually guards the values in its branch.
-        let unguarded = texts.iter().filter_map(|text| select_branches(text, &mut |_| Some(false))).flatten();
+        let unguarded = texts
+            .iter()
+            .filter_map(|text| {
+                select_branches(text, Syntax::Liquid, &mut |rule| Some(rule.ends_with("== blank")))
+            })
+            .flatten();
         let placeholders = unguarded.filter_map(|piece| match piece {
             Piece::Placeholder(placeholder) if placeholder.default.is_none() => Some(placeholder.name),
             _ => None,
@@ -214,15 +219,17 @@ impl TextLinter<'_> {
     /// The text's first branches, with placeholders expanded to their maximum length.
     fn longest_rendering(&self, text: &str, cx: &CompileContext<'_>) -> String {
         let filled =
-            select_branches(text, &mut |_| Some(true)).into_iter().flatten().map(|piece| match piece {
-                Piece::Literal(literal) => literal.to_owned(),
-                Piece::Placeholder(placeholder) => {
-                    let default = placeholder.default.unwrap_or_default();
-                    let padding =
-                        self.placeholder_chars(&placeholder, cx).saturating_sub(default.chars().count());
-                    default.to_owned() + &"x".repeat(padding)
+            select_branches(text, Syntax::Liquid, &mut |_| Some(true)).into_iter().flatten().map(|piece| {
+                match piece {
+                    Piece::Literal(literal) => literal.to_owned(),
+                    Piece::Placeholder(placeholder) => {
+                        let default = placeholder.default.unwrap_or_default();
+                        let padding =
+                            self.placeholder_chars(&placeholder, cx).saturating_sub(default.chars().count());
+                        default.to_owned() + &"x".repeat(padding)
+                    }
+                    Piece::Unclosed => String::new(),
                 }
-                Piece::Unclosed => String::new(),
             });
         filled.collect()
     }

@@ -1,17 +1,22 @@
 //! Validates the placeholders and conditions in the texts of offers and journeys.
 
 use super::context::CompileContext;
+use super::liquid;
 use super::rule_names::ContactOrigin;
+use crate::edition::Edition;
 use crate::source::Text;
 use crate::text::{FilePosition, nearest};
 use playbook::base::value::{Name, Value};
-use playbook::conditions::{Conditions, Token, rules_in, select_branches, tokens};
+use playbook::base::version::ClusterVersion;
+use playbook::conditions::{Conditions, Syntax, Token, rules_in, select_branches, tokens};
 use playbook::contents::{ANY_CHANNEL, REFERENCE};
 use playbook::fields::{LINK_PLACEHOLDERS, PLAN_PLACEHOLDERS, PRICE, TARGET};
 use playbook::journeys::ORDER_CODE;
 use playbook::placeholder::{Filter, Piece, Placeholder, placeholders};
+use playbook::rules::RuleError;
+use playbook::rules::parse::RULE_BYTES_MAX;
 use playbook::{EventType, Rule, TagKind, TagNumber};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Display;
 
 /// The placeholders available to a text.
@@ -61,13 +66,16 @@ pub fn content_key(raw: &str, cx: &mut CompileContext<'_>) -> Option<Name> {
 /// Warns of placeholders in a title. They are filled in only for customers.
 pub fn check_title(title: &Text, label: &str, cx: &mut CompileContext<'_>) {
     cx.check_filters(&title.value, title.at, &label);
-    if rules_in(&title.value).next().is_some() {
+    if rules_in(&title.value, Syntax::Basic).next().is_some() {
         cx.report_unknown_name(
             title.at,
             format!("{label}: its title has a condition"),
             "write it into the content",
         );
-    } else if title.value.contains("{{") {
+        return;
+    }
+    check_literal(&title.value, title.at, &label, cx);
+    if title.value.contains("{{") {
         let message =
             format!("{label}: its title has a placeholder, which is shown unexpanded in lists of offers");
         cx.warning(title.at, message, "write it into the content");
@@ -101,7 +109,8 @@ pub fn tags_read(
 ) -> Vec<TagNumber> {
     let printed =
         placeholders(text).filter_map(|placeholder| number_of(placeholder.name.strip_prefix("t.")?));
-    let tested = rules_in(text).filter_map(|rule| conditions.get(rule)).flat_map(Rule::reads_tags);
+    let tested =
+        rules_in(text, Syntax::Liquid).filter_map(|rule| conditions.get(rule)).flat_map(Rule::reads_tags);
     printed.chain(tested).collect()
 }
 
@@ -113,42 +122,23 @@ fn check_text(
     cx: &mut CompileContext<'_>,
 ) {
     if !text.contains('{') {
+        check_literal(text, at, &label, cx);
         return;
     }
     cx.check_filters(text, at, &label);
-    // Errors in conditions are tolerated in stored playbooks, for which `{%` was literal text.
-    if select_branches(text, &mut |_| Some(true)).is_none() {
-        let fix = "write {% if RULE %}, any {% elsif RULE %}, at most one {% else %}, and {% endif %}";
-        cx.report_unknown_name(at, format!("{label}: its conditions are not balanced"), fix);
+    if text.contains("{%") {
+        check_conditions(text, at, &label, scope, cx);
     }
-    for token in tokens(text) {
-        let piece = match token {
-            Token::Piece(piece) => piece,
-            Token::Tag { rule: "", .. } => continue,
-            Token::Tag { rule, source, .. } => {
-                cx.check_functions(rule, at, &label);
-                match compile_condition(rule, scope, cx) {
-                    Ok(compiled) => {
-                        cx.check_names(&compiled, ContactOrigin::Internal, at, label);
-                        cx.conditions.insert(rule.into(), compiled);
-                    }
-                    Err((message, fix)) => {
-                        cx.report_unknown_name(at, format!("{label}, {source}: {message}"), fix);
-                    }
-                }
-                continue;
-            }
-        };
+    for token in tokens(text, Syntax::Liquid) {
+        let Token::Piece(piece) = token else { continue };
         let error = match piece {
             Piece::Literal(literal) => {
-                if literal.contains("{%") && literal.contains("%}") {
-                    let message = format!("{label}: it has an unknown {{% %}} tag, which is sent as it is");
-                    cx.advise(at, message, "use if, elsif, else and endif");
-                }
+                check_literal(literal, at, &label, cx);
                 continue;
             }
             Piece::Placeholder(placeholder) if !has_compatible_filters(placeholder, cx) => {
-                let fix = "use date for times, money and round for numbers, and phone in HTTP channels";
+                let fix =
+                    "use date for times, money, round and digits for numbers, and phone in HTTP channels";
                 Some((format!("a filter of {} does not fit its value", placeholder.source), fix.to_owned()))
             }
             Piece::Placeholder(placeholder) if LINK_PLACEHOLDERS.contains(&placeholder.name) => {
@@ -182,6 +172,85 @@ fn check_text(
     }
 }
 
+/// Reports template tags that would reach the customer as source.
+fn check_literal(literal: &str, at: FilePosition, label: &dyn Display, cx: &mut CompileContext<'_>) {
+    // In a URL, `{%22` is a brace and an encoded quote.
+    if let Some(tag) =
+        literal.split("{%").skip(1).find(|rest| !rest.starts_with(|ch: char| ch.is_ascii_digit()))
+    {
+        let keyword = tag.trim_start_matches('-').split_whitespace().next().unwrap_or_default();
+        let message =
+            format!("{label}: it has an unknown {{% %}} tag ({keyword:.20}), which would be sent as it is");
+        cx.error_since(
+            Edition::SECOND,
+            at,
+            message,
+            "remove it; contents can use if, elsif, else, unless and comment".into(),
+        );
+    }
+    if let Some(tag) = liquid::find_foreign_tag(literal) {
+        let message = format!("{label}: {tag} looks like another tool's merge tag, and is sent as it is");
+        cx.advise(at, message, "write a placeholder, such as {{ t.first_name }} or {{ unsubscribe_url }}");
+    }
+}
+
+/// Compiles the conditions of a text. Their errors are tolerated in stored playbooks, for which `{%` was literal text. In edition 1,
+/// that also holds for `unless` and `comment` in new ones.
+fn check_conditions(
+    text: &str,
+    at: FilePosition,
+    label: &dyn Display,
+    scope: PlaceholderScope<'_>,
+    cx: &mut CompileContext<'_>,
+) {
+    let report = |syntax: Syntax, (message, fix): TextError, cx: &mut CompileContext<'_>| match syntax {
+        Syntax::Basic => cx.report_unknown_name(at, message, fix),
+        Syntax::Liquid => cx.error_since(Edition::SECOND, at, message, fix),
+    };
+    let is_balanced = |syntax| select_branches(text, syntax, &mut |_| Some(true)).is_some();
+    let allows_liquid = cx.allows_version(at, ClusterVersion::V2);
+    let block_syntax = if is_balanced(Syntax::Basic) { Syntax::Liquid } else { Syntax::Basic };
+    if !is_balanced(Syntax::Liquid) {
+        let fix = "write {% if RULE %}, any {% elsif RULE %}, at most one {% else %}, and {% endif %}; likewise unless and comment";
+        report(block_syntax, (format!("{label}: its conditions are not balanced"), fix.to_owned()), cx);
+    }
+    let mut guarded = BTreeSet::new();
+    for token in tokens(text, Syntax::Liquid) {
+        let Token::Tag { source, keyword, rule } = token else { continue };
+        let syntax = if matches!(keyword, "unless" | "comment") { block_syntax } else { Syntax::Basic };
+        let compiled = (!rule.is_empty()).then(|| compile_condition(rule, scope, cx));
+        let is_translated = matches!(&compiled, Some(Ok(compiled)) if compiled.text() != rule);
+        if !allows_liquid && (is_translated || matches!(keyword, "unless" | "comment")) {
+            let RuleError { message, fix } = RuleError::needs_version(source, ClusterVersion::V2);
+            report(syntax, (format!("{label}: {message}"), fix), cx);
+        }
+        match compiled {
+            Some(Ok(compiled)) => {
+                cx.check_functions(compiled.text(), at, label);
+                cx.check_names(&compiled, ContactOrigin::Internal, at, label);
+                for id in unguarded_inequalities(&compiled, &mut guarded, cx) {
+                    let message = format!(
+                        "{label}, {source}: != is not true where t.{id} is missing, unlike in Liquid"
+                    );
+                    cx.advise(at, message, format!("add `!has(t.{id}) ||` to include these customers, or `has(t.{id}) &&` to exclude them"));
+                }
+                cx.conditions.insert(rule.into(), compiled);
+            }
+            Some(Err((message, fix))) => report(syntax, (format!("{label}, {source}: {message}"), fix), cx),
+            None => {}
+        }
+    }
+}
+
+/// The tags that a rule compares with `!=`, although neither it nor an earlier rule of the text has tested their presence.
+fn unguarded_inequalities(rule: &Rule, guarded: &mut BTreeSet<Name>, cx: &CompileContext<'_>) -> Vec<Name> {
+    let text = rule.text().replace(char::is_whitespace, "");
+    let ids = || rule.reads_tags().filter_map(|tag| cx.dictionary().id(tag).cloned());
+    guarded.extend(ids().filter(|id| text.contains(&format!("has(t.{id})"))));
+    let is_compared = |id: &Name| text.contains(&format!("t.{id}!=")) || text.contains(&format!("!=t.{id}"));
+    ids().filter(|id| is_compared(id) && !guarded.contains(id)).collect()
+}
+
 /// An error message and a suggested fix.
 type TextError = (String, String);
 
@@ -191,13 +260,17 @@ fn compile_condition(
     scope: PlaceholderScope<'_>,
     cx: &CompileContext<'_>,
 ) -> Result<Rule, TextError> {
-    let compiled = match scope {
+    let compile = |text: &str| match scope {
         PlaceholderScope::Offer(_) => Rule::compile(text, cx.scope()),
         PlaceholderScope::Journey(journey) => {
             let data: BTreeMap<_, _> = journey.events.iter().flat_map(|event| event.data.clone()).collect();
             Rule::compile(text, &cx.scope().with_data(&data))
         }
     };
+    let mut compiled = compile(text);
+    if compiled.is_err() && text.len() <= RULE_BYTES_MAX {
+        compiled = compile(&liquid::to_rule(text, &|rule| compile(rule).is_ok()));
+    }
     let rule = compiled.map_err(|errors| {
         errors.into_iter().next().map(|error| (error.message, error.fix)).unwrap_or_default()
     })?;
@@ -220,7 +293,9 @@ fn has_compatible_filters(placeholder: Placeholder<'_>, cx: &CompileContext<'_>)
         Filter::Default(_) => true,
         _ if LINK_PLACEHOLDERS.contains(&placeholder.name) => false,
         Filter::Date(_) => matches!(kind, None | Some(TagKind::Time | TagKind::Text)),
-        Filter::Money | Filter::Round(_) => matches!(kind, None | Some(TagKind::Int | TagKind::Number)),
+        Filter::Money | Filter::Round(_) | Filter::Digits => {
+            matches!(kind, None | Some(TagKind::Int | TagKind::Number))
+        }
         Filter::Upcase | Filter::Downcase | Filter::Capitalize => true,
         Filter::Phone(_) => false,
     })
@@ -292,7 +367,7 @@ fn tag_id(name: &str) -> Option<&str> {
 fn invalid_placeholder_error(name: &str, expected: &str) -> TextError {
     match name.split_once('|') {
         Some((name, filters)) => {
-            let fix = "use default: 'words', date, date: '%d.%m.%Y', money, round: 1, upcase, downcase or capitalize";
+            let fix = "use default: 'words', date, date: '%d.%m.%Y', money, round: 1, digits, upcase, downcase or capitalize";
             (format!("{} is not a valid filter for {}", filters.trim(), name.trim()), fix.to_owned())
         }
         None => (format!("{{{{ {name} }}}} is not a tag"), format!("write {expected}")),

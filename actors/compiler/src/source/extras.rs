@@ -58,6 +58,8 @@ sections! {
     /// `languages`
     Languages { tag: Option<Text>, tone_tag: Option<Text>, words: BTreeMap<String, LocaleSettings>,
         #[serde(default, skip_serializing_if = "Option::is_none")] default: Option<Text>,
+        /// Since `ClusterVersion::V2`.
+        #[serde(default, skip_serializing_if = "Option::is_none")] separators: Option<Text>,
     }
     /// The built-in phrases and formats of one of `languages`
     LocaleSettings {
@@ -189,6 +191,7 @@ pub(super) fn partner(fields: &mut Fields<'_>) -> Option<Partner> {
 pub(super) fn languages(mut fields: Fields<'_>) -> Languages {
     let tag = fields.text("tag");
     let tone_tag = fields.text("tone_tag");
+    let separators = fields.text("separators");
     let default = fields.text("default");
     let read = |mut fields: Fields<'_>| {
         let phrases = LocaleSettings {
@@ -206,5 +209,5 @@ pub(super) fn languages(mut fields: Fields<'_>) -> Languages {
     };
     let phrases = fields.maps("words").into_iter().map(|(name, fields)| (name, read(fields))).collect();
     fields.close();
-    Languages { tag, tone_tag, words: phrases, default }
+    Languages { tag, tone_tag, words: phrases, default, separators }
 }

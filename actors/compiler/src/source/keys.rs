@@ -127,6 +127,8 @@ keys! {
     TENANT {
         /// The default IANA time zone, such as `Europe/Berlin`.
         "zone": Text => "UTC";
+        /// The zone of imported dates and times without an offset, unless their mapping names one. In edition 2 it defaults to `zone`.
+        "import_zone": Text, since(ClusterVersion::V2) => "UTC";
         /// ISO 4217 code of all prices.
         "currency": Text => "EUR";
         /// A `string` tag with the customer's own time zone: `Asia/Tokyo`, `Tokyo Standard Time` or `+09:00`. Other values are refused.
@@ -1435,8 +1437,10 @@ keys! {
     }
 
     LANGUAGES {
-        /// The language of untranslated texts, for filters.
+        /// The language of untranslated texts, for their numbers and dates.
         "default": Text => "en";
+        /// How numbers without a filter are written: as in English, or as in the text's language. In edition 2 it defaults to `locale`.
+        "separators": OneOf(&["english", "locale"]), since(ClusterVersion::V2) => "english";
         /// A tag with the customer's language. `language` in the request's context takes precedence.
         "tag": Text, title("tag");
         /// A tag with the customer's tone, such as `casual`.

@@ -206,6 +206,7 @@ fn tenant(node: &Node, diagnostics: &RefCell<DiagnosticSink>) -> Option<Tenant> 
     let mut fields = Fields::section(node, "tenant", diagnostics)?;
     let tenant = Tenant {
         zone: fields.text("zone"),
+        import_zone: fields.text("import_zone"),
         currency: fields.text("currency"),
         zone_tag: fields.text("zone_tag"),
         bill_day_tag: fields.text("bill_day_tag"),

@@ -138,7 +138,7 @@ impl Customer {
         turn: Turn<'_>,
     ) -> bool {
         let inputs = DecisionInputs { basis: decision.basis, ..self.decision_rule_inputs(request, turn) };
-        let localiser = Localiser::new(&inputs);
+        let localiser = Localiser::new(&inputs, crate::decision::Revision::active());
         let is_tested = |offer: &Offer| {
             experiment.arms.iter().any(|arm| {
                 localiser.arm_content(arm, &offer.id, offer.variants(), &decision.channel).is_some()

@@ -42,7 +42,8 @@ impl Customer {
         let env = self.decision_env(turn);
         let mut cx = DecisionContext::new(self, playbook, request, &env);
         cx.assignment = arm.or(cx.assignment.filter(|_| self.is_known()));
-        let writer = ItemWriter { cx: &cx, ranker: &FullScan, localiser: Localiser::new(&cx.inputs) };
+        let writer =
+            ItemWriter { cx: &cx, ranker: &FullScan, localiser: Localiser::new(&cx.inputs, cx.revision) };
         let scored =
             ScoredOffer { ix, propensity: 0.0, context_weight: 1.0, value: 0.0, lever: 1.0, priority: 0.0 };
         let item = writer.render(&ListedOffer { scored, shown_probability: 1.0 }, 0, None);

@@ -251,7 +251,7 @@ fn explain_exclusion(cx: &DecisionContext<'_>, ix: usize, reason: ExclusionReaso
     };
     OfferExplanation {
         offer: Name::clone(&offer.id),
-        title: Name::clone(Localiser::new(&cx.inputs).title(offer).0),
+        title: Name::clone(Localiser::new(&cx.inputs, cx.revision).title(offer).0),
         reasons: Vec::new(),
         stage,
         code,
@@ -300,7 +300,7 @@ fn describe_exclusion(
             }
         }
         ExclusionReason::NoText => {
-            let error = check_text(cx, offer, &Localiser::new(&cx.inputs)).err();
+            let error = check_text(cx, offer, &Localiser::new(&cx.inputs, cx.revision)).err();
             mismatch(
                 format!("a text for {}", request.channel),
                 error.map_or_else(String::new, |error| error.detail()),

@@ -61,7 +61,8 @@ pub fn decide_without_turn(
     });
     let ranking = rank(&cx, &shown, request.limit, lead);
     let repeated = recommendation.filter(|_| ranking.lead.is_some());
-    let writer = ItemWriter { cx: &cx, ranker: &FullScan, localiser: Localiser::new(&cx.inputs) };
+    let writer =
+        ItemWriter { cx: &cx, ranker: &FullScan, localiser: Localiser::new(&cx.inputs, cx.revision) };
     let item = |(position, scored)| {
         let repeated = repeated.filter(|_| position == 0);
         let shown_probability = repeated.map_or(1.0, |recommendation| recommendation.shown_probability);

@@ -49,18 +49,17 @@ impl Operand {
     }
 }
 
-/// The text of a placeholder in a text of this language. A blank value counts as unknown. As in Liquid, a filter leaves a value
+/// The text of a placeholder. A blank value counts as unknown. As in Liquid, a filter leaves a value
 /// of another type unchanged.
 pub(crate) fn apply_filters(
     placeholder: Placeholder<'_>,
     value: Option<Operand>,
     localiser: &Localiser<'_>,
-    language: Option<&str>,
 ) -> Option<String> {
     let mut value = value.filter(|value| !value.text.trim().is_empty());
     for filter in placeholder.filters() {
         value = match (value, filter) {
-            (Some(value), _) => Some(apply(filter, &value, localiser, language).unwrap_or(value)),
+            (Some(value), _) => Some(apply(filter, &value, localiser).unwrap_or(value)),
             (None, Filter::Default(text)) => {
                 Some(Operand { number: text.parse().ok(), ..Operand::text(text) })
             }
@@ -70,17 +69,12 @@ pub(crate) fn apply_filters(
     value.map(|value| value.text)
 }
 
-fn apply(
-    filter: Filter<'_>,
-    value: &Operand,
-    localiser: &Localiser<'_>,
-    language: Option<&str>,
-) -> Option<Operand> {
+fn apply(filter: Filter<'_>, value: &Operand, localiser: &Localiser<'_>) -> Option<Operand> {
     Some(match filter {
-        Filter::Default(_) | Filter::Phone(_) => return None,
+        Filter::Default(_) | Filter::Phone(_) | Filter::Digits => return None,
         Filter::Date(format) => {
             let time = value.time.or_else(|| parse_time(&value.text, localiser))?;
-            let locale = localiser.locale(language);
+            let locale = localiser.locale();
             let format = format.unwrap_or(locale.date);
             let local = if has_only_directives(format, &[DAY_DIRECTIVES]) {
                 time.day.to_zoned(jiff::tz::TimeZone::UTC).ok()?
@@ -89,16 +83,13 @@ fn apply(
             };
             Operand::text(locale.format_date(&local, format)?)
         }
-        Filter::Money => Operand::text(
-            localiser.locale(language).money(value.number?, &localiser.playbook.tenant.currency)?,
-        ),
+        Filter::Money => {
+            Operand::text(localiser.locale().money(value.number?, &localiser.playbook.tenant.currency)?)
+        }
         Filter::Round(decimals) => {
             let number = value.number?;
             let factor = 10f64.powi(decimals.into());
-            Operand::number(
-                (number * factor).round() / factor,
-                localiser.locale(language).number(number, decimals),
-            )
+            Operand::number((number * factor).round() / factor, localiser.locale().number(number, decimals))
         }
         Filter::Upcase => Operand::text(value.text.to_uppercase()),
         Filter::Downcase => Operand::text(value.text.to_lowercase()),

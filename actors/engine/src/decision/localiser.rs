@@ -4,14 +4,19 @@
 //! translation, its text, numbers and reasons all use the playbook's default.
 
 use crate::customer::Customer;
+use crate::decision::Revision;
 use crate::decision::context::DecisionInputs;
 use crate::decision::filters::{Operand, TimeValue};
+use crate::rendering::template::NumberStyle;
 use jiff::tz::TimeZone;
 use playbook::base::value::Name;
+use playbook::conditions::Syntax;
 use playbook::contents::{ANY_CHANNEL, Content, Contents};
 use playbook::experiments::ExperimentArm;
 use playbook::extras::{LanguagePhrases, Variant};
-use playbook::locale::{FormatOverrides, Locale, look_up_language, matches_language};
+use playbook::locale::{
+    FormatOverrides, LOCALES, LOCALES_0_2, Locale, LocaleTable, look_up_language, matches_language,
+};
 use playbook::offer::Offer;
 use playbook::{Playbook, RuleInputs, Scalar, Tag, TagNumber, TagValue, Timestamp};
 
@@ -34,10 +39,14 @@ pub struct Localiser<'a> {
     /// The content key for the request's placement, such as `web:home_banner`, if any offer has content for it.
     placement_key: Option<&'a str>,
     pub phrases: &'a LanguagePhrases,
+    revision: Revision,
+    /// The language of the text being rendered, if it is a translation.
+    translation: Option<&'a str>,
+    number_style: NumberStyle,
 }
 
 impl<'a> Localiser<'a> {
-    pub fn new(inputs: &'a DecisionInputs<'_>) -> Localiser<'a> {
+    pub fn new(inputs: &'a DecisionInputs<'_>, revision: Revision) -> Localiser<'a> {
         let DecisionInputs { customer, playbook, now, .. } = *inputs;
         let languages = &playbook.languages;
         let tag_text = |tag: TagNumber| {
@@ -65,7 +74,23 @@ impl<'a> Localiser<'a> {
             tone,
             placement_key,
             phrases,
+            revision,
+            translation: None,
+            number_style: NumberStyle::Grouped,
         }
+    }
+
+    /// Formats the value of a placeholder in a text of this language.
+    pub(crate) fn for_placeholder<'b>(
+        &'b self,
+        translation: Option<&'b str>,
+        number_style: NumberStyle,
+    ) -> Localiser<'b> {
+        Localiser { translation, number_style, ..*self }
+    }
+
+    pub(crate) fn syntax(&self) -> Syntax {
+        if self.revision >= Revision::R2 { Syntax::Liquid } else { Syntax::Basic }
     }
 
     /// Uses the customer's language if the offer is translated into it, and otherwise the default language.
@@ -142,7 +167,8 @@ impl<'a> Localiser<'a> {
             Some(translation) => (translation.text.as_ref(), translation.reason.as_ref()),
             None => (None, tag.reason.as_ref()),
         };
-        let value = value.map_or_else(String::new, |value| self.operand(tag.number, value).text);
+        let localiser = self.for_placeholder(translated.and(self.language), NumberStyle::Grouped);
+        let value = value.map_or_else(String::new, |value| localiser.operand(tag.number, value).text);
         match reason {
             Some(template) => template.replace("{{ value }}", &value),
             None => [&**text.unwrap_or(&tag.text), ": ", &*value].concat(),
@@ -192,13 +218,18 @@ impl<'a> Localiser<'a> {
         self.default_locale().number(number, 2)
     }
 
-    /// Without a filter, only `languages.words` changes how numbers are written.
+    /// The locale of numbers without a filter.
     pub fn default_locale(&self) -> Locale<'a> {
-        Locale::new(None, &self.phrases.formats)
+        if self.playbook.languages.has_local_separators {
+            self.locale()
+        } else {
+            self.load_locale(None, &self.phrases.formats)
+        }
     }
 
     /// The locale for filters: the translation's, or else that of the playbook's default language. The customer's region refines either.
-    pub fn locale(&self, translation: Option<&str>) -> Locale<'a> {
+    pub fn locale(&self) -> Locale<'a> {
+        let translation = self.translation;
         let languages = &self.playbook.languages;
         // A language with built-in phrases but no translations is the playbook's default.
         let implied = self.language.filter(|_| {
@@ -212,7 +243,13 @@ impl<'a> Localiser<'a> {
         };
         let phrases = look_up_language(language, &languages.phrases)
             .or(translation.is_none().then_some(&languages.default_phrases));
-        Locale::new(language, phrases.map_or(&NO_OVERRIDES, |phrases| &phrases.formats))
+        self.load_locale(language, phrases.map_or(&NO_OVERRIDES, |phrases| &phrases.formats))
+    }
+
+    fn load_locale(&self, language: Option<&str>, overrides: &'a FormatOverrides) -> Locale<'a> {
+        let table: &'static LocaleTable = if self.revision >= Revision::R2 { &LOCALES } else { &LOCALES_0_2 };
+        let locale = Locale::new(table, language, overrides);
+        if self.number_style == NumberStyle::Plain { locale.with_plain_digits() } else { locale }
     }
 
     pub fn zone(&self) -> TimeZone {

@@ -405,7 +405,8 @@ impl<'a> DecisionContext<'a> {
 
     /// Whether the offer's text can be rendered for the channel. Reads the offer's title, content and variants.
     pub fn passes_text(&self, offer: &Offer) -> Result<(), ExclusionReason> {
-        check_text(self, offer, &Localiser::new(&self.inputs)).map_err(|_| ExclusionReason::NoText)
+        check_text(self, offer, &Localiser::new(&self.inputs, self.revision))
+            .map_err(|_| ExclusionReason::NoText)
     }
 
     /// The usage of each cap that matches the offer.

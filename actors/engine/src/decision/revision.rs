@@ -13,6 +13,8 @@ impl Revision {
     /// Release 0.3. Suppressions spare regulatory offers, and service offers unless their scope is the offer.
     ///
     /// The texts of an offer that is presented again show its original price.
+    /// Texts have Liquid's `unless`, `comment` and operators, plain digits in links, and all of CLDR's regions. A `number` tag reads
+    /// the values that were stored while it was an `int`.
     pub const R2: Revision = Revision(2);
 
     /// The revision of new decisions. Decision logic reads [`super::DecisionEnv::revision`] instead.

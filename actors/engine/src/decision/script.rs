@@ -115,8 +115,9 @@ pub(crate) fn check_text(
     let Renderer { inputs, event, localiser, conditions, fields, on_missing } =
         renderer(cx, offer, None, offer.price, localiser);
     // Assume that plan placeholders resolve: the offer passes screening only if its plan can be quoted.
-    let fields =
-        |name: &str| if name.starts_with("plan.") { Some(Operand::text(name)) } else { fields(name) };
+    let fields = |name: &str, localiser: &Localiser<'_>| {
+        if name.starts_with("plan.") { Some(Operand::text(name)) } else { fields(name, localiser) }
+    };
     let renderer = Renderer { inputs, event, localiser, conditions, fields, on_missing };
     let Some(content) = localiser.content(&offer.content, offer.variants(), &request.channel) else {
         let title = localiser.title(offer);
@@ -175,10 +176,10 @@ fn renderer<'a>(
     plan: Option<&'a PlanTerms>,
     price: Option<f64>,
     localiser: &Localiser<'a>,
-) -> Renderer<'a, impl Fn(&str) -> Option<Operand> + use<'a>> {
+) -> Renderer<'a, impl Fn(&str, &Localiser<'_>) -> Option<Operand> + use<'a>> {
     let inputs: DecisionInputs<'a> = cx.inputs.with_offer(offer).for_rules_and_texts();
     let localiser = localiser.for_offer(offer);
-    let fields = move |name: &str| {
+    let fields = move |name: &str, localiser: &Localiser<'_>| {
         let number = |number: f64| Operand::number(number, localiser.number(number));
         match name {
             PRICE => localiser.price(price?),
@@ -188,7 +189,11 @@ fn renderer<'a>(
             "plan.price" => plan.map(|plan| {
                 Operand::number(
                     plan.price(),
-                    localiser.default_locale().fixed_point(plan.price_minor, plan.price_decimals),
+                    localiser.default_locale().minor_units(
+                        plan.price_minor,
+                        plan.price_decimals,
+                        &plan.currency,
+                    ),
                 )
             }),
             "plan.currency" => Some(Operand::text(&*plan?.currency)),

@@ -17,7 +17,7 @@ const TALKING_POINTS_MAX: usize = 3;
 pub(crate) fn talking_points(cx: &DecisionContext<'_>, offer: &Offer, item: &Item) -> Vec<String> {
     let playbook = cx.inputs.playbook;
     let inputs = cx.inputs.with_offer(offer);
-    let localiser = Localiser::new(&cx.inputs);
+    let localiser = Localiser::new(&cx.inputs, cx.revision);
     let reason_tags =
         item.reasons.iter().filter_map(|reason| Some(playbook.tag(reason.tag.as_deref()?)?.number));
     let mut mentioned: Vec<TagNumber> = reason_tags.collect();

@@ -3,7 +3,10 @@
 //!
 //! Expanding a reference needs no customer data, so a retry and the log give the text that was first rendered.
 
-use crate::rendering::template::{Input, MissingValuePolicy, RenderError, Resolve, fill_content};
+use crate::rendering::template::{
+    Input, MissingValuePolicy, NumberStyle, RenderError, Resolve, fill_content,
+};
+use playbook::conditions::Syntax;
 use playbook::contents::{Content, REFERENCE};
 use playbook::{Contents, Playbook, Value};
 use std::borrow::Cow;
@@ -11,6 +14,8 @@ use std::collections::HashMap;
 
 /// Fields stored alongside a reference, for the contact history.
 const HEADINGS: [&str; 2] = ["subject", "title"];
+/// Precedes the values of a content that was rendered with [`Syntax::Liquid`]. No value is a number. Since `ClusterVersion::V2`.
+const LIQUID_MARKER: i64 = 2;
 
 /// Content rendered for one customer.
 pub(crate) struct RenderedContent {
@@ -32,28 +37,36 @@ pub fn expand<'a>(content: &'a Value, playbook: &Playbook) -> Option<Cow<'a, Val
     let template = Contents::new([("", playbook.large_contents.get(&key.cast_unsigned())?)]);
     let on_missing =
         if *is_strict { MissingValuePolicy::RenderNothing } else { MissingValuePolicy::OmitSentence };
+    let (syntax, values) = match values {
+        [Value::Int(LIQUID_MARKER), values @ ..] => (Syntax::Liquid, values),
+        _ => (Syntax::Basic, values),
+    };
     let mut values = values.iter().cloned();
-    fill_memoised(template.get("")?, on_missing, &mut |_| values.next().unwrap_or_default())
+    fill_memoised(template.get("")?, syntax, on_missing, &mut |_| values.next().unwrap_or_default())
         .ok()
         .map(Cow::Owned)
 }
 
 pub(crate) fn render(
     template: Content<'_>,
+    syntax: Syntax,
     on_missing: MissingValuePolicy,
     playbook: &Playbook,
     resolve: Resolve<'_>,
 ) -> Result<RenderedContent, RenderError> {
     let Some(key) = template.large_key().filter(|key| playbook.large_contents.contains_key(key)) else {
         return Ok(RenderedContent {
-            content: fill_content(template, on_missing, resolve)?,
+            content: fill_content(template, syntax, on_missing, resolve)?,
             reference: None,
         });
     };
     let is_strict = on_missing == MissingValuePolicy::RenderNothing;
     let mut fields =
         vec![Value::Text(playbook.id.to_string()), Value::Int(key.cast_signed()), Value::Bool(is_strict)];
-    let content = fill_memoised(template, on_missing, &mut |input| {
+    if syntax == Syntax::Liquid {
+        fields.push(Value::Int(LIQUID_MARKER));
+    }
+    let content = fill_memoised(template, syntax, on_missing, &mut |input| {
         let value = resolve(input);
         fields.push(value.clone());
         value
@@ -70,15 +83,16 @@ fn reference_fields(content: &Value) -> Option<&[Value]> {
 
 fn fill_memoised(
     template: Content<'_>,
+    syntax: Syntax,
     on_missing: MissingValuePolicy,
     resolve: Resolve<'_>,
 ) -> Result<Value, RenderError> {
-    let mut cache: HashMap<String, Value> = HashMap::new();
-    fill_content(template, on_missing, &mut |input| {
-        let source = match input {
-            Input::Placeholder(placeholder) => placeholder.source,
-            Input::Condition(rule) => rule,
+    let mut cache: HashMap<(String, Option<NumberStyle>), Value> = HashMap::new();
+    fill_content(template, syntax, on_missing, &mut |input| {
+        let key = match input {
+            Input::Placeholder(placeholder, style) => (placeholder.source.to_owned(), Some(style)),
+            Input::Condition(rule) => (rule.to_owned(), None),
         };
-        cache.entry(source.to_owned()).or_insert_with(|| resolve(input)).clone()
+        cache.entry(key).or_insert_with(|| resolve(input)).clone()
     })
 }

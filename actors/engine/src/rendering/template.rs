@@ -5,7 +5,7 @@
 
 use playbook::base::decision_request::{DecisionRequest, Direction};
 use playbook::base::value::Value;
-use playbook::conditions::select_branches;
+use playbook::conditions::{Syntax, select_branches};
 use playbook::contents::Content;
 use playbook::escaping::{Escaper, TextFormat};
 use playbook::placeholder::{Piece, Placeholder, pieces};
@@ -14,9 +14,18 @@ use playbook::placeholder::{Piece, Placeholder, pieces};
 #[derive(Clone, Copy)]
 pub enum Input<'a> {
     /// Resolves to a text, or to null if it is unknown.
-    Placeholder(Placeholder<'a>),
+    Placeholder(Placeholder<'a>, NumberStyle),
     /// Resolves to a boolean, or to null if it is not a valid rule.
     Condition(&'a str),
+}
+
+/// How a placeholder writes numbers.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub enum NumberStyle {
+    /// With separators, for people.
+    Grouped,
+    /// As plain digits, for programs.
+    Plain,
 }
 
 pub type Resolve<'a> = &'a mut dyn FnMut(Input<'_>) -> Value;
@@ -65,6 +74,7 @@ impl RenderError {
 pub fn fill_text(
     field: &str,
     template: &str,
+    syntax: Syntax,
     on_missing: MissingValuePolicy,
     resolve: Resolve<'_>,
 ) -> Result<String, RenderError> {
@@ -73,8 +83,12 @@ pub fn fill_text(
         _ => None,
     };
     // Invalid conditions are literal text: stored playbooks may have them.
-    let has_conditions = template.contains("{%") && template.contains("endif");
-    let selected = match has_conditions.then(|| select_branches(template, &mut evaluate)).flatten() {
+    let mut select = |syntax: Syntax, end_tags: &[&str]| {
+        let has_blocks = template.contains("{%") && end_tags.iter().any(|tag| template.contains(tag));
+        if has_blocks { select_branches(template, syntax, &mut evaluate) } else { None }
+    };
+    let selected = if syntax == Syntax::Liquid { select(syntax, &["endunless", "endcomment"]) } else { None };
+    let selected = match selected.or_else(|| select(Syntax::Basic, &["endif"])) {
         Some(selected) => selected,
         None if template.contains("{{") => pieces(template).collect(),
         None => return Ok(template.to_owned()),
@@ -104,7 +118,9 @@ pub fn fill_text(
                 continue;
             }
             Piece::Placeholder(placeholder) => {
-                if let Value::Text(text) = resolve(Input::Placeholder(placeholder)) {
+                let is_in_link = syntax == Syntax::Liquid && escaper.is_in_link(&output);
+                let style = if is_in_link { NumberStyle::Plain } else { NumberStyle::Grouped };
+                if let Value::Text(text) = resolve(Input::Placeholder(placeholder, style)) {
                     escaper.push_value(&mut output, &text);
                     continue;
                 }
@@ -135,12 +151,13 @@ pub fn fill_text(
 /// The first text's error, if nothing is left to render.
 pub fn fill_content(
     template: Content<'_>,
+    syntax: Syntax,
     on_missing: MissingValuePolicy,
     resolve: Resolve<'_>,
 ) -> Result<Value, RenderError> {
     let mut first_error = None;
     let content = template.map_strings(&mut |field, text| {
-        fill_text(field, text, on_missing, resolve).unwrap_or_else(|error| {
+        fill_text(field, text, syntax, on_missing, resolve).unwrap_or_else(|error| {
             first_error.get_or_insert(error);
             String::new()
         })
@@ -165,9 +182,11 @@ mod tests {
     fn resolve(input: Input<'_>) -> Value {
         let text = match input {
             Input::Condition(rule) => return rule.parse().map_or(Value::Null, Value::Bool),
-            Input::Placeholder(placeholder) if placeholder.name == "t.name" => Some("Ann"),
-            Input::Placeholder(placeholder) if placeholder.name == "t.odd" => Some("{{ t.name }}. مريم 🙂 "),
-            Input::Placeholder(placeholder) => placeholder.default,
+            Input::Placeholder(placeholder, _) if placeholder.name == "t.name" => Some("Ann"),
+            Input::Placeholder(placeholder, _) if placeholder.name == "t.odd" => {
+                Some("{{ t.name }}. مريم 🙂 ")
+            }
+            Input::Placeholder(placeholder, _) => placeholder.default,
         };
         text.map_or(Value::Null, |text| Value::Text(text.to_owned()))
     }
@@ -176,7 +195,8 @@ mod tests {
     fn the_first_branch_that_holds_is_rendered() {
         let check = |template: &str, expected: &str| {
             assert_eq!(
-                fill_text("", template, MissingValuePolicy::RenderNothing, &mut resolve).as_deref(),
+                fill_text("", template, Syntax::Liquid, MissingValuePolicy::RenderNothing, &mut resolve)
+                    .as_deref(),
                 Ok(expected)
             );
         };
@@ -193,7 +213,7 @@ mod tests {
     #[test]
     fn text_never_renders_with_a_missing_value() {
         let check = |template: &str, lenient: Option<&str>, strict: Option<&str>| {
-            let render = |on_missing| fill_text("", template, on_missing, &mut resolve).ok();
+            let render = |on_missing| fill_text("", template, Syntax::Liquid, on_missing, &mut resolve).ok();
             assert_eq!(render(MissingValuePolicy::OmitSentence).as_deref(), lenient, "{template}");
             assert_eq!(render(MissingValuePolicy::RenderNothing).as_deref(), strict, "{template}");
         };
@@ -215,6 +235,7 @@ mod tests {
         let rendered = fill_text(
             "",
             "{{ t.odd }}| {{ t.gone | '{{ t.name }}' }}",
+            Syntax::Liquid,
             MissingValuePolicy::RenderNothing,
             &mut resolve,
         );
@@ -228,7 +249,8 @@ mod tests {
         let check = |field: &str, start: &str, repeated: &str, expected: &str| {
             let template = format!("{start}{}", repeated.repeat(COUNT));
             let text =
-                fill_text(field, &template, MissingValuePolicy::OmitSentence, &mut resolve).expect("a text");
+                fill_text(field, &template, Syntax::Liquid, MissingValuePolicy::OmitSentence, &mut resolve)
+                    .expect("a text");
             assert!(text == format!("{start}{}", expected.repeat(COUNT)).trim_end(), "{field}: {text:.80}");
         };
         check("text", "", "{{t.name}}", "Ann");
@@ -243,7 +265,8 @@ mod tests {
     fn an_omitted_sentence_does_not_affect_escaping() {
         let template = "Hi. <a href='/{{t.name}}{{x}}. {{x|'a b'}}";
         assert_eq!(
-            fill_text("html", template, MissingValuePolicy::OmitSentence, &mut resolve).as_deref(),
+            fill_text("html", template, Syntax::Liquid, MissingValuePolicy::OmitSentence, &mut resolve)
+                .as_deref(),
             Ok("Hi. a b")
         );
     }
@@ -253,6 +276,7 @@ mod tests {
         let rendered = fill_text(
             "",
             "{{ t.name }} {{ event.order }} {{ t.gone }}",
+            Syntax::Liquid,
             MissingValuePolicy::RenderNothing,
             &mut resolve,
         );

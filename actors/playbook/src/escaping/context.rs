@@ -3,6 +3,8 @@
 use super::TextFormat;
 
 const URL_ATTRIBUTES: [&str; 4] = ["href", "src", "action", "background"];
+/// Only this much of a word is searched for a host, which keeps rendering linear.
+const HOST_BYTES_MAX: usize = 80;
 
 /// The state after the first `read_bytes` of a text.
 #[derive(Clone, Copy, Debug, Default)]
@@ -72,6 +74,17 @@ impl Context {
             _ if format == TextFormat::Url && !self.has_space => Some(self.whole_url),
             _ => self.word.is_url(text).then_some(self.word.url),
         }
+    }
+
+    /// Whether the last word is one that phones turn into a link: `telco.example/pay?id=`, `tel:` or `*123*`.
+    pub(super) fn is_in_bare_link(&self, text: &str) -> bool {
+        let word = &text[self.word.start..];
+        let start = &word[..word.floor_char_boundary(HOST_BYTES_MAX)];
+        let labels = start.split_once(['/', '?']).and_then(|(host, _)| host.rsplit_once('.'));
+        labels.is_some_and(|(_, last)| last.len() >= 2 && last.bytes().all(|byte| byte.is_ascii_lowercase()))
+            || word.starts_with("tel:")
+            || word.starts_with("sms:")
+            || matches!(word.as_bytes(), [b'*' | b'#', b'0'..=b'9', .., b'*'])
     }
 
     /// Whether a space would start another attribute.

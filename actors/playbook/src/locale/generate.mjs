@@ -1,22 +1,28 @@
 // Writes locales.tsv from the Unicode CLDR data in Node.js: node generate.mjs > locales.tsv
+//
+// The row of a region or a script holds only what differs from its parent. locales-0.2.tsv is frozen, because decisions replay with it.
 import { stdout, versions } from "node:process";
 
-// Each locale with the currency whose local symbol it gets.
-const LOCALES = `en:USD en-US:USD en-GB:GBP en-IE:EUR en-AU:AUD en-CA:CAD en-NZ:NZD en-IN:INR en-NG:NGN en-KE:KES en-ZA:ZAR
-  ar:EGP bg:EUR bn:BDT cs:CZK da:DKK de:EUR de-AT:EUR de-CH:CHF el:EUR es:EUR es-AR:ARS es-CL:CLP es-CO:COP es-MX:MXN es-US:USD
-  fi:EUR fil:PHP fr:EUR fr-CA:CAD fr-CH:CHF he:ILS hi:INR hr:EUR hu:HUF id:IDR it:EUR it-CH:CHF ja:JPY ko:KRW ms:MYR nb:NOK nl:EUR
-  no:NOK pl:PLN pt:BRL pt-PT:EUR ro:RON ru:RUB sk:EUR sv:SEK sw:TZS th:THB tr:TRY uk:UAH ur:PKR vi:VND zh:CNY`;
+const LETTERS = [..."abcdefghijklmnopqrstuvwxyz"];
+const PAIRS = LETTERS.flatMap((first) => LETTERS.map((second) => first + second));
+const LANGUAGES = [...PAIRS, "ceb", "ckb", "fil", "kab", "kok", "mai", "pcm", "yue"];
+const REGIONS = [...PAIRS.map((pair) => pair.toUpperCase()), "419"];
+const SCRIPTS = ["Arab", "Cyrl", "Hant", "Latn"];
+const CURRENCIES = Intl.supportedValuesOf("currency");
+const OTHER_CURRENCY = "XTS";
 
 // Typographic spaces and apostrophes would make an SMS need UCS-2.
-const plain = (text) => text.replace(/[\u00a0\u202f]/g, " ").replace(/\u2019/g, "'").replace(/[\u200e\u200f]/g, "");
-const part = (parts, type) => parts.find((one) => one.type === type)?.value;
+const plain = (text) => text.replace(/[\u00a0\u202f]/g, " ").replace(/\u2019/g, "'").replace(/[\u061c\u200e\u200f]/g, "");
+const part = (parts, type) => parts.find((candidate) => candidate.type === type)?.value;
+const pattern = (parts, codes) => plain(parts.map(({ type, value }) => codes[type] ?? value).join(""));
+const isSupported = (tag) => new Intl.NumberFormat(tag).resolvedOptions().locale === tag;
+const number = (tag, value, options) => new Intl.NumberFormat(`${tag}-u-nu-latn`, options).formatToParts(value);
+const money = (tag, currency) => pattern(number(tag, 1, { style: "currency", currency, maximumFractionDigits: 0 }), { integer: "#" });
 
-function row(tag, currency) {
-  const locale = `${tag}-u-nu-latn-ca-gregory`;
-  const number = (value, options) => new Intl.NumberFormat(locale, options).formatToParts(value);
-  const date = (options, month, day) => new Intl.DateTimeFormat(locale, options).formatToParts(new Date(2024, month, day));
-  const pattern = (parts, codes) => parts.map((one) => codes[one.type] ?? one.value).join("");
-  const money = (code) => pattern(number(1, { style: "currency", currency: code, maximumFractionDigits: 0 }), { integer: "#" });
+// All cells but the money patterns.
+function formats(tag) {
+  const date = (options, month, day) =>
+    new Intl.DateTimeFormat(`${tag}-u-nu-latn-ca-gregory`, options).formatToParts(new Date(2024, month, day));
   const list = (length, name) => Array.from({ length }, (_, index) => name(index)).join("|");
   const months = (month) =>
     list(12, (index) => {
@@ -24,16 +30,35 @@ function row(tag, currency) {
       return /^\d+$/.test(inDate) ? pattern(date({ month }, index, 1), {}) : inDate;
     });
   const weekdays = (weekday) => list(7, (index) => pattern(date({ weekday }, 0, index + 1), {}));
-  const large = number(1234567.5);
-  const grouping = part(large, "integer") === "12" ? "indian" : part(number(1234), "group") ? "thousands" : "from_10000";
+  const separators = (options) => {
+    const large = number(tag, 1234567.5, options);
+    const grouping = part(large, "integer") === "12" ? "indian" : part(number(tag, 1234, options), "group") ? "thousands" : "from_10000";
+    return [part(large, "group"), part(large, "decimal"), grouping];
+  };
   const numeric = date({ year: "numeric", month: "2-digit", day: "2-digit" }, 0, 1);
   // Without a region, the order of day and month in English would be ambiguous.
   const day = tag === "en" ? "%b %-d, %Y" : pattern(numeric, { year: "%Y", month: "%m", day: "%d" });
-  const symbols = [...new Set([currency, "EUR", "GBP", "USD", "XTS"])].map((code) => `${code}=${money(code)}`).join("|");
   const names = [months("long"), months("short"), weekdays("long"), weekdays("short")];
-  return plain([tag, part(large, "group"), part(large, "decimal"), grouping, day, symbols, ...names].join("\t"));
+  return [...separators({}), day, ...names, ...separators({ style: "currency", currency: OTHER_CURRENCY })].map(plain);
 }
 
-const rows = LOCALES.split(/\s+/).map((entry) => row(...entry.split(":")));
+function rows(tag, parent) {
+  const fallback = money(tag, OTHER_CURRENCY);
+  const inherited = (code) => parent.symbols[code] ?? fallback.replace(OTHER_CURRENCY, code);
+  const symbols = CURRENCIES.map((code) => [code, money(tag, code)]).filter(([code, text]) => text !== inherited(code));
+  if (fallback !== parent.symbols[OTHER_CURRENCY]) symbols.push([OTHER_CURRENCY, fallback]);
+  const locale = { cells: formats(tag), symbols: { ...parent.symbols, ...Object.fromEntries(symbols) } };
+  const cells = locale.cells.map((cell, index) => (cell === parent.cells[index] ? "" : cell));
+  cells.splice(4, 0, symbols.map((entry) => entry.join("=")).join("|"));
+  const last = tag.split("-").at(-1);
+  const subtags = last === tag ? [...SCRIPTS, ...REGIONS] : SCRIPTS.includes(last) ? REGIONS : [];
+  const children = subtags.map((subtag) => `${tag}-${subtag}`).filter(isSupported);
+  const row = cells.some(Boolean) ? [[tag, ...cells].join("\t").replace(/\t+$/, "")] : [];
+  return [...row, ...children.flatMap((child) => rows(child, locale))];
+}
+
+const digits = (currency) => new Intl.NumberFormat("en", { style: "currency", currency }).resolvedOptions().maximumFractionDigits;
 const header = `# Generated by generate.mjs from CLDR ${versions.cldr}. Copyright Unicode, Inc., under https://www.unicode.org/license.txt`;
-stdout.write([header, ...rows, ""].join("\n"));
+const wholeCurrencies = `# Without decimals: ${CURRENCIES.filter((currency) => digits(currency) === 0).join(" ")}`;
+const table = LANGUAGES.filter(isSupported).flatMap((language) => rows(language, { cells: [], symbols: {} }));
+stdout.write([header, wholeCurrencies, ...table, ""].join("\n"));

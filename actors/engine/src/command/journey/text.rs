@@ -12,7 +12,7 @@ use crate::decision::filters::Operand;
 use crate::decision::localiser::Localiser;
 use crate::decision::open_experiment::{assign, experiment_states};
 use crate::decision::renderer::Renderer;
-use crate::decision::{Basis, Treatment};
+use crate::decision::{Basis, Revision, Treatment};
 use crate::rendering::template::{MissingValuePolicy, RenderError};
 use playbook::arms::AssignedArm;
 use playbook::base::decision_request::{DecisionRequest, Direction};
@@ -40,7 +40,7 @@ impl Customer {
         let key = step_key(&journey.id, &step_ref.step);
         let default_contents = Contents::new([(ANY_CHANNEL, &message.content)]);
         let renderer = renderer(message, &inputs, &step_ref.event);
-        let localiser = Localiser::new(&inputs);
+        let localiser = renderer.localiser;
         let content = localiser
             .content(&default_contents, &message.variants, channel)
             .ok_or(StepTextError::StepRemoved)?;
@@ -160,11 +160,11 @@ fn renderer<'a>(
     message: &'a MessageStep,
     inputs: &'a DecisionInputs<'a>,
     event: &'a [(Name, Value)],
-) -> Renderer<'a, impl Fn(&str) -> Option<Operand> + use<'a>> {
-    let localiser = Localiser::new(inputs);
-    let fields = move |name: &str| {
+) -> Renderer<'a, impl Fn(&str, &Localiser<'_>) -> Option<Operand> + use<'a>> {
+    let localiser = Localiser::new(inputs, Revision::active());
+    let fields = move |name: &str, localiser: &Localiser<'_>| {
         let field = name.strip_prefix("event.").unwrap_or(name);
-        Operand::from_event_field(&event.iter().find(|(key, _)| **key == *field)?.1, &localiser)
+        Operand::from_event_field(&event.iter().find(|(key, _)| **key == *field)?.1, localiser)
     };
     Renderer {
         inputs: *inputs,

@@ -6,7 +6,7 @@
 use super::find::{links_in, visit_link_fields};
 use learning::active::PlaybookState;
 use playbook::base::value::{Name, Value};
-use playbook::conditions::{Token, tokens};
+use playbook::conditions::{Syntax, Token, tokens};
 use playbook::experiments::step_key;
 use playbook::journeys::Action;
 use playbook::placeholder::Piece;
@@ -79,7 +79,7 @@ impl AuthoredUrls {
         visit_link_fields(&mut content, "", &mut |field, template| {
             let mut text = String::new();
             let mut links = Vec::new();
-            for token in tokens(template) {
+            for token in tokens(template, Syntax::Liquid) {
                 match token {
                     Token::Piece(Piece::Literal(literal)) => text.push_str(literal),
                     Token::Piece(Piece::Placeholder(placeholder)) => {
