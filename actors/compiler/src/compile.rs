@@ -343,6 +343,7 @@ fn compile_sections(
             (tag.derived, tag.is_accumulated) = (origin.derived, origin.is_accumulated);
         }
     }
+    let widened_tags = declared.values().filter_map(|tag| Some((tag.int_number?, tag.number))).collect();
     let tag_numbers = declared.values().map(|tag| (tag.id.clone(), tag.number)).collect();
     let has_location = |extras: &Extras| extras.location.is_some() || !extras.hours.is_empty();
     let located_ix =
@@ -397,6 +398,7 @@ fn compile_sections(
         has_calendar_tags: false,
         month_series: Vec::new(),
         consent_tags: Vec::new(),
+        widened_tags,
         read_tags: HashSet::new(),
         located_offers,
         content_placements,
@@ -485,7 +487,7 @@ fn read_tags(playbook: &Playbook) -> HashSet<playbook::TagNumber> {
 }
 
 /// Adds the tags that an offer reads, apart from its affinities.
-fn collect_offer_tags(offer: &Offer, playbook: &Playbook, tags: &mut HashSet<playbook::TagNumber>) {
+pub fn collect_offer_tags(offer: &Offer, playbook: &Playbook, tags: &mut HashSet<playbook::TagNumber>) {
     let tag = |id: &str| playbook.tag_numbers.get(id).copied();
     for rule in [&offer.eligible, &offer.applicable, &offer.suitable].into_iter().flatten() {
         tags.extend(rule.reads_tags());

@@ -79,9 +79,9 @@ use crate::customer::Customer;
 use crate::customer::overrides::Override;
 use crate::customer::plans::IssuedPlans;
 use crate::customer::section::Section;
-use crate::decision::Decision;
 use crate::decision::clearance::Objection;
 use crate::decision::log::LoggedDecision;
+use crate::decision::{Decision, Revision};
 use playbook::base::command_error::CommandError;
 use playbook::base::consent::ConsentRecord;
 use playbook::base::customer_id::CustomerId;
@@ -357,6 +357,7 @@ impl Customer {
         match command {
             // An event refreshes only the tags that it reads. Models may read any tag, so they need a full refresh.
             Command::Events(_) if turn.active.playbook.models.is_empty() => {
+                self.widen_tags(&turn.active.playbook, Revision::active());
                 self.sweep_once_a_day(&turn.active.playbook, turn.now);
                 if self.may_have_location_data(&turn.active.playbook) {
                     self.purge_location_data(&turn.active.playbook, turn.now);

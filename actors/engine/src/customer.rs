@@ -38,12 +38,14 @@ pub(crate) mod union;
 pub mod section;
 pub(crate) mod packed;
 pub(crate) mod log_chain;
+mod widened_tags;
 pub mod snapshot;
 
 pub use identity::ANONYMOUS_IDS_MAX;
 
 use crate::customer::lifecycle::StageHistory;
 use crate::customer::recommendations::{TopRecommendation, TopRecommendations};
+use crate::decision::Revision;
 use consent::Consents;
 use contact_history::ContactHistory;
 use dedupe::RecentIds;
@@ -147,6 +149,12 @@ impl Customer {
 
     /// Advances all time-dependent state to `now`. Idempotent.
     pub fn refresh(&mut self, playbook: &Playbook, now: Timestamp) {
+        self.refresh_under(Revision::active(), playbook, now);
+    }
+
+    /// Like [`Customer::refresh`], for the replay of a decision of this revision.
+    pub(crate) fn refresh_under(&mut self, revision: Revision, playbook: &Playbook, now: Timestamp) {
+        self.widen_tags(playbook, revision);
         self.sweep_once_a_day(playbook, now);
         let implied = self.consents.missing_implied_opt_outs(&playbook.vocabulary);
         if !implied.is_empty() {
@@ -223,7 +231,8 @@ impl Customer {
         self.contacts.remove_expired(contact_retention_ms(playbook), now);
         self.recommendations.remove_expired(now);
         let local_now = self.local_now(playbook, now);
-        let declared = |number| playbook.tags.get(&number).map(|tag| tag.derived.as_ref());
+        let declared =
+            |number| playbook.tags.get(&playbook.current_number(number)).map(|tag| tag.derived.as_ref());
         self.derivations.remove_expired(declared, &local_now);
         if !self.impressions.is_empty() {
             self.impressions.remove_expired(now);

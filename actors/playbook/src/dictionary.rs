@@ -1,7 +1,7 @@
 //! Numbers for tags and enum values, stable across playbooks.
 //!
 //! Snapshots store these numbers, so the dictionary is append-only. A tag that changes type gets a new number, which hides its
-//! old values.
+//! old values. Only those of an `int` are carried over, to a `number` ([`Tag::int_number`]).
 
 use crate::Tag;
 use crate::base::case_folding::fold_name;

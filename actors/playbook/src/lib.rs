@@ -176,6 +176,8 @@ pub struct Playbook {
     pub month_series: Vec<Vec<TagNumber>>,
     /// Tags whose lawful basis is a specific consent, by number.
     pub consent_tags: Vec<TagNumber>,
+    /// The tags that have a [`Tag::int_number`], by that number.
+    pub widened_tags: BTreeMap<TagNumber, TagNumber>,
     /// Tags read by any rule, value, weight or affinity. Changing one can change a decision.
     pub read_tags: HashSet<TagNumber>,
     /// Indices of the offers that have a location or opening hours.
@@ -237,6 +239,10 @@ pub struct Tag {
     /// The tag's number in the dictionary.
     pub number: TagNumber,
     pub kind: TagKind,
+    /// For a `number` that an earlier playbook declared as an `int`: the number under which those values are stored.
+    pub int_number: Option<TagNumber>,
+    /// The values that an enum declares. The dictionary also has those of other playbooks.
+    pub values: Box<[u16]>,
     /// Never named in a reason or a script.
     pub private: bool,
     /// Whether models may use the tag.
@@ -428,6 +434,11 @@ impl Playbook {
     pub fn is_list_tag(&self, tag: TagNumber) -> bool {
         let list = self.dictionary.id(tag).and_then(|id| id.strip_prefix(audiences::TAG_PREFIX));
         list.and_then(|id| self.audiences.get(id)?.list_tag()).is_some()
+    }
+
+    /// The number that holds a tag's current value. It differs for an `int` that has become a `number`.
+    pub fn current_number(&self, tag: TagNumber) -> TagNumber {
+        self.widened_tags.get(&tag).copied().unwrap_or(tag)
     }
 
     /// A declared tag by its id.

@@ -69,16 +69,16 @@ pub struct BreaksAnswer {
 /// The code of a [`Breakage`] that restarts the counts of an experiment.
 pub const NEW_PHASE: &str = "new_phase";
 
-/// A problem that a version causes for a campaign, a journey or an experiment.
+/// A problem that a version causes for a tag, a campaign, a journey or an experiment.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct Breakage {
-    /// `campaign`, `journey` or `experiment`.
+    /// `tag`, `campaign`, `journey` or `experiment`.
     pub kind: EnumStr,
     /// Its id.
     pub id: Name,
     /// Its title, or else its id.
     pub title: Name,
-    /// `cannot_send`, `offer_unavailable`, `cap_collision`, `price_increase` or `new_phase`.
+    /// `cannot_send`, `offer_unavailable`, `cap_collision`, `values_hidden`, `values_revived`, `price_increase` or `new_phase`.
     pub code: EnumStr,
     /// The problem, with advice.
     pub text: String,

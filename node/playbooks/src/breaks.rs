@@ -1,9 +1,10 @@
-//! Finds the campaigns and journeys that a valid version would break. These are only warnings, because withdrawing an offer must never be
+//! Finds the campaigns, journeys and tags that a valid version would break. These are only warnings, because withdrawing an offer must never be
 //! blocked.
 
 use crate::compiling::run_blocking;
 use crate::named_drafts::Draft;
 use crate::phases::new_phases;
+use crate::stored_values::tag_breakages;
 use crate::uses::channel_of;
 use crate::{AcceptedPlaybook, Playbooks};
 use node_api::uses::{Breakage, ItemUser};
@@ -37,9 +38,6 @@ pub(crate) async fn find_breakages(core: &Core, candidate: Candidate<'_>) -> Res
     let playbooks = core.state::<Playbooks>();
     let dependents = dependents::read_all(core).await?;
     let now = (core.clock)();
-    if dependents.is_empty() && active.journeys.is_empty() && phases.is_empty() {
-        return Ok(Vec::new());
-    }
     let next = match candidate {
         Candidate::Stored(id) => playbooks.with_catalogue(id).await?,
         Candidate::Compiled(accepted) => playbooks.with_offerings(accepted).await?,
@@ -50,8 +48,8 @@ pub(crate) async fn find_breakages(core: &Core, candidate: Candidate<'_>) -> Res
             playbooks.check_with_catalogue(playbooks.draft_files(draft, &active.id).await?).await?.playbook
         }
     };
+    let mut breakages = tag_breakages(core, &active, &next).await?;
     let compare = move || {
-        let mut breakages = Vec::new();
         let mut add_new = |before: Vec<Breakage>, after: Vec<Breakage>| {
             breakages.extend(after.into_iter().filter(|problem| !before.contains(problem)));
         };

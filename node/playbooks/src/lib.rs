@@ -31,6 +31,7 @@ pub mod patch;
 mod lineage;
 mod uses;
 mod breaks;
+mod stored_values;
 mod learning_windows;
 pub mod named_drafts;
 mod yaml_edit;

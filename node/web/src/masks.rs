@@ -89,6 +89,11 @@ impl TagMask {
         self.denies(&TagAccess::from_tag(tag))
     }
 
+    /// Whether the active playbook hides the tag with this id, whatever type a draft gives it.
+    pub fn hides_id(&self, id: &str) -> bool {
+        self.playbook.as_ref().and_then(|playbook| playbook.tag(id)).is_some_and(|tag| self.hides(tag))
+    }
+
     fn denies(&self, tag: &TagAccess) -> bool {
         if let Some(name) = self.caller.partner() {
             let mut partners = self.playbook.iter().flat_map(|playbook| &playbook.partners);

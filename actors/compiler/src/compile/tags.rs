@@ -95,10 +95,20 @@ pub fn declared(
             )
         });
         let translations = translated.collect();
+        // Only an earlier entry counts, so that the result does not change as the dictionary grows.
+        let int_number = dictionary
+            .number(&id, TagKind::Int)
+            .filter(|int_number| kind == TagKind::Number && *int_number < number);
         tags.entry(number).or_insert(Tag {
             id,
             number,
             kind,
+            int_number,
+            values: raw
+                .values
+                .iter()
+                .filter_map(|value| dictionary.enum_value(number, &value.value))
+                .collect(),
             private,
             money: money.is_some(),
             learn: raw.learn.as_ref().is_none_or(|learn| learn.value),

@@ -191,6 +191,7 @@ impl Customer {
 
     /// Removes a tag as of a time. A newer value stays, and an older write that arrives late is ignored.
     pub(super) fn unset(&mut self, tag: &Tag, at: Timestamp, local_now: &LocalNow) -> TagWrite {
+        self.remove_int_value(tag);
         let is_recorded = match &tag.derived {
             Some(Derived::Ledger) => {
                 let before = self.derivations.newest(tag.number);

@@ -269,6 +269,13 @@ impl Derivations {
         self.states.get(tag) == other.states.get(tag)
     }
 
+    /// Copies one tag's state to another tag.
+    pub(crate) fn copy_state(&mut self, from: TagNumber, to: TagNumber) {
+        if let Some(state) = self.states.get(from).cloned() {
+            self.states.insert(to, state);
+        }
+    }
+
     /// Copies the tag's state, or its absence, from `other`.
     pub fn copy_tag_from(&mut self, other: &Derivations, tag: TagNumber) {
         match other.states.get(tag) {

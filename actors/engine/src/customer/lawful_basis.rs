@@ -47,6 +47,7 @@ impl Customer {
             if !is_stored || self.may_use(tag, now) {
                 continue;
             }
+            self.remove_int_value(tag);
             self.derivations.remove(*number);
             self.tags.remove(*number, Timestamp::from_ms(i64::MAX));
             self.record_tag_change(*number, playbook);

@@ -210,7 +210,7 @@ impl LoggedDecision {
         let mut customer =
             if self.snapshot.is_empty() { Customer::new(id) } else { Customer::decode(id, &self.snapshot)? };
         customer.arithmetic = Revision(self.revision).arithmetic();
-        customer.refresh(playbook, self.decision.at);
+        customer.refresh_under(Revision(self.revision), playbook, self.decision.at);
         Ok(customer)
     }
 }

@@ -137,9 +137,11 @@ fn mask_coverage(report: &mut PreflightReport, tags: &ReportTags, mask: &TagMask
         rules.retain(|rule| rule.customers > 0);
         rules.sort_by(|a, b| (b.customers, &a.offer, &a.code).cmp(&(a.customers, &b.offer, &b.code)));
     }
-    report
-        .bias
-        .retain(|tag_groups| tags.access.get(&tag_groups.tag).is_some_and(|tag| !mask.hides_in_draft(tag)));
+    report.bias.retain(|tag_groups| {
+        tags.access
+            .get(&tag_groups.tag)
+            .is_some_and(|tag| !mask.hides_in_draft(tag) && !mask.hides_id(&tag_groups.tag))
+    });
     for TagGroupsAnswer { groups, disparities, .. } in &mut report.bias {
         disparities.retain(|disparity| !rounding_of(&disparity.offer).is_rounded());
         for group in groups {

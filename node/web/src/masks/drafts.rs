@@ -8,7 +8,7 @@ use super::{TagMask, forbidden};
 use crate::error::Problem;
 use actix_web::HttpRequest;
 use engine::customer::Customer;
-use playbook::{Playbook, Rule, Tag, TagNumber, Timestamp};
+use playbook::{Playbook, Rule, Tag, TagKind, TagNumber, Timestamp};
 use serde_json::Value as Json;
 use std::collections::{BTreeSet, HashMap, HashSet};
 
@@ -115,6 +115,11 @@ impl HiddenTagUsage {
             let models = draft.models.iter().filter(|model| withheld.contains(&model.tag));
             let inputs: Vec<_> = models.flat_map(|model| &model.inputs).map(|input| input.tag).collect();
             withheld.extend(inputs);
+        }
+        // A tag that was an `int` has values under both of its numbers.
+        let ids: BTreeSet<_> = withheld.iter().filter_map(|number| draft.dictionary.id(*number)).collect();
+        for kind in [TagKind::Int, TagKind::Number] {
+            withheld.extend(ids.iter().filter_map(|id| draft.dictionary.number(id, kind)));
         }
         for number in withheld {
             customer.derivations.remove(number);

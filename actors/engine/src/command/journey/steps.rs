@@ -70,6 +70,8 @@ impl<'a> JourneyInputs<'a> {
 
 impl RuleInputs for JourneyInputs<'_> {
     fn tag(&self, tag: TagNumber) -> Option<&TagValue> {
+        // The instance's version may be older than a change of the tag's type.
+        let tag = self.playbook.current_number(tag);
         if self.may_read_tags { self.customer.fresh_tag(tag, self.playbook, self.now) } else { None }
     }
 
