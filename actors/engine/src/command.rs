@@ -241,6 +241,9 @@ pub enum Reply {
         prevailing_opt_outs: Vec<ConsentRecord>,
         /// False for an opt-out of a customer who was not known before ([`Customer::is_known`]).
         matched: bool,
+        /// Whether a record has no effect, because an opposite one takes precedence. Since `ClusterVersion::V2`.
+        #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+        is_superseded: bool,
     },
     /// To [`Command::PatchTags`] and [`Command::ImportRow`].
     Tags(PatchOutcome),

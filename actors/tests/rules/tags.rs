@@ -211,7 +211,10 @@ fn a_row_follows_the_playbook_that_was_published_after_its_columns_were_resolved
         ann.apply(&Command::ImportRow(TagRow { columns: Arc::clone(&columns), as_of: None, values })).reply
     };
     assert!(matches!(import(Value::Int(2)), Reply::Refused(refusal) if refusal.code == "unknown_tag"));
-    assert_eq!(import(Value::List(Vec::new())), Reply::Tags(PatchOutcome { changed: 2, unchanged: 0 }));
+    assert_eq!(
+        import(Value::List(Vec::new())),
+        Reply::Tags(PatchOutcome { changed: 2, ..PatchOutcome::default() })
+    );
     let customer = ann.customer();
     let value = |id: &str| Some(customer.tags.get(after.tag(id)?.number)?.value.clone());
     assert_eq!(["added", "retyped"].map(value), [Some(TagValue::Int(1)), Some(TagValue::Number(3.0))]);

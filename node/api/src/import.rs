@@ -173,6 +173,15 @@ pub struct ImportAnswer {
     /// The hold that remains because some consents could not be recorded. Repeating the import releases it.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub hold: Option<String>,
+    /// Applied or unchanged lines with a value or a consent that has no effect, because the stored one is newer. Since `ClusterVersion::V2`.
+    #[serde(default, skip_serializing_if = "is_zero")]
+    pub older_than_stored: u64,
+    /// Applied lines whose grant is in effect. Since `ClusterVersion::V2`.
+    #[serde(default, skip_serializing_if = "is_zero")]
+    pub granted: u64,
+    /// Applied lines whose withdrawal or denial is in effect. Since `ClusterVersion::V2`.
+    #[serde(default, skip_serializing_if = "is_zero")]
+    pub withdrawn: u64,
 }
 
 fn is_zero(count: &u64) -> bool {

@@ -34,6 +34,8 @@ pub mod event;
 pub mod recent_event;
 pub mod segment;
 pub mod import;
+pub mod import_checks;
+pub mod import_history;
 pub mod external_contact;
 pub mod response;
 pub mod response_import;

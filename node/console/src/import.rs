@@ -29,6 +29,8 @@ use std::collections::HashSet;
 const PATH: &str = "/console/import";
 /// Maximum rejected rows shown in the result.
 const REJECTED_ROWS_MAX: usize = 20;
+const NO_STATE: &str = "the file has basis or text_version, as opt-ins do, but no state, so every row would be an opt-out. Add a \
+    column state with granted or withdrawn";
 const KINDS: [(&str, &str, Right); 2] =
     [("tags", "Attributes", Right::Ingest), ("consents", "Consents", Right::LoadConsents)];
 
@@ -138,7 +140,10 @@ async fn apply(
     let file = upload.clone();
     let parsed = Mapping::parse(&mapping);
     let subject = subject(context, form, &created);
-    let check = move || file.table(&parsed.map_err(TableError::Format)?, &subject);
+    let check = move || {
+        let table = file.table(&parsed.map_err(TableError::Format)?, &subject)?;
+        if table.lacks_consent_state() { Err(TableError::Format(NO_STATE.to_owned())) } else { Ok(()) }
+    };
     if !form.is_valid() || run_blocking(form, "", check).await.is_none() {
         return Ok(None);
     }
@@ -203,10 +208,17 @@ async fn alias_table(
 }
 
 fn result(name: &str, report: &ImportAnswer) -> Markup {
-    let is_clean = report.rejected_count == 0 && report.applied + report.unchanged > 0;
+    let is_clean =
+        report.rejected_count == 0 && report.older_than_stored == 0 && report.applied + report.unchanged > 0;
     let text = html! {
         bdi { (name) } ": " (pluralize(report.applied, "row")) " applied, " (format_count(report.unchanged)) " unchanged, "
         (format_count(report.rejected_count)) " rejected. " (pluralize(report.created, "customer")) " created."
+        @if report.granted + report.withdrawn > 0 {
+            " " (pluralize(report.granted, "consent")) " granted, " (format_count(report.withdrawn)) " withdrawn."
+        }
+        @if report.older_than_stored > 0 {
+            " Older than stored: " (pluralize(report.older_than_stored, "row")) ". The stored values still apply."
+        }
         @if report.hold.is_some() { " Marketing is paused until you upload this file again." }
         @if !report.rejected.is_empty() {
             ul { @for line in report.rejected.iter().take(REJECTED_ROWS_MAX) {

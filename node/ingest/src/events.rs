@@ -20,6 +20,7 @@ use engine::command::event::{Event, EventOutcome};
 use engine::command::{Command, Reply};
 use futures_util::{StreamExt, stream};
 use node_api::event::{CloudEvent, EventsAnswer, RejectedEvent};
+use node_api::import_history::ImportCounts;
 use node_api::limits::{FieldError, elide_middle};
 use node_api::strict;
 use node_runtime::call_error::CallError;
@@ -536,6 +537,10 @@ impl RowTally for EventTally {
 
     fn format(&self) -> ImportFormat {
         ImportFormat::Events
+    }
+
+    fn counts(&self) -> ImportCounts {
+        ImportCounts::from(&self.response)
     }
 
     fn merge(&mut self, partial: &[u8]) -> Option<()> {

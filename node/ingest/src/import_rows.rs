@@ -29,6 +29,8 @@ pub struct ImportRows {
     rows: Box<dyn Iterator<Item = RowResult> + Send>,
     /// A description of the detected format; `None` for plain JSON Lines.
     pub detected_format: Option<String>,
+    /// See [`Table::lacks_consent_state`].
+    pub lacks_consent_state: bool,
 }
 
 /// The next rows of a body.
@@ -54,6 +56,7 @@ impl ImportRows {
             return Ok(ImportRows {
                 rows: json_lines(&TextFormat::plain(), body.open()?, Some(body)),
                 detected_format: None,
+                lacks_consent_state: false,
             });
         }
         let reopen = || body.open();
@@ -61,7 +64,11 @@ impl ImportRows {
         let text = TextFormat::detect(&reopen, mapping.encoding)?;
         if first_byte(text.lines(body.open()?))? == Some(b'{') {
             let detected_format = Some(format!("{text}, JSON Lines"));
-            return Ok(ImportRows { rows: json_lines(&text, body.open()?, Some(body)), detected_format });
+            return Ok(ImportRows {
+                rows: json_lines(&text, body.open()?, Some(body)),
+                detected_format,
+                lacks_consent_state: false,
+            });
         }
         let table = Table::detect(&reopen, text, mapping, schema)?;
         let bytes = body.open()?;
@@ -99,6 +106,7 @@ impl ImportRows {
         ImportRows {
             rows: Box::new(header.into_iter().chain(rows)),
             detected_format: Some(table.to_string()),
+            lacks_consent_state: table.lacks_consent_state(),
         }
     }
 
@@ -109,7 +117,7 @@ impl ImportRows {
             Ok(Err(reject)) => lines.contains(&reject.line),
             Err(_) => true,
         };
-        ImportRows { rows: Box::new(self.rows.filter(is_within)), detected_format: self.detected_format }
+        ImportRows { rows: Box::new(self.rows.filter(is_within)), ..self }
     }
 
     /// How many rows there are, unreadable ones included. Blocks.

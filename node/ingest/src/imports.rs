@@ -4,12 +4,14 @@
 
 mod aliases;
 mod responses;
+pub(crate) mod drift;
 mod tag_lines;
 
 use crate::batches;
 use crate::batches::CommandQueue;
 use crate::events::{EventTally, REJECTED_LISTED_MAX};
 use crate::import_body::SniffedBody;
+use crate::import_history;
 use crate::import_hold::{hold_marketing, narrow_hold};
 use crate::import_relay::{ImportFormat, PartialResult, distribute};
 use crate::import_rows::{ImportRows, RowBatch, unclear_table};
@@ -25,6 +27,7 @@ use learning::active::PlaybookState;
 use node_api::consent::ConsentWord;
 use node_api::event::EventsAnswer;
 use node_api::import::{ConsentLine, ContactLine, ImportAnswer, ImportQuery, RejectedLine};
+use node_api::import_history::ImportCounts;
 use node_api::limits::elide_middle;
 use node_api::normalisation::UnderstoodWord;
 use node_api::strict;
@@ -36,10 +39,11 @@ use node_tables::consent_line::{is_opt_out, normalize};
 use node_tables::fields::{FieldKind, FieldList, RowKind};
 use node_tables::mapping::Mapping;
 use node_tables::row::{Reject, lost_digits_message};
+use node_tables::table::NO_STATE;
 use node_web::error::Problem;
 use node_web::reply::{self, ApiResult};
 use node_web::{Core, request};
-use playbook::base::consent::ConsentRecord;
+use playbook::base::consent::{ConsentRecord, ConsentState};
 use playbook::base::customer_id::CustomerId;
 use playbook::base::version::ClusterVersion;
 use playbook::rules::RuleError;
@@ -147,6 +151,8 @@ pub(super) trait RowTally {
     fn reject(&mut self, core: &Core, reject: Reject);
     /// Stores the description of the body's detected format.
     fn set_detected_format(&mut self, description: Option<String>);
+    /// The outcomes so far.
+    fn counts(&self) -> ImportCounts;
     /// The format with which another node parses relayed lines.
     fn format(&self) -> ImportFormat;
     /// Merges another node's encoded result. Returns `None` if it can't be decoded.
@@ -177,8 +183,23 @@ pub(super) async fn apply_relayed(core: &Core, format: ImportFormat, lines: Vec<
     }
 }
 
-/// Detects the body's format and applies its rows. Returns the id of the sending hold, if one was placed.
+/// Like [`apply_body`], and adds the import to the list of recent ones, also if it fails half-way.
 async fn import_rows(
+    request: &HttpRequest,
+    core: &Core,
+    payload: web::Payload,
+    query: &ImportQuery,
+    kind: RowKind,
+    tally: &mut impl RowTally,
+) -> Result<Option<String>, Problem> {
+    let started_at = (core.clock)();
+    let result = apply_body(request, core, payload, query, kind, tally).await;
+    import_history::record_request(core, request, query, started_at, tally.counts(), result.is_ok());
+    result
+}
+
+/// Detects the body's format and applies its rows. Returns the id of the sending hold, if one was placed.
+async fn apply_body(
     request: &HttpRequest,
     core: &Core,
     payload: web::Payload,
@@ -215,6 +236,11 @@ async fn import_rows(
         move || ImportRows::from_buffered(body, is_ndjson, &mapping, &schema).map_err(unclear_table)
     };
     let mut rows = core.blocking_pool.run(open_rows.clone()).await??;
+    if rows.lacks_consent_state
+        && core.node.playbook().is_some_and(|active| active.playbook.tenant.requires_consent_state)
+    {
+        return Err(Problem::bad_request("unclear_table", NO_STATE.to_owned()));
+    }
     let mut hold = None;
     if needs_hold {
         let hold_id = hold_marketing(core, &body.content_hash).await?;
@@ -271,7 +297,8 @@ fn table_schema(kind: RowKind, core: &Core, query: &ImportQuery, mapping: &Mappi
         RowKind::Aliases | RowKind::Responses => Vec::new(),
         _ => source.into_iter().map(|source| ("source", source)).collect(),
     };
-    TableSchema { kind, declared_fields, defaults }
+    let zone = active.and_then(|active| active.playbook.tenant.import_zone.clone());
+    TableSchema { kind, declared_fields, defaults, zone }
 }
 
 /// Each customer's lines, with their indexes in the body.
@@ -303,10 +330,16 @@ impl Change for Command {
             customer,
             waiting: commands.into_iter(),
             last_index: 0,
+            last_consent: None,
             results: Vec::new(),
         });
         let on_finished = |LineQueue { customer, results, .. }: LineQueue| {
-            results.into_iter().for_each(|(index, result)| tally.add(index, &customer, result));
+            for (index, consent, result) in results {
+                if let Ok(reply) = &result {
+                    tally.count_effect(reply, consent);
+                }
+                tally.add(index, &customer, result);
+            }
         };
         let created = batches::run_queues(core, queues.collect(), on_finished).await;
         tally.response.created += created;
@@ -357,7 +390,9 @@ impl ConsentLines {
         active: Option<PlaybookState>,
         mapping_text: Option<String>,
     ) -> Result<Self, Problem> {
-        Ok(ConsentLines { now, active, mapping: parse_mapping(mapping_text.as_deref())?, mapping_text })
+        let mut mapping = parse_mapping(mapping_text.as_deref())?;
+        mapping.zone = mapping.zone.or_else(|| active.as_ref()?.playbook.tenant.import_zone.clone());
+        Ok(ConsentLines { now, active, mapping, mapping_text })
     }
 
     /// Repairs an opt-out that the strict parser rejects only because of its timestamps.
@@ -459,7 +494,9 @@ struct LineQueue {
     waiting: std::vec::IntoIter<(u64, Command)>,
     /// The line whose command was sent last.
     last_index: u64,
-    results: Vec<(u64, Result<Reply, CallError>)>,
+    /// The state in that line, if it is a consent.
+    last_consent: Option<ConsentState>,
+    results: Vec<(u64, Option<ConsentState>, Result<Reply, CallError>)>,
 }
 
 impl CommandQueue for LineQueue {
@@ -470,11 +507,15 @@ impl CommandQueue for LineQueue {
     fn next(&mut self) -> Option<Command> {
         let (index, command) = self.waiting.next()?;
         self.last_index = index;
+        self.last_consent = match &command {
+            Command::PutConsents(records) => records.first().map(|record| record.state),
+            _ => None,
+        };
         Some(command)
     }
 
     fn record_reply(&mut self, reply: Result<Reply, CallError>) {
-        self.results.push((self.last_index, reply));
+        self.results.push((self.last_index, self.last_consent, reply));
     }
 }
 
@@ -516,6 +557,10 @@ impl<F: ImportLines> RowTally for ImportTally<F> {
         self.format.format()
     }
 
+    fn counts(&self) -> ImportCounts {
+        ImportCounts::from(&self.response)
+    }
+
     fn merge(&mut self, partial: &[u8]) -> Option<()> {
         let other: ImportAnswer =
             PartialResult::decode(partial, &mut self.failed_count, &mut self.first_failure)?;
@@ -523,6 +568,9 @@ impl<F: ImportLines> RowTally for ImportTally<F> {
         self.response.unchanged += other.unchanged;
         self.response.created += other.created;
         self.response.unmatched += other.unmatched;
+        self.response.older_than_stored += other.older_than_stored;
+        self.response.granted += other.granted;
+        self.response.withdrawn += other.withdrawn;
         self.response.understood_count += other.understood_count;
         self.response.rejected_count += other.rejected_count.saturating_sub(other.rejected.len() as u64);
         other.rejected.into_iter().for_each(|rejected| self.add_rejected(rejected));
@@ -551,6 +599,19 @@ impl<F> ImportTally<F> {
         let new_examples: Vec<_> = normalised.into_iter().filter(|name| !examples.contains(name)).collect();
         examples.extend(new_examples);
         examples.truncate(EXAMPLES_MAX);
+    }
+
+    /// Counts the subsets of applied and unchanged lines.
+    fn count_effect(&mut self, reply: &Reply, consent: Option<ConsentState>) {
+        match reply {
+            Reply::Tags(outcome) => self.response.older_than_stored += u64::from(outcome.is_older),
+            Reply::Consents { is_superseded: true, .. } => self.response.older_than_stored += 1,
+            Reply::Consents { recorded: 1.., .. } if ClusterVersion::V2.is_active() => {
+                self.response.granted += u64::from(consent == Some(ConsentState::Granted));
+                self.response.withdrawn += u64::from(consent.is_some_and(ConsentState::is_opt_out));
+            }
+            _ => {}
+        }
     }
 
     fn add(&mut self, index: u64, customer: &CustomerId, result: Result<Reply, CallError>) {

@@ -13,6 +13,7 @@ mod imports;
 mod import_body;
 mod import_rows;
 mod import_hold;
+mod import_history;
 mod import_relay;
 mod audiences;
 mod list_sizes;
@@ -28,6 +29,7 @@ pub const FEATURE: Feature = Feature {
     init: |setup| {
         setup.states.insert(recent_events::RecentEvents::new(&setup.options.node_id));
         setup.states.insert(Arc::<sources::health::SourceHealth>::default());
+        setup.states.insert(import_history::UnsavedImports::default());
         Ok(())
     },
     start_jobs: |core| {
@@ -35,6 +37,7 @@ pub const FEATURE: Feature = Feature {
         sources::start_job(core);
         sources::folder::start_job(core);
         import_relay::start_job(core);
+        import_history::start_job(core);
     },
     scans: &[audiences::SWEEP, list_sizes::SCAN],
     describe_metrics: metrics::describe,

@@ -1,6 +1,6 @@
 //! The routes of this crate.
 
-use crate::{audiences, event_sink, events, imports, list_sizes, recent_events, segment};
+use crate::{audiences, event_sink, events, import_history, imports, list_sizes, recent_events, segment};
 use node_api::event::CloudEvent;
 use node_api::import::{AliasLine, ConsentLine, ContactLine, TagLine};
 use node_api::response_import::ResponseLine;
@@ -55,6 +55,18 @@ pub(crate) const ROUTES: &[Route] = &[
             ("text/csv", schema_of::<String>),
         ])
         .errors(&[400, 413, 429, 503, 507]),
+    route!(Post, "/v1/imports/tags/drift", "checkTagDrift", Ingest, imports::drift::check)
+        .summary("Compare a sample of a tag import with the stored values. Writes nothing.")
+        .errors(&[400, 413, 429, 503]),
+    route!(Get, "/v1/imports", "listImports", SeePlaybooks, import_history::list)
+        .summary("List the recent imports with their counts.")
+        .errors(&[503]),
+    route!(Post, "/v1/imports", "reportImport", Ingest, import_history::report)
+        .summary("Report the totals of an import that was sent in several requests.")
+        .errors(&[400, 413, 503]),
+    route!(Post, "/v1/imports/consents/totals", "reportConsentImport", LoadConsents, import_history::report)
+        .summary("Report the totals of an import of consents that was sent in several requests.")
+        .errors(&[400, 413, 503]),
     route!(Post, "/v1/imports/events", "importEvents", Ingest, imports::events, hot)
         .summary(
             "Import events of many customers: a stream of lines, or a table. Returns once the data is \

@@ -34,12 +34,14 @@ pub struct TableSchema {
     pub declared_fields: FieldList,
     /// Fields and their values for rows that leave them out.
     pub defaults: Vec<(&'static str, String)>,
+    /// The zone of times without an offset, unless the mapping names one.
+    pub zone: Option<TimeZone>,
 }
 
 impl TableSchema {
     /// Rows that have only the fields of their kind.
     pub fn plain(kind: RowKind) -> TableSchema {
-        TableSchema { kind, declared_fields: FieldList::default(), defaults: Vec::new() }
+        TableSchema { kind, declared_fields: FieldList::default(), defaults: Vec::new(), zone: None }
     }
 
     /// The field that a column of this name stands for.
@@ -242,6 +244,23 @@ impl ColumnPlan {
             };
         let state = || self.columns.iter().find(|column| column.rule.target == "state");
         self.kind == RowKind::Consents && state().is_none_or(has_opt_out_state)
+    }
+
+    /// Whether a table of consents has the proof of an opt-in, but no state.
+    pub(crate) fn lacks_consent_state(&self) -> bool {
+        let has_field = |field: &str| self.columns.iter().any(|column| column.rule.target == field);
+        self.kind == RowKind::Consents
+            && !has_field("state")
+            && (has_field("basis") || has_field("text_version"))
+    }
+
+    /// The tags that the columns set.
+    pub(crate) fn tags(&self) -> Vec<String> {
+        self.columns
+            .iter()
+            .filter(|column| column.section == RowSection::Set)
+            .map(|column| column.rule.target.clone())
+            .collect()
     }
 
     fn write_row(&self, customer: &str, cells: &Cells) -> Result<Vec<u8>, CellError> {

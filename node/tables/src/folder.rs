@@ -31,7 +31,12 @@ pub fn parse_source_mapping(
     let event_source = mapping.source.clone().unwrap_or_else(|| source.id.to_string());
     let defaults =
         vec![("specversion", "1.0".to_owned()), ("source", event_source), ("id", NO_ID.to_owned())];
-    let subject = TableSchema { kind: RowKind::Events, declared_fields, defaults };
+    let subject = TableSchema {
+        kind: RowKind::Events,
+        declared_fields,
+        defaults,
+        zone: playbook.tenant.import_zone.clone(),
+    };
     if !mapping.names.is_empty() {
         ColumnPlan::new(&mapping.names, &mapping, &subject)?;
     }

@@ -23,6 +23,7 @@ pub mod consent_line;
 pub mod row;
 mod parallel;
 pub mod table;
+pub mod sample;
 pub mod folder;
 pub mod list;
 

@@ -36,7 +36,7 @@ pub struct Mapping {
     pub dates: Option<DateStyle>,
     /// The spellings of true and false.
     pub booleans: BooleanSpellings,
-    /// The zone of times without an offset; `None`: UTC.
+    /// The zone of times without an offset; `None`: the tenant's `import_zone`, or UTC.
     pub zone: Option<TimeZone>,
     /// Whether the table has a header line. Detected if `None`.
     pub header: Option<bool>,

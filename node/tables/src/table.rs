@@ -11,6 +11,7 @@ use crate::mapping::Mapping;
 use crate::numbers::Decimal;
 use crate::parallel::map_batches;
 use crate::row::Row;
+use crate::sample::sample;
 use crate::table_layout::{RawRecord, TableLayout, TableReader, TableRecord};
 use crate::text_format::{Reopen, TextFormat, truncate_for_display};
 use std::fmt;
@@ -19,6 +20,10 @@ use std::io::{self, Read};
 /// Added to a summary when [`Table::assumes_utc`] is set.
 pub const UTC_NOTE: &str =
     "UTC is assumed for times without an offset (`zone` in a mapping names another zone)";
+
+/// The warning or error for [`Table::lacks_consent_state`].
+pub const NO_STATE: &str = "the file has basis or text_version, as opt-ins do, but no column `state`, which makes every row an \
+    opt-out. Add that column with granted or withdrawn, or put `constants: {state: granted}` into a mapping";
 
 /// A table, ready to be read.
 #[derive(Clone, Debug)]
@@ -65,6 +70,8 @@ impl Table {
         mapping: &Mapping,
         subject: &TableSchema,
     ) -> Result<Table, TableError> {
+        let mapping =
+            &Mapping { zone: mapping.zone.clone().or_else(|| subject.zone.clone()), ..mapping.clone() };
         let is_mapped = |name: &str| {
             mapping.columns.as_ref().is_some_and(|columns| columns.contains_key(mapping.name_of(name)))
         };
@@ -102,6 +109,23 @@ impl Table {
     /// nothing for other kinds of rows, or if the header exceeds `header_bytes_max`.
     pub fn write_by_position(&mut self, header_bytes_max: usize) -> Option<String> {
         self.plan.write_by_position(header_bytes_max)
+    }
+
+    /// A random sample of [`Table::rows`]. The other records are not parsed.
+    pub fn sample_rows(&self, bytes: Box<dyn Read + Send>, count: usize) -> io::Result<Vec<Row>> {
+        let mut reader = self.records(bytes);
+        let records = sample(std::iter::from_fn(|| reader.next_raw().transpose()), count)?;
+        Ok(records.into_iter().map(|record| self.row(record)).collect())
+    }
+
+    /// The tags that the table's columns set.
+    pub fn tags(&self) -> Vec<String> {
+        self.plan.tags()
+    }
+
+    /// Whether a table of consents looks like opt-ins, but would be applied as opt-outs.
+    pub fn lacks_consent_state(&self) -> bool {
+        self.plan.lacks_consent_state()
     }
 
     /// The name of the column with the id.
@@ -266,6 +290,9 @@ impl fmt::Display for Table {
         if columns.iter().any(|column| column.is_date_order_unknown) {
             f.write_str("; opt-outs whose day and month could be swapped count from the import (`dates` in a mapping says which is which)")?;
         }
+        if self.lacks_consent_state() {
+            write!(f, "; warning: {NO_STATE}")?;
+        }
         if let Some(line) = self.undated_opt_out {
             write!(f, "; opt-outs whose time can't be read, as in line {line}, count from the import")?;
         }
@@ -375,7 +402,7 @@ mod tests {
             ("paid_at", FieldKind::Time),
         ];
         let declared_fields = kinds.map(|(name, kind)| (name.to_owned(), kind)).into_iter().collect();
-        TableSchema { kind: RowKind::Tags, declared_fields, defaults: Vec::new() }
+        TableSchema { kind: RowKind::Tags, declared_fields, defaults: Vec::new(), zone: None }
     }
 
     /// Parses a file of tags into one summary per row, or returns the detection error.

@@ -62,7 +62,7 @@ pub async fn record_consents(
     let response = core.router.call(customer, Command::PutConsents(records), priority).await?;
     let origin = ReplyOrigin::from(&response);
     match response.reply {
-        Reply::Consents { recorded, prevailing_opt_outs, matched } => {
+        Reply::Consents { recorded, prevailing_opt_outs, matched, .. } => {
             Ok(RecordedConsents { origin, recorded, prevailing_opt_outs, matched })
         }
         other => Err(reply::into_problem(other)),

@@ -23,6 +23,8 @@ mod parquet_table;
 mod json_row;
 mod declared_types;
 mod preview;
+mod drift;
+mod history;
 mod send;
 mod rejects;
 mod import_record;
@@ -30,6 +32,7 @@ mod transfer;
 
 pub use send::TableArgs;
 
+use crate::cmd::flags::CallArgs;
 use crate::error::Failure;
 use clap::Subcommand;
 use consents::{CONSENTS_HELP, ConsentsArgs};
@@ -66,6 +69,8 @@ pub enum ImportCommand {
     /// Convert a table of another tool's campaigns into a playbook file of draft offers
     #[command(after_help = OFFERS_HELP)]
     Offers(OffersArgs),
+    /// List the recent imports with their counts
+    List(CallArgs),
 }
 
 pub fn run(command: &ImportCommand) -> Result<(), Failure> {
@@ -79,5 +84,6 @@ pub fn run(command: &ImportCommand) -> Result<(), Failure> {
         ImportCommand::Blocklist(args) => blocklist::run(args),
         ImportCommand::Audience(args) => audience::run(args),
         ImportCommand::Offers(args) => offers::run(args),
+        ImportCommand::List(call) => history::list(call),
     }
 }

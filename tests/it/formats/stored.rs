@@ -27,6 +27,7 @@ fn stored_api_types() -> Vec<String> {
         type_path::<node_api::event::EventsAnswer>(),
         type_path::<node_api::identity::ErasureRequest>(),
         type_path::<node_api::import::ImportAnswer>(),
+        type_path::<node_api::import_history::ImportSummary>(),
         type_path::<node_api::message_test::TestRecipient>(),
         type_path::<node_api::recent_event::RecentEvent>(),
     ]

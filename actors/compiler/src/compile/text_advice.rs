@@ -162,7 +162,7 @@ impl TextLinter<'_> {
         if texts.iter().all(|text| text.trim().is_empty()) {
             cx.advise(content.at, format!("{label} is empty"), "write the text that customers will see");
         }
-        // A condition usually guards the values in its branch.
+        // A condition usually guards the values in its branch, and a test for `blank` those in the other one.
         let unguarded = texts
             .iter()
             .filter_map(|text| {

@@ -336,7 +336,7 @@ keys! {
         "header": Flag;
         /// With `header: false`: the names of the columns, in their order.
         "names": List(&Expression), title("list of texts");
-        /// With `folder`: the IANA zone of times without an offset.
+        /// With `folder`: the IANA zone of times without an offset. Without it, `tenant.import_zone` applies.
         "zone": Text => "UTC";
         /// With `folder`: the character between cells. Default: detected.
         "separator": Text;

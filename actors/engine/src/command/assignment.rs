@@ -19,7 +19,7 @@ use crate::decision::context::DecisionInputs;
 use crate::decision::holdout::{MarketingAction, ordered_holdouts, withholding_run};
 use crate::decision::localiser::Localiser;
 use crate::decision::reference::{History, best_offer, eligible_offers};
-use crate::decision::{Arm, Decision, DecisionEnv, Treatment};
+use crate::decision::{Arm, Decision, DecisionEnv, Revision, Treatment};
 use playbook::arms::{BUCKETS, is_in_holdout, is_in_run_control};
 use playbook::base::decision_request::{DecisionRequest, Direction};
 use playbook::base::origin::{Origin, RunRound};
@@ -138,7 +138,7 @@ impl Customer {
         turn: Turn<'_>,
     ) -> bool {
         let inputs = DecisionInputs { basis: decision.basis, ..self.decision_rule_inputs(request, turn) };
-        let localiser = Localiser::new(&inputs, crate::decision::Revision::active());
+        let localiser = Localiser::new(&inputs, Revision::active());
         let is_tested = |offer: &Offer| {
             experiment.arms.iter().any(|arm| {
                 localiser.arm_content(arm, &offer.id, offer.variants(), &decision.channel).is_some()

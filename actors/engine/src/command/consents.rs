@@ -13,6 +13,7 @@ use playbook::base::command_error::CommandError;
 use playbook::base::consent::{CONSENT_AT_MS_MIN, ConsentRecord, ConsentState};
 use playbook::base::limits::FUTURE_MAX_MS;
 use playbook::base::timestamp::Timestamp;
+use playbook::base::version::ClusterVersion;
 
 impl Customer {
     pub(crate) fn on_consents(&mut self, records: &[ConsentRecord], turn: Turn<'_>) -> Outcome {
@@ -46,7 +47,11 @@ impl Customer {
         let reply = match result {
             Ok((grant_count, prevailing_opt_outs)) => {
                 recorded += grant_count;
-                Reply::Consents { recorded, prevailing_opt_outs, matched }
+                let is_superseded = ClusterVersion::V2.is_active()
+                    && records
+                        .iter()
+                        .any(|record| self.consents.is_superseded(&vocabulary.normalize_consent(record)));
+                Reply::Consents { recorded, prevailing_opt_outs, matched, is_superseded }
             }
             Err(refusal) => Reply::Refused(refusal),
         };

@@ -12,9 +12,10 @@ use playbook::base::command_error::CommandError;
 use playbook::base::limits::{FUTURE_MAX_MS, PAST_MAX_MS};
 use playbook::base::timestamp::Timestamp;
 use playbook::base::value::{Name, Value};
+use playbook::base::version::ClusterVersion;
 use playbook::base::zones::find_zone;
 use playbook::dictionary::tag_value;
-use playbook::{Derived, Playbook, Tag, TagValue};
+use playbook::{Derived, Playbook, Tag, TagNumber, TagValue};
 
 /// One tag of a patch or a row, before validation.
 pub(super) struct TagChange<'a> {
@@ -99,8 +100,11 @@ impl Customer {
             } else {
                 outcome.unchanged += 1;
                 refreshed |= write == TagWrite::Refreshed;
+                outcome.is_older =
+                    outcome.is_older || write == TagWrite::Ignored && self.has_newer_state(number, as_of);
             }
         }
+        outcome.is_older &= ClusterVersion::V2.is_active();
         if outcome.changed > 0 {
             self.advance_lifecycle(None, &applied_event);
         }
@@ -112,6 +116,12 @@ impl Customer {
         self.reschedule_date_waits(turn, &mut outcome);
         self.advance_journeys(turn, &mut outcome);
         outcome
+    }
+
+    fn has_newer_state(&self, tag: TagNumber, as_of: Timestamp) -> bool {
+        self.tags
+            .get(tag)
+            .map_or_else(|| self.derivations.tombstones.supersedes(tag, as_of), |entry| entry.as_of > as_of)
     }
 
     fn check_change<'a>(
@@ -269,7 +279,8 @@ fn check_removable(playbook: &Playbook, tag: &Tag) -> Result<(), CommandError> {
     Ok(())
 }
 
-fn parse_tag_value(playbook: &Playbook, tag: &Tag, value: &Value) -> Result<TagValue, CommandError> {
+/// Converts a value to the tag's type, and checks it against the tag's declaration.
+pub fn parse_tag_value(playbook: &Playbook, tag: &Tag, value: &Value) -> Result<TagValue, CommandError> {
     let id = &tag.id;
     if let Some(
         Derived::Distinct { .. } | Derived::Crosses { .. } | Derived::Near { .. } | Derived::Dwell { .. },
@@ -327,4 +338,7 @@ pub struct PatchOutcome {
     /// Tags left alone because a newer (or the same) value was there.
     #[serde(rename = "kept")]
     pub unchanged: usize,
+    /// Whether any tag was left alone because the stored state is newer. Since `ClusterVersion::V2`.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_older: bool,
 }

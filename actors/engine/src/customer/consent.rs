@@ -73,6 +73,15 @@ impl Consents {
         current
     }
 
+    /// Whether the record that prevails for this one's purpose and channel contradicts it.
+    pub fn is_superseded(&self, record: &ConsentRecord) -> bool {
+        let prevailing =
+            self.records_for(&record.purpose, &record.channel).max_by_key(|other| precedence(other));
+        prevailing.is_some_and(|other| {
+            (other.state == ConsentState::Granted) != (record.state == ConsentState::Granted)
+        })
+    }
+
     /// Whether the record is not a duplicate.
     pub fn is_new(&self, record: &ConsentRecord) -> bool {
         !self.records.contains(record)

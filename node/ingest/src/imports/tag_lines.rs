@@ -174,7 +174,7 @@ fn tag_command(
 
 /// Parses a cell as its tag's type, since a table does not say whether `1204` is a number or a name. An unparsable cell stays text, and is
 /// later rejected by name like any other invalid value.
-fn cell_value(kind: Option<TagKind>, cell: &str) -> Value {
+pub(super) fn cell_value(kind: Option<TagKind>, cell: &str) -> Value {
     let value = match kind {
         Some(TagKind::Int | TagKind::Number) => {
             let number = || cell.parse::<f64>().ok().filter(|number| number.is_finite()).map(Value::Number);

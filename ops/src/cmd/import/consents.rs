@@ -4,6 +4,7 @@
 //! messages that need consent are held until the last row is applied. The file's customer ids are uploaded first, to narrow the hold to
 //! them. An interrupted import leaves the hold in place; repeating the command takes it over and releases it.
 
+use super::declared_types::built_in_schema;
 use super::import_record::{ImportRecord, ResendPolicy};
 use super::json_row::read_adjusted;
 use super::opened_file::OpenedFile;
@@ -15,13 +16,14 @@ use crate::cmd::flags::parse_time;
 use crate::error::{Failure, file_failure};
 use crate::output::{OutputFormat, format_count, print_status};
 use clap::Args;
+use compiler::edition::Edition;
 use node_api::hold::{HeldAnswer, HeldCustomersBody, HoldBody, HoldScopeWord};
 use node_api::url::encode;
 use node_tables::column_plan::TableSchema;
 use node_tables::consent_line::{UTC_ASSUMED, normalize};
-use node_tables::fields::{FieldList, RowKind};
+use node_tables::fields::RowKind;
 use node_tables::row::Row;
-use node_tables::table::UTC_NOTE;
+use node_tables::table::{NO_STATE, Table, UTC_NOTE};
 use serde::Deserialize;
 use serde::de::IgnoredAny;
 use std::io;
@@ -37,7 +39,7 @@ rejected ones included; 1 when the transfer failed; 2 when the file is ambiguous
 A table may have the columns customer, purpose, channel, state, basis, source, text_version, at and \
 expires_at. A file that has only customers is a list of opt-outs: purpose marketing, channel any, state \
 withdrawn. A state may be granted, denied, withdrawn or unknown, opt-in or opt-out, yes or no. Times \
-without an offset are in the `zone` of the mapping, else in UTC.
+without an offset are in the `zone` of the mapping, else in the tenant's `import_zone`.
 
 During the import, messages that need consent are held for everybody in the file, and sent afterwards if \
 still permitted. Service messages continue. An interrupted import leaves the hold in place: run it again, \
@@ -69,7 +71,7 @@ pub struct ConsentsArgs {
 
 /// Imports the file while messages that need consent are held.
 pub fn run(args: &ConsentsArgs) -> Result<(), Failure> {
-    let mapping = args.transfer.read_mapping()?;
+    let mut mapping = args.transfer.read_mapping()?;
     let server = &args.transfer.call.server;
     let is_regular_file = std::fs::metadata(&args.file).is_ok_and(|file| file.is_file());
     let record = is_regular_file
@@ -84,8 +86,9 @@ pub fn run(args: &ConsentsArgs) -> Result<(), Failure> {
         args.source.clone().or_else(|| mapping.source.clone()).unwrap_or_else(|| "import".to_owned());
     let json_defaults = [("source", source.clone()), ("at", at.to_string())];
     let defaults = TableSchema::opt_out(source, at.to_string());
-    let subject =
-        || Ok(TableSchema { kind: RowKind::Consents, declared_fields: FieldList::default(), defaults });
+    let (schema, edition) = built_in_schema(&args.transfer, RowKind::Consents)?;
+    mapping.zone = mapping.zone.or(schema.zone);
+    let subject = || Ok(TableSchema { defaults, ..TableSchema::plain(RowKind::Consents) });
     let time_mapping = mapping.clone();
     let utc_warning = Once::new();
     let read_line = Box::new(move |line, text: &str| {
@@ -97,6 +100,9 @@ pub fn run(args: &ConsentsArgs) -> Result<(), Failure> {
         })
     });
     let mut file = OpenedFile::open(&args.file, &mapping, subject, read_line)?;
+    if edition >= Edition::SECOND && file.table().is_some_and(Table::lacks_consent_state) {
+        return Err(Failure::Usage(format!("{}: {NO_STATE}", args.file.display())));
+    }
     print_status(&file);
     if args.transfer.dry_run {
         return preview_rows(&mut file, OutputFormat::from_json_flag(args.transfer.call.json));
@@ -107,7 +113,7 @@ pub fn run(args: &ConsentsArgs) -> Result<(), Failure> {
     record.iter().for_each(|record| record.save(&args.file));
     let route = ImportRoute::import("/v1/imports/consents");
     let (counts, result) = send_and_count(&mut file, route, &args.transfer, |rows| rows);
-    let Some(hold) = hold else { return result };
+    let Some(hold) = hold else { return result.and_then(|()| args.transfer.check_rejected(&counts)) };
     result.map_err(|failure| {
         Failure::Failed(format!(
             "{failure}. Until then messages that need consent are held; `rapport message release {hold}` \
@@ -122,7 +128,7 @@ pub fn run(args: &ConsentsArgs) -> Result<(), Failure> {
             "{count} rows were rejected and are not in effect: fix them and import them too"
         ));
     }
-    Ok(())
+    args.transfer.check_rejected(&counts)
 }
 
 /// Whether the file contains any state other than `granted`. Stops at the first such row.

@@ -1,17 +1,28 @@
-//! The types of tags and event fields that the active playbook declares.
+//! The parts of the active playbook that imports need: the types of tags and event fields, the zone and the edition.
 
+use super::send::TransferArgs;
 use crate::client::{CallError, Client, TypedResponse};
+use compiler::edition::Edition;
 use node_api::playbook::PlaybookSummary;
-use node_tables::fields::{FieldKind, FieldList};
+use node_tables::column_plan::TableSchema;
+use node_tables::fields::{FieldKind, FieldList, RowKind};
 use playbook::TagKind;
+use playbook::base::zones::find_zone;
 use serde::Deserialize;
 use std::collections::BTreeMap;
 
 /// The parts of the playbook document that table imports need.
 #[derive(Debug, Deserialize)]
 struct Document {
+    edition: Option<i64>,
+    tenant: Option<Tenant>,
     tags: Vec<DeclaredTag>,
     events: Vec<DeclaredEvent>,
+}
+
+#[derive(Debug, Deserialize)]
+struct Tenant {
+    import_zone: Option<String>,
 }
 
 #[derive(Debug, Deserialize)]
@@ -25,17 +36,40 @@ struct DeclaredEvent {
     data: BTreeMap<String, String>,
 }
 
-/// Fetches the tags and their types.
-pub fn tags(client: &Client) -> Result<FieldList, CallError> {
-    let PlaybookSummary { tags, document, .. } = fetch_active_playbook(client)?;
-    let text_defaults = tags.into_iter().map(|id| (id, FieldKind::Text));
-    Ok(text_defaults.chain(document.tags.into_iter().map(|tag| (tag.id, parse_kind(&tag.kind)))).collect())
+/// Fetches the schema of a table of this kind, without defaults.
+pub fn schema(client: &Client, kind: RowKind) -> Result<TableSchema, CallError> {
+    Ok(to_schema(fetch_active_playbook(client)?, kind))
 }
 
-/// Fetches the data fields of all event types.
-pub fn event_data(client: &Client) -> Result<FieldList, CallError> {
-    let fields = fetch_active_playbook(client)?.document.events.into_iter().flat_map(|event| event.data);
-    Ok(FieldList::from_event_fields(fields.map(|(name, type_name)| (name, parse_kind(&type_name)))))
+/// Like [`schema`], with the edition, for rows that have only built-in fields. A dry run of those works without a node.
+pub fn built_in_schema(args: &TransferArgs, kind: RowKind) -> Result<(TableSchema, Edition), CallError> {
+    match fetch_active_playbook(&args.call.client_and_format().0) {
+        Ok(playbook) => {
+            let edition = playbook.document.edition.map_or(Edition::FIRST, Edition);
+            Ok((to_schema(playbook, kind), edition))
+        }
+        Err(CallError::NoNode { .. }) if args.dry_run => Ok((TableSchema::plain(kind), Edition::FIRST)),
+        Err(error) => Err(error),
+    }
+}
+
+fn to_schema(playbook: PlaybookSummary<Document>, kind: RowKind) -> TableSchema {
+    let PlaybookSummary { tags, document, .. } = playbook;
+    let declared_fields = match kind {
+        RowKind::Tags => {
+            let text_defaults = tags.into_iter().map(|id| (id, FieldKind::Text));
+            text_defaults
+                .chain(document.tags.into_iter().map(|tag| (tag.id, parse_kind(&tag.kind))))
+                .collect()
+        }
+        RowKind::Events => {
+            let fields = document.events.into_iter().flat_map(|event| event.data);
+            FieldList::from_event_fields(fields.map(|(name, type_name)| (name, parse_kind(&type_name))))
+        }
+        _ => FieldList::default(),
+    };
+    let zone = document.tenant.and_then(|tenant| find_zone(&tenant.import_zone?));
+    TableSchema { kind, declared_fields, defaults: Vec::new(), zone }
 }
 
 fn fetch_active_playbook(client: &Client) -> Result<PlaybookSummary<Document>, CallError> {

@@ -41,9 +41,9 @@ pub fn run(args: &EventsArgs) -> Result<(), Failure> {
     let mapping = args.transfer.read_mapping()?;
     let source = mapping.source.clone().unwrap_or_else(|| "import".to_owned());
     let subject = || {
-        let declared_fields = declared_types::event_data(&args.transfer.call.client_and_format().0)?;
+        let schema = declared_types::schema(&args.transfer.call.client_and_format().0, RowKind::Events)?;
         let defaults = vec![("specversion", "1.0".to_owned()), ("source", source)];
-        Ok(TableSchema { kind: RowKind::Events, declared_fields, defaults })
+        Ok(TableSchema { defaults, ..schema })
     };
     let mut file = OpenedFile::open(&args.file, &mapping, subject, Box::new(read_event))?;
     print_status(&file);
@@ -67,5 +67,5 @@ pub fn run(args: &EventsArgs) -> Result<(), Failure> {
         // Unacknowledged rows may have been applied.
         record.finish(&args.file, &busiest, counts.changed + counts.unchanged + counts.unacknowledged());
     }
-    result
+    result.and_then(|()| args.transfer.check_rejected(&counts))
 }

@@ -51,7 +51,12 @@ pub struct OffersArgs {
 pub fn run(args: &OffersArgs) -> Result<(), Failure> {
     let mapping = args.table.read_mapping()?;
     let subject = || {
-        Ok(TableSchema { kind: RowKind::Offers, declared_fields: FieldList::default(), defaults: Vec::new() })
+        Ok(TableSchema {
+            kind: RowKind::Offers,
+            declared_fields: FieldList::default(),
+            defaults: Vec::new(),
+            zone: None,
+        })
     };
     let read_line = Box::new(|line, text: &str| {
         let offer: Value = serde_json::from_str(text).unwrap_or_default();

@@ -13,6 +13,7 @@ use node_tables::file_lines::FileLines;
 use node_tables::first_line::is_prose;
 use node_tables::mapping::Mapping;
 use node_tables::row::Row;
+use node_tables::sample::sample;
 use node_tables::table::Table;
 use node_tables::table_layout::{REJECT_COLUMNS, TableLayout, TableRecord};
 use node_tables::text_format::TextFormat;
@@ -186,6 +187,24 @@ impl OpenedFile {
             }
         };
         Ok((rows, bar))
+    }
+
+    /// A random sample of the rows.
+    pub fn sample_rows(&mut self, count: usize) -> Result<Vec<Row>, Failure> {
+        let rows = if let (Source::File(file), Contents::Table(table)) = (&self.source, &self.contents) {
+            file.read().and_then(|bytes| table.sample_rows(bytes, count))
+        } else {
+            let (rows, bar) = self.rows()?;
+            let rows = sample(rows, count);
+            bar.finish_and_clear();
+            rows
+        };
+        rows.map_err(|error| file_failure("read", &self.path, &error))
+    }
+
+    /// `None` for JSON lines.
+    pub fn table(&self) -> Option<&Table> {
+        if let Contents::Table(table) = &self.contents { Some(&**table) } else { None }
     }
 
     /// The path given on the command line.

@@ -1,5 +1,6 @@
 //! Sends an import file to the node and prints the row totals.
 
+use super::history;
 use super::opened_file::{OpenedFile, Rows};
 use super::preview::preview_rows;
 use super::rejects::Rejects;
@@ -11,6 +12,7 @@ use crate::text_file::read_text;
 use clap::Args;
 use node_api::event::EventsAnswer;
 use node_api::import::ImportAnswer;
+use node_api::import_history::{ImportCounts, ImportSummary};
 use node_api::normalisation::UnderstoodWord;
 use node_tables::mapping::Mapping;
 use node_tables::row::Row;
@@ -55,6 +57,9 @@ pub struct TransferArgs {
     /// JSON lines
     #[arg(long, value_name = "FILE")]
     pub rejects: Option<PathBuf>,
+    /// Exit with 1 if more than this share of the rows is rejected, such as 0.01 or 1%; the others are still applied
+    #[arg(long, value_name = "SHARE", value_parser = parse_share)]
+    pub max_rejected: Option<f64>,
     #[command(flatten)]
     pub call: CallArgs,
 }
@@ -64,6 +69,24 @@ impl TransferArgs {
     pub fn read_mapping(&self) -> Result<Mapping, Failure> {
         self.table.read_mapping()
     }
+
+    /// Applies `--max-rejected` to a completed import.
+    pub fn check_rejected(&self, counts: &RowCounts) -> Result<(), Failure> {
+        if self.max_rejected.is_some_and(|share| share < counts.rejected as f64 / counts.rows.max(1) as f64) {
+            return Err(Failure::Failed(format!(
+                "{} of {} rows were rejected, more than --max-rejected allows; the others were imported",
+                format_count(counts.rejected),
+                format_count(counts.rows)
+            )));
+        }
+        Ok(())
+    }
+}
+
+fn parse_share(text: &str) -> Result<f64, &'static str> {
+    let (number, whole) = text.strip_suffix('%').map_or((text, 1.0), |percent| (percent, 100.0));
+    let share = number.parse::<f64>().ok().map(|number| number / whole);
+    share.filter(|share| (0.0..=1.0).contains(share)).ok_or("write a share from 0 to 1, such as 0.01 or 1%")
 }
 
 /// An import endpoint.
@@ -90,7 +113,8 @@ pub fn send(mut file: OpenedFile, route: ImportRoute, args: &TransferArgs) -> Re
     if args.dry_run {
         return preview_rows(&mut file, OutputFormat::from_json_flag(args.call.json));
     }
-    send_and_count(&mut file, route, args, |rows| rows).1
+    let (counts, result) = send_and_count(&mut file, route, args, |rows| rows);
+    result.and_then(|()| args.check_rejected(&counts))
 }
 
 /// Sends all rows, and prints their results and then the totals. `watch` observes the rows.
@@ -110,7 +134,8 @@ pub fn send_and_count<R: Iterator<Item = std::io::Result<Row>>>(
     let (client, format) = args.call.client_and_format();
     let normalized = Mutex::new(NormalizedValues::default());
     let unmatched = AtomicU64::new(0);
-    let created = AtomicU64::new(0);
+    let totals = Mutex::new(ImportCounts::default());
+    let started = history::report_start(&client, route, file.path());
     let deliver = |rows: &[u8]| {
         let lines = &[header.as_deref().unwrap_or_default().as_bytes(), rows].concat();
         let row = |index: u64, code, detail, retryable| RejectedRow {
@@ -120,9 +145,9 @@ pub fn send_and_count<R: Iterator<Item = std::io::Result<Row>>>(
             retryable,
         };
         if path == ImportRoute::EVENTS.path {
-            let EventsAnswer { accepted, duplicate, rejected, created: created_count, .. } =
-                client.post_lines::<EventsAnswer>(path, lines)?.into_inner();
-            created.fetch_add(created_count.unwrap_or(0), Ordering::Relaxed);
+            let response = client.post_lines::<EventsAnswer>(path, lines)?.into_inner();
+            totals.lock().merge(ImportCounts::from(&response));
+            let EventsAnswer { accepted, duplicate, rejected, .. } = response;
             let rejected = rejected
                 .into_iter()
                 .map(|reject| row(reject.index, reject.code, reject.detail, reject.retryable));
@@ -134,7 +159,7 @@ pub fn send_and_count<R: Iterator<Item = std::io::Result<Row>>>(
         }
         let response = client.post_lines::<ImportAnswer>(path, lines)?.into_inner();
         unmatched.fetch_add(response.unmatched, Ordering::Relaxed);
-        created.fetch_add(response.created, Ordering::Relaxed);
+        totals.lock().merge(ImportCounts::from(&response));
         normalized.lock().add(&response);
         let rejected = response
             .rejected
@@ -151,7 +176,10 @@ pub fn send_and_count<R: Iterator<Item = std::io::Result<Row>>>(
     let result = result.and(rejects.finish());
     let normalized = normalized.into_inner();
     let unmatched = unmatched.into_inner();
-    let created = created.into_inner();
+    // The node counts retried rows again, and never sees those rejected here.
+    let totals = ImportCounts { rejected: counts.rejected, ..totals.into_inner() };
+    history::report(&client, &ImportSummary { finished: result.is_ok(), counts: totals, ..started });
+    let ImportCounts { created, older_than_stored, granted, withdrawn, .. } = totals;
     if unmatched > 0 {
         print_status(&format_args!(
             "{} opt-outs match no known customer, and are stored under their ids. If the file names \
@@ -162,6 +190,7 @@ pub fn send_and_count<R: Iterator<Item = std::io::Result<Row>>>(
     match format {
         OutputFormat::Text => {
             print(&summary(&counts, outcomes));
+            print_effects(&totals);
             print_status(&format_args!("customers created: {}", format_count(created)));
             if normalized.rows > 0 {
                 print_status(&normalized);
@@ -176,8 +205,14 @@ pub fn send_and_count<R: Iterator<Item = std::io::Result<Row>>>(
                 report["understood_count"] = normalized.rows.into();
                 report["understood"] = json!(normalized.examples);
             }
-            if unmatched > 0 {
-                report["unmatched"] = unmatched.into();
+            let subsets = [
+                ("unmatched", unmatched),
+                ("older_than_stored", older_than_stored),
+                ("granted", granted),
+                ("withdrawn", withdrawn),
+            ];
+            for (name, count) in subsets.into_iter().filter(|(_, count)| *count > 0) {
+                report[name] = count.into();
             }
             if file.assumes_utc() {
                 report["assumed_zone"] = "UTC".into();
@@ -198,6 +233,23 @@ pub fn send_and_count<R: Iterator<Item = std::io::Result<Row>>>(
         ))
     });
     (counts, result)
+}
+
+/// Prints the subsets of the applied and unchanged rows.
+fn print_effects(totals: &ImportCounts) {
+    if totals.granted + totals.withdrawn > 0 {
+        print_status(&format_args!(
+            "consents: {} granted, {} withdrawn",
+            format_count(totals.granted),
+            format_count(totals.withdrawn)
+        ));
+    }
+    if totals.older_than_stored > 0 {
+        print_status(&format_args!(
+            "older than stored: {}. The stored values still apply; to replace them, import these rows with a later time",
+            format_count(totals.older_than_stored)
+        ));
+    }
 }
 
 /// `1,000 in = 990 applied + 8 unchanged + 2 rejected`

@@ -1,11 +1,13 @@
 //! `rapport import tags`: imports tag values from a table or NDJSON.
 
 use super::declared_types;
+use super::drift;
 use super::input_file::open_failure;
 use super::json_row::read_with_defaults;
 use super::opened_file::OpenedFile;
 use super::preview::preview_rows;
 use super::send::{ImportRoute, TransferArgs, send_and_count};
+use super::transfer::RowCounts;
 use crate::clock;
 use crate::cmd::flags::parse_time;
 use crate::error::Failure;
@@ -43,7 +45,7 @@ lists columns, one that it does not list is an error:
     dates: DD.MM.YYYY
     yes: [ja, x]
     no: [nein]
-    zone: Europe/Berlin              # of times without an offset; UTC when left out
+    zone: Europe/Berlin              # of times without an offset; tenant.import_zone when left out
     header: false                    # the first line is a row, and these are the columns:
     names: [customer_id, tenure, contract, postcode, phone, churn]
 Without columns in a mapping the first column (or the one named `customer`) is the customer and every other \
@@ -63,6 +65,9 @@ pub struct TagsArgs {
     /// When the values were true (RFC 3339), for rows without a time [default: the file's modification time]
     #[arg(long, value_name = "TIME")]
     pub as_of: Option<String>,
+    /// Compare a sample with the stored values, and write nothing if a column has shifted, emptied or is mostly rejected
+    #[arg(long)]
+    pub stop_on_drift: bool,
     #[command(flatten)]
     pub transfer: TransferArgs,
 }
@@ -70,7 +75,7 @@ pub struct TagsArgs {
 /// Sends the files one after the other, so that a customer's rows keep their order. Stops at the first that fails.
 pub fn run(args: &TagsArgs) -> Result<(), Failure> {
     if let [file] = &args.files[..] {
-        return import(file, args, &args.transfer);
+        return args.transfer.check_rejected(&import(file, args, &args.transfer)?);
     }
     let resolve = |file: &PathBuf| file.canonicalize().map_err(|error| open_failure(file, &error));
     let inputs: Vec<PathBuf> = args.files.iter().map(resolve).collect::<Result<_, _>>()?;
@@ -81,10 +86,12 @@ pub fn run(args: &TagsArgs) -> Result<(), Failure> {
             format!("--rejects would overwrite {}, which is imported; name another", path.display());
         return Err(Failure::Usage(message));
     }
+    let mut result = Ok(());
     for (file, number) in args.files.iter().zip(1..) {
-        import(file, args, &TransferArgs { rejects: rejects(number), ..args.transfer.clone() })?;
+        let counts = import(file, args, &TransferArgs { rejects: rejects(number), ..args.transfer.clone() })?;
+        result = result.and(args.transfer.check_rejected(&counts));
     }
-    Ok(())
+    result
 }
 
 /// `r.2.csv` for `r.csv`.
@@ -92,7 +99,7 @@ fn numbered(path: &Path, number: usize) -> PathBuf {
     path.with_extension(number.to_string()).with_added_extension(path.extension().unwrap_or_default())
 }
 
-fn import(path: &Path, args: &TagsArgs, transfer: &TransferArgs) -> Result<(), Failure> {
+fn import(path: &Path, args: &TagsArgs, transfer: &TransferArgs) -> Result<RowCounts, Failure> {
     let as_of = match &args.as_of {
         Some(text) => parse_time("--as-of", text)?,
         None => modified_at(path)?,
@@ -103,14 +110,18 @@ fn import(path: &Path, args: &TagsArgs, transfer: &TransferArgs) -> Result<(), F
         vec![("source", source.unwrap_or_else(|| "import".to_owned())), ("as_of", as_of.to_string())];
     let json_defaults = defaults.clone();
     let subject = || {
-        let declared_fields = declared_types::tags(&transfer.call.client_and_format().0)?;
-        Ok(TableSchema { kind: RowKind::Tags, declared_fields, defaults })
+        let schema = declared_types::schema(&transfer.call.client_and_format().0, RowKind::Tags)?;
+        Ok(TableSchema { defaults, ..schema })
     };
     let read_line = Box::new(move |line, text: &str| read_with_defaults(line, text, &json_defaults));
     let mut file = OpenedFile::open(path, &mapping, subject, read_line)?;
     print_status(&file);
+    if args.stop_on_drift {
+        drift::check(&mut file, &transfer.call.client_and_format().0)?;
+    }
     if transfer.dry_run {
-        return preview_rows(&mut file, OutputFormat::from_json_flag(transfer.call.json));
+        return preview_rows(&mut file, OutputFormat::from_json_flag(transfer.call.json))
+            .map(|()| RowCounts::default());
     }
     let mut refused: BTreeMap<String, u64> = BTreeMap::new();
     let mut count = |row: &Row| {
@@ -119,7 +130,7 @@ fn import(path: &Path, args: &TagsArgs, transfer: &TransferArgs) -> Result<(), F
         }
     };
     let route = ImportRoute::import("/v1/imports/tags");
-    let (_, result) = send_and_count(&mut file, route, transfer, |rows| {
+    let (counts, result) = send_and_count(&mut file, route, transfer, |rows| {
         rows.inspect(|row| row.iter().for_each(&mut count))
     });
     if !refused.is_empty() {
@@ -130,7 +141,7 @@ fn import(path: &Path, args: &TagsArgs, transfer: &TransferArgs) -> Result<(), F
             .0
             .post::<IgnoredAny>("/v1/tags/refused", &RefusedValuesBody { values: refused });
     }
-    result
+    result.map(|()| counts)
 }
 
 /// The file's modification time, at most three years ago. With the current time, a reimported old file would overwrite newer values.

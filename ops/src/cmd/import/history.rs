@@ -1,0 +1,69 @@
+//! `rapport import list`, and the reports by which an import appears in it.
+
+use super::send::ImportRoute;
+use crate::client::Client;
+use crate::clock;
+use crate::cmd::flags::CallArgs;
+use crate::error::Failure;
+use crate::output::Table;
+use node_api::import_history::{ImportCounts, ImportSummary, ImportsAnswer, import_name};
+use node_api::time::Time;
+use serde::de::IgnoredAny;
+use std::path::Path;
+
+pub fn list(call: &CallArgs) -> Result<(), Failure> {
+    let (client, format) = call.client_and_format();
+    let response = client.get::<ImportsAnswer>("/v1/imports")?;
+    let mut table = Table::new(&[
+        "started",
+        "kind",
+        "name",
+        "state",
+        "applied",
+        "unchanged",
+        "rejected",
+        "created",
+        "older",
+        "granted",
+        "withdrawn",
+    ]);
+    for ImportSummary { kind, name, started_at, finished, counts } in &response.imports {
+        let state = if *finished { "finished" } else { "unfinished" };
+        let ImportCounts { applied, unchanged, rejected, created, older_than_stored, granted, withdrawn } =
+            counts;
+        table.push(&[
+            started_at,
+            kind,
+            name,
+            &state,
+            applied,
+            unchanged,
+            rejected,
+            created,
+            older_than_stored,
+            granted,
+            withdrawn,
+        ]);
+    }
+    response.print(format, if table.is_empty() { &"no imports yet" } else { &table });
+    Ok(())
+}
+
+/// Reports an import before its first row, so that an interrupted one is listed too.
+pub fn report_start(client: &Client, route: ImportRoute, file: &Path) -> ImportSummary {
+    let summary = ImportSummary {
+        kind: route.path.rsplit('/').next().unwrap_or_default().to_owned(),
+        name: import_name(&file.file_name().unwrap_or_default().to_string_lossy()),
+        started_at: Time(clock::now()),
+        finished: false,
+        counts: ImportCounts::default(),
+    };
+    report(client, &summary);
+    summary
+}
+
+/// Errors are ignored: the import does not depend on the list, and older nodes have none.
+pub fn report(client: &Client, summary: &ImportSummary) {
+    let path = if summary.kind == "consents" { "/v1/imports/consents/totals" } else { "/v1/imports" };
+    let _ = client.clone().without_retries().post::<IgnoredAny>(path, summary);
+}
