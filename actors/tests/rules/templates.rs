@@ -137,6 +137,97 @@ fn filters_and_conditions_render_as_in_liquid() {
 }
 
 #[test]
+fn liquid_blocks_and_operators_are_rendered() {
+    for (template, expected) in [
+        ("{% unless t.gb > 2 %}a{% else %}b{% endunless %}", "b"),
+        ("{% unless t.language == 'de' %}a{% endunless %}", "a"),
+        ("a{% comment %}{{ t.end }}{% if t.gb %}b{% endif %}{% endcomment %}", "a"),
+        ("{% if t.end %}a{% elsif t.name %}b{% endif %}", "b"),
+        ("{% if t.end or t.name == 'this and that' %}a{% endif %}", "a"),
+        ("{% if t.gb > 9 and t.end or t.name %}a{% else %}b{% endif %}", "b"),
+        (
+            "{% if t.language == blank and t.name != blank and t.gb != blank and t.end == nil %}a{% endif %}",
+            "a",
+        ),
+        (
+            "{% if t.gb > 1 %}a{% endif %}{% unless user.vip %}b{% endunless %}",
+            "a{% unless user.vip %}b{% endunless %}",
+        ),
+    ] {
+        let ann = customer(&source(&text(template), ""), &[("name", "this and that"), ("gb", "2.5")]);
+        assert_eq!(sent(ann, "text"), expected, "{template}");
+    }
+    let mail =
+        r#"{layout: builtin, subject: S, blocks: [{text: "a{% unless t.name == 'Ann' %}b{% endunless %}"}]}"#;
+    assert_eq!(sent(customer(&source(mail, ", purpose: service"), &[("name", "Ann")]), "text"), "a");
+    let empty = source(&text("{% if t.name == blank %}a{% endif %}"), "");
+    assert_eq!(sent(customer(&empty, &[("name", "")]), "text"), "a");
+}
+
+#[test]
+fn numbers_are_plain_in_links_and_local_in_edition_2() {
+    let content = text(
+        "N MB, https://a.example/?account=N a.example/N *123*N# {{ t.gb | digits }} {{ price | digits }}"
+            .replace('N', "{{ t.gb }}")
+            .as_str(),
+    );
+    let source = source(&content, &format!(", variants: [{{language: de, content: {{email: {content}}}}}]"));
+    for (edition, language, volume) in [(1, "de", "1,500"), (2, "de", "1.500"), (2, "fr", "1,500")] {
+        let ann = customer(&format!("{source}edition: {edition}"), &[("language", language), ("gb", "1500")]);
+        assert_eq!(
+            sent(ann, "text"),
+            format!("{volume} MB, https://a.example/?account=1500 a.example/1500 *123*1500# 1500 1234.50")
+        );
+    }
+}
+
+#[test]
+fn money_follows_the_region_and_the_currency() {
+    for (language, currency, amount, expected) in [
+        ("en", "IQD", "25000", "IQD 25,000"),
+        ("en-PK", "PKR", "2.39", "Rs 2.39"),
+        ("es-PE", "PEN", "25000.5", "S/ 25,000.50"),
+        ("de-AT", "EUR", "25000.5", "€ 25.000,50"),
+        ("id", "IDR", "25000", "Rp 25.000"),
+        ("lt", "EUR", "25000.5", "25 000,50 €"),
+    ] {
+        let source = source(&text("{{ t.gb | money }}"), "")
+            .replace("EUR", currency)
+            .replace("{tag:", &format!("{{default: {language}, tag:"));
+        assert_eq!(sent(customer(&source, &[("gb", amount)]), "text"), expected);
+    }
+}
+
+#[test]
+fn a_text_of_revision_1_replays_unchanged() {
+    let template = "https://a.example/{{ t.gb }} {{ t.gb | money }} {% unless t.gb > 1 %}x{% endunless %}.";
+    let mut ann = customer(&source(&text(template), "").replace("EUR", "IQD"), &[("gb", "1500")]);
+    ann.decide("email", Direction::Outbound);
+    let mut logged = ann.logged.remove(0);
+    for (revision, expected) in [
+        (1, "https://a.example/1%2C500 IQD 1,500.000 {% unless t.gb > 1 %}x{% endunless %}."),
+        (2, "https://a.example/1500 IQD 1,500 ."),
+    ] {
+        logged.revision = revision;
+        let replayed = logged.replay(&ann.id, &ann.active.playbook, &ann.active.priors).expect("replayed");
+        assert_eq!(replayed.items[0].content.at("text").and_then(Value::as_text), Some(expected));
+    }
+}
+
+#[test]
+fn edition_2_refuses_tags_that_would_be_sent_as_source() {
+    for template in
+        ["{% assign a = 1 %}", "{% unless user.vip %}a{% endunless %}", "{% comment %}a", "{% if t.gb }"]
+    {
+        let is_valid = |edition: u8| {
+            let source = format!("{}edition: {edition}", source(&text(template), ""));
+            compile(&[("p.yaml".to_owned(), source)], &Dictionary::default()).is_ok()
+        };
+        assert_eq!([1, 2].map(is_valid), [true, false], "{template}");
+    }
+}
+
+#[test]
 fn a_condition_reads_no_tag_without_consent_to_profiling() {
     let mut ann =
         customer(&source(&text("{% if t.gb > 1 %}heavy{% else %}any{% endif %}"), ""), &[("gb", "2")]);
@@ -160,6 +251,9 @@ fn invalid_templates_and_mails_are_reported() {
         ("{% if t.gb > 1 %}a{% else %}b{% else %}c{% endif %}", "not balanced"),
         ("{% for a in b %}", "unknown {% %} tag"),
         ("{{ t.gb | date }}", "does not fit"),
+        ("Leave: *|UNSUB|*", "*|UNSUB|* looks like"),
+        ("Hi %%FirstName%%", "merge tag"),
+        ("{% if t.name != 'Gold' %}a{% endif %}", "where t.name is missing"),
         ("{{ t.end | date: '%999d' }}", "not a valid filter"),
     ] {
         check(source(&text(template), ""), expected);
@@ -167,6 +261,7 @@ fn invalid_templates_and_mails_are_reported() {
     let of_partner = source(&text("{% if t.gb > 1 %}a{% endif %}"), ", owner: 'partner:p'");
     check(of_partner + "partners: [{id: p, tags: [name]}]", "gb");
     check(source("{subject: S, html: Hi}", ""), "no unsubscribe link");
+    check(source("{text: a}", ", variants: [{language: german, title: B}]"), "language german is not known");
     check(source("{$template: [a]}", ""), "reserved");
     check(source("{layout: builtin, subject: S, blocks: [{text: a}, {button: b}]}", ""), "block 2");
     check(

@@ -52,6 +52,9 @@ fn an_unknown_column_becomes_an_attribute_and_defines_an_audience() {
     upload(
         "customer,purpose,Answer,at\nc-1,profiling,granted,2020-01-31\nc-2,profiling,granted,2020-01-31\n",
     );
+    browser.choose("Answer", "Basis");
+    browser.press("Import");
+    browser.see("every row would be an opt-out");
     browser.choose("Answer", "State");
     browser.press("Import");
     browser.see("2 rows applied");

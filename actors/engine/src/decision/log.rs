@@ -171,6 +171,9 @@ impl LoggedDecision {
         let (mut customer, mut env) = self.restore_inputs(customer, &active.playbook, &active.priors)?;
         env.revision = Revision::active();
         customer.arithmetic = env.revision.arithmetic();
+        if !active.playbook.widened_tags.is_empty() {
+            customer.refresh(&active.playbook, self.decision.at);
+        }
         customer.invalidate_recommendations();
         let request = DecisionRequest { limit: ITEMS_MAX, ..self.request.clone() };
         Ok(decide(&customer, &active.playbook, &request, &env).decision)

@@ -593,6 +593,16 @@ pub fn all(client: &RawClient) -> Vec<Body> {
             &["last"],
         ),
         object("countRefusedValues", "POST", "/v1/tags/refused".into(), json!({"values": {"age": 1}}), &[]),
+        object("reportImport", "POST", "/v1/imports".into(), import_summary(), &[]),
+        object("reportConsentImport", "POST", "/v1/imports/consents/totals".into(), import_summary(), &[]),
+        object(
+            "checkTagDrift",
+            "POST",
+            "/v1/imports/tags/drift".into(),
+            json!({"rows": [{"customer": "ann", "source": "crm", "as_of": "2026-03-01T09:00:00Z",
+                "set": {"age": 1}, "cells": {"city": "Bonn"}, "unset": ["vip"]}]}),
+            &["as_of", "set", "cells", "unset"],
+        ),
         object("replayFeed", "POST", "/v1/feeds/pilot/replay".into(), json!({"after": position}), &["after"]),
         object(
             "createToken",
@@ -649,4 +659,9 @@ fn campaign() -> Json {
         "budget": 1000, "hours": ["09:00-18:00"], "days": ["mon"], "after": "42", "best_first": true,
         "audience": null, "journey": null, "title": "Spring", "control_share": 0.0, "budget_amount": null
     })
+}
+
+fn import_summary() -> Json {
+    let counts = json!({"applied": 1, "unchanged": 1, "rejected": 1, "created": 1, "older_than_stored": 1, "granted": 1, "withdrawn": 1});
+    json!({"kind": "consents", "name": "crm.csv", "started_at": "2026-03-01T09:00:00Z", "finished": true, "counts": counts})
 }

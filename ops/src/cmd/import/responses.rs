@@ -1,11 +1,11 @@
 //! `rapport import responses`: imports a call centre's results or another tool's responses, from a table or NDJSON.
 
+use super::declared_types::built_in_schema;
 use super::json_row::read_with_defaults;
 use super::opened_file::OpenedFile;
 use super::send::{ImportRoute, TransferArgs, send};
 use crate::error::Failure;
 use clap::Args;
-use node_tables::column_plan::TableSchema;
 use node_tables::fields::RowKind;
 use std::path::PathBuf;
 
@@ -27,7 +27,7 @@ pub struct ResponsesArgs {
 
 pub fn run(args: &ResponsesArgs) -> Result<(), Failure> {
     let mapping = args.transfer.read_mapping()?;
-    let schema = || Ok(TableSchema::plain(RowKind::Responses));
+    let schema = || Ok(built_in_schema(&args.transfer, RowKind::Responses)?.0);
     let read_line = Box::new(|line, text: &str| read_with_defaults(line, text, &[]));
     let file = OpenedFile::open(&args.file, &mapping, schema, read_line)?;
     send(file, ImportRoute::import("/v1/imports/responses"), &args.transfer)

@@ -60,6 +60,21 @@ const FEATURES: &[Feature] = &[
         },
     },
     Feature {
+        since: ClusterVersion::V2,
+        keyword: "digits",
+        request: |client| publish_text(client, "{{ t.age | digits }}"),
+    },
+    Feature {
+        since: ClusterVersion::V2,
+        keyword: "blank",
+        request: |client| publish_text(client, "Hi{% if t.age == blank %}!{% endif %}"),
+    },
+    Feature {
+        since: ClusterVersion::V2,
+        keyword: "separators",
+        request: |client| publish_file(client, "languages.yaml", "languages: {separators: locale}"),
+    },
+    Feature {
         since: ClusterVersion::TEST,
         keyword: "test_release",
         request: |client| publish_file(client, "key.yaml", "test_release: 1"),
@@ -125,6 +140,11 @@ pub fn publish_file(client: &Client, name: &str, text: &str) -> Reply {
     let mut files = client.get(&format!("/v1/playbooks/{}/files", active(client))).ok()["files"].take();
     files.as_array_mut().expect("a list").push(json!({"name": name, "text": text}));
     client.json("POST", "/v1/playbooks", &json!({"files": files, "activate": true}))
+}
+
+fn publish_text(client: &Client, text: &str) -> Reply {
+    let offer = json!({"value": {"clv": 1}, "channels": ["desk"], "content": {"desk": {"title": text}}});
+    publish_item(client, "offers", "text", &offer)
 }
 
 fn publish_item(client: &Client, section: &str, id: &str, item: &Json) -> Reply {
