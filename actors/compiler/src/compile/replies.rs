@@ -1,6 +1,7 @@
 //! Compiles `replies`. Keywords must be non-empty and unambiguous.
 
 use super::context::CompileContext;
+use super::texts::check_literal;
 use crate::source::Source;
 use playbook::base::value::Name;
 use playbook::replies::{Replies, ReplyIntent, normalize_keyword};
@@ -15,6 +16,7 @@ pub fn replies(source: &Source, cx: &mut CompileContext<'_>) -> Replies {
     for (language, raw) in &source.replies {
         let name: Name = language.as_str().into();
         if let Some(text) = &raw.refused {
+            check_literal(&text.value, text.at, &format_args!("replies, {language}"), cx);
             if text.value.trim().is_empty()
                 || text.value.len() > REFUSAL_BYTES_MAX
                 || text.value.contains("{{")

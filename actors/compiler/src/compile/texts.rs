@@ -173,7 +173,7 @@ fn check_text(
 }
 
 /// Reports template tags that would reach the customer as source.
-fn check_literal(literal: &str, at: FilePosition, label: &dyn Display, cx: &mut CompileContext<'_>) {
+pub fn check_literal(literal: &str, at: FilePosition, label: &dyn Display, cx: &mut CompileContext<'_>) {
     // In a URL, `{%22` is a brace and an encoded quote.
     if let Some(tag) =
         literal.split("{%").skip(1).find(|rest| !rest.starts_with(|ch: char| ch.is_ascii_digit()))

@@ -601,7 +601,7 @@ pub fn all(client: &RawClient) -> Vec<Body> {
             "/v1/imports/tags/drift".into(),
             json!({"rows": [{"customer": "ann", "source": "crm", "as_of": "2026-03-01T09:00:00Z",
                 "set": {"age": 1}, "cells": {"city": "Bonn"}, "unset": ["vip"]}]}),
-            &["as_of", "set", "cells", "unset"],
+            &["rows[0].as_of", "rows[0].set", "rows[0].cells", "rows[0].unset"],
         ),
         object("replayFeed", "POST", "/v1/feeds/pilot/replay".into(), json!({"after": position}), &["after"]),
         object(
