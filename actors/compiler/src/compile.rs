@@ -331,6 +331,7 @@ fn compile_sections(
     // Each message step keeps its own conditions, since it may outlive this playbook.
     let conditions = std::mem::take(&mut cx.conditions);
     let journeys = journeys::journeys(source, &journey_dependencies, &mut cx);
+    journeys::entry_checks::warn_of_missed_customers(source, &offers, &journeys, &mut cx);
     orders::lint_missing_fulfilment(source, &offers, &journeys, &mut cx);
     orders::lint_late_acceptances(source, &offers, &journeys, &mut cx);
     let learning = policy::learning(source, &mut cx);

@@ -4,6 +4,7 @@ use crate::base::timestamp::Timestamp;
 use crate::base::value::Name;
 use crate::contents::Contents;
 use crate::extras::Extras;
+use crate::placeholder::placeholders;
 use crate::price_plans::PricePlan;
 use crate::rules::{Formula, Rule};
 use crate::use_cases::UseCase;
@@ -112,6 +113,17 @@ impl Validity {
 }
 
 impl Offer {
+    /// Whether a rule reads tags, or a text has a tag without a default.
+    pub fn needs_profiling(&self) -> bool {
+        let mut rules = [&self.eligible, &self.applicable, &self.suitable].into_iter().flatten();
+        let mut is_needed = rules.any(Rule::is_profiling);
+        self.content.for_each_template(|text| {
+            is_needed |= placeholders(text)
+                .any(|placeholder| placeholder.name.starts_with("t.") && placeholder.default.is_none());
+        });
+        is_needed
+    }
+
     /// The offer's texts for other languages and tones.
     #[inline]
     pub fn variants(&self) -> &[crate::extras::Variant] {

@@ -5,7 +5,6 @@ use crate::run::RunSpec;
 use engine::decision::protection::is_service;
 use playbook::base::decision_request::OfferFilter;
 use playbook::offer::Offer;
-use playbook::placeholder::placeholders;
 use playbook::{Playbook, Rule};
 
 /// Runs again for every page, because a later playbook may add marketing to the journey or restrict a tag.
@@ -34,7 +33,7 @@ pub fn skipped_customers_warning(spec: &RunSpec, offers: &[&Offer], playbook: &P
     let selects_by_tags = validate_spec(spec, playbook).ok()?.is_some_and(|rule| rule.is_profiling());
     let has_personal_value =
         |offer: &&Offer| offer.value.iter().any(|value| value.reads_tags().next().is_some());
-    let fix = if !spec.is_notice && (selects_by_tags || offers.iter().any(|offer| needs_tags(offer))) {
+    let fix = if !spec.is_notice && (selects_by_tags || offers.iter().any(|offer| offer.needs_profiling())) {
         "set notice (--notice)"
     } else if journey.is_some_and(|journey| journey.needs_profiling()) {
         "give its journey purpose: service or purpose: regulatory"
@@ -57,15 +56,4 @@ fn sent_purposes<'a>(spec: &'a RunSpec, playbook: &'a Playbook) -> Vec<&'a str> 
         purposes.extend(offers_of(spec, playbook).map(|offer| &*offer.purpose));
     }
     purposes
-}
-
-/// Whether a rule reads tags, or a text has a tag without a default.
-fn needs_tags(offer: &Offer) -> bool {
-    let mut rules = [&offer.eligible, &offer.applicable, &offer.suitable].into_iter().flatten();
-    let mut is_needed = rules.any(Rule::is_profiling);
-    offer.content.for_each_template(|text| {
-        is_needed |= placeholders(text)
-            .any(|placeholder| placeholder.name.starts_with("t.") && placeholder.default.is_none());
-    });
-    is_needed
 }

@@ -1,6 +1,6 @@
 //! Compiles `journeys`: resolves names and validates the step graph.
 
-mod entry_checks;
+pub(super) mod entry_checks;
 mod step_graph;
 
 use super::context::{CompileContext, optional};
@@ -90,7 +90,6 @@ pub fn journeys(
     let journeys: Vec<Journey> =
         with_steps.filter_map(|journey| compile_journey(journey, &scope, cx)).collect();
     report_unused_offers(source, &journeys, cx);
-    entry_checks::warn_of_missed_customers(source, &journeys, cx);
     JourneyCatalogue::new(journeys)
 }
 

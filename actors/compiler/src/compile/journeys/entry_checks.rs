@@ -3,7 +3,8 @@
 use crate::compile::context::CompileContext;
 use crate::compile::times::minute_of_day;
 use crate::source::{Source, Text, journeys as raw};
-use playbook::Journey;
+use playbook::journeys::{Action, Journey, JourneyCatalogue};
+use playbook::offer::Offer;
 use playbook::rules::expr::Expr;
 
 pub(super) fn daily_minute(
@@ -25,7 +26,12 @@ pub(super) fn daily_minute(
     minute
 }
 
-pub(super) fn warn_of_missed_customers(source: &Source, journeys: &[Journey], cx: &mut CompileContext<'_>) {
+pub fn warn_of_missed_customers(
+    source: &Source,
+    offers: &[Offer],
+    journeys: &JourneyCatalogue,
+    cx: &mut CompileContext<'_>,
+) {
     for journey in journeys.iter().filter(|journey| !journey.is_archived) {
         let id = &journey.id;
         let Some(raw) = source.journeys.iter().find(|raw| *raw.id.value == **id) else { continue };
@@ -35,11 +41,11 @@ pub(super) fn warn_of_missed_customers(source: &Source, journeys: &[Journey], cx
             );
             cx.warning(when.at, message, "add daily: \"10:00\" to evaluate it for everybody once a day");
         }
-        if journey.needs_profiling() && sends_only_notices(journey, source) {
+        if let Some(fix) = fix_for_skipped_customers(journey, offers) {
             let message = format!(
                 "journey {id} sends only service or regulatory messages, but skips customers without consent to profiling"
             );
-            cx.warning(raw.id.at, message, "give the journey purpose: service or purpose: regulatory");
+            cx.warning(raw.id.at, message, fix);
         }
     }
 }
@@ -54,12 +60,21 @@ fn lacks_daily(journey: &Journey) -> bool {
     reads_clock && entry.on.is_none() && entry.daily_minute.is_none()
 }
 
-fn sends_only_notices(journey: &Journey, source: &Source) -> bool {
-    let purposes = journey.sent_purposes(&|offer| offer_purpose(source, offer));
-    !purposes.is_empty() && purposes.iter().all(|purpose| matches!(*purpose, "service" | "regulatory"))
-}
-
-fn offer_purpose<'a>(source: &'a Source, id: &str) -> Option<&'a str> {
-    let offer = source.offers.iter().find(|offer| offer.id.value == id)?;
-    Some(offer.purpose.as_ref()?.value.as_str())
+/// `None` unless the journey sends only service or regulatory messages, and needs consent to profiling for them.
+fn fix_for_skipped_customers(journey: &Journey, offers: &[Offer]) -> Option<String> {
+    let find_offer = |id: &str| offers.iter().find(|offer| *offer.id == *id);
+    let purposes = journey.sent_purposes(&|id| find_offer(id).map(|offer| &*offer.purpose));
+    if purposes.is_empty() || !purposes.iter().all(|purpose| matches!(*purpose, "service" | "regulatory")) {
+        return None;
+    }
+    if journey.needs_profiling() {
+        return Some("give the journey purpose: service or purpose: regulatory".to_owned());
+    }
+    let offer = journey.steps.iter().find_map(|step| match &step.action {
+        Action::Offer(step) if step.send.is_some() => {
+            find_offer(&step.offer).filter(|offer| offer.needs_profiling())
+        }
+        _ => None,
+    })?;
+    Some(format!("offer {} reads tags; send its text with a message step", offer.id))
 }
