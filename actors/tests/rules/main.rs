@@ -107,6 +107,8 @@ mod results;
 mod answers;
 mod changed_minds;
 mod answers_against_model;
+mod notices;
+mod rule_functions;
 mod suppressions;
 mod same_everywhere;
 mod sample_playbook;

@@ -8,6 +8,8 @@ mod origins;
 mod deliveries;
 mod editing;
 mod alerts;
+mod notices;
+mod daily_entry;
 
 use crate::opt_outs::site::{ok, until};
 use crate::{Json, json};
