@@ -1,5 +1,6 @@
 //! The routes of this crate, and their handlers.
 
+mod attention;
 pub mod backtest;
 pub mod experiments;
 mod journey_messages;
@@ -64,6 +65,10 @@ pub(crate) const ROUTES: &[Route] = &[
     route!(Get, "/v1/proposals/{partner}/leads", "showPartnerLeads", SeeProposals, reports::partner_leads)
         .summary("A partner's leads of the last 30 days by offer, rounded so that they identify nobody.")
         .errors(&[400, 403]),
+    route!(Get, "/v1/attention", "showAttention", Report, attention::show)
+        .partial()
+        .summary("List journey steps and recurring campaigns that send almost nothing, and failing orders.")
+        .errors(&[503]),
     route!(Get, "/v1/leads", "showLeads", Report, reports::leads)
         .summary("Get the amounts that partners owe for accepted offers, by day, partner and offer.")
         .errors(&[400]),

@@ -73,6 +73,7 @@ pub mod model;
 pub mod lookalike;
 pub mod impression;
 pub mod experiment;
+pub mod attention;
 pub mod report;
 pub mod origin;
 pub mod backtest;

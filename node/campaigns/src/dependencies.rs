@@ -55,6 +55,10 @@ impl Dependent for CampaignRun {
         ItemUser::new("campaign", &self.run, self.title.as_deref())
     }
 
+    fn is_recurring(&self) -> bool {
+        self.settings.interval().is_some()
+    }
+
     fn references(&self, section: UsedSection, playbook: &Playbook) -> Vec<Name> {
         let spec = &self.spec;
         match section {

@@ -2,6 +2,7 @@
 
 pub mod recent;
 mod activity;
+mod attention;
 mod experiments;
 mod home;
 mod learning;

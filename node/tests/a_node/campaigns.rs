@@ -8,6 +8,7 @@ mod origins;
 mod deliveries;
 mod editing;
 mod alerts;
+mod attention;
 mod notices;
 mod daily_entry;
 

@@ -16,6 +16,11 @@ pub trait Dependent: Send {
     /// Identifies the object in usage lists.
     fn user(&self) -> ItemUser;
 
+    /// Whether it is a campaign run with several rounds.
+    fn is_recurring(&self) -> bool {
+        false
+    }
+
     /// The items of a section that it uses.
     fn references(&self, section: UsedSection, playbook: &Playbook) -> Vec<Name>;
 

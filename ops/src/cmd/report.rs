@@ -2,6 +2,7 @@
 //!
 //! Prints tables, JSON or CSV. The node computes the confidence intervals and verdicts.
 
+mod attention;
 mod feedback;
 mod kpis;
 mod leads;
@@ -10,6 +11,7 @@ mod teams;
 use crate::cmd::flags::CallArgs;
 use crate::error::Failure;
 use crate::output::{OutputFormat, Show, Table, format_count, print, print_json};
+use attention::AttentionArgs;
 use clap::{Args, Subcommand};
 use feedback::FeedbackArgs;
 use kpis::KpisArgs;
@@ -37,6 +39,8 @@ pub enum ReportCommand {
     Journey(ReportArgs),
     /// Results of an experiment's arms; for a universal holdout, of the whole programme
     Experiment(ReportArgs),
+    /// Journey steps and recurring campaigns that send almost nothing, and failing orders
+    Attention(AttentionArgs),
     /// KPIs over time: decisions, clicks, acceptances, outcomes, and why offers were excluded
     Kpis(KpisArgs),
     /// Which recommendations agents followed, and why they dismissed the others
@@ -91,6 +95,7 @@ pub fn run(command: &ReportCommand) -> Result<(), Failure> {
         ReportCommand::Campaign(args) => ("campaign", args),
         ReportCommand::Journey(args) => ("journey", args),
         ReportCommand::Experiment(args) => ("experiment", args),
+        ReportCommand::Attention(args) => return args.run(),
         ReportCommand::Kpis(args) => return args.run(),
         ReportCommand::Feedback(args) => return args.run(),
         ReportCommand::Leads(args) => return args.run(),

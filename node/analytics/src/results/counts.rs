@@ -3,9 +3,11 @@
 //! Facts of different logs are added in any order, so a retraction may precede the fact that it retracts. Group counts therefore wrap below
 //! zero until a reader [normalises](GroupCounts::normalize) them.
 
+use crate::results::rows::Additive;
 use node_api::origin::MessageTotals;
 use playbook::Name;
 use playbook::base::origin::campaign_key;
+use playbook::base::version::ClusterVersion;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
@@ -398,6 +400,9 @@ pub struct Activity {
     /// Agent feedback on recommendations, by offer.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub feedback: BTreeMap<String, FeedbackCount>,
+    /// Messages that were withheld or given up, by origin and code. Since `ClusterVersion::V2`.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub unsent: BTreeMap<String, BTreeMap<String, i64>>,
 }
 
 /// Agent feedback on the recommendations of one offer.
@@ -531,6 +536,7 @@ impl Activity {
     /// Adds a fact of this kind. Returns whether it affected any count.
     pub fn add(&mut self, kind: &str, body: &CountedBody) -> bool {
         let counts = body.activity(kind);
+        let has_unsent = self.add_unsent(kind, body);
         let offer = match kind {
             "decision" => {
                 // The option to stay silent outranks some offer in most decisions, so count it only when it outranks all of them.
@@ -564,7 +570,7 @@ impl Activity {
                 body.offer.as_ref()
             }
             "order" if counts != ActivityCounts::default() => body.offer.as_ref(),
-            _ => return false,
+            _ => return has_unsent,
         };
         if let (Some(partner), Some(pays), Some(offer)) = (&body.partner, body.partner_pays, offer) {
             let offers = self.leads.entry(partner.to_string()).or_default();
@@ -580,6 +586,21 @@ impl Activity {
                 self.breakdown.entry(key).or_default().merge(&counts);
             }
         }
+        true
+    }
+
+    fn add_unsent(&mut self, kind: &str, body: &CountedBody) -> bool {
+        let (Some(origin), Some(code)) = (&body.origin, &body.code) else { return false };
+        let is_unsent = match kind {
+            "delivery" => matches!(body.state.as_deref(), Some("withheld" | "not_sent")),
+            "decision" => origin.starts_with("campaign:"),
+            _ => false,
+        };
+        if !is_unsent || !ClusterVersion::V2.is_active() {
+            return false;
+        }
+        let codes = self.unsent.entry(origin.to_string()).or_default();
+        *codes.entry(code.to_string()).or_default() += if body.retracted { -1 } else { 1 };
         true
     }
 
@@ -624,6 +645,7 @@ impl Activity {
         trim(&mut self.breakdown, &day.breakdown, "offer:", BREAKDOWN_KEYS_MAX);
         // Callers can create run names through request ids, so cap these too. The higher limit keeps offers from crowding them out.
         trim(&mut self.breakdown, &day.breakdown, "origin:campaign:", 2 * BREAKDOWN_KEYS_MAX);
+        trim(&mut self.unsent, &day.unsent, "campaign:", BREAKDOWN_KEYS_MAX);
         trim(&mut self.feedback, &day.feedback, "", BREAKDOWN_KEYS_MAX);
         for (offer, count) in &mut self.feedback {
             let Some(existing) = day.feedback.get(offer) else { continue };
@@ -638,6 +660,7 @@ impl Activity {
 
     pub fn merge(&mut self, other: &Activity) {
         self.all.merge(&other.all);
+        self.unsent.add_all(&other.unsent);
         for (partner, offers) in &other.leads {
             for (offer, count) in offers {
                 let existing =

@@ -28,6 +28,12 @@ impl Additive for u64 {
     }
 }
 
+impl Additive for i64 {
+    fn add_all(&mut self, other: &Self) {
+        *self += other;
+    }
+}
+
 impl Additive for GroupCounts {
     fn add_all(&mut self, other: &Self) {
         self.merge(other);

@@ -48,6 +48,7 @@ pub(super) async fn show(context: PageContext) -> Result<HttpResponse, ApiError>
     } else {
         html! {}
     };
+    let attention = super::attention::section(&context).await;
     let periods = period.links(&context, CALENDAR, &html! {});
     let body = match &overview {
         Err(error) => html! { (Header::new("Home")) (periods) (error_notice("The overview", error)) },
@@ -58,6 +59,7 @@ pub(super) async fn show(context: PageContext) -> Result<HttpResponse, ApiError>
             html! {
                 (Header::new("Home").description(format!("{current}, compared with {previous}")).actions(export))
                 (setup)
+                (attention)
                 (periods)
                 (dashboard(&context, overview, period.key))
             }

@@ -1,0 +1,152 @@
+//! Finds silent programmes and failing orders in the daily counts. It reads no customers.
+
+use crate::results::counts::Activity;
+use crate::results::rows::read_activity;
+use actix_web::{HttpRequest, web};
+use engine::command::regulatory::CANCELLATION_CODES;
+use futures_util::future::try_join_all;
+use node_api::attention::{AttentionAnswer, AttentionItem};
+use node_delivery::gateway::holds::run_key;
+use node_web::error::Problem;
+use node_web::masks::TagMask;
+use node_web::masks::counts::Rounding;
+use node_web::reply::{self, ApiResult};
+use node_web::{Core, dependents, origin_totals};
+use playbook::base::day::Day;
+use playbook::base::origin::{Origin, RunRound};
+use playbook::journeys::Action;
+use playbook::{Name, Playbook};
+
+/// Including today.
+const DAYS: i32 = 7;
+/// With fewer customers, silence may be chance.
+const CUSTOMERS_MIN: u64 = 100;
+const SENT_PERCENT_MIN: u64 = 5;
+const FAILED_ORDERS_PERCENT_MAX: u64 = 20;
+
+/// `GET /v1/attention`
+pub async fn show(request: HttpRequest, core: web::Data<Core>) -> ApiResult<AttentionAnswer> {
+    let playbook = core.node.require_playbook()?.playbook;
+    let today = Day::from_timestamp((core.clock)(), &playbook.tenant.zone);
+    let days = Vec::from_iter((1 - DAYS..=0).map(|offset| today.plus(offset).to_string()));
+    let mut week = Activity::default();
+    for day in try_join_all(days.iter().map(|day| read_activity(&*core.store, day))).await?.iter().flatten() {
+        week.merge(day);
+    }
+    let mut items = Vec::from_iter(playbook.orders.keys().filter_map(|id| failing_order(id, &week)));
+    for origin in sending_steps(&playbook) {
+        items.extend(confirmed_silence(&core, &origin, &week, Rounding::default()).await?);
+    }
+    let mask = TagMask::from_request(&request, &core);
+    for campaign in
+        dependents::read_all(&core).await?.into_iter().filter(|dependent| dependent.is_recurring())
+    {
+        let run = campaign.user().id;
+        let rounding = mask.rounding_for_stored_run(&*core.store, &run_key(&run)).await?;
+        let origin = Origin::Campaign(RunRound { run, round: 0 });
+        items.extend(confirmed_silence(&core, &origin, &week, rounding).await?);
+    }
+    items.sort_by_key(|item| std::cmp::Reverse(item.failed));
+    Ok(reply::json(&AttentionAnswer { from: days[0].clone(), to: today.to_string(), items }))
+}
+
+fn sending_steps(playbook: &Playbook) -> Vec<Origin> {
+    let mut origins = Vec::new();
+    for journey in playbook.journeys.iter().filter(|journey| !journey.is_archived) {
+        let steps = journey.steps.iter().filter(|step| match &step.action {
+            Action::Offer(offer) => offer.send.is_some(),
+            action => matches!(action, Action::Message(_)),
+        });
+        origins.extend(steps.map(|step| Origin::Journey {
+            journey: Name::clone(&journey.id),
+            step: Name::clone(&step.id),
+            entered_by: None,
+        }));
+    }
+    origins
+}
+
+/// Messages that still wait, as in quiet hours, are expected to leave.
+async fn confirmed_silence(
+    core: &Core,
+    origin: &Origin,
+    week: &Activity,
+    rounding: Rounding,
+) -> Result<Option<AttentionItem>, Problem> {
+    let Some(item) = silence(origin, week, rounding) else { return Ok(None) };
+    let waiting = rounding.apply(origin_totals::read(&*core.store, &origin.to_string()).await?.waiting);
+    Ok(is_silent(item.total + waiting, item.failed).then_some(item))
+}
+
+/// Judges the rounded counts, so that being listed reveals no more than they do.
+fn silence(origin: &Origin, week: &Activity, rounding: Rounding) -> Option<AttentionItem> {
+    let codes = week.unsent.get(&origin.to_string())?.iter();
+    let unintended =
+        codes.filter(|(code, _)| code.as_str() != "holdout" && !CANCELLATION_CODES.contains(&code.as_str()));
+    // A count is negative if it only retracts one of an earlier week.
+    let reasons = Vec::from_iter(unintended.map(|(code, count)| (u64::try_from(*count).unwrap_or(0), code)));
+    let (_, reason) = reasons.iter().max_by_key(|(count, _)| rounding.apply(*count))?;
+    let failed = rounding.apply(reasons.iter().map(|(count, _)| *count).sum());
+    let sent = week.breakdown.get(&format!("origin:{origin}")).map_or(0, |counts| counts.sent);
+    let total = failed + rounding.apply(sent);
+    let (journey, step) = origin.step().unzip();
+    let id = journey.or(origin.run().map(|round| &round.run))?;
+    is_silent(total, failed).then(|| AttentionItem {
+        kind: origin.kind().into(),
+        id: Name::clone(id),
+        step: step.cloned(),
+        total,
+        failed,
+        reason: String::clone(reason),
+    })
+}
+
+fn is_silent(total: u64, failed: u64) -> bool {
+    total >= CUSTOMERS_MIN && (total - failed) * 100 < total * SENT_PERCENT_MIN
+}
+
+fn failing_order(id: &Name, week: &Activity) -> Option<AttentionItem> {
+    let counts = week.breakdown.get(&format!("order:{id}"))?;
+    let failed = u64::try_from(counts.failed_orders).ok()?;
+    let total = counts.orders.max(failed);
+    (failed * 100 > total * FAILED_ORDERS_PERCENT_MAX).then(|| AttentionItem {
+        kind: "order".into(),
+        id: Name::clone(id),
+        step: None,
+        total,
+        failed,
+        reason: "order_failed".to_owned(),
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn silence_is_under_five_percent_of_a_hundred_outside_control_groups() {
+        let check = |sent: u64, codes: &[(&str, i64)], expected: Option<&str>| {
+            let mut week = Activity::default();
+            week.breakdown.entry("origin:campaign:r".to_owned()).or_default().sent = sent;
+            let codes = codes.iter().map(|(code, count)| ((*code).to_owned(), *count));
+            week.unsent.insert("campaign:r".to_owned(), codes.collect());
+            let origin = Origin::Campaign(RunRound { run: "r".into(), round: 0 });
+            let reason = silence(&origin, &week, Rounding::default()).map(|item| item.reason);
+            assert_eq!(reason.as_deref(), expected, "{week:?}");
+        };
+        check(4, &[("cap", 50), ("consent", 46), ("outranked", -3), ("holdout", 900)], Some("cap"));
+        check(5, &[("cap", 95)], None);
+        check(0, &[("cap", 99), ("holdout", 900), ("journey_exited", 900)], None);
+    }
+
+    #[test]
+    fn an_order_may_fail_a_fifth_of_the_time() {
+        for (failed, is_listed) in [(-1, false), (2, false), (3, true)] {
+            let mut week = Activity::default();
+            let counts = week.breakdown.entry("order:credit".to_owned()).or_default();
+            counts.orders = 10;
+            counts.failed_orders = failed;
+            assert_eq!(failing_order(&"credit".into(), &week).is_some(), is_listed, "{failed}");
+        }
+    }
+}

@@ -1,0 +1,54 @@
+//! Programmes that send almost nothing, and orders that often fail.
+
+use crate::code_labels::not_sent;
+use crate::enums::EnumStr;
+use playbook::Name;
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+/// The problems of the last seven days.
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+pub struct AttentionAnswer {
+    /// The first day, in the tenant's zone.
+    pub from: String,
+    /// Today.
+    pub to: String,
+    /// Those with the most failures first.
+    pub items: Vec<AttentionItem>,
+}
+
+/// A journey step or recurring campaign that sent to under 5 % of at least 100 customers, or an order that failed more than a fifth of
+/// the time.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
+pub struct AttentionItem {
+    /// `journey`, `campaign` or `order`.
+    pub kind: EnumStr,
+    /// The journey, run or order.
+    pub id: Name,
+    /// The journey's step.
+    pub step: Option<Name>,
+    /// Orders placed, or customers outside control groups. A customer counts for each round or visit to the step.
+    pub total: u64,
+    /// How many of these failed, or were sent nothing.
+    pub failed: u64,
+    /// The most frequent reason code; `order_failed` for an order.
+    pub reason: String,
+}
+
+impl AttentionItem {
+    /// Such as `journey welcome, step hello`.
+    pub fn subject(&self) -> String {
+        let step = self.step.as_ref().map(|step| format!(", step {step}")).unwrap_or_default();
+        format!("{} {}{step}", self.kind, self.id)
+    }
+
+    /// Describes the figures and the reason.
+    pub fn problem(&self, format_count: fn(u64) -> String) -> String {
+        let total = format_count(self.total);
+        if self.kind == "order" {
+            return format!("{} of {total} orders failed", format_count(self.failed));
+        }
+        let sent = format_count(self.total.saturating_sub(self.failed));
+        format!("sent to {sent} of {total} customers; main reason: {}", not_sent(&self.reason))
+    }
+}
