@@ -8,6 +8,7 @@ use crate::time::Time;
 use engine::customer::overrides::OVERRIDE_TEXT_BYTES_MAX;
 use playbook::base::hold::{Hold, HoldScope, Holds};
 use playbook::base::version::ClusterVersion;
+use playbook::rules::RuleError;
 use playbook::{Name, Timestamp};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -72,10 +73,8 @@ impl HoldBody {
             ));
         }
         if self.orders && !ClusterVersion::V2.is_active() {
-            return Err(FieldError::new(
-                "bad_hold",
-                "orders needs cluster version 2; finalize the upgrade first".to_owned(),
-            ));
+            let RuleError { message, fix } = RuleError::needs_version("orders", ClusterVersion::V2);
+            return Err(FieldError::new("bad_hold", format!("{message}; {fix}")));
         }
         let scope = match self.scope {
             HoldScopeWord::All | HoldScopeWord::Marketing => HoldScope::All,

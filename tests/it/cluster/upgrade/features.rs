@@ -75,6 +75,31 @@ const FEATURES: &[Feature] = &[
         request: |client| publish_file(client, "languages.yaml", "languages: {separators: locale}"),
     },
     Feature {
+        since: ClusterVersion::V2,
+        keyword: "budget",
+        request: |client| {
+            let order = json!({"to": "sms", "cost": "1", "budget": {"amount": 9}, "limit": {"count": 1}, "recheck": true});
+            publish_item(client, "orders", "reward", &order)
+        },
+    },
+    Feature {
+        since: ClusterVersion::V2,
+        keyword: "claims_replies",
+        request: |client| {
+            let message = json!({"channel": "sms", "purpose": "service", "content": {"text": "Solved?"}, "claims_replies": true});
+            let journey = json!({"entry": {"when": "t.age > 200"}, "steps": [{"id": "ask", "message": message, "then": "end"}]});
+            publish_item(client, "journeys", "survey", &journey)
+        },
+    },
+    Feature {
+        since: ClusterVersion::V2,
+        keyword: "orders",
+        request: |client| {
+            let hold = json!({"scope": "journey", "id": "survey", "reason": "drill", "orders": true});
+            client.json("POST", "/v1/holds", &hold)
+        },
+    },
+    Feature {
         since: ClusterVersion::TEST,
         keyword: "test_release",
         request: |client| publish_file(client, "key.yaml", "test_release: 1"),
