@@ -300,3 +300,37 @@ fn an_empty_node_leads_to_the_result_of_a_mail_campaign() {
     browser.see(&format!("Sent {sent}"));
     browser.check_page("settings-first-result");
 }
+
+#[test]
+#[ignore = "needs browser"]
+fn an_order_gets_its_cost_limit_and_budget_in_a_form() {
+    let home = Home::new();
+    let dir = home.path().join("playbook");
+    std::fs::create_dir_all(&dir).unwrap();
+    let playbook = PLAYBOOK
+        .replace("GATEWAY", "http://127.0.0.1:9/")
+        .replace("channels: {", "channels: {charging: {kind: file, path: orders.ndjson}, ");
+    std::fs::write(dir.join("all.yaml"), playbook).unwrap();
+    let home = home.with_playbook(dir);
+    let node = home.start();
+    let browser = Browser::start(node.server());
+    browser.open("/console/settings/orders");
+    browser.press("New order");
+    browser.fill("Name", "Credit");
+    browser.choose("System", "Charging");
+    browser.fill("Data", "price: c.price");
+    browser.fill("Cost per order", "2");
+    browser.fill("Orders at most", "3");
+    browser.choose("Per calendar", "Day");
+    browser.fill("Total cost at most", "5000");
+    browser.choose("Renewed every", "Month");
+    browser.check_page("order");
+    publish(&browser, &["Orders at most"]);
+    let expected = json!({
+        "id": "credit", "to": "charging", "data": {"price": "c.price"}, "cost": 2,
+        "limit": {"count": 3, "window": {"calendar": "day"}}, "budget": {"amount": 5000, "window": {"calendar": "month"}},
+    });
+    assert_eq!(item(node.client(), "orders/credit"), expected);
+    browser.open("/console/settings/orders");
+    browser.see("per month");
+}

@@ -47,10 +47,9 @@ pub(crate) fn from_item(section: &str, item: &Json) -> Json {
             put("data", Json::Null);
             put("updates", list(entries(&item["updates"]).cloned().map(split_update)));
         }
+        "orders" => put("data", to_lines(&item["data"])),
         "channels" => {
-            let headers =
-                pairs(&item["headers"]).map(|(name, value)| format!("{name}: {}", plain_text(value)));
-            put("headers", headers.reduce(|joined, header| format!("{joined}\n{header}")).into());
+            put("headers", to_lines(&item["headers"]));
             put("to", item["to"].get("alias").unwrap_or(&item["to"]).clone());
         }
         _ => {}
@@ -106,10 +105,10 @@ pub(super) fn to_item(section: &str, view: &Json, before: &Json) -> Json {
             put("data", data);
             put("updates", list(entries(&view["updates"]).filter(|row| **row != json!({})).map(join_update)));
         }
+        "orders" if view["data"] == to_lines(&before["data"]) => put("data", before["data"].clone()),
+        "orders" => put("data", parse_lines(text("data"))),
         "channels" => {
-            let lines = text("headers").lines().filter(|line| !line.trim().is_empty());
-            let headers = lines.map(|line| line.split_once(':').unwrap_or((line, "")));
-            put("headers", headers.map(|(name, value)| (name.trim(), value.trim())).collect());
+            put("headers", parse_lines(text("headers")));
             if matches!(text("to"), "phone" | "email") {
                 put("to", json!({"alias": view["to"]}));
             }
@@ -117,6 +116,18 @@ pub(super) fn to_item(section: &str, view: &Json, before: &Json) -> Json {
         _ => {}
     }
     item
+}
+
+/// Writes a map as lines of `name: value`.
+fn to_lines(map: &Json) -> Json {
+    let lines = pairs(map).map(|(name, value)| format!("{name}: {}", plain_text(value)));
+    lines.reduce(|joined, line| format!("{joined}\n{line}")).into()
+}
+
+fn parse_lines(text: &str) -> Json {
+    let lines = text.lines().filter(|line| !line.trim().is_empty());
+    let fields = lines.map(|line| line.split_once(':').unwrap_or((line, "")));
+    fields.map(|(name, value)| (name.trim(), value.trim())).collect()
 }
 
 /// Splits a rule into its facets, with all other conditions under `rest`.
