@@ -47,7 +47,8 @@ FROM facts WHERE type = 'rapport.response' AND applied IS NOT FALSE;
 
 -- What each fact adds to `rapport report kpis`. `day` is that of the tenant's time zone.
 CREATE OR REPLACE VIEW activity AS
-SELECT subject, time, day, date, offer, channel, experiment || '/' || experiment_arm AS arm, segments,
+SELECT subject, time, day, date, offer, coalesce(data ->> 'sale_channel', channel) AS channel,
+    experiment || '/' || experiment_arm AS arm, segments,
     (type = 'rapport.decision')::INT AS decisions,
     (type = 'rapport.decision' AND offer IS NOT NULL AND state IS DISTINCT FROM 'repeated')::INT AS offered,
     -- Facts of earlier releases have no `reached`.
@@ -60,7 +61,7 @@ SELECT subject, time, day, date, offer, channel, experiment || '/' || experiment
     coalesce(cost, 0) AS cost
 FROM (
     SELECT *, if(applied IS NOT FALSE, coalesce(response, state), NULL) AS said
-    FROM facts WHERE type IN ('rapport.decision', 'rapport.contact', 'rapport.response')
+    FROM facts WHERE type IN ('rapport.decision', 'rapport.contact', 'rapport.response') OR (type = 'rapport.order' AND cost IS NOT NULL)
 );
 
 -- The rows of the report in which a fact counts.

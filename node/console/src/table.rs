@@ -61,6 +61,14 @@ impl<'a, T> Table<'a, T> {
         self
     }
 
+    /// A column of counts that is left out if all of them are 0.
+    pub fn optional_count(self, title: &str, count: impl Fn(&T) -> u64 + 'a) -> Self {
+        if self.rows.iter().all(|row| count(row) == 0) {
+            return self;
+        }
+        self.column(title, move |row| Cell::count(count(row)))
+    }
+
     /// A column of badges, and a filter by them.
     pub fn status(mut self, title: &str, status: impl Fn(&T) -> (&'static str, Tone) + 'a) -> Self {
         let rows = self.rows;

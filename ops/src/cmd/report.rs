@@ -180,9 +180,21 @@ fn groups_table(groups: &[GroupAnswer], currency: Option<&str>) -> Table {
 
 /// Costs and message rates of the groups that have any.
 fn costs_table(report: &ResultsAnswer) -> Table {
-    let mut table = Table::new(&["group", "cost>", "per acquired customer>", "delivered>", "opened>"]);
+    let mut table = Table::new(&[
+        "group",
+        "cost>",
+        "per acquired customer>",
+        "delivered>",
+        "opened>",
+        "orders>",
+        "failed>",
+    ]);
     let money = |cost: f64| in_unit(cost, report.currency.as_deref());
-    for group in report.groups.iter().filter(|group| group.cost > 0.0 || group.delivery_rate.is_some()) {
+    for group in report
+        .groups
+        .iter()
+        .filter(|group| group.cost > 0.0 || group.orders > 0 || group.delivery_rate.is_some())
+    {
         let [delivered, opened] =
             [group.delivery_rate, group.open_rate].map(|share| share.map(|share| percent(share.rate)));
         table.push(&[
@@ -191,6 +203,8 @@ fn costs_table(report: &ResultsAnswer) -> Table {
             &group.cost_per_acquired_customer.map(money),
             &delivered,
             &opened,
+            &format_count(group.orders),
+            &format_count(group.failed_orders),
         ]);
     }
     table

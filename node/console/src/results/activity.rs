@@ -56,6 +56,8 @@ pub(super) fn columns<'a>(table: Table<'a, KpiAnswer>, context: &'a PageContext)
         .column("Accepted", |row| Cell::count(row.accepted))
         .column("Declined", |row| Cell::count(row.rejected))
         .column("Acceptance rate", rate_cell)
+        .optional_count("Orders", |row| row.orders)
+        .optional_count("Failed orders", |row| row.failed_orders)
         .column("Cost", |row| Cell::money(&context.formatter, row.cost))
 }
 

@@ -185,6 +185,8 @@ pub(super) fn groups(context: &PageContext, report: &ResultsAnswer, noun: &str) 
         .column("Clicked", |group| Cell::count(group.clicked))
         .column("Accepted", |group| Cell::count(group.accepted))
         .column(&value, |group| Cell::number(group.value, format_number(group.value)))
+        .optional_count("Orders", |group| group.orders)
+        .optional_count("Failed orders", |group| group.failed_orders)
         .column("Cost", |group| Cell::money(&context.formatter, group.cost))
         .render(context)
 }

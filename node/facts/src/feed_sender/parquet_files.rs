@@ -202,6 +202,9 @@ fn row(fact: FactAnswer, zone: &TimeZone, key: &SubjectKey) -> Json {
     if fact.kind == "rapport.decision" {
         row["offer"] = data["offers"][0]["offer"].clone();
     }
+    if let Some(booked_at) = data["booked_at"].as_str().and_then(Timestamp::parse) {
+        row["day"] = Day::from_timestamp(booked_at, zone).to_string().into();
+    }
     row["data"] = data;
     row
 }

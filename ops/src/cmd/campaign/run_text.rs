@@ -82,6 +82,10 @@ pub fn render_details(run: &CampaignAnswer) -> String {
         "  {sent} sent, {delivered} delivered, {accepted} accepted; cost {:.2}{legacy}",
         run.messages.cost
     ));
+    if run.messages.orders > 0 {
+        let [orders, failed] = [run.messages.orders, run.messages.failed_orders].map(format_count);
+        lines.push(format!("  {orders} ordered, {failed} failed"));
+    }
     lines.extend(run.rounded.then(|| format!("  {ROUNDING_NOTICE}")));
     for (reason, count) in run.messages.unsent_reasons() {
         lines.push(format!("  {} {reason}", format_count(count)));

@@ -92,7 +92,10 @@ fn kpis_table(kpis: &KpisAnswer) -> String {
         };
         let costs = [item.cost, item.cost_per_acceptance].map(|cost| cost.map(amount).show());
         let cells = [item.id.show()].into_iter().chain(counts.map(format_count)).chain(share).chain(costs);
-        table.row(cells.chain([Vec::from_iter(outcomes).join(", ")]));
+        let orders = (item.orders > 0).then(|| {
+            format!("{} ordered ({} failed)", format_count(item.orders), format_count(item.failed_orders))
+        });
+        table.row(cells.chain([Vec::from_iter(outcomes.chain(orders)).join(", ")]));
     }
     let mut withheld = Vec::from_iter(&kpis.withheld);
     withheld.sort_by_key(|(_, count)| std::cmp::Reverse(**count));
