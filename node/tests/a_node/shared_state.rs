@@ -143,6 +143,47 @@ fn a_stock_that_counts_acceptances_is_sold_exactly() {
 }
 
 #[test]
+fn a_budget_holds_on_two_nodes_and_reports_leave_out_failed_orders() {
+    let playbook = with_stock(99, "accepted")
+        .replace("to: shop", "to: shop, cost: '2.5', budget: {amount: 25}")
+        .replace("purpose: service, value: {clv: 1}", "purpose: service, value: {clv: 120}, cost: 1")
+        + "events: [{type: paid}]\noutcomes: [{id: paid, on: paid}]";
+    let Setup { cluster, clients, _dir, .. } = start(2, &playbook);
+    let order_paths = std::sync::Mutex::new(Vec::new());
+    let sold = count(&clients, 0..30, |client, customer| {
+        let path = format!("/v1/customers/c{customer}");
+        let acceptance = json!({"decision_id": decide(client, customer), "response": "accepted"});
+        let response = client.json("POST", &format!("{path}/responses"), &acceptance).ok();
+        match response["order"]["order_id"].as_str() {
+            Some(id) => order_paths.lock().unwrap().push(format!("{path}/orders/{id}")),
+            None => assert_eq!(response["code"], "order_budget"),
+        }
+        response["applied"] == true
+    });
+    assert_eq!(sold, 10);
+
+    let order_paths = order_paths.into_inner().unwrap();
+    let client = &clients[0];
+    for (state, reported, second, failed) in [("failed", 4, 1, 4), ("done", 1, 2, 3), ("done", 1, 3, 3)] {
+        for path in &order_paths[..reported] {
+            client
+                .json("POST", path, &json!({"state": state, "at": format!("2031-03-10T12:00:0{second}Z")}))
+                .ok();
+        }
+        cluster.catch_up().unwrap();
+        let kpis = client.get("/v1/kpis").ok();
+        let report = client.get("/v1/offers/phone/results").ok();
+        let sales = f64::from(10 - failed);
+        for row in [&kpis["total"], &report["groups"][0]] {
+            let figures = json!([row["accepted"], row["orders"], row["failed_orders"], row["cost"]]);
+            assert_eq!(figures, json!([10, 10, failed, sales * 3.5]), "{row}");
+        }
+        assert_eq!(report["groups"][0]["value"], json!(sales * 120.0));
+    }
+    cluster.stop().unwrap();
+}
+
+#[test]
 fn an_erasure_removes_the_customer_from_the_recent_events_of_all_nodes() {
     let Setup { cluster, clients, store, _dir } = start(2, PLAYBOOK);
     let refuse = |client: &RawClient, id: &str, customer: &str| {
