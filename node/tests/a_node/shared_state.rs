@@ -172,7 +172,7 @@ fn a_budget_holds_on_two_nodes_and_reports_leave_out_failed_orders() {
         }
         cluster.catch_up().unwrap();
         let kpis = client.get("/v1/kpis").ok();
-        let report = client.get("/v1/offers/phone/results").ok();
+        let report = client.get("/v1/reports/offer/phone").ok();
         let sales = f64::from(10 - failed);
         for row in [&kpis["total"], &report["groups"][0]] {
             let figures = json!([row["accepted"], row["orders"], row["failed_orders"], row["cost"]]);

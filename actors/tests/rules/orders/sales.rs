@@ -2,6 +2,7 @@
 
 use super::{accept, acceptance, dispatched, fire_timer, last, only, outcome_of, report, shown};
 use crate::fixture::{Subject, playbook_of, response};
+use compiler::compile::compile;
 use engine::command::Command;
 use engine::command::dispatch_report::DispatchResult;
 use engine::command::outcome::Outcome;
@@ -11,6 +12,7 @@ use engine::customer::orders::OrderState;
 use engine::customer::plans::LedgerEntry;
 use engine::decision::totals::UnitsLeft;
 use learning::active::PlaybookState;
+use playbook::Dictionary;
 use playbook::base::decision_request::Direction;
 use playbook::base::response::ResponseKind;
 use playbook::base::timestamp::{DAY_MS, MINUTE_MS};
@@ -29,6 +31,8 @@ offers:
 "#;
 const SUPPRESS: &str =
     "suppress: [{on: accepted, scope: offer, then: 90d}, {on: rejected, scope: offer, then: 30d}]";
+const JOURNEY: &str = "journeys: [{id: sell, purpose: service, entry: {on: begin}, steps: [
+        {id: offer, offer: pass-7, on_accept: book, on_reject: end, on_ignore: {after: 1d, then: end}}, {id: book, order: pass, then: end}]}]";
 
 fn ordered(outcome: &Outcome, field: &str) -> Option<Value> {
     let order = only(outcome).order.as_ref().expect("an order");
@@ -141,9 +145,7 @@ fn a_failure_lifts_only_the_suppression_of_its_acceptance() {
 
 #[test]
 fn an_acceptance_beyond_a_bound_has_no_effect_also_through_on_accept() {
-    let journey = "journeys: [{id: sell, purpose: service, entry: {on: begin}, steps: [
-        {id: offer, offer: pass-7, on_accept: book, on_reject: end, on_ignore: {after: 1d, then: end}}, {id: book, order: pass, then: end}]}]";
-    for playbook in [PLAYBOOK.to_owned(), PLAYBOOK.replace(", order: pass", "") + journey] {
+    for playbook in [PLAYBOOK.to_owned(), PLAYBOOK.replace(", order: pass", "") + JOURNEY] {
         let mut ann = Subject::consenting(playbook_of(&format!("{playbook}\n{SUPPRESS}")));
         ann.event("begin", &[]);
         let decision_id = shown(&mut ann);
@@ -168,5 +170,26 @@ fn a_rolling_limit_refuses_until_an_order_has_left_its_window() {
     for code in [None, None, Some("order_limit"), None, None, Some("order_limit")] {
         assert_eq!(outcome_of(&accept(&mut ann)).code, code);
         ann.wait(DAY_MS);
+    }
+}
+
+#[test]
+fn validation_reports_guards_that_would_not_work() {
+    for (from, to, expected) in [
+        ("edition: 2", "", "can be accepted without on_accept; set recheck: true on order pass"),
+        ("cost: \"2\", ", "", "has a budget but no cost"),
+        ("cost: \"2\"", "cost: \"-2\"", "cost is -2"),
+        ("budget: {amount: 99}", "limit: {count: 1, window: {calendar: day, rolling: 1d}}", "two windows"),
+        ("events: [", "events: [{type: rapport.order}, ", "never raised; declare rapport.order_result"),
+        ("events: [", "events: [{type: rapport.order_result, data: {state: int}}, ", "no field state: int"),
+        ("events: [", "replies: {en: {refused: '{{ t.age }}'}}\nevents: [", "without placeholders"),
+    ] {
+        let files = [("p.yaml".to_owned(), PLAYBOOK.replace(from, to) + JOURNEY)];
+        let diagnostics = compile(&files, &Dictionary::default())
+            .map_or_else(|errors| errors, |compiled| compiled.warnings);
+        assert!(
+            diagnostics.iter().any(|diagnostic| diagnostic.to_string().contains(expected)),
+            "{to}: {diagnostics:?}"
+        );
     }
 }
