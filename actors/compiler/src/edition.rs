@@ -67,6 +67,7 @@ pub(crate) fn resolve_defaults(source: &mut Source) -> Vec<ResolvedDefault> {
     if Edition::from_source(source) >= Edition::SECOND {
         resolve_sales_defaults(source, &mut resolver);
         resolve_regional_defaults(source, &mut resolver);
+        resolver.resolve_offer_steps(source);
     }
     resolver.resolved
 }
@@ -125,6 +126,19 @@ struct Resolver {
 }
 
 impl Resolver {
+    fn resolve_offer_steps(&mut self, source: &mut Source) {
+        for journey in &mut source.journeys {
+            for step in journey.path.iter_mut().filter(|step| step.offer.is_some() && step.send.is_some()) {
+                let label = format!("journey {}, step {}", journey.id.value, step.id.value);
+                self.set_default(&mut step.arbitrate, false, step.id.at, format!("{label}: arbitrate"));
+                if let Some(on_ignore) = &mut step.on_ignore {
+                    let name = format!("{label}: on_ignore.from");
+                    self.set_default(&mut on_ignore.from, "sent".to_owned(), step.id.at, name);
+                }
+            }
+        }
+    }
+
     /// `at` is the position of the item that has the key.
     fn set_default<T: Display>(
         &mut self,

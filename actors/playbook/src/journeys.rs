@@ -101,6 +101,8 @@ pub struct Journey {
     /// A hash of the journey's source, as 16 hexadecimal digits. Independent of the rest of the playbook.
     pub version: Name,
     pub entry: JourneyEntry,
+    /// Conditions that end an instance at any step. The first match applies.
+    pub exits: Vec<ExitCondition>,
     /// The journey starts at the first step.
     pub steps: Vec<JourneyStep>,
     /// Event fields that its messages use. They are saved from each event that advances the journey.
@@ -176,7 +178,10 @@ impl Journey {
         let has_tag_key =
             matches!(&self.entry.reentry, Reentry::PerKey(key) if key.reads_tags().next().is_some());
         !self.is_service()
-            && (has_tag_key || is_profiling(&self.entry.when) || self.steps.iter().any(reads_tags))
+            && (has_tag_key
+                || is_profiling(&self.entry.when)
+                || self.exits.iter().any(|exit| is_profiling(&exit.when))
+                || self.steps.iter().any(reads_tags))
     }
 
     /// Whether this is a service or regulatory journey, which reads tags regardless of consent.
@@ -195,6 +200,8 @@ pub struct JourneyEntry {
     /// If set, `when` is evaluated only once a day, this many minutes after the tenant's midnight.
     pub daily_minute: Option<u16>,
     pub reentry: Reentry,
+    /// Whether a trigger replaces the running instance. Only a delay or period in `reentry` then limits re-entry.
+    pub restarts: bool,
     /// Older events are historical: they trigger no entry, and end no wait that started after them.
     pub within_ms: i64,
 }
@@ -214,6 +221,15 @@ impl JourneyEntry {
     pub fn is_historical(&self, happened_at: Timestamp, now: Timestamp) -> bool {
         now.since_ms(happened_at) > self.within_ms
     }
+}
+
+/// One of `exit_on`. It has an event, a rule or both.
+#[derive(Debug)]
+pub struct ExitCondition {
+    pub on: Option<Name>,
+    pub when: Option<Rule>,
+    /// Recorded before the instance ends.
+    pub goal: Option<Name>,
 }
 
 /// Whether a customer enters a journey again.
@@ -272,6 +288,8 @@ pub enum Action {
 #[derive(Debug)]
 pub struct Wait {
     pub condition: WaitCondition,
+    /// Ends the wait this long before its date. Once the date has passed, `otherwise` is taken.
+    pub before_ms: Option<i64>,
     /// The next step once the wait is satisfied.
     pub then: StepTarget,
     /// `None` waits indefinitely.
@@ -302,9 +320,10 @@ pub enum WaitCondition {
 #[derive(Debug)]
 pub struct OfferStep {
     pub offer: Name,
-    /// The channel (or `preferred`) on which to send the offer once it ranks first there; `None`: it waits for a decision
-    /// request.
+    /// The channel (or `preferred`) on which to send the offer; `None`: it waits for a decision request.
     pub send: Option<Name>,
+    /// Whether the offer is sent only if it ranks first among all offers.
+    pub arbitrates: bool,
     /// The next step after an acceptance.
     pub accept: StepTarget,
     /// The next step after a rejection.
@@ -318,6 +337,8 @@ pub struct OfferStep {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct NoResponseTransition {
     pub after_ms: i64,
+    /// Whether `after_ms` counts from sending the offer, rather than from reaching the step.
+    pub counts_from_sending: bool,
     pub then: StepTarget,
     /// The number of times that the transition is taken before the journey ends; `None` for no limit.
     pub times_max: Option<u32>,

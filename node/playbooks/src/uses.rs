@@ -93,7 +93,10 @@ fn journey_references(journey: &Journey, section: UsedSection, playbook: &Playbo
         |action: &Action| if let Action::Offer(step) = action { Some(step.offer.clone()) } else { None };
     match section {
         UsedSection::Offers => actions.filter_map(offer_of).collect(),
-        UsedSection::Audiences => audiences_in(actions.flat_map(rules_of).chain(&journey.entry.when)),
+        UsedSection::Audiences => {
+            let exit_rules = journey.exits.iter().flat_map(|exit| &exit.when);
+            audiences_in(actions.flat_map(rules_of).chain(&journey.entry.when).chain(exit_rules))
+        }
         UsedSection::Channels => {
             let channels = Vec::from_iter(actions.filter_map(channel_of));
             channels.iter().flat_map(|channel| playbook.sending_channels(channel)).cloned().collect()

@@ -27,8 +27,8 @@ use playbook::dictionary::tag_value;
 use playbook::experiments::{Experiment, step_key};
 use playbook::extras::Variant;
 use playbook::journeys::{
-    Action, DelayedTransition, Journey, JourneyCatalogue, JourneyEntry, JourneyStep, MessageStep,
-    NoResponseTransition, OfferStep, OrderStep, Reentry, StepTarget, Wait, WaitCondition,
+    Action, DelayedTransition, ExitCondition, Journey, JourneyCatalogue, JourneyEntry, JourneyStep,
+    MessageStep, NoResponseTransition, OfferStep, OrderStep, Reentry, StepTarget, Wait, WaitCondition,
 };
 use playbook::placeholder::placeholders;
 use playbook::rules::expr::Expr;
@@ -40,6 +40,8 @@ use std::collections::{BTreeMap, BTreeSet, HashMap};
 /// Maximum journeys per playbook, and steps per journey.
 const JOURNEYS_MAX: usize = 256;
 const STEPS_MAX: usize = 64;
+/// Maximum exit conditions per journey. Each is evaluated before every step.
+const EXITS_MAX: usize = 16;
 /// Default time for which an offer step waits for a response.
 const OFFER_STEP_TIMEOUT_MS: i64 = 90 * DAY_MS;
 /// Default maximum age of an event, so that importing old events starts no journeys.
@@ -165,6 +167,11 @@ fn compile_journey(
         scope,
     };
     let entry = compiler.entry(&journey.entry, cx);
+    if let Some(first_excess) = journey.exit_on.get(EXITS_MAX) {
+        let message = format!("{} has {} exit conditions", compiler.label, journey.exit_on.len());
+        cx.error(first_excess.position.at, message, format!("use at most {EXITS_MAX}; join rules with ||"));
+    }
+    let exits = Vec::from_iter(journey.exit_on.iter().map(|exit| compiler.exit(exit, cx)));
     let steps: Vec<Option<JourneyStep>> = journey.path.iter().map(|step| compiler.step(step, cx)).collect();
     let expected_value = optional(&journey.worth, |text| cx.number_formula(text, &compiler.label));
     let purpose = match &journey.purpose {
@@ -184,6 +191,7 @@ fn compile_journey(
         id: journey.id.value.as_str().into(),
         version: version(journey),
         entry: entry?,
+        exits: exits.into_iter().collect::<Option<_>>()?,
         steps,
         group: journey.group.as_ref().map(|text| text.value.as_str().into()),
         expected_value: expected_value?,
@@ -304,12 +312,34 @@ impl JourneyCompiler<'_, '_> {
         };
         let within_ms =
             optional(&entry.within, |text| cx.duration(text, &label))?.unwrap_or(EVENT_AGE_DEFAULT_MS);
+        let restarts = entry.restart.as_ref().is_some_and(|flag| flag.value);
+        if let Some(never) = entry.reentry.as_ref().filter(|text| restarts && text.value == "never") {
+            cx.error(never.at, format!("{label}: restart contradicts reentry: never"), "remove one of them");
+        }
         Some(JourneyEntry {
             daily_minute,
             on: entry.on.as_ref().map(|on| on.value.as_str().into()),
             when,
             reentry,
+            restarts,
             within_ms,
+        })
+    }
+
+    fn exit(&self, exit: &raw::Exit, cx: &mut CompileContext<'_>) -> Option<ExitCondition> {
+        if exit.on.is_none() && exit.when.is_none() {
+            let message = format!("{}: an entry of exit_on has no condition", self.label);
+            return cx.fail(exit.position.at, message, "add on: EVENT, when: RULE, or both");
+        }
+        let no_data = BTreeMap::new();
+        let data = match &exit.on {
+            Some(on) => &self.event(on, cx)?.data,
+            None => &no_data,
+        };
+        Some(ExitCondition {
+            on: exit.on.as_ref().map(|on| on.value.as_str().into()),
+            when: optional(&exit.when, |text| self.rule(text, data, cx))?,
+            goal: exit.goal.as_ref().map(|goal| goal.value.as_str().into()),
         })
     }
 
@@ -324,6 +354,7 @@ impl JourneyCompiler<'_, '_> {
             let fix = "give it one of offer, wait, branch, message, order, set_tag, goal, exit";
             return cx.fail(step.id.at, message, fix);
         };
+        check_sending_keys(step, &label, cx);
         let action = match action_key.value.as_str() {
             "wait" => Action::Wait(self.wait(step, &label, cx)?),
             "branch" => Action::Branch(self.branch(step, &label, cx)?),
@@ -363,11 +394,27 @@ impl JourneyCompiler<'_, '_> {
             let fix = "add timeout: 30d and else: STEP";
             cx.warning(wait.position.at, format!("{label} may wait for ever"), fix);
         }
+        let before_ms = optional(&wait.before, |text| cx.duration(text, label))?;
+        match (&wait.before, &condition) {
+            (_, None | Some(WaitCondition::Time(_) | WaitCondition::TimeInTag(_))) => {}
+            (Some(before), _) => {
+                let fix = "give until a date or a tag of type time, or remove before";
+                cx.error(before.at, format!("{label}: before needs a date"), fix);
+            }
+            (None, Some(WaitCondition::Condition(rule))) if rule.reads_clock() => {
+                let message =
+                    format!("{label}: unless a tag changes, its rule on time is evaluated only once a day");
+                cx.advise(wait.position.at, message, "for an exact time, write {until: t.DATE, before: 3h}");
+            }
+            (None, _) => {}
+        }
         let then = self.next_step(step, label, cx);
         let otherwise = match (&step.otherwise, timeout_ms) {
             (Some(text), _) => self.target(text, cx),
             // If the time tag is missing, continue as if the time had been reached.
-            (None, None) if matches!(condition, Some(WaitCondition::TimeInTag(_))) => then,
+            (None, None) if before_ms.is_none() && matches!(condition, Some(WaitCondition::TimeInTag(_))) => {
+                then
+            }
             (None, Some(_)) => {
                 let message = format!("{label} has no next step after its timeout");
                 cx.fail(step.id.at, message, "add else: STEP, or else: end")
@@ -375,7 +422,7 @@ impl JourneyCompiler<'_, '_> {
             (None, None) => Some(None),
         };
         let timeout_ms = optional(&timeout_ms, |ms| *ms)?;
-        Some(Wait { condition: condition?, then: then?, timeout_ms, otherwise: otherwise? })
+        Some(Wait { condition: condition?, before_ms, then: then?, timeout_ms, otherwise: otherwise? })
     }
 
     fn wait_condition(
@@ -471,7 +518,12 @@ impl JourneyCompiler<'_, '_> {
                     format!("{label} has no next step for customers who do not respond"),
                     fix,
                 );
-                Some(NoResponseTransition { after_ms: OFFER_STEP_TIMEOUT_MS, then: None, times_max: None })
+                Some(NoResponseTransition {
+                    after_ms: OFFER_STEP_TIMEOUT_MS,
+                    counts_from_sending: false,
+                    then: None,
+                    times_max: None,
+                })
             }
         };
         let capped = self.on_capped(step.on_capped.as_ref(), label, cx);
@@ -479,6 +531,7 @@ impl JourneyCompiler<'_, '_> {
         Some(OfferStep {
             offer,
             send: send?,
+            arbitrates: step.arbitrate.as_ref().is_none_or(|flag| flag.value),
             accept: accept?,
             reject: reject?,
             ignore: ignore?,
@@ -518,7 +571,8 @@ impl JourneyCompiler<'_, '_> {
         };
         let then = self.target(&raw.then, cx);
         let times_max = optional(&raw.max, |max| repeat_limit(max, label, cx))?;
-        Some(NoResponseTransition { after_ms: after_ms?, then: then?, times_max })
+        let counts_from_sending = raw.from.as_ref().is_some_and(|from| from.value == "sent");
+        Some(NoResponseTransition { after_ms: after_ms?, counts_from_sending, then: then?, times_max })
     }
 
     fn message(&self, step: &raw::Step, label: &str, cx: &mut CompileContext<'_>) -> Option<MessageStep> {
@@ -685,6 +739,26 @@ impl JourneyCompiler<'_, '_> {
         let rule = cx.rule_with_data(text, data, &self.label)?;
         cx.check_rule_unrestricted(&rule, text.at, &self.label);
         Some(rule)
+    }
+}
+
+/// Reports `arbitrate` and `from` where they would have no effect.
+fn check_sending_keys(step: &raw::Step, label: &str, cx: &mut CompileContext<'_>) {
+    let sends_offer = step.offer.is_some() && step.send.is_some();
+    if let Some(flag) = step.arbitrate.as_ref().filter(|_| !sends_offer) {
+        let message = format!("{label}: arbitrate is for a step that sends an offer");
+        cx.error(flag.at, message, "add send: CHANNEL to an offer step, or remove arbitrate");
+    }
+    let transitions = [&step.on_accept, &step.on_reject, &step.on_capped].into_iter().flatten();
+    for from in transitions.filter_map(|transition| transition.from.as_ref()) {
+        cx.error(from.at, format!("{label}: from is for on_ignore"), "remove it");
+    }
+    let Some(from) = step.on_ignore.as_ref().and_then(|on_ignore| on_ignore.from.as_ref()) else { return };
+    if !matches!(from.value.as_str(), "step" | "sent") {
+        cx.error(from.at, format!("{label}: on_ignore.from is {}", from.value), "write step or sent");
+    } else if from.value == "sent" && !sends_offer {
+        let message = format!("{label}: on_ignore counts from sending, but the step sends nothing");
+        cx.error(from.at, message, "add send: CHANNEL, or remove from");
     }
 }
 

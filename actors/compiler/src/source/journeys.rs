@@ -19,7 +19,11 @@ sections! {
         #[serde(default)] migrate: BTreeMap<String, Text>,
         #[serde(default, skip_serializing_if = "Option::is_none")] use_case: Option<Text>,
         #[serde(default, skip_serializing_if = "Option::is_none")] archived: Option<Located<bool>>,
+        /// Since `ClusterVersion::V2`.
+        #[serde(default, skip_serializing_if = "Vec::is_empty")] exit_on: Vec<Exit>,
     }
+    /// One of a journey's `exit_on`. Since `ClusterVersion::V2`.
+    Exit { on: Option<Text>, when: Option<Text>, goal: Option<Text>, position: Located<()>, }
     /// One of a journey's `steps`; `does` lists the action keys that are present
     Step {
         id: Text, does: Vec<Text>, then: Option<Text>, otherwise: Option<Text>, offer: Option<Text>,
@@ -28,13 +32,21 @@ sections! {
         goal: Option<Text>, exit: Option<Text>,
         #[serde(default, skip_serializing_if = "Option::is_none")] send: Option<Text>,
         #[serde(default, skip_serializing_if = "Option::is_none")] order: Option<Text>,
+        /// Since `ClusterVersion::V2`.
+        #[serde(default, skip_serializing_if = "Option::is_none")] arbitrate: Option<Located<bool>>,
     }
     /// A transition from an offer step, immediate or delayed
-    After { after: Option<Text>, then: Text, max: Option<Located<i64>>, }
+    After {
+        after: Option<Text>, then: Text, max: Option<Located<i64>>,
+        /// Since `ClusterVersion::V2`.
+        #[serde(default, skip_serializing_if = "Option::is_none")] from: Option<Text>,
+    }
     /// `wait` of a step
     Wait {
         length: Option<Text>, until: Option<Text>, event: Option<Text>, when: Option<Text>, timeout: Option<Text>,
         #[serde(rename = "place")] position: Located<()>,
+        /// Since `ClusterVersion::V2`.
+        #[serde(default, skip_serializing_if = "Option::is_none")] before: Option<Text>,
     }
     /// One of a step's `branch`
     Branch { when: Option<Text>, then: Text, }
@@ -66,6 +78,9 @@ pub struct Entry {
     /// Since `ClusterVersion::V2`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub daily: Option<Text>,
+    /// Since `ClusterVersion::V2`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub restart: Option<Located<bool>>,
 }
 
 /// The keys that select a step's action.
@@ -82,8 +97,9 @@ pub(super) fn journey(fields: &mut Fields<'_>) -> Option<Journey> {
             let reentry = entry.text("reentry");
             let key = entry.expression("key");
             let within = entry.text("within");
+            let restart = entry.flag("restart");
             entry.close();
-            Entry { when, on, daily, reentry, key, within, position }
+            Entry { when, on, daily, reentry, key, within, position, restart }
         }
         None => Entry::default(),
     };
@@ -97,7 +113,11 @@ pub(super) fn journey(fields: &mut Fields<'_>) -> Option<Journey> {
     let migrate = fields.expressions("migrate");
     let use_case = fields.text("use_case");
     let archived = fields.flag("archived");
-    Some(Journey { id: id?, entry, path: steps, group, worth, purpose, migrate, use_case, archived })
+    let exit_on = fields.nested("exit_on", "an exit condition", |exit| {
+        let position = Located { value: (), at: exit.position() };
+        Some(Exit { on: exit.text("on"), when: exit.expression("when"), goal: exit.text("goal"), position })
+    });
+    Some(Journey { id: id?, entry, path: steps, group, worth, purpose, migrate, use_case, archived, exit_on })
 }
 
 fn step(fields: &mut Fields<'_>) -> Option<Step> {
@@ -111,6 +131,7 @@ fn step(fields: &mut Fields<'_>) -> Option<Step> {
     let otherwise = fields.text("else");
     let offer = fields.text("offer");
     let send = fields.text("send");
+    let arbitrate = fields.flag("arbitrate");
     let [on_accept, on_reject, on_ignore, on_capped] =
         ["on_accept", "on_reject", "on_ignore", "on_capped"].map(|key| after(fields, key));
     let wait = fields.inner("wait").map(wait);
@@ -142,6 +163,7 @@ fn step(fields: &mut Fields<'_>) -> Option<Step> {
         exit,
         send,
         order,
+        arbitrate,
     })
 }
 
@@ -153,10 +175,11 @@ fn after(fields: &mut Fields<'_>, key: &'static str) -> Option<After> {
             let after = inner.text("after");
             let then = inner.text("then");
             let max = inner.int("max");
+            let from = inner.text("from");
             inner.close();
-            Some(After { after, then: then?, max })
+            Some(After { after, then: then?, max, from })
         }
-        _ => Some(After { after: None, then: fields.text(key)?, max: None }),
+        _ => Some(After { after: None, then: fields.text(key)?, max: None, from: None }),
     }
 }
 
@@ -167,8 +190,9 @@ fn wait(mut wait: Fields<'_>) -> Wait {
     let event = wait.text("event");
     let when = wait.expression("when");
     let timeout = wait.text("timeout");
+    let before = wait.text("before");
     wait.close();
-    Wait { length, until, event, when, timeout, position }
+    Wait { length, until, event, when, timeout, position, before }
 }
 
 fn message(mut message: Fields<'_>) -> Option<Message> {

@@ -962,6 +962,8 @@ keys! {
         "id": Text, required;
         /// Who enters, and how often.
         "entry": Object(&ENTRY), required;
+        /// Conditions that end the journey at any step, and cancel its queued messages.
+        "exit_on": List(&Object(&EXIT)), since(ClusterVersion::V2);
         /// The steps. The first one is the start, 64 at most.
         "steps": List(&Object(&STEP)), required_later;
         /// A customer is in one journey of a group at a time: in the one with the highest `worth`.
@@ -991,6 +993,18 @@ keys! {
         "within": Text, title("duration") => "1d";
         /// With `reentry: per key`: once for each value of this, such as `data.order`.
         "key": Expression, title("formula");
+        /// Permits re-entry. A new trigger replaces the running instance, and cancels its queued messages.
+        "restart": Flag, since(ClusterVersion::V2) => false;
+    }
+
+    /// An exit condition.
+    EXIT {
+        /// An event of this type.
+        "on": Text, title("event type"), since(ClusterVersion::V2);
+        /// A rule that must hold. With `on`, it may read `data.*`.
+        "when": Expression, title("rule"), since(ClusterVersion::V2);
+        /// Records that this goal was reached.
+        "goal": Text, since(ClusterVersion::V2);
     }
 
     /// A step: one action, and the step that follows.
@@ -1008,10 +1022,14 @@ keys! {
         "on_accept": Either(&Text, &Object(&AFTER)), title("step") => "end";
         /// The next step after a rejection, or when the offer was rejected before.
         "on_reject": Either(&Text, &Object(&AFTER)), title("step") => "end";
-        /// The next step without a response: `{after: 14d, then: STEP, max: 2}`. `max` is how often, 1 to 100.
+        /// The next step without a response: `{after: 14d, then: STEP, max: 2, from: sent}`. `max` is how often, 1 to 100. `from` is
+        /// `step` or `sent`.
         "on_ignore": Either(&Text, &Object(&AFTER)), title("map") => {"after": "90d", "then": "end"};
-        /// With `offer`: a channel, or `preferred`. The offer is sent once it is the best one there.
+        /// With `offer`: sends it on this channel, or on the `preferred` one.
         "send": Text, title("channel");
+        /// With `send`: `true` sends the offer only once it is the best one there; `false`, as soon as rules, consents and caps allow. Default:
+        /// `true` in edition 1, `false` from edition 2.
+        "arbitrate": Flag, since(ClusterVersion::V2);
         /// The next step once full caps have closed every channel to the offer: `{after: 1d, then: STEP}`. It follows after this time, even if
         /// the caps free up earlier.
         "on_capped": Either(&Text, &Object(&AFTER)), title("map");
@@ -1037,6 +1055,7 @@ keys! {
         "after": Text;
         "then": Text, required;
         "max": Int;
+        "from": OneOf(&["step", "sent"]), since(ClusterVersion::V2);
     }
 
     WAIT {
@@ -1048,6 +1067,8 @@ keys! {
         "for": Text, title("duration");
         /// A date, a tag of type `time` (`t.trip_ends_at`), or a rule.
         "until": Expression, title("date, tag or rule");
+        /// With a date or tag in `until`: ends this much earlier. If the date is missing or past, the journey continues at `else`, or ends.
+        "before": Text, title("duration"), since(ClusterVersion::V2);
         /// With `event`: only an event for which this holds. May read `data.*`.
         "when": Expression, title("rule");
     }

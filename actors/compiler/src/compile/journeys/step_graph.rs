@@ -66,6 +66,7 @@ fn immediate_transitions(step: &JourneyStep) -> Vec<StepTarget> {
     match &step.action {
         Action::Wait(wait) => match wait.condition {
             WaitCondition::TimeInTag(_) => vec![wait.then, wait.otherwise],
+            WaitCondition::Time(_) if wait.before_ms.is_some() => vec![wait.then, wait.otherwise],
             WaitCondition::Time(_) | WaitCondition::Condition(_) => vec![wait.then],
             WaitCondition::Duration { .. } | WaitCondition::Event { .. } => Vec::new(),
         },
