@@ -35,6 +35,7 @@ mod clearance;
 pub mod send_and_retry;
 mod sending_order;
 mod message_refresh;
+mod message_routing;
 pub mod dispatch_report;
 mod manual_resend;
 mod unit_reuse;
@@ -161,6 +162,8 @@ pub enum Command {
     Relay(Box<OutboundMessage>, u64),
     /// Record a response to an offer that another tool made. Since `ClusterVersion::V2`.
     ImportResponse(imported_response::ImportedResponse),
+    /// Remove the customer from the journey with this id. Since `ClusterVersion::V2`.
+    LeaveJourney(Name),
 }
 
 impl Command {
@@ -192,6 +195,8 @@ impl Command {
             Command::MoveJourney(_) => true,
             // A retry finds that the customer has already entered.
             Command::EnterJourney(_) => true,
+            // A retry finds no instance left.
+            Command::LeaveJourney(_) => true,
             // A retry would find no abandoned message.
             Command::SendAgain(_) => false,
             // A second claim is refused, and a second copy would be sent.
@@ -340,6 +345,13 @@ pub enum Reply {
         #[serde(rename = "obstacle")]
         refusal_code: Option<String>,
     },
+    /// To [`Command::LeaveJourney`]. Since `ClusterVersion::V2`.
+    JourneyLeft {
+        /// Instances ended.
+        removed: usize,
+        /// Queued messages cancelled.
+        cancelled: usize,
+    },
 }
 
 /// Proof of an erasure that does not identify the customer.
@@ -378,8 +390,11 @@ impl Customer {
         if may_send && outcome.changed && !Section::is_untouched(&self.billing) {
             self.process_due_orders(turn, &mut outcome);
         }
-        if may_send && outcome.changed && !Section::is_untouched(&self.outbox) {
-            self.send_due_messages(turn, &mut outcome);
+        if may_send
+            && outcome.changed
+            && !(Section::is_untouched(&self.outbox) && Section::is_untouched(&self.journeys))
+        {
+            self.send_and_resume_journeys(turn, &mut outcome);
         }
         outcome.facts.extend(outcome.plans.iter().map(facts::from_plan));
         if !outcome.orders.is_empty() {
@@ -433,6 +448,7 @@ impl Customer {
             Command::ReportOrder(report) => self.on_order_reported(report, turn),
             Command::MoveJourney(migration) => self.on_journey_move(migration, turn),
             Command::EnterJourney(entry) => self.on_run_entry(entry, turn),
+            Command::LeaveJourney(journey) => self.on_journey_leave(journey, turn),
             Command::SendAgain(contact_id) => self.resend_message(contact_id, turn),
             Command::View => {
                 Outcome::unchanged(Reply::View(Box::new(self.view(&turn.active.playbook, turn.now))))

@@ -28,6 +28,9 @@ storage::declare_metrics! {
         "state changes of orders to other systems, by state: waiting (created), taken, done or failed";
     counter JOURNEY_ENTRIES_REFUSED = "actors_journeys_turned_away_total",
         "journeys that were not entered because their customers were in too many others";
+    counter JOURNEY_ENTRIES_MISSED = "actors_journey_entries_missed_total",
+        "triggers that started no journey, by reason: too_old, no_key, already_running, entered_before, in_group, \
+         exit_condition or too_many_journeys";
     counter DEFINITION_LOADS = "actors_definition_loads_total",
         "journey versions and removed offers that turns did not find in memory, by kind (journey or offer) and outcome: loaded, absent or failed";
     counter OUTCOME_COUNT_WRITES = "actors_evidence_rounds_total",
@@ -57,10 +60,12 @@ pub(crate) fn record_handover(outcome: &'static str, elapsed: Duration) {
     metrics::histogram!(HANDOVER_PAUSE_SECONDS, "outcome" => outcome).record(elapsed.as_secs_f64());
 }
 
-/// Counts journey entries refused for lack of capacity.
-pub(crate) fn record_refused_journeys(count: usize) {
-    if count > 0 {
-        metrics::counter!(JOURNEY_ENTRIES_REFUSED).increment(count as u64);
+pub(crate) fn record_missed_entries(reasons: &[&'static str]) {
+    for &reason in reasons {
+        metrics::counter!(JOURNEY_ENTRIES_MISSED, "reason" => reason).increment(1);
+        if reason == engine::command::journey::entry::TOO_MANY_JOURNEYS {
+            metrics::counter!(JOURNEY_ENTRIES_REFUSED).increment(1);
+        }
     }
 }
 
@@ -173,6 +178,7 @@ pub(crate) fn turn_metrics(command: &Command) -> &'static TurnMetrics {
         Command::Clearance(_) => turns!("clearance"),
         Command::MoveJourney(_) => turns!("move_journey"),
         Command::EnterJourney(_) => turns!("enter_journey"),
+        Command::LeaveJourney(_) => turns!("leave_journey"),
         Command::SendAgain(_) => turns!("send_anew"),
         Command::ReceiveText(_) => turns!("hear_text"),
         Command::RecordExternalContact(_) => turns!("note_contact"),

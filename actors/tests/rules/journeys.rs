@@ -2,7 +2,7 @@
 
 use crate::fixture::{Subject, map, playbook_of, request, response};
 use engine::command::{Command, Reply};
-use engine::customer::journey::INSTANCES_MAX;
+use engine::customer::journey::INSTANCES_PER_JOURNEY_MAX;
 use engine::customer::snapshot::Snapshot;
 use playbook::base::decision_request::Direction;
 use playbook::base::response::{ResponseBy, ResponseKind};
@@ -257,15 +257,15 @@ fn a_journey_missed_at_the_instance_limit_is_reported() {
             data: map(&[("id", Value::Text(format!("t{n}")))]),
         }]));
         (
-            outcome.refused_journeys,
+            outcome.missed_entries.len(),
             ann.customer().journeys.missed().map(|instance| instance.journey.to_string()),
         )
     };
-    for n in 0..INSTANCES_MAX {
+    for n in 0..INSTANCES_PER_JOURNEY_MAX {
         assert_eq!(trip(&mut ann, n), (0, None));
     }
-    assert_eq!(trip(&mut ann, INSTANCES_MAX), (1, Some("trip".to_owned())));
-    assert_eq!(positions(&ann).len(), INSTANCES_MAX);
+    assert_eq!(trip(&mut ann, INSTANCES_PER_JOURNEY_MAX), (1, Some("trip".to_owned())));
+    assert_eq!(positions(&ann).len(), INSTANCES_PER_JOURNEY_MAX);
 }
 
 #[test]

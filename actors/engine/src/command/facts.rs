@@ -178,6 +178,12 @@ pub(crate) fn from_journey(instance: &JourneyInstance, event: JourneyEvent<'_>, 
     Fact { kind: FactKind::Journey, at, body, personal }
 }
 
+/// A trigger that met the entry rule, but started no instance.
+pub(crate) fn from_missed_entry(journey: &Name, reason: InternedStr, at: Timestamp) -> Fact {
+    let body = FactFields::new().with("journey", journey).with("event", "missed").with("reason", reason);
+    Fact { kind: FactKind::Journey, at, body, personal: FactFields::new() }
+}
+
 pub(crate) fn from_override(offer_override: &Override) -> Fact {
     let body = FactFields::new()
         .with("offer", &offer_override.offer)

@@ -11,4 +11,6 @@ pub(crate) mod message;
 mod text;
 mod order;
 mod offer;
+mod queued;
+mod exits;
 pub mod change_version;

@@ -5,34 +5,9 @@
 
 use crate::command::journey::message::StepTextError;
 use crate::command::outcome::{Outcome, Turn};
-use crate::command::send_and_retry::MessageToSend;
-use crate::command::unit_reuse::unit_limits;
 use crate::customer::Customer;
-use crate::customer::outbox::drafts::{MessageDraft, MessageStepRef};
-use crate::decision::clearance::Objection;
-use playbook::base::value::Name;
 
 impl Customer {
-    /// Sends a journey step's message, and keeps its template inputs while it is queued.
-    pub(super) fn send_step_message(
-        &mut self,
-        message: &MessageToSend,
-        step: Option<&MessageStepRef>,
-        turn: Turn<'_>,
-    ) -> Result<Outcome, Objection> {
-        let outcome = self.send_message(message, turn)?;
-        if let Some(step) = step {
-            for contact in &outcome.contacts {
-                let contact_id = contact.id.clone();
-                let playbook = Name::clone(&turn.active.playbook.id);
-                let step = Some(step.clone());
-                let unit_limits = unit_limits(contact, &turn.active.playbook);
-                self.outbox.insert_draft(MessageDraft { contact_id, playbook, step, unit_limits });
-            }
-        }
-        Ok(outcome)
-    }
-
     /// Refreshes a message's text. Returns whether it should still be sent.
     pub(super) fn refresh_message_text(
         &mut self,

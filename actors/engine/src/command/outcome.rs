@@ -66,8 +66,8 @@ pub struct Outcome {
     pub facts: Vec<Fact>,
     /// A copy of an order for each state change: created, accepted, done or failed.
     pub orders: Vec<Order>,
-    /// The number of journey entries refused for lack of capacity.
-    pub refused_journeys: usize,
+    /// The reason for each missed journey entry.
+    pub missed_entries: Vec<&'static str>,
     /// The tag for which a value was rejected.
     pub rejected_tag: Option<TagNumber>,
     /// The event or response that journeys are reacting to, while they do.
@@ -100,7 +100,7 @@ impl Outcome {
             recipients: Vec::new(),
             facts: Vec::new(),
             orders: Vec::new(),
-            refused_journeys: 0,
+            missed_entries: Vec::new(),
             rejected_tag: None,
             trigger: None,
         }
@@ -127,7 +127,7 @@ impl Outcome {
         self.recipients.extend(other.recipients);
         self.facts.extend(other.facts);
         self.orders.extend(other.orders);
-        self.refused_journeys += other.refused_journeys;
+        self.missed_entries.extend(other.missed_entries);
     }
 
     /// A refusal that changes nothing.

@@ -14,10 +14,8 @@ use crate::command::outcome::{Outcome, Turn};
 use crate::command::respond::Response;
 use crate::command::unit_reuse::unit_limits;
 use crate::command::waiting::DelayReason;
-use crate::command::{Reply, facts};
 use crate::customer::Customer;
 use crate::customer::billing::Instruction;
-use crate::customer::contact_history::{Contact, ContactSubject, MESSAGE, Reservation};
 use crate::customer::orders::Order;
 use crate::customer::outbox::drafts::MessageDraft;
 use crate::customer::outbox::{
@@ -25,18 +23,13 @@ use crate::customer::outbox::{
 };
 use crate::customer::trace::TraceEvent;
 use crate::decision::blocklists::retry_after_ms;
-use crate::decision::clearance::{
-    Objection, arrival_deadline, caps_matched, send_objections, shared_cap_units,
-};
+use crate::decision::clearance::{Objection, arrival_deadline, send_objections};
 use crate::decision::holds::{contact_hold_attributes, customer_keys, find_blocking_hold};
 use crate::decision::main_reason::main_reason;
-use crate::decision::reason::CONTACTS_FULL;
-use crate::decision::totals::{TakenUnit, UnitsLeft};
 use crate::decision::{Decision, QuietHold};
 use playbook::base::customer_id::CustomerId;
-use playbook::base::decision_request::{DecisionRequest, Delivery, Direction};
+use playbook::base::decision_request::{DecisionRequest, Delivery};
 use playbook::base::hold::HoldAttributes;
-use playbook::base::limits::CONTACT_TTL_MS;
 use playbook::base::origin::Origin;
 use playbook::base::response::ResponseKind;
 use playbook::base::timestamp::Timestamp;
@@ -156,160 +149,34 @@ impl Customer {
     ) {
         let delivery = Delivery::OutboxNow;
         let request = DecisionRequest { request_id: None, delivery, ..pending.request.clone() };
-        let give_up_at = pending.give_up_at.unwrap_or_else(|| turn.now.plus_ms(quiet_hold.expire_ms));
-        if quiet_hold.until >= give_up_at || self.outbox.is_full() {
-            return self.abandon_request(
-                &request,
-                "expired",
-                "quiet hours last longer than it may wait",
-                turn,
-                outcome,
-            );
+        match self.plan_deferral(&PendingRequest { request: &request, ..*pending }, quiet_hold, turn.now) {
+            Ok(deferred) => self.outbox.defer(DeferredRequest { awaits_blocklist, ..deferred }),
+            Err(objection) => {
+                self.abandon_request(&request, objection.code, &objection.detail, turn, outcome)
+            }
         }
-        self.outbox.defer(DeferredRequest {
-            request,
+    }
+
+    /// The outbox entry with which an offer or a message waits for the end of quiet hours, unless it would expire first.
+    pub(super) fn plan_deferral(
+        &self,
+        pending: &PendingRequest<'_>,
+        quiet_hold: QuietHold,
+        now: Timestamp,
+    ) -> Result<DeferredRequest, Objection> {
+        let give_up_at = pending.give_up_at.unwrap_or_else(|| now.plus_ms(quiet_hold.expire_ms));
+        if quiet_hold.until >= give_up_at || self.outbox.is_full() {
+            let detail = "quiet hours last longer than it may wait".to_owned();
+            return Err(Objection { code: "expired", detail, until: None, on_hit: None });
+        }
+        Ok(DeferredRequest {
+            request: pending.request.clone(),
             since: pending.since,
             next_at: quiet_hold.until,
             give_up_at,
-            awaits_blocklist,
-        });
-    }
-
-    /// Queues a message without a decision, and reserves its cap slot now. During deferring quiet hours, it is checked again and sent when
-    /// they end. Takes units of shared caps, but of no other quotas.
-    ///
-    /// # Errors
-    /// The objection that prevents sending. Nothing is changed.
-    pub fn send_message(&mut self, message: &MessageToSend, turn: Turn<'_>) -> Result<Outcome, Objection> {
-        let playbook = &turn.active.playbook;
-        let id = self.message_id(&message.key);
-        if self.contacts.get(&id).is_some() {
-            return Ok(Outcome::unchanged(Reply::TimerFired { next_at: None }));
-        }
-        let channels = match &message.channel {
-            Some(channel) => vec![Name::clone(channel)],
-            None => self.preferred_channels(playbook),
-        };
-        let objection = |code, detail: String| Objection { code, detail, until: None, on_hit: None };
-        if self.outbox.is_full() {
-            return Err(objection(
-                "outbox_full",
-                "too many messages are already queued for this customer".into(),
-            ));
-        }
-        self.free_contact_capacity(turn);
-        if !self.has_contact_capacity(turn.active) {
-            return Err(objection(
-                CONTACTS_FULL,
-                "too many contacts of this customer are still needed".into(),
-            ));
-        }
-        let mut last_objection =
-            objection("no_adapter", "none of its candidate channels has an adapter".into());
-        let mut held = None;
-        for (ix, channel) in channels.iter().enumerate() {
-            let Some(adapter) = playbook.adapter(channel) else { continue };
-            let mut contact = self.contact_for(&id, message, channel, turn);
-            let mut objections = send_objections(&contact, self, playbook, turn.now);
-            // A message that only awaits a blocklist is queued anyway.
-            objections.extend(
-                self.address_objection(&contact, turn)
-                    .filter(|objection| retry_after_ms(objection.code).is_none()),
-            );
-            let taken = shared_cap_units(&contact, self, playbook, turn.now);
-            objections.extend(shared_cap_objection(&taken, turn.units_left));
-            contact.units = taken.iter().map(|taken_unit| taken_unit.unit.clone()).collect();
-            let quiet_until = deferred_until(&objections).filter(|until| *until < contact.expires_at);
-            if objections.is_empty() || quiet_until.is_some() {
-                let fallback_channels = channels[ix + 1..].to_vec();
-                if let Some(hold) = find_blocking_hold(&contact, self, playbook, &turn.active.holds) {
-                    let next_evaluation_at =
-                        hold.next_check_at(&id, turn.now).max(quiet_until.unwrap_or(turn.now));
-                    held.get_or_insert((contact, adapter, next_evaluation_at, fallback_channels, taken));
-                    continue;
-                }
-                let mut outcome =
-                    self.enqueue_message(contact, message, adapter, quiet_until, fallback_channels, turn);
-                outcome.units.taken = taken;
-                return Ok(outcome);
-            }
-            last_objection = objections.swap_remove(0);
-        }
-        // Every usable channel is on hold, so queue the message for the first.
-        let (contact, adapter, next_evaluation_at, fallback_channels, taken) = held.ok_or(last_objection)?;
-        let mut outcome = self.enqueue_message(
-            contact,
-            message,
-            adapter,
-            Some(next_evaluation_at),
-            fallback_channels,
-            turn,
-        );
-        outcome.units.taken = taken;
-        Ok(outcome)
-    }
-
-    /// The contact id for a message key.
-    pub(super) fn message_id(&self, key: &str) -> String {
-        format!("m-{:032x}", xxhash_rust::xxh3::xxh3_128(format!("{}\n{key}", self.id()).as_bytes()))
-    }
-
-    fn contact_for(&self, id: &str, message: &MessageToSend, channel: &Name, turn: Turn<'_>) -> Contact {
-        let playbook = &turn.active.playbook;
-        let reservation = Reservation {
-            id: id.to_owned(),
-            decision_id: String::new(),
-            channel: Name::clone(channel),
-            line: None,
-            provider: playbook.provider(channel).cloned(),
-            direction: Direction::Outbound,
-            at: turn.now,
-            expires_at: turn.now.plus_ms(CONTACT_TTL_MS),
-            matched_caps: Vec::new(),
-            units: Vec::new(),
-            response_window_ms: None,
-        };
-        let subject = ContactSubject {
-            offer: Name::clone(&message.subject),
-            family: "".into(),
-            group: "".into(),
-            owner: "own".into(),
-            kind: MESSAGE.into(),
-            purpose: Name::clone(&message.purpose),
-        };
-        let mut contact = Contact::reserve(reservation, subject);
-        contact.origin.clone_from(&message.origin);
-        contact.charge = Some(self.charge_for(&contact, &message.content, turn));
-        contact.matched_caps = caps_matched(&contact, self, playbook, turn.now);
-        contact
-    }
-
-    fn enqueue_message(
-        &mut self,
-        contact: Contact,
-        message: &MessageToSend,
-        adapter: &Adapter,
-        quiet_until: Option<Timestamp>,
-        fallback_channels: Vec<Name>,
-        turn: Turn<'_>,
-    ) -> Outcome {
-        self.outbox.enqueue(WaitingMessage {
-            contact_id: contact.id.clone(),
-            content: message.content.clone(),
-            script: String::new(),
-            attempts: 0,
-            next_at: quiet_until.unwrap_or(turn.now),
-            give_up_at: contact.expires_at.min(turn.now.plus_ms(adapter.give_up_after_ms)),
-            state: DeliveryState::NotSent,
-            last_error: None,
-            request: None,
-            fallback_channels,
-        });
-        self.contacts.add(contact.clone());
-        let mut outcome = Outcome::changed(Reply::TimerFired { next_at: None });
-        outcome.emit(facts::from_contact(&contact, "reserved", turn.now));
-        outcome.contacts.push(contact);
-        outcome
+            awaits_blocklist: false,
+            message: None,
+        })
     }
 
     /// Decides deferred requests that are due, and records missing responses whose window has closed.
@@ -450,13 +317,18 @@ impl Customer {
             next_at,
             give_up_at: message.give_up_at,
             awaits_blocklist: false,
+            message: None,
         })
     }
 
     pub(super) fn decide_again(&mut self, deferred: DeferredRequest, turn: Turn<'_>, outcome: &mut Outcome) {
-        let DeferredRequest { request, since, give_up_at, .. } = deferred;
+        let DeferredRequest { request, since, give_up_at, message, .. } = deferred;
         if turn.now >= give_up_at {
             return self.abandon_request(&request, "expired", "it waited too long", turn, outcome);
+        }
+        let pending = PendingRequest { request: &request, since, give_up_at: Some(give_up_at) };
+        if let Some(message) = message {
+            return self.send_deferred_message(&pending, message, turn, outcome);
         }
         if let Some(refusal) = self.check_delivery_channel(&request, &turn.active.playbook) {
             return self.abandon_request(&request, refusal.code, &refusal.detail, turn, outcome);
@@ -473,6 +345,7 @@ impl Customer {
                 next_at,
                 give_up_at,
                 awaits_blocklist: false,
+                message: None,
             });
         }
         if let Some(wait) = QuietHold::for_blocklist(&effects.decision) {
@@ -483,9 +356,9 @@ impl Customer {
                 next_at,
                 give_up_at,
                 awaits_blocklist: true,
+                message: None,
             });
         }
-        let pending = PendingRequest { request: &request, since, give_up_at: Some(give_up_at) };
         outcome.absorb(self.record_decision(&pending, effective_request, effects, env, &before, turn));
     }
 
@@ -557,19 +430,8 @@ pub(crate) struct PendingRequest<'a> {
     pub give_up_at: Option<Timestamp>,
 }
 
-/// An objection if other customers have exhausted a shared cap.
-fn shared_cap_objection(taken: &[TakenUnit], units_left: &[UnitsLeft]) -> Option<Objection> {
-    let is_full = |taken_unit: &&TakenUnit| {
-        units_left.iter().any(|total| total.units == 0 && total.name == taken_unit.unit.name())
-    };
-    let full = taken.iter().find(is_full)?;
-    let cap = full.unit.cap.split('/').next().unwrap_or_default();
-    let detail = format!("the shared cap {cap} is used up by other customers");
-    Some(Objection { code: "cap", detail, until: full.unit.to, on_hit: None })
-}
-
 /// When all objections end, if they are all quiet hours that defer.
-fn deferred_until(objections: &[Objection]) -> Option<Timestamp> {
+pub(super) fn deferred_until(objections: &[Objection]) -> Option<Timestamp> {
     let deferral_end =
         |objection: &Objection| objection.until.filter(|_| objection.on_hit == Some(OnQuiet::Defer));
     let until: Option<Vec<Timestamp>> = objections.iter().map(deferral_end).collect();

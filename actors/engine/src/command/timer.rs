@@ -47,7 +47,7 @@ impl Customer {
         self.process_due_orders(turn, &mut outcome);
         self.advance_due_journeys(turn, &mut outcome);
         self.settle_due_requests(turn, &mut outcome);
-        self.send_due_messages(turn, &mut outcome);
+        self.send_and_resume_journeys(turn, &mut outcome);
         self.send_due_billing(turn, &mut outcome);
         outcome.reply = Reply::TimerFired { next_at: self.next_due() };
         outcome

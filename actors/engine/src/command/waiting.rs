@@ -7,6 +7,7 @@ use crate::command::orders::ORDER;
 use crate::customer::Customer;
 use crate::customer::billing::PendingInstruction;
 use crate::customer::contact_history::{Contact, MESSAGE};
+use crate::customer::journey::{JourneyInstance, SENDING_DELAY_MS_MAX};
 use crate::customer::orders::{Order, OrderState};
 use crate::customer::outbox::{DeferredRequest, DeliveryState, WaitingMessage};
 use crate::decision::clearance::send_objections;
@@ -145,8 +146,9 @@ impl Customer {
         let instructions = self.billing.waiting().iter().enumerate().map(PendingDispatch::from_instruction);
         let orders = self.orders().all().iter().filter(|order| order.state == OrderState::Waiting);
         let orders = orders.map(PendingDispatch::from_order);
+        let steps = self.journeys.running().filter_map(PendingDispatch::from_paused_step);
         let mut pending: Vec<PendingDispatch> =
-            messages.chain(requests).chain(instructions).chain(orders).collect();
+            messages.chain(requests).chain(steps).chain(instructions).chain(orders).collect();
         pending.shared_sort_by_key(|dispatch| dispatch.since);
         pending
     }
@@ -217,18 +219,19 @@ impl Customer {
             channel: Name::clone(&deferred.request.channel),
             purpose: deferred.request.purpose.clone(),
             offer: None,
-            journey: None,
             run: deferred
                 .request
                 .run
                 .as_ref()
                 .map(|params| Name::clone(&params.run))
                 .filter(|run| !run.is_empty()),
+            journey: deferred.message.as_ref().map(|message| Name::clone(&message.journey)),
             origin: Some(deferred.request.origin()),
             since: deferred.since,
             reason: match is_quiet {
                 _ if deferred.awaits_blocklist => WaitReason::Blocklist,
                 true => WaitReason::QuietHours,
+                false if deferred.message.is_some() => WaitReason::QuietHours,
                 false => WaitReason::BestHour,
             },
             attempts: 0,
@@ -270,6 +273,25 @@ impl PendingDispatch {
             }
             None => self,
         }
+    }
+
+    fn from_paused_step(instance: &JourneyInstance) -> Option<Self> {
+        let paused = instance.sending.paused.as_ref()?;
+        Some(PendingDispatch {
+            contact_id: None,
+            channel: Name::clone(&paused.channel),
+            purpose: Some(Name::clone(&paused.purpose)),
+            offer: None,
+            journey: Some(Name::clone(&instance.journey)),
+            run: None,
+            origin: Some(instance.origin()),
+            since: instance.since,
+            reason: WaitReason::Held,
+            attempts: 0,
+            next_at: instance.due_at?,
+            give_up_at: Some(instance.since.plus_ms(SENDING_DELAY_MS_MAX)),
+            last_error: None,
+        })
     }
 
     fn from_order(order: &Order) -> Self {

@@ -4,13 +4,18 @@
 //! [`crate::command::journey`].
 
 use playbook::base::origin::{Origin, RunRound};
-use playbook::base::timestamp::Timestamp;
+use playbook::base::timestamp::{DAY_MS, Timestamp};
 use playbook::base::value::{Name, Value};
 use playbook::{Journey, TagNumber};
-use serde::{Deserialize, Serialize};
+use serde::ser::SerializeStruct;
+use serde::{Deserialize, Serialize, Serializer};
 
 /// Maximum concurrent instances per customer: more than a person can follow.
-pub const INSTANCES_MAX: usize = 16;
+pub const INSTANCES_MAX: usize = 64;
+/// Maximum concurrent instances of one journey, which leaves room for the others.
+pub const INSTANCES_PER_JOURNEY_MAX: usize = 16;
+/// How long a step waits for a sending pause to end. It covers a long weekend; a later message would be out of date.
+pub const SENDING_DELAY_MS_MAX: i64 = 7 * DAY_MS;
 /// Maximum past instances, kept to prevent re-entry. Keyed ones are evicted first, oldest first.
 pub const PAST_MAX: usize = 256;
 /// Steps kept per instance, for display.
@@ -28,7 +33,7 @@ pub struct Journeys {
     pub(crate) missed: Option<MissedJourney>,
 }
 
-/// A journey that the customer qualified for but did not enter, being in [`INSTANCES_MAX`] others.
+/// A journey that the customer qualified for but did not enter, because of a limit on instances.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct MissedJourney {
     /// The journey's id.
@@ -37,7 +42,7 @@ pub struct MissedJourney {
 }
 
 /// One execution of a journey.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Deserialize)]
 pub struct JourneyInstance {
     /// The journey's id.
     pub journey: Name,
@@ -49,7 +54,7 @@ pub struct JourneyInstance {
     pub entered_at: Timestamp,
     /// The current step.
     pub step: Name,
-    /// When the step was entered.
+    /// When the step was entered, or when the message left that delayed its timer.
     pub since: Timestamp,
     /// The step's timer.
     pub due_at: Option<Timestamp>,
@@ -65,7 +70,7 @@ pub struct JourneyInstance {
     pub step_count: u32,
     /// The last steps, oldest first.
     pub trail: Vec<(Name, Timestamp)>,
-    /// When the step's offer is sent, if arbitration ranks it first then.
+    /// When the step next tries to send its offer.
     #[serde(rename = "asks_at", default)]
     pub next_attempt_at: Option<Timestamp>,
     /// Fields of the triggering events that the journey's messages reference.
@@ -74,6 +79,77 @@ pub struct JourneyInstance {
     /// The campaign run that entered the customer.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub entered_by: Option<RunRound>,
+    /// Since `ClusterVersion::V2`.
+    #[serde(default, skip_serializing_if = "SendingState::is_empty")]
+    pub sending: SendingState,
+}
+
+/// Rows are positional, so only trailing fields may be omitted.
+impl Serialize for JourneyInstance {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        let has_sending = !self.sending.is_empty();
+        let has_run = has_sending || self.entered_by.is_some();
+        let count = 16 + usize::from(has_run) + usize::from(has_sending);
+        let mut fields = serializer.serialize_struct("JourneyInstance", count)?;
+        fields.serialize_field("journey", &self.journey)?;
+        fields.serialize_field("version", &self.version)?;
+        fields.serialize_field("key", &self.key)?;
+        fields.serialize_field("group", &self.group)?;
+        fields.serialize_field("entered_at", &self.entered_at)?;
+        fields.serialize_field("step", &self.step)?;
+        fields.serialize_field("since", &self.since)?;
+        fields.serialize_field("due_at", &self.due_at)?;
+        fields.serialize_field("is_capped", &self.is_capped)?;
+        fields.serialize_field("offer", &self.offer)?;
+        fields.serialize_field("ignored", &self.ignored)?;
+        fields.serialize_field("goals", &self.goals)?;
+        fields.serialize_field("step_count", &self.step_count)?;
+        fields.serialize_field("trail", &self.trail)?;
+        fields.serialize_field("asks_at", &self.next_attempt_at)?;
+        fields.serialize_field("event", &self.event)?;
+        if has_run {
+            fields.serialize_field("entered_by", &self.entered_by)?;
+        }
+        if has_sending {
+            fields.serialize_field("sending", &self.sending)?;
+        }
+        fields.end()
+    }
+}
+
+/// How an instance depends on messages that have not left yet. Since `ClusterVersion::V2`.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct SendingState {
+    /// Set while the instance waits for its queued message: when that is next due.
+    pub blocked_until: Option<Timestamp>,
+    /// Set while a sending pause keeps the step from creating its message.
+    pub paused: Option<PausedMessage>,
+    /// A wait step whose event arrived while the message step before it was blocked or paused.
+    pub satisfied_wait: Option<Name>,
+    /// The date of `wait.before`, by which the steps after that wait must send.
+    pub deadline: Option<Timestamp>,
+    /// The deadline under which the latest message was queued.
+    pub message_deadline: Option<Timestamp>,
+    /// All steps are done. The instance ends with this reason once its message has left.
+    pub end_reason: Option<Name>,
+}
+
+impl SendingState {
+    pub fn is_empty(&self) -> bool {
+        *self == SendingState::default()
+    }
+
+    pub fn is_blocked(&self) -> bool {
+        self.blocked_until.is_some()
+    }
+}
+
+/// Describes a paused step's message for the list of waiting messages. Since `ClusterVersion::V2`.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct PausedMessage {
+    pub channel: Name,
+    pub purpose: Name,
 }
 
 /// An instance that has ended.
@@ -85,7 +161,7 @@ pub struct PastJourney {
     pub key: Option<Name>,
     pub entered_at: Timestamp,
     pub ended_at: Timestamp,
-    /// `end`, an exit step's reason, `ignored`, `offer_gone`, `definition_gone` or `migrated`.
+    /// `end`, an exit step's reason, `exit_on`, `restarted`, `removed`, `ignored`, `offer_gone`, `definition_gone` or `migrated`.
     pub reason: Name,
     /// Goals reached.
     pub goals: Vec<Name>,
@@ -126,6 +202,7 @@ impl JourneyInstance {
             next_attempt_at: None,
             event: Vec::new(),
             entered_by: None,
+            sending: SendingState::default(),
         }
     }
 
@@ -154,12 +231,26 @@ impl JourneyInstance {
 
     pub(crate) fn move_to_step(&mut self, step: &Name, now: Timestamp) {
         (self.step, self.since) = (Name::clone(step), now);
-        (self.due_at, self.is_capped, self.offer, self.next_attempt_at) = (None, false, None, None);
+        self.clear_step_state();
         self.step_count += 1;
         if self.trail.len() == TRAIL_MAX {
             self.trail.remove(0);
         }
         self.trail.push((Name::clone(step), now));
+    }
+
+    pub(crate) fn clear_step_state(&mut self) {
+        self.due_at = None;
+        self.is_capped = false;
+        self.offer = None;
+        self.next_attempt_at = None;
+        self.sending.blocked_until = None;
+        self.sending.paused = None;
+    }
+
+    /// The earliest timer. A blocked step makes no attempt to send.
+    pub fn next_at(&self) -> Option<Timestamp> {
+        self.due_at.into_iter().chain(self.sending.blocked_until.or(self.next_attempt_at)).min()
     }
 
     /// Increments and returns the current step's ignored count.
@@ -176,7 +267,7 @@ impl JourneyInstance {
         }
     }
 
-    fn is_same_instance(&self, other: &JourneyInstance) -> bool {
+    pub(crate) fn is_same_instance(&self, other: &JourneyInstance) -> bool {
         self.journey == other.journey && self.key == other.key
     }
 }
@@ -208,7 +299,7 @@ impl Journeys {
 
     /// The earliest timer.
     pub fn next_at(&self) -> Option<Timestamp> {
-        self.running.iter().flat_map(|instance| [instance.due_at, instance.next_attempt_at]).flatten().min()
+        self.running.iter().filter_map(JourneyInstance::next_at).min()
     }
 
     /// Whether any instance's current step makes this offer.
@@ -219,6 +310,12 @@ impl Journeys {
     /// The instance whose current step makes this offer.
     pub fn offering(&self, offer: &str) -> Option<&JourneyInstance> {
         self.running.iter().find(|instance| instance.offer.as_deref() == Some(offer))
+    }
+
+    /// Whether another instance of this journey is within the limits.
+    pub(crate) fn has_room_for(&self, journey: &Name) -> bool {
+        let siblings = self.running.iter().filter(|instance| instance.journey == *journey);
+        self.running.len() < INSTANCES_MAX && siblings.count() < INSTANCES_PER_JOURNEY_MAX
     }
 
     /// The last entry into a journey, with this key.
@@ -253,7 +350,7 @@ impl Journeys {
         for instance in &other.running {
             let is_duplicate = self.running.iter().any(|existing| existing.is_same_instance(instance))
                 || self.last_entry(&instance.journey, instance.key.as_ref()).is_some();
-            let is_full = self.running.len() >= INSTANCES_MAX;
+            let is_full = !self.has_room_for(&instance.journey);
             let in_group = instance.group.is_some()
                 && self.running.iter().any(|existing| existing.group == instance.group);
             if is_duplicate || is_full || in_group {

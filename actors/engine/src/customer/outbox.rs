@@ -7,7 +7,7 @@
 pub(crate) mod drafts;
 
 use crate::customer::section::Section;
-use drafts::OutboxWithDrafts;
+use drafts::{MessageStepRef, OutboxWithDrafts};
 use playbook::Adapter;
 use playbook::base::decision_request::DecisionRequest;
 use playbook::base::limits::{OPEN_RESPONSE_WINDOWS_MAX, OUTBOX_MAX, UNSENT_MAX, UNSENT_RETENTION_MS};
@@ -15,7 +15,8 @@ use playbook::base::origin::Origin;
 use playbook::base::sort::SharedSort;
 use playbook::base::timestamp::Timestamp;
 use playbook::base::value::{Name, Value};
-use serde::{Deserialize, Serialize};
+use serde::ser::SerializeStruct;
+use serde::{Deserialize, Serialize, Serializer};
 
 /// A customer's outbound messages.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
@@ -72,8 +73,8 @@ pub enum DeliveryState {
     Doubtful,
 }
 
-/// A decision request to be evaluated again later.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+/// A decision request or a journey's message, to be evaluated again later.
+#[derive(Clone, Debug, PartialEq, Deserialize)]
 pub struct DeferredRequest {
     #[serde(rename = "question")]
     pub request: DecisionRequest,
@@ -86,6 +87,41 @@ pub struct DeferredRequest {
     /// Whether it waits for a blocklist that is stale or could not be read.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub awaits_blocklist: bool,
+    /// Sent in place of a decision; `request` then only supplies channel, purpose and origin. Since `ClusterVersion::V2`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub message: Option<Box<DeferredMessage>>,
+}
+
+/// Rows are positional, so only trailing fields may be omitted.
+impl Serialize for DeferredRequest {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        let has_message = self.message.is_some();
+        let has_flag = has_message || self.awaits_blocklist;
+        let count = 4 + usize::from(has_flag) + usize::from(has_message);
+        let mut fields = serializer.serialize_struct("DeferredRequest", count)?;
+        fields.serialize_field("question", &self.request)?;
+        fields.serialize_field("since", &self.since)?;
+        fields.serialize_field("next_at", &self.next_at)?;
+        fields.serialize_field("give_up_at", &self.give_up_at)?;
+        if has_flag {
+            fields.serialize_field("awaits_blocklist", &self.awaits_blocklist)?;
+        }
+        if has_message {
+            fields.serialize_field("message", &self.message)?;
+        }
+        fields.end()
+    }
+}
+
+/// A message that gets its contact when quiet hours end. Since `ClusterVersion::V2`.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct DeferredMessage {
+    /// The contact id derives from it.
+    pub key: String,
+    pub journey: Name,
+    pub content: Value,
+    pub step: Option<MessageStepRef>,
+    pub fallback_channels: Vec<Name>,
 }
 
 /// An abandoned or withheld message.
@@ -123,7 +159,7 @@ impl UnsentMessage {
         !self.is_withheld()
             || matches!(
                 &*self.code,
-                "no_text" | "no_address" | "no_adapter" | "outbox_full" | "contacts_full"
+                "expired" | "no_text" | "no_address" | "no_adapter" | "outbox_full" | "contacts_full"
             )
     }
 }
@@ -273,9 +309,8 @@ impl Outbox {
     }
 
     /// Removes and returns the matching deferred requests.
-    pub fn take_requests(&mut self, predicate: impl Fn(&DecisionRequest) -> bool) -> Vec<DeferredRequest> {
-        let (taken, rest) =
-            std::mem::take(&mut self.deferred).into_iter().partition(|deferred| predicate(&deferred.request));
+    pub fn take_requests(&mut self, predicate: impl Fn(&DeferredRequest) -> bool) -> Vec<DeferredRequest> {
+        let (taken, rest) = std::mem::take(&mut self.deferred).into_iter().partition(predicate);
         self.deferred = rest;
         taken
     }

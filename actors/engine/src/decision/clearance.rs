@@ -6,6 +6,7 @@
 use crate::customer::Customer;
 use crate::customer::contact_history::{Contact, EXTERNAL, MESSAGE};
 use crate::customer::overrides::OverrideAction;
+use crate::decision::QuietHold;
 use crate::decision::contact_policy::{
     RequestedSlot, SendingSpan, find_cap_filled_by_others, is_capped, is_evaluated_on_reservation,
 };
@@ -117,8 +118,26 @@ pub fn caps_matched(
     candidates.filter(|cap| inputs.is_subject_to(&cap.matches)).map(|cap| Name::clone(&cap.id)).collect()
 }
 
-/// The units that a message consumes of caps shared between customers. Global caps apply only to offers.
-pub fn shared_cap_units(
+/// The quiet hours that now apply to a contact. As in a decision, those that end last set the expiry.
+pub fn quiet_hold(
+    contact: &Contact,
+    customer: &Customer,
+    playbook: &Playbook,
+    now: Timestamp,
+) -> Option<QuietHold> {
+    let tags_may_be_used =
+        customer.consents.permits_profiling(&contact.channel, &playbook.default_bases, now);
+    let inputs = SendingInputs { contact, customer, playbook, tags_may_be_used, now };
+    let zone = customer.zone(playbook, now);
+    let applicable: Vec<&QuietHours> =
+        playbook.quiet_hours.iter().filter(|hours| inputs.is_subject_to(&hours.matches)).collect();
+    let until = quiet_until_all(&applicable, now, &zone)?;
+    let last = applicable.iter().max_by_key(|hours| quiet_until(hours, now, &zone))?;
+    Some(QuietHold { on_hit: last.on_hit, until, expire_ms: last.expire_ms })
+}
+
+/// The units of quotas that a journey's message consumes.
+pub fn message_quota_units(
     contact: &Contact,
     customer: &Customer,
     playbook: &Playbook,
@@ -131,9 +150,22 @@ pub fn shared_cap_units(
         customer.consents.permits_profiling(&contact.channel, &playbook.default_bases, now);
     let inputs = SendingInputs { contact, customer, playbook, tags_may_be_used, now };
     let sending = SendingSpan { from: now, until: contact.expires_at };
-    let shared = playbook.caps.iter().filter(|cap| matches!(cap.subject, CapSubject::Shared(_)));
-    let matching =
-        shared.filter(|cap| cap.counts != CountedContacts::Accepted && inputs.is_subject_to(&cap.matches));
+    // An offer's stock is not for the messages of a journey with the same id.
+    let unnamed = playbook.offer(&contact.offer).map(|_| {
+        let mut unnamed = contact.clone();
+        unnamed.offer = Name::default();
+        unnamed
+    });
+    let total_inputs = SendingInputs { contact: unnamed.as_ref().unwrap_or(contact), ..inputs };
+    let applies = |cap: &Cap| match cap.subject {
+        CapSubject::Shared(_) => inputs.is_subject_to(&cap.matches),
+        // A rule over fields that only offers have does not match.
+        CapSubject::OfferTotal => {
+            cap.matches.holds(&total_inputs).unwrap_or(!tags_may_be_used && cap.matches.is_profiling())
+        }
+        CapSubject::Customer | CapSubject::Line => false,
+    };
+    let matching = playbook.caps.iter().filter(|cap| cap.counts != CountedContacts::Accepted && applies(cap));
     let units_for_cap = |cap: &Cap| {
         let units = required_quota_units(cap, customer, sending, &playbook.tenant.zone).into_iter();
         units.map(|unit| TakenUnit { unit, limit: cap.limit }).collect::<Vec<_>>()

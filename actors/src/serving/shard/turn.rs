@@ -117,7 +117,7 @@ impl Shard {
         }
         metrics::record_ledger_entries(&outcome.plans);
         metrics::record_order_transitions(&outcome.orders);
-        metrics::record_refused_journeys(outcome.refused_journeys);
+        metrics::record_missed_entries(&outcome.missed_entries);
         outcome.rejected_tag.into_iter().for_each(|tag| self.shared.refused_values.record(tag, 1));
         Ok(CallResponse { is_new_customer, ..self.build_response(call, outcome.reply, revision) })
     }

@@ -83,7 +83,9 @@ impl Customer {
         }
         if self.outbox.deferred().any(|deferred| may_reach_line(deferred.request.line.as_ref())) {
             outcome.changed = true;
-            for deferred in self.outbox.take_requests(|request| may_reach_line(request.line.as_ref())) {
+            for deferred in
+                self.outbox.take_requests(|deferred| may_reach_line(deferred.request.line.as_ref()))
+            {
                 self.abandon_request(&deferred.request, CODE, &detail(), turn, outcome);
             }
         }

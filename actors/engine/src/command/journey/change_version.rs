@@ -36,7 +36,9 @@ impl Customer {
         let mut ix = 0;
         for _ in 0..self.journeys.running().count() {
             let Some(instance) = self.journeys.running().nth(ix) else { break };
-            let is_older = instance.journey == newer.id && instance.version != newer.version;
+            let is_older = instance.journey == newer.id
+                && instance.version != newer.version
+                && instance.sending.end_reason.is_none();
             match targets.get(&instance.step).filter(|_| is_older) {
                 Some(target) => {
                     self.switch_journey_version(ix, &newer, *target, turn, &mut outcome);

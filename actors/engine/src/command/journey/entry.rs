@@ -9,12 +9,13 @@ use crate::command::journey::steps::JourneyInputs;
 use crate::command::outcome::{Outcome, Turn};
 use crate::command::{Reply, facts};
 use crate::customer::Customer;
-use crate::customer::journey::{INSTANCES_MAX, JourneyInstance, MissedJourney};
+use crate::customer::journey::{JourneyInstance, MissedJourney};
 use learning::active::PlaybookState;
 use playbook::arms::is_in_run_control;
 use playbook::base::origin::RunRound;
-use playbook::base::timestamp::Timestamp;
+use playbook::base::timestamp::{DAY_MS, Timestamp};
 use playbook::base::value::{Name, Value};
+use playbook::base::version::ClusterVersion;
 use playbook::journeys::Reentry;
 use playbook::{Journey, Scalar};
 use std::sync::Arc;
@@ -26,6 +27,14 @@ const KEY_BYTES_MAX: usize = 64;
 /// The customer does not meet the journey's entry rule.
 pub const ENTRY_CONDITION: &str = "entry_condition";
 const NOT_ROLLED_OUT: &str = "not_rolled_out";
+/// The customer has reached a limit on instances.
+pub const TOO_MANY_JOURNEYS: &str = "too_many_journeys";
+const ALREADY_RUNNING: &str = "already_running";
+const ENTERED_BEFORE: &str = "entered_before";
+const EXIT_CONDITION: &str = "exit_condition";
+const IN_GROUP: &str = "in_group";
+/// An event that misses `within` by more than this is imported history, and is not counted as a missed entry.
+const LATENESS_COUNTED_MS_MAX: i64 = 30 * DAY_MS;
 
 /// A round of a campaign run enters a customer into a journey.
 #[derive(Clone, Debug, PartialEq, serde::Serialize, serde::Deserialize)]
@@ -111,10 +120,13 @@ impl Customer {
             |run_round: &RunRound| is_in_run_control(&run_round.run, entry.control_buckets, self.id());
         if journey.is_archived || !journey.is_rolled_out_to(self.id()) {
             Err(NOT_ROLLED_OUT)
-        } else if !self.may_enter(journey, key.as_ref(), turn) {
-            Err("entered_before")
-        } else if self.journeys.running.len() >= INSTANCES_MAX {
-            Err("too_many_journeys")
+        } else if self.is_running(journey, key.as_ref()) {
+            // A run never restarts an instance.
+            Err(ENTERED_BEFORE)
+        } else if let Err(reason) = self.check_entry(journey, key.as_ref(), turn) {
+            Err(if reason == IN_GROUP { ENTERED_BEFORE } else { reason })
+        } else if !self.journeys.has_room_for(&journey.id) {
+            Err(TOO_MANY_JOURNEYS)
         } else if entry.run.as_ref().is_some_and(is_control) {
             Err("holdout")
         } else {
@@ -138,14 +150,16 @@ impl Customer {
         outcome: &mut Outcome,
     ) {
         let subscribed = turn.active.playbook.journeys.on_event(kind);
+        let counted_until = applied_event.at.plus_ms(LATENESS_COUNTED_MS_MAX);
         let journeys: Vec<&Arc<Journey>> =
-            subscribed.filter(|journey| !journey.entry.is_historical(applied_event.at, turn.now)).collect();
+            subscribed.filter(|journey| !journey.entry.is_historical(counted_until, turn.now)).collect();
         if journeys.is_empty() && self.pending_changes.is_empty() && self.journeys.is_idle() {
             return;
         }
         // Journey rules may also read tags that change with time alone.
         self.refresh(&turn.active.playbook, turn.now);
         let event = CurrentEvent { kind, data: applied_event.data, at: applied_event.at };
+        self.apply_exit_conditions(Some(&event), turn, outcome);
         self.resume_on_event(&event, turn, outcome);
         self.enter_eligible(&journeys, Some(&event), turn, outcome);
         self.advance_journeys(turn, outcome);
@@ -158,6 +172,7 @@ impl Customer {
                 return;
             }
             let changes = std::mem::take(&mut self.pending_changes);
+            self.apply_exit_conditions(None, turn, outcome);
             self.resume_on_change(turn, outcome);
             let journeys = turn.active.playbook.journeys.on_change(&changes.tags, changes.products);
             self.enter_eligible(&journeys, None, turn, outcome);
@@ -176,27 +191,44 @@ impl Customer {
         for journey in journeys {
             let inputs = JourneyInputs::new(self, journey, event, turn);
             let holds = journey.entry.when.as_ref().is_none_or(|when| when.holds(&inputs) == Some(true));
-            let Some(key) = instance_key(journey, &inputs)
-                .filter(|key| holds && self.may_enter(journey, key.as_ref(), turn))
-            else {
+            if !holds || journey.is_archived || !journey.is_rolled_out_to(self.id()) {
                 continue;
+            }
+            let checked = match instance_key(journey, &inputs) {
+                _ if event.is_some_and(|event| journey.entry.is_historical(event.at, turn.now)) => {
+                    Err("too_old")
+                }
+                Some(key) => self.check_entry(journey, key.as_ref(), turn).map(|()| key),
+                None => Err("no_key"),
+            };
+            let key = match checked {
+                Ok(key) => key,
+                // A rule that stays true while its tags change is no new trigger.
+                Err(ALREADY_RUNNING | ENTERED_BEFORE | EXIT_CONDITION) if event.is_none() => continue,
+                Err(reason) => {
+                    record_missed_entry(journey, reason, turn.now, outcome);
+                    continue;
+                }
             };
             let worth = journey.expected_value.as_ref().and_then(|worth| worth.value(&inputs)).unwrap_or(0.0);
             match candidates
                 .iter_mut()
                 .find(|(other, ..)| journey.group.is_some() && other.group == journey.group)
             {
-                Some(other) if worth > other.2 => *other = (journey, key, worth),
-                Some(_) => {}
+                Some(other) if worth > other.2 => {
+                    record_missed_entry(other.0, IN_GROUP, turn.now, outcome);
+                    *other = (journey, key, worth);
+                }
+                Some(_) => record_missed_entry(journey, IN_GROUP, turn.now, outcome),
                 None => candidates.push((journey, key, worth)),
             }
         }
         for (journey, key, _) in candidates {
-            if self.journeys.running.len() >= INSTANCES_MAX {
+            if !self.journeys.has_room_for(&journey.id) && !self.is_running(journey, key.as_ref()) {
+                record_missed_entry(journey, TOO_MANY_JOURNEYS, turn.now, outcome);
                 let journey = Name::clone(&journey.id);
                 self.journeys.missed = Some(MissedJourney { journey, at: turn.now });
                 outcome.changed = true;
-                outcome.refused_journeys += 1;
                 continue;
             }
             let mut instance = JourneyInstance::new(journey, key, turn.now);
@@ -207,26 +239,50 @@ impl Customer {
         }
     }
 
-    fn may_enter(&self, journey: &Journey, key: Option<&Name>, turn: Turn<'_>) -> bool {
-        let journeys = &self.journeys;
-        let is_running = journeys.running.iter().any(|instance| {
-            (instance.journey == journey.id && instance.key.as_ref() == key)
-                || (instance.group.is_some() && instance.group == journey.group)
-        });
-        let last = journeys.last_entry(&journey.id, key);
-        !is_running
-            && !journey.is_archived
-            && journey.is_rolled_out_to(self.id())
-            && last.is_none_or(|last| match journey.entry.reentry {
-                Reentry::Never | Reentry::PerKey(_) => false,
-                Reentry::After { ms } => {
-                    journey.entry.has_waited(ms, last, turn.now, &turn.active.playbook.tenant.zone)
-                }
-                Reentry::Per(unit) => {
-                    let calendar = self.calendar(&turn.active.playbook, turn.now);
-                    calendar.period(unit, last) < calendar.period(unit, turn.now)
-                }
-            })
+    fn is_running(&self, journey: &Journey, key: Option<&Name>) -> bool {
+        self.journeys.running().any(|instance| instance.journey == journey.id && instance.key.as_ref() == key)
+    }
+
+    /// Checks re-entry, the group and the exit conditions. The error is a reason code.
+    fn check_entry(&self, journey: &Journey, key: Option<&Name>, turn: Turn<'_>) -> Result<(), &'static str> {
+        let is_same =
+            |instance: &JourneyInstance| instance.journey == journey.id && instance.key.as_ref() == key;
+        let is_rival = |instance: &JourneyInstance| {
+            journey.group.is_some() && instance.group == journey.group && !is_same(instance)
+        };
+        let running = self.journeys.running().find(|instance| is_same(instance));
+        let last = running.map(|instance| instance.entered_at).or(self.journeys.last_entry(&journey.id, key));
+        if running.is_some() && !journey.entry.restarts {
+            Err(ALREADY_RUNNING)
+        } else if last.is_some_and(|last| !self.may_reenter(journey, last, turn)) {
+            Err(ENTERED_BEFORE)
+        } else if self.journeys.running().any(is_rival) {
+            Err(IN_GROUP)
+        } else if self.find_exit(journey, None, turn).is_some() {
+            Err(EXIT_CONDITION)
+        } else {
+            Ok(())
+        }
+    }
+
+    fn may_reenter(&self, journey: &Journey, last: Timestamp, turn: Turn<'_>) -> bool {
+        match journey.entry.reentry {
+            Reentry::Never | Reentry::PerKey(_) => journey.entry.restarts,
+            Reentry::After { ms } => {
+                journey.entry.has_waited(ms, last, turn.now, &turn.active.playbook.tenant.zone)
+            }
+            Reentry::Per(unit) => {
+                let calendar = self.calendar(&turn.active.playbook, turn.now);
+                calendar.period(unit, last) < calendar.period(unit, turn.now)
+            }
+        }
+    }
+}
+
+fn record_missed_entry(journey: &Journey, reason: &'static str, now: Timestamp, outcome: &mut Outcome) {
+    outcome.missed_entries.push(reason);
+    if ClusterVersion::V2.is_active() {
+        outcome.emit(facts::from_missed_entry(&journey.id, reason, now));
     }
 }
 

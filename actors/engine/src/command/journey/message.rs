@@ -3,30 +3,24 @@
 //! The flow follows the customer's version of the journey, but the text comes from the active playbook, so a correction applies
 //! to all unsent messages.
 
+use super::queued::{TOO_LATE, TOO_LATE_DETAIL};
+use super::steps::NextStep;
 use crate::command::facts;
 use crate::command::outcome::{Outcome, Turn};
 use crate::command::send_and_retry::MessageToSend;
 use crate::customer::Customer;
-use crate::customer::journey::JourneyInstance;
+use crate::customer::journey::{JourneyInstance, PausedMessage, SENDING_DELAY_MS_MAX};
+use crate::customer::orders::JourneyRef;
 use crate::customer::outbox::UnsentMessage;
 use crate::customer::outbox::drafts::MessageStepRef;
 use crate::decision::reason::{CONTACTS_FULL, NO_TEXT};
 use crate::rendering::template::RenderError;
 use playbook::base::value::Name;
+use playbook::base::version::ClusterVersion;
 use playbook::base::word::InternedStr;
 use playbook::channels::PREFERRED;
+use playbook::contact_rules::OnQuiet;
 use playbook::journeys::MessageStep;
-
-/// The result of a message step.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum MessageOutcome {
-    /// The message is in the outbox.
-    Queued,
-    /// A cap or the customer's contact capacity is exhausted.
-    Capped,
-    /// The message is not allowed or can't be sent.
-    Withheld,
-}
 
 /// The reason why a step produces no message.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -58,64 +52,93 @@ impl StepTextError {
 }
 
 impl Customer {
-    /// Queues the step's message, or records why it is withheld.
-    pub(super) fn run_message_step(
+    /// Queues the step's message, waits until it may, or records why it is withheld.
+    pub(super) fn enter_message_step(
         &mut self,
-        instance: &JourneyInstance,
+        instance: &mut JourneyInstance,
         step: &MessageStep,
         turn: Turn<'_>,
         outcome: &mut Outcome,
-    ) -> MessageOutcome {
-        match self.queue_step_message(instance, step, turn) {
-            Ok(queued) => {
-                outcome.absorb(queued);
-                MessageOutcome::Queued
-            }
-            Err((code, detail)) => {
-                let channel = self.step_channel(step, turn);
-                let withheld = UnsentMessage::withheld(instance.origin(), &channel, code, &detail, turn.now);
-                self.record_not_sent(withheld, outcome);
-                if matches!(code, "cap" | CONTACTS_FULL) {
-                    MessageOutcome::Capped
-                } else {
-                    MessageOutcome::Withheld
-                }
-            }
+    ) -> NextStep {
+        if let Some(earlier) = self.queued_message(instance) {
+            instance.sending.blocked_until = Some(earlier.next_at);
+            return NextStep::Stay;
         }
+        let (code, detail) = match self.queue_step_message(instance, step, turn, outcome) {
+            Ok(next) => return next,
+            Err(reason) => reason,
+        };
+        let channel = self.step_channel(step, turn);
+        let withheld = UnsentMessage::withheld(instance.origin(), &channel, code, &detail, turn.now);
+        self.record_not_sent(withheld, outcome);
+        let Some(capped_branch) = step.capped.filter(|_| matches!(code, "cap" | CONTACTS_FULL)) else {
+            return NextStep::To(step.otherwise);
+        };
+        instance.is_capped = true;
+        instance.due_at = Some(turn.now.plus_ms(capped_branch.after_ms));
+        NextStep::Stay
     }
 
     /// The contact id derives from the instance and its step count, so repeating a step after a crash yields the same contact.
     fn queue_step_message(
         &mut self,
-        instance: &JourneyInstance,
+        instance: &mut JourneyInstance,
         step: &MessageStep,
         turn: Turn<'_>,
-    ) -> Result<Outcome, (InternedStr, String)> {
+        outcome: &mut Outcome,
+    ) -> Result<NextStep, (InternedStr, String)> {
+        let key = message_key(instance, instance.step_count);
+        if self.has_message(&key) {
+            return Ok(NextStep::To(step.then));
+        }
+        if instance.sending.deadline.is_some_and(|at| at <= turn.now) {
+            return Err((TOO_LATE, TOO_LATE_DETAIL.to_owned()));
+        }
         let step_ref = MessageStepRef {
             version: Name::clone(&instance.version),
             step: Name::clone(&instance.step),
             event: instance.event.clone(),
+            instance: ClusterVersion::V2.is_active().then(|| JourneyRef::from(&*instance)),
         };
         let channel = self.step_channel(step, turn);
         let (content, treatment) = self
             .render_step_text(&instance.journey, &step_ref, &step.purpose, &channel, turn)
             .map_err(|error| (error.code(), error.detail()))?;
         let message = MessageToSend {
-            key: message_key(instance, instance.step_count),
+            key,
             channel: step.channel.clone(),
             purpose: Name::clone(&step.purpose),
             content,
             subject: Name::clone(&instance.journey),
             origin: Some(instance.origin()),
         };
-        let mut queued = self
-            .send_step_message(&message, Some(&step_ref), turn)
-            .map_err(|objection| (objection.code, objection.detail))?;
+        let channels = self.message_channels(&message, turn);
+        let mut route = self.route_message(&message, &channels, turn);
+        if route.as_ref().is_err_and(|objection| objection.on_hit == Some(OnQuiet::SwitchChannel)) {
+            let others = self.channels_instead_of(&channel, &turn.active.playbook);
+            route = self.route_message(&message, &others, turn).or(route);
+        }
+        let route = route.map_err(|objection| (objection.code, objection.detail))?;
+        if let Some(check_at) = route.pause_check_at.filter(|_| ClusterVersion::V2.is_active()) {
+            let give_up_at = instance.since.plus_ms(SENDING_DELAY_MS_MAX);
+            if turn.now >= give_up_at {
+                return Err(("expired", "sending was paused for longer than it may wait".to_owned()));
+            }
+            instance.due_at = Some(check_at.min(give_up_at));
+            instance.sending.paused = Some(PausedMessage {
+                channel: Name::clone(&route.contact.channel),
+                purpose: message.purpose,
+            });
+            return Ok(NextStep::Stay);
+        }
+        let queued = self.queue_message(&message, Some(&step_ref), route, None, turn);
+        outcome.absorb(queued.map_err(|objection| (objection.code, objection.detail))?);
+        instance.sending.message_deadline = instance.sending.deadline;
         if let Some(treatment) = treatment {
             let counts = self.expose_to_arm(&treatment, &channel, 1, turn);
-            queued.facts.extend(facts::from_assignment(counts, turn.now));
+            outcome.facts.extend(facts::from_assignment(counts, turn.now));
         }
-        Ok(queued)
+        Ok(NextStep::To(step.then))
     }
 
     /// The step's channel, or the customer's first choice.

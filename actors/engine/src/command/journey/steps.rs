@@ -4,7 +4,6 @@
 //! such a step.
 
 use super::entry::CurrentEvent;
-use super::message::MessageOutcome;
 use super::offer::withheld_offer;
 use crate::command::event::AppliedEvent;
 use crate::command::facts::{self, JourneyEvent};
@@ -104,6 +103,8 @@ impl RuleInputs for JourneyInputs<'_> {
 pub(super) enum NextStep {
     /// Remain at the current step.
     Stay,
+    /// Run the current step, which was postponed.
+    Run,
     To(StepTarget),
     /// End the journey with this reason.
     End(Name),
@@ -120,6 +121,9 @@ impl Customer {
     ) {
         outcome.changed = true;
         instance.step_count = 0;
+        if journey.entry.restarts {
+            self.replace_instance(&mut instance, turn, outcome);
+        }
         self.run_steps(instance, journey, NextStep::To(Some(0)), turn, outcome);
     }
 
@@ -131,7 +135,10 @@ impl Customer {
         turn: Turn<'_>,
         outcome: &mut Outcome,
     ) {
-        if !self.journeys.running.iter().any(|instance| instance.offer.as_deref() == Some(offer)) {
+        // A receipt must not advance journeys: a step that cancels a message causes one.
+        let is_response =
+            matches!(kind, ResponseKind::Accepted | ResponseKind::Rejected | ResponseKind::Ignored);
+        if !is_response || !self.journeys.offers(offer) {
             return;
         }
         self.advance_each_instance(turn, outcome, |_, instance, _, action| match action {
@@ -148,10 +155,20 @@ impl Customer {
 
     /// Advances every instance whose timer is due or overdue.
     pub(crate) fn advance_due_journeys(&mut self, turn: Turn<'_>, outcome: &mut Outcome) {
+        // The timer may be that of a queued message, which time alone has made obsolete.
+        self.apply_exit_conditions(None, turn, outcome);
+        self.cancel_late_messages(turn, outcome);
         if self.journeys.next_at().is_none_or(|at| at > turn.now) {
             return;
         }
+        self.record_missed_attempts(turn, outcome);
         self.advance_each_instance(turn, outcome, |customer, instance, journey, action| {
+            if let Action::Offer(step) = action
+                && instance.next_attempt_at.is_some_and(|at| at <= turn.now)
+                && customer.rejection_code(step, turn).is_some()
+            {
+                return NextStep::To(step.reject);
+            }
             if instance.due_at.is_none_or(|at| at > turn.now) {
                 return NextStep::Stay;
             }
@@ -171,12 +188,12 @@ impl Customer {
                 Action::Message(step) if instance.is_capped => {
                     NextStep::To(step.capped.map_or(step.otherwise, |capped_branch| capped_branch.then))
                 }
-                // The instance hit the limit of steps per turn.
+                // A sending pause, or the limit of steps per turn, postponed the step.
                 Action::Branch(_)
                 | Action::Message(_)
                 | Action::SetTag { .. }
                 | Action::Goal { .. }
-                | Action::Exit { .. } => NextStep::To(None),
+                | Action::Exit { .. } => NextStep::Run,
             }
         });
         self.advance_journeys(turn, outcome);
@@ -195,11 +212,30 @@ impl Customer {
         while remaining > 0 {
             remaining -= 1;
             let Some(mut instance) = self.journeys.running.get(ix).cloned() else { return };
+            if let Some(reason) = instance.sending.end_reason.clone() {
+                let blocked_until = self.queued_message(&instance).map(|queued| queued.next_at);
+                if blocked_until.is_none() {
+                    self.remove_instance(ix, outcome);
+                    self.end_journey(instance, reason, turn, outcome);
+                    continue;
+                }
+                if blocked_until != instance.sending.blocked_until {
+                    self.journeys.running[ix].sending.blocked_until = blocked_until;
+                    outcome.changed = true;
+                }
+                ix += 1;
+                continue;
+            }
             if let Some((newer, target)) = migration_target(&instance, turn) {
                 self.switch_journey_version(ix, &newer, target, turn, outcome);
                 continue;
             }
             let Some(journey) = turn.active.journey(&instance.journey, &instance.version).cloned() else {
+                if instance.sending.blocked_until.is_some_and(|at| at <= turn.now) {
+                    self.journeys.running[ix].sending.blocked_until =
+                        Some(turn.now.plus_ms(DEFINITION_RETRY_MS));
+                    outcome.changed = true;
+                }
                 if instance.due_at.is_some_and(|at| at <= turn.now) {
                     self.journeys.running[ix].due_at = Some(turn.now.plus_ms(DEFINITION_RETRY_MS));
                     outcome.changed = true;
@@ -220,6 +256,9 @@ impl Customer {
                     ix += 1;
                 }
                 next_step => {
+                    if step.is_some_and(|step| matches!(step.action, Action::Offer(_))) {
+                        instance.sending.deadline = None;
+                    }
                     self.remove_instance(ix, outcome);
                     self.run_steps(instance, &journey, next_step, turn, outcome);
                 }
@@ -245,7 +284,12 @@ impl Customer {
         let former = turn.active.journey(&instance.journey, &instance.version);
         let former = former.and_then(|journey| journey.step(&instance.step)).map(|step| &step.action);
         let former = former.filter(|former| is_same_wait(former, &step.action));
-        let since = instance.since;
+        // A timer that is stopped for a queued message has not started yet.
+        let since = if instance.sending.is_blocked() && instance.due_at.is_none() {
+            turn.now
+        } else {
+            instance.since
+        };
         let next_attempt_at = instance.next_attempt_at;
         instance.version = Name::clone(&newer.version);
         let event = if instance.step == step.id { JourneyEvent::Migrated } else { JourneyEvent::Step };
@@ -262,7 +306,28 @@ impl Customer {
         self.run_steps(instance, newer, next, turn, outcome);
     }
 
-    fn end_journey(
+    /// Ends an instance after its last step. If its queued message may yet have to be cancelled, it runs until that has left.
+    fn finish_journey(
+        &mut self,
+        mut instance: JourneyInstance,
+        journey: &Journey,
+        reason: Name,
+        turn: Turn<'_>,
+        outcome: &mut Outcome,
+    ) {
+        let may_cancel = !journey.exits.is_empty()
+            || journey.entry.restarts
+            || instance.sending.message_deadline.is_some();
+        let Some(queued) = may_cancel.then(|| self.queued_message(&instance)).flatten() else {
+            return self.end_journey(instance, reason, turn, outcome);
+        };
+        instance.clear_step_state();
+        instance.sending.blocked_until = Some(queued.next_at);
+        instance.sending.end_reason = Some(reason);
+        self.journeys.running.push(instance);
+    }
+
+    pub(super) fn end_journey(
         &mut self,
         instance: JourneyInstance,
         reason: Name,
@@ -273,13 +338,14 @@ impl Customer {
         self.journeys.end(instance, reason, turn.now);
     }
 
-    fn remove_instance(&mut self, ix: usize, outcome: &mut Outcome) {
+    pub(super) fn remove_instance(&mut self, ix: usize, outcome: &mut Outcome) -> JourneyInstance {
         let instance = self.journeys.running.remove(ix);
         outcome.changed = true;
         if instance.offer.is_some() {
             // Another offer may be the top recommendation now.
             self.invalidate_recommendations();
         }
+        instance
     }
 
     /// Runs steps until one waits or the journey ends.
@@ -292,22 +358,40 @@ impl Customer {
         outcome: &mut Outcome,
     ) {
         instance.record_trigger(journey, outcome.trigger, turn);
-        for _ in 0..STEPS_PER_TURN_MAX {
+        for count in 0..2 * STEPS_PER_TURN_MAX {
+            if let Some(exit) = self.find_exit(journey, None, turn) {
+                return self.take_exit(instance, exit, turn, outcome);
+            }
             let target = match next {
                 NextStep::Stay => return self.journeys.running.push(instance),
-                NextStep::End(reason) => return self.end_journey(instance, reason, turn, outcome),
+                NextStep::End(reason) => {
+                    return self.finish_journey(instance, journey, reason, turn, outcome);
+                }
                 NextStep::To(target) => target,
+                NextStep::Run => {
+                    instance.clear_step_state();
+                    next = match journey.step(&instance.step) {
+                        Some(step) => self.enter_step(&mut instance, journey, &step.action, turn, outcome),
+                        None => NextStep::End("definition_gone".into()),
+                    };
+                    continue;
+                }
             };
             let Some(step) = target.and_then(|ix| journey.steps.get(ix)) else {
-                return self.end_journey(instance, "end".into(), turn, outcome);
+                return self.finish_journey(instance, journey, "end".into(), turn, outcome);
             };
             instance.move_to_step(&step.id, turn.now);
             let counts = self.record_step_exposures(&instance, journey, &step.action, turn);
             outcome.emit(facts::from_journey(&instance, JourneyEvent::Step, turn.now).with_counts(counts));
+            // For the other steps, a due timer means a timeout.
+            let can_postpone = !matches!(step.action, Action::Wait(_) | Action::Offer(_) | Action::Order(_));
+            if count >= STEPS_PER_TURN_MAX && can_postpone {
+                instance.due_at = Some(turn.now.plus_ms(MINUTE_MS));
+                return self.journeys.running.push(instance);
+            }
             next = self.enter_step(&mut instance, journey, &step.action, turn, outcome);
         }
-        instance.due_at = Some(turn.now.plus_ms(MINUTE_MS));
-        self.journeys.running.push(instance);
+        self.end_journey(instance, "endless_loop".into(), turn, outcome);
     }
 
     /// Runs a step's action on entry.
@@ -319,8 +403,16 @@ impl Customer {
         turn: Turn<'_>,
         outcome: &mut Outcome,
     ) -> NextStep {
+        if matches!(action, Action::Wait(_) | Action::Order(_)) {
+            instance.sending.deadline = None;
+        }
         match action {
-            Action::Wait(wait) => self.evaluate_wait(instance, journey, wait, turn),
+            Action::Wait(wait) => {
+                if instance.sending.satisfied_wait.take().is_some_and(|step| step == instance.step) {
+                    return NextStep::To(wait.then);
+                }
+                self.evaluate_wait(instance, journey, wait, turn)
+            }
             Action::Branch(branches) => {
                 let inputs = JourneyInputs::new(self, journey, None, turn);
                 let holds = |when: &Rule| when.holds(&inputs) == Some(true);
@@ -328,16 +420,7 @@ impl Customer {
                 NextStep::To(taken.and_then(|(_, then)| *then))
             }
             Action::Offer(step) => self.enter_offer_step(instance, step, turn, outcome),
-            Action::Message(step) => match self.run_message_step(instance, step, turn, outcome) {
-                MessageOutcome::Queued => NextStep::To(step.then),
-                MessageOutcome::Capped if step.capped.is_some() => {
-                    instance.is_capped = true;
-                    instance.due_at =
-                        step.capped.map(|capped_branch| turn.now.plus_ms(capped_branch.after_ms));
-                    NextStep::Stay
-                }
-                MessageOutcome::Capped | MessageOutcome::Withheld => NextStep::To(step.otherwise),
-            },
+            Action::Message(step) => self.enter_message_step(instance, step, turn, outcome),
             Action::Order(step) => self.enter_order_step(instance, journey, step, turn, outcome),
             Action::SetTag { tags, then } => {
                 for (number, value) in tags {
@@ -346,28 +429,37 @@ impl Customer {
                 NextStep::To(*then)
             }
             Action::Goal { name, then } => {
-                if !instance.goals.contains(name) {
-                    instance.goals.push(Name::clone(name));
-                    let counts = self.attribute_goal(&instance.journey, name);
-                    outcome.emit(
-                        facts::from_journey(instance, JourneyEvent::Goal(name), turn.now).with_counts(counts),
-                    );
-                }
+                self.record_goal(instance, name, turn, outcome);
                 NextStep::To(*then)
             }
             Action::Exit { reason } => NextStep::End(Name::clone(reason)),
         }
     }
 
+    pub(super) fn record_goal(
+        &mut self,
+        instance: &mut JourneyInstance,
+        goal: &Name,
+        turn: Turn<'_>,
+        outcome: &mut Outcome,
+    ) {
+        if !instance.goals.contains(goal) {
+            instance.goals.push(Name::clone(goal));
+            let counts = self.attribute_goal(&instance.journey, goal);
+            outcome
+                .emit(facts::from_journey(instance, JourneyEvent::Goal(goal), turn.now).with_counts(counts));
+        }
+    }
+
     /// The end of a sent offer's response window, if it has one. The journey is notified of a missing response only then.
-    fn response_deadline(&self, offer: &str) -> Option<Timestamp> {
+    pub(super) fn response_deadline(&self, offer: &str) -> Option<Timestamp> {
         let is_for_offer = |window: &&OpenResponseWindow| {
             self.contacts.get(&window.contact_id).is_some_and(|contact| *contact.offer == *offer)
         };
         self.outbox.open_windows().iter().filter(is_for_offer).map(|window| window.until).next()
     }
 
-    /// Makes the offer a candidate. If it was refused permanently, takes the rejection branch instead.
+    /// Makes the offer a candidate. If a rejection suppresses it, takes the rejection branch instead.
     fn enter_offer_step(
         &mut self,
         instance: &mut JourneyInstance,
@@ -385,8 +477,8 @@ impl Customer {
             withhold(self, instance, "offer_gone");
             return NextStep::End("offer_gone".into());
         };
-        if self.has_refused(offer, playbook, turn.now) {
-            withhold(self, instance, "refused");
+        if let Some(code) = self.rejection_code(step, turn) {
+            withhold(self, instance, code);
             return NextStep::To(step.reject);
         }
         let mut ignored_at = instance.since.plus_ms(step.ignore.after_ms);
@@ -417,15 +509,28 @@ impl Customer {
         NextStep::Stay
     }
 
-    fn has_refused(&self, offer: &Offer, playbook: &Playbook, now: Timestamp) -> bool {
-        let is_refused_in = |channel: &str| {
-            let suppressed = self.refusals.find_for_offer(offer, playbook, channel, now);
-            suppressed.is_some_and(|suppressed| suppressed.until.is_none())
+    /// The reason code if the offer is suppressed for ever or by a rejection: in the step's channel, or else in all of its own.
+    pub(super) fn rejection_code(&self, step: &OfferStep, turn: Turn<'_>) -> Option<&'static str> {
+        let playbook = &turn.active.playbook;
+        let offer = playbook.offer(&step.offer)?;
+        let mut channels = match &step.send {
+            Some(channel) => self.channels_for(&outbound_request(channel), playbook),
+            None => offer_channels(offer, playbook),
         };
-        match offer_channels(offer, playbook) {
-            channels if channels.is_empty() => is_refused_in(""),
-            channels => channels.iter().all(|channel| is_refused_in(channel)),
+        if channels.is_empty() {
+            channels.push(Name::default());
         }
+        let mut code = "refused";
+        for channel in &channels {
+            let suppression = self.refusals.find_for_offer(offer, playbook, channel, turn.now)?;
+            if suppression.until.is_some() {
+                if self.refusals.cause(suppression).is_some_and(|cause| cause != ResponseKind::Rejected) {
+                    return None;
+                }
+                code = "suppressed";
+            }
+        }
+        Some(code)
     }
 
     /// Whether caps block the offer in every outbound channel.

@@ -9,7 +9,7 @@ use crate::customer::Customer;
 use crate::customer::journey::JourneyInstance;
 use playbook::base::timestamp::{DAY_MS, Timestamp};
 use playbook::journeys::{Action, Reentry, Wait, WaitCondition};
-use playbook::{Derived, Journey, Rule, Tag, TagNumber, TagValue};
+use playbook::{Derived, Journey, Name, Rule, Tag, TagNumber, TagValue};
 
 impl Customer {
     /// Resumes the journeys that wait for this event, unless it predates the wait.
@@ -31,26 +31,53 @@ impl Customer {
                     NextStep::Stay
                 }
             }
-            Action::Wait(Wait { condition: WaitCondition::Event { kind, when }, then, .. })
-                if **kind == *event.kind
-                    && (event.at >= instance.since || !journey.entry.is_historical(event.at, turn.now)) =>
-            {
-                let inputs = JourneyInputs::new(customer, journey, Some(event), turn);
-                let is_match = !is_for_other_instance(journey, instance, &inputs)
-                    && when.as_ref().is_none_or(|when| when.holds(&inputs) == Some(true));
-                if !is_match {
-                    return NextStep::Stay;
+            Action::Wait(wait) => {
+                if customer.receive_event(event, wait, instance, journey, turn) {
+                    NextStep::To(wait.then)
+                } else {
+                    NextStep::Stay
                 }
-                // The active version's texts may use other fields than the customer's version.
-                let active_journey = turn.active.playbook.journeys.get(&journey.id);
-                instance.save_event_fields(journey, event.data);
-                active_journey
-                    .into_iter()
-                    .for_each(|journey| instance.save_event_fields(journey, event.data));
-                NextStep::To(*then)
+            }
+            // The wait after a postponed message listens already.
+            Action::Message(_) if instance.sending.is_blocked() || instance.sending.paused.is_some() => {
+                if let Some((step, wait)) = upcoming_wait(journey, &instance.step)
+                    && instance.sending.satisfied_wait.is_none()
+                    && customer.receive_event(event, wait, instance, journey, turn)
+                {
+                    instance.sending.satisfied_wait = Some(Name::clone(step));
+                }
+                NextStep::Stay
             }
             _ => NextStep::Stay,
         });
+    }
+
+    /// Whether the event ends the wait. If so, saves its fields.
+    fn receive_event(
+        &self,
+        event: &CurrentEvent<'_>,
+        wait: &Wait,
+        instance: &mut JourneyInstance,
+        journey: &Journey,
+        turn: Turn<'_>,
+    ) -> bool {
+        let WaitCondition::Event { kind, when } = &wait.condition else { return false };
+        if **kind != *event.kind
+            || event.at < instance.since && journey.entry.is_historical(event.at, turn.now)
+        {
+            return false;
+        }
+        let inputs = JourneyInputs::new(self, journey, Some(event), turn);
+        let is_match = !is_for_other_instance(journey, instance, &inputs)
+            && when.as_ref().is_none_or(|when| when.holds(&inputs) == Some(true));
+        if is_match {
+            instance.save_event_fields(journey, event.data);
+            // The active version's texts may use other fields than the customer's version.
+            if let Some(active_journey) = turn.active.playbook.journeys.get(&journey.id) {
+                instance.save_event_fields(active_journey, event.data);
+            }
+        }
+        is_match
     }
 
     /// After a change, resumes the waits whose condition now holds, and reschedules the waits for a date.
@@ -95,11 +122,13 @@ impl Customer {
         wait: &Wait,
         turn: Turn<'_>,
     ) -> NextStep {
-        let timeout = wait.timeout_ms.map(|ms| instance.since.plus_ms(ms));
+        let started_at = (!instance.sending.is_blocked()).then_some(instance.since);
+        let timeout = started_at.zip(wait.timeout_ms).map(|(at, ms)| at.plus_ms(ms));
+        let before_ms = wait.before_ms.unwrap_or(0);
         let (ends_at, target) = match &wait.condition {
-            WaitCondition::Duration { ms } => (Some(instance.since.plus_ms(*ms)), wait.then),
-            WaitCondition::Time(at) => (Some(*at), wait.then),
-            WaitCondition::TimeInTag(tag) => match self.awaited_date(*tag, instance, turn) {
+            WaitCondition::Duration { ms } => (started_at.map(|at| at.plus_ms(*ms)), wait.then),
+            WaitCondition::Time(at) => (Some(at.plus_ms(-before_ms)), wait.then),
+            WaitCondition::TimeInTag(tag) => match self.awaited_date(*tag, before_ms, instance, turn) {
                 Some(at) => (Some(at), wait.then),
                 None => return NextStep::To(wait.otherwise),
             },
@@ -111,7 +140,12 @@ impl Customer {
                 (timeout, wait.otherwise)
             }
         };
-        if ends_at.is_some_and(|ends_at| ends_at <= turn.now) {
+        if let Some(ends_at) = ends_at.filter(|ends_at| *ends_at <= turn.now) {
+            let deadline = wait.before_ms.map(|ms| ends_at.plus_ms(ms));
+            if deadline.is_some_and(|at| at <= turn.now) {
+                return NextStep::To(wait.otherwise);
+            }
+            instance.sending.deadline = deadline;
             return NextStep::To(target);
         }
         instance.due_at = match &wait.condition {
@@ -121,24 +155,49 @@ impl Customer {
         NextStep::Stay
     }
 
-    /// The date that the instance waits for, read from a tag. The scheduled date still applies if the tag has become stale, or if a keyed
+    /// The end of a wait for the date in a tag. The scheduled date still applies if the tag has become stale, or if a keyed
     /// instance's date has arrived, even if the tag now holds another key's date.
-    fn awaited_date(&self, tag: TagNumber, instance: &JourneyInstance, turn: Turn<'_>) -> Option<Timestamp> {
+    fn awaited_date(
+        &self,
+        tag: TagNumber,
+        before_ms: i64,
+        instance: &JourneyInstance,
+        turn: Turn<'_>,
+    ) -> Option<Timestamp> {
         let scheduled = instance.due_at;
         if instance.key.is_some() && scheduled.is_some_and(|at| at <= turn.now) {
             return scheduled;
         }
         match self.fresh_tag(tag, &turn.active.playbook, turn.now) {
-            Some(TagValue::Time(at)) => Some(*at),
+            Some(TagValue::Time(at)) => Some(at.plus_ms(-before_ms)),
             _ => scheduled.filter(|_| self.tags.get(tag).is_some()),
         }
     }
 }
 
 /// Whether an event is about another instance of a journey that has one per key. An event that yields no key is about all of them.
-fn is_for_other_instance(journey: &Journey, instance: &JourneyInstance, inputs: &JourneyInputs<'_>) -> bool {
+pub(super) fn is_for_other_instance(
+    journey: &Journey,
+    instance: &JourneyInstance,
+    inputs: &JourneyInputs<'_>,
+) -> bool {
     matches!(&journey.entry.reentry, Reentry::PerKey(key) if !key.reads_data().is_empty())
         && instance_key(journey, inputs).is_some_and(|key| key != instance.key)
+}
+
+/// The wait that follows a step with only messages, tags and goals in between.
+fn upcoming_wait<'j>(journey: &'j Journey, step_id: &str) -> Option<(&'j Name, &'j Wait)> {
+    let mut step = journey.step(step_id)?;
+    for _ in 0..journey.steps.len() {
+        let next = match &step.action {
+            Action::Wait(wait) => return Some((&step.id, wait)),
+            Action::Message(message) => message.then,
+            Action::SetTag { then, .. } | Action::Goal { then, .. } => *then,
+            _ => None,
+        };
+        step = journey.steps.get(next?)?;
+    }
+    None
 }
 
 /// When a waiting step checks its rule without an event: at its timeout, and daily before that if time alone can make the

@@ -3,6 +3,7 @@
 //! Drafts are stored after the outbox. A message without one is sent as first rendered.
 
 use super::Outbox;
+use crate::customer::orders::JourneyRef;
 use crate::customer::section::{SectionBytes, SectionFormat};
 use playbook::base::msgpack;
 use playbook::base::unreadable::Unreadable;
@@ -31,6 +32,9 @@ pub struct MessageStepRef {
     pub step: Name,
     /// Saved fields of the triggering events.
     pub event: Vec<(Name, Value)>,
+    /// The instance that sends the message. Since `ClusterVersion::V2`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub instance: Option<JourneyRef>,
 }
 
 /// An outbox and the drafts of its messages.
@@ -126,7 +130,12 @@ mod tests {
             fallback_channels: Vec::new(),
         });
         let draft = |contact_id: &str| {
-            let step = MessageStepRef { version: "v".into(), step: "tell".into(), event: Vec::new() };
+            let step = MessageStepRef {
+                version: "v".into(),
+                step: "tell".into(),
+                event: Vec::new(),
+                instance: None,
+            };
             MessageDraft {
                 contact_id: contact_id.into(),
                 playbook: "p".into(),
