@@ -30,6 +30,9 @@ pub struct Impression {
     pub decided_at: Option<Timestamp>,
     /// Whether the contact was outbound.
     pub is_outbound: bool,
+    /// Since `ClusterVersion::V2`: the end of the response window that applied when the offer was presented.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub matures_at: Option<Timestamp>,
 }
 
 impl Impression {

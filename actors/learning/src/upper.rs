@@ -40,6 +40,16 @@ pub struct UpperTiers {
     /// The uplift model.
     #[serde(default)]
     pub effects: Option<EffectModel>,
+    /// Since `ClusterVersion::V2`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub safeguards: Option<Safeguards>,
+}
+
+/// Since `ClusterVersion::V2`: state that protects the models against edits and faulty inputs.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+pub struct Safeguards {
+    /// The impressions and the acceptances that the training examples represent, for comparison with the reports.
+    pub weighted_counts: [f64; 2],
 }
 
 /// Training diagnostics. No decision reads them.

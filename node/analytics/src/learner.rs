@@ -12,6 +12,7 @@ pub(crate) mod sources;
 mod accumulation;
 mod examples;
 mod histories;
+mod lateness;
 mod trials;
 pub(crate) mod shared;
 pub(crate) mod model_retention;
@@ -19,23 +20,25 @@ pub mod model_files;
 
 use crate::counting::{FALLBACK_INTERVAL, MERGED_KEY, idle_with_timeout};
 use crate::metrics;
-use accumulation::ModelStats;
+use accumulation::{ModelStats, SETTLE_DELAY_MS};
 use actors::serving::options::Clock;
 use examples::{CACHE_TTL, Examples};
 use histories::Histories;
 use learning::InteractionTable;
 use learning::active::PlaybookState;
+use learning::drift::Drift;
 use learning::schedule::{self, MANY_EXAMPLES, TRAINING_INTERVAL_MIN};
 use learning::tiers::{Fallback, TierFault};
 use learning::training::{ChallengerChecks, Training, challenger_models};
 use learning::uplift::with_effects;
-use learning::upper::UpperTiers;
+use learning::upper::{Safeguards, UpperTiers};
 use node_runtime::jobs::{Job, JobContext};
 use node_runtime::routing::NodeState;
 use node_runtime::store::kv::Revision;
 use node_runtime::store::model_tables::find_table;
 use node_web::Core;
 use playbook::base::timestamp::DAY_MS;
+use playbook::base::version::ClusterVersion;
 use playbook::{ModelChoice, Playbook, Timestamp};
 use sample::{Entry, Pointer, Sample, Stratum};
 use shared::{LEARNER, LearnerState};
@@ -199,6 +202,8 @@ struct TrainingSession<'a> {
     /// The playbook for which the three caches above were filled, and when.
     cached_for: Option<(Arc<Playbook>, Instant)>,
     checks: ChallengerChecks,
+    /// Whether the last table was trained while labels were missing, which looks like drift.
+    missed_labels: bool,
     trained_at: Instant,
     /// How long to wait for the next table.
     pause: Duration,
@@ -228,6 +233,7 @@ impl<'a> TrainingSession<'a> {
             trials: Trials::default(),
             cached_for: None,
             checks: ChallengerChecks::new(table.as_deref()),
+            missed_labels: false,
             trained_at: Instant::now(),
             pause: TRAINING_INTERVAL_MIN,
         })
@@ -253,7 +259,10 @@ impl<'a> TrainingSession<'a> {
             is_stale |= self.stats.is_behind(now);
             if is_stale && (Instant::now() >= next_read || job.is_awaited()) {
                 let store = &*self.learner.store;
+                let delay_ms_before = (!self.entries.is_empty()).then_some(self.sample.delay_ms);
                 (self.entries, self.matured_at) = (self.sample.read(store, now, None).await?, now);
+                self.missed_labels |=
+                    delay_ms_before.is_some_and(|before| self.sample.delay_ms > before + SETTLE_DELAY_MS);
                 match active.playbook.objective.window_ms() {
                     None => self.trial_sample = Sample::default(),
                     window_ms => self.entries.extend(self.trial_sample.read(store, now, window_ms).await?),
@@ -369,9 +378,19 @@ impl<'a> TrainingSession<'a> {
         let outcomes = outcomes.max(stats.as_ref().map_or(0, |stats| stats.rows));
         let outcomes = outcomes.max(training_examples.len() as u64);
         let playbook = Arc::clone(&active.playbook);
-        let upper = UpperTiers { central, ..UpperTiers::default() };
+        let safeguards = ClusterVersion::V2.is_active().then(|| Safeguards {
+            weighted_counts: self.stats.weighted_counts.unwrap_or(self.examples.weighted_counts),
+        });
+        let upper = UpperTiers { central, safeguards, ..UpperTiers::default() };
         let mut checks = self.checks.clone();
-        let last = before.clone();
+        let mut last = before.clone();
+        if std::mem::take(&mut self.missed_labels)
+            && let Some(table) = &mut last
+        {
+            // A real change is detected again.
+            Arc::make_mut(table).upper.drift = Drift::default();
+            checks = ChallengerChecks::new(None);
+        }
         let (table, checks) = run_blocking(move || {
             let training_examples = &training_examples[..];
             let stats = stats.as_ref();

@@ -10,6 +10,8 @@ storage::declare_metrics! {
     counter COUNTED_TURNS = "node_counted_turns_total", "turns aggregated for reports and outcome counts";
     counter EXPIRED_INPUTS = "node_learning_expired_inputs_total",
         "reads of training examples whose inputs had expired";
+    counter TOO_LATE = "node_learning_too_late_total",
+        "impressions and acceptances that were logged over three days after their response window";
     gauge DRIFTED_RATES = "node_drifted_rates",
         "report rates that deviate from their baseline; reported by one node";
     gauge LEARNED_MODEL = "node_learned_model_decides",
@@ -27,6 +29,10 @@ pub(crate) fn count_turns(count: usize) {
 
 pub(crate) fn count_expired_inputs() {
     counter!(EXPIRED_INPUTS).increment(1);
+}
+
+pub(crate) fn count_too_late() {
+    counter!(TOO_LATE).increment(1);
 }
 
 /// Called at each scrape, so that the age also grows while the jobs hang.

@@ -67,6 +67,12 @@ pub struct LearnedModelAnswer {
     pub outcomes: u64,
     /// The number of most recent outcomes on which the model was trained.
     pub learned_from: u64,
+    /// The impressions that the training examples represent, by their sampling weights.
+    #[serde(default)]
+    pub weighted_impressions: f64,
+    /// The acceptances among `weighted_impressions`.
+    #[serde(default)]
+    pub weighted_acceptances: f64,
     /// The tags that it reads.
     pub reads: Vec<Name>,
     /// The number of later outcomes on which the model was evaluated.

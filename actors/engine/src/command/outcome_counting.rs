@@ -2,6 +2,7 @@
 
 use crate::command::outcome::{Outcome, Turn};
 use crate::customer::Customer;
+use crate::customer::contact_history::Contact;
 use crate::decision::context::DecisionInputs;
 use crate::decision::open_experiment::{assign, experiment_states};
 use crate::decision::propensity::affinities;
@@ -13,6 +14,7 @@ use playbook::base::consent::ANY_CHANNEL;
 use playbook::base::decision_request::{DecisionRequest, Direction};
 use playbook::base::timestamp::Timestamp;
 use playbook::base::value::Name;
+use playbook::base::version::ClusterVersion;
 
 impl Customer {
     /// Which customer data may be used in a channel, outside a decision request.
@@ -34,17 +36,21 @@ impl Customer {
         if !is_learning_channel(playbook, &decision.channel) {
             return None;
         }
+        let window_ms =
+            playbook.offer(&first.offer).and_then(|offer| offer.response_window_ms(&decision.channel));
         let outcomes = self.impressions.record_impression(
             &first.offer,
             &decision.channel,
             &decision.decision_id,
             decision.at,
+            window_ms.filter(|_| ClusterVersion::V2.is_active()),
         );
         let impression = Impression {
             logit_shift: self.affinity_log_odds(&first.offer, &decision.channel, playbook, decision.at),
             window_closes_at: no_response_at(playbook, &first.offer, &decision.channel, decision.at),
             decided_at: Some(decision.at),
             is_outbound: false,
+            matures_at: inbound_maturity(decision.at, window_ms),
         };
         outcome_change(&first.offer, &decision.channel, outcomes)
             .map(|change| OutcomeChange { impression, ..change })
@@ -102,6 +108,17 @@ pub(super) fn no_response_at(
     at: Timestamp,
 ) -> Option<Timestamp> {
     Some(Impression::rounded_window_end(at, playbook.offer(offer)?.response_window_ms(channel)?))
+}
+
+/// The [`Impression::matures_at`] of an inbound impression with this configured response window.
+pub(super) fn inbound_maturity(shown_at: Timestamp, window_ms: Option<i64>) -> Option<Timestamp> {
+    let window_ms = window_ms.unwrap_or(Direction::Inbound.default_response_window_ms());
+    ClusterVersion::V2.is_active().then(|| shown_at.plus_ms(window_ms))
+}
+
+/// The [`Impression::matures_at`] of a message. Without a send time, its window may start as late as the message expires.
+pub(super) fn outbound_maturity(contact: &Contact) -> Option<Timestamp> {
+    ClusterVersion::V2.is_active().then(|| contact.response_deadline())
 }
 
 pub(crate) fn outcome_change(offer: &Name, channel: &Name, outcomes: Outcomes) -> Option<OutcomeChange> {

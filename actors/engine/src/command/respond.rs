@@ -3,7 +3,9 @@
 use crate::command::orders::acceptance::{PLAN_NOT_ISSUED, Purchase, refusal_detail};
 use crate::command::orders::{OrderReceipt, Trigger};
 use crate::command::outcome::{Outcome, Turn};
-use crate::command::outcome_counting::{is_learning_channel, no_response_at, outcome_change};
+use crate::command::outcome_counting::{
+    inbound_maturity, is_learning_channel, no_response_at, outbound_maturity, outcome_change,
+};
 use crate::command::response_window::{EXPIRED, Presentation, REPEATED};
 use crate::command::results::REACHED;
 use crate::command::stock::OUT_OF_STOCK;
@@ -392,6 +394,7 @@ impl Customer {
                 window_closes_at: None,
                 decided_at: Some(contact.reserved_at),
                 is_outbound: true,
+                matures_at: outbound_maturity(contact),
             };
             return Some(OutcomeChange { impression, ..change });
         }
@@ -402,7 +405,7 @@ impl Customer {
         if !is_positive || !self.impressions.contains(offer) {
             return None;
         }
-        let shown_at = self.impressions.shown_at(offer, decision_id)?;
+        let (shown_at, window_ms) = self.impressions.window(offer, decision_id)?;
         let (channel, outcomes) = self.impressions.record(offer, decision_id, response.kind)?;
         let no_response_time = no_response_at(playbook, offer, &channel, shown_at);
         let impression = Impression {
@@ -410,6 +413,7 @@ impl Customer {
             window_closes_at: no_response_time,
             decided_at: Some(shown_at),
             is_outbound: false,
+            matures_at: inbound_maturity(shown_at, window_ms),
         };
         let change =
             outcome_change(offer, &channel, outcomes).filter(|_| is_learning_channel(playbook, &channel))?;

@@ -26,6 +26,9 @@ struct InboundImpression {
     decision: u64,
     clicked: bool,
     accepted: bool,
+    /// Since `ClusterVersion::V2`: the response window when it was first shown, if the playbook set one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    window_ms: Option<i64>,
 }
 
 impl InboundImpression {
@@ -43,6 +46,7 @@ impl InboundImpressions {
         channel: &Name,
         decision_id: &str,
         now: Timestamp,
+        window_ms: Option<i64>,
     ) -> Outcomes {
         let decision = xxh3_64(decision_id.as_bytes());
         let existing =
@@ -66,6 +70,7 @@ impl InboundImpressions {
             decision,
             clicked: false,
             accepted: false,
+            window_ms,
         });
         Outcomes::new(1, 0, 0)
     }
@@ -83,9 +88,9 @@ impl InboundImpressions {
         is_new.then(|| (Name::clone(&impression.channel), outcomes))
     }
 
-    /// When the impression that belongs to this decision began.
-    pub fn shown_at(&mut self, offer: &str, decision_id: &str) -> Option<Timestamp> {
-        self.find_mut(offer, decision_id).map(|impression| impression.since)
+    /// When the impression that belongs to this decision began, and its configured response window.
+    pub fn window(&mut self, offer: &str, decision_id: &str) -> Option<(Timestamp, Option<i64>)> {
+        self.find_mut(offer, decision_id).map(|impression| (impression.since, impression.window_ms))
     }
 
     /// The impression that this decision last created or repeated, or else the offer's only one. `None` if ambiguous.
@@ -166,7 +171,7 @@ mod tests {
         decision: &str,
         hours: i64,
     ) -> u64 {
-        impressions.record_impression(&name(offer), &name(channel), decision, at(hours)).shown()
+        impressions.record_impression(&name(offer), &name(channel), decision, at(hours), None).shown()
     }
 
     #[test]

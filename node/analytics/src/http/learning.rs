@@ -109,11 +109,15 @@ fn learned_model(active: &PlaybookState) -> LearnedModelAnswer {
     let Some(table) = &active.interactions else { return response };
     let body = &table.body;
     let evaluation = &table.body.check_result;
+    let [weighted_impressions, weighted_acceptances] =
+        table.upper.safeguards.as_ref().map_or([0.0; 2], |safeguards| safeguards.weighted_counts);
     LearnedModelAnswer {
         table: Some(table.id().clone()),
         learned_at: Some(Time(body.learned_at)),
         outcomes: body.outcomes,
         learned_from: body.training_size,
+        weighted_impressions,
+        weighted_acceptances,
         reads: cards::feature_tags(&active.playbook, &body.features),
         judged: evaluation.evaluated as u64,
         gain: evaluation.gain,

@@ -2,8 +2,11 @@
 //!
 //! Examples are added in whole hours. The statistics are stored together with the next hour to add, and committed by one compare-and-set of
 //! the learner's record. A successor therefore repeats exactly the work that was not checkpointed.
+//!
+//! If late labels arrive for an hour that has been added, the propensity sums are rewound to a savepoint, and take that hour again.
 
 use super::examples::{Examples, read_batch};
+use super::lateness::{LATENESS_MS_MAX, LateArrivals};
 use super::sample::{Backlog, Entry, Stratum};
 use super::{run_blocking, trials};
 use crate::counting::progress::{Progress, for_each_row};
@@ -15,15 +18,16 @@ use learning::sampling::batch_size;
 use learning::uplift::OnlineUplift;
 use playbook::base::msgpack;
 use playbook::base::timestamp::{HOUR_MS, MINUTE_MS};
+use playbook::base::version::ClusterVersion;
 use playbook::{Name, Playbook, Timestamp};
 use serde::{Deserialize, Serialize};
 use storage::{Row, RowRange, Store, StoreError};
-use tracing::warn;
+use tracing::{info, warn};
 
 const PARTITION: &str = "learner/sums";
 const ROW_BYTES: usize = 256 * 1_024;
 /// An hour is added this long after its end, when its last responses are in the log.
-const SETTLE_DELAY_MS: i64 = 5 * MINUTE_MS;
+pub const SETTLE_DELAY_MS: i64 = 5 * MINUTE_MS;
 /// The statistics are stored after at most this many steps of an hour or a batch, so that a backlog does not delay the next table.
 const STEPS_MAX: usize = 6;
 /// The first batch determines the feature bins, so it is skipped if fewer than this many of its examples are readable.
@@ -39,6 +43,23 @@ pub struct ModelStats {
     /// All work that was due before this hour has been done.
     #[serde(skip)]
     checked_hour: i64,
+    /// Since `ClusterVersion::V2`: the sampling weights of the impressions, and of the acceptances, in `propensity`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub weighted_counts: Option<[f64; 2]>,
+    /// Since `ClusterVersion::V2`: the late arrivals that `propensity` accounts for.
+    #[serde(default, skip_serializing_if = "LateArrivals::is_empty")]
+    late: LateArrivals,
+    /// Since `ClusterVersion::V2`: at most three, oldest first.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    savepoints: Vec<Savepoint>,
+}
+
+/// Since `ClusterVersion::V2`: the propensity sums before an hour was added.
+#[derive(Clone, Serialize, Deserialize)]
+struct Savepoint {
+    next_hour: i64,
+    propensity: Option<OnlineRegression>,
+    weighted_counts: Option<[f64; 2]>,
 }
 
 /// Identifies one stored version of the statistics.
@@ -101,8 +122,12 @@ impl ModelStats {
     /// Drops the statistics of tags that are now excluded from learning. Returns whether there were any.
     pub fn retain_learnable(&mut self, playbook: &Playbook) -> bool {
         let is_learnable = |tag| playbook.is_learnable(tag);
-        self.propensity.as_mut().is_some_and(|stats| stats.retain_tags(&is_learnable))
-            | self.effects.as_mut().is_some_and(|stats| stats.retain_tags(&is_learnable))
+        let mut has_dropped = self.effects.as_mut().is_some_and(|stats| stats.retain_tags(&is_learnable));
+        let saved = self.savepoints.iter_mut().filter_map(|savepoint| savepoint.propensity.as_mut());
+        for stats in saved.chain(self.propensity.as_mut()) {
+            has_dropped |= stats.retain_tags(&is_learnable);
+        }
+        has_dropped
     }
 
     /// Whether an hour may be waiting to be added.
@@ -127,13 +152,15 @@ impl ModelStats {
             .fold(now.ms(), |until, (at_us, _)| until.min(at_us / 1_000));
         let size = batch_size(playbook.tags.values().filter(|tag| tag.is_learnable()).count());
         let backlog = Backlog::read(store, now).await?;
+        let is_rewound = self.rewind_for(backlog.late_arrivals());
         let first_hours = self.next_hours;
         for _ in 0..STEPS_MAX {
             let [impression_hour, trial_hour] = self.next_hours;
-            let hours = impression_hour..first_open_hour(counted_ms);
+            let hours = impression_hour..first_open_hour(counted_ms - self.late.delay_ms());
             if let Some(hours) = backlog.next_step(Stratum::Decisions, hours, size, self.propensity.is_some())
             {
                 let entries = backlog.entries(store, Stratum::Decisions, &hours).await?;
+                self.update_savepoints(first_open_hour(counted_ms - LATENESS_MS_MAX));
                 self.add_impressions(store, &entries, active, size).await?;
                 self.next_hours[0] = hours.end;
             }
@@ -151,7 +178,42 @@ impl ModelStats {
                 break;
             }
         }
-        Ok(self.next_hours != first_hours)
+        Ok(is_rewound || self.next_hours != first_hours)
+    }
+
+    /// Rewinds the propensity sums if an hour in them has new late arrivals. Returns whether it did.
+    fn rewind_for(&mut self, late: LateArrivals) -> bool {
+        let changed_hour = late.first_hour_changed_since(&self.late);
+        self.late = late;
+        let Some(hour) = changed_hour.filter(|hour| *hour < self.next_hours[0]) else { return false };
+        // Soon after an upgrade, even the oldest savepoint may be too recent.
+        let usable = self.savepoints.partition_point(|savepoint| savepoint.next_hour <= hour);
+        self.savepoints.truncate(usable.max(1));
+        let Some(savepoint) = self.savepoints.last().cloned() else { return false };
+        info!(delay_ms = self.late.delay_ms(), "responses were reported late: learning their hours again");
+        self.next_hours[0] = savepoint.next_hour;
+        self.propensity = savepoint.propensity;
+        self.weighted_counts = savepoint.weighted_counts;
+        true
+    }
+
+    /// Keeps a savepoint at or before `first_unsettled_hour`, the earliest hour that can still get late arrivals.
+    fn update_savepoints(&mut self, first_unsettled_hour: i64) {
+        let next_hour = self.next_hours[0];
+        let is_due = self
+            .savepoints
+            .last()
+            .is_none_or(|last| (next_hour - last.next_hour) * HOUR_MS >= LATENESS_MS_MAX);
+        if is_due && ClusterVersion::V2.is_active() {
+            self.savepoints.push(Savepoint {
+                next_hour,
+                propensity: self.propensity.clone(),
+                weighted_counts: self.weighted_counts,
+            });
+        }
+        let settled =
+            self.savepoints.partition_point(|savepoint| savepoint.next_hour <= first_unsettled_hour);
+        self.savepoints.drain(..settled.saturating_sub(1));
     }
 
     async fn add_impressions(
@@ -161,10 +223,16 @@ impl ModelStats {
         active: &PlaybookState,
         size: usize,
     ) -> Result<(), StoreError> {
-        let examples = Examples::default().read(store, entries, &active.playbook).await?;
+        let mut examples = Examples::default().read(store, entries, &active.playbook).await?;
+        examples.retain(|example| example.offer.is_some());
         for batch in batches(&examples, size) {
-            let batch = read_batch(store, batch, active).await?;
+            let (batch, [impressions, acceptances]) = read_batch(store, batch, active).await?;
             add_batch(&mut self.propensity, batch, |stats, batch| accumulate(stats, &batch)).await?;
+            if self.propensity.is_some() && ClusterVersion::V2.is_active() {
+                let counts = self.weighted_counts.get_or_insert_default();
+                counts[0] += impressions;
+                counts[1] += acceptances;
+            }
         }
         Ok(())
     }

@@ -44,6 +44,8 @@ pub struct Examples {
     sampled: HashMap<Pointer, Option<(Arc<str>, SampledDecision)>>,
     /// By decision id.
     training_examples: HashMap<String, Option<TrainingExample>>,
+    /// The sampling weights of the training examples that were loaded last, and of the accepted ones.
+    pub weighted_counts: [f64; 2],
 }
 
 impl Examples {
@@ -147,22 +149,25 @@ impl Examples {
         held_out.iter().for_each(|(_, scored)| {
             checks.record(&scored.example, scored.base_prediction, &scored.learned_predictions);
         });
-        let mean =
-            training_examples.iter().map(|row| row.weight).sum::<f64>() / training_examples.len() as f64;
+        let impressions: f64 = training_examples.iter().map(|row| row.weight).sum();
+        let acceptances: f64 = training_examples.iter().map(|row| row.weight * f64::from(row.accepted)).sum();
+        self.weighted_counts = [impressions, acceptances];
+        let mean = impressions / training_examples.len() as f64;
         training_examples.iter_mut().for_each(|row| row.weight /= mean);
         Ok(training_examples)
     }
 }
 
-/// Loads a batch of training examples for accumulation, without evaluating any model.
+/// Loads a batch of training examples for accumulation, without evaluating any model. Also returns its [`Examples::weighted_counts`].
 pub async fn read_batch(
     store: &dyn Store,
     examples: &[Example],
     active: &PlaybookState,
-) -> Result<Vec<TrainingExample>, StoreError> {
-    Examples::default()
-        .training_examples(store, examples, (active, &[]), &mut ChallengerChecks::new(None))
-        .await
+) -> Result<(Vec<TrainingExample>, [f64; 2]), StoreError> {
+    let mut reader = Examples::default();
+    let batch =
+        reader.training_examples(store, examples, (active, &[]), &mut ChallengerChecks::new(None)).await?;
+    Ok((batch, reader.weighted_counts))
 }
 
 async fn resolve_pointer(

@@ -8,12 +8,14 @@
 //! A row holds a turn's position in the fact log but no id, so it identifies nobody once the customer's facts are erased. For the choice of
 //! candidates, see [`sources`](super::sources).
 
+use super::lateness::LateArrivals;
 use crate::counting::progress::{corrupt_row, decode, for_each_row};
 use crate::results::rows::Additive;
 use learning::sampling::{HOUR_MAX, IMPRESSIONS_MAX, LEVEL_MAX, POSITIVES_MAX, impression_level, level_for};
 use playbook::Timestamp;
 use playbook::base::msgpack;
 use playbook::base::timestamp::{DAY_MS, HOUR_MS};
+use playbook::base::version::ClusterVersion;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::ops::Range;
@@ -24,8 +26,8 @@ pub const HOURS_PARTITION: &str = "sample/hours";
 /// How long rows are kept: a little longer than contact histories reach back.
 pub const TTL_MS: i64 = 190 * DAY_MS;
 
-/// How long the extra rows of impressions and acceptances are kept after they mature.
-const EXTRA_TTL_MS: i64 = 7 * DAY_MS;
+/// How long the extra rows of impressions and acceptances are kept after they mature. The sums may be rewound by six days.
+const EXTRA_TTL_MS: i64 = 8 * DAY_MS;
 /// The minimum number of examples in a step after the first batch, and the hours after which a smaller step is taken anyway.
 const STEP_MIN: (usize, i64) = (2_000, 24);
 /// The learner's window has at most about this many entries, by stratum.
@@ -114,12 +116,16 @@ pub struct HourCounts {
     /// The impressions by the hour in which they mature. Earlier releases stored neither this nor extra rows.
     #[serde(default)]
     maturing: BTreeMap<i64, u64>,
+    /// Since `ClusterVersion::V2`.
+    #[serde(default, skip_serializing_if = "LateArrivals::is_empty")]
+    late: LateArrivals,
 }
 
 impl Additive for HourCounts {
     fn add_all(&mut self, other: &Self) {
         self.counts.iter_mut().zip(other.counts).for_each(|(count, more)| *count += more);
         self.maturing.add_all(&other.maturing);
+        self.late.add_all(&other.late);
         self.maturity_range = self
             .maturity_range
             .into_iter()
@@ -184,6 +190,12 @@ pub async fn store_rows(
         if candidate.pointer.stratum == Stratum::Decisions {
             increment.maturing.insert(candidate.matures_at.ms().div_euclid(HOUR_MS), 1);
         }
+        if matches!(candidate.pointer.stratum, Stratum::Decisions | Stratum::Accepted)
+            && ClusterVersion::V2.is_active()
+        {
+            let lateness_ms = candidate.pointer.position.at_us / 1_000 - candidate.matures_at.ms();
+            increment.late.record(candidate.matures_at, lateness_ms);
+        }
         added.entry(hour_of(candidate)).or_default().add_all(&increment);
     }
     let Some(first) = added.keys().next() else { return Ok(added) };
@@ -233,6 +245,8 @@ pub struct Sample {
     hours: BTreeMap<(i64, Stratum), HourEntries>,
     /// When the next entry matures.
     pub next_matures_at: Option<Timestamp>,
+    /// The delay for late labels, which the last read added to the maturity of impressions and acceptances.
+    pub delay_ms: i64,
 }
 
 impl Sample {
@@ -245,6 +259,10 @@ impl Sample {
         trials_ms: Option<i64>,
     ) -> Result<Vec<Entry>, StoreError> {
         let mut hours = read_hours(store, (now.ms() - TTL_MS).div_euclid(HOUR_MS)).await?;
+        let delay_ms = trials_ms.unwrap_or_else(|| late_arrivals(&hours, now).delay_ms());
+        if std::mem::replace(&mut self.delay_ms, delay_ms) != delay_ms {
+            self.hours.clear();
+        }
         for (hour, counts) in &mut hours {
             for stratum in STRATA.into_iter().filter(|stratum| stratum.is_trial() != trials_ms.is_some()) {
                 counts.counts[stratum as usize] = 0;
@@ -253,6 +271,10 @@ impl Sample {
                 let first = Timestamp::from_ms(hour * HOUR_MS + window_ms);
                 counts.maturity_range =
                     counts.counts.iter().any(|count| *count > 0).then(|| (first, first.plus_ms(HOUR_MS - 1)));
+            } else {
+                counts.maturity_range = counts
+                    .maturity_range
+                    .map(|(first, last)| (first.plus_ms(delay_ms), last.plus_ms(delay_ms)));
             }
         }
         let (first_hour, floor) = window(&hours, now);
@@ -275,7 +297,7 @@ impl Sample {
                             &partition(hour, stratum, None),
                             stratum,
                             state.1,
-                            trials_ms.unwrap_or(0),
+                            if stratum == Stratum::Histories { 0 } else { delay_ms },
                         )
                         .await?
                     }
@@ -302,6 +324,10 @@ pub struct Backlog {
 impl Backlog {
     pub async fn read(store: &dyn Store, now: Timestamp) -> Result<Backlog, StoreError> {
         Ok(Backlog { hours: read_hours(store, (now.ms() - TTL_MS).div_euclid(HOUR_MS) + 1).await?, now })
+    }
+
+    pub fn late_arrivals(&self) -> LateArrivals {
+        late_arrivals(&self.hours, self.now)
     }
 
     /// The earliest range of `hours` that fills a batch. With `has_stats`, a smaller batch may be returned.
@@ -348,21 +374,30 @@ impl Backlog {
             } else {
                 base_levels
             };
+            // An acceptance follows its sampled impression, even if the two disagree about the end of the window.
+            let is_in_step = |entry: &Entry| {
+                step.contains(&entry.matures_at.ms().div_euclid(HOUR_MS))
+                    || entry.pointer.stratum == Stratum::Accepted
+                        && entry.level >= levels[Stratum::Decisions as usize]
+            };
             for stratum in STRATA.into_iter().filter(is_of_kind) {
                 for extra in (levels[stratum as usize]..base_levels[stratum as usize]).map(Some).chain([None])
                 {
                     let loaded =
                         read_entries(store, &partition(*hour, stratum, extra), stratum, levels, 0).await?;
-                    entries.extend(
-                        loaded
-                            .into_iter()
-                            .filter(|entry| step.contains(&entry.matures_at.ms().div_euclid(HOUR_MS))),
-                    );
+                    entries.extend(loaded.into_iter().filter(is_in_step));
                 }
             }
         }
         Ok(entries)
     }
+}
+
+fn late_arrivals(hours: &BTreeMap<i64, HourCounts>, now: Timestamp) -> LateArrivals {
+    let mut late = LateArrivals::default();
+    hours.values().for_each(|counts| late.add_all(&counts.late));
+    late.remove_expired(now);
+    late
 }
 
 /// Returns the first hour of the learner's window, and the lowest sampling levels that keep it within its size limits.
@@ -563,6 +598,7 @@ mod tests {
                     .await
                     .unwrap()
                     .iter()
+                    .filter(|entry| step.contains(&(entry.matures_at.ms() / HOUR_MS)))
                     .map(|entry| entry.pointer.position.at_us),
             );
         }

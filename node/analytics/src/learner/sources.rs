@@ -1,6 +1,7 @@
 //! Extracts the candidates for the learner's sample from a turn. The node that counts a log and the learner share this code, so their
 //! indices agree.
 
+use super::lateness::LATENESS_MS_MAX;
 use super::offer_events::{
     ImpressionFact, OfferEvent, customer_key, load_decision, offer_events, response_window_end,
 };
@@ -58,11 +59,20 @@ async fn candidates_of(
 ) -> Result<Vec<Candidate>, StoreError> {
     let Some(customer) = &turn.customer else { return Ok(Vec::new()) };
     let mut candidates = Vec::new();
+    let mut has_impression = false;
     for (index, source) in sources_of(turn, playbook).into_iter().enumerate() {
         let pointer = Pointer { position: turn.offset, index, stratum: source.stratum() };
         if let Some(SampledDecision { decision_id, at, matures_at, .. }) =
             source.decision(store, customer, playbook).await?
         {
+            let arrived_at = Timestamp::from_ms(turn.offset.at_us / 1_000);
+            let is_too_late = arrived_at.since_ms(matures_at) > LATENESS_MS_MAX;
+            if is_too_late {
+                crate::metrics::count_too_late();
+            }
+            // The sums can't be rewound that far, so the example counts from its arrival, unless it has counted as a non-response.
+            has_impression |= pointer.stratum == Stratum::Decisions;
+            let matures_at = if is_too_late && has_impression { arrived_at } else { matures_at };
             candidates.push(Candidate { pointer, level: level_of(&decision_id), at, matures_at });
         }
     }
@@ -112,7 +122,10 @@ pub fn sources_of(turn: &StoredFacts, playbook: &Playbook) -> Vec<SampleSource> 
         if let Some((decision_id, at)) = id.clone().zip(change.impression.decided_at).filter(|_| shown > 0) {
             let direction =
                 if change.impression.is_outbound { Direction::Outbound } else { Direction::Inbound };
-            let matures_at = maturity_time(playbook, &change.offer, &change.channel, direction, at);
+            let matures_at = change
+                .impression
+                .matures_at
+                .unwrap_or_else(|| maturity_time(playbook, &change.offer, &change.channel, direction, at));
             sources.push(SampleSource::Decision(SampledDecision {
                 decision_id,
                 offer: Some(change.offer.clone()),
@@ -162,7 +175,7 @@ impl SampleSource {
             Ok::<_, StoreError>(load_decision(store, customer, id).await?.map(|(_, row)| row))
         };
         let first_offer = |row: &LoggedDecision| row.decision.items.first().map(|item| item.offer.clone());
-        let row = match self {
+        let (row, logged_maturity) = match self {
             SampleSource::Decision(sampled) => return Ok(Some(sampled)),
             SampleSource::Accepted(change, id) => {
                 let (Some(id), Some(at)) = (id, change.impression.decided_at) else { return Ok(None) };
@@ -174,13 +187,18 @@ impl SampleSource {
                             && first_offer(row).as_ref() == Some(&change.offer)
                     });
                 }
-                row.filter(|row| first_offer(row).as_ref() == Some(&change.offer))
+                (
+                    row.filter(|row| first_offer(row).as_ref() == Some(&change.offer)),
+                    change.impression.matures_at,
+                )
             }
         };
         let first = row
             .as_ref()
             .and_then(|row| row.decision.lineage.as_ref())
             .map(|lineage| lineage.decision_id.clone());
+        // The logged window is that of the repeat, not that of the first presentation.
+        let logged_maturity = logged_maturity.filter(|_| first.is_none());
         let row = match first {
             Some(id) => by_id(&id).await?,
             None => row,
@@ -188,8 +206,13 @@ impl SampleSource {
         Ok(row.and_then(|row| {
             let decision = &row.decision;
             let offer = first_offer(&row);
-            let matures_at =
-                maturity_time(playbook, offer.as_ref()?, &decision.channel, decision.direction, decision.at);
+            let matures_at = logged_maturity.unwrap_or(maturity_time(
+                playbook,
+                offer.as_ref()?,
+                &decision.channel,
+                decision.direction,
+                decision.at,
+            ));
             Some(SampledDecision {
                 decision_id: decision.decision_id.clone(),
                 offer,
@@ -200,6 +223,7 @@ impl SampleSource {
     }
 }
 
+/// The end of the response window under the active playbook, for impressions that did not log it.
 fn maturity_time(
     playbook: &Playbook,
     offer: &str,
