@@ -37,6 +37,7 @@ pub mod tiers;
 pub mod scoring_time;
 mod smoothing;
 pub mod priors;
+pub mod pinned_priors;
 pub mod active;
 pub mod definitions;
 pub mod lift;

@@ -7,6 +7,7 @@ use crate::binary_features::{ActiveFeatures, BinaryFeature, FEATURES_MAX, active
 use crate::boosting::FeatureSet;
 use crate::forest::{Forest, OfferFeatures};
 use crate::interactions::{InteractionBody, InteractionTable, log_odds};
+use crate::pinned_priors::PinnedPrior;
 use crate::sparse_weights::SparseWeights;
 use crate::tiers::Scorer;
 use crate::upper::Touchpoint;
@@ -41,6 +42,8 @@ pub struct OfferModel {
     outcomes_by_offer: Box<[u32]>,
     /// The rows, followed by the touchpoints, of a large table. Small tables are summed by feature, to reproduce their logged decisions.
     sparse: Option<SparseWeights>,
+    /// By offer index: the pinned priors that differ from the playbook's.
+    pinned_priors: BTreeMap<usize, PinnedPrior>,
 }
 
 /// A customer's active features.
@@ -74,8 +77,13 @@ impl OfferModel {
         let all_weights = rows.iter().chain(touchpoints.iter().map(|(_, row)| row)).map(|row| &*row.weights);
         let sparse = (table.body.features.len() > FEATURES_MAX)
             .then(|| SparseWeights::new(&table.body.features, all_weights));
+        let pinned_priors = playbook.offers.iter().enumerate().filter_map(|(ix, offer)| {
+            Some((ix, table.pinned_prior(&offer.id).filter(|pinned| pinned.differs_from(offer))?.clone()))
+        });
+        let pinned_priors = pinned_priors.collect();
         OfferModel {
             sparse,
+            pinned_priors,
             scorer,
             rows,
             row_by_offer,
@@ -158,7 +166,7 @@ impl OfferModel {
         terms: impl Iterator<Item = f64>,
     ) -> f64 {
         if let Some(forest) = self.forest() {
-            let baseline = terms.fold(logit(offer.prior_in(channel)), |sum, term| sum + term);
+            let baseline = terms.fold(self.prior_logit(offer, offer_ix, channel), |sum, term| sum + term);
             return baseline + forest.predict(&self.feature_set(offer_ix, customer));
         }
         let baseline = self.baseline_logit(offer, offer_ix, channel, customer);
@@ -175,7 +183,7 @@ impl OfferModel {
         channel: &str,
         customer: &CustomerFeatures,
     ) -> f64 {
-        let prior_logit = logit(offer.prior_in(channel));
+        let prior_logit = self.prior_logit(offer, offer_ix, channel);
         if let Some(forest) = self.forest() {
             let mut channel_effect = 0.0;
             let baseline = forest.contributions(&self.feature_set(offer_ix, customer), |feature, share| {
@@ -214,6 +222,12 @@ impl OfferModel {
             }
         });
         by_tag.into_iter().for_each(|(tag, share)| visit(TagNumber(tag), share));
+    }
+
+    #[inline]
+    fn prior_logit(&self, offer: &Offer, offer_ix: usize, channel: &str) -> f64 {
+        let pinned = self.pinned_priors.get(&offer_ix);
+        logit(pinned.map_or_else(|| offer.prior_in(channel), |pinned| pinned.in_channel(channel)))
     }
 
     fn for_each_weight(

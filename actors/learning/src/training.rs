@@ -6,6 +6,7 @@ use crate::binary_features::FEATURES_MAX;
 use crate::calibration::Calibration;
 use crate::challenger::ChallengerCheck;
 use crate::forest::Forest;
+use crate::pinned_priors::pin_priors;
 use crate::regression::OnlineRegression;
 use crate::tiers::Scorer;
 use crate::upper::{UpperCheckResults, UpperTiers};
@@ -61,6 +62,10 @@ impl Training<'_> {
             now,
             UpperTiers { drift: previous_drift.clone(), ..upper },
         );
+        if let Some(safeguards) = &mut upper.safeguards {
+            let offer_outcomes = body.offers.keys().zip(&upper.outcomes_by_offer);
+            safeguards.pinned_priors = pin_priors(offer_outcomes, previous, playbook, now);
+        }
         let has_changed = upper.drift.has_changed_since(&previous_drift);
         if has_changed {
             *checks = ChallengerChecks::new(None);

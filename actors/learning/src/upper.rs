@@ -5,6 +5,7 @@ use crate::central::CentralPolicy;
 use crate::challenger::Accuracy;
 use crate::drift::Drift;
 use crate::forest::Forest;
+use crate::pinned_priors::PinnedPrior;
 use crate::uplift::EffectModel;
 use playbook::TagNumber;
 use playbook::base::value::Name;
@@ -50,6 +51,8 @@ pub struct UpperTiers {
 pub struct Safeguards {
     /// The impressions and the acceptances that the training examples represent, for comparison with the reports.
     pub weighted_counts: [f64; 2],
+    /// By offer.
+    pub pinned_priors: BTreeMap<Name, PinnedPrior>,
 }
 
 /// Training diagnostics. No decision reads them.

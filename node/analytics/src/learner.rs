@@ -380,6 +380,7 @@ impl<'a> TrainingSession<'a> {
         let playbook = Arc::clone(&active.playbook);
         let safeguards = ClusterVersion::V2.is_active().then(|| Safeguards {
             weighted_counts: self.stats.weighted_counts.unwrap_or(self.examples.weighted_counts),
+            ..Safeguards::default()
         });
         let upper = UpperTiers { central, safeguards, ..UpperTiers::default() };
         let mut checks = self.checks.clone();

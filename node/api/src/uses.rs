@@ -68,17 +68,20 @@ pub struct BreaksAnswer {
 
 /// The code of a [`Breakage`] that restarts the counts of an experiment.
 pub const NEW_PHASE: &str = "new_phase";
+/// The code of an edit that invalidates part of what a model has learned.
+pub const DISTURBS_MODEL: &str = "disturbs_model";
 
-/// A problem that a version causes for a tag, a campaign, a journey or an experiment.
+/// A problem that a version causes for a tag, a campaign, a journey, an experiment, a holdout or a model.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct Breakage {
-    /// `tag`, `campaign`, `journey` or `experiment`.
+    /// `tag`, `campaign`, `journey`, `experiment`, `holdout`, `offer` or `outcome`.
     pub kind: EnumStr,
     /// Its id.
     pub id: Name,
     /// Its title, or else its id.
     pub title: Name,
-    /// `cannot_send`, `offer_unavailable`, `cap_collision`, `values_hidden`, `values_revived`, `price_increase` or `new_phase`.
+    /// `cannot_send`, `offer_unavailable`, `cap_collision`, `values_hidden`, `values_revived`, `price_increase`, `new_phase` or
+    /// `disturbs_model`.
     pub code: EnumStr,
     /// The problem, with advice.
     pub text: String,

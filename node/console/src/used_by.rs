@@ -8,7 +8,7 @@ use crate::playbook::{journey_path, offer_path};
 use crate::ui::{self, Tone};
 use crate::{audience, campaigns, results};
 use maud::{Markup, html};
-use node_api::uses::{Breakage, ItemUses, NEW_PHASE, UsedSection, UsesAnswer, UsesQuery};
+use node_api::uses::{Breakage, DISTURBS_MODEL, ItemUses, NEW_PHASE, UsedSection, UsesAnswer, UsesQuery};
 
 /// The maximum number of references listed for one item.
 const SHOWN_MAX: usize = 20;
@@ -46,11 +46,11 @@ pub(crate) fn list(uses: Option<&ItemUses>) -> Markup {
 
 /// Warnings about the items that a change would break, shown at the top of a review.
 pub(crate) fn breakage_warnings(breakages: &[Breakage]) -> Markup {
-    let (new_phases, breakages): (Vec<_>, Vec<_>) =
-        breakages.iter().partition(|breakage| *breakage.code == *NEW_PHASE);
+    let (side_effects, breakages): (Vec<_>, Vec<_>) =
+        breakages.iter().partition(|breakage| [NEW_PHASE, DISTURBS_MODEL].contains(&&*breakage.code));
     html! {
-        @for breakage in new_phases {
-            (ui::notice(Tone::Warn, html! { "Experiment " (link(&breakage.kind, &breakage.id, &breakage.title)) ": " (breakage.text) "." }))
+        @for breakage in side_effects {
+            (ui::notice(Tone::Warn, html! { (capitalize(&breakage.kind)) " " (link(&breakage.kind, &breakage.id, &breakage.title)) ": " (breakage.text) "." }))
         }
         @if !breakages.is_empty() {
             (ui::notice(Tone::Warn, html! {

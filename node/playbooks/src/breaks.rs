@@ -2,11 +2,13 @@
 //! blocked.
 
 use crate::compiling::run_blocking;
+use crate::model_warnings::model_warnings;
 use crate::named_drafts::Draft;
 use crate::phases::new_phases;
 use crate::stored_values::tag_breakages;
 use crate::uses::channel_of;
 use crate::{AcceptedPlaybook, Playbooks};
+use learning::active::PlaybookState;
 use node_api::uses::{Breakage, ItemUser};
 use node_web::error::Problem;
 use node_web::{Core, dependents};
@@ -32,7 +34,7 @@ pub(crate) async fn report_breakages(core: &Core, candidate: Candidate<'_>) -> V
 
 /// The problems that a version would cause if it were activated now, and that the active one does not cause.
 pub(crate) async fn find_breakages(core: &Core, candidate: Candidate<'_>) -> Result<Vec<Breakage>, Problem> {
-    let Some((active, phases)) = core.node.playbook().map(|active| (active.playbook, active.phases)) else {
+    let Some(PlaybookState { playbook: active, phases, interactions, .. }) = core.node.playbook() else {
         return Ok(Vec::new());
     };
     let playbooks = core.state::<Playbooks>();
@@ -62,6 +64,7 @@ pub(crate) async fn find_breakages(core: &Core, candidate: Candidate<'_>) -> Res
             add_new(journey_problems(journey, &active, now), journey_problems(successor, &next, now));
         }
         breakages.extend(new_phases(&phases, &next, now));
+        breakages.extend(interactions.iter().flat_map(|table| model_warnings(table, &active, &next)));
         breakages
     };
     Ok(run_blocking(compare).await?)

@@ -19,6 +19,7 @@ mod succession;
 mod approvals;
 mod archive;
 mod phases;
+mod model_warnings;
 mod preflight;
 mod activation_preflight;
 mod proposals;

@@ -69,13 +69,15 @@ impl LoggedDecision {
             learned.propensity(&input)
         });
         let learned_predictions = learned.collect();
+        let pinned = active.interactions.as_ref().and_then(|table| table.pinned_prior(&offer.id));
+        let prior = pinned.map_or_else(|| offer.prior_in(channel), |pinned| pinned.in_channel(channel));
         let example = TrainingExample {
             customer: hash,
             offer: Name::clone(&offer.id),
             family: Name::clone(&offer.family),
             group: Name::clone(&offer.group),
             channel: Name::clone(&decision.channel),
-            prior_logit: logit(offer.prior_in(channel)) + affinity_logit,
+            prior_logit: logit(prior) + affinity_logit,
             tags: self.tags_at_decision(&customer, playbook),
             predicted: shown.propensity,
             shown_probability: shown.shown_probability,

@@ -4,7 +4,7 @@ use crate::cmd::flags::CallArgs;
 use crate::error::Failure;
 use crate::output::{Show, Table, print_status};
 use clap::Args;
-use node_api::uses::{Breakage, NEW_PHASE, UsedSection, UsesAnswer, UsesQuery};
+use node_api::uses::{Breakage, DISTURBS_MODEL, NEW_PHASE, UsedSection, UsesAnswer, UsesQuery};
 
 #[derive(Debug, Args)]
 pub struct UsesArgs {
@@ -36,7 +36,11 @@ pub fn run(args: UsesArgs) -> Result<(), Failure> {
 
 pub fn warn_of_breakages(breaks: &[Breakage]) {
     for breakage in breaks {
-        let verb = if *breakage.code == *NEW_PHASE { "restarts" } else { "breaks" };
+        let verb = match &*breakage.code {
+            NEW_PHASE => "restarts",
+            DISTURBS_MODEL => "affects",
+            _ => "breaks",
+        };
         print_status(&format_args!("warning: this {verb} {}", breakage.to_string().show()));
     }
 }
