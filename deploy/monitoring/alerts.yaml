@@ -364,6 +364,16 @@ groups:
             list`.
           runbook_url: docs/how-to/background-jobs.md#the-model-is-stale
 
+      - alert: RapportModelMiscalibrated
+        expr: max by (namespace, rung) (node_learning_rung_miscalibrated{job="rapport"}) > 0
+        for: 1h
+        labels: {severity: ticket}
+        annotations:
+          summary: "The predictions of the model tier {{ $labels.rung }} are off by a factor of two"
+          description: >-
+            Offers may be ranked badly. Check that all channels still report responses, and do so within three days.
+          runbook_url: docs/how-to/background-jobs.md#the-model-is-miscalibrated
+
       - alert: RapportUpgradeNotFinalized
         expr: max by (namespace) (cluster_version_supported{job="rapport"}) > max by (namespace) (cluster_version{job="rapport"})
         for: 1d

@@ -33,6 +33,17 @@ tests:
         exp_samples:
           - {labels: '{alertname="RapportModelStale",namespace="a"}', value: 1}
 
+  - name: only the miscalibrated tier alerts
+    interval: 1m
+    input_series:
+      - {series: 'node_learning_rung_miscalibrated{job="rapport",rung="bayes"}', values: '0x70'}
+      - {series: 'node_learning_rung_miscalibrated{job="rapport",rung="trees"}', values: '1x70'}
+    promql_expr_test:
+      - expr: count by (alertname, rung) (ALERTS{alertname=~"RapportModel.*",alertstate="firing"})
+        eval_time: 70m
+        exp_samples:
+          - {labels: '{alertname="RapportModelMiscalibrated",rung="trees"}', value: 1}
+
   - name: an upgrade that is not finalised is noticed after a day, even if a node restarts
     interval: 4m
     input_series:

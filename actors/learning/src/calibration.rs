@@ -27,7 +27,7 @@ impl Calibration {
         let mut bins = vec![CalibrationBin::default(); EDGES.len() + 1];
         let mut weights = [0.0; EDGES.len() + 1];
         for example in training_examples {
-            let index = EDGES.partition_point(|edge| *edge <= example.predicted);
+            let index = bin_index(example.predicted);
             weights[index] += example.weight;
             let bin = &mut bins[index];
             let share = example.weight / weights[index];
@@ -45,6 +45,10 @@ impl Calibration {
         let distances = self.0.iter().map(|bin| bin.outcomes as f64 * (bin.predicted - bin.observed).abs());
         (outcomes > 0).then(|| distances.sum::<f64>() / outcomes as f64)
     }
+}
+
+pub(crate) fn bin_index(predicted: f64) -> usize {
+    EDGES.partition_point(|edge| *edge <= predicted)
 }
 
 #[cfg(test)]

@@ -4,6 +4,7 @@
 //! shift of the log-odds is kept as three power sums. Delayed feedback: a missing response is not a rejection until the response
 //! window closes, so pending impressions are bucketed by closing time. Like the counts, all sums are order-independent.
 
+use crate::prediction_counts::LoggedPrediction;
 use playbook::base::timestamp::Timestamp;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -33,6 +34,9 @@ pub struct Impression {
     /// Since `ClusterVersion::V2`: the end of the response window that applied when the offer was presented.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub matures_at: Option<Timestamp>,
+    /// Since `ClusterVersion::V2`: the prediction for an inbound impression that is no repeat. Requires `matures_at`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub prediction: Option<LoggedPrediction>,
 }
 
 impl Impression {

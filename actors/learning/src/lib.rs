@@ -7,7 +7,8 @@
 //! Higher tiers train on individual examples (`example`). Regression ([`regression`], [`drift`], [`interactions`]) and boosted
 //! trees ([`boosting`], [`forest`]) predict acceptance from customer features ([`binary_features`]) and rescore the base tier's best
 //! offers ([`offer_model`]). [`tiers`] selects the highest tier that is accurate ([`challenger`]) and fast ([`scoring_time`]) enough. One
-//! policy weighs long-term effects ([`fitted_q`], [`central`]). [`calibration`] and [`lookalike`] serve reports. For storage and
+//! policy weighs long-term effects ([`fitted_q`], [`central`]). [`prediction_counts`] checks the tiers independently.
+//! [`calibration`] and [`lookalike`] serve reports. For storage and
 //! publication, see `actors::serving::outcome_counts`.
 
 pub mod impressions;
@@ -29,6 +30,7 @@ pub mod forest;
 pub mod fitted_q;
 pub mod central;
 pub mod calibration;
+pub mod prediction_counts;
 pub mod lookalike;
 pub mod uplift;
 pub mod upper;

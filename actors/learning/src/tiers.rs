@@ -6,18 +6,25 @@
 use crate::InteractionTable;
 use playbook::ModelChoice;
 use playbook::base::value::Name;
+use serde::{Deserialize, Serialize};
 
 /// The model that produces propensities.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+///
+/// Since `ClusterVersion::V2` it is stored, with every inbound impression among others.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum Scorer {
     /// Priors and affinities.
     #[default]
+    #[serde(rename = "b")]
     Bayes,
     /// A regression on interactions between tags and offers.
+    #[serde(rename = "i")]
     Interactions,
     /// Like `Interactions`, with weights and exploration for each channel.
+    #[serde(rename = "c")]
     Touchpoint,
     /// Boosted trees.
+    #[serde(rename = "t")]
     Trees,
 }
 
@@ -30,7 +37,7 @@ pub enum TierFault {
     Broken,
     /// Scoring exceeds the time limit.
     Slow,
-    /// It predicts new outcomes worse than the tier below, or a constant offer would earn more.
+    /// It predicts new outcomes worse than the tier below, it is miscalibrated, or a constant offer would earn more.
     Drifting,
 }
 
@@ -64,7 +71,7 @@ impl Fallback {
 }
 
 impl Scorer {
-    const ALL: [Scorer; 4] = [Scorer::Bayes, Scorer::Interactions, Scorer::Touchpoint, Scorer::Trees];
+    pub const ALL: [Scorer; 4] = [Scorer::Bayes, Scorer::Interactions, Scorer::Touchpoint, Scorer::Trees];
 
     pub fn tier(self) -> ModelChoice {
         match self {
@@ -101,6 +108,11 @@ impl Scorer {
                 (Scorer::Interactions, Some(Fallback { tier: choice, fault: TierFault::Missing }))
             }
         };
+        let is_calibrated = |scorer: Scorer| !upper.miscalibrated().contains(&scorer);
+        // Touchpoints only add to the shared weights, so their errors count against both tiers.
+        let has_sound_weights = table.body.check_result.passes_check
+            && is_calibrated(Scorer::Interactions)
+            && is_calibrated(Scorer::Touchpoint);
         match choice {
             ModelChoice::Central => {
                 let (scorer, lower_fallback) = Scorer::choose(ModelChoice::Auto, Some(table), None);
@@ -112,9 +124,12 @@ impl Scorer {
             ModelChoice::Touchpoint => or_interactions(has_touchpoints, Scorer::Touchpoint),
             ModelChoice::Trees => or_interactions(has_trees, Scorer::Trees),
             ModelChoice::Interactions | ModelChoice::Bayes => (Scorer::Interactions, None),
-            ModelChoice::Auto if !table.body.check_result.passes_check => {
-                let scorer =
-                    if upper.check_results.trees && has_trees { Scorer::Trees } else { Scorer::Bayes };
+            ModelChoice::Auto if !has_sound_weights => {
+                let scorer = if upper.check_results.trees && has_trees && is_calibrated(Scorer::Trees) {
+                    Scorer::Trees
+                } else {
+                    Scorer::Bayes
+                };
                 (scorer, Some(Fallback { tier: ModelChoice::Interactions, fault: TierFault::Drifting }))
             }
             ModelChoice::Auto if upper.check_results.touchpoint && has_touchpoints => {

@@ -98,9 +98,16 @@ impl Training<'_> {
                 Calibration::from_examples(recent().filter(|example| example.offer == *offer)),
             )
         };
-        upper.calibration = Calibration::from_examples(recent());
-        upper.calibration_by_offer =
-            playbook.models.iter().filter_map(|model| model.offer.as_ref()).map(offer_calibration).collect();
+        // The sample stands in until logged predictions have been counted.
+        if upper.calibration.0.is_empty() {
+            upper.calibration = Calibration::from_examples(recent());
+            upper.calibration_by_offer = playbook
+                .models
+                .iter()
+                .filter_map(|model| model.offer.as_ref())
+                .map(offer_calibration)
+                .collect();
+        }
         let touchpoint = checks.touchpoint.result();
         let trees = checks.trees.result();
         body.check_result = checks.interactions.result();

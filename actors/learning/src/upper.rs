@@ -6,6 +6,7 @@ use crate::challenger::Accuracy;
 use crate::drift::Drift;
 use crate::forest::Forest;
 use crate::pinned_priors::PinnedPrior;
+use crate::tiers::Scorer;
 use crate::uplift::EffectModel;
 use playbook::TagNumber;
 use playbook::base::value::Name;
@@ -53,6 +54,8 @@ pub struct Safeguards {
     pub weighted_counts: [f64; 2],
     /// By offer.
     pub pinned_priors: BTreeMap<Name, PinnedPrior>,
+    /// The tiers whose logged predictions are off by a factor of two; see [`crate::prediction_counts`].
+    pub miscalibrated: Vec<Scorer>,
 }
 
 /// Training diagnostics. No decision reads them.
@@ -91,6 +94,10 @@ pub struct UpperCheckResults {
 }
 
 impl UpperTiers {
+    pub fn miscalibrated(&self) -> &[Scorer] {
+        self.safeguards.as_ref().map_or(&[], |safeguards| safeguards.miscalibrated.as_slice())
+    }
+
     /// Whether stored tiers are valid for this number of features.
     pub fn is_valid(&self, feature_count: usize) -> bool {
         self.touchpoints.values().all(|touchpoint| touchpoint.weights.len() == feature_count)

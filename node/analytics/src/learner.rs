@@ -13,6 +13,7 @@ mod accumulation;
 mod examples;
 mod histories;
 mod lateness;
+pub(crate) mod predictions;
 mod trials;
 pub(crate) mod shared;
 pub(crate) mod model_retention;
@@ -20,13 +21,14 @@ pub mod model_files;
 
 use crate::counting::{FALLBACK_INTERVAL, MERGED_KEY, idle_with_timeout};
 use crate::metrics;
-use accumulation::{ModelStats, SETTLE_DELAY_MS};
+use accumulation::{ModelStats, SETTLE_DELAY_MS, counted_until};
 use actors::serving::options::Clock;
 use examples::{CACHE_TTL, Examples};
 use histories::Histories;
 use learning::InteractionTable;
 use learning::active::PlaybookState;
 use learning::drift::Drift;
+use learning::prediction_counts::RecentPredictions;
 use learning::schedule::{self, MANY_EXAMPLES, TRAINING_INTERVAL_MIN};
 use learning::tiers::{Fallback, TierFault};
 use learning::training::{ChallengerChecks, Training, challenger_models};
@@ -37,7 +39,7 @@ use node_runtime::routing::NodeState;
 use node_runtime::store::kv::Revision;
 use node_runtime::store::model_tables::find_table;
 use node_web::Core;
-use playbook::base::timestamp::DAY_MS;
+use playbook::base::timestamp::{DAY_MS, HOUR_MS};
 use playbook::base::version::ClusterVersion;
 use playbook::{ModelChoice, Playbook, Timestamp};
 use sample::{Entry, Pointer, Sample, Stratum};
@@ -112,6 +114,8 @@ impl Learner {
         let Some(active) = self.node.playbook() else { return };
         metrics::set_learned_model(active.priors.model().is_some());
         metrics::set_learning_tiers(&active.priors);
+        let table = active.interactions.as_ref().filter(|_| active.playbook.learning.strength().is_some());
+        metrics::set_miscalibrated(table.map(|table| table.upper.miscalibrated()).unwrap_or_default());
         let fallback = active.priors.fallback();
         if logged_fallback.replace(fallback) != fallback {
             match fallback.map(|fallback| (fallback.tier.as_str(), fallback.fault.as_str())) {
@@ -204,6 +208,8 @@ struct TrainingSession<'a> {
     checks: ChallengerChecks,
     /// Whether the last table was trained while labels were missing, which looks like drift.
     missed_labels: bool,
+    /// The hour of the last calibration check.
+    calibrated_hour: i64,
     trained_at: Instant,
     /// How long to wait for the next table.
     pause: Duration,
@@ -234,6 +240,7 @@ impl<'a> TrainingSession<'a> {
             cached_for: None,
             checks: ChallengerChecks::new(table.as_deref()),
             missed_labels: false,
+            calibrated_hour: 0,
             trained_at: Instant::now(),
             pause: TRAINING_INTERVAL_MIN,
         })
@@ -256,6 +263,7 @@ impl<'a> TrainingSession<'a> {
                 .iter()
                 .any(|sample| sample.next_matures_at.is_some_and(|at| at <= now));
             let mut stats_changed = self.stats.retain_learnable(&active.playbook);
+            let mut calibration_changed = false;
             is_stale |= self.stats.is_behind(now);
             if is_stale && (Instant::now() >= next_read || job.is_awaited()) {
                 let store = &*self.learner.store;
@@ -275,13 +283,14 @@ impl<'a> TrainingSession<'a> {
                         break;
                     }
                 }
+                calibration_changed = self.check_calibration(&active).await?;
                 let pause = schedule::pause_after_reading(self.entries.len() as u64);
                 (is_stale, next_read) = (false, Instant::now() + pause);
             }
             if stats_changed && !self.store_stats().await? {
                 break;
             }
-            if (stats_changed || self.is_due(job)) && !self.publish(&active).await? {
+            if (stats_changed || calibration_changed || self.is_due(job)) && !self.publish(&active).await? {
                 break;
             }
             idle_with_timeout(job, TICK).await;
@@ -300,6 +309,46 @@ impl<'a> TrainingSession<'a> {
             checkpoint.delete_earlier(store).await?;
         }
         Ok(is_stored)
+    }
+
+    /// Once an hour, returns whether a tier has become miscalibrated or has recovered. That needs a new table even without new examples.
+    async fn check_calibration(&mut self, active: &PlaybookState) -> Result<bool, StoreError> {
+        let hour = self.matured_at.ms() / HOUR_MS;
+        let is_due = std::mem::replace(&mut self.calibrated_hour, hour) != hour;
+        let Some(table) = active.interactions.as_ref().filter(|_| is_due) else { return Ok(false) };
+        Ok(self.read_predictions().await?.miscalibrated(table) != table.upper.miscalibrated())
+    }
+
+    async fn read_predictions(&self) -> Result<RecentPredictions, StoreError> {
+        let store = &*self.learner.store;
+        let closed_until = counted_until(store, self.matured_at).await?.plus_ms(-self.sample.delay_ms);
+        predictions::read_recent(store, closed_until).await
+    }
+
+    /// The parts of the next table that monitor the models.
+    async fn monitoring(&self, active: &PlaybookState) -> Result<UpperTiers, StoreError> {
+        if !ClusterVersion::V2.is_active() {
+            return Ok(UpperTiers::default());
+        }
+        let predictions = self.read_predictions().await?;
+        let imported = active.playbook.models.iter().filter_map(|model| model.offer.as_ref());
+        let safeguards = Safeguards {
+            weighted_counts: self.stats.weighted_counts.unwrap_or(self.examples.weighted_counts),
+            miscalibrated: active
+                .interactions
+                .iter()
+                .flat_map(|table| predictions.miscalibrated(table))
+                .collect(),
+            ..Safeguards::default()
+        };
+        Ok(UpperTiers {
+            calibration: predictions.calibration(None),
+            calibration_by_offer: imported
+                .map(|offer| (offer.clone(), predictions.calibration(Some(offer))))
+                .collect(),
+            safeguards: Some(safeguards),
+            ..UpperTiers::default()
+        })
     }
 
     fn is_due(&self, job: &JobContext) -> bool {
@@ -378,11 +427,7 @@ impl<'a> TrainingSession<'a> {
         let outcomes = outcomes.max(stats.as_ref().map_or(0, |stats| stats.rows));
         let outcomes = outcomes.max(training_examples.len() as u64);
         let playbook = Arc::clone(&active.playbook);
-        let safeguards = ClusterVersion::V2.is_active().then(|| Safeguards {
-            weighted_counts: self.stats.weighted_counts.unwrap_or(self.examples.weighted_counts),
-            ..Safeguards::default()
-        });
-        let upper = UpperTiers { central, safeguards, ..UpperTiers::default() };
+        let upper = UpperTiers { central, ..self.monitoring(active).await? };
         let mut checks = self.checks.clone();
         let mut last = before.clone();
         if std::mem::take(&mut self.missed_labels)
@@ -420,6 +465,14 @@ impl<'a> TrainingSession<'a> {
 fn log_changes(before: &InteractionTable, table: &InteractionTable) {
     if table.upper.drift.has_changed_since(&before.upper.drift) {
         info!("concept drift detected: older training examples now have less weight");
+    }
+    for scorer in table.upper.miscalibrated() {
+        if !before.upper.miscalibrated().contains(scorer) {
+            warn!(
+                tier = scorer.tier().as_str(),
+                "predictions are off by a factor of two: see `rapport learning show`"
+            );
+        }
     }
     let gain = table.body.check_result.gain;
     match (before.body.check_result.passes_check, table.body.check_result.passes_check) {

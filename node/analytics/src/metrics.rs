@@ -1,7 +1,7 @@
 //! Metrics of reports and learning.
 
 use learning::PriorTable;
-use learning::tiers::TierFault;
+use learning::tiers::{Scorer, TierFault};
 use metrics::{counter, gauge};
 use node_web::Core;
 use playbook::ModelChoice;
@@ -17,6 +17,8 @@ storage::declare_metrics! {
     gauge LEARNED_MODEL = "node_learned_model_decides",
         "1 while the learned model scores offers, instead of priors";
     gauge MODEL_AGE = "node_model_age_seconds" in Seconds, "time since training; 0 without a model or learning";
+    gauge MISCALIBRATED = "node_learning_rung_miscalibrated",
+        "1 for each model tier whose predictions are off by a factor of two";
     gauge LEARNING_TIER = "node_learning_rung_decides", "1 for each active model tier";
     gauge LEARNING_FAULT = "node_learning_rung_fault",
         "1 while the preferred tier is missing, broken, slow or drifting";
@@ -58,6 +60,12 @@ pub(crate) fn set_learning_tiers(priors: &PriorTable) {
         let is_on = priors.fallback().is_some_and(|fallback| fallback.fault == fault)
             || priors.effects_fault() == Some(fault);
         gauge!(LEARNING_FAULT, "fault" => fault.as_str()).set(f64::from(u8::from(is_on)));
+    }
+}
+
+pub(crate) fn set_miscalibrated(tiers: &[Scorer]) {
+    for scorer in Scorer::ALL {
+        gauge!(MISCALIBRATED, "rung" => scorer.tier().as_str()).set(f64::from(tiers.contains(&scorer)));
     }
 }
 

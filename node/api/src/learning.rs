@@ -59,6 +59,9 @@ pub struct LearnedModelAnswer {
     pub why: EnumStr,
     /// The preferred model tier and why it is unhealthy; null: all are healthy.
     pub fallback: Option<Name>,
+    /// The tiers whose recent predictions were off by a factor of two.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub miscalibrated: Vec<EnumStr>,
     /// The id of the model's table; null if it has not been trained yet.
     pub table: Option<Name>,
     /// The time of training.

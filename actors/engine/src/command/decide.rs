@@ -178,7 +178,11 @@ impl Customer {
         let contact_summary = effects.contact_summary.map(ContactHistory::from_summary);
         // A decision for later display is not an impression yet.
         let is_shown = request.delivery != Delivery::Prefetch;
-        let count_change = if is_shown { self.record_inbound_impression(&decision, playbook) } else { None };
+        let count_change = if is_shown {
+            self.record_inbound_impression(&decision, env.priors.learned_name(), playbook)
+        } else {
+            None
+        };
         let reserved =
             effects.contacts.iter().map(|contact| facts::from_contact(contact, "reserved", turn.now));
         let mut decision_fact = facts::from_decision(&decision, &request);

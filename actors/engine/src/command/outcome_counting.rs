@@ -8,6 +8,7 @@ use crate::decision::open_experiment::{assign, experiment_states};
 use crate::decision::propensity::affinities;
 use crate::decision::{Basis, Decision};
 use learning::impressions::Impression;
+use learning::prediction_counts::LoggedPrediction;
 use learning::{OutcomeChange, Outcomes};
 use playbook::Playbook;
 use playbook::base::consent::ANY_CHANNEL;
@@ -30,6 +31,7 @@ impl Customer {
     pub(crate) fn record_inbound_impression(
         &mut self,
         decision: &Decision,
+        model_name: Option<&Name>,
         playbook: &Playbook,
     ) -> Option<OutcomeChange> {
         let first = decision.items.first().filter(|_| decision.direction == Direction::Inbound)?;
@@ -45,12 +47,15 @@ impl Customer {
             decision.at,
             window_ms.filter(|_| ClusterVersion::V2.is_active()),
         );
+        let matures_at = inbound_maturity(decision.at, window_ms);
         let impression = Impression {
             logit_shift: self.affinity_log_odds(&first.offer, &decision.channel, playbook, decision.at),
             window_closes_at: no_response_at(playbook, &first.offer, &decision.channel, decision.at),
             decided_at: Some(decision.at),
             is_outbound: false,
-            matures_at: inbound_maturity(decision.at, window_ms),
+            matures_at,
+            prediction: (matures_at.is_some() && decision.lineage.is_none())
+                .then(|| LoggedPrediction::new(first.propensity, model_name.map(|name| &**name))),
         };
         outcome_change(&first.offer, &decision.channel, outcomes)
             .map(|change| OutcomeChange { impression, ..change })

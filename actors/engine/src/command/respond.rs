@@ -395,6 +395,7 @@ impl Customer {
                 decided_at: Some(contact.reserved_at),
                 is_outbound: true,
                 matures_at: outbound_maturity(contact),
+                prediction: None,
             };
             return Some(OutcomeChange { impression, ..change });
         }
@@ -414,6 +415,7 @@ impl Customer {
             decided_at: Some(shown_at),
             is_outbound: false,
             matures_at: inbound_maturity(shown_at, window_ms),
+            prediction: None,
         };
         let change =
             outcome_change(offer, &channel, outcomes).filter(|_| is_learning_channel(playbook, &channel))?;

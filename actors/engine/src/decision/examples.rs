@@ -5,8 +5,9 @@ use crate::customer::tags::TagEntry;
 use crate::decision::context::DecisionInputs;
 use crate::decision::log::LoggedDecision;
 use crate::decision::propensity::{LearnedModel, PropensityInput, PropensityModel, affinities, probability};
-use crate::decision::{Basis, Item};
+use crate::decision::{Basis, Item, Revision};
 use learning::active::PlaybookState;
+use learning::prediction_counts::LoggedPrediction;
 use learning::{OfferModel, TrainingExample};
 use playbook::affinity::logit;
 use playbook::base::customer_id::CustomerId;
@@ -95,6 +96,12 @@ impl LoggedDecision {
     pub fn impression(&self) -> Option<&Item> {
         let is_impression = self.decision.lineage.is_none() && self.request.delivery != Delivery::Prefetch;
         self.decision.items.first().filter(|_| is_impression)
+    }
+
+    /// The prediction for the impression. Earlier revisions have none, because their impressions were not counted with one.
+    pub fn prediction(&self) -> Option<LoggedPrediction> {
+        let item = self.impression().filter(|_| Revision(self.revision) >= Revision::R2)?;
+        Some(LoggedPrediction::new(item.propensity, self.interactions.as_deref()))
     }
 
     /// The tags that may be learned from, as the decision saw them.

@@ -1,6 +1,7 @@
 //! The sums that a range of one fact log adds to the totals, and their submission to the merger.
 
 use super::progress::{Progress, corrupt_row};
+use crate::learner::predictions;
 use crate::learner::sample::{self, HourCounts};
 use crate::learner::sources::candidates;
 use crate::metrics;
@@ -8,6 +9,7 @@ use crate::results::counts::{Activity, CountedBody};
 use crate::results::rows::{Additive, Arrivals, GroupsByDay, groups_partition};
 use engine::customer::fact::{DecodedFact, decode, outcome_changes};
 use learning::OutcomeCounts;
+use learning::prediction_counts::PredictionCounts;
 use node_api::origin::MessageTotals;
 use node_runtime::consumer::Consumer;
 use playbook::base::day::{Day, TimeZone};
@@ -47,6 +49,9 @@ pub struct Delta {
     pub(super) has_gap: bool,
     #[serde(skip)]
     pub(super) outcomes: OutcomeCounts,
+    /// Since `ClusterVersion::V2`, before which no prediction is logged: by hour of maturity.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub(super) predictions: BTreeMap<i64, PredictionCounts>,
 }
 
 impl Delta {
@@ -97,6 +102,10 @@ impl Delta {
         self.arrivals.add_all(&other.arrivals);
         self.sample.add_all(&other.sample);
         self.outcomes.merge(&other.outcomes);
+        for (hour, counts) in &other.predictions {
+            // Only the stored row pools offers, so that an acceptance ends up where its impression is.
+            self.predictions.entry(*hour).or_default().merge(counts, usize::MAX);
+        }
         self.has_gap |= other.has_gap;
     }
 
@@ -177,7 +186,9 @@ impl Submission {
         let is_full = loop {
             let turns = consumer.poll(store, TURNS_PER_READ).await?;
             turns.iter().for_each(|turn| delta.add_turn(turn, &playbook.tenant.zone));
-            sampled.extend(candidates(store, &turns, playbook).await?);
+            let (page_candidates, responses) = candidates(store, &turns, playbook).await?;
+            sampled.extend(page_candidates);
+            predictions::count(store, &responses, &mut delta.predictions).await?;
             count += turns.len();
             let is_full = count >= TURNS_MAX || delta.is_full();
             if is_full || turns.len() < TURNS_PER_READ {

@@ -7,6 +7,7 @@
 use super::delta::{Delta, LogRange, inbox_partition};
 use super::progress::{IGNORE_EXPIRY, Progress, corrupt_row, decode, for_each_row};
 use super::upgrade;
+use crate::learner::predictions::PREDICTIONS_PARTITION;
 use crate::learner::sample;
 use crate::results::rows::{ACTIVITY_KEY, ARRIVALS_PARTITION, Additive, activity_partition};
 use futures_util::{StreamExt, TryStreamExt, stream};
@@ -189,7 +190,13 @@ impl Merger {
             .sample
             .iter()
             .map(|(hour, sums)| (sample::HOURS_PARTITION.to_owned(), sample::hour_key(*hour), sums));
-        Round { expires_at_ms: now.ms() + sample::TTL_MS, ..round }.add(hours.collect()).await?;
+        let learner_round = Round { expires_at_ms: now.ms() + sample::TTL_MS, ..round };
+        learner_round.add(hours.collect()).await?;
+        let predictions = delta
+            .predictions
+            .iter()
+            .map(|(hour, sums)| (PREDICTIONS_PARTITION.to_owned(), sample::hour_key(*hour), sums));
+        learner_round.add(predictions.collect()).await?;
         let buckets = self.add_outcomes(plan.round, delta.outcomes, now);
         if !buckets.is_empty() {
             store.write_rows(buckets, now.ms()).await?;

@@ -82,6 +82,9 @@ fn learned_model(active: &PlaybookState) -> LearnedModelAnswer {
         {
             "the central policy has not been shown to perform better"
         }
+        (_, Some(TierFault::Drifting), Some(table)) if table.body.check_result.passes_check => {
+            "the learned model's predictions were off by a factor of two within the last week"
+        }
         (_, Some(TierFault::Drifting), _) if active_tier == ModelChoice::Trees => {
             "it replaces `interactions`, which performed worse than priors and affinities, or than the best \
              single offer, and has not passed its check since"
@@ -113,6 +116,12 @@ fn learned_model(active: &PlaybookState) -> LearnedModelAnswer {
         table.upper.safeguards.as_ref().map_or([0.0; 2], |safeguards| safeguards.weighted_counts);
     LearnedModelAnswer {
         table: Some(table.id().clone()),
+        miscalibrated: table
+            .upper
+            .miscalibrated()
+            .iter()
+            .map(|scorer| scorer.tier().as_str().into())
+            .collect(),
         learned_at: Some(Time(body.learned_at)),
         outcomes: body.outcomes,
         learned_from: body.training_size,

@@ -144,12 +144,7 @@ impl ModelStats {
     ) -> Result<bool, StoreError> {
         let playbook = &*active.playbook;
         // An impression must not be added before its acceptance is in the sample.
-        let logs = store.fact_logs().await?;
-        let progress = Progress::read_for_totals(store).await?;
-        let positions = logs.iter().map(|info| (progress.position(info.log).unwrap_or(0), info.last_us));
-        let counted_ms = positions
-            .filter(|(at_us, last_us)| at_us < last_us)
-            .fold(now.ms(), |until, (at_us, _)| until.min(at_us / 1_000));
+        let counted_ms = counted_until(store, now).await?.ms();
         let size = batch_size(playbook.tags.values().filter(|tag| tag.is_learnable()).count());
         let backlog = Backlog::read(store, now).await?;
         let is_rewound = self.rewind_for(backlog.late_arrivals());
@@ -258,6 +253,17 @@ impl Checkpoint {
     pub async fn delete_earlier(&self, store: &dyn Store) -> Result<(), StoreError> {
         store.delete_partition(PARTITION, self.version - 1).await
     }
+}
+
+/// The time up to which the facts of all logs have been counted.
+pub async fn counted_until(store: &dyn Store, now: Timestamp) -> Result<Timestamp, StoreError> {
+    let logs = store.fact_logs().await?;
+    let progress = Progress::read_for_totals(store).await?;
+    let positions = logs.iter().map(|info| (progress.position(info.log).unwrap_or(0), info.last_us));
+    let counted_ms = positions
+        .filter(|(at_us, last_us)| at_us < last_us)
+        .fold(now.ms(), |until, (at_us, _)| until.min(at_us / 1_000));
+    Ok(Timestamp::from_ms(counted_ms))
 }
 
 async fn add_batch<S: Default + Send + 'static, E: Send + 'static>(

@@ -5,11 +5,13 @@ use super::lateness::LATENESS_MS_MAX;
 use super::offer_events::{
     ImpressionFact, OfferEvent, customer_key, load_decision, offer_events, response_window_end,
 };
+use super::predictions::CountedResponse;
 use super::sample::{Candidate, Pointer, Stratum};
 use engine::customer::fact::{DecodedFact, decode, outcome_changes};
 use engine::decision::log::LoggedDecision;
 use futures_util::{StreamExt, TryStreamExt, stream};
 use learning::OutcomeChange;
+use learning::prediction_counts::LoggedPrediction;
 use learning::sampling::level_of;
 use playbook::base::decision_request::Direction;
 use playbook::{ModelChoice, Name, Playbook, Timestamp};
@@ -29,6 +31,9 @@ pub struct SampledDecision {
     pub at: Timestamp,
     /// When the response window closes.
     pub matures_at: Timestamp,
+    pub is_outbound: bool,
+    /// `None` for a repeat, and for the impression of a message, whose turn does not know the prediction.
+    pub prediction: Option<LoggedPrediction>,
 }
 
 /// An impression or acceptance in a turn, which refers to a decision that may be sampled.
@@ -39,32 +44,34 @@ pub enum SampleSource {
     Accepted(OutcomeChange, Option<String>),
 }
 
-/// The candidates for the sample among these turns.
+/// The candidates for the sample among these turns, and their impressions and acceptances.
 pub async fn candidates(
     store: &dyn Store,
     turns: &[StoredFacts],
     playbook: &Playbook,
-) -> Result<Vec<Candidate>, StoreError> {
+) -> Result<(Vec<Candidate>, Vec<CountedResponse>), StoreError> {
     if playbook.learning.strength().is_none() {
-        return Ok(Vec::new());
+        return Ok(Default::default());
     }
     let lookups: Vec<_> = turns.iter().map(|turn| candidates_of(store, turn, playbook)).collect();
-    stream::iter(lookups).buffered(LOOKUP_CONCURRENCY).try_concat().await
+    let by_turn: Vec<_> = stream::iter(lookups).buffered(LOOKUP_CONCURRENCY).try_collect().await?;
+    let (candidates, responses): (Vec<_>, Vec<_>) = by_turn.into_iter().unzip();
+    Ok((candidates.concat(), responses.into_iter().flatten().collect()))
 }
 
 async fn candidates_of(
     store: &dyn Store,
     turn: &StoredFacts,
     playbook: &Playbook,
-) -> Result<Vec<Candidate>, StoreError> {
-    let Some(customer) = &turn.customer else { return Ok(Vec::new()) };
+) -> Result<(Vec<Candidate>, Vec<CountedResponse>), StoreError> {
+    let Some(customer) = &turn.customer else { return Ok(Default::default()) };
     let mut candidates = Vec::new();
+    let mut responses = Vec::new();
     let mut has_impression = false;
     for (index, source) in sources_of(turn, playbook).into_iter().enumerate() {
         let pointer = Pointer { position: turn.offset, index, stratum: source.stratum() };
-        if let Some(SampledDecision { decision_id, at, matures_at, .. }) =
-            source.decision(store, customer, playbook).await?
-        {
+        if let Some(decision) = source.decision(store, customer, playbook).await? {
+            let SampledDecision { at, matures_at, .. } = decision;
             let arrived_at = Timestamp::from_ms(turn.offset.at_us / 1_000);
             let is_too_late = arrived_at.since_ms(matures_at) > LATENESS_MS_MAX;
             if is_too_late {
@@ -73,7 +80,9 @@ async fn candidates_of(
             // The sums can't be rewound that far, so the example counts from its arrival, unless it has counted as a non-response.
             has_impression |= pointer.stratum == Stratum::Decisions;
             let matures_at = if is_too_late && has_impression { arrived_at } else { matures_at };
-            candidates.push(Candidate { pointer, level: level_of(&decision_id), at, matures_at });
+            candidates.push(Candidate { pointer, level: level_of(&decision.decision_id), at, matures_at });
+            let is_acceptance = pointer.stratum == Stratum::Accepted;
+            responses.push(CountedResponse { customer: customer.clone(), decision, is_acceptance });
         }
     }
     let is_incremental = playbook.objective.window_ms().is_some();
@@ -103,7 +112,7 @@ async fn candidates_of(
             matures_at: at,
         });
     }
-    Ok(candidates)
+    Ok((candidates, responses))
 }
 
 /// The sources of a turn. Their order does not depend on the playbook.
@@ -131,6 +140,8 @@ pub fn sources_of(turn: &StoredFacts, playbook: &Playbook) -> Vec<SampleSource> 
                 offer: Some(change.offer.clone()),
                 at,
                 matures_at,
+                is_outbound: change.impression.is_outbound,
+                prediction: change.impression.prediction,
             }));
         }
         if accepted > 0 {
@@ -218,6 +229,8 @@ impl SampleSource {
                 offer,
                 at: decision.at,
                 matures_at,
+                is_outbound: decision.direction == Direction::Outbound,
+                prediction: row.prediction(),
             })
         }))
     }
