@@ -10,7 +10,14 @@ use playbook::base::value::Name;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
-/// An outcome's weight decays to 1/e after this many further outcomes.
+/// A prediction's weight decays to 1/e after this many further acceptances. At low response rates, they carry nearly all information.
+const DECAY_ACCEPTANCES: f64 = 2_000.0;
+/// With fewer acceptances, only a significant difference changes the verdict.
+const ACCEPTANCES_MIN: u64 = 200;
+/// With that many acceptances, a tier that predicts worse by this many standard errors is demoted. It is low, because the tier below is
+/// then at least about as good.
+const Z_SCORE_WORSE: f64 = 1.3;
+/// A reward's weight decays to 1/e after this many further outcomes. Rewards depend on the ranking of their time, so they age faster.
 const DECAY_OUTCOMES: f64 = 2_000.0;
 /// The minimum effective sample size for a verdict.
 const SAMPLE_SIZE_MIN: f64 = 1_500.0;
@@ -131,8 +138,12 @@ impl DecayingSums {
 /// Evaluates a model by progressive validation: each outcome is predicted before it is trained on.
 #[derive(Clone, Debug)]
 pub struct ChallengerCheck {
-    /// The weight of the latest outcome relative to those in the sums.
+    /// The weight of the latest outcome relative to those in `gains` and `histograms`.
     scale: f64,
+    /// The same for `rewards` and `constants`.
+    reward_scale: f64,
+    /// The acceptances so far, without decay.
+    acceptances: u64,
     gains: DecayingSums,
     rewards: DecayingSums,
     constants: BTreeMap<Name, DecayingSums>,
@@ -148,6 +159,8 @@ impl ChallengerCheck {
         let rewards = DecayingSums::default();
         ChallengerCheck {
             scale: 1.0,
+            reward_scale: 1.0,
+            acceptances: 0,
             gains,
             rewards,
             constants: BTreeMap::new(),
@@ -158,33 +171,45 @@ impl ChallengerCheck {
 
     /// Records an outcome, with the acceptance probabilities that the two tiers predicted.
     pub fn record(&mut self, example: &TrainingExample, champion: f64, challenger: f64) {
-        self.scale *= 1.0 + 1.0 / DECAY_OUTCOMES;
-        if self.scale > SCALE_MAX {
-            let scale = std::mem::replace(&mut self.scale, 1.0);
-            let all = [&mut self.gains, &mut self.rewards].into_iter().chain(self.constants.values_mut());
-            all.for_each(|sums| sums.rescale(scale));
-            self.histograms
-                .iter_mut()
-                .flat_map(|histogram| histogram.0.values_mut())
-                .flatten()
-                .for_each(|sum| *sum /= scale);
-        }
         let likelihood = |p: f64| if example.accepted { p } else { 1.0 - p };
         let gain = (likelihood(challenger) / likelihood(champion)).ln();
         if !gain.is_finite() {
             return;
         }
         let reward = if example.accepted { example.value } else { 0.0 };
-        self.gains.add(self.scale, 1.0, gain);
-        self.rewards.add(self.scale, 1.0, reward);
+        self.gains.add(self.scale, example.weight, gain);
+        self.rewards.add(self.reward_scale, example.weight, reward);
         for (histogram, predicted) in self.histograms.iter_mut().zip([champion, challenger]) {
-            histogram.add(self.scale, predicted, example.accepted);
+            histogram.add(self.scale * example.weight, predicted, example.accepted);
         }
         if self.constants.len() < OFFERS_MAX || self.constants.contains_key(&example.offer) {
-            let weight = (1.0 / example.shown_probability).min(WEIGHT_MAX);
-            self.constants.entry(Name::clone(&example.offer)).or_default().add(self.scale, weight, reward);
+            let weight = example.weight * (1.0 / example.shown_probability).min(WEIGHT_MAX);
+            self.constants.entry(Name::clone(&example.offer)).or_default().add(
+                self.reward_scale,
+                weight,
+                reward,
+            );
         }
+        if example.accepted {
+            self.acceptances += 1;
+            self.scale *= 1.0 + 1.0 / DECAY_ACCEPTANCES;
+        }
+        self.reward_scale *= 1.0 + 1.0 / DECAY_OUTCOMES;
+        self.rescale();
         self.update_verdict();
+    }
+
+    fn rescale(&mut self) {
+        if self.scale > SCALE_MAX {
+            let scale = std::mem::replace(&mut self.scale, 1.0);
+            self.gains.rescale(scale);
+            let bins = self.histograms.iter_mut().flat_map(|histogram| histogram.0.values_mut());
+            bins.flatten().for_each(|sum| *sum /= scale);
+        }
+        if self.reward_scale > SCALE_MAX {
+            let scale = std::mem::replace(&mut self.reward_scale, 1.0);
+            self.constants.values_mut().chain([&mut self.rewards]).for_each(|sums| sums.rescale(scale));
+        }
     }
 
     fn update_verdict(&mut self) {
@@ -192,10 +217,13 @@ impl ChallengerCheck {
             return;
         }
         let error = self.gains.variance(self.scale).sqrt();
-        let is_worse = self.gains.mean() < -Z_SCORE_MIN * error;
-        let is_better = self.gains.mean() > 0.0;
+        let has_enough_acceptances = self.acceptances >= ACCEPTANCES_MIN;
+        let z_score = if has_enough_acceptances { Z_SCORE_WORSE } else { Z_SCORE_MIN };
+        let is_worse = self.gains.mean() < -z_score * error;
+        let is_better = self.gains.mean() > if has_enough_acceptances { 0.0 } else { Z_SCORE_MIN * error };
         let is_beaten = self.best_constant().is_some_and(|(_, constant)| {
-            let error = (constant.variance(self.scale) + self.rewards.variance(self.scale)).sqrt();
+            let error =
+                (constant.variance(self.reward_scale) + self.rewards.variance(self.reward_scale)).sqrt();
             constant.mean() - self.rewards.mean() > Z_SCORE_MIN * error
         });
         // While the base tier decides, rewards are not the model's, so it recovers by predictive accuracy.
@@ -203,7 +231,8 @@ impl ChallengerCheck {
     }
 
     fn best_constant(&self) -> Option<(&Name, &DecayingSums)> {
-        let eligible = self.constants.iter().filter(|(_, sums)| sums.count(self.scale) >= CONSTANT_MIN);
+        let eligible =
+            self.constants.iter().filter(|(_, sums)| sums.count(self.reward_scale) >= CONSTANT_MIN);
         eligible.max_by(|a, b| a.1.mean().total_cmp(&b.1.mean()))
     }
 
@@ -217,7 +246,7 @@ impl ChallengerCheck {
     pub fn result(&self) -> ChallengerResult {
         ChallengerResult {
             passes_check: self.passes_check,
-            evaluated: self.gains.count(self.scale).min(DECAY_OUTCOMES * 2.0),
+            evaluated: self.gains.count(self.scale),
             gain: self.gains.mean(),
             reward: self.rewards.mean(),
             constant: self.best_constant().map(|(offer, sums)| (Name::clone(offer), sums.mean())),
@@ -228,6 +257,7 @@ impl ChallengerCheck {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use playbook::base::splitmix::SplitMix64;
 
     fn example(explores: bool, offer: &str, accepted: bool) -> TrainingExample {
         let shown_probability = if explores { 0.1 } else { 0.9 };
@@ -291,5 +321,35 @@ mod tests {
         let result = check.result();
         assert!(!result.passes_check, "{result:?}");
         assert_eq!(result.constant.map(|(offer, _)| offer).as_deref(), Some("b"));
+    }
+
+    /// The share of 1,000 looks at which a challenger leads, in a million outcomes of 20 offers at 1 %. Its log-odds differ from the
+    /// champion's with a standard deviation of 0.15, of which `signal` is true. One non-response in 32 is sampled, as on a node.
+    fn share_of_looks_led(signal: f64, seed: u64) -> f64 {
+        let mut rng = SplitMix64::new(seed);
+        let mut check = ChallengerCheck::new(true);
+        let probability = |shift: f64| 1.0 / (1.0 + 99.0 * (-shift).exp());
+        let mut looks_led = 0;
+        for _ in 0..1_000 {
+            for _ in 0..1_000 {
+                let shift = 0.15 * 12_f64.sqrt() * (rng.unit() - 0.5);
+                let accepted = rng.random_bool(probability(signal * shift));
+                let weight = if accepted { 1.0 } else { 32.0 };
+                if rng.random_bool(1.0 / weight) {
+                    let outcome = example(true, &rng.below(20).to_string(), accepted);
+                    check.record(&TrainingExample { weight, ..outcome }, 0.01, probability(shift));
+                }
+            }
+            looks_led += u32::from(check.passes_check);
+        }
+        f64::from(looks_led) / 1_000.0
+    }
+
+    #[test]
+    fn at_a_low_response_rate_noise_loses_the_lead_and_a_good_model_keeps_it() {
+        let [noise, good] =
+            [0.0, 1.0].map(|signal| (1..=3).map(|seed| share_of_looks_led(signal, seed)).sum::<f64>() / 3.0);
+        println!("noise led at {noise:.3} of the looks, a good model at {good:.3}");
+        assert!(noise < 0.1 && good > 0.9);
     }
 }

@@ -124,9 +124,11 @@ impl Examples {
                     example.decision_id.clone(),
                     scored.as_ref().map(|scored| scored.example.clone()),
                 );
-                // The champion/challenger check is unweighted, so it uses only the uniformly sampled examples.
-                if example.is_unconditional && learned_at.is_some_and(|at| example.matures_at > at) {
-                    held_out.extend(scored.map(|scored| (example.matures_at, scored)));
+                if let Some(mut scored) = scored
+                    && learned_at.is_some_and(|at| example.matures_at > at)
+                {
+                    scored.example.weight = example.weight;
+                    held_out.push((example.matures_at, scored));
                 }
             }
             for example in chunk {
