@@ -159,6 +159,13 @@ impl EffectModel {
         self.treated.min(self.untreated) >= TRIALS_MIN && self.with_outcome >= OUTCOMES_MIN
     }
 
+    /// Whether this model fails a check that `other` has passed on more trials.
+    pub fn lacks_evidence_of(&self, other: &EffectModel) -> bool {
+        !self.passes_check
+            && other.passes_check
+            && self.treated + self.untreated < other.treated + other.untreated
+    }
+
     /// Why the model can't be used, or `None` if it can.
     pub fn fault(&self) -> Option<TierFault> {
         (!self.passes_check)

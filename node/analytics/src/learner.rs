@@ -32,7 +32,7 @@ use learning::prediction_counts::RecentPredictions;
 use learning::schedule::{self, MANY_EXAMPLES, TRAINING_INTERVAL_MIN};
 use learning::tiers::{Fallback, TierFault};
 use learning::training::{ChallengerChecks, Training, challenger_models};
-use learning::uplift::with_effects;
+use learning::uplift::{EffectModel, with_effects};
 use learning::upper::{Safeguards, UpperTiers};
 use node_runtime::jobs::{Job, JobContext};
 use node_runtime::routing::NodeState;
@@ -365,14 +365,7 @@ impl<'a> TrainingSession<'a> {
         (self.trained_on, self.new_entries) = (self.entries.iter().map(|entry| entry.pointer).collect(), 0);
         self.cached_for.get_or_insert_with(|| (Arc::clone(&active.playbook), Instant::now()));
         let store = &*self.learner.store;
-        let effects = match active.playbook.objective.window_ms().and(self.stats.effects.clone()) {
-            Some(stats) => {
-                let before = active.interactions.as_ref().and_then(|table| table.upper.effects.clone());
-                let now = self.matured_at;
-                Some(run_blocking(move || stats.model(before.as_ref(), now)).await?)
-            }
-            None => self.trials.train(store, &self.entries, active, self.matured_at).await?,
-        };
+        let effects = self.train_effects(active).await?;
         let table = self.train(active).await?;
         if let Some(table) = with_effects(table, active.interactions.as_deref(), effects) {
             shared::store_table(store, &table, (self.learner.clock)()).await?;
@@ -384,6 +377,21 @@ impl<'a> TrainingSession<'a> {
         }
         (self.trained_at, self.pause) = (Instant::now(), schedule::pause_after_training(started.elapsed()));
         Ok(true)
+    }
+
+    /// Trains the incremental model. The sums start with one batch and lag by three days, so a model that has passed its check on the sample
+    /// continues on it until the sums confirm it or have as many trials.
+    async fn train_effects(&mut self, active: &PlaybookState) -> Result<Option<EffectModel>, StoreError> {
+        let now = self.matured_at;
+        if let Some(stats) = active.playbook.objective.window_ms().and(self.stats.effects.clone()) {
+            let before = active.interactions.as_ref().and_then(|table| table.upper.effects.as_ref());
+            let previous = before.cloned();
+            let model = run_blocking(move || stats.model(previous.as_ref(), now)).await?;
+            if !before.is_some_and(|before| model.lacks_evidence_of(before)) {
+                return Ok(Some(model));
+            }
+        }
+        self.trials.train(&*self.learner.store, &self.entries, active, now).await
     }
 
     /// Trains the next table. Returns `None` if the sample is too small.

@@ -3,11 +3,18 @@
 //! The check is read after every training, so it uses the reports' confidence sequence.
 
 use super::{Estimate, TrialExample, Z};
+use playbook::Name;
+use playbook::base::version::ClusterVersion;
 use playbook::statistics::sequence::half_width;
 use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
 
 /// The two-sided significance level. Each of the three promotion criteria uses one side.
 const ALPHA: f64 = 0.05;
+/// The offers that are tested on their own.
+const OFFERS_MAX: usize = 1_024;
+/// An offer's own test ends when its trials have decayed below this weight, which makes room for new offers.
+const OFFER_WEIGHT_MIN: f64 = 1e-3;
 
 /// A model's prediction for a held-out trial.
 #[derive(Clone, Copy, Debug, Default)]
@@ -23,6 +30,9 @@ pub struct Prediction {
 pub struct EffectCheck {
     average: EffectMoments,
     gain: EffectMoments,
+    /// Since `ClusterVersion::V2`: the average and the gain of each offer. In the totals, a harmful offer cancels a useful one.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    by_offer: BTreeMap<Name, [EffectMoments; 2]>,
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Serialize, Deserialize)]
@@ -51,13 +61,15 @@ impl EffectCheck {
         if !(contacted.squares + pooled).is_finite() {
             return;
         }
+        let withheld = match prediction.effect {
+            None => EffectMoments::default(),
+            Some(effect) if effect > trial.cost => unchanged,
+            Some(_) => EffectMoments { values: -value, ..contacted },
+        };
         self.average.add(contacted);
-        if prediction.effect.is_some() {
-            self.gain.add(if effect > trial.cost {
-                unchanged
-            } else {
-                EffectMoments { values: -value, ..contacted }
-            });
+        self.gain.add(withheld);
+        if ClusterVersion::V2.is_active() {
+            self.add_to_offer(&trial.pools[2], [contacted, withheld]);
         }
     }
 
@@ -65,16 +77,18 @@ impl EffectCheck {
     pub fn add(&mut self, other: &EffectCheck) {
         self.average.add(other.average);
         self.gain.add(other.gain);
+        other.by_offer.iter().for_each(|(offer, sums)| self.add_to_offer(offer, *sums));
     }
 
     /// Multiplies the weight of all trials so far.
     pub fn decay(&mut self, factor: f64) {
-        for sums in [&mut self.average, &mut self.gain] {
+        for sums in self.by_offer.values_mut().flatten().chain([&mut self.average, &mut self.gain]) {
             sums.weights *= factor;
             sums.values *= factor;
             sums.squares *= factor * factor;
             sums.pooled *= factor * factor;
         }
+        self.by_offer.retain(|_, [average, _]| average.weights >= OFFER_WEIGHT_MIN);
     }
 
     /// The effect of contacting everybody, less the cost.
@@ -93,7 +107,8 @@ impl EffectCheck {
         let is_positive = |sums: EffectMoments| {
             sums.values > sums.deviation() * if was_passing { Z } else { half_width(sums.size, ALPHA) }
         };
-        (is_positive(self.gain) || is_positive(self.average)) && self.is_harmless()
+        (is_positive(self.gain) || is_positive(self.average) || self.passes_for_an_offer(was_passing))
+            && self.is_harmless()
     }
 
     /// Like `passes`, but tests the Qini coefficient. With rare outcomes, it shows much sooner than the gain that a model has found real
@@ -103,8 +118,36 @@ impl EffectCheck {
         qini.mean > z_score * qini.error && self.is_harmless()
     }
 
+    /// Whether one of several offers helps, or harms and is withheld, or gains from withholding. Bonferroni-corrected for their number.
+    fn passes_for_an_offer(&self, was_passing: bool) -> bool {
+        let offers = self.by_offer.len() as f64;
+        offers > 1.0
+            && self.by_offer.values().any(|[average, gain]| {
+                let z_score_min = if was_passing {
+                    (Z * Z + 2.0 * offers.ln()).sqrt()
+                } else {
+                    half_width(average.size, ALPHA / offers)
+                };
+                let effect = average.z_score_within(self.average);
+                effect > z_score_min
+                    || effect < -z_score_min && gain.values > 0.0
+                    || gain.z_score_within(self.gain) > z_score_min
+            })
+    }
+
+    /// Whether withholding causes no loss, overall or for any offer.
     fn is_harmless(&self) -> bool {
-        self.gain.values >= -Z * self.gain.deviation()
+        let alpha = ALPHA / self.by_offer.len().max(1) as f64;
+        let is_loss =
+            |[_, gain]: &[EffectMoments; 2]| gain.z_score_within(self.gain) < -half_width(gain.size, alpha);
+        self.gain.values >= -Z * self.gain.deviation() && !self.by_offer.values().any(is_loss)
+    }
+
+    fn add_to_offer(&mut self, offer: &Name, added: [EffectMoments; 2]) {
+        if self.by_offer.len() < OFFERS_MAX || self.by_offer.contains_key(offer) {
+            let sums = self.by_offer.entry(Name::clone(offer)).or_default();
+            sums.iter_mut().zip(added).for_each(|(sums, added)| sums.add(added));
+        }
     }
 }
 
@@ -120,6 +163,12 @@ impl EffectMoments {
     /// The standard deviation of `values`.
     fn deviation(self) -> f64 {
         self.squares.max(self.pooled).sqrt()
+    }
+
+    /// `values` in standard deviations. Its share of the variance of `all` is a floor, so that an offer without outcomes does not look certain.
+    fn z_score_within(self, all: EffectMoments) -> f64 {
+        let floor = all.deviation() * (self.weights / all.weights).sqrt();
+        self.values / self.deviation().max(floor).max(f64::MIN_POSITIVE)
     }
 
     /// The error is widened, so that [`Estimate::interval`] is the confidence sequence.
@@ -139,6 +188,10 @@ mod tests {
 
     /// A day of 200 trials, 95 % of them treated. One customer in ten buys for 100, and a contact adds `effect` on average.
     fn simulate_day(check: &mut EffectCheck, seed: &mut u64, effect: f64, predicted: f64) {
+        simulate_offer(check, seed, "offer", effect, predicted);
+    }
+
+    fn simulate_offer(check: &mut EffectCheck, seed: &mut u64, offer: &str, effect: f64, predicted: f64) {
         let mut uniform = || {
             *seed = seed.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1_442_695_040_888_963_407);
             (*seed >> 11) as f64 / (1_u64 << 53) as f64
@@ -147,7 +200,7 @@ mod tests {
             customer: 0,
             at: Timestamp::MIN,
             channel: "sms".into(),
-            pools: Default::default(),
+            pools: ["group", "family", offer].map(Name::from),
             tags: Vec::new(),
             expected: 1.0,
             probability: 0.95,
@@ -216,6 +269,20 @@ mod tests {
             }
             let [low, high] = check.average().interval();
             assert!(passes == expected && (low..high).contains(&effect), "{effect}, {predicted}: {check:?}");
+        }
+    }
+
+    #[test]
+    fn offers_whose_effects_cancel_are_checked_separately() {
+        for (effect, expected) in [(9.0, true), (0.0, false)] {
+            let mut check = EffectCheck::default();
+            let mut seed = 4;
+            for _ in 0..60 {
+                simulate_offer(&mut check, &mut seed, "useful", effect, 1.0);
+                simulate_offer(&mut check, &mut seed, "harmful", -effect, 1.0);
+            }
+            assert!(check.average().interval()[0] < 0.0, "{check:?}");
+            assert_eq!(check.passes(false), expected, "{check:?}");
         }
     }
 }
