@@ -5,8 +5,9 @@
 //! marketing takes the place of a withheld offer, so its [trials](super::trial) measure its own effect. For training, see
 //! [`learning::uplift`].
 
-use crate::decision::arbitration::{Lead, ScoredOffer};
+use crate::decision::arbitration::{Lead, ScoredOffer, value};
 use crate::decision::central::{self, SendPolicyChoice};
+use crate::decision::full_scan::screen_all;
 use crate::decision::holdout::MarketingAction;
 use crate::decision::offer_checks::DecisionContext;
 use crate::decision::protection::is_service;
@@ -166,17 +167,36 @@ fn explore_below_silence(
     choice: &mut Choice,
     ranker: &mut impl Ranker,
 ) -> Option<Trial> {
-    let offer = &cx.inputs.playbook.offers[selection.sampled_ix.filter(|_| cx.revision >= Revision::R1)?];
+    let offers = &cx.inputs.playbook.offers;
+    let mut offer = &offers[selection.sampled_ix.filter(|_| cx.revision >= Revision::R1)?];
+    if cx.revision >= Revision::R2 && is_exempt(cx, offer) {
+        let candidates = marketing_candidates(cx);
+        let position = arms::sample_offer_index(&format!("{}/marketing", cx.decision_id()), candidates.len());
+        offer = candidates.get(position).copied()?;
+    }
     let scored = ranker.select(cx, Some(Lead::Chosen(&offer.id))).lead?;
     let probability = inversion_share(cx);
     let is_treated = is_sampled(cx, Some(non_exempt_offer(cx, &scored)?), probability);
     if is_treated {
-        choice
-            .list
-            .push(ListedOffer { scored, shown_probability: probability / selection.candidate_count as f64 });
+        let candidate_count = if cx.revision >= Revision::R2 {
+            marketing_candidates(cx).len().max(1)
+        } else {
+            selection.candidate_count
+        };
+        choice.list.push(ListedOffer { scored, shown_probability: probability / candidate_count as f64 });
         choice.arm = if choice.arm == Arm::Control { Arm::Control } else { Arm::Test };
     }
     Some(Trial::new(offer, &scored, probability, is_treated))
+}
+
+/// The candidates that the objective applies to. This scans all offers, which few decisions need.
+fn marketing_candidates<'a>(cx: &DecisionContext<'a>) -> Vec<&'a Offer> {
+    let offers = &cx.inputs.playbook.offers;
+    let screened = screen_all(cx);
+    let survivors = screened.survivors.iter().map(|ix| &offers[*ix]);
+    survivors
+        .filter(|offer| !is_exempt(cx, offer) && value(cx, offer).is_ok_and(|value| value > 0.0))
+        .collect()
 }
 
 /// Whether the customer is in a sample of this share, in the current period.
@@ -212,7 +232,11 @@ fn withhold_marketing(cx: &DecisionContext<'_>, selection: &mut Selection, reaso
 /// The offer, unless it is exempt from the objective.
 fn non_exempt_offer<'a>(cx: &DecisionContext<'a>, scored: &ScoredOffer) -> Option<&'a Offer> {
     let offer = &cx.inputs.playbook.offers[scored.ix];
-    (is_marketing(offer) && !cx.inputs.customer.journeys.offers(&offer.id)).then_some(offer)
+    (!is_exempt(cx, offer)).then_some(offer)
+}
+
+fn is_exempt(cx: &DecisionContext<'_>, offer: &Offer) -> bool {
+    !is_marketing(offer) || cx.inputs.customer.journeys.offers(&offer.id)
 }
 
 pub(super) fn is_marketing(offer: &Offer) -> bool {

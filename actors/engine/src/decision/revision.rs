@@ -15,6 +15,7 @@ impl Revision {
     /// The texts of an offer that is presented again show its original price.
     /// Texts have Liquid's `unless`, `comment` and operators, plain digits in links, and all of CLDR's regions. A `number` tag reads
     /// the values that were stored while it was an `int`.
+    /// Exploration below `kind: nothing` samples only marketing offers, and so gets its full share.
     pub const R2: Revision = Revision(2);
 
     /// The revision of new decisions. Decision logic reads [`super::DecisionEnv::revision`] instead.
