@@ -201,9 +201,9 @@ fn trials_are_treated_as_often_as_their_logged_probability_says() {
     check(&plain, &in_run(&any, false), false, [1.0, 0.42]);
     check(&plain, &in_run(&any, true), false, [0.6, 0.7]);
 
-    // Exploration continues under `nothing`, which is one of three candidates.
+    // Exploration continues under `nothing`.
     let nothing = format!("  - {{id: rest, kind: nothing, value: {{clv: 1}}}}\n{INCREMENTAL}");
-    check(&with_known_effects(world(&nothing, 0.6)), &any, true, [0.67, 0.3]);
+    check(&with_known_effects(world(&nothing, 0.6)), &any, true, [1.0, 0.3]);
 }
 
 #[test]
@@ -277,4 +277,23 @@ fn decisions_from_before_withholding_per_offer_replay_by_their_own_rules() {
         changed += usize::from(!matches(&LoggedDecision { revision: 1, ..logged }));
     }
     assert!(changed > 0);
+}
+
+#[test]
+fn revision_1_explored_less_below_silence() {
+    let nothing = format!("  - {{id: rest, kind: nothing, value: {{clv: 1}}}}\n{INCREMENTAL}");
+    let active = with_known_effects(world(&nothing, 1.0));
+    let mut offered = [0, 0];
+    for n in 0..150 {
+        let mut subject = new_subject(n, &active, true);
+        subject.decide_with(request("sms", Direction::Outbound));
+        let id = crate::fixture::id(&format!("c{n}"));
+        for (count, revision) in offered.iter_mut().zip([1, 2]) {
+            let logged = LoggedDecision { revision, ..subject.logged[0].clone() };
+            *count += logged.replay(&id, &active.playbook, &active.priors).expect("readable").items.len();
+        }
+    }
+    assert_share(offered[0], 150, 0.33);
+    assert_share(offered[1], 150, 0.5);
+    assert!(offered[0] < offered[1]);
 }
