@@ -161,6 +161,9 @@ pub struct GroupAnswer {
     pub expected_customers: Option<f64>,
     /// Whether the group sizes pass the sample ratio check. If not, no difference can be trusted.
     pub fair: Option<bool>,
+    /// Whether all outcome windows have closed. The verdict `too_early` then means inconclusive; `visible` has the detectable effect.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub window_closed: bool,
     /// Customers who clicked an offer.
     pub clicked: u64,
     /// Customers who accepted an offer.

@@ -6,6 +6,7 @@ mod wizard;
 mod steps;
 mod budget;
 mod review;
+mod power;
 mod run;
 mod compare;
 mod calendar;

@@ -155,9 +155,9 @@ fn groups_table(groups: &[GroupAnswer], currency: Option<&str>) -> Table {
             let money = outcome.money.as_ref();
             let verdict = match (outcome.verdict, money.and_then(|money| money.verdict)) {
                 (Some(rate), Some(money)) if rate != money => {
-                    format!("{}, amount {}", verdict_text(rate), verdict_text(money))
+                    format!("{}, amount {}", verdict_text(rate, group), verdict_text(money, group))
                 }
-                (rate, money) => rate.or(money).map(verdict_text).show(),
+                (rate, money) => rate.or(money).map(|verdict| verdict_text(verdict, group)).show(),
             };
             table.push(&[
                 &std::mem::take(&mut name),
@@ -238,8 +238,12 @@ fn report_table(report: &ResultsAnswer) -> String {
     )
 }
 
-fn verdict_text(verdict: ResultWord) -> String {
-    if verdict == ResultWord::TooEarly { "too early to say".to_owned() } else { variant_name(verdict) }
+fn verdict_text(verdict: ResultWord, group: &GroupAnswer) -> String {
+    match verdict {
+        ResultWord::TooEarly if group.window_closed => "inconclusive".to_owned(),
+        ResultWord::TooEarly => "too early to say".to_owned(),
+        _ => variant_name(verdict),
+    }
 }
 
 fn report_csv(report: &ResultsAnswer) -> Vec<Value> {

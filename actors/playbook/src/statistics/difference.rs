@@ -100,13 +100,26 @@ pub fn compare_means(group: AmountStats, other: AmountStats, options: Comparison
         squares: group.squares + other.squares,
     };
     let lift = group.mean() - other.mean();
+    // The pooled variance is a floor: a small group without a large amount would look certain.
+    let standard_error = unpooled_error.max((pooled.variance() / customers).sqrt());
     let observed = ObservedDifference {
         means: [group.mean(), other.mean()],
-        interval: Interval { low: lift - Z_95 * unpooled_error, high: lift + Z_95 * unpooled_error },
-        standard_error: unpooled_error.max((pooled.variance() / customers).sqrt()),
+        interval: Interval { low: lift - Z_95 * standard_error, high: lift + Z_95 * standard_error },
+        standard_error,
         customers,
     };
     Some(observed.compare(options))
+}
+
+/// The half-width of the confidence sequence behind a [`Difference::detectable_effect`], for groups in which each customer counts once.
+pub fn sequence_bound(detectable_effect: f64, [group, other]: [u64; 2]) -> f64 {
+    detectable_effect / (1.0 + Z_80 / half_width(effective_sample_size(group, other), ALPHA))
+}
+
+/// The [`Difference::detectable_effect`] that groups of these sizes will have at a baseline rate; `None` if either is empty.
+pub fn planned_detectable_effect(rate: f64, sizes: [u64; 2]) -> Option<f64> {
+    let [group, other] = sizes.map(|total| Share { count: (rate * total as f64).round() as u64, total });
+    Some(compare_shares(group, other, DesiredDirection::More.into())?.detectable_effect)
 }
 
 /// The summary statistics of two groups.

@@ -121,3 +121,44 @@ fn false_positives_stay_rare_for_skewed_amounts() {
     }
     assert!(wrong <= RUNS / 20, "{wrong}");
 }
+
+/// Customers of whom `rate` buy, for log-normal amounts with a mean of 1.
+fn purchases(rng: &mut SplitMix64, customers: u64, rate: f64) -> AmountStats {
+    let mut stats = AmountStats { customers, ..AmountStats::default() };
+    let mut position = 0.0;
+    loop {
+        // The distance between buyers is geometric.
+        position += ((1.0 - rng.unit()).ln() / (1.0 - rate).ln()).floor() + 1.0;
+        if position > customers as f64 {
+            return stats;
+        }
+        let normal = (-2.0 * (1.0 - rng.unit()).ln()).sqrt() * (std::f64::consts::TAU * rng.unit()).cos();
+        let amount = (normal - 0.5).exp();
+        stats.sum += amount;
+        stats.squares += amount * amount;
+    }
+}
+
+#[test]
+fn a_small_control_group_with_rare_buyers_gives_no_false_claims() {
+    const PLACEBOS: u32 = 1_000;
+    let mut rng = SplitMix64::new(10);
+    for customers in [5_000, 100_000] {
+        let mut simulate = |added_rate: f64| {
+            let treated = purchases(&mut rng, customers * 98 / 100, (0.01 + added_rate).min(0.99));
+            let control = purchases(&mut rng, customers * 2 / 100, 0.01);
+            compare_means(treated, control, DesiredDirection::More.into()).expect("two groups")
+        };
+        let [mut claims, mut uncovered, mut found] = [0; 3];
+        for _ in 0..PLACEBOS {
+            let placebo = simulate(0.0);
+            claims += u32::from(matches!(placebo.verdict, GroupVerdict::Better | GroupVerdict::Worse));
+            uncovered += u32::from(placebo.interval.low > 0.0 || placebo.interval.high < 0.0);
+            found += u32::from(simulate(2.0 * placebo.detectable_effect).verdict == GroupVerdict::Better);
+        }
+        println!(
+            "{customers} customers: {claims} claims, {uncovered} intervals without zero, {found} effects found"
+        );
+        assert!(claims.max(uncovered) <= PLACEBOS / 20 && found >= PLACEBOS * 8 / 10);
+    }
+}

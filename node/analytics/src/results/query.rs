@@ -16,6 +16,7 @@ use node_web::masks::counts::Rounding;
 use node_web::masks::runs::RunSelection;
 use playbook::Playbook;
 use playbook::base::day::{Day, Period};
+use playbook::base::timestamp::DAY_MS;
 use playbook::phases::report_id;
 use storage::{Store, StoreError};
 
@@ -54,7 +55,8 @@ pub async fn build_report(
     let mut groups =
         sum_groups(&daily_groups, &span, Filter { channel: query.channel.as_deref(), legacy: query.legacy });
     let first_day = daily_groups.keys().next().and_then(|day| Day::parse(day));
-    let is_open = !is_programme && to.is_none_or(|to| to >= today);
+    let mut is_closed = !is_programme && have_windows_closed(&daily_groups, playbook, today);
+    let is_open = !is_programme && !is_closed && to.is_none_or(|to| to >= today);
     let days = first_day.filter(|_| is_open).map(|first| f64::from(today.since(first).max(0) + 1));
     let mut notes = Vec::new();
     if rounding.is_rounded() {
@@ -65,6 +67,7 @@ pub async fn build_report(
         // The shortest calendar period that contains both days.
         let mut periods = from.or(to).into_iter().flat_map(Period::containing);
         let period = periods.find(|period| to.unwrap_or(today) <= period.last());
+        is_closed = period.is_some_and(|period| period.last() < today);
         let rows = read_groups(store, kind.as_str(), id, &Span::default()).await?;
         let assigned = programme_groups(store, id, &rows, period).await?;
         // After an upgrade, keep showing the legacy counts until customers have been assigned.
@@ -91,7 +94,12 @@ pub async fn build_report(
         return Err(Problem::bad_request("unknown_group", detail));
     }
     let against = query.against.clone().or_else(|| subject.control(&groups));
-    let compared = subject.compare(&groups, against.as_deref());
+    let mut compared = subject.compare(&groups, against.as_deref());
+    let mut segments = subject.compare_segments(&groups, against.as_deref());
+    compared
+        .iter_mut()
+        .chain(segments.values_mut().flatten())
+        .for_each(|group| group.window_closed = is_closed);
     let legacy = groups.values().any(GroupCounts::is_legacy);
     let mut summary = Vec::from_iter(legacy.then(|| Caveat::LegacyExposures.as_str().to_owned()));
     let has_legacy_messages = groups.values().any(GroupCounts::has_legacy_messages);
@@ -144,11 +152,19 @@ pub async fn build_report(
         currency: playbook.map(|playbook| playbook.tenant.currency.clone()),
         legacy: legacy || has_legacy_messages,
         covers_all_marketing,
-        segments: subject.compare_segments(&groups, against.as_deref()),
+        segments,
         against,
         groups: compared,
         told: summary,
     })
+}
+
+/// Whether the longest outcome window has passed since the last exposure.
+fn have_windows_closed(exposures: &GroupsByDay, playbook: Option<&Playbook>, today: Day) -> bool {
+    let outcomes = playbook.iter().flat_map(|playbook| &playbook.results.outcomes);
+    let Some(window_ms) = outcomes.map(|outcome| outcome.within_ms).max() else { return false };
+    let last_day = exposures.keys().next_back().and_then(|day| Day::parse(day));
+    last_day.is_some_and(|last| i64::from(today.since(last) - 1) * DAY_MS >= window_ms)
 }
 
 async fn explain_missing_report(

@@ -392,7 +392,8 @@ impl ReportSubject<'_> {
         let mut compared = self.compare_amounts(
             net(pair.group),
             pair.control.map(net),
-            pair.comparison(DesiredDirection::More, None),
+            // A share of all revenue is no measure of whether marketing pays.
+            pair.comparison(DesiredDirection::More, Some(0.0)),
         );
         // Costs accrue before outcomes and have little variance, so on their own they would make every campaign look worse.
         let has_outcome = |counts: &GroupCounts| {

@@ -40,12 +40,13 @@ pub fn summarize(groups: &[GroupAnswer], against: Option<&str>, currency: Option
                 net.gains,
                 net.losses,
                 net.costs,
-                describe_verdict(net.per_customer.verdict, net.per_customer.days_needed),
+                describe_amount_verdict(group, &net.per_customer, group.customers as f64),
             ));
         }
         for (metric, outcome) in all_metrics(group) {
             let rate = describe_rate(group, outcome, against);
-            let amount = outcome.money.as_ref().and_then(|money| describe_amount(money, against, currency));
+            let amount =
+                outcome.money.as_ref().and_then(|money| describe_amount(group, money, against, currency));
             sentences.extend(
                 rate.into_iter()
                     .chain(amount)
@@ -75,6 +76,12 @@ fn describe_rate(group: &GroupAnswer, outcome: &OutcomeAnswer, against: &str) ->
         [outcome.lift?, outcome.low?, outcome.high?, outcome.visible?].map(|share| share * 100.0);
     let verdict = describe_verdict(outcome.verdict, outcome.days_needed);
     let verdict = match outcome.verdict? {
+        ResultWord::TooEarly if group.window_closed && detectable > 100.0 => {
+            "inconclusive; the groups are too small".to_owned()
+        }
+        ResultWord::TooEarly if group.window_closed => {
+            format!("inconclusive; the minimum detectable effect is {detectable:.2} points")
+        }
         ResultWord::TooEarly if outcome.count == 0 && lift == 0.0 => "nothing has happened yet".to_owned(),
         ResultWord::TooEarly if detectable <= 100.0 => {
             format!("{verdict}; the minimum detectable effect is now {detectable:.2} points")
@@ -88,16 +95,31 @@ fn describe_rate(group: &GroupAnswer, outcome: &OutcomeAnswer, against: &str) ->
     ))
 }
 
-fn describe_amount(money: &MoneyAnswer, against: &str, currency: Option<&str>) -> Option<String> {
+fn describe_amount(
+    group: &GroupAnswer,
+    money: &MoneyAnswer,
+    against: &str,
+    currency: Option<&str>,
+) -> Option<String> {
     let mean = money.mean;
     let lift = money.lift?;
     let low = money.low?;
     let high = money.high?;
     let unit = money.unit.as_deref().map_or("amount", |unit| unit_label(unit, currency));
-    let verdict = describe_verdict(money.verdict, money.days_needed);
+    let verdict = describe_amount_verdict(group, money, 1.0);
     Some(format!(
         "a mean of {mean:.2} ({unit}), {lift:+.2} against {against} ({low:+.2} to {high:+.2}): {verdict}"
     ))
+}
+
+/// The verdict on an amount for this many customers.
+fn describe_amount_verdict(group: &GroupAnswer, money: &MoneyAnswer, customers: f64) -> String {
+    match money.visible.filter(|_| group.window_closed && money.verdict == Some(ResultWord::TooEarly)) {
+        Some(detectable) => {
+            format!("inconclusive; the minimum detectable effect is {:.2}", detectable * customers)
+        }
+        None => describe_verdict(money.verdict, money.days_needed),
+    }
 }
 
 fn describe_verdict(verdict: Option<ResultWord>, days_needed: Option<u32>) -> String {

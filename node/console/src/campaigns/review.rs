@@ -242,8 +242,9 @@ fn forecast(
     let messages = treated(totals.gets_now + deferred) * billed_parts / needed.max(1.0);
     let prefix = if sample.is_complete() && body.control_share.is_none() { "" } else { "about " };
     let count = |count: f64| format!("{prefix}{}", format_count(count.round() as u64));
+    let power = super::power::note(messages, body.control_share);
     if body.journey.is_some() {
-        return html! { div.figures { (audience) (ui::figure("Entering the journey", count(messages), "as of now")) } };
+        return html! { div.figures { (audience) (ui::figure("Entering the journey", count(messages), "as of now")) } (power) };
     }
     let cost = price.map(|cost| format!("{prefix}{}", context.formatter.money(cost * billed_parts)));
     let period = if body.every.is_some() { "for each round, as of now" } else { "as of now" };
@@ -254,6 +255,7 @@ fn forecast(
             (ui::figure("Message parts", count(billed_parts), "as the network charges them"))
             (ui::figure("Cost", cost.as_deref().unwrap_or("–"), if cost.is_some() { period } else { "the channel has no price" }))
         }
+        (power)
         @if totals.gets_now + deferred == 0 {
             (ui::notice(Tone::Warn, "Nobody would get a message now. The reasons are listed under Reach."))
         }

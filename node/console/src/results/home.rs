@@ -169,7 +169,7 @@ fn headline(context: &PageContext, overview: &OverviewAnswer) -> Markup {
         h2.unseen { "Against the control group" }
         div.headline {
             div {
-                (lift::net_total(context, net))
+                (lift::net_total(context, net, (!overview.is_running).then_some(programme.customers)))
                 p { (compare_with_previous(overview, totals, &|total| money(context, total))) }
                 (lift::net_details(context, net))
             }

@@ -213,12 +213,13 @@ pub(super) fn funnel(report: &ResultsAnswer) -> Markup {
 /// The net incremental value of the treated group in `groups`, or the reason that there is none.
 pub(super) fn effect(context: &PageContext, report: &ResultsAnswer, groups: &[GroupAnswer]) -> Markup {
     let treated = groups.iter().find(|group| group.id == OPTIMISED);
+    let final_customers = treated.filter(|group| group.window_closed).map(|group| group.customers);
     let has_control = groups.iter().any(|group| Some(&group.id) == report.against.as_ref());
     html! {
         @if treated.is_some_and(|group| group.fair == Some(false)) { (ui::notice(Tone::Warn, SAMPLE_RATIO_WARNING)) }
         @if report.covers_all_marketing && *report.kind != *"experiment" { (ui::notice(Tone::Warn, ALL_MARKETING_WARNING)) }
         @match treated.filter(|_| has_control).map(|group| group.net_value.as_ref()) {
-            Some(Some(net)) => { div.headline { div { (net_total(context, net)) (net_details(context, net)) } } }
+            Some(Some(net)) => { div.headline { div { (net_total(context, net, final_customers)) (net_details(context, net)) } } }
             Some(None) => { p.quiet { (no_net_value_reason(context)) } }
             None => { p.quiet { "No control group with comparable customers was counted, so the effect is unknown." } }
         }
@@ -235,7 +236,8 @@ pub(super) fn no_net_value_reason(context: &PageContext) -> &'static str {
     }
 }
 
-pub(super) fn net_total(context: &PageContext, net: &NetValueAnswer) -> Markup {
+/// `final_customers` is the size of the treated group once no more outcomes can count.
+pub(super) fn net_total(context: &PageContext, net: &NetValueAnswer, final_customers: Option<u64>) -> Markup {
     let Some(verdict) = Verdict::from_net_value(net) else {
         return html! {
             h3 { "Net incremental value" }
@@ -243,19 +245,19 @@ pub(super) fn net_total(context: &PageContext, net: &NetValueAnswer) -> Markup {
             p { "The groups do not differ in any outcome with a worth yet, so this is the cost alone." }
         };
     };
+    let detectable =
+        net.per_customer.visible.zip(final_customers).map(|(effect, customers)| effect * customers as f64);
+    let inconclusive = detectable.map(|effect| {
+format!("Inconclusive: this difference may be chance. Groups of this size detect an effect of {} or more.", money(context, effect))
+});
     let meaning = match verdict.kind {
         ResultWord::Better => {
             "Customers who got marketing brought this much more than they would have without it."
         }
         ResultWord::Worse => "Customers who got marketing brought less than they would have without it.",
-        ResultWord::Same => "Marketing made no difference that matters.",
-        ResultWord::TooEarly if net.low > 0.0 => {
-            "Marketing probably earned about this much, but it is too early to be sure."
+        ResultWord::Same | ResultWord::TooEarly => {
+            inconclusive.as_deref().unwrap_or("It is too early to tell: this difference may be chance.")
         }
-        ResultWord::TooEarly if net.high < 0.0 => {
-            "Marketing probably lost money, but it is too early to be sure."
-        }
-        ResultWord::TooEarly => "It is too early to tell: this difference may be chance.",
     };
     html! {
         h3 { "Net incremental value" }
