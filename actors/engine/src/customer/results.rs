@@ -7,10 +7,12 @@
 mod open_trials;
 mod membership;
 mod programme;
+mod rounds;
 
 pub(crate) use membership::ReportMembership;
 pub use open_trials::{LATE_OUTCOME_MS, OpenTrials};
 pub use programme::period_id;
+pub use rounds::{NET_SERIES, ROUNDS_SERIES, amount_series};
 
 use crate::customer::experiments::ExperimentTallies;
 use crate::customer::fact::FactFields;
@@ -21,6 +23,7 @@ use playbook::base::origin::RunRound;
 use playbook::base::timestamp::Timestamp;
 use playbook::base::unreadable::Unreadable;
 use playbook::base::value::Name;
+use playbook::base::version::ClusterVersion;
 use serde::{Deserialize, Serialize};
 use std::ops::{Deref, DerefMut};
 
@@ -193,9 +196,17 @@ impl ReportMemberships {
             next.follow(last);
         }
         let repeats = next.repeats as usize;
-        self.memberships.retain(|membership| {
-            !is_same_run(membership) || membership.repeats as usize + ROUNDS_MAX > repeats
-        });
+        let is_retained = |membership: &ReportMembership| membership.repeats as usize + ROUNDS_MAX > repeats;
+        if ClusterVersion::V2.is_active() {
+            next.earlier_totals = next.dropped_totals.clone();
+            for earlier in self.memberships.iter().filter(|membership| is_same_run(membership)) {
+                next.earlier_totals.add(earlier.series_values());
+                if !is_retained(earlier) {
+                    next.dropped_totals.add(earlier.series_values());
+                }
+            }
+        }
+        self.memberships.retain(|membership| !is_same_run(membership) || is_retained(membership));
     }
 
     fn evict_down_to(&mut self, len_max: usize) {

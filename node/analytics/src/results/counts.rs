@@ -4,10 +4,12 @@
 //! zero until a reader [normalises](GroupCounts::normalize) them.
 
 use crate::results::rows::Additive;
+use engine::customer::results::ROUNDS_SERIES;
 use node_api::origin::MessageTotals;
 use playbook::Name;
 use playbook::base::origin::campaign_key;
 use playbook::base::version::ClusterVersion;
+use playbook::statistics::means::AmountStats;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
@@ -221,6 +223,17 @@ pub struct CountEntry {
     pub segments: Vec<String>,
     /// Whether the entry is subtracted instead of added.
     pub retracted: bool,
+    /// Since `ClusterVersion::V2`: increments of [`GroupCounts::round_pairs`].
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub pairs: Vec<PairsEntry>,
+}
+
+/// Since `ClusterVersion::V2`.
+#[derive(Clone, Debug, PartialEq, Deserialize)]
+pub struct PairsEntry {
+    series: String,
+    products: f64,
+    sums: f64,
 }
 
 /// The customers exposed on one day, by group and by the channel of their first decision.
@@ -256,6 +269,9 @@ pub struct GroupCounts {
     /// Whether some of the group's messages have no origin. Defaults to true for rows written before this field existed.
     #[serde(rename = "l", default = "default_true")]
     pub lacks_origins: bool,
+    /// Since `ClusterVersion::V2`: by series, the products and the sums of a customer's values in each pair of rounds.
+    #[serde(rename = "p", default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub round_pairs: BTreeMap<String, [f64; 2]>,
 }
 
 /// A group's totals for one metric.
@@ -308,6 +324,9 @@ impl GroupCounts {
             increment.tallies.insert(entry.metric.clone(), count);
             increment.net_squares = growth(entry.net, entry.worth);
         }
+        increment
+            .round_pairs
+            .extend(entry.pairs.iter().map(|pairs| (pairs.series.clone(), [pairs.products, pairs.sums])));
         let sign = if entry.retracted { -1 } else { 1 };
         self.add_signed(&increment, sign);
         for segment in &entry.segments {
@@ -348,6 +367,22 @@ impl GroupCounts {
         self.lacks_origins && self.tallies.contains_key("sent")
     }
 
+    /// By how much the variance grows because customers count in several rounds whose results have this correlation (Kish 1965).
+    pub fn design_effect(&self, correlation: f64) -> f64 {
+        1.0 + 2.0 * correlation * self.repeats / self.customers.max(1) as f64
+    }
+
+    /// The correlation between a customer's rounds in a series with these values. Without pairs it is 1, which can only widen an interval.
+    pub fn round_correlation(&self, series: &str, values: AmountStats) -> f64 {
+        let pairs = self.round_pairs.get(ROUNDS_SERIES).map_or(0.0, |totals| totals[1]);
+        if pairs < 1.0 {
+            return 1.0;
+        }
+        let [products, sums] = self.round_pairs.get(series).copied().unwrap_or_default();
+        let covariance = (products - values.mean() * sums) / pairs + values.mean().powi(2);
+        (covariance / values.variance().max(f64::MIN_POSITIVE)).clamp(0.0, 1.0)
+    }
+
     /// The totals for one metric.
     pub fn tally(&self, metric: &str) -> ResultCount {
         self.tallies.get(metric).copied().unwrap_or_default()
@@ -365,6 +400,10 @@ impl GroupCounts {
         self.unknown_probabilities += sign * other.unknown_probabilities;
         self.repeats += sign * other.repeats;
         self.net_squares += sign * other.net_squares;
+        for (series, added) in &other.round_pairs {
+            let totals = self.round_pairs.entry(series.clone()).or_default();
+            totals.iter_mut().zip(added).for_each(|(total, added)| *total += sign * added);
+        }
         for (metric, count) in &other.tallies {
             let tally = self.tallies.entry(metric.clone()).or_default();
             tally.customers = plus(tally.customers, count.customers);

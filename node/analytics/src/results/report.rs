@@ -7,7 +7,7 @@ use crate::results::counts::{GroupCounts, ResultCount};
 use crate::results::rows::GroupsByDay;
 use engine::command::orders::booking::{ORDER_FAILED, ORDER_PLACED, ORDER_RESTORED};
 use engine::command::results::{LATE_COST, OFFERED};
-use engine::customer::results::{OPTIMISED, RUN_CONTROL, ReportKind, UNCOMPARED};
+use engine::customer::results::{NET_SERIES, OPTIMISED, RUN_CONTROL, ReportKind, UNCOMPARED, amount_series};
 use node_api::report::{
     EstimateAnswer, GroupAnswer, MoneyAnswer, NetValueAnswer, OutcomeAnswer, ResultWord, ShareAnswer,
 };
@@ -104,14 +104,10 @@ struct Pair<'a> {
 }
 
 impl Pair<'_> {
-    fn comparison(self, direction: DesiredDirection, margin: Option<f64>) -> Comparison {
-        // Assume that a customer behaves identically in every round, which can only widen the interval.
-        let effect = |counts: &GroupCounts| 1.0 + 2.0 * counts.repeats / counts.customers.max(1) as f64;
-        Comparison {
-            direction,
-            margin,
-            design_effect: effect(self.group).max(self.control.map_or(1.0, effect)),
-        }
+    /// The larger design effect of the two groups, given the correlation between a customer's rounds in each.
+    fn design_effect(self, correlation: &dyn Fn(&GroupCounts) -> f64) -> f64 {
+        let effect = |counts: &GroupCounts| counts.design_effect(correlation(counts));
+        effect(self.group).max(self.control.map_or(1.0, effect))
     }
 
     /// The group's total minus that of an equally large control group.
@@ -201,7 +197,7 @@ impl ReportSubject<'_> {
         let group = pair.group;
         let size = |counts: &GroupCounts| {
             // Discount repeated rounds: the same customers add no evidence of a sample ratio mismatch.
-            let effect = pair.comparison(DesiredDirection::More, None).design_effect;
+            let effect = pair.design_effect(&|_| 1.0);
             let customers = (counts.customers as f64 / effect).round() as u64;
             let share = customers as f64 / counts.customers.max(1) as f64;
             (GroupSize { customers, inverse_probability_sum: counts.inverse_probabilities * share }, effect)
@@ -291,8 +287,15 @@ impl ReportSubject<'_> {
         let rule = self.rule_of(name);
         let tally = pair.group.tally(name);
         let margin = self.margin_of(name);
-        let comparison =
-            pair.comparison(rule.map_or(DesiredDirection::More, |rule| rule.desired_direction), margin);
+        let design_effect = pair.design_effect(&|counts| {
+            let count = counts.tally(name).customers as f64;
+            counts.round_correlation(
+                name,
+                AmountStats { customers: counts.customers, sum: count, squares: count },
+            )
+        });
+        let direction = rule.map_or(DesiredDirection::More, |rule| rule.desired_direction);
+        let comparison = Comparison { direction, margin, design_effect };
         let share = |counts: &GroupCounts| Share {
             count: counts.tally(name).customers.min(counts.customers),
             total: counts.customers,
@@ -347,8 +350,13 @@ impl ReportSubject<'_> {
         } else {
             group.squares > 0.0 || control.is_some_and(|control| control.squares > 0.0)
         };
-        let comparison =
-            pair.comparison(rule.map_or(DesiredDirection::More, |rule| rule.desired_direction), margin);
+        // Only outcomes are paired, and their pairs include customers who answered no survey.
+        let is_paired = is_outcome(name) && !is_score;
+        let design_effect = pair.design_effect(&|counts| {
+            if is_paired { counts.round_correlation(&amount_series(name), amounts(counts)) } else { 1.0 }
+        });
+        let direction = rule.map_or(DesiredDirection::More, |rule| rule.desired_direction);
+        let comparison = Comparison { direction, margin, design_effect };
         let money = has_amount.then(|| self.compare_amounts(group, control, comparison))?;
         // With few answers, the interval can exceed the largest possible difference between two scores.
         let max_difference = rule
@@ -389,11 +397,12 @@ impl ReportSubject<'_> {
             sum: worth_of(counts, &|_| true),
             squares: counts.net_squares,
         };
+        let design_effect = pair.design_effect(&|counts| counts.round_correlation(NET_SERIES, net(counts)));
         let mut compared = self.compare_amounts(
             net(pair.group),
             pair.control.map(net),
             // A share of all revenue is no measure of whether marketing pays.
-            pair.comparison(DesiredDirection::More, Some(0.0)),
+            Comparison { direction: DesiredDirection::More, margin: Some(0.0), design_effect },
         );
         // Costs accrue before outcomes and have little variance, so on their own they would make every campaign look worse.
         let has_outcome = |counts: &GroupCounts| {

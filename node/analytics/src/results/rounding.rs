@@ -3,6 +3,7 @@
 use crate::results::counts::{GroupCounts, ResultCount};
 use crate::results::report::Groups;
 use node_web::masks::counts::Rounding;
+use std::collections::BTreeMap;
 
 /// Omits the groups, segments and outcomes that round to zero customers.
 pub(super) fn round_groups(groups: &Groups, rounding: Rounding) -> Groups {
@@ -23,6 +24,8 @@ fn round_group(counts: &GroupCounts, rounding: Rounding) -> GroupCounts {
         tallies: tallies.filter(|(_, tally)| tally.customers > 0).collect(),
         segments: round_groups(&counts.segments, rounding),
         lacks_origins: counts.lacks_origins,
+        // They would reveal exact counts.
+        round_pairs: BTreeMap::new(),
     }
 }
 

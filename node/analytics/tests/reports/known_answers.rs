@@ -480,3 +480,65 @@ async fn the_interval_of_a_score_stays_within_what_is_possible() {
     assert_near(score.lift, 195.0);
     assert_eq!(score.high, Some(200.0));
 }
+
+#[tokio::test]
+async fn a_recurring_run_has_the_variance_of_its_customers_totals() {
+    const ROUNDS: usize = 6;
+    let mut tenant = tenant(UNIVERSAL);
+    let [mut treated, _] = sides(&mut tenant, 12);
+    let amount = |customer: usize, round: usize| ((customer * 7 + round * round) % 5 + customer % 3) as f64;
+    for round in 0..ROUNDS {
+        tenant.now = day(1.0 + 7.0 * round as f64);
+        for (customer, person) in treated.iter_mut().enumerate() {
+            tenant.run(person, round as u32 + 1);
+            tenant.event(person, "purchase", amount(customer, round));
+        }
+    }
+    let report = tenant.report(Campaign, "weekly").await;
+    let money = report.groups[0].outcomes["purchase"].money.clone().expect("amounts");
+    let residual = |customer| (0..ROUNDS).map(|round| amount(customer, round) - money.mean).sum::<f64>();
+    let clustered_error = (0..12).map(|customer| residual(customer).powi(2)).sum::<f64>().sqrt() / 72.0;
+    assert_eq!(report.groups[0].customers, 72);
+    assert!((money.error / clustered_error - 1.0).abs() < 0.01, "{} for {clustered_error}", money.error);
+}
+
+#[tokio::test]
+#[ignore = "needs --long"]
+async fn a_weekly_lift_from_5_to_9_percent_is_decided_within_twelve_weeks() {
+    let mut tenant = tenant(UNIVERSAL);
+    let mut groups = sides(&mut tenant, 300);
+    let mut rng = playbook::base::splitmix::SplitMix64::new(1);
+    for round in 1..=12 {
+        tenant.now = day(7.0 * f64::from(round));
+        for (people, rate) in groups.iter_mut().zip([0.09, 0.05]) {
+            for person in people {
+                tenant.run(person, round);
+                if rng.random_bool(rate) {
+                    tenant.event(person, "purchase", 10.0);
+                }
+            }
+        }
+    }
+    let report = tenant.report(Campaign, "weekly").await;
+    assert_eq!(report.groups[0].outcomes["purchase"].verdict, Some(ResultWord::Better), "{:#?}", report.told);
+}
+
+#[tokio::test]
+async fn a_finished_run_without_a_verdict_shows_its_detectable_effect() {
+    let mut tenant = tenant(UNIVERSAL);
+    for (n, mut person) in sides(&mut tenant, 10).into_iter().flatten().enumerate() {
+        tenant.run(&mut person, 1);
+        tenant.event(&mut person, "purchase", 1_000.0 + (n % 10) as f64);
+    }
+    for (at, is_closed) in [(30.5, false), (31.5, true)] {
+        tenant.now = day(at);
+        let summary = tenant.report(Campaign, "weekly").await.told.join("\n");
+        let net_value = summary.lines().find(|line| line.contains("net incremental")).expect("a net value");
+        assert_eq!(
+            net_value.contains("inconclusive; the minimum detectable effect is"),
+            is_closed,
+            "{summary}"
+        );
+        assert_eq!(summary.contains("too early"), !is_closed, "{summary}");
+    }
+}

@@ -1,5 +1,6 @@
 //! A customer's membership in one report, and the fact entries that add it to the counts or retract it.
 
+use super::rounds::{ROUNDS_SERIES, RoundTotals, series_values};
 use super::{AssignedGroup, ExposureContext, ReportKind, ReportOutcome, UNCOMPARED};
 use crate::customer::fact::FactFields;
 use playbook::base::day::Day;
@@ -55,6 +56,12 @@ pub(crate) struct ReportMembership {
     /// For a calendar period of the programme: its last day.
     #[serde(rename = "z", default, skip_serializing_if = "Option::is_none")]
     pub(super) last_day: Option<i32>,
+    /// Since `ClusterVersion::V2`: the results of the run's earlier rounds when this one began.
+    #[serde(rename = "e", default, skip_serializing_if = "RoundTotals::is_empty")]
+    pub(super) earlier_totals: RoundTotals,
+    /// Since `ClusterVersion::V2`: in the latest round, the results of those that are no longer retained.
+    #[serde(rename = "y", default, skip_serializing_if = "RoundTotals::is_empty")]
+    pub(super) dropped_totals: RoundTotals,
 }
 
 /// The totals of one kind of outcome.
@@ -97,6 +104,8 @@ impl ReportMembership {
             repeats: 0,
             until: None,
             last_day: None,
+            earlier_totals: RoundTotals::default(),
+            dropped_totals: RoundTotals::default(),
         }
     }
 
@@ -126,6 +135,20 @@ impl ReportMembership {
     pub(super) fn follow(&mut self, last: &mut ReportMembership) {
         last.until = Some(self.since);
         self.repeats = last.repeats + 1;
+        self.dropped_totals = std::mem::take(&mut last.dropped_totals);
+    }
+
+    /// This round's contributions to the series of [`super::rounds`].
+    pub(super) fn series_values(&self) -> Vec<(String, f64)> {
+        let results =
+            self.tallies.iter().flat_map(|tally| series_values(&tally.metric, 1.0, tally.sum, tally.worth));
+        results.chain([(ROUNDS_SERIES.to_owned(), 1.0)]).collect()
+    }
+
+    /// Adds `pairs` to a count entry if this round has earlier ones.
+    fn with_pairs(&self, entry: FactFields, pairs: &dyn Fn(&RoundTotals) -> Vec<FactFields>) -> FactFields {
+        let pairs = (!self.earlier_totals.is_empty()).then(|| pairs(&self.earlier_totals));
+        entry.with_optional_field("pairs", pairs.filter(|pairs| !pairs.is_empty()))
     }
 
     /// Whether `at` lies in the outcome window. Later decisions don't extend it, because the treatment affects their number.
@@ -175,6 +198,9 @@ impl ReportMembership {
         let entry = entry
             .with_optional_field("amount", amount.map(|_| change))
             .with_optional_field("total", amount.map(|_| after.sum));
+        let entry = self.with_pairs(entry, &|earlier| {
+            earlier.pair_with(&series_values(metric, f64::from(before.count == 0), change, worth))
+        });
         with_worth(entry, worth, self.tallies.iter().map(|tally| tally.worth).sum())
     }
 
@@ -226,6 +252,7 @@ impl ReportMembership {
                 "chance",
                 Some(self.probability).filter(|probability| *probability > 0.0),
             );
+            let entry = self.with_pairs(entry, &RoundTotals::pair_with_new_round);
             entry.with_optional_field("repeats", (self.repeats > 0).then(|| f64::from(self.repeats)))
         });
         let mut net = 0.0;
@@ -233,6 +260,9 @@ impl ReportMembership {
             net += tally.worth;
             let sum = Some(tally.sum).filter(|sum| *sum != 0.0);
             let entry = self.entry(&tally.metric).with("first", true).with("events", f64::from(tally.count));
+            let entry = self.with_pairs(entry, &|earlier| {
+                earlier.pair_with(&series_values(&tally.metric, 1.0, tally.sum, tally.worth))
+            });
             with_worth(
                 entry.with_optional_field("amount", sum).with_optional_field("total", sum),
                 tally.worth,
