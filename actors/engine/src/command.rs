@@ -57,6 +57,7 @@ mod assignment;
 mod attribution;
 pub mod results;
 mod fact_dimensions;
+mod funnel;
 mod trace;
 pub mod at_most_once;
 

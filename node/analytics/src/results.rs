@@ -11,6 +11,7 @@ pub mod report;
 pub mod summary;
 pub mod query;
 pub mod kpis;
+pub mod funnel;
 pub mod overview;
 pub mod drift;
 pub mod watch;

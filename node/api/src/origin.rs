@@ -98,7 +98,9 @@ fn is_zero(count: &u64) -> bool {
 impl MessageTotals {
     /// Acceptances per offer presented, or `None` if both counts are zero.
     pub fn acceptance_rate(&self) -> Option<ShareAnswer> {
-        ShareAnswer::from_counts(self.accepted, self.offered.max(self.accepted))
+        // Offers that wait or were never sent have not been presented.
+        let presented = if self.sent > 0 { self.offered.min(self.sent) } else { self.offered };
+        ShareAnswer::from_counts(self.accepted, presented.max(self.accepted))
     }
 
     /// The counts of unsent messages, labelled by state and reason.

@@ -401,6 +401,9 @@ pub struct KpiAnswer {
     /// Messages opened: seen, clicked or answered.
     #[serde(default)]
     pub opened: u64,
+    /// The counts behind all rates of this row.
+    #[serde(default)]
+    pub funnel: FunnelAnswer,
     /// Delivered per message sent; null: none was sent.
     pub delivery_rate: Option<ShareAnswer>,
     /// Opened per message delivered; null: none was delivered.
@@ -441,6 +444,25 @@ pub struct KpiAnswer {
     /// Orders that have failed or timed out. Their value and cost are left out.
     #[serde(default)]
     pub failed_orders: u64,
+}
+
+/// What became of the decisions and messages of some days, however much later it happened.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub struct FunnelAnswer {
+    /// Top recommendations, except messages that failed, expired or were cancelled before they were sent.
+    pub impressions: u64,
+    /// Messages sent, with or without an offer.
+    pub sent: u64,
+    /// Those of them that were delivered.
+    pub delivered: u64,
+    /// Those of them that were opened.
+    pub opened: u64,
+    /// Impressions that were clicked.
+    pub clicked: u64,
+    /// Impressions that were accepted.
+    pub accepted: u64,
+    /// Impressions that were rejected.
+    pub rejected: u64,
 }
 
 /// The period and partner for listing leads.

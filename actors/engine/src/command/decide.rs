@@ -187,9 +187,6 @@ impl Customer {
             effects.contacts.iter().map(|contact| facts::from_contact(contact, "reserved", turn.now));
         let mut decision_fact = facts::from_decision(&decision, &request);
         decision_fact.body = facts::with_origin(decision_fact.body, Some(&origin));
-        decision_fact.body = decision_fact
-            .body
-            .with_optional_field("state", self.repeats_offer(pending, &decision).then_some("repeated"));
         // A request that waits is recorded when it is given up.
         let may_wait = pending.give_up_at.is_some()
             || effects.quiet_hold.is_some_and(|hold| hold.on_hit == OnQuiet::Defer);
@@ -198,6 +195,12 @@ impl Customer {
         let missed_messages = Vec::from_iter(code.map(|code| MissedMessage::from_request(&request, code)));
         decision_fact.body =
             decision_fact.body.with_optional_field("code", code.filter(|_| ClusterVersion::V2.is_active()));
+        if self.repeats_offer(pending, &decision) {
+            // Cancelling the earlier message took its impression back.
+            let impressions = ClusterVersion::V2.is_active().then_some(1.0);
+            decision_fact.body =
+                decision_fact.body.with("state", "repeated").with_optional_field("impressions", impressions);
+        }
         let window_ms = playbook.objective.window_ms().unwrap_or(0);
         let trial = trial.filter(|trial| {
             self.experiments.results.open_trials.try_start(&trial.offer, turn.now, window_ms)

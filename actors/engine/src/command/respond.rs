@@ -117,6 +117,7 @@ impl Customer {
         // Read the channel first, because the response ends the top recommendation that holds it.
         let impression_channel =
             self.presentation(response).map(|presentation| presentation.channel).unwrap_or_default();
+        let position = self.funnel_position(response, &target.subject.offer, target.contact.as_deref());
         let contact = target.contact.as_ref().and_then(|id| self.contacts.get_mut(id));
         let before = contact.as_ref().map(|contact| contact.outcomes());
         let mut units = UnitChanges::default();
@@ -209,13 +210,14 @@ impl Customer {
         self.enqueue_billing(turn, &mut outcome);
         if effect == ReceiptEffect::First {
             let offer = &target.subject.offer;
-            let fact = self.attribute_response(
+            let mut fact = self.attribute_response(
                 response,
                 (offer, &impression_channel),
                 outcome.contacts.first(),
                 code,
                 turn,
             );
+            fact.body = position.add_to(fact.body, response, outcome.contacts.first(), turn);
             outcome.emit(fact);
             if let Some(purchase) = purchase {
                 self.record_sale(purchase, reached_target, turn, &mut outcome);
@@ -300,7 +302,8 @@ impl Customer {
                 Some(void_reason),
             );
             if let Some(seen) = outcome.facts.pop() {
-                fact.body = fact.body.with_fields_from(seen.body, &[REACHED, "counts"]);
+                fact.body =
+                    fact.body.with_fields_from(seen.body, &[REACHED, "counts", "decided_on", "impressions"]);
             }
             outcome.emit(fact);
             outcome.contacts = vec![late_contact.clone()];

@@ -22,10 +22,10 @@ use storage::{Row, Store, StoreError, StoredFacts};
 use tracing::warn;
 
 const TURNS_PER_READ: usize = 500;
-/// A delta ends after this many turns, rows of reports, or days. That keeps it to a few megabytes.
+/// A delta ends after this many turns, rows of reports, or entries in the days' breakdowns. That keeps it to a few megabytes.
 const TURNS_MAX: usize = 50_000;
 const ROWS_MAX: usize = 4_000;
-const DAYS_MAX: usize = 8;
+const DAY_ENTRIES_MAX: usize = 40_000;
 /// The merger deletes deltas. The TTL removes any that arrive after their round.
 const TTL_MS: i64 = 400 * DAY_MS;
 /// A withdrawal that arrives later than this is historical data, as in an initial consent import, and is not counted as an opt-out.
@@ -77,6 +77,9 @@ impl Delta {
             if !self.days.entry(day.clone()).or_default().add(&fact.kind, &fact.body) && is_new {
                 self.days.remove(&day);
             }
+            for (day, adjustment) in fact.body.funnel_adjustments(&fact.kind, &day) {
+                self.days.entry(day.to_owned()).or_default().adjust_funnel(&fact.body, adjustment);
+            }
             if let Some((journey, step)) = fact.body.arrival(&fact.kind) {
                 *self.arrivals.entry(journey.to_string()).or_default().entry(step.clone()).or_default() += 1;
             }
@@ -127,7 +130,8 @@ impl Delta {
     }
 
     fn is_full(&self) -> bool {
-        self.days.len() >= DAYS_MAX || self.groups.values().map(BTreeMap::len).sum::<usize>() >= ROWS_MAX
+        self.days.values().map(|day| day.breakdown.len()).sum::<usize>() >= DAY_ENTRIES_MAX
+            || self.days.len() + self.groups.values().map(BTreeMap::len).sum::<usize>() >= ROWS_MAX
     }
 }
 

@@ -3,6 +3,7 @@
 //! Facts of different logs are added in any order, so a retraction may precede the fact that it retracts. Group counts therefore wrap below
 //! zero until a reader [normalises](GroupCounts::normalize) them.
 
+use crate::results::funnel::FunnelAdjustment;
 use crate::results::rows::Additive;
 use engine::customer::results::ROUNDS_SERIES;
 use node_api::origin::MessageTotals;
@@ -65,6 +66,15 @@ pub struct CountedBody {
     placed: f64,
     /// The change in the number of failed orders.
     failed: f64,
+    /// Since `ClusterVersion::V2`: the day of the decision, if it is not that of the fact.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    decided_on: Option<String>,
+    /// Since `ClusterVersion::V2`: false for a response to anything but a top recommendation.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    top: Option<bool>,
+    /// Since `ClusterVersion::V2`: a correction of the impressions, such as -1 for a message that was never sent.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    impressions: Option<f64>,
 }
 
 impl CountedBody {
@@ -128,6 +138,27 @@ impl CountedBody {
             message_cost,
             cost,
         }
+    }
+
+    /// The adjustments, by day, that move a fact of `day` to its place in the funnel.
+    pub fn funnel_adjustments<'a>(&'a self, kind: &str, day: &'a str) -> Vec<(&'a str, FunnelAdjustment)> {
+        if self.decided_on.is_none() && self.top.is_none() && self.impressions.is_none() {
+            return Vec::new();
+        }
+        let daily = self.activity(kind);
+        let in_funnel = if self.top == Some(false) {
+            ActivityCounts { clicked: 0, accepted: 0, rejected: 0, ..daily }
+        } else {
+            daily
+        };
+        let added = FunnelAdjustment::from_counts(&in_funnel)
+            .plus_impressions(self.impressions.unwrap_or(0.0) as i64);
+        let mut adjustments = vec![
+            (day, FunnelAdjustment::from_counts(&daily).negated()),
+            (self.decided_on.as_deref().unwrap_or(day), added),
+        ];
+        adjustments.retain(|(_, adjustment)| !adjustment.is_zero());
+        adjustments
     }
 
     fn activity(&self, kind: &str) -> ActivityCounts {
@@ -514,6 +545,9 @@ pub struct ActivityCounts {
     /// Negative while a correction has arrived before its failure. Since `ClusterVersion::V2`.
     #[serde(default, skip_serializing_if = "is_zero")]
     pub failed_orders: i64,
+    /// Since `ClusterVersion::V2`.
+    #[serde(rename = "n", default, skip_serializing_if = "FunnelAdjustment::is_zero")]
+    pub funnel_adjustment: FunnelAdjustment,
 }
 
 impl ActivityCounts {
@@ -533,6 +567,7 @@ impl ActivityCounts {
         self.orders += other.orders;
         self.failed_orders += other.failed_orders;
         self.sent_with_origin += other.sent_with_origin;
+        self.funnel_adjustment = self.funnel_adjustment.plus(other.funnel_adjustment);
     }
 
     /// The remainder after subtracting `part`.
@@ -557,6 +592,7 @@ impl ActivityCounts {
             orders: self.orders.saturating_sub(part.orders),
             failed_orders: self.failed_orders - part.failed_orders,
             sent_with_origin: self.sent_with_origin.saturating_sub(part.sent_with_origin),
+            funnel_adjustment: self.funnel_adjustment.plus(part.funnel_adjustment.negated()),
         }
     }
 }
@@ -616,16 +652,25 @@ impl Activity {
             let lead = offers.entry(offer.to_string()).or_default();
             (lead.leads, lead.amount) = (lead.leads + 1, lead.amount + pays);
         }
-        self.all.merge(&counts);
+        self.add_counts(body, offer, &counts);
+        true
+    }
+
+    pub fn adjust_funnel(&mut self, body: &CountedBody, funnel_adjustment: FunnelAdjustment) {
+        let offer = body.offer.as_ref().or(body.offers.first().map(|first| &first.offer));
+        self.add_counts(body, offer, &ActivityCounts { funnel_adjustment, ..ActivityCounts::default() });
+    }
+
+    fn add_counts(&mut self, body: &CountedBody, offer: Option<&Name>, counts: &ActivityCounts) {
+        self.all.merge(counts);
         for key in body.breakdown_keys(offer) {
             if self.breakdown.len() < BREAKDOWN_KEYS_MAX
                 || !key.starts_with("offer:")
                 || self.breakdown.contains_key(&key)
             {
-                self.breakdown.entry(key).or_default().merge(&counts);
+                self.breakdown.entry(key).or_default().merge(counts);
             }
         }
-        true
     }
 
     fn add_unsent(&mut self, kind: &str, body: &CountedBody) -> bool {

@@ -1,6 +1,7 @@
 //! KPI time series, built from daily activity.
 
 use crate::results::counts::{Activity, ActivityCounts, FeedbackCount, Outcomes, ResultCount};
+use crate::results::funnel::to_funnel;
 use crate::results::report::unit_of;
 use node_api::report::{FeedbackAnswer, KpiAnswer, KpiOutcomeAnswer, LeadsAnswer, ShareAnswer};
 use playbook::Playbook;
@@ -111,8 +112,9 @@ fn kpi_row(id: &str, counts: &ActivityCounts, outcomes: &Outcomes, playbook: Opt
         *counts;
     // Reversed costs may leave floating-point residue.
     let cost = Some(counts.cost).filter(|cost| *cost > 1e-9);
-    // Responses can exceed impressions, because yesterday's offer may get its response today.
-    let rate = |count: u64| Share { count, total: offered.max(count) }.into();
+    let funnel = to_funnel(counts);
+    // Responses can exceed impressions on days that an earlier release counted.
+    let rate = |count: u64| Share { count, total: funnel.impressions.max(count) }.into();
     let outcome = |id: &str, count: &ResultCount| KpiOutcomeAnswer {
         unit: playbook.and_then(|playbook| unit_of(playbook.results.outcome(id)?)),
         events: count.events,
@@ -127,14 +129,15 @@ fn kpi_row(id: &str, counts: &ActivityCounts, outcomes: &Outcomes, playbook: Opt
         sent,
         delivered,
         opened,
-        delivery_rate: ShareAnswer::from_counts(delivered, sent),
-        open_rate: ShareAnswer::from_counts(opened, delivered),
+        funnel,
+        delivery_rate: ShareAnswer::from_counts(funnel.delivered, funnel.sent),
+        open_rate: ShareAnswer::from_counts(funnel.opened, funnel.delivered),
         clicked,
         accepted,
         rejected,
         opt_outs: counts.opt_outs,
-        click_rate: rate(clicked),
-        acceptance_rate: rate(accepted),
+        click_rate: rate(funnel.clicked),
+        acceptance_rate: rate(funnel.accepted),
         outcomes: outcomes.iter().map(|(id, count)| (id.clone(), outcome(id, count))).collect(),
         cost,
         cost_per_acceptance: cost.filter(|_| accepted > 0).map(|cost| cost / accepted as f64),

@@ -2,6 +2,8 @@
 
 use crate::tenant::{Person, Tenant, active, day, group};
 use engine::command::Command;
+use engine::command::respond::Response;
+use engine::command::response_window::Presentation;
 use engine::customer::fact::{Fact, FactFields, FactKind, encode};
 use engine::customer::results::ReportKind::{Campaign, Experiment, Journey, Offer};
 use engine::decision::backtest::Backtest;
@@ -10,7 +12,7 @@ use node_api::report::{ResultWord, ResultsAnswer, ResultsQuery};
 use playbook::Value;
 use playbook::arms::is_in_holdout;
 use playbook::base::consent::{ConsentRecord, ConsentState};
-use playbook::base::response::ResponseKind::{Accepted, Delivered, Rejected, Sent};
+use playbook::base::response::ResponseKind::{Accepted, Delivered, Failed, Rejected, Sent};
 use storage::{FactOffset, StoredFacts};
 
 pub const PLAYBOOK: &str = r#"
@@ -541,4 +543,36 @@ async fn a_finished_run_without_a_verdict_shows_its_detectable_effect() {
         );
         assert_eq!(summary.contains("too early"), !is_closed, "{summary}");
     }
+}
+
+#[tokio::test]
+async fn rates_compare_the_same_contacts_and_daily_counts_stay() {
+    let mut tenant = tenant("");
+    let [mut ann, mut bob, mut cem] = ["ann", "bob", "cem"].map(|id| tenant.person(id, 30));
+    let logged = tenant.visit(&mut cem, "app");
+    let second_offer = Response {
+        contact_id: None,
+        decision_id: Some(logged.decision.decision_id.clone()),
+        offer: Some("beta".into()),
+        shown: Some(vec!["alpha".into(), "beta".into()]),
+        presentation: Some(Presentation::from(&logged)),
+        ..Response::to_contact("", Accepted, tenant.now)
+    };
+    tenant.apply(&mut cem, &Command::Respond(second_offer));
+    let sent = tenant.run(&mut ann, 1).expect("a message");
+    tenant.has_receipts = false;
+    let unsent = tenant.run(&mut bob, 1).expect("a message");
+    tenant.receipt(&mut bob, &unsent, Failed);
+    tenant.now = day(1.5);
+    tenant.receipt(&mut ann, &sent, Accepted);
+
+    let (total, days) = tenant.kpis(KpisBy::Day).await;
+    let daily = days.iter().map(|day| [day.offered, day.sent, day.delivered, day.accepted]);
+    assert_eq!(Vec::from_iter(daily), [[3, 1, 0, 1], [0, 0, 1, 1]]);
+    let funnels =
+        days.iter().map(|day| day.funnel).map(|day| [day.impressions, day.sent, day.delivered, day.accepted]);
+    assert_eq!(Vec::from_iter(funnels), [[2, 1, 1, 1], [0; 4]]);
+    assert_near(total.acceptance_rate.rate, 0.5);
+    let beta = tenant.kpis(KpisBy::Offer).await.1.remove(1);
+    assert_eq!((beta.accepted, beta.acceptance_rate.rate), (1, 0.0));
 }

@@ -12,15 +12,19 @@ use jiff::civil::Date;
 use maud::{Markup, html};
 use node_api::report::{KpiAnswer, KpiOutcomeAnswer, KpisAnswer};
 
-/// The days from `from` to `to` in buckets of `step` days: the first day of each, and its acceptances and impressions.
-pub(super) fn buckets(days: &[KpiAnswer], [from, to]: [&str; 2], step: i32) -> Vec<(String, [u64; 2])> {
+/// The days from `from` to `to` in buckets of `step` days: the first day of each, and its sums of `counts`.
+pub(super) fn buckets(
+    days: &[KpiAnswer],
+    [from, to]: [&str; 2],
+    step: i32,
+    counts: fn(&KpiAnswer) -> [u64; 2],
+) -> Vec<(String, [u64; 2])> {
     let Ok(first) = from.parse::<Date>() else { return Vec::new() };
     let starts = first.series(step.days()).take_while(|start| start.to_string().as_str() <= to);
     let bucket = |start: Date| {
         let range = start.to_string()..start.saturating_add(step.days()).to_string();
         let in_range = days.iter().filter(|day| range.contains(&day.id));
-        let sums = in_range
-            .fold([0, 0], |[accepted, offered], day| [accepted + day.accepted, offered + day.offered]);
+        let sums = in_range.map(counts).fold([0, 0], |sums, day| [sums[0] + day[0], sums[1] + day[1]]);
         (format_day(&range.start, "%-d %b"), sums)
     };
     starts.map(bucket).collect()
@@ -30,7 +34,8 @@ pub(super) fn trend(days: &[KpiAnswer], span: [&str; 2]) -> Markup {
     const TITLE: &str = "Accepted offers by day";
     let point =
         |(label, [accepted, _]): (String, [u64; 2])| Point { label, value: accepted as f64, interval: None };
-    let points = Vec::from_iter(buckets(days, span, 1).into_iter().map(point));
+    let points =
+        Vec::from_iter(buckets(days, span, 1, |day| [day.accepted, day.offered]).into_iter().map(point));
     ui::card(TITLE, chart::columns(TITLE, &points, &format_number))
 }
 
@@ -41,7 +46,7 @@ pub(super) fn offer_cell(context: &PageContext, offer: &KpiAnswer, query: &str) 
 /// The acceptance rate with its interval.
 pub(super) fn rate_cell(row: &KpiAnswer) -> Cell {
     let share = row.acceptance_rate;
-    match row.offered {
+    match row.funnel.impressions {
         0 => Cell::none(),
         _ => Cell::percent(share.rate).note(format!("{} to {}", percent(share.low), percent(share.high))),
     }
@@ -50,7 +55,7 @@ pub(super) fn rate_cell(row: &KpiAnswer) -> Cell {
 /// Appends the KPI columns to a table that already has its identifying columns.
 pub(super) fn columns<'a>(table: Table<'a, KpiAnswer>, context: &'a PageContext) -> Table<'a, KpiAnswer> {
     table
-        .column("Impressions", |row| Cell::count(row.offered))
+        .column("Impressions", |row| Cell::count(row.funnel.impressions))
         .column("Sent", |row| Cell::count(row.sent))
         .column("Clicked", |row| Cell::count(row.clicked))
         .column("Accepted", |row| Cell::count(row.accepted))

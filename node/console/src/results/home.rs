@@ -90,11 +90,11 @@ fn churn_avoided(period: &PeriodAnswer) -> Option<EstimateAnswer> {
 
 fn dashboard(context: &PageContext, overview: &OverviewAnswer, period_key: &str) -> Markup {
     let current = &overview.current;
-    let total = &current.activity;
+    let total = current.activity.funnel;
     let responses = total.accepted + total.rejected;
     let offers = [
-        ("Decisions", total.decisions),
-        ("Impressions", total.offered),
+        ("Decisions", current.activity.decisions),
+        ("Impressions", total.impressions),
         ("Answered", responses),
         ("Accepted", total.accepted),
     ];
@@ -205,9 +205,9 @@ fn tiles(context: &PageContext, overview: &OverviewAnswer) -> Markup {
     let share = current.acceptance_rate;
     let earlier = previous.acceptance_rate;
     let points = format!("{}\u{a0}pp", signed((share.rate - earlier.rate) * 100.0, 1));
-    let points =
-        (previous.offered > 0).then(|| (points, tone(share.low > earlier.high, share.high < earlier.low)));
-    let acceptance = html! { @if current.offered > 0 {
+    let points = (previous.funnel.impressions > 0)
+        .then(|| (points, tone(share.low > earlier.high, share.high < earlier.low)));
+    let acceptance = html! { @if current.funnel.impressions > 0 {
         div { (comparison(points, rate(earlier.rate))) }
         details { summary { "95 % interval" } (rate(share.low)) " to " (rate(share.high)) }
     } @else { "No impressions" } };
@@ -242,7 +242,7 @@ fn tiles(context: &PageContext, overview: &OverviewAnswer) -> Markup {
         churn.map_or_else(|| "–".to_owned(), |churn| format!("{} customers", customers(churn.total)));
     html! {
         div.figures {
-            (ui::figure("Acceptance rate", if current.offered > 0 { rate(share.rate) } else { "–".to_owned() }, acceptance))
+            (ui::figure("Acceptance rate", if current.funnel.impressions > 0 { rate(share.rate) } else { "–".to_owned() }, acceptance))
             (ui::figure("Churn avoided", avoided, churn_note))
             (ui::figure("Cost", money(context, cost), cost_note))
             (ui::figure("Opt-outs", format_count(current.opt_outs), opt_outs_note))
@@ -257,10 +257,15 @@ fn best_and_worst(context: &PageContext, offers: &[KpiAnswer], period_key: &str)
         offer.is_some_and(|offer| matches!(offer.kind, OfferKind::Offer | OfferKind::Retention))
     };
     let mut ranked = Vec::from_iter(
-        offers.iter().filter(|offer| offer.offered >= RANKING_IMPRESSIONS_MIN && is_for_sale(&offer.id)),
+        offers
+            .iter()
+            .filter(|offer| offer.funnel.impressions >= RANKING_IMPRESSIONS_MIN && is_for_sale(&offer.id)),
     );
     ranked.sort_by(|a, b| {
-        b.acceptance_rate.rate.total_cmp(&a.acceptance_rate.rate).then(a.offered.cmp(&b.offered))
+        b.acceptance_rate
+            .rate
+            .total_cmp(&a.acceptance_rate.rate)
+            .then(a.funnel.impressions.cmp(&b.funnel.impressions))
     });
     let best = RANKED_OFFERS_MAX.min(ranked.len().div_ceil(2));
     let worst = Vec::from_iter(ranked[best..].iter().rev().take(RANKED_OFFERS_MAX).copied());
@@ -270,7 +275,7 @@ fn best_and_worst(context: &PageContext, offers: &[KpiAnswer], period_key: &str)
         Table::new(id, rows)
             .title(title)
             .column("Offer", |offer| activity::offer_cell(context, offer, &query))
-            .column("Impressions", |offer| Cell::count(offer.offered))
+            .column("Impressions", |offer| Cell::count(offer.funnel.impressions))
             .column("Acceptance rate", |offer| activity::rate_cell(offer))
             .empty(ui::empty("Too few offers to rank", &text, ""))
             .render(context)
@@ -291,7 +296,7 @@ fn summary(context: &PageContext, overview: &OverviewAnswer) -> Markup {
         let share = period.activity.acceptance_rate;
         let net = net_value(period);
         let without_interval = |value: f64| vec![value];
-        let percents = (total.offered > 0)
+        let percents = (total.funnel.impressions > 0)
             .then(|| [share.rate, share.low, share.high].map(|fraction| fraction * 100.0).to_vec());
         [
             (

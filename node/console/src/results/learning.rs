@@ -73,8 +73,11 @@ fn weekly_rate_chart(kpis: &KpisAnswer) -> Markup {
             interval: Some([share.low * 100.0, share.high * 100.0]),
         })
     };
-    let points =
-        Vec::from_iter(buckets(&kpis.items, [&kpis.from, &kpis.to], 7).into_iter().filter_map(point));
+    let points = Vec::from_iter(
+        buckets(&kpis.items, [&kpis.from, &kpis.to], 7, |day| [day.funnel.accepted, day.funnel.impressions])
+            .into_iter()
+            .filter_map(point),
+    );
     let body = html! {
         (chart::columns(TITLE, &points, &|value| format!("{}\u{a0}%", format_number(value))))
         p.quiet.small { "With 95 % confidence intervals. Campaigns and seasons move this rate too, not only learning." }

@@ -154,7 +154,7 @@ pub(super) async fn segments(
         };
         let table = Table::new(&kind, &rows)
             .column(tab.trim_end_matches('s'), |row| Cell::link(segment_name(&context, row.0), link(row.0)))
-            .column("Impressions", |row| Cell::count(row.1.offered))
+            .column("Impressions", |row| Cell::count(row.1.funnel.impressions))
             .column("Accepted", |row| Cell::count(row.1.accepted))
             .column("Acceptance rate", |row| activity::rate_cell(&row.1))
             .empty(ui::empty(&format!("No {kind} in reports"), hint, ""));

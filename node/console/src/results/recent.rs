@@ -75,11 +75,11 @@ pub async fn figures(context: &PageContext, list_kind: ListKind, ids: &[&str]) -
     }
     let items = load_kpis(context, &period, kind).await.map(|kpis| kpis.items).unwrap_or_default();
     let to_figures = |row: KpiAnswer| {
-        let rate = (row.offered > 0).then_some(row.acceptance_rate.rate);
+        let rate = (row.funnel.impressions > 0).then_some(row.acceptance_rate.rate);
         (
             row.id,
             Figures {
-                reached: row.offered,
+                reached: row.funnel.impressions,
                 sent: row.sent,
                 accepted: row.accepted,
                 rate,

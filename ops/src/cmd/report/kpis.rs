@@ -86,7 +86,7 @@ fn kpis_table(kpis: &KpisAnswer) -> String {
         ];
         let ShareAnswer { rate, low, high } = item.acceptance_rate;
         // The rate is undefined without offers.
-        let share = match item.offered {
+        let share = match item.funnel.impressions {
             0 => [String::new(), String::new()],
             _ => [percent(rate), format!("{} to {}", percent(low), percent(high))],
         };
