@@ -409,6 +409,12 @@ impl Customer {
             let counts = self.assign_universal_holdouts(turn);
             outcome.facts.extend(facts::from_assignment(counts, turn.now));
         }
+        // The enrolment scan fires a timer for idle customers.
+        if matches!(command, Command::Timer(_))
+            && let Some(fact) = facts::from_assignment(self.enter_holdout_phases(turn), turn.now)
+        {
+            outcome.emit(fact);
+        }
         // A merge only moves messages between customers.
         if !matches!(command, Command::Identity(step) if !matches!(**step, IdentityStep::RetireAlias { .. }))
         {

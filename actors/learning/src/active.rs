@@ -31,7 +31,7 @@ pub struct PlaybookState {
     pub fault: Option<TierFault>,
     /// Journey versions and offers of other playbooks, as far as they are loaded.
     pub definitions: DefinitionCache,
-    /// The phases of its experiments, and of removed ones.
+    /// The phases of its experiments and holdouts, and of removed ones.
     pub phases: Arc<Phases>,
     /// Manual sending pauses, which are independent of the playbook.
     pub holds: Arc<Holds>,

@@ -21,6 +21,7 @@ pub mod contact_rules;
 pub mod experiments;
 pub mod arms;
 pub mod phases;
+pub mod holdout_phases;
 pub mod journeys;
 pub mod extras;
 pub mod price_plans;

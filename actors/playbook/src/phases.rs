@@ -9,6 +9,7 @@ use crate::base::value::Name;
 use crate::contents::{ANY_CHANNEL, Content};
 use crate::experiments::Experiment;
 use crate::extras::Variant;
+use crate::holdout_phases::HoldoutPhases;
 use crate::{Contents, Playbook, Rule};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -23,9 +24,15 @@ const SEPARATOR: &str = "#phase";
 /// The author of a hold that a stop rule has set.
 const STOP_RULE: &str = "its rule";
 
+#[derive(Clone, Debug, Default, PartialEq)]
+pub struct Phases {
+    pub experiments: ExperimentPhases,
+    pub holdouts: HoldoutPhases,
+}
+
 /// The phases of current and removed experiments, oldest first. An experiment that is not listed is in phase 1.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
-pub struct Phases(BTreeMap<Name, Vec<Phase>>);
+pub struct ExperimentPhases(BTreeMap<Name, Vec<Phase>>);
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Phase {
@@ -82,11 +89,11 @@ pub fn parse_report_id(id: &str) -> (&str, u32) {
 
 impl Phases {
     pub fn is_empty(&self) -> bool {
-        self.0.is_empty()
+        self.experiments.0.is_empty() && self.holdouts.all().is_empty()
     }
 
     pub fn for_experiment(&self, experiment: &str) -> &[Phase] {
-        self.0.get(experiment).map_or(&[], Vec::as_slice)
+        self.experiments.0.get(experiment).map_or(&[], Vec::as_slice)
     }
 
     /// The [`report_id`] of the latest phase.
@@ -116,15 +123,16 @@ impl Phases {
 
     /// Applies an activation of the playbook stored as `id`. Repeating it changes nothing.
     pub fn activate(&mut self, id: &str, playbook: &Playbook, at: Timestamp) {
+        self.holdouts.activate(id, playbook, at);
         let is_removed = |name: &Name| playbook.experiments.iter().all(|experiment| experiment.id != *name);
-        let removed = self.0.iter_mut().filter(|(name, _)| is_removed(name));
+        let removed = self.experiments.0.iter_mut().filter(|(name, _)| is_removed(name));
         for last in removed.filter_map(|(_, phases)| phases.last_mut()) {
             last.ended_at.get_or_insert(at);
         }
         for experiment in &playbook.experiments {
             let first = Phase { definition: Definition::new(experiment, playbook), ..Phase::first(id, at) };
             let is_running = experiment.enabled && experiment.until.is_none_or(|until| at < until);
-            let phases = self.0.entry(Name::clone(&experiment.id)).or_default();
+            let phases = self.experiments.0.entry(Name::clone(&experiment.id)).or_default();
             let Some(last) = phases.last_mut() else {
                 phases.push(first);
                 continue;
@@ -150,14 +158,15 @@ impl Phases {
     /// Records that an experiment was in a playbook from before phases were kept. Call it for the latest playbook first.
     pub fn backdate(&mut self, experiment: Name, playbook: &str, [from, to]: [Timestamp; 2]) {
         let ended = || vec![Phase { ended_at: Some(to), ..Phase::first(playbook, from) }];
-        self.0.entry(experiment).or_insert_with(ended)[0].started_at = from;
+        self.experiments.0.entry(experiment).or_insert_with(ended)[0].started_at = from;
     }
 
     fn evict_oldest(&mut self) {
-        while self.0.values().map(Vec::len).sum::<usize>() > PHASES_TOTAL_MAX {
-            let removed = self.0.iter().filter_map(|(name, phases)| Some((phases.last()?.ended_at?, name)));
+        while self.experiments.0.values().map(Vec::len).sum::<usize>() > PHASES_TOTAL_MAX {
+            let removed =
+                self.experiments.0.iter().filter_map(|(name, phases)| Some((phases.last()?.ended_at?, name)));
             let Some(oldest) = removed.min().map(|(_, name)| Name::clone(name)) else { return };
-            self.0.remove(&oldest);
+            self.experiments.0.remove(&oldest);
         }
     }
 }

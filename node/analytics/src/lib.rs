@@ -15,9 +15,11 @@ pub const FEATURE: Feature = Feature {
     start_jobs: |core| {
         counting::start_jobs(core);
         results::watch::start_jobs(core);
+        results::enrolment::start_job(core);
         learner::start_jobs(core);
         learner::model_retention::start_job(core);
     },
+    scans: &[results::enrolment::SCAN],
     describe_metrics: metrics::describe,
     reconcile: Some(|store, _| Box::pin(reconcile::reconcile(&**store))),
     ..Feature::NONE

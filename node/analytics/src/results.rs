@@ -13,6 +13,8 @@ pub mod query;
 pub mod kpis;
 pub mod funnel;
 pub mod overview;
+mod phase_totals;
+pub(crate) mod enrolment;
 pub mod drift;
 pub mod watch;
 pub(crate) mod backtest_run;

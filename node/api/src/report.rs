@@ -29,7 +29,7 @@ pub struct ResultsQuery {
     pub channel: Option<String>,
     /// `true`: only customers counted under the earlier exposure rule. `false`: only those counted under the current rule.
     pub legacy: Option<bool>,
-    /// The phase of an experiment; default: the latest.
+    /// The phase of an experiment or holdout; default: the latest.
     pub phase: Option<u32>,
 }
 
@@ -67,10 +67,10 @@ pub struct ResultsAnswer {
     /// Why an experiment was stopped, by its rule or by hand.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub stopped: Option<Name>,
-    /// The phase of an experiment that is reported.
+    /// The phase of an experiment or holdout that is reported.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub phase: Option<u32>,
-    /// All phases of an experiment, oldest first.
+    /// All phases of an experiment or of an edited holdout, oldest first.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub phases: Vec<PhaseAnswer>,
     /// True if the run selects by a private tag that the caller may not see: its figures are rounded, and small ones are 0.
@@ -111,15 +111,21 @@ pub enum Caveat {
     MissingFacts,
     /// Figures are rounded to protect a private tag.
     Rounded,
+    /// The report covers one of several phases of a holdout.
+    HoldoutPhase,
+    /// Idle customers have yet to enter a holdout's phase.
+    Enrolling,
 }
 
 impl Caveat {
-    const ALL: [Caveat; 5] = [
+    const ALL: [Caveat; 7] = [
         Caveat::LegacyExposures,
         Caveat::LegacyMessages,
         Caveat::NeedsOwnHoldout,
         Caveat::MissingFacts,
         Caveat::Rounded,
+        Caveat::HoldoutPhase,
+        Caveat::Enrolling,
     ];
 
     /// The sentence in the report's summary.
@@ -138,6 +144,12 @@ impl Caveat {
                  give it a holdout of its own."
             }
             Caveat::MissingFacts => "Some facts were removed before they were counted.",
+            Caveat::HoldoutPhase => {
+                "The control group was changed, and these figures cover only one of its phases. Marketing from an earlier phase may carry over."
+            }
+            Caveat::Enrolling => {
+                "Customers are still being entered into the control group's new phase, so these figures are incomplete."
+            }
             Caveat::Rounded => crate::campaign::ROUNDING_NOTICE,
         }
     }
@@ -573,6 +585,9 @@ pub struct OverviewAnswer {
     pub previous: PeriodAnswer,
     /// Whether the current period includes today.
     pub is_running: bool,
+    /// Whether customers are still being entered into a new phase of the holdout, which is left out until then.
+    #[serde(default)]
+    pub is_enrolling: bool,
     /// The universal holdout that the programme is compared with; null: the playbook has none.
     pub holdout: Option<Name>,
     /// The outcome that counts as churn: of those with `better: less`, the one with the largest loss per event.
@@ -609,6 +624,9 @@ pub struct PeriodAnswer {
 pub struct ProgrammeAnswer {
     /// `2026-03`, `2026-Q1` or `2026`.
     pub period: String,
+    /// The number of the holdout's phases that are added up. The group sizes are those of the last one.
+    #[serde(default)]
+    pub phases: u32,
     /// Customers outside the holdout.
     pub customers: u64,
     /// Customers in the holdout.

@@ -69,7 +69,7 @@ fn link(kind: &str, id: &str, title: &str) -> Markup {
         "journey" => journey_path(id),
         "offer" => offer_path(id),
         "audience" => audience::path(id),
-        "experiment" => results::report_path(kind, id),
+        "experiment" | "holdout" => results::report_path("experiment", id),
         _ => return html! { bdi { (title) } },
     };
     html! { a href=(path) { bdi { (title) } } }

@@ -63,7 +63,7 @@ pub(crate) async fn find_breakages(core: &Core, candidate: Candidate<'_>) -> Res
             let successor = next.journeys.get(&journey.id).unwrap_or(journey);
             add_new(journey_problems(journey, &active, now), journey_problems(successor, &next, now));
         }
-        breakages.extend(new_phases(&phases, &next, now));
+        breakages.extend(new_phases(&phases, &active, &next, now));
         breakages.extend(interactions.iter().flat_map(|table| model_warnings(table, &active, &next)));
         breakages
     };

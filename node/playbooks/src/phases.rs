@@ -9,8 +9,10 @@ use super::{PlaybookError, Playbooks};
 use compiler::source::Source;
 use node_api::uses::{Breakage, ItemUser, NEW_PHASE};
 use node_runtime::store::kv::Document;
+use playbook::base::version::ClusterVersion;
 use playbook::experiments::Experiment;
-use playbook::phases::Phases;
+use playbook::holdout_phases::HoldoutPhases;
+use playbook::phases::{ExperimentPhases, Phases};
 use playbook::{Playbook, Timestamp};
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
@@ -27,11 +29,25 @@ const FORMER_BYTES_MAX: usize = 512 << 20;
 #[derive(Clone, Default, Serialize, Deserialize)]
 struct Checkpoint {
     activations: usize,
-    phases: Phases,
+    phases: ExperimentPhases,
+    /// Since `ClusterVersion::V2`.
+    #[serde(default, skip_serializing_if = "HoldoutPhases::is_untracked")]
+    holdouts: HoldoutPhases,
 }
 
-/// The experiments whose counts would start again if `next` were activated.
-pub(crate) fn new_phases(current: &Phases, next: &Playbook, now: Timestamp) -> Vec<Breakage> {
+impl Checkpoint {
+    fn into_phases(self) -> Phases {
+        Phases { experiments: self.phases, holdouts: self.holdouts }
+    }
+}
+
+/// The experiments and holdouts whose counts would start again if `next` were activated.
+pub(crate) fn new_phases(
+    current: &Phases,
+    active: &Playbook,
+    next: &Playbook,
+    now: Timestamp,
+) -> Vec<Breakage> {
     let phases = with_playbook(current.clone(), next, now);
     let new_phase_warning = |experiment: &Experiment| {
         let before = current.for_experiment(&experiment.id).last()?;
@@ -44,7 +60,32 @@ pub(crate) fn new_phases(current: &Phases, next: &Playbook, now: Timestamp) -> V
         );
         Some(ItemUser::new("experiment", &experiment.id, None).breakage(NEW_PHASE, text))
     };
-    next.experiments.iter().filter_map(new_phase_warning).collect()
+    let experiments = next.experiments.iter().filter_map(new_phase_warning);
+    experiments.chain(new_holdout_phases(current.holdouts.clone(), active, next, now)).collect()
+}
+
+fn new_holdout_phases(
+    mut phases: HoldoutPhases,
+    active: &Playbook,
+    next: &Playbook,
+    now: Timestamp,
+) -> Vec<Breakage> {
+    phases.start_tracking();
+    phases.activate("", active, now);
+    let last_sequence = phases.all().last().map_or(0, |phase| phase.sequence);
+    phases.activate("", next, now);
+    let started = phases.all().iter().filter(|phase| phase.sequence > last_sequence);
+    let warnings = started.filter(|phase| phase.number > 1 || phase.inherits_customers).map(|phase| {
+let reason = &phase.reason;
+let text = if ClusterVersion::V2.is_active() {
+format!("phase {} starts, because {reason}; customers change groups, and earlier marketing may carry over. Earlier phases \
+                 stay readable", phase.number)
+} else {
+format!("its report would be wrong, because {reason}; run `rapport cluster finalize` first, so that a phase starts")
+};
+ItemUser::new("holdout", &phase.holdout, None).breakage(NEW_PHASE, text)
+});
+    warnings.collect()
 }
 
 impl Playbooks {
@@ -55,15 +96,26 @@ impl Playbooks {
         activations: &[Activation],
     ) -> Result<Arc<Phases>, PlaybookError> {
         let checkpoint = self.read_checkpoint(activations, Some(playbook)).await?;
-        Ok(with_playbook(checkpoint.phases, playbook, (self.clock)()))
+        Ok(with_playbook(checkpoint.into_phases(), playbook, (self.clock)()))
     }
 
     /// Brings the checkpoint up to date before an activation, and returns its phases.
     pub(super) async fn checkpoint_phases(&self, active: Option<&Playbook>) -> Result<Phases, PlaybookError> {
-        let checkpoint = self.read_checkpoint(&self.store.activations().await?, active).await?;
+        let activations = self.store.activations().await?;
+        let checkpoint = self.read_checkpoint(&activations, active).await?;
+        let first_at = Timestamp::from_ms(activations.first().map_or(0, |first| first.at_ms));
+        // The counts so far become phase 1 of the active holdouts, so those have to be known.
+        let may_track = ClusterVersion::V2.is_active() && (active.is_some() || activations.is_empty());
         let advance = |stored: &mut Option<Checkpoint>| {
             stored.take_if(|stored| stored.activations < checkpoint.activations);
-            Ok::<_, StoreError>(stored.get_or_insert_with(|| checkpoint.clone()).phases.clone())
+            let stored = stored.get_or_insert_with(|| checkpoint.clone());
+            if may_track && stored.holdouts.is_untracked() {
+                stored.holdouts.start_tracking();
+                if let Some(active) = active {
+                    stored.holdouts.activate(authored_id(&active.id), active, first_at);
+                }
+            }
+            Ok::<_, StoreError>(stored.clone().into_phases())
         };
         Ok(self.checkpoint().update_option(advance).await?)
     }
@@ -78,22 +130,27 @@ impl Playbooks {
         let is_first = stored.is_none();
         let from_last =
             || Checkpoint { activations: activations.len().saturating_sub(1), ..Checkpoint::default() };
-        let mut checkpoint = stored.unwrap_or_else(from_last);
-        for Activation { playbook_id: id, at_ms } in activations.iter().skip(checkpoint.activations) {
+        let checkpoint = stored.unwrap_or_else(from_last);
+        let applied = checkpoint.activations;
+        let mut phases = checkpoint.into_phases();
+        for Activation { playbook_id: id, at_ms } in activations.iter().skip(applied) {
             let at = Timestamp::from_ms(*at_ms);
             match compiled.filter(|playbook| authored_id(&playbook.id) == id) {
-                Some(playbook) => checkpoint.phases.activate(id, playbook, at),
+                Some(playbook) => phases.activate(id, playbook, at),
                 None => match self.by_id_if_readable(id).await? {
-                    Some(playbook) => checkpoint.phases.activate(id, &playbook, at),
+                    Some(playbook) => phases.activate(id, &playbook, at),
                     None => warn!(playbook = id, "experiment phases skip a playbook that does not compile"),
                 },
             }
-            checkpoint.activations += 1;
         }
         if is_first {
-            self.add_earlier_experiments(&mut checkpoint.phases, activations).await?;
+            self.add_earlier_experiments(&mut phases, activations).await?;
         }
-        Ok(checkpoint)
+        Ok(Checkpoint {
+            activations: applied.max(activations.len()),
+            phases: phases.experiments,
+            holdouts: phases.holdouts,
+        })
     }
 
     /// Earlier releases counted everything under the experiment's id. Those counts become phase 1, even for removed experiments.

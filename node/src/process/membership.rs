@@ -362,7 +362,9 @@ async fn follow_playbook(core: &Core, changed: &Notify) -> JobResult {
             // A node that missed both an activation and its rollback has the right playbook, but outdated phases.
             let may_lack_phases = is_view_stable
                 && followed_version != Some(state.version)
-                && active.is_some_and(|playbook| !playbook.experiments.is_empty());
+                && active.is_some_and(|playbook| {
+                    !playbook.experiments.is_empty() || !playbook.holdouts.is_empty()
+                });
             if is_new || may_lack_phases {
                 match core.state::<Playbooks>().follow_cluster(&core.node).await {
                     Ok(()) if is_new => info!(playbook = agreed_id, "activated the playbook of the cluster"),

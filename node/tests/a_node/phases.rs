@@ -1,6 +1,7 @@
 //! An experiment's counts, stop and budget belong to its definition.
 
 use crate::jobs::{Setup, start, wait_until};
+use playbook::arms::bucket;
 use serde_json::{Value as Json, json};
 use std::time::Duration;
 
@@ -97,5 +98,62 @@ fn a_reused_name_inherits_neither_counts_nor_a_stop() {
         setup.cluster.catch_up().unwrap();
         setup.clients[0].get("/v1/holds").json()["holds"] == json!([])
     });
+    setup.cluster.stop().unwrap();
+}
+
+#[test]
+fn the_overview_adds_the_phases_of_the_universal_holdout() {
+    let setup = start(1);
+    let client = &setup.clients[0];
+    let now = || setup.clock.clock()();
+    let publish_holdout = |(id, salt, buckets): (&str, &str, u64)| {
+        setup.clock.advance(Duration::from_secs(60));
+        let base = BASE.replace("on: bought", "on: bought, worth: '10'");
+        let text = format!("{base}holdouts: [{{id: {id}, salt: {salt}, share: {}}}]", buckets as f64 / 1e4);
+        client
+            .json(
+                "POST",
+                "/v1/playbooks",
+                &json!({"files": [{"name": "all.yaml", "text": text}], "activate": true}),
+            )
+            .json()
+    };
+    let holdouts = [("control", "a", 5_000), ("control", "a", 2_000), ("renamed", "b", 3_000)];
+    let customers = Vec::from_iter((0..CUSTOMERS).map(|n| format!("c{n}")));
+    let mut expected = 0.0;
+    let mut purchases = Vec::new();
+    for (index, holdout) in holdouts.into_iter().enumerate() {
+        let published = publish_holdout(holdout);
+        assert_eq!(published["breaks"][0]["code"] == "new_phase", index > 0, "{published}");
+        if index == 0 {
+            play(&setup, "", &[]);
+        }
+        // Most customers stay idle, and all purchases are reported in the last phase.
+        let buyers = &customers[10 * index..][..15];
+        let held_out =
+            |ids: &[String]| ids.iter().filter(|id| bucket(holdout.1, id) < holdout.2).count() as f64;
+        expected += 10.0 * (15.0 - held_out(buyers) * CUSTOMERS as f64 / held_out(&customers));
+        purchases.extend(buyers.iter().map(|buyer| (buyer, now().plus_ms(1_000).to_string())));
+    }
+    setup.clock.advance(Duration::from_secs(60));
+    for (buyer, time) in purchases {
+        let event = json!({"specversion": "1.0", "id": time, "time": time, "source": "shop", "type": "bought", "subject": buyer});
+        assert_eq!(client.json("POST", "/v1/events", &event).json()["accepted"], 1);
+    }
+    wait_until("everybody has entered", || client.get("/v1/overview").json()["is_enrolling"] == false);
+    setup.cluster.catch_up().unwrap();
+    let programme = client.get("/v1/overview").json()["current"]["programme"].take();
+    assert!(
+        (programme["net_value"]["total"].as_f64().unwrap() - expected).abs() < 1e-6,
+        "{expected}: {programme}"
+    );
+    let mut low = 0.0;
+    for path in ["control?phase=1", "control", "renamed"] {
+        let report = client.get(&format!("/v1/reports/experiment/{path}")).json();
+        let groups = counts(&report);
+        assert_eq!([groups[0][0] + groups[1][0], groups[0][1] + groups[1][1]], [CUSTOMERS, 15], "{report}");
+        low += report["groups"][0]["net_value"]["low"].as_f64().unwrap();
+    }
+    assert!((programme["net_value"]["low"].as_f64().unwrap() - low).abs() < 1e-6, "{low}: {programme}");
     setup.cluster.stop().unwrap();
 }

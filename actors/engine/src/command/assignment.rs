@@ -26,6 +26,7 @@ use playbook::base::origin::{Origin, RunRound};
 use playbook::base::timestamp::Timestamp;
 use playbook::base::value::Name;
 use playbook::experiments::{Experiment, Holdout};
+use playbook::holdout_phases::{HoldoutPhase, HoldoutPhases};
 use playbook::journeys::Action;
 use playbook::offer::Offer;
 use playbook::{Journey, Playbook};
@@ -223,7 +224,7 @@ impl Customer {
         let diverged_count = playbook
             .holdouts
             .iter()
-            .filter(|holdout| self.experiments.results.has_diverged(&holdout.id))
+            .filter(|holdout| self.experiments.results.has_diverged(divergence_key(holdout, turn)))
             .count();
         let mut counts = Vec::new();
         for (history, is_needed) in [
@@ -235,9 +236,9 @@ impl Customer {
             let Some((channel, offer)) = found else { continue };
             let marketing = MarketingAction::from_offer(offer, playbook, turn.now);
             let is_comparable = match history {
-                History::Whole => self.is_first_treatment(marketing),
+                History::Whole => self.is_first_treatment(marketing, turn),
                 History::Untreated => {
-                    marketing.holdouts().next().is_some() && !self.is_first_treatment(marketing)
+                    marketing.holdouts().next().is_some() && !self.is_first_treatment(marketing, turn)
                 }
             };
             if is_comparable {
@@ -265,9 +266,9 @@ impl Customer {
     }
 
     /// Whether the customer's history is still comparable to the activity's control group: its own holdout, or else the universal one.
-    fn is_first_treatment(&self, marketing: MarketingAction<'_>) -> bool {
+    fn is_first_treatment(&self, marketing: MarketingAction<'_>, turn: Turn<'_>) -> bool {
         let narrowest = marketing.holdouts().last();
-        narrowest.is_some_and(|holdout| !self.experiments.results.has_diverged(&holdout.id))
+        narrowest.is_some_and(|holdout| !self.experiments.results.has_diverged(divergence_key(holdout, turn)))
     }
 
     /// Records that the customer is treated or held out, which is the exposure for each partial holdout covering the activity.
@@ -280,9 +281,13 @@ impl Customer {
         let holdouts: Vec<&Holdout> = marketing.holdouts().collect();
         let mut groups = Vec::new();
         for holdout in &holdouts {
-            if !self.experiments.results.has_diverged(&holdout.id) {
-                groups.extend(self.holdout_group(holdout, &holdouts).filter(|_| holdout.matches.is_some()));
-                self.experiments.results.record_divergence(&holdout.id, self.products.iter());
+            if !self.experiments.results.has_diverged(divergence_key(holdout, turn)) {
+                groups.extend(
+                    self.holdout_group(holdout, &holdouts, turn).filter(|_| holdout.matches.is_some()),
+                );
+                self.experiments
+                    .results
+                    .record_divergence(divergence_key(holdout, turn), self.products.iter());
             }
         }
         self.record_exposures(&groups, channel, turn.now, turn)
@@ -311,7 +316,7 @@ impl Customer {
         if let Some(marketing) = MarketingAction::from_action(journey, action, playbook, turn.now) {
             if let Action::Offer(step) = action
                 && let Some(offer) = playbook.offer(&step.offer)
-                && self.is_first_treatment(MarketingAction::from_offer(offer, playbook, turn.now))
+                && self.is_first_treatment(MarketingAction::from_offer(offer, playbook, turn.now), turn)
             {
                 groups.extend(self.offer_groups(offer, None, turn));
             }
@@ -329,12 +334,15 @@ impl Customer {
         }
         let universal: Vec<&Holdout> =
             playbook.holdouts.iter().filter(|holdout| holdout.matches.is_none()).collect();
-        let mut counts = Vec::new();
+        let mut counts = self.enter_holdout_phases(turn);
         for holdout in &universal {
-            if self.experiments.results.is_assignment_final(&holdout.id) {
+            let results = &self.experiments.results;
+            if results.has_diverged(&holdout.id)
+                && results.is_assigned(turn.active.phases.holdouts.report_id(holdout))
+            {
                 continue;
             }
-            let Some(group) = self.holdout_group(holdout, &universal) else { continue };
+            let Some(group) = self.holdout_group(holdout, &universal, turn) else { continue };
             if self.experiments.results.group(ReportKind::Experiment, &holdout.id).is_some() {
                 // The customer was treated or held out under the earlier assignment rule.
                 self.experiments.results.record_divergence(&holdout.id, self.products.iter());
@@ -346,6 +354,32 @@ impl Customer {
                     .results
                     .assign(&group, exposure_context(turn.now, &channel, &segments, playbook)),
             );
+        }
+        counts
+    }
+
+    /// The phases of universal holdouts that have started since the customer was assigned, and that it has yet to enter.
+    pub fn missed_holdout_phases<'a>(&self, phases: &'a HoldoutPhases) -> Vec<&'a HoldoutPhase> {
+        if phases.last_inheriting().is_none() {
+            return Vec::new();
+        }
+        let is_missing = |phase: &&HoldoutPhase| !self.experiments.results.is_assigned(&phase.report_id);
+        let missing = phases.universal().skip_while(is_missing).filter(is_missing);
+        missing
+            .filter(|phase| phase.inherits_customers && phase.definition.holds_out(self.id()).is_some())
+            .collect()
+    }
+
+    /// Counts the customer in the phases that it has missed, as of their start. Entering at its next activity would select by treatment.
+    pub(super) fn enter_holdout_phases(&mut self, turn: Turn<'_>) -> Vec<FactFields> {
+        let mut counts = Vec::new();
+        for phase in self.missed_holdout_phases(&turn.active.phases.holdouts) {
+            let control = (phase.definition.holds_out(self.id()) == Some(true)).then_some(&phase.holdout);
+            let group = group_in_holdout_report(&phase.report_id, control, phase.definition.buckets);
+            let segments = self.segments(turn);
+            let channel = Name::default();
+            let context = exposure_context(phase.started_at, &channel, &segments, &turn.active.playbook);
+            counts.extend(self.experiments.results.assign(&group, context));
         }
         counts
     }
@@ -445,16 +479,18 @@ impl Customer {
     }
 
     /// The customer's group in a holdout's own report. `None` if another of `holdouts` prevents treatment.
-    fn holdout_group(&self, holdout: &Holdout, holdouts: &[&Holdout]) -> Option<AssignedGroup> {
+    fn holdout_group(
+        &self,
+        holdout: &Holdout,
+        holdouts: &[&Holdout],
+        turn: Turn<'_>,
+    ) -> Option<AssignedGroup> {
         if holdouts.iter().any(|other| other.id != holdout.id && is_in_holdout(other, self.id())) {
             return None;
         }
-        let (group, probability) = if is_in_holdout(holdout, self.id()) {
-            (Name::clone(&holdout.id), holdout_share(holdout))
-        } else {
-            (OPTIMISED.into(), 1.0 - holdout_share(holdout))
-        };
-        Some(AssignedGroup::new(ReportKind::Experiment, &holdout.id, group, probability))
+        let report_id = turn.active.phases.holdouts.report_id(holdout);
+        let control = is_in_holdout(holdout, self.id()).then_some(&holdout.id);
+        Some(group_in_holdout_report(report_id, control, holdout.buckets))
     }
 }
 
@@ -495,6 +531,20 @@ fn exposure_context<'a>(
         gap_ms: playbook.results.within_ms_min(),
         segments,
     }
+}
+
+/// The `control` group if the customer is in it, and otherwise the treated group.
+fn group_in_holdout_report(report_id: &Name, control: Option<&Name>, buckets: u32) -> AssignedGroup {
+    let share = f64::from(buckets) / BUCKETS as f64;
+    match control {
+        Some(control) => AssignedGroup::new(ReportKind::Experiment, report_id, Name::clone(control), share),
+        None => AssignedGroup::new(ReportKind::Experiment, report_id, OPTIMISED.into(), 1.0 - share),
+    }
+}
+
+/// The name under which the first treatment is recorded. For a partial holdout that is the exposure, which each phase needs anew.
+fn divergence_key<'a>(holdout: &'a Holdout, turn: Turn<'a>) -> &'a Name {
+    if holdout.matches.is_some() { turn.active.phases.holdouts.report_id(holdout) } else { &holdout.id }
 }
 
 fn holdout_share(holdout: &Holdout) -> f64 {

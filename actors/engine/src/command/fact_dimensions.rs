@@ -4,7 +4,7 @@
 
 use crate::command::attribution::acceptance_cost;
 use crate::command::outcome::{Outcome, Turn};
-use crate::command::results::REACHED;
+use crate::command::results::{REACHED, is_holdout_report};
 use crate::customer::Customer;
 use crate::customer::contact_history::{Charge, Contact};
 use crate::customer::fact::{Fact, FactFields, FactKind};
@@ -41,10 +41,9 @@ impl Customer {
 
     /// The experiment and arm under which activity at this time is counted.
     pub(super) fn report_arm(&self, at: Timestamp, turn: Turn<'_>) -> Option<(Name, Name)> {
-        let is_holdout = |id: &str| turn.active.playbook.holdouts.iter().any(|holdout| *holdout.id == *id);
         let (experiment, arm) =
             self.experiments.results.experiment_at(at, DEFAULT_OUTCOME_WINDOW_MS, |id| {
-                !is_holdout(id) && turn.active.phases.includes(id, at)
+                !is_holdout_report(id, turn) && turn.active.phases.includes(id, at)
             })?;
         Some((parse_report_id(experiment).0.into(), Name::clone(arm)))
     }

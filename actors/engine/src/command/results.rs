@@ -169,8 +169,12 @@ impl Customer {
             let journey = playbook.journeys.get(context.origin?.step()?.0)?;
             Some(MarketingAction::from_step(&journey.id, &journey.purpose, playbook, turn.now))
         });
-        let holdouts: Vec<&Name> =
-            marketing.into_iter().flat_map(MarketingAction::holdouts).map(|holdout| &holdout.id).collect();
+        let phases = &turn.active.phases.holdouts;
+        let holdouts: Vec<&Name> = marketing
+            .into_iter()
+            .flat_map(MarketingAction::holdouts)
+            .map(|holdout| phases.report_id(holdout))
+            .collect();
         let journey = match (context.origin, context.offer) {
             (Some(origin), _) => origin.step().map(|(journey, _)| Name::clone(journey)),
             (None, Some(_)) => {
@@ -192,7 +196,7 @@ impl Customer {
         let is_credited = |membership: &&mut ReportMembership| match membership.kind {
             _ if context.is_order_correction && membership.count(ORDER_PLACED) == 0 => false,
             // An arm is credited with everything that its customers do. Holdouts and content tests cover only certain offers.
-            ReportKind::Experiment if playbook.holdouts.iter().any(|holdout| holdout.id == membership.id) => {
+            ReportKind::Experiment if is_holdout_report(&membership.id, turn) => {
                 holdouts.contains(&&membership.id)
             }
             ReportKind::Experiment => {
@@ -234,11 +238,22 @@ impl Customer {
             credit(membership);
         }
         self.experiments.results.memberships_mut().filter(is_credited).for_each(credit);
-        counts.extend(self.experiments.results.credit_programme(
-            &holdouts,
-            days(context.at, turn),
-            report_outcome,
-        ));
+        if !holdouts.is_empty() {
+            counts.extend(self.credit_programme(context.at, report_outcome, turn));
+        }
+        counts
+    }
+
+    /// Credits a result to the universal holdouts, in their phases at its time.
+    fn credit_programme(
+        &mut self,
+        at: Timestamp,
+        result: ReportOutcome<'_>,
+        turn: Turn<'_>,
+    ) -> Vec<FactFields> {
+        let mut counts = self.enter_holdout_phases(turn);
+        let report_ids = turn.active.phases.holdouts.programme_ids(&turn.active.playbook, at);
+        counts.extend(self.experiments.results.credit_programme(&report_ids, days(at, turn), result));
         counts
     }
 
@@ -277,12 +292,7 @@ impl Customer {
                         && is_in_phase(membership, applied_event.at, turn)
                 });
                 counts.extend(observing.map(|membership| membership.credit(report_outcome)));
-                let holdouts: Vec<&Name> = playbook.holdouts.iter().map(|holdout| &holdout.id).collect();
-                counts.extend(results.credit_programme(
-                    &holdouts,
-                    days(applied_event.at, turn),
-                    report_outcome,
-                ));
+                counts.extend(self.credit_programme(applied_event.at, report_outcome, turn));
             }
             let mut fact = facts::from_outcome(rule, [amount, worth], event, applied_event.at);
             if worth.is_some() && playbook.objective.window_ms().is_some() {
@@ -343,11 +353,24 @@ fn stages_reached(message: &Contact, kind: ResponseKind) -> Vec<Name> {
     stages.into_iter().filter(is_first_proof).map(|(stage, _)| stage.into()).collect()
 }
 
-/// Whether `at` lies in the membership's experiment phase. Always true for other reports.
+/// Whether `at` lies in the membership's phase of an experiment or holdout. Always true for other reports.
 fn is_in_phase(membership: &ReportMembership, at: Timestamp, turn: Turn<'_>) -> bool {
-    membership.kind != ReportKind::Experiment
-        || turn.active.phases.includes(&membership.id, at)
-        || turn.active.playbook.holdouts.iter().any(|holdout| holdout.id == membership.id)
+    let phases = &turn.active.phases;
+    if membership.kind != ReportKind::Experiment {
+        true
+    } else if is_holdout_report(&membership.id, turn) {
+        phases.holdouts.by_report_id(&membership.id).is_none_or(|phase| phase.includes(at))
+    } else {
+        phases.includes(&membership.id, at)
+    }
+}
+
+/// Whether a report of the kind `experiment` is that of a holdout. Either may reuse the id of the other once that is removed.
+pub(super) fn is_holdout_report(report_id: &str, turn: Turn<'_>) -> bool {
+    let (id, _) = parse_report_id(report_id);
+    let phases = &turn.active.phases;
+    turn.active.playbook.holdouts.iter().any(|holdout| *holdout.id == *id)
+        || phases.holdouts.by_report_id(report_id).is_some() && phases.for_experiment(id).is_empty()
 }
 
 /// The dates of `at` and of now, in the tenant's time zone.

@@ -1,6 +1,7 @@
 //! Routes for reports and KPI time series.
 
 use crate::counting::progress::Progress;
+use crate::results::enrolment::Enrolment;
 use crate::results::kpis::{self, KpisBy, compute_kpis};
 use crate::results::overview::build_overview;
 use crate::results::query::build_report;
@@ -11,9 +12,10 @@ use learning::active::PlaybookState;
 use node_api::experiment::PhaseAnswer;
 use node_api::proposal::PartnerLeadsAnswer;
 use node_api::report::{
-    KpiAnswer, KpisAnswer, KpisQuery, LeadLedgerAnswer, LeadsQuery, OverviewAnswer, OverviewQuery,
+    Caveat, KpiAnswer, KpisAnswer, KpisQuery, LeadLedgerAnswer, LeadsQuery, OverviewAnswer, OverviewQuery,
     ResultsAnswer, ResultsQuery, parse_day,
 };
+use node_api::time::Time;
 use node_delivery::gateway::holds::run_key;
 use node_playbooks::Playbooks;
 use node_web::access::caller::Caller;
@@ -65,14 +67,16 @@ pub async fn report(
         }
         _ => Rounding::default(),
     };
-    let report =
-        match active.as_ref().filter(|active| kind == ReportKind::Experiment && has_phases(active, &id)) {
-            Some(active) => phase_report(&core, active, &id, &query).await?,
-            None if query.phase.is_some() => {
-                return Err(Problem::not_found("unknown_report", format!("{id} has no phases; omit phase")));
-            }
-            None => build_report(&*core.store, (kind, &id), &query, playbook, today(&core), rounding).await?,
-        };
+    let report = match active.as_ref().filter(|_| kind == ReportKind::Experiment) {
+        Some(active) if has_phases(active, &id) => phase_report(&core, active, &id, &query).await?,
+        Some(active) if is_edited_holdout(active, &id) => {
+            holdout_phase_report(&core, active, &id, &query).await?
+        }
+        _ if query.phase.is_some() => {
+            return Err(Problem::not_found("unknown_report", format!("{id} has no phases; omit phase")));
+        }
+        _ => build_report(&*core.store, (kind, &id), &query, playbook, today(&core), rounding).await?,
+    };
     Ok(reply::json(&report))
 }
 
@@ -123,6 +127,57 @@ async fn phase_report(
         report
             .told
             .push(format!("This is phase {number} of {latest}. It started on {day}, because {reason}."));
+    }
+    Ok(report)
+}
+
+fn is_edited_holdout(active: &PlaybookState, id: &str) -> bool {
+    let mut phases = active.phases.holdouts.all().iter().filter(|phase| *phase.holdout == *id);
+    phases.any(|phase| phase.number > 1 || phase.inherits_customers || phase.ended_at.is_some())
+}
+
+/// Reports one phase of a holdout: by default, the last one that started by the last requested day.
+async fn holdout_phase_report(
+    core: &Core,
+    active: &PlaybookState,
+    id: &str,
+    query: &ResultsQuery,
+) -> Result<ResultsAnswer, Problem> {
+    let phases = Vec::from_iter(active.phases.holdouts.all().iter().filter(|phase| *phase.holdout == *id));
+    let last_day = parse_day("to", query.to.as_deref())?.unwrap_or_else(|| today(core));
+    let zone = &active.playbook.tenant.zone;
+    let phase = match query.phase {
+        Some(number) => phases.iter().find(|phase| phase.number == number),
+        None => phases
+            .iter()
+            .rfind(|phase| Day::from_timestamp(phase.started_at, zone) <= last_day)
+            .or(phases.first()),
+    };
+    let phase = phase.ok_or_else(|| {
+        let available = Vec::from_iter(phases.iter().map(|phase| phase.number.to_string())).join(", ");
+        Problem::not_found(
+            "unknown_report",
+            format!("holdout {id} has no such phase; choose one of {available}"),
+        )
+    })?;
+    let playbook = match phase.ended_at {
+        Some(_) => core.state::<Playbooks>().by_id(&phase.playbook).await?,
+        None => Arc::clone(&active.playbook),
+    };
+    let query = ResultsQuery { phase: Some(phase.number), ..query.clone() };
+    let subject = (ReportKind::Experiment, id);
+    let mut report =
+        build_report(&*core.store, subject, &query, Some(&*playbook), today(core), Rounding::default())
+            .await?;
+    report.phases.extend(phases.iter().map(|phase| PhaseAnswer {
+        phase: phase.number,
+        reason: phase.reason.clone(),
+        started_at: Time(phase.started_at),
+        ended_at: phase.ended_at.map(Time),
+    }));
+    report.told.push(Caveat::HoldoutPhase.as_str().to_owned());
+    if Enrolment::read(&*core.store).await?.is_pending(phase) {
+        report.told.insert(0, Caveat::Enrolling.as_str().to_owned());
     }
     Ok(report)
 }
@@ -184,8 +239,9 @@ async fn without_rounded_runs(
 /// `GET /v1/overview`
 pub async fn overview(core: web::Data<Core>, query: web::Query<OverviewQuery>) -> ApiResult<OverviewAnswer> {
     let active = core.node.playbook();
-    let playbook = active.as_ref().map(|active| &*active.playbook);
-    Ok(reply::json(&build_overview(&*core.store, query.period.as_deref(), playbook, today(&core)).await?))
+    Ok(reply::json(
+        &build_overview(&*core.store, query.period.as_deref(), active.as_ref(), today(&core)).await?,
+    ))
 }
 
 /// `GET /v1/leads`

@@ -2,12 +2,15 @@
 //! activity.
 
 use crate::counting::progress::Progress;
+use crate::results::enrolment::Enrolment;
 use crate::results::kpis::{KpisBy, compute_kpis};
+use crate::results::phase_totals::{PhaseEffect, add_phases};
 use crate::results::query::programme_groups;
 use crate::results::report::{Filter, Groups, ReportSubject, Span, sum_groups};
-use crate::results::rows::read_groups;
+use crate::results::rows::{GroupsByDay, read_groups};
 use crate::results::watch::read_days;
 use engine::customer::results::{OPTIMISED, ReportKind};
+use learning::active::PlaybookState;
 use node_api::report::{EstimateAnswer, OverviewAnswer, PeriodAnswer, ProgrammeAnswer};
 use node_web::error::Problem;
 use playbook::base::day::{Day, Period};
@@ -23,9 +26,10 @@ const TREND_MONTHS: usize = 12;
 pub async fn build_overview(
     store: &dyn Store,
     period: Option<&str>,
-    playbook: Option<&Playbook>,
+    active: Option<&PlaybookState>,
     today: Day,
 ) -> Result<OverviewAnswer, Problem> {
+    let playbook = active.map(|active| &*active.playbook);
     let period = period.map_or(Ok(Period::containing(today)[0]), |text| parse_period(text, today))?;
     let before = period_before(period);
     let is_running = today <= period.last();
@@ -39,15 +43,28 @@ pub async fn build_overview(
 
     let mut holdouts = playbook.iter().flat_map(|playbook| &playbook.holdouts);
     let holdout = holdouts.find(|holdout| holdout.matches.is_none()).map(|holdout| &holdout.id);
-    let kind = ReportKind::Experiment;
-    let id = holdout.map_or("", |id| &**id);
-    let assigned = read_groups(store, kind.as_str(), id, &Span::default()).await?;
-    let all_time = sum_groups(&assigned, &Span::default(), Filter::default());
+    let phases = match active {
+        Some(active) => read_phases(store, active, holdout).await?,
+        None => Vec::new(),
+    };
+
+    let is_enrolling = phases.iter().any(|phase| phase.is_enrolling);
+    let all_time = Vec::from_iter(
+        phases.iter().map(|phase| sum_groups(&phase.assigned, &Span::default(), Filter::default())),
+    );
     let churn = playbook.and_then(|playbook| churn_outcome(playbook, &all_time));
-    let subject = ReportSubject { kind, id, playbook, days: None };
     let effect_in = async |period: Period| {
-        let groups = programme_groups(store, id, &assigned, Some(period)).await?;
-        Ok::<_, StoreError>(effect(&subject, &groups, period, churn.as_deref()))
+        let mut effects = Vec::new();
+        for phase in &phases {
+            if phase.is_enrolling || phase.last_day.is_some_and(|day| day < period.first()) {
+                continue;
+            }
+            let subject =
+                ReportSubject { kind: ReportKind::Experiment, id: &phase.holdout, playbook, days: None };
+            let groups = programme_groups(store, &phase.report_id, &phase.assigned, Some(period)).await?;
+            effects.extend(effect(&subject, &groups, period, churn.as_deref()));
+        }
+        Ok::<_, StoreError>(add_phases(&effects))
     };
     let mut months = Vec::new();
     let mut month = Period::containing(last)[0];
@@ -72,6 +89,7 @@ pub async fn build_overview(
         current: period_response(period, last, activity, effect_in(period).await?),
         previous: period_response(before, last_before, activity_before, effect_in(before).await?),
         is_running,
+        is_enrolling,
         holdout: holdout.cloned(),
         churn_outcome: churn.clone(),
         currency: playbook.map(|playbook| playbook.tenant.currency.clone()),
@@ -80,6 +98,50 @@ pub async fn build_overview(
         days: by_day,
         offers: compute_kpis(&days, KpisBy::Offer, playbook).1,
     })
+}
+
+/// A phase of the first universal holdout.
+struct ProgrammePhase {
+    holdout: Name,
+    report_id: Name,
+    last_day: Option<Day>,
+    is_enrolling: bool,
+    /// The rows of its own report.
+    assigned: GroupsByDay,
+}
+
+/// Reads the phases of whichever universal holdout came first at the time. `holdout` does now.
+async fn read_phases(
+    store: &dyn Store,
+    active: &PlaybookState,
+    holdout: Option<&Name>,
+) -> Result<Vec<ProgrammePhase>, StoreError> {
+    let read_phase = async |holdout: &Name, report_id: &Name| {
+        let assigned =
+            read_groups(store, ReportKind::Experiment.as_str(), report_id, &Span::default()).await?;
+        Ok::<_, StoreError>(ProgrammePhase {
+            holdout: holdout.clone(),
+            report_id: report_id.clone(),
+            last_day: None,
+            is_enrolling: false,
+            assigned,
+        })
+    };
+    if let Some(holdout) = holdout.filter(|_| active.phases.holdouts.is_untracked()) {
+        return Ok(vec![read_phase(holdout, holdout).await?]);
+    }
+    let enrolment = Enrolment::read(store).await?;
+    let mut phases = Vec::new();
+    for phase in active.phases.holdouts.all().iter().filter(|phase| phase.definition.is_primary) {
+        phases.push(ProgrammePhase {
+            last_day: phase
+                .ended_at
+                .map(|end| Day::from_timestamp(end.plus_ms(-1), &active.playbook.tenant.zone)),
+            is_enrolling: enrolment.is_pending(phase),
+            ..read_phase(&phase.holdout, &phase.report_id).await?
+        });
+    }
+    Ok(phases)
 }
 
 fn parse_period(text: &str, today: Day) -> Result<Period, Problem> {
@@ -102,9 +164,10 @@ fn period_before(period: Period) -> Period {
 
 /// Picks the churn outcome: among those where less is better, the one with the highest loss per event. Ties go to an outcome with a
 /// `worth`, then to the longest window.
-fn churn_outcome(playbook: &Playbook, groups: &Groups) -> Option<Name> {
+fn churn_outcome(playbook: &Playbook, phases: &[Groups]) -> Option<Name> {
     let rank = |rule: &OutcomeDefinition| {
-        let tallies = groups.values().map(|group| group.tally(&format!("outcome:{}", rule.id)));
+        let tallies =
+            phases.iter().flat_map(Groups::values).map(|group| group.tally(&format!("outcome:{}", rule.id)));
         let (loss, events) =
             tallies.fold((0.0, 0), |total, tally| (total.0 - tally.worth, total.1 + tally.events));
         ((loss / events.max(1) as f64).ceil() as i64, rule.worth.is_some(), rule.within_ms)
@@ -119,13 +182,15 @@ fn effect(
     groups: &Groups,
     period: Period,
     churn: Option<&str>,
-) -> Option<ProgrammeAnswer> {
+) -> Option<PhaseEffect> {
     let control_customers = groups.get(subject.id).map(|group| group.customers).filter(|size| *size > 0)?;
     let compared = subject.compare(groups, Some(subject.id));
     let treated = compared.into_iter().find(|group| group.id == OPTIMISED && group.customers > 0)?;
     let churned = churn.and_then(|id| treated.outcomes.get(id)?.incremental);
-    Some(ProgrammeAnswer {
+    let detectable_churn = churn.and_then(|id| treated.outcomes.get(id)?.visible);
+    let programme = ProgrammeAnswer {
         period: period.to_string(),
+        phases: 1,
         customers: treated.customers,
         control_customers,
         fair: treated.fair,
@@ -136,5 +201,6 @@ fn effect(
             high: 0.0 - increase.low,
             verdict: increase.verdict,
         }),
-    })
+    };
+    Some(PhaseEffect { programme, detectable_churn })
 }

@@ -20,7 +20,7 @@ use playbook::base::timestamp::DAY_MS;
 use playbook::phases::report_id;
 use storage::{Store, StoreError};
 
-/// Builds the report with this kind and id. For an experiment, `playbook` must be that of `query.phase`.
+/// Builds the report with this kind and id. For an experiment or holdout, `playbook` must be that of `query.phase`.
 ///
 /// # Errors
 /// 404 `unknown_report` for an item that has never existed, 400 `bad_date` or `unknown_group`, and store errors.
@@ -68,8 +68,8 @@ pub async fn build_report(
         let mut periods = from.or(to).into_iter().flat_map(Period::containing);
         let period = periods.find(|period| to.unwrap_or(today) <= period.last());
         is_closed = period.is_some_and(|period| period.last() < today);
-        let rows = read_groups(store, kind.as_str(), id, &Span::default()).await?;
-        let assigned = programme_groups(store, id, &rows, period).await?;
+        let rows = read_groups(store, kind.as_str(), &counts_id, &Span::default()).await?;
+        let assigned = programme_groups(store, &counts_id, &rows, period).await?;
         // After an upgrade, keep showing the legacy counts until customers have been assigned.
         if !assigned.is_empty() {
             if groups.values().any(GroupCounts::is_legacy) {

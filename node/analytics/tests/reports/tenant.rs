@@ -270,7 +270,7 @@ impl Tenant {
     pub async fn overview(&mut self, period: &str) -> Result<OverviewAnswer, String> {
         self.count().await;
         let today = Day::from_timestamp(self.now, &TimeZone::UTC);
-        let overview = build_overview(&*self.store, Some(period), Some(&self.active.playbook), today).await;
+        let overview = build_overview(&*self.store, Some(period), Some(&self.active), today).await;
         overview.map_err(|problem| problem.to_string())
     }
 

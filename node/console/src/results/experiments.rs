@@ -162,11 +162,12 @@ pub(super) async fn show(context: PageContext, id: web::Path<String>) -> Result<
     };
     let report = load_report(&context, "experiment", &id, &period).await?;
     let mut experiments = context.formatter.playbook().into_iter().flat_map(|playbook| &playbook.experiments);
-    let has_ended =
-        report.phases.iter().any(|phase| Some(phase.phase) == report.phase && phase.ended_at.is_some());
+    let is_holdout = report.measure.is_none() && report.groups.iter().any(|group| group.id == *id);
+    let has_ended = !is_holdout
+        && report.phases.iter().any(|phase| Some(phase.phase) == report.phase && phase.ended_at.is_some());
     let experiment = experiments.find(|experiment| *experiment.id == **id && !has_ended);
     let title = label(&id);
-    let baseline = report.against.as_deref().filter(|_| report.phase.is_some());
+    let baseline = report.against.as_deref().filter(|_| report.phase.is_some() && !is_holdout);
     let mut header = Header::new(&title).back("Experiments", &format!("{CONSOLE_PREFIX}/experiments"));
     if let Some(experiment) = experiment {
         let (status_label, tone) = status(&context, experiment, Some(&report));
@@ -195,7 +196,7 @@ pub(super) async fn show(context: PageContext, id: web::Path<String>) -> Result<
         }
         (lift::table(&context, &Lift::all(&report, &report.groups), baseline))
         (groups(&context, &report, "Variant"))
-        @if report.phase.is_some() && !report.segments.is_empty() { (by_segment(&context, &report)) }
+        @if baseline.is_some() && !report.segments.is_empty() { (by_segment(&context, &report)) }
     };
     Ok(context.page(&title, MenuItem::Experiments, &body))
 }

@@ -14,7 +14,8 @@ use crate::ui::{self, Header, Tone};
 use actix_web::HttpResponse;
 use maud::{Markup, html};
 use node_api::report::{
-    EstimateAnswer, KpiAnswer, NetValueAnswer, OverviewAnswer, OverviewQuery, PeriodAnswer, ProgrammeAnswer,
+    Caveat, EstimateAnswer, KpiAnswer, NetValueAnswer, OverviewAnswer, OverviewQuery, PeriodAnswer,
+    ProgrammeAnswer,
 };
 use node_web::access::rights::Right;
 use node_web::page_session::CONSOLE_PREFIX;
@@ -111,6 +112,7 @@ fn dashboard(context: &PageContext, overview: &OverviewAnswer, period_key: &str)
         return ui::card("", ui::empty("No results in this period", text, offers));
     }
     html! {
+        @if overview.is_enrolling { (ui::notice(Tone::Warn, Caveat::Enrolling.as_str())) }
         (ui::card("", headline(context, overview)))
         (tiles(context, overview))
         div.halves { (activity::trend(&overview.days, [&current.from, &current.to])) (ui::card("Funnel", funnel)) }
@@ -179,6 +181,10 @@ fn headline(context: &PageContext, overview: &OverviewAnswer) -> Markup {
                 p.quiet.small {
                     (format_count(programme.customers)) " customers, compared with " (format_count(programme.control_customers))
                     " in the control group, who get no marketing."
+                    @if programme.phases > 1 {
+                        " The control group was changed, so this adds up " (programme.phases) " phases. Marketing from one phase may carry over "
+                        "into the next."
+                    }
                 }
             }
         }

@@ -17,9 +17,9 @@ pub fn period_id(holdout: &str, period: Period) -> String {
 }
 
 impl ReportMemberships {
-    /// Whether [`ReportMemberships::assign`] can change nothing any more.
-    pub fn is_assignment_final(&self, holdout: &str) -> bool {
-        self.has_diverged(holdout) && self.programme.iter().any(|membership| *membership.id == *holdout)
+    /// Whether the customer counts in this phase of a universal holdout.
+    pub fn is_assigned(&self, report_id: &str) -> bool {
+        self.programme.iter().any(|membership| *membership.id == *report_id)
     }
 
     /// Assigns the customer to a group of a universal holdout. Its segments track its attributes until it is first treated or held out.
