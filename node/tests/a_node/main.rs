@@ -27,6 +27,7 @@ mod tasks;
 mod consumers;
 mod counting;
 mod phases;
+mod late_responses;
 mod incremental;
 mod activations;
 mod playbook_failure;
