@@ -13,7 +13,7 @@ use learning::drift::Drift;
 use learning::forest::Forest;
 use learning::impressions::Impression;
 use learning::schedule::table_is_due;
-use learning::upper::UpperTiers;
+use learning::supplement::TableSupplement;
 use learning::{
     InteractionTable, OutcomeChange, OutcomeCounts, OutcomeCountsTable, Outcomes, TrainingExample,
 };
@@ -93,11 +93,11 @@ fn model_bytes(playbook: &Playbook, outcomes: u64) -> usize {
     };
     let training_examples: Vec<TrainingExample> = (0..outcomes).map(example).collect();
     let training_examples: Vec<&TrainingExample> = training_examples.iter().collect();
-    let upper = UpperTiers {
+    let supplement = TableSupplement {
         forest: Some(Forest::train(&training_examples, &[], &Drift::default())),
-        ..UpperTiers::default()
+        ..TableSupplement::default()
     };
-    InteractionTable::train(&training_examples, outcomes, now, ChallengerResult::default(), upper)
+    InteractionTable::train(&training_examples, outcomes, now, ChallengerResult::default(), supplement)
         .bytes()
         .len()
 }

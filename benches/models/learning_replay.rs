@@ -17,8 +17,8 @@ use engine::decision::log::LoggedDecision;
 use learning::active::PlaybookState;
 use learning::sampling::TAGS_MAX;
 use learning::schedule::{self, TRAINING_INTERVAL_MIN};
+use learning::supplement::TableSupplement;
 use learning::training::{ChallengerChecks, Training, challenger_models};
-use learning::upper::UpperTiers;
 use learning::{
     InteractionTable, OutcomeChange, OutcomeCounts, OutcomeCountsTable, Outcomes, TrainingExample,
 };
@@ -194,7 +194,7 @@ impl Node {
             previous: before,
             playbook,
             now,
-            upper: UpperTiers::default(),
+            supplement: TableSupplement::default(),
         }
         .run(&mut self.challenger_checks);
         let elapsed = Duration::from_secs_f64(benches::cpu_seconds() - cpu_before);

@@ -14,9 +14,9 @@ use engine::customer::Customer;
 use engine::decision::log::LoggedDecision;
 use learning::TrainingExample;
 use learning::active::PlaybookState;
+use learning::supplement::TableSupplement;
 use learning::training::{ChallengerChecks, Training, challenger_models};
 use learning::uplift::{EffectModel, TrialExample, with_effects};
-use learning::upper::UpperTiers;
 use playbook::Dictionary;
 use playbook::base::consent::{ConsentRecord, ConsentState};
 use playbook::base::customer_id::CustomerId;
@@ -70,7 +70,7 @@ fn main() {
                 }));
             }
             let outcomes = training_examples.len() as u64;
-            let upper = UpperTiers::default();
+            let supplement = TableSupplement::default();
             let table = Training {
                 training_examples: &training_examples,
                 online: None,
@@ -78,10 +78,10 @@ fn main() {
                 previous: previous_table,
                 playbook: &playbook,
                 now,
-                upper,
+                supplement,
             }
             .run(&mut challenger_checks);
-            let effects = previous_table.and_then(|table| table.upper.effects.as_ref());
+            let effects = previous_table.and_then(|table| table.supplement.effects.as_ref());
             let effects = (!trials.is_empty()).then(|| EffectModel::train(&trials, effects, now));
             let table = with_effects(Some(table), previous_table, effects).expect("a table");
             active = active.with_models(Arc::new(table));

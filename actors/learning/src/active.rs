@@ -115,9 +115,10 @@ impl PlaybookState {
         let table = self.interactions.as_ref().filter(|_| self.fault.is_none());
         let choice = self.playbook.learning.model();
         // Trials may mature before any impression has.
-        let scoring = table.filter(|table| table.upper.effects.is_none() || table.body.training_size > 0);
+        let scoring =
+            table.filter(|table| table.supplement.effects.is_none() || table.body.training_size > 0);
         let (scorer, fallback) = Scorer::choose(choice, scoring.map(|table| &**table), self.fault);
-        let effects_fault = match table.and_then(|table| table.upper.effects.as_ref()) {
+        let effects_fault = match table.and_then(|table| table.supplement.effects.as_ref()) {
             _ if self.playbook.objective.window_ms().is_none() => None,
             Some(effects) => effects.fault(),
             None => self.fault.or(Some(TierFault::Missing)),

@@ -8,8 +8,8 @@ use crate::binary_features::{BinaryFeature, active_features_of};
 use crate::challenger::ChallengerResult;
 use crate::drift::Drift;
 use crate::regression::{Linear, Loss, OnlineRegression, Regression, Row};
+use crate::supplement::{TableSupplement, Touchpoint};
 use crate::table::content_id;
-use crate::upper::{Touchpoint, UpperTiers};
 use playbook::base::msgpack;
 use playbook::base::sort::SharedSort;
 use playbook::base::timestamp::Timestamp;
@@ -34,8 +34,8 @@ const TOUCHPOINT_MIN: usize = 500;
 pub struct InteractionTable {
     id: Name,
     pub body: InteractionBody,
-    /// The higher tiers, encoded after the weights.
-    pub upper: UpperTiers,
+    /// The other models and the diagnostics, encoded after the weights.
+    pub supplement: TableSupplement,
     bytes: Vec<u8>,
 }
 
@@ -70,19 +70,19 @@ impl InteractionTable {
         outcomes: u64,
         now: Timestamp,
         check_result: ChallengerResult,
-        upper: UpperTiers,
+        supplement: TableSupplement,
     ) -> InteractionTable {
-        let (body, upper) = fit(training_examples, None, outcomes, now, upper);
-        InteractionTable::freeze(InteractionBody { check_result, ..body }, upper)
+        let (body, supplement) = fit(training_examples, None, outcomes, now, supplement);
+        InteractionTable::freeze(InteractionBody { check_result, ..body }, supplement)
     }
 
     /// Encodes the weights and the higher tiers as an immutable table.
-    pub fn freeze(body: InteractionBody, upper: UpperTiers) -> InteractionTable {
+    pub fn freeze(body: InteractionBody, supplement: TableSupplement) -> InteractionTable {
         let mut bytes = msgpack::to_vec(&body);
-        if upper != UpperTiers::default() {
-            msgpack::write(&mut bytes, &upper);
+        if supplement != TableSupplement::default() {
+            msgpack::write(&mut bytes, &supplement);
         }
-        InteractionTable { id: content_id(&bytes), body, upper, bytes }
+        InteractionTable { id: content_id(&bytes), body, supplement, bytes }
     }
 
     /// Decodes a table and verifies its content hash.
@@ -103,11 +103,11 @@ impl InteractionTable {
             return Err(Unreadable::new("table of interactions", "it lacks weights"));
         }
         // Higher tiers written by a newer release are ignored: the weights suffice to decide.
-        let upper = UpperTiers::deserialize(&mut input).unwrap_or_default();
-        if !upper.is_valid(body.features.len()) {
+        let supplement = TableSupplement::deserialize(&mut input).unwrap_or_default();
+        if !supplement.is_valid(body.features.len()) {
             return Err(Unreadable::new("table of interactions", "its upper model tiers are damaged"));
         }
-        Ok(InteractionTable { id, body, upper, bytes: bytes.to_vec() })
+        Ok(InteractionTable { id, body, supplement, bytes: bytes.to_vec() })
     }
 
     /// SHA-256 of the bytes, hexadecimal.
@@ -140,14 +140,14 @@ fn row(example: &TrainingExample) -> Row<'_> {
     }
 }
 
-/// Fits one regression for the weights of all offers, pooled by family, and of each channel. Continues from the drift in `upper`.
+/// Fits one regression for the weights of all offers, pooled by family, and of each channel. Continues from the drift in `supplement`.
 pub(crate) fn fit(
     training_examples: &[&TrainingExample],
     online: Option<&OnlineRegression>,
     outcomes: u64,
     now: Timestamp,
-    mut upper: UpperTiers,
-) -> (InteractionBody, UpperTiers) {
+    mut supplement: TableSupplement,
+) -> (InteractionBody, TableSupplement) {
     // Exploration depends on these counts, so it widens after a change.
     let mut counts: BTreeMap<&Name, (f64, &Name)> = BTreeMap::new();
     let (mut model, drift) = if let Some(online) = online {
@@ -159,14 +159,14 @@ pub(crate) fn fit(
     } else {
         let (rows, times): (Vec<_>, Vec<_>) =
             training_examples.iter().map(|example| (row(example), example.at)).unzip();
-        let (model, drift) = upper.drift.fit(&rows, &times, Loss::Logistic);
+        let (model, drift) = supplement.drift.fit(&rows, &times, Loss::Logistic);
         for example in training_examples {
             counts.entry(&example.offer).or_insert((0.0, &example.family)).0 +=
                 drift.retained_weight(example.at);
         }
         (model, drift)
     };
-    upper.touchpoints = touchpoints(training_examples, &mut model);
+    supplement.touchpoints = touchpoints(training_examples, &mut model);
     let mut top_offers: Vec<_> = counts.into_iter().collect();
     top_offers.shared_sort_by(|(_, (a, _)), (_, (b, _))| b.total_cmp(a));
     top_offers.truncate(OFFERS_MAX);
@@ -181,8 +181,9 @@ pub(crate) fn fit(
     };
     let offers = top_offers.iter().map(|(offer, (_, family))| offer_weights(offer, family)).collect();
     let (intercept, shared) = quantize(&model.shared);
-    upper.outcomes_by_offer = top_offers.iter().map(|(_, (count, _))| count.round() as u32).collect();
-    (upper.report.importance, upper.report.examined, upper.drift) = (model.importance, model.examined, drift);
+    supplement.outcomes_by_offer = top_offers.iter().map(|(_, (count, _))| count.round() as u32).collect();
+    (supplement.report.importance, supplement.report.examined, supplement.drift) =
+        (model.importance, model.examined, drift);
     let learned_from = online.map_or(training_examples.len() as u64, |online| online.rows);
     let check_result = ChallengerResult::default();
     let features = model.features;
@@ -197,7 +198,7 @@ pub(crate) fn fit(
             learned_at: now,
             check_result,
         },
-        upper,
+        supplement,
     )
 }
 

@@ -33,7 +33,7 @@ pub mod calibration;
 pub mod prediction_counts;
 pub mod lookalike;
 pub mod uplift;
-pub mod upper;
+pub mod supplement;
 pub mod training;
 pub mod tiers;
 pub mod scoring_time;

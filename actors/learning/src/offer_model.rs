@@ -9,8 +9,8 @@ use crate::forest::{Forest, OfferFeatures};
 use crate::interactions::{InteractionBody, InteractionTable, log_odds};
 use crate::pinned_priors::PinnedPrior;
 use crate::sparse_weights::SparseWeights;
+use crate::supplement::Touchpoint;
 use crate::tiers::Scorer;
-use crate::upper::Touchpoint;
 use playbook::affinity::logit;
 use playbook::base::value::Name;
 use playbook::offer::Offer;
@@ -66,10 +66,10 @@ impl OfferModel {
             intercept: log_odds(touchpoint.intercept),
             weights: touchpoint.weights.iter().map(|weight| log_odds(*weight) as f32).collect(),
         };
-        let touchpoints = table.upper.touchpoints.iter().filter(|_| scorer == Scorer::Touchpoint);
+        let touchpoints = table.supplement.touchpoints.iter().filter(|_| scorer == Scorer::Touchpoint);
         let touchpoints: Vec<_> =
             touchpoints.map(|(channel, touchpoint)| (Name::clone(channel), to_row(touchpoint))).collect();
-        let forest = table.upper.forest.as_ref().filter(|_| scorer == Scorer::Trees);
+        let forest = table.supplement.forest.as_ref().filter(|_| scorer == Scorer::Trees);
         let offer_features = forest.map_or_else(Box::default, |forest| {
             playbook.offers.iter().map(|offer| forest.offer_features(offer)).collect()
         });
@@ -108,7 +108,7 @@ impl OfferModel {
     #[inline]
     pub fn outcomes(&self, channel: &str) -> u64 {
         let touchpoint =
-            || self.table.upper.touchpoints.get(channel).map_or(0, |touchpoint| touchpoint.outcomes);
+            || self.table.supplement.touchpoints.get(channel).map_or(0, |touchpoint| touchpoint.outcomes);
         if self.scorer == Scorer::Touchpoint { touchpoint() } else { self.table.body.outcomes }
     }
 
@@ -258,7 +258,7 @@ impl OfferModel {
 
     #[inline]
     fn forest(&self) -> Option<&Forest> {
-        self.table.upper.forest.as_ref().filter(|_| self.scorer == Scorer::Trees)
+        self.table.supplement.forest.as_ref().filter(|_| self.scorer == Scorer::Trees)
     }
 
     fn feature_set(&self, offer_ix: usize, customer: &CustomerFeatures) -> FeatureSet {
@@ -270,7 +270,7 @@ impl OfferModel {
 
 fn count_outcomes_by_offer(playbook: &Playbook, table: &InteractionTable) -> Box<[u32]> {
     let counts: BTreeMap<&Name, &u32> =
-        table.body.offers.keys().zip(&table.upper.outcomes_by_offer).collect();
+        table.body.offers.keys().zip(&table.supplement.outcomes_by_offer).collect();
     let offers = playbook.offers.iter().filter(|_| !counts.is_empty());
     offers.map(|offer| counts.get(&offer.id).map_or(0, |count| **count)).collect()
 }

@@ -33,12 +33,12 @@ impl PinnedPrior {
 
 impl InteractionTable {
     pub fn pinned_prior(&self, offer: &str) -> Option<&PinnedPrior> {
-        self.upper.safeguards.as_ref()?.pinned_priors.get(offer)
+        self.supplement.safeguards.as_ref()?.pinned_priors.get(offer)
     }
 
     /// The offers with enough outcomes that an edit can disturb their weights.
     pub fn learned_offers(&self) -> impl Iterator<Item = &Name> {
-        let outcomes = self.body.offers.keys().zip(&self.upper.outcomes_by_offer);
+        let outcomes = self.body.offers.keys().zip(&self.supplement.outcomes_by_offer);
         outcomes.filter(|(_, count)| **count >= OUTCOMES_MIN).map(|(offer, _)| offer)
     }
 }

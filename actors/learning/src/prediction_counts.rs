@@ -131,7 +131,7 @@ impl RecentPredictions {
     /// the table had learned their offer, or before customers' behaviour changed.
     pub fn miscalibrated(&self, table: &InteractionTable) -> Vec<Scorer> {
         self.miscalibrated_since(&|offer| {
-            Some(table.pinned_prior(offer)?.pinned_at).max(table.upper.drift.changed_at())
+            Some(table.pinned_prior(offer)?.pinned_at).max(table.supplement.drift.changed_at())
         })
     }
 

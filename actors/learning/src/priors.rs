@@ -46,9 +46,9 @@ impl LearnedTiers {
     pub fn new(playbook: &Playbook, table: &Arc<InteractionTable>, scorer: Scorer) -> LearnedTiers {
         let is_learned = scorer != Scorer::Bayes;
         let uses_central = playbook.learning.model() == ModelChoice::Central
-            && table.upper.central.as_ref().is_some_and(|policy| policy.passes_check);
+            && table.supplement.central.as_ref().is_some_and(|policy| policy.passes_check);
         let has_effects = playbook.objective.window_ms().is_some()
-            && table.upper.effects.as_ref().is_some_and(|model| model.passes_check);
+            && table.supplement.effects.as_ref().is_some_and(|model| model.passes_check);
         LearnedTiers {
             model: is_learned.then(|| Arc::new(OfferModel::new(playbook, Arc::clone(table), scorer))),
             central: uses_central.then(|| Arc::clone(table)),
@@ -123,13 +123,13 @@ impl PriorTable {
     /// The central policy, if it is in use.
     #[inline]
     pub fn central(&self) -> Option<&CentralPolicy> {
-        self.learned.central.as_ref()?.upper.central.as_ref()
+        self.learned.central.as_ref()?.supplement.central.as_ref()
     }
 
     /// The incremental model, if it ranks marketing.
     #[inline]
     pub fn effects(&self) -> Option<&EffectModel> {
-        self.learned.effects.as_ref()?.upper.effects.as_ref()
+        self.learned.effects.as_ref()?.supplement.effects.as_ref()
     }
 
     /// Why the incremental model is not in use, although the playbook enables it.

@@ -98,9 +98,9 @@ impl Scorer {
             (.., None, None) => return fall_back_to_base(TierFault::Missing),
             (_, Some(table), None) => table,
         };
-        let upper = &table.upper;
-        let has_trees = upper.forest.is_some();
-        let has_touchpoints = !upper.touchpoints.is_empty();
+        let supplement = &table.supplement;
+        let has_trees = supplement.forest.is_some();
+        let has_touchpoints = !supplement.touchpoints.is_empty();
         let or_interactions = |is_available: bool, scorer: Scorer| {
             if is_available {
                 (scorer, None)
@@ -108,7 +108,7 @@ impl Scorer {
                 (Scorer::Interactions, Some(Fallback { tier: choice, fault: TierFault::Missing }))
             }
         };
-        let is_calibrated = |scorer: Scorer| !upper.miscalibrated().contains(&scorer);
+        let is_calibrated = |scorer: Scorer| !supplement.miscalibrated().contains(&scorer);
         // Touchpoints only add to the shared weights, so their errors count against both tiers.
         let has_sound_weights = table.body.check_result.passes_check
             && is_calibrated(Scorer::Interactions)
@@ -116,7 +116,7 @@ impl Scorer {
         match choice {
             ModelChoice::Central => {
                 let (scorer, lower_fallback) = Scorer::choose(ModelChoice::Auto, Some(table), None);
-                let fault = upper.central.as_ref().map_or(Some(TierFault::Missing), |policy| {
+                let fault = supplement.central.as_ref().map_or(Some(TierFault::Missing), |policy| {
                     (!policy.passes_check).then_some(TierFault::Drifting)
                 });
                 (scorer, lower_fallback.or(fault.map(|fault| Fallback { tier: choice, fault })))
@@ -125,14 +125,14 @@ impl Scorer {
             ModelChoice::Trees => or_interactions(has_trees, Scorer::Trees),
             ModelChoice::Interactions | ModelChoice::Bayes => (Scorer::Interactions, None),
             ModelChoice::Auto if !has_sound_weights => {
-                let scorer = if upper.check_results.trees && has_trees && is_calibrated(Scorer::Trees) {
+                let scorer = if supplement.check_results.trees && has_trees && is_calibrated(Scorer::Trees) {
                     Scorer::Trees
                 } else {
                     Scorer::Bayes
                 };
                 (scorer, Some(Fallback { tier: ModelChoice::Interactions, fault: TierFault::Drifting }))
             }
-            ModelChoice::Auto if upper.check_results.touchpoint && has_touchpoints => {
+            ModelChoice::Auto if supplement.check_results.touchpoint && has_touchpoints => {
                 (Scorer::Touchpoint, None)
             }
             ModelChoice::Auto => (Scorer::Interactions, None),

@@ -8,8 +8,8 @@ use crate::challenger::ChallengerCheck;
 use crate::forest::Forest;
 use crate::pinned_priors::pin_priors;
 use crate::regression::OnlineRegression;
+use crate::supplement::{TableSupplement, TierCheckResults};
 use crate::tiers::Scorer;
-use crate::upper::{UpperCheckResults, UpperTiers};
 use crate::{InteractionTable, OfferModel, TrainingExample, interactions};
 use playbook::Playbook;
 use playbook::base::timestamp::Timestamp;
@@ -38,7 +38,7 @@ pub struct Training<'a> {
     /// The time by which the examples had matured.
     pub now: Timestamp,
     /// The models that are learned from other examples.
-    pub upper: UpperTiers,
+    pub supplement: TableSupplement,
 }
 
 /// Compares each tier with the one below.
@@ -52,21 +52,21 @@ pub struct ChallengerChecks {
 impl Training<'_> {
     /// Trains the table. After concept drift the checks start over, because they evaluated outdated models.
     pub fn run(self, checks: &mut ChallengerChecks) -> InteractionTable {
-        let Training { training_examples, online, outcomes, previous, playbook, now, upper } = self;
+        let Training { training_examples, online, outcomes, previous, playbook, now, supplement } = self;
         let examples: Vec<&TrainingExample> = training_examples.iter().collect();
-        let previous_drift = previous.map(|table| table.upper.drift.clone()).unwrap_or_default();
-        let (mut body, mut upper) = interactions::fit(
+        let previous_drift = previous.map(|table| table.supplement.drift.clone()).unwrap_or_default();
+        let (mut body, mut supplement) = interactions::fit(
             &examples,
             online,
             outcomes,
             now,
-            UpperTiers { drift: previous_drift.clone(), ..upper },
+            TableSupplement { drift: previous_drift.clone(), ..supplement },
         );
-        if let Some(safeguards) = &mut upper.safeguards {
-            let offer_outcomes = body.offers.keys().zip(&upper.outcomes_by_offer);
+        if let Some(safeguards) = &mut supplement.safeguards {
+            let offer_outcomes = body.offers.keys().zip(&supplement.outcomes_by_offer);
             safeguards.pinned_priors = pin_priors(offer_outcomes, previous, playbook, now);
         }
-        let has_changed = upper.drift.has_changed_since(&previous_drift);
+        let has_changed = supplement.drift.has_changed_since(&previous_drift);
         if has_changed {
             *checks = ChallengerChecks::new(None);
         }
@@ -81,16 +81,18 @@ impl Training<'_> {
         };
         let mut relevant = body.features.clone();
         if relevant.len() > FEATURES_MAX {
-            let importance = || upper.report.importance.iter();
+            let importance = || supplement.report.importance.iter();
             relevant.sort_by_cached_key(|feature| {
                 importance().position(|ranked| Some(ranked.0) == feature.tag())
             });
         }
-        upper.forest = match previous.and_then(|table| table.upper.forest.as_ref()) {
+        supplement.forest = match previous.and_then(|table| table.supplement.forest.as_ref()) {
             Some(forest) if is_fresh(forest) || size < FOREST_EXAMPLES_MIN => Some(forest.clone()),
-            _ => (size >= FOREST_EXAMPLES_MIN).then(|| Forest::train(&examples, &relevant, &upper.drift)),
+            _ => {
+                (size >= FOREST_EXAMPLES_MIN).then(|| Forest::train(&examples, &relevant, &supplement.drift))
+            }
         };
-        let changed_at = upper.drift.changed_at();
+        let changed_at = supplement.drift.changed_at();
         let recent = || training_examples.iter().filter(|example| Some(example.at) >= changed_at);
         let offer_calibration = |offer: &Name| {
             (
@@ -99,9 +101,9 @@ impl Training<'_> {
             )
         };
         // The sample stands in until logged predictions have been counted.
-        if upper.calibration.0.is_empty() {
-            upper.calibration = Calibration::from_examples(recent());
-            upper.calibration_by_offer = playbook
+        if supplement.calibration.0.is_empty() {
+            supplement.calibration = Calibration::from_examples(recent());
+            supplement.calibration_by_offer = playbook
                 .models
                 .iter()
                 .filter_map(|model| model.offer.as_ref())
@@ -111,15 +113,15 @@ impl Training<'_> {
         let touchpoint = checks.touchpoint.result();
         let trees = checks.trees.result();
         body.check_result = checks.interactions.result();
-        upper.check_results = UpperCheckResults {
+        supplement.check_results = TierCheckResults {
             touchpoint: touchpoint.passes_check,
             trees: trees.passes_check,
             touchpoint_gain: (touchpoint.evaluated, touchpoint.gain),
             trees_gain: (trees.evaluated, trees.gain),
         };
-        upper.report.accuracies =
+        supplement.report.accuracies =
             [&checks.interactions, &checks.touchpoint, &checks.trees].map(ChallengerCheck::accuracy);
-        InteractionTable::freeze(body, upper)
+        InteractionTable::freeze(body, supplement)
     }
 }
 
@@ -127,13 +129,13 @@ impl ChallengerChecks {
     /// Resumes from the previous table. Without one, `interactions` starts as passing, since it equals `bayes`; the other tiers have to win
     /// their checks first.
     pub fn new(table: Option<&InteractionTable>) -> ChallengerChecks {
-        let upper = table.map_or_else(UpperCheckResults::default, |table| table.upper.check_results);
+        let supplement = table.map_or_else(TierCheckResults::default, |table| table.supplement.check_results);
         ChallengerChecks {
             interactions: ChallengerCheck::new(
                 table.is_none_or(|table| table.body.check_result.passes_check),
             ),
-            touchpoint: ChallengerCheck::new(upper.touchpoint),
-            trees: ChallengerCheck::new(upper.trees),
+            touchpoint: ChallengerCheck::new(supplement.touchpoint),
+            trees: ChallengerCheck::new(supplement.trees),
         }
     }
 
@@ -150,7 +152,7 @@ impl ChallengerChecks {
 
 /// The tiers of a table, laid out for a playbook.
 pub fn challenger_models(playbook: &Playbook, table: &Arc<InteractionTable>) -> Vec<Arc<OfferModel>> {
-    let is_available = |scorer: &Scorer| *scorer != Scorer::Trees || table.upper.forest.is_some();
+    let is_available = |scorer: &Scorer| *scorer != Scorer::Trees || table.supplement.forest.is_some();
     let model = |scorer| Arc::new(OfferModel::new(playbook, Arc::clone(table), scorer));
     CHALLENGERS.into_iter().filter(is_available).map(model).collect()
 }

@@ -7,8 +7,8 @@ use learning::InteractionTable;
 use learning::active::PlaybookState;
 use learning::central::{CentralPolicy, OutboundDecision};
 use learning::challenger::ChallengerResult;
+use learning::supplement::TableSupplement;
 use learning::tiers::TierFault;
-use learning::upper::UpperTiers;
 use playbook::Timestamp;
 use playbook::base::decision_request::Direction;
 use playbook::base::response::ResponseKind;
@@ -63,9 +63,11 @@ fn play(active: &PlaybookState, customers: usize, probabilities: [f64; 2]) -> Ve
 fn trained(probabilities: [f64; 2]) -> PlaybookState {
     let histories = play(&world("central", "marketing", 0.6), 200, probabilities);
     let pairs = histories.iter().flat_map(|own| own.windows(2)).map(|two| (&two[0], Some(&two[1])));
-    let upper =
-        UpperTiers { central: CentralPolicy::train(pairs.collect(), BEGINNING), ..UpperTiers::default() };
-    let table = InteractionTable::train(&[], 0, BEGINNING, ChallengerResult::default(), upper);
+    let supplement = TableSupplement {
+        central: CentralPolicy::train(pairs.collect(), BEGINNING),
+        ..TableSupplement::default()
+    };
+    let table = InteractionTable::train(&[], 0, BEGINNING, ChallengerResult::default(), supplement);
     world("central", "marketing", 0.0).with_models(Arc::new(table))
 }
 

@@ -11,8 +11,8 @@ use learning::challenger::ChallengerResult;
 use learning::drift::Drift;
 use learning::forest::Forest;
 use learning::interactions::InteractionBody;
+use learning::supplement::{TableSupplement, TierCheckResults, Touchpoint};
 use learning::uplift::with_effects;
-use learning::upper::{Touchpoint, UpperCheckResults, UpperTiers};
 use learning::{InteractionTable, TrainingExample};
 use playbook::base::decision_request::{DecisionRequest, Delivery, Direction};
 use playbook::base::value::Value;
@@ -78,7 +78,7 @@ fn weights(rng: &mut SeededRng, playbook: &Playbook) -> InteractionTable {
     let training_examples: Vec<TrainingExample> = (0..200).map(|_| example(rng, playbook)).collect();
     let leads = rng.below(3) > 0;
     let standings =
-        UpperCheckResults { touchpoint: rng.below(2) > 0, trees: true, ..UpperCheckResults::default() };
+        TierCheckResults { touchpoint: rng.below(2) > 0, trees: true, ..TierCheckResults::default() };
     let body = InteractionBody {
         intercept: start,
         shared,
@@ -89,13 +89,13 @@ fn weights(rng: &mut SeededRng, playbook: &Playbook) -> InteractionTable {
         check_result: ChallengerResult { passes_check: leads, ..ChallengerResult::default() },
         features,
     };
-    let upper = UpperTiers {
+    let supplement = TableSupplement {
         touchpoints: [("app".into(), touchpoint)].into(),
         forest: Some(Forest::train(&training_examples.iter().collect::<Vec<_>>(), &[], &Drift::default())),
         check_results: standings,
-        ..UpperTiers::default()
+        ..TableSupplement::default()
     };
-    InteractionTable::freeze(body, upper)
+    InteractionTable::freeze(body, supplement)
 }
 
 /// What somebody thought of some offer, for trees.
@@ -181,7 +181,8 @@ fn the_kernel_ranks_by_effect_as_the_scan_does() {
                 (offer, vec![(tag, TagValue::Number(value))], 4.0 * value + offer as f64 - 7.0)
             });
         let alone = learned.interactions.expect("a table");
-        let beside = with_effects(Some(weights(&mut draw, &playbook)), None, alone.upper.effects.clone());
+        let beside =
+            with_effects(Some(weights(&mut draw, &playbook)), None, alone.supplement.effects.clone());
         let tables = [alone, Arc::new(beside.expect("a table"))];
         for name in 0..6 {
             let mut subject = customer(&mut draw, name, &playbook);

@@ -17,7 +17,7 @@ use learning::active::{ActivePlaybook, PlaybookState};
 use learning::challenger::ChallengerResult;
 use learning::impressions::Impression;
 use learning::interactions::InteractionBody;
-use learning::upper::UpperTiers;
+use learning::supplement::TableSupplement;
 use learning::{
     InteractionTable, OutcomeChange, OutcomeCounts, OutcomeCountsTable, Outcomes, PriorTable, TrainingExample,
 };
@@ -236,7 +236,7 @@ fn trained() -> Arc<InteractionTable> {
         1_200,
         Timestamp::from_ms(0),
         ChallengerResult::default(),
-        UpperTiers::default(),
+        TableSupplement::default(),
     ))
 }
 
@@ -282,7 +282,7 @@ fn playbook_or_model_status_can_disable_a_model() {
         };
         let active = PlaybookState::new(playbook, Timestamp::from_ms(0));
         active
-            .with_models(Arc::new(InteractionTable::freeze(body, UpperTiers::default())))
+            .with_models(Arc::new(InteractionTable::freeze(body, TableSupplement::default())))
             .priors
             .model()
             .is_some()

@@ -9,8 +9,8 @@ use learning::active::{ActivePlaybook, PlaybookState};
 use learning::binary_features::{BinaryFeature, TagTest};
 use learning::challenger::ChallengerResult;
 use learning::forest::Forest;
+use learning::supplement::{Report, TableSupplement, TierCheckResults};
 use learning::tiers::{Scorer, TierFault};
-use learning::upper::{Report, UpperCheckResults, UpperTiers};
 use learning::{InteractionTable, TrainingExample};
 use playbook::affinity::logit;
 use playbook::arms::tie_break;
@@ -94,19 +94,25 @@ fn learned(
     playbook: &Playbook,
     count: usize,
     standing: ChallengerResult,
-    upper: UpperTiers,
+    supplement: TableSupplement,
 ) -> Arc<InteractionTable> {
     let training_examples = training_examples(playbook, count);
     let training_examples: Vec<&TrainingExample> = training_examples.iter().collect();
-    let table =
-        InteractionTable::train(&training_examples, count as u64, Timestamp::from_ms(0), standing, upper);
-    let forest = Some(Forest::train(&training_examples, &table.body.features, &table.upper.drift));
-    Arc::new(InteractionTable::freeze(table.body, UpperTiers { forest, ..table.upper }))
+    let table = InteractionTable::train(
+        &training_examples,
+        count as u64,
+        Timestamp::from_ms(0),
+        standing,
+        supplement,
+    );
+    let forest = Some(Forest::train(&training_examples, &table.body.features, &table.supplement.drift));
+    Arc::new(InteractionTable::freeze(table.body, TableSupplement { forest, ..table.supplement }))
 }
 
 #[test]
 fn predictions_are_calibrated_after_twenty_thousand_outcomes() {
-    let table = learned(&world(OFFERS, "", 0.1), 20_000, ChallengerResult::default(), UpperTiers::default());
+    let table =
+        learned(&world(OFFERS, "", 0.1), 20_000, ChallengerResult::default(), TableSupplement::default());
     for (model, scorer) in
         [("interactions", Scorer::Interactions), ("touchpoint", Scorer::Touchpoint), ("trees", Scorer::Trees)]
     {
@@ -134,16 +140,17 @@ fn predictions_are_calibrated_after_twenty_thousand_outcomes() {
 #[test]
 fn a_table_with_hundreds_of_tags_scores_like_a_small_one() {
     let playbook = world(OFFERS, "model: touchpoint", 0.0);
-    let small = learned(&playbook, 600, ChallengerResult::default(), UpperTiers::default());
+    let small = learned(&playbook, 600, ChallengerResult::default(), TableSupplement::default());
     let propensities = |unused: u32, n: usize| {
         let mut body = small.body.clone();
-        let mut upper = small.upper.clone();
+        let mut supplement = small.supplement.clone();
         body.features.extend((0..unused).map(|tag| BinaryFeature::Tag(TagNumber(100 + tag), TagTest::Known)));
         let rows = body.offers.values_mut().map(|own| &mut own.1).chain([&mut body.shared]);
         rows.for_each(|weights| weights.resize(body.features.len(), 0));
-        upper.touchpoints.values_mut().for_each(|own| own.weights = vec![20; body.features.len()]);
+        supplement.touchpoints.values_mut().for_each(|own| own.weights = vec![20; body.features.len()]);
         let (mut subject, _) = new_subject(&playbook, n);
-        subject.active = subject.active.clone().with_models(Arc::new(InteractionTable::freeze(body, upper)));
+        subject.active =
+            subject.active.clone().with_models(Arc::new(InteractionTable::freeze(body, supplement)));
         assert_eq!(subject.active.priors.model().map(|model| model.scorer()), Some(Scorer::Touchpoint));
         subject.decide("app", Direction::Inbound).items.iter().map(|item| item.propensity).collect::<Vec<_>>()
     };
@@ -158,7 +165,7 @@ fn a_table_with_hundreds_of_tags_scores_like_a_small_one() {
 fn every_offer_is_shown_with_its_logged_probability() {
     const DECISIONS: usize = 6_000;
     let playbook = world(30, "model: touchpoint", 1.0);
-    let table = learned(&playbook, 2_000, ChallengerResult::default(), UpperTiers::default());
+    let table = learned(&playbook, 2_000, ChallengerResult::default(), TableSupplement::default());
     let (mut subject, _) = new_subject(&playbook, 1);
     subject.active = subject.active.clone().with_models(table);
     let mut customer = subject.customer();
@@ -184,13 +191,16 @@ fn every_offer_is_shown_with_its_logged_probability() {
 #[test]
 fn an_offer_with_few_outcomes_is_drawn_more_often_and_an_earlier_table_draws_as_it_did() {
     let playbook = world(OFFERS, "model: interactions", 1.0);
-    let table = learned(&playbook, 20_000, ChallengerResult::default(), UpperTiers::default());
-    assert_eq!(table.upper.outcomes_by_offer.iter().sum::<u32>(), 20_000);
+    let table = learned(&playbook, 20_000, ChallengerResult::default(), TableSupplement::default());
+    assert_eq!(table.supplement.outcomes_by_offer.iter().sum::<u32>(), 20_000);
     let of_others = |offer_outcome_count: Vec<u32>| {
-        let upper = UpperTiers { outcomes_by_offer: offer_outcome_count, ..UpperTiers::default() };
+        let supplement =
+            TableSupplement { outcomes_by_offer: offer_outcome_count, ..TableSupplement::default() };
         let (mut subject, _) = new_subject(&playbook, 1);
-        subject.active =
-            subject.active.clone().with_models(Arc::new(InteractionTable::freeze(table.body.clone(), upper)));
+        subject.active = subject
+            .active
+            .clone()
+            .with_models(Arc::new(InteractionTable::freeze(table.body.clone(), supplement)));
         let mut customer = subject.customer();
         let decision_request = request("app", Direction::Inbound);
         customer.refresh(&playbook, subject.now);
@@ -211,15 +221,27 @@ fn an_offer_with_few_outcomes_is_drawn_more_often_and_an_earlier_table_draws_as_
 
 #[test]
 fn upper_tiers_stored_without_offer_outcomes_are_readable() {
-    let table = learned(&world(OFFERS, "", 0.1), 600, ChallengerResult::default(), UpperTiers::default());
-    let UpperTiers { touchpoints, forest, check_results, central, calibration, calibration_by_offer, .. } =
-        &table.upper;
+    let table =
+        learned(&world(OFFERS, "", 0.1), 600, ChallengerResult::default(), TableSupplement::default());
+    let TableSupplement {
+        touchpoints,
+        forest,
+        check_results,
+        central,
+        calibration,
+        calibration_by_offer,
+        ..
+    } = &table.supplement;
     let stored =
         rmp_serde::to_vec(&(touchpoints, forest, check_results, central, calibration, calibration_by_offer));
-    let read: UpperTiers = rmp_serde::from_slice(&stored.expect("plain data")).expect("readable");
+    let read: TableSupplement = rmp_serde::from_slice(&stored.expect("plain data")).expect("readable");
     assert_eq!(
         read,
-        UpperTiers { outcomes_by_offer: Vec::new(), report: Report::default(), ..table.upper.clone() }
+        TableSupplement {
+            outcomes_by_offer: Vec::new(),
+            report: Report::default(),
+            ..table.supplement.clone()
+        }
     );
 }
 
@@ -239,11 +261,16 @@ pub fn moment(active: &PlaybookState, now: Timestamp, decision_id: String) -> De
 #[test]
 fn a_failing_tier_is_replaced_and_recovers() {
     let playbook = world(OFFERS, "", 0.1);
-    let well = learned(&playbook, 600, ChallengerResult::default(), UpperTiers::default());
+    let well = learned(&playbook, 600, ChallengerResult::default(), TableSupplement::default());
     let drifts = |trees| {
         let standing = ChallengerResult { passes_check: false, ..ChallengerResult::default() };
-        let standings = UpperCheckResults { trees, ..UpperCheckResults::default() };
-        learned(&playbook, 600, standing, UpperTiers { check_results: standings, ..UpperTiers::default() })
+        let standings = TierCheckResults { trees, ..TierCheckResults::default() };
+        learned(
+            &playbook,
+            600,
+            standing,
+            TableSupplement { check_results: standings, ..TableSupplement::default() },
+        )
     };
     let active = ActivePlaybook::new(PlaybookState::new(Arc::clone(&playbook), Timestamp::from_ms(0)));
     let check = |scorer: Scorer, fault: Option<TierFault>| {
@@ -282,8 +309,8 @@ fn a_failing_tier_is_replaced_and_recovers() {
 #[test]
 fn the_playbook_can_pin_a_tier() {
     let playbook = world(OFFERS, "", 0.1);
-    let table = learned(&playbook, 600, ChallengerResult::default(), UpperTiers::default());
-    let bare = InteractionTable::freeze(table.body.clone(), UpperTiers::default());
+    let table = learned(&playbook, 600, ChallengerResult::default(), TableSupplement::default());
+    let bare = InteractionTable::freeze(table.body.clone(), TableSupplement::default());
     let check = |model: &str, table: &InteractionTable, scorer: Scorer, fault: Option<TierFault>| {
         let active =
             PlaybookState::new(world(OFFERS, &format!("model: {model}"), 0.1), Timestamp::from_ms(0));

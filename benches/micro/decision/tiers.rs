@@ -8,8 +8,8 @@ use learning::challenger::ChallengerResult;
 use learning::drift::Drift;
 use learning::forest::Forest;
 use learning::priors::LearnedTiers;
+use learning::supplement::TableSupplement;
 use learning::tiers::Scorer;
-use learning::upper::UpperTiers;
 use learning::{InteractionTable, PriorTable, TrainingExample};
 use std::sync::Arc;
 
@@ -56,17 +56,17 @@ pub fn moments<const N: usize>(catalogue: &Catalogue, scorers: [Scorer; N], quic
         CentralPolicy::train(occasions.windows(2).map(|pair| (&pair[0], Some(&pair[1]))).collect(), now);
     central.iter_mut().for_each(|policy| policy.passes_check = true);
     let training_examples: Vec<&TrainingExample> = training_examples.iter().collect();
-    let upper = UpperTiers {
+    let supplement = TableSupplement {
         central,
         forest: Some(Forest::train(&training_examples, &[], &Drift::default())),
-        ..UpperTiers::default()
+        ..TableSupplement::default()
     };
     let table = Arc::new(InteractionTable::train(
         &training_examples,
         training_examples.len() as u64,
         now,
         ChallengerResult::default(),
-        upper,
+        supplement,
     ));
     scorers.map(|scorer| {
         let priors = PriorTable::from_playbook(playbook)

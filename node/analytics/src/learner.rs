@@ -30,10 +30,10 @@ use learning::active::PlaybookState;
 use learning::drift::Drift;
 use learning::prediction_counts::RecentPredictions;
 use learning::schedule::{self, MANY_EXAMPLES, TRAINING_INTERVAL_MIN};
+use learning::supplement::{Safeguards, TableSupplement};
 use learning::tiers::{Fallback, TierFault};
 use learning::training::{ChallengerChecks, Training, challenger_models};
 use learning::uplift::{EffectModel, with_effects};
-use learning::upper::{Safeguards, UpperTiers};
 use node_runtime::jobs::{Job, JobContext};
 use node_runtime::routing::NodeState;
 use node_runtime::store::kv::Revision;
@@ -115,7 +115,7 @@ impl Learner {
         metrics::set_learned_model(active.priors.model().is_some());
         metrics::set_learning_tiers(&active.priors);
         let table = active.interactions.as_ref().filter(|_| active.playbook.learning.strength().is_some());
-        metrics::set_miscalibrated(table.map(|table| table.upper.miscalibrated()).unwrap_or_default());
+        metrics::set_miscalibrated(table.map(|table| table.supplement.miscalibrated()).unwrap_or_default());
         let fallback = active.priors.fallback();
         if logged_fallback.replace(fallback) != fallback {
             match fallback.map(|fallback| (fallback.tier.as_str(), fallback.fault.as_str())) {
@@ -316,7 +316,7 @@ impl<'a> TrainingSession<'a> {
         let hour = self.matured_at.ms() / HOUR_MS;
         let is_due = std::mem::replace(&mut self.calibrated_hour, hour) != hour;
         let Some(table) = active.interactions.as_ref().filter(|_| is_due) else { return Ok(false) };
-        Ok(self.read_predictions().await?.miscalibrated(table) != table.upper.miscalibrated())
+        Ok(self.read_predictions().await?.miscalibrated(table) != table.supplement.miscalibrated())
     }
 
     async fn read_predictions(&self) -> Result<RecentPredictions, StoreError> {
@@ -326,9 +326,9 @@ impl<'a> TrainingSession<'a> {
     }
 
     /// The parts of the next table that monitor the models.
-    async fn monitoring(&self, active: &PlaybookState) -> Result<UpperTiers, StoreError> {
+    async fn monitoring(&self, active: &PlaybookState) -> Result<TableSupplement, StoreError> {
         if !ClusterVersion::V2.is_active() {
-            return Ok(UpperTiers::default());
+            return Ok(TableSupplement::default());
         }
         let predictions = self.read_predictions().await?;
         let imported = active.playbook.models.iter().filter_map(|model| model.offer.as_ref());
@@ -341,13 +341,13 @@ impl<'a> TrainingSession<'a> {
                 .collect(),
             ..Safeguards::default()
         };
-        Ok(UpperTiers {
+        Ok(TableSupplement {
             calibration: predictions.calibration(None),
             calibration_by_offer: imported
                 .map(|offer| (offer.clone(), predictions.calibration(Some(offer))))
                 .collect(),
             safeguards: Some(safeguards),
-            ..UpperTiers::default()
+            ..TableSupplement::default()
         })
     }
 
@@ -384,7 +384,7 @@ impl<'a> TrainingSession<'a> {
     async fn train_effects(&mut self, active: &PlaybookState) -> Result<Option<EffectModel>, StoreError> {
         let now = self.matured_at;
         if let Some(stats) = active.playbook.objective.window_ms().and(self.stats.effects.clone()) {
-            let before = active.interactions.as_ref().and_then(|table| table.upper.effects.as_ref());
+            let before = active.interactions.as_ref().and_then(|table| table.supplement.effects.as_ref());
             let previous = before.cloned();
             let model = run_blocking(move || stats.model(previous.as_ref(), now)).await?;
             if !before.is_some_and(|before| model.lacks_evidence_of(before)) {
@@ -423,7 +423,7 @@ impl<'a> TrainingSession<'a> {
             self.histories.update(store, &self.entries, active).await?;
             central = self.histories.train(store, active, now).await?;
         }
-        let central = central.or_else(|| before.as_ref()?.upper.central.clone());
+        let central = central.or_else(|| before.as_ref()?.supplement.central.clone());
         let outcomes = before.as_ref().map_or(0, |table| {
             let new = examples
                 .iter()
@@ -435,14 +435,14 @@ impl<'a> TrainingSession<'a> {
         let outcomes = outcomes.max(stats.as_ref().map_or(0, |stats| stats.rows));
         let outcomes = outcomes.max(training_examples.len() as u64);
         let playbook = Arc::clone(&active.playbook);
-        let upper = UpperTiers { central, ..self.monitoring(active).await? };
+        let supplement = TableSupplement { central, ..self.monitoring(active).await? };
         let mut checks = self.checks.clone();
         let mut last = before.clone();
         if std::mem::take(&mut self.missed_labels)
             && let Some(table) = &mut last
         {
             // A real change is detected again.
-            Arc::make_mut(table).upper.drift = Drift::default();
+            Arc::make_mut(table).supplement.drift = Drift::default();
             checks = ChallengerChecks::new(None);
         }
         let (table, checks) = run_blocking(move || {
@@ -457,7 +457,7 @@ impl<'a> TrainingSession<'a> {
                     previous: before,
                     playbook: &playbook,
                     now,
-                    upper,
+                    supplement,
                 }
                 .run(&mut checks),
                 checks,
@@ -471,11 +471,11 @@ impl<'a> TrainingSession<'a> {
 }
 
 fn log_changes(before: &InteractionTable, table: &InteractionTable) {
-    if table.upper.drift.has_changed_since(&before.upper.drift) {
+    if table.supplement.drift.has_changed_since(&before.supplement.drift) {
         info!("concept drift detected: older training examples now have less weight");
     }
-    for scorer in table.upper.miscalibrated() {
-        if !before.upper.miscalibrated().contains(scorer) {
+    for scorer in table.supplement.miscalibrated() {
+        if !before.supplement.miscalibrated().contains(scorer) {
             warn!(
                 tier = scorer.tier().as_str(),
                 "predictions are off by a factor of two: see `rapport learning show`"

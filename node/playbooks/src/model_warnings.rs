@@ -22,7 +22,7 @@ pub(crate) fn model_warnings(table: &InteractionTable, active: &Playbook, next: 
         Some(ItemUser::new("offer", id, None).breakage(DISTURBS_MODEL, text))
     });
     let mut warnings: Vec<Breakage> = offers.take(OFFERS_LISTED_MAX).collect();
-    if table.upper.effects.is_none() || next.objective.window_ms().is_none() {
+    if table.supplement.effects.is_none() || next.objective.window_ms().is_none() {
         return warnings;
     }
     let added = next.results.outcomes.iter().filter(|outcome| active.results.outcome(&outcome.id).is_none());

@@ -113,11 +113,11 @@ fn learned_model(active: &PlaybookState) -> LearnedModelAnswer {
     let body = &table.body;
     let evaluation = &table.body.check_result;
     let [weighted_impressions, weighted_acceptances] =
-        table.upper.safeguards.as_ref().map_or([0.0; 2], |safeguards| safeguards.weighted_counts);
+        table.supplement.safeguards.as_ref().map_or([0.0; 2], |safeguards| safeguards.weighted_counts);
     LearnedModelAnswer {
         table: Some(table.id().clone()),
         miscalibrated: table
-            .upper
+            .supplement
             .miscalibrated()
             .iter()
             .map(|scorer| scorer.tier().as_str().into())

@@ -48,7 +48,7 @@ impl Trials {
             *self = Trials::default();
             return Ok(None);
         };
-        let before = active.interactions.as_ref().and_then(|table| table.upper.effects.clone());
+        let before = active.interactions.as_ref().and_then(|table| table.supplement.effects.clone());
         if before.is_some() && entries.iter().all(|entry| self.keys.contains_key(&entry.pointer)) {
             return Ok(before);
         }

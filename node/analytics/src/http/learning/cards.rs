@@ -5,7 +5,7 @@ use learning::InteractionTable;
 use learning::active::PlaybookState;
 use learning::binary_features::BinaryFeature;
 use learning::calibration::Calibration;
-use learning::upper::Report;
+use learning::supplement::Report;
 use node_api::model::{CalibrationAnswer, LeftOutTags, ModelCard, ModelGate, ModelsAnswer, TagImportance};
 use node_api::time::Time;
 use node_web::error::Problem;
@@ -75,7 +75,7 @@ fn cards(active: &PlaybookState) -> Vec<ModelCard> {
 fn tier_card(active: &PlaybookState, tier: ModelChoice, description: &str) -> ModelCard {
     let is_in_use = active.priors.uses_tier(tier);
     let table = active.interactions.as_ref().filter(|_| is_in_use && tier != ModelChoice::Central);
-    let calibrated = calibration_card(table.map(|table| &table.upper.calibration));
+    let calibrated = calibration_card(table.map(|table| &table.supplement.calibration));
     ModelCard { id: tier.as_str().into(), does: description.to_owned(), decides: is_in_use, ..calibrated }
 }
 
@@ -119,11 +119,13 @@ pub(super) fn comparison(
 /// Compares a propensity tier with the next lower tier, and returns the comparison and the tier's AUC.
 pub(super) fn tier_comparison(table: &InteractionTable, tier: ModelChoice) -> (ModelGate, Option<f64>) {
     let evaluation = &table.body.check_result;
-    let upper = table.upper.check_results;
-    let [interactions, touchpoint, trees] = table.upper.report.accuracies;
+    let supplement = table.supplement.check_results;
+    let [interactions, touchpoint, trees] = table.supplement.report.accuracies;
     let (against, (evaluated, gain), passed, accuracy) = match tier {
-        ModelChoice::Touchpoint => ("interactions", upper.touchpoint_gain, upper.touchpoint, touchpoint),
-        ModelChoice::Trees => ("bayes", upper.trees_gain, upper.trees, trees),
+        ModelChoice::Touchpoint => {
+            ("interactions", supplement.touchpoint_gain, supplement.touchpoint, touchpoint)
+        }
+        ModelChoice::Trees => ("bayes", supplement.trees_gain, supplement.trees, trees),
         _ => ("bayes", (evaluation.evaluated, evaluation.gain), evaluation.passes_check, interactions),
     };
     let unit = "nats of log-likelihood per outcome";
@@ -166,7 +168,7 @@ pub(super) fn unused_tags(playbook: &Playbook, reads: &[Name], examined: &[TagNu
 fn learned_cards(active: &PlaybookState, table: &InteractionTable) -> [Option<ModelCard>; 4] {
     let playbook = &*active.playbook;
     let body = &table.body;
-    let upper = &table.upper;
+    let supplement = &table.supplement;
     let card = |choice, description: &str, features: &[BinaryFeature], learned_from| ModelCard {
         reads: feature_tags(playbook, features),
         since: Some(Time(body.learned_at)),
@@ -178,36 +180,38 @@ fn learned_cards(active: &PlaybookState, table: &InteractionTable) -> [Option<Mo
             let card = card(choice, description, features, learned_from);
             let (check, auc) = tier_comparison(table, choice);
             // Tables of earlier releases do not say which tags were examined.
-            let is_reported = upper.report != Report::default() || features.is_empty();
-            let unused = is_reported.then(|| unused_tags(playbook, &card.reads, &upper.report.examined));
+            let is_reported = supplement.report != Report::default() || features.is_empty();
+            let unused = is_reported.then(|| unused_tags(playbook, &card.reads, &supplement.report.examined));
             ModelCard {
                 gate: Some(check),
                 auc,
                 importance: importance(playbook, shares),
                 left_out: unused.unwrap_or_default(),
-                changed_at: upper.drift.changed_at().map(Time),
+                changed_at: supplement.drift.changed_at().map(Time),
                 ..card
             }
         };
     let description = "Predicts which customers accept which offers.";
-    let shares = &upper.report.importance[..];
+    let shares = &supplement.report.importance[..];
     let interactions =
         evaluated_card(ModelChoice::Interactions, description, &body.features, body.training_size, shares);
     let touchpoint =
-        upper.touchpoints.values().map(|model| model.outcomes).reduce(u64::saturating_add).map(|outcomes| {
-            evaluated_card(
-                ModelChoice::Touchpoint,
-                "Predicts who accepts what in each channel.",
-                &body.features,
-                outcomes,
-                shares,
-            )
-        });
-    let trees = upper.forest.as_ref().map(|forest| {
+        supplement.touchpoints.values().map(|model| model.outcomes).reduce(u64::saturating_add).map(
+            |outcomes| {
+                evaluated_card(
+                    ModelChoice::Touchpoint,
+                    "Predicts who accepts what in each channel.",
+                    &body.features,
+                    outcomes,
+                    shares,
+                )
+            },
+        );
+    let trees = supplement.forest.as_ref().map(|forest| {
         let description = "Predicts who accepts what by boosted trees, as a fallback for the other models.";
         evaluated_card(ModelChoice::Trees, description, &forest.features, forest.training_size, &[])
     });
-    let central = upper.central.as_ref().map(|policy| {
+    let central = supplement.central.as_ref().map(|policy| {
         let description =
             "Chooses what to send, or nothing, by its long-term effect. Also uses the contacts of the last \
              30 days.";
@@ -239,7 +243,9 @@ fn imported_card(active: &PlaybookState, model: &ImportedModel) -> ModelCard {
         decides: true,
         reads: tag_ids(&active.playbook, model.inputs.iter().map(|input| input.tag)),
         since: model.since.map(Time),
-        ..calibration_card(outcomes.and_then(|(table, offer)| table.upper.calibration_by_offer.get(offer)))
+        ..calibration_card(
+            outcomes.and_then(|(table, offer)| table.supplement.calibration_by_offer.get(offer)),
+        )
     }
 }
 

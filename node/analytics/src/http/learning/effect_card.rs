@@ -12,7 +12,7 @@ use playbook::Name;
 pub(super) fn card(active: &PlaybookState) -> Option<ModelCard> {
     let playbook = &*active.playbook;
     playbook.objective.window_ms()?;
-    let model = active.interactions.as_ref().and_then(|table| table.upper.effects.as_ref());
+    let model = active.interactions.as_ref().and_then(|table| table.supplement.effects.as_ref());
     let card = ModelCard {
         id: "incremental".into(),
         does: format!(

@@ -1,4 +1,4 @@
-//! The higher model tiers, as stored with the interaction table.
+//! The second part of a table of models: everything but the weights of the `interactions` tier.
 
 use crate::calibration::Calibration;
 use crate::central::CentralPolicy;
@@ -13,16 +13,16 @@ use playbook::base::value::Name;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
-/// The models above the weights that all channels share.
+/// The other models of a table, and the diagnostics of all. Fields are serialised by position: add new ones at the end.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
-pub struct UpperTiers {
+pub struct TableSupplement {
     /// Each channel's additional weights.
     pub touchpoints: BTreeMap<Name, Touchpoint>,
     /// Boosted trees, the fallback for the weights.
     pub forest: Option<Forest>,
     /// The champion/challenger results of the touchpoints and trees.
     #[serde(rename = "standings")]
-    pub check_results: UpperCheckResults,
+    pub check_results: TierCheckResults,
     /// The policy that accounts for long-term effects.
     pub central: Option<CentralPolicy>,
     /// Predicted against observed acceptance rates.
@@ -82,7 +82,7 @@ pub struct Touchpoint {
 
 /// Which tiers predict at least as well as the tier below.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Serialize, Deserialize)]
-pub struct UpperCheckResults {
+pub struct TierCheckResults {
     /// Touchpoints, compared with the shared weights.
     pub touchpoint: bool,
     /// Trees, compared with priors and affinities.
@@ -93,7 +93,7 @@ pub struct UpperCheckResults {
     pub trees_gain: (f64, f64),
 }
 
-impl UpperTiers {
+impl TableSupplement {
     pub fn miscalibrated(&self) -> &[Scorer] {
         self.safeguards.as_ref().map_or(&[], |safeguards| safeguards.miscalibrated.as_slice())
     }
