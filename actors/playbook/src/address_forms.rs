@@ -1,7 +1,6 @@
 //! Different normalized forms of one address: national mobile prefixes, international domain names, and combining accents.
 //!
-//! Normalization must never change, because blocklists hold only hashes of its results, and gateways receive them. Look-ups
-//! therefore try every equivalent form.
+//! Blocklists hold only hashes of normalized addresses, so look-ups try every equivalent form.
 
 use icu_normalizer::{ComposingNormalizer, DecomposingNormalizer};
 use phonelib::PhoneFormat;
@@ -32,16 +31,12 @@ impl PhoneStyle {
         }
     }
 
-    /// `None` unless the text is a number that begins with its calling code.
-    pub fn format(self, number: &str) -> Option<String> {
-        let digits = number.replace(['+', ' ', '-', '(', ')'], "");
-        if digits.starts_with('0') || digits.parse::<u64>().is_err() {
-            return None;
-        }
-        let e164 = format!("+{digits}");
+    /// `None` unless the text is a phone number with one reading. `country` applies to national numbers.
+    pub fn format(self, number: &str, country: Option<&str>) -> Option<String> {
+        let e164 = crate::phone::parse(number, country)?;
         match self {
             PhoneStyle::E164 => Some(e164),
-            PhoneStyle::Digits => Some(digits),
+            PhoneStyle::Digits => Some(e164[1..].to_owned()),
             PhoneStyle::National => phonelib::format_phone_number(&e164, PhoneFormat::National)
                 .map(|national| national.chars().filter(char::is_ascii_digit).collect()),
         }
@@ -152,7 +147,7 @@ mod tests {
     fn a_number_is_written_in_the_style_of_its_gateway() {
         let styles = |number: &str| {
             [PhoneStyle::E164, PhoneStyle::Digits, PhoneStyle::National]
-                .map(|style| style.format(number).unwrap_or_default())
+                .map(|style| style.format(number, None).unwrap_or_default())
         };
         assert_eq!(styles("+49 170 1234567"), ["+491701234567", "491701234567", "01701234567"]);
         assert_eq!(styles("12025550173"), ["+12025550173", "12025550173", "2025550173"]);

@@ -1,22 +1,18 @@
 //! Address look-up and normalisation, and blocklist declarations. Blocklist entries are in the store.
 
-use crate::address_forms::comparison_key;
-use crate::alias_kinds::{AliasKind, normalize_email, normalize_phone, without_scheme};
+use crate::address_forms::{comparison_key, equivalent_forms};
+use crate::alias_kinds::{AliasKind, normalize_email};
 use crate::base::value::Name;
+use crate::base::version::ClusterVersion;
 use crate::lawful::needs_consent;
+use crate::phone::{self, legacy};
 use crate::{Playbook, TagNumber};
-use phonelib::{ParseError, PhoneNumber, PhoneNumberType};
+use std::collections::BTreeSet;
 
 /// The built-in blocklist: hard bounces, complaints, and STOP replies.
 pub const SUPPRESSION: &str = "suppression";
 /// The length of the longest valid e-mail address.
 pub const ADDRESS_BYTES_MAX: usize = 254;
-/// Digits of a phone number with its calling code.
-const PHONE_DIGITS: std::ops::RangeInclusive<usize> = 6..=15;
-/// A longer number without a prefix is assumed to start with its calling code.
-const NATIONAL_DIGITS_MAX: usize = 10;
-/// A shorter number without a trunk prefix is assumed to be a customer number, or to lack its area code.
-const BARE_DIGITS_MIN: usize = 8;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum AddressKind {
@@ -30,18 +26,14 @@ impl AddressKind {
         [("phone", AddressKind::Phone), ("email", AddressKind::Email)];
 
     /// Normalises an address for comparison: E.164 for phone numbers, lower case for e-mail. `country` applies to national numbers. Returns
-    /// `None` if the input is not an address of this kind.
+    /// `None` if the input is not an address of this kind, or is ambiguous.
     pub fn normalize(self, input: &str, country: Option<&str>) -> Option<String> {
         match self {
             AddressKind::Email => normalize_email(input.trim()),
-            AddressKind::Phone => to_e164(input.trim(), country),
+            AddressKind::Phone if ClusterVersion::V2.is_active() => phone::parse(input, country),
+            AddressKind::Phone => legacy::parse_address(input.trim(), country),
         }
     }
-}
-
-/// A number in E.164 without its calling code, if that is the country's.
-pub fn national_digits<'a>(number: &'a str, country: &str) -> Option<&'a str> {
-    number.strip_prefix(&format!("+{}", phonelib::country_by_code(country)?.prefix))
 }
 
 /// Where a channel finds a customer's address; configured by the channel's `to` key.
@@ -101,135 +93,46 @@ impl Playbook {
             |(_, kind): (&str, AddressKind)| Some((kind.normalize(input, self.phone_country())?, Some(kind)));
         AddressKind::NAMES.into_iter().find_map(as_kind).unwrap_or_else(|| (input.trim().to_owned(), None))
     }
-}
 
-/// Normalizes an entry of a list of phone numbers. Stricter than [`AddressKind::normalize`], because a misread entry blocks nobody:
-/// the number must fit a numbering plan, and bare digits must have only one reading.
-pub fn normalize_blocklist_phone(input: &str, country: Option<&str>) -> Option<String> {
-    let number = to_e164(input.trim(), country)?;
-    let parsed = PhoneNumber::try_parse(&comparison_key(&number));
-    let digits: String = input.chars().filter(char::is_ascii_digit).collect();
-    if input.contains('+') || without_scheme(input.trim(), &["msisdn:"]).is_some() {
-        // An area code may be newer than the numbering plans of this build.
-        let is_possible =
-            matches!(parsed, Ok(_) | Err(ParseError::InvalidAreaCode | ParseError::InvalidExchange));
-        return is_possible.then_some(number);
-    }
-    let Ok(parsed) = parsed else { return mobile_without_trunk_prefix(&number, country?) };
-    let length = parsed.national_number().len();
-    let length_max = parsed.country().phone_lengths.iter().copied().max().map_or(0, usize::from);
-    let has_digits = |count: usize| length >= count.min(length_max);
-    let is_plausible = match country {
-        _ if digits.starts_with('0') => has_digits(BARE_DIGITS_MIN - 1),
-        Some(country) if normalize_phone(input, country).is_some() => has_digits(BARE_DIGITS_MIN),
-        // Read as beginning with a calling code.
-        Some(country) if number[1..] == digits => {
-            digits.len() > NATIONAL_DIGITS_MAX
-                && national_mobile(&digits, country).is_none_or(|mobile| mobile == number)
+    /// The forms under which any release may have stored an address, in any spelling. New entries are stored under the first.
+    pub fn stored_forms(&self, input: &str) -> Vec<String> {
+        let mut forms = vec![self.normalize_address(input).0];
+        let numbers = all_readings(input, self.phone_country());
+        let list_countries = self.blocklists.iter().filter_map(|list| list.country.as_deref());
+        let countries: BTreeSet<&str> = list_countries.chain(self.phone_country()).collect();
+        for number in numbers {
+            forms.extend(countries.iter().flat_map(|country| phone::misread_forms(&number, country)));
+            forms.push(number);
         }
-        // Read as a national number without its trunk prefix.
-        Some(_) if !parsed.is_mobile() => {
-            parsed.phone_type() != PhoneNumberType::Unknown && has_digits(NATIONAL_DIGITS_MAX)
-        }
-        _ => has_digits(BARE_DIGITS_MIN),
-    };
-    is_plausible.then_some(number)
-}
-
-/// Recovers a national mobile number from an invalid normalized one. Spreadsheets drop the zero of `0151 12345678`, and normalization then
-/// mistakes it for an international number.
-pub fn mobile_without_trunk_prefix(number: &str, country: &str) -> Option<String> {
-    let digits = number.strip_prefix('+').filter(|digits| digits.len() > NATIONAL_DIGITS_MAX)?;
-    if phonelib::is_valid_phone_number(number) { None } else { national_mobile(digits, country) }
-}
-
-fn national_mobile(digits: &str, country: &str) -> Option<String> {
-    let number = PhoneNumber::parse_with_country(digits, country).filter(PhoneNumber::is_mobile)?;
-    Some(number.e164().to_owned())
-}
-
-/// Converts to E.164. Unlike an id, an address is known to be a phone number, so it need not match a numbering plan.
-pub(crate) fn to_e164(input: &str, country: Option<&str>) -> Option<String> {
-    if let Some(valid) = country.and_then(|country| normalize_phone(input, country)) {
-        return Some(valid);
-    }
-    let bare = without_scheme(input, &["msisdn:", "tel:"]).unwrap_or(input).replace("(0)", "");
-    let bare: String = bare.chars().filter(|c| !c.is_whitespace() && !"()-./".contains(*c)).collect();
-    let international = bare.strip_prefix('+').or_else(|| bare.strip_prefix("00"));
-    if !international.unwrap_or(&bare).bytes().all(|byte| byte.is_ascii_digit()) {
-        return None;
-    }
-    let as_national = || {
-        let country = country.filter(|_| bare.len() <= NATIONAL_DIGITS_MAX)?;
-        Some(PhoneNumber::parse_with_country(&bare, country)?.e164().to_owned())
-    };
-    let number = match (international, bare.strip_prefix('0')) {
-        (Some(digits), _) => format!("+{digits}"),
-        (None, Some(national)) => format!("+{}{national}", phonelib::country_by_code(country?)?.prefix),
-        (None, None) => as_national().unwrap_or_else(|| format!("+{bare}")),
-    };
-    (PHONE_DIGITS.contains(&(number.len() - 1)) && !number.starts_with("+0")).then_some(number)
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_list_takes_only_plausible_phone_numbers() {
-        let cases = [
-            ("DE", "0170 1234567", "+491701234567"),
-            ("DE", "1701234567", "+491701234567"),
-            ("DE", "491701234567", "+491701234567"),
-            ("DE", "15112345678", "+4915112345678"),
-            ("DE", "030 123456", "+4930123456"),
-            ("DE", "436641234567", "+436641234567"),
-            ("US", "212-555-0142", "+12125550142"),
-            ("IN", "9876543210", "+919876543210"),
-            ("NO", "91234567", "+4791234567"),
-            ("MX", "5215523456789", "+5215523456789"),
-            ("AR", "011 15 2345-6789", "+54111523456789"),
-            ("DE", "200345", ""),
-            ("DE", "490345", ""),
-            ("DE", "20034567", ""),
-            ("DE", "1000034567", ""),
-            ("DE", "0000034567", ""),
-            ("DE", "999999999999999", ""),
-            // Mobile in Germany, and a number in Arizona.
-            ("DE", "15202345678", ""),
-            ("US", "5550142", ""),
-            ("US", "4930142", ""),
-            ("US", "+1555014", ""),
-        ];
-        let normalize = |country, input| normalize_blocklist_phone(input, Some(country)).unwrap_or_default();
-        let wrong: Vec<_> = cases.iter().filter(|case| normalize(case.0, case.1) != case.2).collect();
-        assert!(wrong.is_empty(), "{wrong:?}");
-    }
-
-    #[test]
-    fn phone_numbers_are_compared_in_e164() {
-        let check = |country: Option<&str>, spellings: &[&str], expected: Option<&str>| {
-            for input in spellings {
-                assert_eq!(
-                    AddressKind::Phone.normalize(input, country).as_deref(),
-                    expected,
-                    "{input} in {country:?}"
-                );
+        let mut distinct = Vec::new();
+        for form in forms.iter().flat_map(|form| equivalent_forms(form)) {
+            if !distinct.contains(&form) {
+                distinct.push(form);
             }
-        };
-        let international = [
-            "+491701234567",
-            "491701234567",
-            " +49 170 123 45 67",
-            "0049170/1234567",
-            "tel:+49 (0)170-1234567",
-        ];
-        check(None, &international, Some("+491701234567"));
-        check(Some("DE"), &international, Some("+491701234567"));
-        check(Some("IN"), &international, Some("+491701234567"));
-        check(Some("DE"), &["0170 1234567", "1701234567"], Some("+491701234567"));
-        check(Some("IN"), &["9876543210", "09876543210", "919876543210"], Some("+919876543210"));
-        check(Some("DE"), &["436641234567"], Some("+436641234567"));
-        check(None, &["0170 1234567", "4711", "ann", "", "+", "+49+1701234567", "4.91701E+11"], None);
+        }
+        distinct
     }
+
+    /// Whether a normalised address, which an earlier release may have stored, is the same as `input`.
+    pub fn is_same_address(&self, stored: &str, input: &str) -> bool {
+        self.stored_forms(input).contains(&comparison_key(stored))
+    }
+}
+
+/// Every reading of a phone number, including that of release 0.2.
+pub fn all_readings(input: &str, country: Option<&str>) -> Vec<String> {
+    let mut numbers = phone::readings(input, country);
+    let released = legacy::parse_address(input.trim(), country).filter(|number| !numbers.contains(number));
+    numbers.extend(released);
+    numbers
+}
+
+/// The forms to store for an entry of a register; none if it is not plausible as a phone number.
+pub fn register_entries(input: &str, country: Option<&str>) -> Vec<String> {
+    let numbers = phone::register_readings(input, country);
+    if numbers.is_empty() || ClusterVersion::V2.is_active() {
+        return numbers;
+    }
+    // Nodes of release 0.2 look the entry up under their own reading, or under the right one if the customer's number has a `+`.
+    all_readings(input, country)
 }

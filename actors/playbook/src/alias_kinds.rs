@@ -4,13 +4,10 @@
 //! has none, so that two people are never confused. Stored ids are not changed.
 
 use super::Playbook;
-use crate::address_forms::{PREFIX_COUNTRIES, comparison_key, equivalent_forms, without_dialling_prefix};
-use crate::addresses::to_e164;
+use crate::address_forms::{comparison_key, equivalent_forms};
 use crate::base::value::Name;
-use phonelib::{PhoneFormat, PhoneNumber};
-
-/// Maximum digits of a national number in a country without a trunk prefix. Longer numbers start with the calling code.
-const DIALLED_DIGITS_MAX: usize = 11;
+use crate::base::version::ClusterVersion;
+use crate::phone::{self, legacy};
 
 /// A kind of id that can be written in several ways.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -28,9 +25,8 @@ impl AliasKind {
     pub fn normalize(&self, id: &str) -> Option<String> {
         match self {
             AliasKind::Email => normalize_email(id),
-            AliasKind::Phone { country } => {
-                normalize_phone(id, country).or_else(|| normalize_prefixed_phone(id, country))
-            }
+            AliasKind::Phone { country } if ClusterVersion::V2.is_active() => phone::parse_id(id, country),
+            AliasKind::Phone { country } => legacy::parse_id(id, country),
         }
     }
 }
@@ -41,18 +37,34 @@ impl Playbook {
         self.aliases.iter().find_map(|kind| kind.normalize(id))
     }
 
-    /// The ids to try if no customer is stored under `id` itself. The first is the normal form, which new customers are stored under. Empty
-    /// if `id` is the only possibility.
+    /// The normal forms that an id has in any release, whatever the cluster version.
+    pub fn normal_ids(&self, id: &str) -> Vec<String> {
+        let forms = |kind: &AliasKind| match kind {
+            AliasKind::Email => Vec::from_iter(normalize_email(id)),
+            AliasKind::Phone { country } => phone::stored_ids(id, country),
+        };
+        self.aliases.iter().flat_map(forms).collect()
+    }
+
+    /// The ids to try, in order, if no customer is stored under `id` itself. They include the normal form. Empty if `id` is the only
+    /// possibility.
     pub fn possible_ids(&self, id: &str) -> Vec<String> {
-        let Some(normalized) = self.normalize_id(id) else { return Vec::new() };
-        let mut forms = equivalent_forms(&normalized);
-        forms.sort_by_key(|form| *form != normalized);
-        if forms == [id] { Vec::new() } else { forms }
+        let mut ids = self.normal_ids(id);
+        let mut equivalents = ids.first().map(|first| equivalent_forms(first)).unwrap_or_default();
+        equivalents.retain(|form| !ids.contains(form));
+        ids.append(&mut equivalents);
+        if ids == [id] { Vec::new() } else { ids }
     }
 
     /// A key shared by all ids that denote the same phone number or e-mail address.
     pub fn id_key(&self, id: &str) -> Option<String> {
-        self.normalize_id(id).map(|normalized| comparison_key(&normalized))
+        let normalized = self.aliases.iter().find_map(|kind| match kind {
+            AliasKind::Email => normalize_email(id),
+            AliasKind::Phone { country } => {
+                phone::parse_id(id, country).or_else(|| legacy::parse_id(id, country))
+            }
+        });
+        normalized.map(|normalized| comparison_key(&normalized))
     }
 }
 
@@ -70,49 +82,6 @@ pub(crate) fn normalize_email(id: &str) -> Option<String> {
         && !domain.contains('@')
         && !address.contains(|c: char| c.is_whitespace() || "<>,;:\"".contains(c));
     is_address.then(|| address.to_lowercase())
-}
-
-/// Converts a valid phone number to E.164.
-pub(crate) fn normalize_phone(id: &str, country: &str) -> Option<String> {
-    let international = without_scheme(id, &["msisdn:"]);
-    let input = international.or_else(|| without_scheme(id, &["tel:"])).unwrap_or(id).trim();
-    let punctuation = |c: char| c.is_whitespace() || "()-./".contains(c);
-    let digits: String = input.chars().filter(|c| !punctuation(*c)).collect();
-    let has_calling_code = digits.starts_with('+');
-    if !digits.trim_start_matches('+').bytes().all(|byte| byte.is_ascii_digit()) {
-        return None;
-    }
-    let number = if has_calling_code || digits.starts_with('0') {
-        PhoneNumber::parse_with_country(input, country)
-    } else if international.is_some() {
-        PhoneNumber::parse(&format!("+{digits}"))
-    } else {
-        parse_national(&digits, country).or_else(|| parse_with_calling_code(&digits, country))
-    };
-    Some(number?.e164().to_owned())
-}
-
-/// A number of this country that is written with a national mobile prefix.
-fn normalize_prefixed_phone(id: &str, country: &str) -> Option<String> {
-    if !PREFIX_COUNTRIES.contains(&country) {
-        return None;
-    }
-    let number = without_dialling_prefix(&to_e164(id.trim(), Some(country))?)?;
-    (PhoneNumber::parse(&number)?.country().code == country).then_some(number)
-}
-
-/// Parses a national number. Where the country has a trunk prefix, digits without it are more likely an external customer number.
-fn parse_national(digits: &str, country: &str) -> Option<PhoneNumber> {
-    let number = PhoneNumber::parse_with_country(digits, country)?;
-    let dialled = number.format(PhoneFormat::National);
-    let is_dialled = dialled.chars().filter(char::is_ascii_digit).eq(digits.chars());
-    (is_dialled && digits.len() <= DIALLED_DIGITS_MAX).then_some(number)
-}
-
-/// A number that begins with the country's calling code, without `+`.
-fn parse_with_calling_code(digits: &str, country: &str) -> Option<PhoneNumber> {
-    let calling_code = phonelib::country_by_code(country)?.prefix.to_string();
-    PhoneNumber::parse(&format!("+{digits}")).filter(|_| digits.starts_with(&calling_code))
 }
 
 pub(crate) fn without_scheme<'a>(id: &'a str, schemes: &[&str]) -> Option<&'a str> {

@@ -40,6 +40,7 @@ pub mod models;
 mod governance;
 pub mod lawful;
 pub mod contents;
+pub mod phone;
 pub mod placeholder;
 pub mod conditions;
 pub mod locale;

@@ -13,14 +13,16 @@ pub struct AddressRecord {
     pub blocklist_status: BlocklistStatus,
     /// The customer who was last sent a message at this address.
     pub recipient: Option<CustomerId>,
+    /// Whether the recipient is stored under a form that not every spelling of the address finds.
+    pub is_under_old_form: bool,
     /// The highest version among its entries. The next write uses a higher one, whatever the node's clock says.
     pub version: i64,
 }
 
-/// The blocklists, and the index from addresses to customers. Addresses are normalized.
+/// The blocklists, and the index from addresses to customers. Writes take normalized addresses.
 #[async_trait]
 pub trait AddressBook: Debug + Send + Sync {
-    /// Looks an address up, in one read of the store for each of its equivalent forms.
+    /// Looks an address up as it is written, in one read of the store for each form that it may be stored under.
     async fn look_up(&self, address: &str, playbook: &Playbook) -> Result<AddressRecord, StoreError>;
 
     /// Records the address's latest recipient. `known_version` is the version of its record.

@@ -63,7 +63,7 @@ pub async fn record_receipt(
         Some(_) => {}
         None => {
             let playbook = core.node.require_playbook()?.playbook;
-            let address = required_address(report.address.as_deref(), &playbook)?;
+            let address = required_address(report.address.as_deref())?;
             customer = find_customer_by_address(core, &address, &playbook).await?;
         }
     }
@@ -80,7 +80,7 @@ pub async fn record_reply(core: &Core, mut report: ReplyReport) -> Result<ReplyA
     {
         return Err(Problem::invalid("undecodable_text", report_undecodable()));
     }
-    let address = required_address(report.address.as_deref(), &playbook)?;
+    let address = required_address(report.address.as_deref())?;
     let text = report.into_reply()?;
     let (_, outcome) = apply_reply_from_address(core, &playbook, &address, None, text).await?;
     Ok(ReplyAnswer { matched: Some(outcome.matched), ..outcome.into() })

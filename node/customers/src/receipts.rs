@@ -22,7 +22,6 @@ use node_web::error::Problem;
 use node_web::reply::{self, ApiResult};
 use node_web::request::{self, Body};
 use playbook::Playbook;
-use playbook::address_forms::comparison_key;
 use playbook::base::consent::{ANY_CHANNEL, ConsentRecord};
 use playbook::base::customer_id::CustomerId;
 use playbook::base::decision_request::Direction;
@@ -56,7 +55,7 @@ pub async fn post_by_address(
     body: Body<ResponseReport>,
 ) -> ApiResult<ResponseAnswer> {
     let report = read_report(&request, body, &core).await?;
-    required_address(report.address.as_deref(), &core.node.require_playbook()?.playbook)?;
+    required_address(report.address.as_deref())?;
     audit_change(&request, None, Some(report.clone().into_response()?.kind.as_str().to_owned()));
     Ok(reply::json(&record_receipt(&core, &caller, None, report).await?))
 }
@@ -79,11 +78,8 @@ pub(crate) async fn record_address_response(
 ) -> Result<ResponseAnswer, Problem> {
     let playbook = core.node.require_playbook()?.playbook;
     let cause = suppression_cause(report);
-    let reported_address = report
-        .address
-        .as_deref()
-        .map(|raw_address| required_address(Some(raw_address), &playbook))
-        .transpose()?;
+    let reported_address =
+        report.address.as_deref().map(|raw_address| required_address(Some(raw_address))).transpose()?;
     let view = match &customer {
         Some(customer) => Some(load_view(core, customer).await?.1),
         None => None,
@@ -161,8 +157,12 @@ fn find_contact<'a>(
     let channel = report.channel.as_ref().map(|channel| playbook.vocabulary.channels.canonical(channel));
     let is_candidate = |contact: &&ContactView| {
         let contact_address = view.addresses.for_contact(&contact.channel, contact.at);
+        let is_same = match (contact_address, address) {
+            (Some(stored), Some(address)) => playbook.is_same_address(stored, address),
+            _ => contact_address == address,
+        };
         // Without `to`, the address is the customer's id.
-        let matches_address = contact_address.map(comparison_key) == address.map(comparison_key)
+        let matches_address = is_same
             || contact_address.is_none()
                 && playbook.address_source(&contact.channel).is_none()
                 && channel.is_some();

@@ -18,10 +18,10 @@ use node_web::customer::load_view;
 use node_web::error::Problem;
 use node_web::reply::{self, ApiResult, JsonResponse, ReplyOrigin};
 use node_web::request::Body;
-use playbook::Playbook;
 use playbook::addresses::ADDRESS_BYTES_MAX;
 use playbook::base::customer_id::CustomerId;
 use playbook::replies::ReplyIntent;
+use playbook::{Playbook, phone};
 
 /// `POST /v1/customers/{id}/replies`. An unknown id that is a valid address is treated as an address.
 pub async fn post_for_customer(
@@ -42,13 +42,14 @@ pub async fn post_for_customer(
     let playbook = core.node.require_playbook()?.playbook;
     let has_addresses =
         playbook.address_source(&playbook.vocabulary.channels.canonical(&text.channel)).is_some();
-    let (origin, outcome) = match playbook.normalize_address(customer.as_str()) {
-        (address, Some(_)) if has_addresses && !load_view(&core, &customer).await?.1.is_known => {
-            apply_reply_from_address(&core, &playbook, &address, Some(customer), text).await?
-        }
-        _ => apply_reply(&core, &playbook, &customer, text)
-            .await
-            .map(|(origin, outcome)| (Some(origin), outcome))?,
+    let id = customer.as_str();
+    let is_address = playbook.normalize_address(id).1.is_some()
+        || !phone::readings(id, playbook.phone_country()).is_empty();
+    let (origin, outcome) = if has_addresses && is_address && !load_view(&core, &customer).await?.1.is_known {
+        apply_reply_from_address(&core, &playbook, id, Some(customer.clone()), text).await?
+    } else {
+        let (origin, outcome) = apply_reply(&core, &playbook, &customer, text).await?;
+        (Some(origin), outcome)
     };
     Ok(json_response(origin, &ReplyAnswer::from(outcome)))
 }
@@ -61,15 +62,15 @@ pub async fn post_by_address(
 ) -> ApiResult<ReplyAnswer> {
     let report = body.read(&core).await?;
     let playbook = core.node.require_playbook()?.playbook;
-    let address = required_address(report.address.as_deref(), &playbook)?;
+    let address = required_address(report.address.as_deref())?;
     let text = report.into_reply()?;
     require_channel(&caller, &text.channel)?;
     let (origin, outcome) = apply_reply_from_address(&core, &playbook, &address, None, text).await?;
     Ok(json_response(origin, &ReplyAnswer { matched: Some(outcome.matched), ..outcome.into() }))
 }
 
-/// The address of a report, normalized.
-pub(crate) fn required_address(raw_address: Option<&str>, playbook: &Playbook) -> Result<String, Problem> {
+/// The address of a report, as it is written.
+pub(crate) fn required_address(raw_address: Option<&str>) -> Result<String, Problem> {
     let missing = || {
         Problem::bad_request(
             "bad_request",
@@ -78,7 +79,7 @@ pub(crate) fn required_address(raw_address: Option<&str>, playbook: &Playbook) -
     };
     let raw_address = raw_address.map(str::trim).ok_or_else(missing)?;
     check_name("address", raw_address, ADDRESS_BYTES_MAX)?;
-    Ok(playbook.normalize_address(raw_address).0)
+    Ok(raw_address.to_owned())
 }
 
 /// The customer last contacted at an address, or else a known customer who has it as an id.
@@ -88,7 +89,9 @@ pub async fn find_customer_by_address(
     playbook: &Playbook,
 ) -> Result<Option<CustomerId>, Problem> {
     let recipient = Addresses::from_core(core).look_up(address, playbook).await?.recipient;
-    let address_ids = [address, address.trim_start_matches('+')].into_iter().filter_map(CustomerId::new);
+    let (address, _) = playbook.normalize_address(address);
+    let address_ids =
+        [address.as_str(), address.trim_start_matches('+')].into_iter().filter_map(CustomerId::new);
     for id in recipient.into_iter().chain(address_ids) {
         let (_, view) = load_view(core, &id).await?;
         if view.is_known || !view.addresses.is_empty() {
@@ -98,9 +101,58 @@ pub async fn find_customer_by_address(
     Ok(None)
 }
 
-/// Applies a reply from an address. If no customer matches, it is stored under `fallback_id`. Without that id, only a STOP creates a
-/// customer.
+/// Applies a reply from an address as it is written. If several numbers can have sent it, a STOP applies to all of them, and any other
+/// text to none.
 pub(crate) async fn apply_reply_from_address(
+    core: &Core,
+    playbook: &Playbook,
+    address: &str,
+    fallback_id: Option<CustomerId>,
+    text: TextReply,
+) -> Result<(Option<ReplyOrigin>, TextOutcome), Problem> {
+    let meaning = playbook.replies.classify(&text.text, text.language.as_deref());
+    let senders = Box::pin(possible_senders(core, playbook, address, meaning)).await?;
+    let detail = Some(
+        "the number is ambiguous; configure the gateway to report it with + and its calling code".into(),
+    );
+    let mut result = (None, TextOutcome { detail, ..TextOutcome::new(meaning, false) });
+    if senders.len() > 1 && meaning != ReplyIntent::Stop {
+        tracing::warn!(channel = %text.channel, "a reply from an ambiguous number was ignored");
+        return Ok(result);
+    }
+    for sender in &senders {
+        let applied =
+            apply_reply_from_sender(core, playbook, sender, fallback_id.clone(), text.clone()).await?;
+        if !result.1.matched {
+            result = applied;
+        }
+    }
+    Ok(result)
+}
+
+/// The address itself if it has one reading, and otherwise all readings. Gateways drop the `+` of foreign numbers too, so digits that
+/// read as a national mobile number are also ambiguous if a customer has the foreign one.
+async fn possible_senders(
+    core: &Core,
+    playbook: &Playbook,
+    address: &str,
+    meaning: ReplyIntent,
+) -> Result<Vec<String>, Problem> {
+    let mut numbers = phone::readings(address, playbook.phone_country());
+    if numbers.len() == 1
+        && let Some(foreign) = phone::parse_msisdn(address).filter(|foreign| *foreign != numbers[0])
+        && let Some(foreign_holder) = find_customer_by_address(core, &foreign, playbook).await?
+    {
+        let national_holder = find_customer_by_address(core, &numbers[0], playbook).await?;
+        if meaning == ReplyIntent::Stop || national_holder.is_some_and(|holder| holder != foreign_holder) {
+            numbers.push(foreign);
+        }
+    }
+    Ok(if numbers.len() > 1 { numbers } else { vec![address.to_owned()] })
+}
+
+/// If no customer matches, the reply is stored under `fallback_id`. Without that id, only a STOP creates a customer.
+async fn apply_reply_from_sender(
     core: &Core,
     playbook: &Playbook,
     address: &str,
@@ -109,8 +161,9 @@ pub(crate) async fn apply_reply_from_address(
 ) -> Result<(Option<ReplyOrigin>, TextOutcome), Problem> {
     let customer = find_customer_by_address(core, address, playbook).await?;
     let meaning = playbook.replies.classify(&text.text, text.language.as_deref());
-    let id_for_stop = || CustomerId::new(address).filter(|_| meaning == ReplyIntent::Stop);
-    let text = TextReply { address: Some(address.to_owned()), ..text };
+    let (address, _) = playbook.normalize_address(address);
+    let id_for_stop = || CustomerId::new(&address).filter(|_| meaning == ReplyIntent::Stop);
+    let text = TextReply { address: Some(address.clone()), ..text };
     if let Some(customer) = customer.or(fallback_id).or_else(id_for_stop) {
         return apply_reply(core, playbook, &customer, text)
             .await

@@ -19,7 +19,8 @@ pub async fn find(core: web::Data<Core>, input: CustomerId) -> ApiResult<Matches
     let mut customers = Vec::from_iter(resolve_customer(&core, &input).await?);
     if let Some(active) = core.node.playbook().filter(|_| customers.is_empty()) {
         let (address, kind) = active.playbook.normalize_address(input.as_str());
-        let recipient = Addresses::from_core(&core).look_up(&address, &active.playbook).await?.recipient;
+        let recipient =
+            Addresses::from_core(&core).look_up(input.as_str(), &active.playbook).await?.recipient;
         let spellings = spellings(&address, kind, input.as_str());
         for id in spellings.iter().filter_map(|id| CustomerId::new(id)).chain(recipient) {
             let new_match = resolve_customer(&core, &id).await?.filter(|id| !customers.contains(id));

@@ -11,8 +11,8 @@
 //! A load writes to the side, `a` or `b`, that is not active, and one write of the record `blocklists` makes it active. Entries of
 //! earlier loads have lower versions and no longer count, so nothing has to be deleted.
 //!
-//! New entries go to the partition of the address's [`comparison_key`]. Older ones may be under any equivalent form, so look-ups and
-//! removals cover all of them.
+//! New entries go to the partition of the address's [`comparison_key`]. Older ones may be under any of its [`Playbook::stored_forms`], so
+//! look-ups and removals cover all of them.
 
 pub(crate) mod lists;
 mod suppression;
@@ -36,7 +36,7 @@ use node_web::error::Problem;
 use node_web::{Core, journal};
 use playbook::Playbook;
 use playbook::address_forms::{comparison_key, equivalent_forms};
-use playbook::addresses::{SUPPRESSION, mobile_without_trunk_prefix};
+use playbook::addresses::SUPPRESSION;
 use playbook::base::customer_id::CustomerId;
 use serde_json::{Value as Json, json};
 use std::fmt;
@@ -56,7 +56,7 @@ const ADDRESSES_PER_FACT: usize = 500;
 type Partition = (String, Vec<AddressEntry>);
 
 /// One entry in the partition of an address.
-#[derive(Clone)]
+#[derive(Clone, PartialEq)]
 struct AddressEntry {
     name: String,
     version: i64,
@@ -76,7 +76,7 @@ impl AddressEntry {
     }
 }
 
-/// The blocklists and the address index of a store. Addresses are given in their normalized form.
+/// The blocklists and the address index of a store.
 pub struct Addresses {
     store: Arc<dyn Store>,
     clock: Clock,
@@ -112,7 +112,7 @@ impl Addresses {
         let latest_load = state.loading.unwrap_or(state.active);
         let secret = self.key.get(&*self.store).await?;
         let add: Vec<String> = add.iter().map(|address| comparison_key(address)).collect();
-        let remove: Vec<String> = remove.iter().flat_map(|address| equivalent_forms(address)).collect();
+        let remove: Vec<String> = remove.iter().flat_map(|address| stored_forms(router, address)).collect();
         let removed = (remove, REMOVED, self.next_version(latest_load));
         for (addresses, value, version) in [(add, LISTED, self.next_version(latest_load)), removed] {
             let keys: Vec<String> = addresses.iter().map(|address| partition(secret, address)).collect();
@@ -227,11 +227,7 @@ impl Addresses {
 
     async fn read(&self, address: &str, playbook: &Playbook) -> Result<AddressRecord, StoreError> {
         let states = self.lists.cached().await?;
-        let mut forms = equivalent_forms(address);
-        forms.extend(
-            playbook.phone_country().and_then(|country| mobile_without_trunk_prefix(address, country)),
-        );
-        let partitions = self.read_partitions(&forms).await?;
+        let partitions = self.read_partitions(&playbook.stored_forms(address)).await?;
         let state = |list: &str| states.get(list).copied().unwrap_or_default();
         let causes = SuppressionCauses::from_partitions(&partitions, &states.lifts);
         let mut listing = BlocklistStatus {
@@ -251,6 +247,7 @@ impl Addresses {
         Ok(AddressRecord {
             blocklist_status: listing,
             recipient: recipient.and_then(|entry| CustomerId::new(&entry.value)),
+            is_under_old_form: recipient.is_some_and(|latest| !partitions[0].1.contains(latest)),
             version: recipient.map_or(0, |entry| entry.version),
         })
     }
@@ -301,6 +298,13 @@ fn status<'a>(entries: &'a [AddressEntry], list: &str, state: &ListState) -> Opt
         .or_else(loaded)
         .map(|entry| &*entry.value)
         .filter(|value| *value != REMOVED)
+}
+
+fn stored_forms(router: &Router, address: &str) -> Vec<String> {
+    router
+        .node()
+        .playbook()
+        .map_or_else(|| equivalent_forms(address), |active| active.playbook.stored_forms(address))
 }
 
 fn change_name(list: &str) -> String {

@@ -23,7 +23,7 @@ use futures_util::future::LocalBoxFuture;
 use node_delivery::gateway_ids;
 use node_delivery::kinds::{ChannelKind, Outgoing, Probe, SendOutcome};
 use node_web::Core;
-use playbook::addresses::{AddressKind, national_digits};
+use playbook::phone::{self, national_digits};
 use playbook::protocols::{Smpp, TLV_BYTES_MAX, tlv_tag};
 use playbook::text_message::{count_parts, text_message};
 use playbook::{Adapter, Value};
@@ -123,10 +123,15 @@ impl SmppChannel {
         let smpp = &*self.smpp;
         let active = self.core.node.playbook();
         let country = active.as_ref().and_then(|active| active.playbook.phone_country());
-        let to = message.to.as_deref().unwrap_or(message.customer.as_str());
-        let number = AddressKind::Phone.normalize(to, country);
+        let id = message.customer.as_str();
+        let number = match message.to.as_deref() {
+            Some(to) => phone::parse(to, country),
+            None => country
+                .and_then(|country| phone::repair_id(id, country))
+                .or_else(|| phone::parse(id, country)),
+        };
         let number = number.ok_or_else(|| {
-            SendOutcome::refused("its address is not a phone number; check the channel's to")
+            SendOutcome::refused("its address is not a phone number, or is ambiguous; check the channel's to")
         })?;
         let reference =
             message.contact_id.bytes().fold(0_u8, |sum, byte| sum.wrapping_mul(31).wrapping_add(byte));

@@ -65,9 +65,7 @@ impl Customer {
         turn.active.playbook.address_source(channel)?;
         Some(match (self.address(channel, &turn.active.playbook, turn.now), turn.addresses) {
             (None, _) => AddressCheck::Missing,
-            (Some(address), Some(lookups)) => {
-                self.apply_resubscription(lookups.get(address.normalized), channel)
-            }
+            (Some(address), Some(lookups)) => self.apply_resubscription(lookups.get(address.raw), channel),
             (Some(_), None) => AddressCheck::Found(BlocklistStatus::default()),
         })
     }
@@ -110,7 +108,7 @@ impl Customer {
                 self.addresses.add(UsedAddress { channel, address: address.normalized.clone(), since });
             outcome.recipients.extend(dropped.into_iter().map(RecipientChange::Forgotten));
         }
-        outcome.recipients.push(RecipientChange::SentTo(address.normalized));
-        Some(address.raw)
+        outcome.recipients.push(RecipientChange::SentTo(address.normalized.clone()));
+        Some(address.for_gateway())
     }
 }

@@ -227,9 +227,10 @@ impl Customer {
                         if let Some(account) = &mut order.account {
                             account.is_in_flight = !adapter.is_at_most_once();
                         }
-                        outcome
-                            .dispatches
-                            .push(OutboundMessage { to: address.map(|address| address.raw), ..message });
+                        outcome.dispatches.push(OutboundMessage {
+                            to: address.map(|address| address.for_gateway()),
+                            ..message
+                        });
                     }
                 }
                 return;

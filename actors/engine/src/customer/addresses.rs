@@ -7,7 +7,7 @@ use playbook::addresses::{ADDRESS_BYTES_MAX, AddressKind, AddressSource};
 use playbook::base::identity::LinkState;
 use playbook::base::timestamp::Timestamp;
 use playbook::base::value::Name;
-use playbook::{Playbook, TagValue};
+use playbook::{Playbook, TagValue, phone};
 use serde::{Deserialize, Serialize};
 
 /// Maximum addresses stored per customer, across all channels.
@@ -61,15 +61,22 @@ impl UsedAddresses {
 /// A customer's current address on a channel.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Address {
-    /// The form passed to the gateway.
+    /// As it is written. Look-ups need this form, because earlier releases normalised some numbers differently.
     pub raw: String,
     /// The form used for comparison.
     pub normalized: String,
 }
 
+impl Address {
+    /// The form passed to the gateway.
+    pub fn for_gateway(&self) -> String {
+        phone::without_decimal_zeros(&self.raw).to_owned()
+    }
+}
+
 impl Customer {
     /// The customer's address on a channel with `to`. It needs no consent to profiling, and may be in a private tag. Returns `None` for a
-    /// value that can't be checked against any of the channel's blocklists.
+    /// value that can't be checked against any of the channel's blocklists, and for an ambiguous phone number.
     pub fn address(&self, channel: &Name, playbook: &Playbook, now: Timestamp) -> Option<Address> {
         let raw = match playbook.address_source(channel)? {
             AddressSource::Tag(tag) => match self.fresh_tag(tag, playbook, now)? {
@@ -80,6 +87,11 @@ impl Customer {
             AddressSource::Alias(kind) => self.address_from_ids(kind, playbook)?,
         };
         let (normalized, kind) = playbook.normalize_address(&raw);
+        // The address of an order may be an account number.
+        let is_ambiguous = kind.is_none() && phone::readings(&raw, playbook.phone_country()).len() > 1;
+        if is_ambiguous && playbook.channels.get(channel).is_some_and(|channel| !channel.orders_only) {
+            return None;
+        }
         let mut lists = playbook.blocklists.iter().filter(|list| list.channels.contains(channel)).peekable();
         let can_be_checked = lists.peek().is_none() || lists.any(|list| Some(list.kind) == kind);
         let is_well_formed = (1..=ADDRESS_BYTES_MAX).contains(&raw.len()) && !raw.contains(char::is_control);

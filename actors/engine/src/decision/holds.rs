@@ -46,8 +46,10 @@ pub fn customer_keys(customer: &Customer, playbook: &Playbook) -> Vec<u64> {
 
 /// The hashes of one id, raw and canonical.
 pub fn id_keys(id: &str, playbook: &Playbook) -> impl Iterator<Item = u64> + use<> {
-    let canonical = playbook.normalize_id(id).filter(|canonical| canonical != id);
-    std::iter::once(CustomerId::hash_of(id)).chain(canonical.map(|canonical| CustomerId::hash_of(&canonical)))
+    let mut canonical = playbook.normal_ids(id);
+    canonical.retain(|canonical| canonical != id);
+    std::iter::once(CustomerId::hash_of(id))
+        .chain(canonical.into_iter().map(|canonical| CustomerId::hash_of(&canonical)))
 }
 
 /// The holds that apply to a customer.

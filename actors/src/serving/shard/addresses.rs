@@ -38,7 +38,7 @@ impl Shard {
             addresses
                 .lookups
                 .insert(address.clone(), record.as_ref().map(|record| record.blocklist_status.clone()));
-            addresses.records.extend(record.map(|record| (address, record)));
+            addresses.records.extend(record.map(|record| (playbook.normalize_address(&address).0, record)));
         }
     }
 
@@ -61,7 +61,9 @@ impl Shard {
                         .iter()
                         .find(|(other, _)| other == address)
                         .map(|(_, record)| record);
-                    if record.is_some_and(|record| record.recipient.as_ref() == Some(&call.customer)) {
+                    if record.is_some_and(|record| {
+                        !record.is_under_old_form && record.recipient.as_ref() == Some(&call.customer)
+                    }) {
                         continue;
                     }
                     address_book.set_recipient(

@@ -3,11 +3,10 @@
 //! An entry keeps each of its causes with the version, and so the time, at which it was added: `stopped@17… bounced`. A cause without a
 //! version has that of the entry. A [`SuppressionLift`] rewrites no entry, because look-ups ignore the causes that it covers.
 
-use super::{AddressEntry, Addresses, Partition, REMOVED, change_name};
+use super::{AddressEntry, Addresses, Partition, REMOVED, change_name, stored_forms};
 use node_runtime::routing::Router;
 use node_web::error::Problem;
 use playbook::Timestamp;
-use playbook::address_forms::equivalent_forms;
 use playbook::addresses::SUPPRESSION;
 use serde::{Deserialize, Serialize};
 use storage::StoreError;
@@ -119,7 +118,7 @@ impl Addresses {
         address: &str,
         cause: SuppressionCause,
     ) -> Result<bool, Problem> {
-        let (keys, mut causes, version) = self.read_suppression(address).await?;
+        let (keys, mut causes, version) = self.read_suppression(router, address).await?;
         if causes.has(cause) && cause != SuppressionCause::Stopped {
             return Ok(false);
         }
@@ -130,7 +129,7 @@ impl Addresses {
 
     /// Reverts a STOP. Returns whether that took the address off the built-in list.
     pub async fn lift_stop(&self, router: &Router, address: &str) -> Result<bool, Problem> {
-        let (keys, mut causes, version) = self.read_suppression(address).await?;
+        let (keys, mut causes, version) = self.read_suppression(router, address).await?;
         if !causes.has(SuppressionCause::Stopped) {
             return Ok(false);
         }
@@ -142,10 +141,11 @@ impl Addresses {
     /// The partitions to write for an address, its causes, and a version for its next entry that no lift covers.
     async fn read_suppression(
         &self,
+        router: &Router,
         address: &str,
     ) -> Result<(Vec<String>, SuppressionCauses, i64), StoreError> {
         let states = self.lists.cached().await?;
-        let mut partitions = self.read_partitions(&equivalent_forms(address)).await?;
+        let mut partitions = self.read_partitions(&stored_forms(router, address)).await?;
         let primary_key = partitions[0].0.clone();
         partitions.retain(|(key, entries)| *key == primary_key || latest(entries).is_some());
         let lift_versions = states.lifts.iter().map(|lift| lift.to_ms.saturating_mul(VERSIONS_PER_MS));

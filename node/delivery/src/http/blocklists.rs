@@ -17,8 +17,9 @@ use node_web::reply::{self, ApiResult};
 use node_web::request::Body;
 use node_web::{Core, path_parameter};
 use playbook::addresses::{
-    ADDRESS_BYTES_MAX, AddressKind, Blocklist, SUPPRESSION, normalize_blocklist_phone,
+    ADDRESS_BYTES_MAX, AddressKind, Blocklist, SUPPRESSION, all_readings, register_entries,
 };
+use playbook::phone;
 use playbook::{Playbook, Timestamp};
 use std::sync::Arc;
 
@@ -52,17 +53,21 @@ impl ResolvedBlocklist {
         self.declared.as_ref().map_or(SUPPRESSION, |list| &list.id)
     }
 
-    /// The built-in list takes addresses of every kind.
-    fn normalize(&self, input: &str) -> Result<String, &'static str> {
+    /// The readings of an address: one, unless it is an ambiguous number. The built-in list takes addresses of every kind.
+    fn normalize(&self, input: &str) -> Result<Vec<String>, &'static str> {
         if !(1..=ADDRESS_BYTES_MAX).contains(&input.trim().len()) {
             return Err("an address has 1 to 254 bytes");
         }
         if input.trim().contains(char::is_control) {
             return Err("an address has no control characters");
         }
-        let Some(list) = &self.declared else { return Ok(self.playbook.normalize_address(input).0) };
-        let country = list.country.as_deref().or(self.playbook.phone_country());
-        list.kind.normalize(input, country).ok_or(match (list.kind, country) {
+        let country = self.country();
+        let numbers = phone::readings(input, country);
+        if numbers.len() > 1 && self.declared.as_ref().is_none_or(|list| list.kind == AddressKind::Phone) {
+            return Ok(numbers);
+        }
+        let Some(list) = &self.declared else { return Ok(vec![self.playbook.normalize_address(input).0]) };
+        list.kind.normalize(input, country).map(|address| vec![address]).ok_or(match (list.kind, country) {
             (AddressKind::Email, _) => "not an e-mail address",
             (AddressKind::Phone, Some(_)) => "not a phone number",
             (AddressKind::Phone, None) => {
@@ -72,15 +77,28 @@ impl ResolvedBlocklist {
     }
 
     /// Only additions are checked against numbering plans, so that any entry can be looked up and removed.
-    fn normalize_addition(&self, input: &str) -> Result<String, &'static str> {
-        let address = self.normalize(input)?;
-        let Some(list) = self.declared.as_ref().filter(|list| list.kind == AddressKind::Phone) else {
-            return Ok(address);
-        };
-        normalize_blocklist_phone(input, list.country.as_deref().or(self.playbook.phone_country())).ok_or(
+    fn normalize_addition(&self, input: &str) -> Result<Vec<String>, &'static str> {
+        let addresses = self.normalize(input)?;
+        if self.declared.as_ref().is_none_or(|list| list.kind != AddressKind::Phone) {
+            return Ok(addresses);
+        }
+        Some(register_entries(input, self.country())).filter(|numbers| !numbers.is_empty()).ok_or(
             "not a phone number, or an incomplete or ambiguous one; write it in one column, with `+`, calling \
              code and area code",
         )
+    }
+
+    /// The readings to look up or remove, including that of an earlier release.
+    fn stored_readings(&self, input: &str) -> Result<Vec<String>, &'static str> {
+        let mut addresses = self.normalize(input)?;
+        let mut others = all_readings(input, self.country());
+        others.retain(|number| !addresses.contains(number));
+        addresses.append(&mut others);
+        Ok(addresses)
+    }
+
+    fn country(&self) -> Option<&str> {
+        self.declared.as_ref().and_then(|list| list.country.as_deref()).or(self.playbook.phone_country())
     }
 
     async fn state(&self, core: &Core) -> Result<ListState, Problem> {
@@ -129,6 +147,7 @@ pub async fn change(
 ) -> ApiResult<BlocklistChangeAnswer> {
     let list = ResolvedBlocklist::find(&id, &core)?;
     let body = body.read(&core).await?;
+    let addition_count = body.add.len();
     let count = body.add.len() + body.remove.len();
     let load = body.load;
     if !(1..=ADDRESSES_MAX).contains(&count) {
@@ -149,11 +168,12 @@ pub async fn change(
     let addresses = Addresses::from_core(&core);
     let state = list.state(&core).await?;
     let applied = count - rejected.len();
+    let added = addition_count - rejected.iter().filter(|address| address.index < addition_count).count();
     match load {
         Some(load) if state.loading == Some(load) => {
             addresses.load(list.id(), &state, load, &add).await?;
             let add_to_size = |size: &mut (i64, u64)| {
-                *size = (load, add.len() as u64 + if size.0 == load { size.1 } else { 0 });
+                *size = (load, added as u64 + if size.0 == load { size.1 } else { 0 });
             };
             load_size(&core, list.id()).update(add_to_size).await?;
         }
@@ -169,7 +189,7 @@ pub async fn change(
             addresses.lists.update(list.id(), &touch).await?;
         }
     }
-    audit_change(&request, None, Some(format!("{} added, {} removed", add.len(), applied - add.len())));
+    audit_change(&request, None, Some(format!("{added} added, {} removed", applied - added)));
     Ok(reply::json(&BlocklistChangeAnswer { applied, rejected }))
 }
 
@@ -183,13 +203,11 @@ fn normalize_change(
     let mut rejected = Vec::new();
     for (index, input) in body.add.iter().chain(&body.remove).enumerate() {
         let is_addition = index < body.add.len();
-        let address = if is_addition { list.normalize_addition(input) } else { list.normalize(input) };
-        match address {
-            Ok(address) if is_addition => add.push(address),
-            Ok(address) => {
-                remove.extend(list.normalize_addition(input).ok().filter(|added| *added != address));
-                remove.push(address);
-            }
+        let addresses =
+            if is_addition { list.normalize_addition(input) } else { list.stored_readings(input) };
+        match addresses {
+            Ok(addresses) if is_addition => add.extend(addresses),
+            Ok(addresses) => remove.extend(addresses),
             Err(detail) => rejected.push(RejectedAddress { index, detail: detail.to_owned() }),
         }
     }
@@ -255,14 +273,15 @@ pub async fn look_up(
 ) -> ApiResult<ListedAnswer> {
     let list = ResolvedBlocklist::find(&id, &core)?;
     let query = body.read(&core).await?;
-    let address = list
-        .normalize(&query.address)
+    let mut readings = list
+        .stored_readings(&query.address)
         .map_err(|reason| Problem::bad_request("bad_request", format!("address: {reason}")))?;
-    let record = Addresses::from_core(&core).look_up(&address, &list.playbook).await?;
-    Ok(reply::json(&ListedAnswer {
-        listed: record.blocklist_status.lists.iter().any(|id| **id == *list.id()),
-        address,
-    }))
+    let mut listed = false;
+    for address in &readings {
+        let record = Addresses::from_core(&core).look_up(address, &list.playbook).await?;
+        listed |= record.blocklist_status.lists.iter().any(|id| **id == *list.id());
+    }
+    Ok(reply::json(&ListedAnswer { listed, address: readings.swap_remove(0) }))
 }
 
 /// `POST /v1/blocklists/suppression/lifts`

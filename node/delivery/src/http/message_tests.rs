@@ -301,7 +301,7 @@ impl MessageRenderer {
         let playbook = &self.active.playbook;
         let addresses =
             playbook.channels.keys().filter_map(|channel| self.customer.address(channel, playbook, self.now));
-        for address in BTreeSet::from_iter(addresses.map(|address| address.normalized)) {
+        for address in BTreeSet::from_iter(addresses.map(|address| address.raw)) {
             let record = Addresses::from_core(core).look_up(&address, playbook).await;
             self.addresses.insert(address, record.ok().map(|record| record.blocklist_status));
         }

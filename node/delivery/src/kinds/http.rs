@@ -71,6 +71,11 @@ impl Http {
         let mut values = PlaceholderValues::default();
         if channel.placeholders().next().is_some() {
             values = PlaceholderValues::from_message(outgoing.message, &json);
+            values.country = self
+                .core
+                .node
+                .playbook()
+                .and_then(|active| active.playbook.phone_country().map(str::to_owned));
         }
         for name in channel.placeholders().filter(|name| name.starts_with("secret")) {
             values.secrets.insert(name.to_owned(), read_secret(outgoing, name).await?);

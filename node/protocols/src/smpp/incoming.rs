@@ -18,9 +18,9 @@ use node_web::Core;
 use node_web::access::caller::Caller;
 use node_web::error::Problem;
 use node_web::personal_rows::{self, RowWrites, digest};
-use playbook::addresses::AddressKind;
 use playbook::base::customer_id::CustomerId;
 use playbook::base::timestamp::HOUR_MS;
+use playbook::phone;
 use playbook::protocols::SmppAccount;
 use playbook::replies::ReplyIntent;
 use playbook::{Destination, Name, Playbook};
@@ -155,16 +155,17 @@ impl Incoming {
         let playbook = self.core.node.require_playbook()?.playbook;
         let international =
             (message.source_type == pdu::INTERNATIONAL).then(|| format!("+{}", message.source));
-        let address = international.and_then(|number| AddressKind::Phone.normalize(&number, None));
-        let address = address.unwrap_or_else(|| playbook.normalize_address(&message.source).0);
+        let address = international.and_then(|number| phone::parse(&number, None));
+        let address = address.unwrap_or_else(|| message.source.trim().to_owned());
         let decode = |bytes: &[u8]| sms_text::decode(bytes, message.data_coding, self.account.alphabet);
         let (data, segment) = text::user_data(message);
         let Some(Segment { reference, count, number }) = segment else {
             let id = random::<12>().map_err(|reason| Problem::internal("internal", reason))?;
             return self.record_reply(&playbook, message, &address, &hex::encode(id), &decode(&data)).await;
         };
+        let (sender, _) = playbook.normalize_address(&address);
         let partition =
-            format!("smpp-parts/{}", digest(&format!("{} {address} {reference} {count}", self.account.id())));
+            format!("smpp-parts/{}", digest(&format!("{} {sender} {reference} {count}", self.account.id())));
         let customers = Vec::from_iter(find_customer_by_address(core, &address, &playbook).await?);
         let mut writes = RowWrites::new(core, 0);
         writes.expires_at_ms = Some((core.clock)().ms() + PARTS_WAIT_MS);

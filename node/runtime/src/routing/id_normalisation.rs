@@ -39,9 +39,10 @@ impl IdSearch {
     /// `None` if the id has no other spelling.
     pub fn new(playbook: &Playbook, requested_id: &CustomerId) -> Option<IdSearch> {
         let possible_ids = playbook.possible_ids(requested_id.as_str());
-        let default = CustomerId::new(possible_ids.first()?)?;
+        let mut default = CustomerId::new(possible_ids.first()?)?;
         let mut candidates = vec![requested_id.clone()];
         if possible_ids.len() > 1 {
+            default = normalised_id(playbook, requested_id).unwrap_or_else(|| requested_id.clone());
             candidates.extend(
                 possible_ids.iter().filter_map(|id| CustomerId::new(id)).filter(|id| id != requested_id),
             );

@@ -8,7 +8,6 @@ use crate::command::outcome::{Outcome, Turn};
 use crate::customer::Customer;
 use crate::customer::consent::REPLY_SOURCE;
 use crate::customer::contact_history::Contact;
-use playbook::address_forms::comparison_key;
 use playbook::base::consent::{ConsentRecord, ConsentState, MARKETING};
 use playbook::lawful::needs_consent;
 use playbook::replies::ReplyIntent;
@@ -126,12 +125,17 @@ impl Customer {
         reply_channel: &Name,
         turn: Turn<'_>,
     ) -> Vec<Name> {
-        let channels = turn.active.playbook.channels.iter();
-        let key = address.map(comparison_key);
-        channels
+        let Some(address) = address else { return Vec::new() };
+        let playbook = &turn.active.playbook;
+        playbook
+            .channels
+            .iter()
             .filter(|(name, channel)| *name != reply_channel && !channel.orders_only && !channel.inbound_only)
             .filter(|(name, _)| {
-                key.is_some() && self.destination(name, turn).as_deref().map(comparison_key) == key
+                self.destination(name, turn).is_some_and(|destination| {
+                    playbook.is_same_address(&destination, address)
+                        || playbook.is_same_address(address, &destination)
+                })
             })
             .map(|(name, _)| Name::clone(name))
             .collect()

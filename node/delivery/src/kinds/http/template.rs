@@ -5,6 +5,7 @@ use node_api::value::{at_path, plain_text};
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use playbook::base::customer_id::CustomerId;
 use playbook::http_channel::{Escape, Segment, Template};
+use playbook::phone::repair_id;
 use playbook::text_message::{TextMessageLength, text_message};
 use serde_json::Value as Json;
 use std::collections::BTreeMap;
@@ -18,6 +19,8 @@ pub(super) struct PlaceholderValues {
     fields: Json,
     /// Keyed by placeholder name.
     pub secrets: BTreeMap<String, String>,
+    /// The country of national phone numbers.
+    pub country: Option<String>,
 }
 
 impl PlaceholderValues {
@@ -32,7 +35,7 @@ impl PlaceholderValues {
         fields["numeric_id"] = (CustomerId::hash_of(&message.contact_id) >> 1).into();
         fields["at_xmlrpc"] = format!("{}+0000", time.get(..17).unwrap_or_default()).into();
         fields["sms_coding"] = TextMessageLength::from_text(&text).non_gsm_char.map_or(0, |_| 2).into();
-        PlaceholderValues { fields, secrets: BTreeMap::new() }
+        PlaceholderValues { fields, ..PlaceholderValues::default() }
     }
 
     /// Renders a template. Fails if a value is missing or not valid in its context.
@@ -45,9 +48,14 @@ impl PlaceholderValues {
                     let secret = self.secrets.get(&**name).map(|secret| Json::from(secret.as_str()));
                     let mut value = secret.or_else(|| at_path(&self.fields, name).cloned());
                     if let (Some(style), Some(number)) = (phone, &mut value) {
-                        let formatted = style.format(&plain_text(number));
+                        let written = plain_text(number);
+                        let country = self.country.as_deref();
+                        let repaired = country
+                            .filter(|_| &**name == "customer")
+                            .and_then(|country| repair_id(&written, country));
+                        let formatted = style.format(&repaired.unwrap_or(written), country);
                         *number = formatted
-                            .ok_or_else(|| format!("its {name} is no international phone number"))?
+                            .ok_or_else(|| format!("its {name} is no phone number, or is ambiguous"))?
                             .into();
                     }
                     let value = value.or_else(|| default.as_deref().map(Json::from)).ok_or_else(|| {
