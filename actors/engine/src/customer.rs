@@ -9,6 +9,7 @@ pub mod tag_quality;
 pub(crate) mod lifecycle;
 pub mod consent;
 pub mod addresses;
+pub mod retirements;
 pub mod lawful_basis;
 pub mod contact_history;
 pub mod suppression;
@@ -124,6 +125,8 @@ pub struct Customer {
     pub targets: Section<targets::Targets>,
     /// The base against which the next logged decision is delta-encoded.
     pub(crate) log_chain: Section<log_chain::LogChain>,
+    /// Since `ClusterVersion::V2`.
+    pub retirements: Section<retirements::Retirements>,
     /// Since `ClusterVersion::TEST`.
     pub(crate) test_release: Section<bool>,
     /// Changes in this turn that may trigger journeys. Not stored.

@@ -113,6 +113,11 @@ impl Playbook {
         distinct
     }
 
+    /// The [`comparison_key`] of an id that is known to be an address.
+    pub fn address_key(&self, id: &str) -> String {
+        comparison_key(&self.normalize_id(id).unwrap_or_else(|| self.normalize_address(id).0))
+    }
+
     /// Whether a normalised address, which an earlier release may have stored, is the same as `input`.
     pub fn is_same_address(&self, stored: &str, input: &str) -> bool {
         self.stored_forms(input).contains(&comparison_key(stored))

@@ -2,8 +2,8 @@
 
 use async_trait::async_trait;
 use engine::decision::blocklists::BlocklistStatus;
-use playbook::Playbook;
 use playbook::base::customer_id::CustomerId;
+use playbook::{Playbook, Timestamp};
 use std::fmt::Debug;
 use storage::StoreError;
 
@@ -17,6 +17,8 @@ pub struct AddressRecord {
     pub is_under_old_form: bool,
     /// The highest version among its entries. The next write uses a higher one, whatever the node's clock says.
     pub version: i64,
+    /// When the address was last taken from a customer.
+    pub retired_at: Option<Timestamp>,
 }
 
 /// The blocklists, and the index from addresses to customers. Writes take normalized addresses.

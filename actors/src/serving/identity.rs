@@ -11,7 +11,7 @@ mod merge;
 mod erase;
 mod sign_in;
 
-pub use alias::{AliasOutcome, add_alias, remove_alias, retire_alias};
+pub use alias::{AliasOutcome, add_alias, import_alias, remove_alias, retire_alias};
 pub use erase::erase;
 pub use merge::{MergeOutcome, merge, unmerge};
 pub use sign_in::{link_previous_id, sign_in};

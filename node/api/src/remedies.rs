@@ -128,6 +128,10 @@ pub const IDENTITY: Remedies = &[
     ("alias_is_customer", "Merge the two customers: the id has data of its own."),
     ("alias_taken", "Remove the alias from its customer, undo its merge, or merge the two customers."),
     ("alias_is_merged", "Nothing, if the id is to stay. To separate it, undo the merge."),
+    (
+        "alias_retired",
+        "Remove the row from the file. To return the id to its former holder, use `rapport customer alias add`.",
+    ),
     ("alias_removed", "Add the alias again if it is still wanted: somebody removed it meanwhile."),
     ("unknown_subject", "Import the customer or the alias, and send the event again."),
     ("merge_undone", "To merge the two again, send a new `merge_id`."),

@@ -1,5 +1,6 @@
 //! The identity of a customer: aliases, merging two customers and undoing it, and erasure under all ids.
 
+use crate::recycled_numbers;
 use actix_web::web;
 use actors::serving::error::TurnError;
 use actors::serving::identity::{AliasOutcome, IdentityChange, MergeOutcome};
@@ -38,7 +39,9 @@ pub async fn add_alias(
     let admitted = core.router.admit(Priority::Event)?;
     let customer = admitted.resolve_id(&customer).await?;
     let alias = admitted.resolve_id(&alias).await?;
+    recycled_numbers::prepare_return(&core, &admitted, &customer, &alias).await?;
     let added = actors::serving::identity::add_alias(&admitted, &customer, &alias, line).await??;
+    recycled_numbers::reassign(&core, &alias).await?;
     Ok(alias_response(&added, &alias))
 }
 
@@ -77,6 +80,10 @@ pub async fn unlink_alias(
     let ids = admitted.ids_to_unlink(customer, alias, reassigned_at).await?;
     let mut combined: Option<AliasOutcome> = None;
     for id in &ids.aliases {
+        let is_address_retired = match reassigned_at.filter(|_| ids.aliases.last() == Some(id)) {
+            Some(at) => Box::pin(recycled_numbers::retire(core, admitted, &ids.customer, id, at)).await?,
+            None => false,
+        };
         let result = match ids.reassigned_at {
             Some(at) => actors::serving::identity::retire_alias(admitted, &ids.customer, id, at).await?,
             None => actors::serving::identity::remove_alias(admitted, &ids.customer, id).await?,
@@ -90,7 +97,8 @@ pub async fn unlink_alias(
                 Box::pin(release_alias_rows(core, [id.clone(), unlinked.response.customer.clone()])).await;
             cleanup.map_err(|problem| TurnError::Unavailable(problem.to_string()))?;
         }
-        let applied = unlinked.applied || combined.is_some_and(|combined| combined.applied);
+        let applied =
+            unlinked.applied || is_address_retired || combined.is_some_and(|combined| combined.applied);
         combined = Some(AliasOutcome { applied, ..unlinked });
     }
     Ok(Ok(combined.expect("the list contains at least the requested alias")))

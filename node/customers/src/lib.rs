@@ -11,6 +11,7 @@ mod fallback;
 pub mod dry_runs;
 pub mod customers;
 pub mod identity;
+pub mod recycled_numbers;
 mod search;
 pub mod erasure_requests;
 mod plans;

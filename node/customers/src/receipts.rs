@@ -7,6 +7,7 @@ use crate::decisions::{record_response, wait_for_code};
 use crate::replies::required_address;
 use actix_web::http::StatusCode;
 use actix_web::{HttpRequest, web};
+use actors::serving::address_book::AddressBook;
 use engine::command::respond::{Response, ResponseOutcome};
 use engine::command::view::CustomerView;
 use engine::customer::contact_history::ContactView;
@@ -92,7 +93,12 @@ pub(crate) async fn record_address_response(
     let contact_address = view
         .zip(contact)
         .and_then(|(view, contact)| view.addresses.for_contact(&contact.channel, contact.at));
-    let address = reported_address.as_deref().or(contact_address);
+    let mut address = reported_address.as_deref().or(contact_address);
+    if let (Some(SuppressionCause::Bounced), Some(bounced), Some(contact)) = (cause, address, contact) {
+        // A late bounce of a message to the former holder must not block the next one.
+        let retired_at = Addresses::from_core(core).look_up(bounced, &playbook).await?.retired_at;
+        address = address.filter(|_| retired_at.is_none_or(|at| at <= contact.at));
+    }
     let mut is_suppressed = false;
     match (cause, address, &customer) {
         (Some(cause), Some(address), _) => {

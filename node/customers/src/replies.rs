@@ -2,7 +2,7 @@
 //!
 //! A STOP also puts its address on the built-in blocklist, because any number of customers may have that address in a tag.
 
-use crate::{metrics, sms_text};
+use crate::{metrics, recycled_numbers, sms_text};
 use actix_web::web;
 use actors::serving::address_book::AddressBook;
 use engine::command::text_reply::{TextOutcome, TextReply};
@@ -82,18 +82,25 @@ pub(crate) fn required_address(raw_address: Option<&str>) -> Result<String, Prob
     Ok(raw_address.to_owned())
 }
 
-/// The customer last contacted at an address, or else a known customer who has it as an id.
+/// The customer last contacted at an address, or else a known customer who has it as an id. Never one from whom it was retired.
 pub async fn find_customer_by_address(
     core: &Core,
     address: &str,
     playbook: &Playbook,
 ) -> Result<Option<CustomerId>, Problem> {
-    let recipient = Addresses::from_core(core).look_up(address, playbook).await?.recipient;
+    let record = Addresses::from_core(core).look_up(address, playbook).await?;
     let (address, _) = playbook.normalize_address(address);
     let address_ids =
         [address.as_str(), address.trim_start_matches('+')].into_iter().filter_map(CustomerId::new);
-    for id in recipient.into_iter().chain(address_ids) {
+    let retired_address = record.retired_at.and_then(|_| CustomerId::new(&address));
+    for id in record.recipient.into_iter().chain(address_ids) {
         let (_, view) = load_view(core, &id).await?;
+        if let Some(address) = &retired_address {
+            let admitted = core.router.admit(Priority::Event)?;
+            if recycled_numbers::retired_at(&admitted, &view.customer, address).await?.is_some() {
+                continue;
+            }
+        }
         if view.is_known || !view.addresses.is_empty() {
             return Ok(Some(id));
         }

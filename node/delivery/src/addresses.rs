@@ -5,6 +5,7 @@
 //! | key | value | |
 //! |---|---|---|
 //! | `recipient` | a customer's id | the last customer messaged at this address |
+//! | `retired` | a time in milliseconds | when the address was last taken from a customer |
 //! | `a/LIST`, `b/LIST` | `listed` | added by a full load of the list; the version is the load's number |
 //! | `change/LIST` | `listed`, `removed` or [causes](SuppressionCause) | a single change, which counts unless a later load is active |
 //!
@@ -15,6 +16,7 @@
 //! look-ups and removals cover all of them.
 
 pub(crate) mod lists;
+mod retirement;
 mod suppression;
 
 pub use suppression::{SuppressionCause, SuppressionLift};
@@ -247,6 +249,7 @@ impl Addresses {
         Ok(AddressRecord {
             blocklist_status: listing,
             recipient: recipient.and_then(|entry| CustomerId::new(&entry.value)),
+            retired_at: retirement::retired_at(&partitions[0].1),
             is_under_old_form: recipient.is_some_and(|latest| !partitions[0].1.contains(latest)),
             version: recipient.map_or(0, |entry| entry.version),
         })

@@ -5,7 +5,7 @@
 //! declared kinds change, and records its completion. Two customers with the same normalised id are left alone: `rapport customer
 //! duplicates` lists them.
 
-use actors::serving::identity::add_alias;
+use actors::serving::identity::import_alias;
 use engine::customer::Customer;
 use futures_util::{StreamExt, stream};
 use node_api::job::ScanState;
@@ -169,5 +169,5 @@ async fn link(router: &Router, customer: CustomerId, normalized_id: CustomerId) 
         return Ok(false);
     }
     // A customer at the alias limit is skipped.
-    Ok(add_alias(&admitted, &customer, &normalized_id, None).await?.is_ok_and(|added| added.applied))
+    Ok(import_alias(&admitted, &customer, &normalized_id, None).await?.is_ok_and(|added| added.applied))
 }

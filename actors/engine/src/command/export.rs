@@ -20,6 +20,7 @@ use crate::customer::overrides::Overrides;
 use crate::customer::plans::Plans;
 use crate::customer::recommendations::{PresentedOffer, TopRecommendation};
 use crate::customer::results::ReportMemberships;
+use crate::customer::retirements::Retirements;
 use crate::customer::sales::SalesLedger;
 use crate::customer::suppression::Refusals;
 use crate::customer::targets::Targets;
@@ -107,6 +108,9 @@ pub struct ExportState {
     /// The delivery history of recent weeks' messages.
     #[serde(skip_serializing_if = "Trace::is_empty")]
     pub trace: Trace,
+    /// The ids and addresses that were taken from the customer. Since `ClusterVersion::V2`.
+    #[serde(default, skip_serializing_if = "Retirements::is_empty")]
+    pub retirements: Retirements,
     /// The acceptances behind the orders, and the use of their limits. Since `ClusterVersion::V2`.
     #[serde(default, skip_serializing_if = "SalesLedger::is_empty")]
     pub sales: SalesLedger,
@@ -151,6 +155,7 @@ impl Customer {
             hours,
             addresses,
             targets,
+            retirements,
             log_chain: _,
             test_release: _,
             pending_changes: _,
@@ -196,6 +201,7 @@ impl Customer {
             addresses: (**addresses).clone(),
             targets: (**targets).clone(),
             trace: feedback.trace.clone(),
+            retirements: (**retirements).clone(),
         };
         Export { view: self.view(playbook, now), state: ExportPayload::Local(Box::new(state)) }
     }

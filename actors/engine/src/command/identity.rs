@@ -27,7 +27,15 @@ impl Customer {
 
     pub(super) fn on_identity(&mut self, step: &IdentityStep, turn: Turn<'_>) -> Outcome {
         match step {
-            IdentityStep::RecordAlias { alias, line } => {
+            IdentityStep::ImportAlias { alias, .. } if self.is_retired_id(alias, turn) => Outcome::refused(
+                "alias_retired",
+                "this id was retired from the customer; to return it, use rapport customer alias add",
+            ),
+            IdentityStep::FindRetirement(address) => {
+                let at = self.retired_at(address.as_str(), &turn.active.playbook);
+                identity_outcome(at.map_or(IdentityReply::NotFound, IdentityReply::RetiredAt))
+            }
+            IdentityStep::RecordAlias { alias, line } | IdentityStep::ImportAlias { alias, line } => {
                 self.record_alias(alias, line.as_ref(), IdKind::Known, turn.now)
             }
             IdentityStep::RecordAnonymousId(alias) => {
@@ -38,7 +46,7 @@ impl Customer {
                 self.open_merge(merge_id, from, IdKind::Anonymous, turn)
             }
             IdentityStep::RetireSurplusIds => self.retire_surplus_ids(),
-            IdentityStep::ConfirmAlias(via) => self.confirm_alias(via),
+            IdentityStep::ConfirmAlias(via) => self.confirm_alias(via, turn),
             IdentityStep::RetireAlias { alias, reassigned_at: None } => self.retire_alias(alias),
             IdentityStep::RetireAlias { alias, reassigned_at: Some(at) } => self.retire_id(alias, *at, turn),
             IdentityStep::ForgetAlias(via) => self.forget_alias(via),
@@ -139,7 +147,7 @@ impl Customer {
         Outcome { changed: true, ..identity_outcome(reply) }
     }
 
-    fn confirm_alias(&mut self, via: &AliasRoute) -> Outcome {
+    fn confirm_alias(&mut self, via: &AliasRoute, turn: Turn<'_>) -> Outcome {
         match self.identity.aliases.iter_mut().find(|alias_link| alias_link.matches(via)) {
             Some(alias_link) if alias_link.state == LinkState::Ending => {
                 identity_outcome(IdentityReply::NotFound)
@@ -147,7 +155,8 @@ impl Customer {
             Some(alias_link) => {
                 let changed = alias_link.state != LinkState::Active;
                 alias_link.state = LinkState::Active;
-                Outcome { changed, ..identity_outcome(IdentityReply::Done) }
+                let is_returned = !alias_link.anonymous && self.end_retirement(&via.alias, turn);
+                Outcome { changed: changed || is_returned, ..identity_outcome(IdentityReply::Done) }
             }
             None => identity_outcome(IdentityReply::NotFound),
         }

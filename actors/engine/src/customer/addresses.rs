@@ -76,7 +76,7 @@ impl Address {
 
 impl Customer {
     /// The customer's address on a channel with `to`. It needs no consent to profiling, and may be in a private tag. Returns `None` for a
-    /// value that can't be checked against any of the channel's blocklists, and for an ambiguous phone number.
+    /// value that can't be checked against any of the channel's blocklists, and for an ambiguous or retired phone number.
     pub fn address(&self, channel: &Name, playbook: &Playbook, now: Timestamp) -> Option<Address> {
         let raw = match playbook.address_source(channel)? {
             AddressSource::Tag(tag) => match self.fresh_tag(tag, playbook, now)? {
@@ -95,7 +95,8 @@ impl Customer {
         let mut lists = playbook.blocklists.iter().filter(|list| list.channels.contains(channel)).peekable();
         let can_be_checked = lists.peek().is_none() || lists.any(|list| Some(list.kind) == kind);
         let is_well_formed = (1..=ADDRESS_BYTES_MAX).contains(&raw.len()) && !raw.contains(char::is_control);
-        (can_be_checked && is_well_formed).then_some(Address { raw, normalized })
+        let is_retired = self.retired_at(&normalized, playbook).is_some();
+        (can_be_checked && is_well_formed && !is_retired).then_some(Address { raw, normalized })
     }
 
     /// Bare digits count as a phone number only where `aliases` says so: they may be a customer number. An anonymous id is never

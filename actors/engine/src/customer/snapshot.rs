@@ -93,6 +93,8 @@ sections! {
     28 => addresses,
     31 => targets,
     40 => log_chain,
+    // Since `ClusterVersion::V2`.
+    45 => retirements,
     // Since `ClusterVersion::TEST`.
     255 => test_release,
 }

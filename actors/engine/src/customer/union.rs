@@ -161,6 +161,9 @@ impl Customer {
         if !other.overrides.all().is_empty() {
             self.overrides.absorb(&other.overrides);
         }
+        if !other.retirements.is_empty() {
+            self.retirements.absorb(&other.retirements);
+        }
         self.recent.absorb(&other.recent);
         if *other.feedback != Feedback::default() {
             self.feedback.absorb(&other.feedback);

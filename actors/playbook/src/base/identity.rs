@@ -100,7 +100,8 @@ pub enum IdentityStep {
     BecomeAlias(AliasTarget),
     /// To the customer: activate the alias.
     ConfirmAlias(AliasRoute),
-    /// To the customer: mark the alias as ending. Returns [`IdentityReply::Recorded`] or `NotFound`.
+    /// To the customer: mark the alias as ending. Returns [`IdentityReply::Recorded`] or `NotFound`, or `Done` after
+    /// retiring an address that is no alias.
     RetireAlias {
         alias: CustomerId,
         /// When the alias was reassigned to somebody else; `None` if it is only removed.
@@ -190,6 +191,11 @@ pub enum IdentityStep {
     },
     /// To the customer: mark the oldest anonymous ids beyond the limit as ending. Returns [`IdentityReply::LinksToEnd`].
     RetireSurplusIds,
+    /// As [`IdentityStep::RecordAlias`], but refuses an id that was retired from this customer. Since `ClusterVersion::V2`.
+    ImportAlias { alias: CustomerId, line: Option<Name> },
+    /// To the customer: report whether an address was retired. Returns [`IdentityReply::RetiredAt`] or `NotFound`.
+    /// Since `ClusterVersion::V2`.
+    FindRetirement(CustomerId),
 }
 
 /// An entry's reply to a protocol step.
@@ -214,6 +220,8 @@ pub enum IdentityReply {
     Released(ReleasedState),
     /// Whether the customer is known, or an anonymous visitor.
     Kind(IdKind),
+    /// When the address was taken from the customer. Since `ClusterVersion::V2`.
+    RetiredAt(Timestamp),
 }
 
 /// The state that a survivor returns when a merge is undone.

@@ -14,6 +14,7 @@ use playbook::base::customer_id::CustomerId;
 use playbook::base::identity::{AliasRoute, AliasTarget, IdentityReply, IdentityStep};
 use playbook::base::timestamp::Timestamp;
 use playbook::base::value::Name;
+use playbook::base::version::ClusterVersion;
 
 /// The result of adding or removing an alias.
 #[derive(Debug)]
@@ -36,6 +37,24 @@ pub async fn add_alias<E: EntryRouter>(
     line: Option<Name>,
 ) -> IdentityChange<AliasOutcome, E::Error> {
     link(router, customer, alias, IdentityStep::RecordAlias { alias: alias.clone(), line }).await
+}
+
+/// As [`add_alias`], for a source that may be out of date.
+///
+/// # Errors
+/// Also `alias_retired`, if the alias was retired from this customer.
+pub async fn import_alias<E: EntryRouter>(
+    router: &E,
+    customer: &CustomerId,
+    alias: &CustomerId,
+    line: Option<Name>,
+) -> IdentityChange<AliasOutcome, E::Error> {
+    let step = if ClusterVersion::V2.is_active() {
+        IdentityStep::ImportAlias { alias: alias.clone(), line }
+    } else {
+        IdentityStep::RecordAlias { alias: alias.clone(), line }
+    };
+    link(router, customer, alias, step).await
 }
 
 /// Creates an alias. `list_step` is the first step, which lists it on the customer.

@@ -9,7 +9,7 @@
 use super::alias::{link, unlink};
 use super::merge::run_merge;
 use super::{
-    EntryRouter, IdentityChange, add_alias, check_linkable, merge, run_customer_step, unexpected_reply,
+    EntryRouter, IdentityChange, check_linkable, import_alias, merge, run_customer_step, unexpected_reply,
 };
 use engine::command::Reply;
 use playbook::base::command_error::CommandError;
@@ -72,7 +72,7 @@ pub async fn link_previous_id<E: EntryRouter>(
         return Ok(Err(refusal));
     }
     if customer != previous && resolve_id(router, previous).await?.is_none() {
-        match add_alias(router, customer, previous, None).await? {
+        match import_alias(router, customer, previous, None).await? {
             // Without room for a permanent alias it is kept as an anonymous id.
             Err(refusal) if matches!(refusal.code, "alias_is_customer" | "too_many_aliases") => {}
             result => return Ok(result.map(drop)),

@@ -129,11 +129,23 @@ impl Addresses {
 
     /// Reverts a STOP. Returns whether that took the address off the built-in list.
     pub async fn lift_stop(&self, router: &Router, address: &str) -> Result<bool, Problem> {
+        self.lift_cause(router, address, SuppressionCause::Stopped, Timestamp::MAX).await
+    }
+
+    /// Removes a cause unless it was added after `until`. Returns whether that took the address off the built-in list.
+    pub(super) async fn lift_cause(
+        &self,
+        router: &Router,
+        address: &str,
+        cause: SuppressionCause,
+        until: Timestamp,
+    ) -> Result<bool, Problem> {
         let (keys, mut causes, version) = self.read_suppression(router, address).await?;
-        if !causes.has(SuppressionCause::Stopped) {
+        let count = causes.0.len();
+        causes.0.retain(|(name, added)| name != cause.as_str() || added / VERSIONS_PER_MS > until.ms());
+        if causes.0.len() == count {
             return Ok(false);
         }
-        causes.0.retain(|(name, _)| name != SuppressionCause::Stopped.as_str());
         self.write_change(router, SUPPRESSION, &causes.encode(None), version, &keys).await?;
         Ok(causes.is_empty())
     }

@@ -9,6 +9,7 @@ use futures_util::{StreamExt, stream};
 use node_api::identity::AliasBody;
 use node_api::import::{AliasLine, RejectedLine};
 use node_api::strict;
+use node_customers::recycled_numbers;
 use node_runtime::call_error::CallError;
 use node_runtime::routing::id_normalisation::{is_unknown_id, lookup_command};
 use node_tables::cell_values::was_converted_to_number;
@@ -108,9 +109,12 @@ async fn add(core: &Core, customer: &CustomerId, new: NewAlias) -> IdentityChang
             CommandError { code: "alias_taken", detail: detail.to_owned() }
         }));
     }
-    Ok(match identity::add_alias(&admitted, &customer, &alias, new.line).await? {
+    Ok(match identity::import_alias(&admitted, &customer, &alias, new.line).await? {
         Ok(added) if added.response.revision == target.revision => Ok(AliasOutcome::Unchanged),
-        Ok(_) => Ok(AliasOutcome::Added { is_new_customer: is_unknown_id(&target) }),
+        Ok(_) => {
+            recycled_numbers::reassign(core, &alias).await?;
+            Ok(AliasOutcome::Added { is_new_customer: is_unknown_id(&target) })
+        }
         Err(refusal) if refusal.code == "alias_is_merged" => Ok(AliasOutcome::Unchanged),
         Err(refusal) => Err(refusal),
     })

@@ -1,7 +1,7 @@
 //! Retires an id that has a new owner, such as a recycled phone number.
 //!
-//! The customer keeps its data under its other ids. The retired id no longer resolves, and pending messages to it are cancelled,
-//! since they would reach a stranger. For the order of steps, see `actors::serving::identity`.
+//! The customer keeps its data under its other ids. The retired id no longer resolves, no channel uses it as the customer's
+//! address, and pending messages to it are cancelled. For the order of steps, see `actors::serving::identity`.
 
 use crate::command::Reply;
 use crate::command::identity::identity_outcome;
@@ -14,6 +14,7 @@ use playbook::base::identity::{IdentityReply, Link, LinkState};
 use playbook::base::response::ResponseKind;
 use playbook::base::timestamp::Timestamp;
 use playbook::base::value::Name;
+use playbook::base::version::ClusterVersion;
 
 /// The code of messages cancelled because they would reach the new owner.
 const CODE: &str = "id_retired";
@@ -35,7 +36,7 @@ impl Customer {
         }
         let links: Vec<Link> = self.identity.links(&self.id).collect();
         let Some(link) = links.iter().find(|link| link.alias == *id && link.since <= at) else {
-            return identity_outcome(IdentityReply::NotFound);
+            return self.retire_address(id, at, turn);
         };
         if let Some(unfinished) = self.identity.unfinished_merge(&self.id) {
             return Outcome::unchanged(Reply::Redirect(unfinished));
@@ -58,7 +59,75 @@ impl Customer {
             outcome.changed = true;
         }
         self.cancel_messages_to(link.pointer.line.as_ref(), turn, &mut outcome);
+        if ClusterVersion::V2.is_active() {
+            outcome.changed |= self.record_retirement(id, at.min(turn.now).max(link.since), turn);
+        }
         outcome
+    }
+
+    /// Retires an address that is no alias, such as a number in an attribute.
+    fn retire_address(&mut self, id: &CustomerId, at: Timestamp, turn: Turn<'_>) -> Outcome {
+        let playbook = &turn.active.playbook;
+        let key = playbook.address_key(id.as_str());
+        let is_current = self.is_current_address(&key, turn);
+        let applies = ClusterVersion::V2.is_active()
+            && (is_current || self.has_used_address(&key, turn))
+            && !self.has_acquired(&key, at, playbook);
+        if !applies || !self.record_retirement(id, at.min(turn.now), turn) {
+            return identity_outcome(IdentityReply::NotFound);
+        }
+        let mut outcome = Outcome::changed(Reply::Identity(IdentityReply::Done));
+        if is_current {
+            self.cancel_messages_to(None, turn, &mut outcome);
+        }
+        outcome
+    }
+
+    /// Returns whether anything changed. A repeated retirement keeps its time.
+    fn record_retirement(&mut self, id: &CustomerId, at: Timestamp, turn: Turn<'_>) -> bool {
+        let playbook = &turn.active.playbook;
+        let id = id.as_str();
+        if self.retired_at(id, playbook).is_some_and(|earlier| earlier <= at) {
+            return false;
+        }
+        let key = playbook.address_key(id);
+        // Bare digits may be a customer number.
+        let is_address = id.contains(['+', ':', '@'])
+            || playbook.normalize_id(id).is_some()
+            || self.is_current_address(&key, turn)
+            || self.has_used_address(&key, turn);
+        self.retirements.insert(if is_address { key } else { id.to_owned() }, at);
+        true
+    }
+
+    pub(super) fn is_retired_id(&self, id: &CustomerId, turn: Turn<'_>) -> bool {
+        let is_unlinked = || self.ids().all(|linked| linked != *id);
+        self.retired_at(id.as_str(), &turn.active.playbook).is_some()
+            || self.retirements.get(id.as_str()).is_some() && is_unlinked()
+    }
+
+    /// Returns an id to its former holder. False if it was not retired.
+    pub(super) fn end_retirement(&mut self, id: &CustomerId, turn: Turn<'_>) -> bool {
+        if self.retirements.is_empty() {
+            return false;
+        }
+        let mut was_retired = false;
+        for key in [turn.active.playbook.address_key(id.as_str()).as_str(), id.as_str()] {
+            was_retired |= self.retirements.get(key).is_some();
+            self.retirements.remove(key);
+        }
+        was_retired
+    }
+
+    fn is_current_address(&self, key: &str, turn: Turn<'_>) -> bool {
+        let playbook = &turn.active.playbook;
+        let mut addresses =
+            playbook.channels.keys().filter_map(|channel| self.address(channel, playbook, turn.now));
+        addresses.any(|address| playbook.is_same_address(&address.normalized, key))
+    }
+
+    fn has_used_address(&self, key: &str, turn: Turn<'_>) -> bool {
+        self.addresses.0.iter().any(|used| turn.active.playbook.is_same_address(&used.address, key))
     }
 
     /// Cancels unsent messages that could reach this line: those addressed to it, and those without a line.

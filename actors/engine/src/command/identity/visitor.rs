@@ -123,7 +123,12 @@ fn identifies_person(command: &Command) -> bool {
         | Command::RecordExternalContact(_)
         | Command::ImportResponse(_) => true,
         Command::Identity(step) => {
-            matches!(**step, IdentityStep::RecordAlias { .. } | IdentityStep::OpenMerge { .. })
+            matches!(
+                **step,
+                IdentityStep::RecordAlias { .. }
+                    | IdentityStep::ImportAlias { .. }
+                    | IdentityStep::OpenMerge { .. }
+            )
         }
         _ => false,
     }

@@ -106,7 +106,7 @@ impl Customer {
         self.consents.history().iter().rfind(is_from_reply).map(|record| record.at)
     }
 
-    /// The address that the gateway reported, else that of the answered contact, else the customer's current one.
+    /// The address that the gateway reported, else that of the answered contact unless it is retired, else the customer's current one.
     pub(super) fn sender_address(
         &self,
         text: &TextReply,
@@ -114,7 +114,8 @@ impl Customer {
         turn: Turn<'_>,
     ) -> Option<String> {
         let used = replied_contact
-            .and_then(|contact| self.addresses.for_contact(&contact.channel, contact.reserved_at));
+            .and_then(|contact| self.addresses.for_contact(&contact.channel, contact.reserved_at))
+            .filter(|address| self.retired_at(address, &turn.active.playbook).is_none());
         text.address.as_deref().or(used).map(str::to_owned).or_else(|| self.destination(&text.channel, turn))
     }
 
