@@ -16,8 +16,8 @@ pub use sums::OnlineUplift;
 
 use crate::interactions::{self, InteractionTable};
 use crate::regression::{HALF_LIFE_MS, Loss, Regression, Row};
+use crate::supplement::TableSupplement;
 use crate::tiers::TierFault;
-use crate::upper::UpperTiers;
 use playbook::base::sort::SharedSort;
 use playbook::base::timestamp::Timestamp;
 use playbook::base::value::Name;
@@ -185,14 +185,14 @@ pub fn with_effects(
     effects: Option<EffectModel>,
 ) -> Option<InteractionTable> {
     let base = new.as_ref().or(previous);
-    if base.and_then(|table| table.upper.effects.as_ref()) == effects.as_ref() {
+    if base.and_then(|table| table.supplement.effects.as_ref()) == effects.as_ref() {
         return new;
     }
-    let (body, upper) = match base {
-        Some(table) => (table.body.clone(), table.upper.clone()),
-        None => interactions::fit(&[], None, 0, effects.as_ref()?.learned_at, UpperTiers::default()),
+    let (body, supplement) = match base {
+        Some(table) => (table.body.clone(), table.supplement.clone()),
+        None => interactions::fit(&[], None, 0, effects.as_ref()?.learned_at, TableSupplement::default()),
     };
-    Some(InteractionTable::freeze(body, UpperTiers { effects, ..upper }))
+    Some(InteractionTable::freeze(body, TableSupplement { effects, ..supplement }))
 }
 
 impl Estimate {
