@@ -111,7 +111,7 @@ pub enum Command {
     /// Start, preview, monitor, pause and end campaign runs
     #[command(subcommand)]
     Campaign(campaign::CampaignCommand),
-    /// See where customers are in a journey, and migrate them to a newer version
+    /// See where customers are in a journey, migrate them to a newer version, or remove one
     #[command(subcommand)]
     Journey(journey::JourneyCommand),
     /// Pause sending, send a test message, list and retry unsent messages

@@ -115,3 +115,12 @@ pub struct MoveJourneyAnswer {
     /// How many of the customer's journeys were migrated to the active version.
     pub moved: usize,
 }
+
+/// The result of removing a customer from a journey.
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+pub struct JourneyRemoval {
+    /// How many instances were ended; 0 if the customer was not in the journey.
+    pub removed: usize,
+    /// How many of the journey's queued messages were cancelled.
+    pub cancelled: usize,
+}

@@ -8,11 +8,10 @@ use engine::customer::consent::PROFILING;
 use engine::customer::overrides::OVERRIDE_TEXT_BYTES_MAX;
 use node_api::consent::{ConsentAnswer, ConsentBody, ConsentsAnswer, PutConsentsAnswer, StandingNoAnswer};
 use node_api::customer::{CustomerAnswer, TagsAnswer, TagsPatch};
-use node_api::journey::{JourneyMoveBody, MoveJourneyAnswer};
+use node_api::journey::{JourneyMoveBody, JourneyRemoval, MoveJourneyAnswer};
 use node_api::normalisation::UnderstoodWord;
 use node_api::overrides::{OverrideBody, OverrideChangeAnswer, OverrideQuery};
 use node_runtime::routing::Priority;
-use node_web::Core;
 use node_web::access::caller::Caller;
 use node_web::access::rights::Right;
 use node_web::admission::require;
@@ -21,8 +20,11 @@ use node_web::error::Problem;
 use node_web::masks::TagMask;
 use node_web::reply::{self, ApiResult, ReplyOrigin};
 use node_web::request::{self, Body};
+use node_web::{Core, path_parameter};
 use playbook::base::consent::ANY_CHANNEL;
 use playbook::base::customer_id::CustomerId;
+use playbook::base::version::ClusterVersion;
+use playbook::rules::RuleError;
 use playbook::{Name, Playbook};
 use std::collections::BTreeSet;
 
@@ -186,6 +188,33 @@ pub async fn patch_customer_tags(
     let origin = ReplyOrigin::from(&response);
     match response.reply {
         Reply::Tags(outcome) => Ok((origin, outcome)),
+        other => Err(reply::into_problem(other)),
+    }
+}
+
+path_parameter!(JourneyPath, "journey", "the journey's id");
+
+/// `DELETE /v1/customers/{id}/journeys/{journey}`
+///
+/// # Errors
+/// `unknown_journey`, or call errors.
+pub async fn leave_journey(
+    core: web::Data<Core>,
+    customer: CustomerId,
+    JourneyPath(journey): JourneyPath,
+) -> ApiResult<JourneyRemoval> {
+    if !ClusterVersion::V2.is_active() {
+        let RuleError { message, fix } =
+            RuleError::needs_version("removal from journeys", ClusterVersion::V2);
+        return Err(Problem::bad_request("bad_request", format!("{message}; {fix}")));
+    }
+    let response =
+        core.router.call(&customer, Command::LeaveJourney(journey.into()), Priority::Event).await?;
+    let origin = (&response).into();
+    match response.reply {
+        Reply::JourneyLeft { removed, cancelled } => {
+            Ok(reply::customer_json(origin, &JourneyRemoval { removed, cancelled }))
+        }
         other => Err(reply::into_problem(other)),
     }
 }

@@ -226,6 +226,15 @@ pub(crate) const ROUTES: &[Route] = &[
             "Migrate a customer from an older version of a journey to the active one, mapping step to step.",
         )
         .errors(&[400, 413, 422, 429, 503]),
+    route!(
+        Delete,
+        "/v1/customers/{id}/journeys/{journey}",
+        "leaveJourney",
+        Override,
+        customers::leave_journey
+    )
+    .summary("Remove a customer from a journey, and cancel its queued messages. Idempotent.")
+    .errors(&[400, 422, 429, 503]),
     route!(Get, "/v1/messages/waiting", "listWaiting", SeeMessages, scans::waiting)
         .summary("List all queued messages and why each is waiting. Paginated.")
         .errors(&[400, 503]),

@@ -1,4 +1,4 @@
-//! `rapport journey`: shows customers' positions in a journey, and migrates those in older versions to the active one.
+//! `rapport journey`: shows customers' positions in a journey, removes a customer, and migrates those in older versions to the active one.
 //!
 //! A migration executes the displayed plan one customer at a time, rate-limited. It can be interrupted and rerun, since migrated
 //! customers stay in the active version.
@@ -11,7 +11,8 @@ use crate::output::{OutputFormat, Table, format_count, print, print_json};
 use clap::{Args, Subcommand};
 use node_api::delivery::{JourneyMessages, StepMessages};
 use node_api::journey::{
-    JourneyMoveBody, JourneyPositionAnswer, JourneyPositionsPage, JourneyPositionsQuery, MoveJourneyAnswer,
+    JourneyMoveBody, JourneyPositionAnswer, JourneyPositionsPage, JourneyPositionsQuery, JourneyRemoval,
+    MoveJourneyAnswer,
 };
 use node_api::url::{customer_path, encode};
 use playbook::Name;
@@ -25,6 +26,15 @@ pub enum JourneyCommand {
     Plan(JourneyArgs),
     /// Move customers from older versions of the journey to the active one, as the plan says
     Migrate(JourneyArgs),
+    /// Remove a customer from a journey, and cancel its queued messages
+    Remove {
+        /// The journey's id
+        journey: String,
+        /// The customer's id or alias
+        customer: String,
+        #[command(flatten)]
+        call: CallArgs,
+    },
     /// Count each step's messages: sent, waiting, withheld and not sent
     Messages {
         /// The journey's id
@@ -61,8 +71,19 @@ pub fn run(command: &JourneyCommand) -> Result<(), Failure> {
     match command {
         JourneyCommand::Plan(args) => plan(args),
         JourneyCommand::Migrate(args) => migrate(args),
+        JourneyCommand::Remove { journey, customer, call } => remove(journey, customer, call),
         JourneyCommand::Messages { journey, call } => messages(journey, call),
     }
+}
+
+fn remove(journey: &str, customer: &str, call: &CallArgs) -> Result<(), Failure> {
+    let (client, format) = call.client_and_format();
+    let path = customer_path(customer, &format!("/journeys/{}", encode(journey)));
+    let response = client.delete::<JourneyRemoval>(&path)?;
+    let result = if response.removed == 0 { "was not in" } else { "is removed from" };
+    let text = format!("{customer} {result} {journey}; queued messages cancelled: {}", response.cancelled);
+    response.print(format, &text);
+    Ok(())
 }
 
 fn messages(journey: &str, call: &CallArgs) -> Result<(), Failure> {

@@ -18,7 +18,7 @@ use node_api::decision::{DecisionAnswer, DecisionQuestion};
 use node_api::overrides::{ActionWord, OverrideBody, OverrideQuery};
 use node_api::response::{ResponseAnswer, ResponseReport, ResponseWord};
 use node_api::time::Time;
-use node_api::url::with_query;
+use node_api::url::{encode, with_query};
 use node_web::error::Problem;
 use node_web::page_session::CONSOLE_PREFIX;
 use playbook::Name;
@@ -74,6 +74,10 @@ pub(super) async fn perform(
         "release" => {
             let path = with_query(&overrides, &OverrideQuery { offer: Some(offer.clone()) });
             (context.api.send(Method::DELETE, &path, &()).await, "The override is removed.")
+        }
+        "leave_journey" => {
+            let path = format!("{path}/journeys/{}", encode(form.text("journey")));
+            (context.api.send(Method::DELETE, &path, &()).await, "The customer is removed from the journey.")
         }
         "granted" => (put_consent(ConsentWord::Granted, purpose, channel).await, "The consent is recorded."),
         "withdrawn" => {

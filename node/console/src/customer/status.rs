@@ -33,13 +33,16 @@ pub(super) fn upcoming(
             }
             ul.plain {
                 @for journey in journeys {
-                    li {
-                        strong { (capitalize(&humanize(&journey.journey))) } " "
-                        @if let Some(offer) = &journey.offer { "offers " bdi { (formatter.offer_title(offer, journey.title.as_deref())) } } @else { "is at “" (humanize(&journey.step)) "”" }
-                        span.quiet {
-                            @if let Some(at) = journey.next_at { " · continues " (formatter.relative_time(at)) ", " (formatter.timestamp(at)) }
-                            @else { " · waits for an event" }
+                    li.row {
+                        span {
+                            strong { (capitalize(&humanize(&journey.journey))) } " "
+                            @if let Some(offer) = &journey.offer { "offers " bdi { (formatter.offer_title(offer, journey.title.as_deref())) } } @else { "is at “" (humanize(&journey.step)) "”" }
+                            span.quiet {
+                                @if let Some(at) = journey.next_at { " · continues " (formatter.relative_time(at)) ", " (formatter.timestamp(at)) }
+                                @else { " · waits for an event" }
+                            }
                         }
+                        @if context.may(Right::Override) { (button(context, "leave_journey", "End journey", "small quiet", &[("journey", &*journey.journey)])) }
                     }
                 }
                 @for message in queued {

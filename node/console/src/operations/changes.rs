@@ -33,6 +33,7 @@ const OPERATION_LABELS: &[(&str, &str)] = &[
     ("releaseSending", "Resumed sending"),
     ("putOverride", "Set an override for a customer"),
     ("removeOverride", "Removed an override"),
+    ("leaveJourney", "Removed a customer from a journey"),
     ("createToken", "Created a token"),
     ("revokeToken", "Revoked a token"),
 ];

@@ -100,6 +100,21 @@ const FEATURES: &[Feature] = &[
         },
     },
     Feature {
+        since: ClusterVersion::V2,
+        keyword: "exit_on",
+        request: |client| {
+            let wait = json!({"id": "wait", "wait": {"until": "2099-01-01", "before": "3h"}, "then": "end"});
+            let entry = json!({"when": "t.age > 200", "restart": true});
+            let journey = json!({"entry": entry, "exit_on": [{"when": "t.age < 200"}], "steps": [wait]});
+            publish_item(client, "journeys", "reminder", &journey)
+        },
+    },
+    Feature {
+        since: ClusterVersion::V2,
+        keyword: "journeys",
+        request: |client| client.send("DELETE", "/v1/customers/called/journeys/reminder", &[], b""),
+    },
+    Feature {
         since: ClusterVersion::TEST,
         keyword: "test_release",
         request: |client| publish_file(client, "key.yaml", "test_release: 1"),
