@@ -79,12 +79,26 @@ pub fn reason(code: &str) -> String {
         "run_ended" => "the campaign run ended first",
         "entry_condition" => "the journey's entry condition does not hold",
         "entered_before" => "in the journey already, or may not enter it again",
+        "exit_condition" => "an exit condition of the journey already holds",
         "budget" => "the campaign's budget is used up",
         "not_in_audience" => "not in the campaign's audience",
         "not_reached" => "in the audience, but not reached yet, or joined it later",
         "too_many_decisions" => "the customer has too many later decisions to search",
         "shown" => "chosen",
         other => return other.replace('_', " "),
+    };
+    label.to_owned()
+}
+
+/// The label of a reason that a trigger started no journey.
+pub fn missed_entry(code: &str) -> String {
+    let label = match code {
+        "too_old" => "the event arrived too late",
+        "no_key" => "the re-entry key has no value",
+        "already_running" => "still in the journey",
+        "entered_before" => "may not enter again",
+        "in_group" => "another journey of its group took precedence",
+        other => return reason(other),
     };
     label.to_owned()
 }
@@ -101,6 +115,9 @@ pub fn not_sent(code: &str) -> String {
         "order_limit" => "the customer has reached the order's limit",
         "order_budget" => "the order's budget is used up",
         "journey_gone" => "the journey was removed",
+        "journey_exited" => "the customer left the journey first",
+        "too_late" => "the date that it was to precede has passed",
+        "timed_out" => "the step timed out before its first attempt",
         "id_retired" => "the number has a new owner",
         "erased" => "the customer was erased",
         "decided_again" => "replaced by a new decision",

@@ -103,6 +103,10 @@ pub struct JourneyMessages {
     /// How often customers have reached each step, of any kind. Control groups and repeated entries count too.
     #[serde(default)]
     pub reached: std::collections::BTreeMap<Name, u64>,
+    /// Triggers that met the entry rule but started no instance, by reason: too_old, no_key, already_running, entered_before,
+    /// in_group, exit_condition or too_many_journeys.
+    #[serde(default)]
+    pub missed: std::collections::BTreeMap<Name, u64>,
 }
 
 /// The messages of one journey step.

@@ -55,17 +55,17 @@ pub async fn load_journey_messages(
     if context.may(Right::Report) { Some(context.api.get(&path).await) } else { None }
 }
 
-/// The messages of each step of a journey.
+/// The messages of each step of a journey, and its missed entries.
 pub fn steps_table(context: &PageContext, result: &Result<JourneyMessages, ApiError>) -> Markup {
-    let steps = match result {
-        Ok(response) => &response.steps,
+    let JourneyMessages { steps, missed, .. } = match result {
+        Ok(response) => response,
         Err(error) => return error_notice("The number of messages", error),
     };
     let reasons = |messages: &MessageTotals| {
         let counts = messages.unsent_reasons().into_iter();
         Vec::from_iter(counts.map(|(reason, count)| format!("{} {reason}", format_count(count)))).join(" · ")
     };
-    Table::new("messages", steps)
+    let messages = Table::new("messages", steps)
         .title("Messages by step")
         .column("Step", |step| Cell::text(capitalize(&humanize(&step.step))).note(reasons(&step.messages)))
         .column("Withheld", |step| Cell::count(step.messages.withheld.values().sum()))
@@ -73,5 +73,17 @@ pub fn steps_table(context: &PageContext, result: &Result<JourneyMessages, ApiEr
         .column("Not sent", |step| Cell::count(step.messages.not_sent.values().sum()))
         .column("Sent", |step| Cell::count(step.messages.sent))
         .column("Delivered", |step| Cell::count(step.messages.delivered))
-        .render(context)
+        .render(context);
+    if missed.is_empty() {
+        return messages;
+    }
+    let missed = Vec::from_iter(
+        missed.iter().map(|(code, count)| (node_api::code_labels::missed_entry(code), *count)),
+    );
+    let entries = Table::new("missed", &missed)
+        .title("Missed entries")
+        .column("Reason", |(reason, _)| Cell::text(capitalize(reason)))
+        .column("Triggers", |(_, count)| Cell::count(*count))
+        .render(context);
+    html! { (messages) (entries) }
 }

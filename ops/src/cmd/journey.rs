@@ -9,6 +9,7 @@ use crate::cmd::flags::CallArgs;
 use crate::error::Failure;
 use crate::output::{OutputFormat, Table, format_count, print, print_json};
 use clap::{Args, Subcommand};
+use node_api::code_labels::missed_entry;
 use node_api::delivery::{JourneyMessages, StepMessages};
 use node_api::journey::{
     JourneyMoveBody, JourneyPositionAnswer, JourneyPositionsPage, JourneyPositionsQuery, JourneyRemoval,
@@ -35,7 +36,7 @@ pub enum JourneyCommand {
         #[command(flatten)]
         call: CallArgs,
     },
-    /// Count each step's messages: sent, waiting, withheld and not sent
+    /// Count missed entries, and each step's messages: sent, waiting, withheld and not sent
     Messages {
         /// The journey's id
         journey: String,
@@ -90,6 +91,9 @@ fn messages(journey: &str, call: &CallArgs) -> Result<(), Failure> {
     let (client, format) = call.client_and_format();
     let response = client.get::<JourneyMessages>(&format!("/v1/journeys/{}/messages", encode(journey)))?;
     let mut table = Table::new(&["step", "messages>", "result"]);
+    for (code, count) in &response.missed {
+        table.push(&[&"(entry)", &format_count(*count), &format!("missed: {}", missed_entry(code))]);
+    }
     for StepMessages { step, messages } in &response.steps {
         table.push(&[step, &format_count(messages.sent), &"sent"]);
         for (reason, count) in messages.unsent_reasons() {

@@ -6,7 +6,7 @@ use crate::learner::sample::{self, HourCounts};
 use crate::learner::sources::candidates;
 use crate::metrics;
 use crate::results::counts::{Activity, CountedBody};
-use crate::results::rows::{Additive, Arrivals, GroupsByDay, groups_partition};
+use crate::results::rows::{Additive, Arrivals, GroupsByDay, groups_partition, missed_entries_key};
 use engine::customer::fact::{DecodedFact, decode, outcome_changes};
 use learning::OutcomeCounts;
 use learning::prediction_counts::PredictionCounts;
@@ -82,6 +82,14 @@ impl Delta {
             }
             if let Some((journey, step)) = fact.body.arrival(&fact.kind) {
                 *self.arrivals.entry(journey.to_string()).or_default().entry(step.clone()).or_default() += 1;
+            }
+            if let Some((journey, reason)) = fact.body.missed_entry(&fact.kind) {
+                *self
+                    .arrivals
+                    .entry(missed_entries_key(journey))
+                    .or_default()
+                    .entry(reason.clone())
+                    .or_default() += 1;
             }
             let totals = fact.body.totals(&fact.kind);
             if totals != MessageTotals::default() {

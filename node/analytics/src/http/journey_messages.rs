@@ -1,6 +1,6 @@
 //! The arrivals and message totals of a journey's steps.
 
-use crate::results::rows::read_arrivals;
+use crate::results::rows::{missed_entries_key, read_arrivals};
 use actix_web::web;
 use futures_util::future::try_join_all;
 use node_api::delivery::{JourneyMessages, StepMessages};
@@ -28,5 +28,6 @@ pub async fn show(core: web::Data<Core>, JourneyPath(id): JourneyPath) -> ApiRes
     let sending_steps =
         journey.steps.iter().filter(|step| matches!(step.action, Action::Message(_) | Action::Offer(_)));
     let steps = try_join_all(sending_steps.map(|step| read(Name::clone(&step.id)))).await?;
-    Ok(reply::json(&JourneyMessages { steps, reached: read_arrivals(&*core.store, &id).await? }))
+    let missed = read_arrivals(&*core.store, &missed_entries_key(&id)).await?;
+    Ok(reply::json(&JourneyMessages { steps, missed, reached: read_arrivals(&*core.store, &id).await? }))
 }

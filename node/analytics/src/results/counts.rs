@@ -58,6 +58,8 @@ pub struct CountedBody {
     journey: Option<Name>,
     step: Option<Name>,
     migrated: bool,
+    /// Only of journey facts.
+    reason: Option<Name>,
     order: Option<Name>,
     /// The time at which an order counts, which is also that of its corrections.
     pub booked_at: Option<String>,
@@ -88,6 +90,12 @@ impl CountedBody {
         let is_arrival =
             kind == "journey" && matches!(self.event.as_deref(), Some("entered" | "step")) && !self.migrated;
         self.journey.as_ref().zip(self.step.as_ref()).filter(|_| is_arrival)
+    }
+
+    /// The journey and reason, if the fact records a missed entry.
+    pub fn missed_entry(&self, kind: &str) -> Option<(&Name, &Name)> {
+        let is_missed = kind == "journey" && self.event.as_deref() == Some("missed");
+        self.journey.as_ref().zip(self.reason.as_ref()).filter(|_| is_missed)
     }
 
     /// The keys of the lifetime totals that the fact adds to: its origin, and the campaign run that started its journey.

@@ -65,6 +65,11 @@ pub type Arrivals = BTreeMap<playbook::Name, u64>;
 /// The partition with one row of arrivals per journey.
 pub(crate) const ARRIVALS_PARTITION: &str = "reports/steps";
 
+/// The row of that partition which counts a journey's missed entries by reason. Since `ClusterVersion::V2`.
+pub(crate) fn missed_entries_key(journey: &str) -> String {
+    format!("{journey} missed")
+}
+
 pub(crate) async fn read_arrivals(store: &dyn Store, journey: &str) -> Result<Arrivals, StoreError> {
     let row = store.rows(RowRange::single(ARRIVALS_PARTITION, journey), IGNORE_EXPIRY).await?.pop();
     Ok(row.as_ref().map(decode).transpose()?.unwrap_or_default())
