@@ -30,8 +30,9 @@ pub(super) fn to_item(playbook: &Playbook, journey: &Journey) -> Json {
                     WaitCondition::Event { kind, when } => json!({"event": kind, "when": rule(when)}),
                 };
                 set(&mut wait_fields, &["timeout"], wait.timeout_ms.map(format_ms).into());
-                let has_else =
-                    wait.timeout_ms.is_some() || matches!(wait.condition, WaitCondition::TimeInTag(_));
+                set(&mut wait_fields, &["before"], wait.before_ms.map(format_ms).into());
+                let has_else = wait.timeout_ms.or(wait.before_ms).is_some()
+                    || matches!(wait.condition, WaitCondition::TimeInTag(_));
                 json!({"wait": wait_fields, "then": target_id(wait.then), "else": has_else.then(|| target_id(wait.otherwise))})
             }
             Action::Branch(branches) => {
@@ -63,6 +64,9 @@ pub(super) fn to_item(playbook: &Playbook, journey: &Journey) -> Json {
         fields.as_object_mut().into_iter().for_each(|fields| fields.retain(|_, value| !value.is_null()));
         fields
     };
-    let entry = json!({"on": journey.entry.on, "when": rule(&journey.entry.when)});
-    json!({"entry": entry, "steps": Vec::from_iter(journey.steps.iter().map(step))})
+    let daily = journey.entry.daily_minute.map(|minute| format!("{:02}:{:02}", minute / 60, minute % 60));
+    let entry = json!({"on": journey.entry.on, "when": rule(&journey.entry.when), "daily": daily});
+    let exits =
+        Vec::from_iter(journey.exits.iter().map(|exit| json!({"on": exit.on, "when": rule(&exit.when)})));
+    json!({"entry": entry, "exit_on": exits, "steps": Vec::from_iter(journey.steps.iter().map(step))})
 }

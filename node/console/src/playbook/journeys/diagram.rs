@@ -101,6 +101,10 @@ impl<'a> Diagram<'a> {
         trail.extend(visited.chain(self.dry_run.and_then(|run| run.end.as_ref()).map(|_| None)));
 
         let entry = steps::describe_entry(self.context, self.item).ok_or("Choose who enters");
+        let entry = entry.map(|entry| match steps::describe_exits(self.context, self.item) {
+            Some(exits) => format!("{entry}. {exits}"),
+            None => entry,
+        });
         let mut nodes = vec![(
             STEP_SIZE,
             self.node("entry", ("entry", ENTRY_ICON), &"entry".into(), entry, !trail.is_empty()),

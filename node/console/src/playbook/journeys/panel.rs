@@ -108,7 +108,10 @@ impl<'a> Panel<'a> {
             ("per key", "Once for each key"),
         ];
         self.add_input("entry.reentry", "Re-entry", "Not set: never.", choice(reentry_options));
+        self.add_exit_fields(form);
         self.basic_count = self.fields.len();
+        let hint = "Permits re-entry: a new trigger starts over, and cancels queued messages.";
+        self.add_input("entry.restart", "Restart", hint, Kind::Flag);
         self.add_input(
             "entry.key",
             "Re-entry key",
@@ -138,6 +141,34 @@ impl<'a> Panel<'a> {
         self.add_input("use_case", "Use case", "", choice(use_cases));
     }
 
+    fn add_exit_fields(&mut self, form: &Form) {
+        for index in 0..steps::exits(&self.item).len() {
+            let number = index + 1;
+            let hint = "Ends the journey at any step, and cancels its queued messages.";
+            self.add_input(
+                &format!("exit_on.{index}.on"),
+                &format!("Exit {number}: event"),
+                hint,
+                self.events(),
+            );
+            let rule_key = format!("exit_on.{index}.when");
+            let rule_label = format!("Exit {number}: condition");
+            if self.item["exit_on"][index]["on"].is_string() {
+                self.add_input(&rule_key, &rule_label, "Optional, such as `data.amount >= 20`.", Kind::Lines);
+            } else {
+                self.add_rule(&rule_key, &rule_label, form);
+            }
+            let hint = "Optional. Reports count the customers who reach it.";
+            self.add_input(
+                &format!("exit_on.{index}.goal"),
+                &format!("Exit {number}: goal"),
+                hint,
+                Kind::Text,
+            )
+            .button = Some((format!("remove-exit:{index}"), format!("Remove exit {number}")));
+        }
+    }
+
     fn add_step_fields(&mut self, step: &Json, form: &Form) {
         let playbook = self.playbook;
         let kind = steps::kind(self.context, step);
@@ -151,7 +182,7 @@ impl<'a> Panel<'a> {
                 let (hint, control) = if offers.len() > OFFERS_MAX {
                     ("The offer's ID, as in the address of its page.", Kind::Text)
                 } else {
-                    ("It competes with all other offers, and the best one wins.", choice(offers))
+                    ("A response in any channel continues the journey.", choice(offers))
                 };
                 self.add_input("offer", "Offer", hint, control).is_required = true;
                 self.add_input(
@@ -160,6 +191,8 @@ impl<'a> Panel<'a> {
                     "Not set: it is shown when the customer visits a channel.",
                     self.channels(),
                 );
+                let hint = "Yes: it is sent only if it outranks all other offers. Default: yes in edition 1, no in later ones.";
+                self.add_input("arbitrate", "Compete before sending", hint, Kind::Flag);
                 self.add_duration("on_ignore.after", "Wait for a response", "Empty: 90 days.");
             }
             "wait" => {
@@ -185,6 +218,8 @@ impl<'a> Panel<'a> {
                 if let Control::Input(input) = &mut field.control {
                     (input.name, field.is_required) = ("steps-date".to_owned(), true);
                 }
+                let hint = "Such as 3 hours. The next messages are never sent after the date.";
+                self.add_duration("wait.before", "Time before the date", hint);
             }
             "branch" => {
                 let count = step["branch"].as_array().map_or(0, Vec::len);
@@ -240,9 +275,17 @@ impl<'a> Panel<'a> {
         match kind {
             "message" | "date" if step["else"].is_null() => {
                 let label = if kind == "date" { "Next step: no date" } else { "Next step: not sent" };
-                self.add_target("else", label, "Not set: the same step.");
+                let hint = if step["wait"]["before"].is_null() {
+                    "Not set: the same step."
+                } else {
+                    "Also if the date has passed. Not set: the journey ends."
+                };
+                self.add_target("else", label, hint);
             }
             "offer" => {
+                let starts = choice([("step", "Reaching the step"), ("sent", "Sending the offer")]);
+                let hint = "Not set: reaching the step in edition 1, sending in later ones.";
+                self.add_input("on_ignore.from", "The wait counts from", hint, starts);
                 self.add_input(
                     "on_ignore.max",
                     "Times that it may be ignored",
@@ -263,6 +306,8 @@ impl<'a> Panel<'a> {
             );
         }
         if kind == "message" {
+            let hint = "Yes: a reply answers this message, and accepts no earlier offer.";
+            self.add_input("message.claims_replies", "Claim replies", hint, Kind::Flag);
             self.add_rule("message.while", "Send only while", form);
         }
     }
@@ -366,6 +411,7 @@ impl<'a> Panel<'a> {
                     rule.as_deref().unwrap_or(form.text(EVENT_RULE)).into(),
                 );
             }
+            apply_exit_button(form.text("do"), &mut item);
             return item;
         };
         if let Some(texts) = &self.texts {
@@ -428,6 +474,7 @@ impl<'a> Panel<'a> {
             @if step.is_some() { (form.field(STEP_NAME, "Step name").text()) }
             @for field in basics { (field.render(self.context, form)) }
             @if let Some((texts, step)) = self.texts.as_ref().zip(step) { (texts.show(form)) (languages::chooser(&step["message"], form)) }
+            @if step.is_none() { button.small.below name="do" value="add-exit" { "Add exit condition" } }
             @if kind == "set_tag" {
                 div.with-button {
                     (form.field(NEW_TAG, "Attribute").select([("", "Choose…".to_owned())].into_iter().chain(attributes())))
@@ -479,6 +526,18 @@ impl Field {
             }
             @if let Some((action, label)) = &self.button { button.small.below name="do" value=(action) { (label) } }
         }
+    }
+}
+
+/// Adds or removes an exit condition. One that was left empty is dropped.
+fn apply_exit_button(action: &str, item: &mut Json) {
+    let remaining = steps::exits(item).iter().enumerate().filter(|(index, exit)| {
+        action != format!("remove-exit:{index}") && exit.as_object().is_some_and(|fields| !fields.is_empty())
+    });
+    let added = (action == "add-exit").then(|| json!({}));
+    let exits = Vec::from_iter(remaining.map(|(_, exit)| exit.clone()).chain(added));
+    if exits.as_slice() != steps::exits(item) {
+        inputs::set(item, &["exit_on"], if exits.is_empty() { Json::Null } else { exits.into() });
     }
 }
 

@@ -44,6 +44,12 @@ pub(super) fn all(item: &Json) -> &[Json] {
     item["steps"].as_array().map_or(&[], Vec::as_slice)
 }
 
+/// The entries of `exit_on`. A form may carry any number, so they are cut off well above the compiler's limit.
+pub(super) fn exits(item: &Json) -> &[Json] {
+    let exits = item["exit_on"].as_array().map_or(&[][..], Vec::as_slice);
+    &exits[..exits.len().min(STEPS_MAX)]
+}
+
 /// Empty for null.
 pub(super) fn text(value: &Json) -> String {
     if value.is_null() { String::new() } else { plain_text(value) }
@@ -105,6 +111,17 @@ pub(super) fn describe_entry(context: &PageContext, item: &Json) -> Option<Strin
     }
 }
 
+/// Describes the exit conditions, if there are any.
+pub(super) fn describe_exits(context: &PageContext, item: &Json) -> Option<String> {
+    let describe = |exit: &Json| {
+        let event = exit["on"].as_str().map(|event| format!("on {event}"));
+        let rule = exit["when"].as_str().map(|rule| format!("if: {}", condition(context, rule)));
+        Vec::from_iter(event.into_iter().chain(rule)).join(", ")
+    };
+    let conditions = Vec::from_iter(exits(item).iter().map(describe).filter(|text| !text.is_empty()));
+    (!conditions.is_empty()).then(|| format!("Exit {}", conditions.join("; or ")))
+}
+
 /// Summarises a step in one line.
 pub(super) fn describe(context: &PageContext, step: &Json) -> String {
     let wait = &step["wait"];
@@ -134,7 +151,10 @@ pub(super) fn describe(context: &PageContext, step: &Json) -> String {
         }
         "condition" => format!("Wait until: {}", condition(context, &until)),
         "date" => format!(
-            "Wait until {}",
+            "Wait until {}{}",
+            wait.get("before")
+                .map(|before| format!("{} before ", duration::humanize(before)))
+                .unwrap_or_default(),
             until.strip_prefix("t.").map_or(until.clone(), |id| context.formatter.tag(id))
         ),
         "branch" => "Take the first path that applies".to_owned(),
@@ -179,6 +199,9 @@ pub(super) fn transitions(context: &PageContext, step: &Json) -> Vec<Transition>
         }
         "event" => (transition("then", "Event arrives"), [timeout, None, None]),
         "condition" => (transition("then", "Condition holds"), [timeout, None, None]),
+        "date" if step["wait"].get("before").is_some() => {
+            (transition("then", "In time"), [optional("else", "No date, or past"), None, None])
+        }
         "date" => (transition("then", "On the date"), [optional("else", "No date"), None, None]),
         "order" => (transition("then", "Done"), [Some(transition("else", "Failed")), None, None]),
         "branch" => {
@@ -210,6 +233,10 @@ pub(super) fn complete(step: &mut Json) {
         if !value_at(step, trigger_key).is_null() && value_at(step, required_key).is_null() {
             set(step, required_key, default.into());
         }
+    }
+    if step["offer"].is_string() && step["send"].is_null() {
+        set(step, &["arbitrate"], Json::Null);
+        set(step, &["on_ignore", "from"], Json::Null);
     }
     if step["on_capped"]["after"].is_null() {
         set(step, &["on_capped"], Json::Null);
