@@ -1,8 +1,8 @@
 # Multi-step customer journeys. Copy one, change its texts, and validate it: `rapport playbook validate DIR`.
 #
 # `entry` defines who enters, the first step is the start, `then` names the next step, and `end` ends the journey. An offer
-# step does not bypass arbitration: its offer is one candidate among all, and the best wins. With `send` the offer is also sent
-# as soon as it is the best for that channel; quiet hours, caps and consents still apply. A rejected offer is skipped
+# step makes its offer a candidate in every channel, and `send` also sends it. With `arbitrate: false` it need not outrank
+# the other offers first; its rules, quiet hours, caps and consents still apply. A rejected offer is skipped
 # rather than repeated. The offers that only journeys make are in offers-journeys.yaml.
 journeys:
 
@@ -30,8 +30,8 @@ journeys:
         branch:
           - {when: "t.usage_mb_month_1 >= t.data_allowance_mb && t.usage_mb_month_2 >= t.data_allowance_mb && t.usage_mb_month_3 >= t.data_allowance_mb", then: next-size}
           - {then: top-up}
-      - {id: next-size, offer: shock-next-size, send: sms, on_accept: helped, on_reject: top-up, on_ignore: {after: 3d, then: top-up}, on_capped: {after: 1d, then: top-up}}
-      - {id: top-up, offer: shock-top-up, send: sms, on_accept: helped, on_reject: end, on_ignore: {after: 5d, then: end}}
+      - {id: next-size, offer: shock-next-size, send: sms, arbitrate: false, on_accept: helped, on_reject: top-up, on_ignore: {after: 3d, then: top-up}, on_capped: {after: 1d, then: top-up}}
+      - {id: top-up, offer: shock-top-up, send: sms, arbitrate: false, on_accept: helped, on_reject: end, on_ignore: {after: 5d, then: end}}
       - {id: helped, goal: no-bill-shock, then: end}
 
   - id: data-used-up
@@ -45,6 +45,8 @@ journeys:
   - id: roaming-welcome
     purpose: service
     entry: {on: telco.roaming.started, reentry: 1d}
+    # Nobody who is home again gets a welcome or a pass, even one that has waited overnight.
+    exit_on: [{on: telco.roaming.ended}]
     steps:
       - id: prices
         message:
@@ -60,14 +62,14 @@ journeys:
           - {when: "has(t.stay_days) && t.stay_days > 2", then: large-pass}
           - {when: "has(t.stay_days)", then: small-pass}
           - {then: first-timer}
-      - {id: month-pass, offer: welcome-pass-month, send: sms, on_accept: covered, on_reject: end, on_ignore: {after: 12h, then: end}}
-      - {id: large-pass, offer: welcome-pass-large, send: sms, on_accept: covered, on_reject: end, on_ignore: {after: 12h, then: end}}
-      - {id: small-pass, offer: welcome-pass-small, send: sms, on_accept: covered, on_reject: end, on_ignore: {after: 12h, then: end}}
+      - {id: month-pass, offer: welcome-pass-month, send: sms, arbitrate: false, on_accept: covered, on_reject: end, on_ignore: {after: 12h, then: end}}
+      - {id: large-pass, offer: welcome-pass-large, send: sms, arbitrate: false, on_accept: covered, on_reject: end, on_ignore: {after: 12h, then: end}}
+      - {id: small-pass, offer: welcome-pass-small, send: sms, arbitrate: false, on_accept: covered, on_reject: end, on_ignore: {after: 12h, then: end}}
       # Nobody buys a pass before they have used data once.
       - {id: first-timer, wait: {event: telco.usage.data, when: "data.roaming && data.mb >= 20", timeout: 3d}, then: small-pass, else: end}
       - {id: covered, goal: pass-bought, then: home}
       # No second welcome until they are home again.
-      - {id: home, wait: {event: telco.roaming.ended, timeout: 30d}, then: end, else: end}
+      - {id: home, wait: {for: 30d}, then: end}
 
   # Proximity coupon. Somebody who agreed to `location` stays near a coffee bar of our partner for a while: the place is in
   # life.yaml (`fences`), the opening hours are on the offer. The partner cap allows two a month.
@@ -75,7 +77,7 @@ journeys:
   - id: coffee-nearby
     entry: {when: "has(t.near_coffee)", reentry: 1d}
     steps:
-      - {id: treat, offer: near-coffee, send: push, on_accept: enjoyed, on_reject: end, on_ignore: {after: 2h, then: end}}
+      - {id: treat, offer: near-coffee, send: push, arbitrate: false, on_accept: enjoyed, on_reject: end, on_ignore: {after: 2h, then: end}}
       - {id: enjoyed, goal: coupon-used, then: end}
 
   # Dropped calls. Three calls in a week broke because of our own fault: we say so before the customer calls, and sell
@@ -106,11 +108,11 @@ journeys:
       reentry: 180d
     steps:
       - {id: enjoy, wait: {for: 2d}, then: insure}
-      - {id: insure, offer: new-phone-insurance, send: email, on_accept: insured, on_reject: settle, on_ignore: {after: 12d, then: settle}}
+      - {id: insure, offer: new-phone-insurance, send: email, arbitrate: false, on_accept: insured, on_reject: settle, on_ignore: {after: 12d, then: settle}}
       - {id: insured, goal: insured, then: settle}
       - {id: settle, wait: {for: 10d}, then: ask}
       # Surveys have their own cap: one a quarter, across all journeys and offers.
-      - {id: ask, offer: new-phone-survey, send: email, on_accept: listen, on_reject: end, on_ignore: {after: 14d, then: listen}, on_capped: {after: 1d, then: end}}
+      - {id: ask, offer: new-phone-survey, send: email, arbitrate: false, on_accept: listen, on_reject: end, on_ignore: {after: 14d, then: listen}, on_capped: {after: 1d, then: end}}
       - {id: listen, wait: {until: "has(t.nps_at) && days_since(t.nps_at) < 30", timeout: 7d}, then: judge, else: end}
       - id: judge
         branch:
@@ -147,11 +149,11 @@ journeys:
         else: tries
       - {id: tries, wait: {until: "has(t.usage_mb_30d) && t.usage_mb_30d >= 500", timeout: 21d}, then: adopter, else: free-weekend}
       # Customers who don't try it themselves get one weekend of free data.
-      - {id: free-weekend, offer: fast-free-weekend, send: push, on_accept: tries-again, on_reject: end, on_ignore: {after: 14d, then: tries-again}}
+      - {id: free-weekend, offer: fast-free-weekend, send: push, arbitrate: false, on_accept: tries-again, on_reject: end, on_ignore: {after: 14d, then: tries-again}}
       - {id: tries-again, wait: {until: "has(t.usage_mb_30d) && t.usage_mb_30d >= 500", timeout: 60d}, then: adopter, else: stays-light}
       - {id: stays-light, exit: stays-light}
       - {id: adopter, goal: adopter, then: discovers}
-      - {id: discovers, offer: fast-video-month, send: push, on_accept: grows, on_reject: grows, on_ignore: {after: 14d, then: grows}}
+      - {id: discovers, offer: fast-video-month, send: push, arbitrate: false, on_accept: grows, on_reject: grows, on_ignore: {after: 14d, then: grows}}
       - {id: grows, wait: {until: "has(t.usage_mb_30d) && t.usage_mb_30d >= 8000", timeout: 180d}, then: heavy, else: regular}
       - {id: regular, exit: regular-user}
       - {id: heavy, goal: heavy-user, then: remember}
@@ -162,12 +164,14 @@ journeys:
   - id: port-out
     purpose: service
     entry: {on: telco.portout.requested, reentry: 90d}
+    # A customer who stays without the discount is not asked why they leave.
+    exit_on: [{on: telco.portout.withdrawn, when: "!responded('port-out-half-price', 'accepted', '30d')"}]
     steps:
       - id: worth-it
         branch:
           - {when: "t.monthly_charges >= 20 && (!has(t.open_complaints) || t.open_complaints == 0)", then: keep}
           - {then: why}
-      - {id: keep, offer: port-out-half-price, send: preferred, on_accept: stop-transfer, on_reject: why, on_ignore: {after: 3d, then: why}, on_capped: {after: 1h, then: why}}
+      - {id: keep, offer: port-out-half-price, send: preferred, arbitrate: false, on_accept: stop-transfer, on_reject: why, on_ignore: {after: 3d, then: why}, on_capped: {after: 1h, then: why}}
       # The order was sent on acceptance. The customer is notified only after the CRM confirms; if it is too late, an agent calls.
       - {id: stop-transfer, order: keep-number, then: stays, else: too-late}
       - {id: too-late, order: call-about-number, then: we-call, else: call-us}
@@ -210,7 +214,7 @@ journeys:
       when: "t.usage_mb_month_1 * 2 <= t.data_allowance_mb && t.usage_mb_month_2 * 2 <= t.data_allowance_mb && t.usage_mb_month_3 * 2 <= t.data_allowance_mb && t.usage_mb_month_1 > 0"
       reentry: 180d
     steps:
-      - {id: own-size, offer: fits-own-size, send: preferred, on_accept: fits, on_reject: end, on_ignore: {after: 14d, then: end}, on_capped: {after: 7d, then: own-size}}
+      - {id: own-size, offer: fits-own-size, send: preferred, arbitrate: false, on_accept: fits, on_reject: end, on_ignore: {after: 14d, then: end}, on_capped: {after: 7d, then: own-size}}
       - {id: fits, goal: right-size, then: confirm}
       - id: confirm
         message:
