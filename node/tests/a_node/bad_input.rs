@@ -251,7 +251,7 @@ fn invalid_path_or_query_is_reported_without_side_effects() {
         let fill = |id: &str| {
             let path =
                 route.path.replace("{decision_id}", id).replace("{contact_id}", id).replace("{alias}", id);
-            let path = path.replace("{instance}", id);
+            let path = path.replace("{instance}", id).replace("{journey}", id);
             (route.path != path).then(|| path.replace("{id}", "ann"))
         };
         let method = route.method.as_str();

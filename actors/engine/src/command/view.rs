@@ -211,7 +211,7 @@ impl Customer {
             version: Name::clone(&instance.version),
             offer: instance.offer.clone(),
             title: instance.offer.as_deref().and_then(title),
-            next_at: [instance.due_at, instance.next_attempt_at].into_iter().flatten().min(),
+            next_at: instance.next_at(),
         };
         let merge =
             |(id, from, at)| MergeView { merge_id: Name::clone(id), from: CustomerId::clone(from), at };

@@ -127,6 +127,9 @@ fn confirmation<'a>(context: &'a PageContext, form: &Form, customer: &CustomerAn
     );
     let order = offer.and_then(|offer| offer.order()).filter(|_| action == "accepted");
     details.extend(order.map(|order| ("Order", html! { (capitalize(&humanize(order))) })));
+    details.extend(
+        form.has("journey").then(|| ("Journey", html! { (capitalize(&humanize(form.text("journey")))) })),
+    );
     let (title, text, button, tone) = match action {
         "accepted" if is_order => (
             "Place this order?",
@@ -138,6 +141,12 @@ fn confirmation<'a>(context: &'a PageContext, form: &Form, customer: &CustomerAn
         "rejected" => {
             ("Record the rejection?", "It applies in every channel.", "Record rejection", Tone::Good)
         }
+        "leave_journey" => (
+            "End this journey?",
+            "Its queued messages are cancelled. It can't be undone.",
+            "End journey",
+            Tone::Bad,
+        ),
         "request_erasure" => (
             "Request erasure?",
             "Marketing stops at once. An administrator then erases the customer's data.",
