@@ -123,6 +123,7 @@ mod leases;
 mod turns;
 mod journeys;
 mod journeys_keep_up;
+mod journey_limits;
 mod journeys_chaos;
 mod timers;
 mod words;

@@ -214,3 +214,35 @@ fn a_dry_run_follows_a_customer_and_changes_nothing() {
         (&json!("consent"), &Json::Null)
     );
 }
+
+#[test]
+#[ignore = "needs browser, --long"]
+fn a_marketer_adds_an_exit_and_an_agent_ends_a_journey() {
+    let sample = Sample::start();
+    let browser = Browser::start(sample.client.server());
+    browser.open("/console/journeys/id/first-4g/edit");
+    browser.press("Add exit condition");
+    browser.choose("Exit 1: event", "telco.bill.paid");
+    browser.press("Add exit condition");
+    browser.choose("Exit 2: event", "telco.contract.renewed");
+    browser.fill("Exit 2: goal", "renewed");
+    browser.press("Remove exit 1");
+    browser.check_page("journey-exits");
+    browser.press("Discovers");
+    browser.choose("Compete before sending", "Yes");
+    browser.press("Review");
+    browser.press("Publish");
+    browser.see("Published");
+    let journey = item(&sample, "first-4g");
+    assert_eq!(journey["exit_on"], json!([{"on": "telco.contract.renewed", "goal": "renewed"}]));
+    assert_eq!(journey["steps"][6]["arbitrate"], true);
+
+    let event = json!({"specversion": "1.0", "id": "1", "source": "/ran", "type": "telco.network.first_4g", "subject": "c-2"});
+    sample.client.send_event(&event);
+    browser.open("/console/customers/c-2");
+    browser.press("End journey");
+    browser.see("Its queued messages are cancelled");
+    browser.press("End journey");
+    browser.see("The customer is removed from the journey.");
+    assert_eq!(sample.client.get("/v1/customers/c-2").ok()["journeys"], json!([]));
+}

@@ -135,3 +135,41 @@ fn a_journey_message_without_an_address_or_consent_leaves_a_trace() {
     }
     tenant.stop();
 }
+
+#[test]
+fn a_missed_entry_is_counted_and_a_removal_cancels_the_waiting_message() {
+    let tenant = with_customers(NIGHT, 1);
+    let message = json!({"channel": "sms", "purpose": "marketing", "content": {"text": "Hello"}});
+    let steps = json!([{"id": "greet", "message": message, "then": "rest"}, {"id": "rest", "wait": {"for": "9d"}, "then": "end"}]);
+    let edits = json!([
+        {"section": "events", "id": "joined", "action": "replace", "item": {"data": {}}},
+        {"section": "journeys", "id": "hello", "action": "replace", "item": {"entry": {"on": "joined"}, "steps": steps}},
+    ]);
+    tenant.post("/v1/playbooks/edits", &json!({"edits": edits, "activate": true}));
+    for id in ["e1", "e2"] {
+        let event =
+            json!({"specversion": "1.0", "id": id, "source": "/crm", "type": "joined", "subject": "c0"});
+        let headers = [("content-type", "application/cloudevents+json")];
+        ok(&tenant.client().send("POST", "/v1/events", &headers, event.to_string().as_bytes()));
+    }
+    assert_eq!(log(&tenant, "c0"), json!([["waiting", "quiet_hours", null]]));
+    let remove = |journey: &str| {
+        tenant.client().send("DELETE", &format!("/v1/customers/c0/journeys/{journey}"), &[], b"").json()
+    };
+    assert_eq!(remove("helo")["code"], "unknown_journey");
+    assert_eq!(remove("hello"), json!({"removed": 1, "cancelled": 1}));
+    assert_eq!(remove("hello"), json!({"removed": 0, "cancelled": 0}));
+    assert_eq!(log(&tenant, "c0"), json!([["not_sent", "journey_exited", null]]));
+    tenant.advance_to(MORNING);
+    tenant.catch_up();
+    let counts = get(&tenant, "/v1/journeys/hello/messages");
+    assert_eq!(counts["missed"], json!({"already_running": 1}));
+    let messages = &counts["steps"][0]["messages"];
+    assert_eq!(
+        json!([messages["waiting"], messages["sent"], messages["not_sent"]]),
+        json!([0, 0, {"journey_exited": 1}])
+    );
+    let page = String::from_utf8(tenant.client().get("/console/journeys/id/hello").body).unwrap();
+    assert!(page.contains("Still in the journey"), "{page}");
+    tenant.stop();
+}

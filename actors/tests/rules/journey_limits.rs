@@ -1,0 +1,88 @@
+//! The bounds of a journey that a scenario can't reach quickly, and the diagnostics for its timing keys.
+
+use crate::fixture::{Subject, playbook_of};
+use crate::journeys::{advance_time, assert_at_step, consenting, ended};
+use compiler::compile::compile;
+use engine::command::Command;
+use engine::command::waiting::WaitReason;
+use engine::customer::journey::SENDING_DELAY_MS_MAX;
+use playbook::Dictionary;
+use playbook::base::hold::{Hold, HoldScope, Holds};
+use playbook::base::timestamp::MINUTE_MS;
+use playbook::journeys::{Action, JourneyCatalogue, JourneyStep};
+use std::sync::Arc;
+
+const PLAYBOOK: &str = "
+kpi: {active: clv}
+events: [{type: joined}]
+channels: {sms: {kind: file, path: sms.ndjson}}
+offers: [{id: bundle, value: {clv: 1}, content: {default: {text: Buy}}}]
+journeys:
+  - id: welcome
+    entry: {on: joined}
+    steps:
+      - {id: greet, message: {channel: sms, purpose: service, content: {text: Hello}}, then: end, else: rest}
+      - {id: rest, wait: {for: 1d}, then: sell}
+      - {id: sell, offer: bundle, on_ignore: {after: 1d, then: end}}
+";
+
+/// The compiler allows too few steps for this, so the test adds them.
+#[test]
+fn a_journey_resumes_after_the_limit_of_steps_per_turn() {
+    let mut playbook = Arc::into_inner(playbook_of(PLAYBOOK)).unwrap();
+    let journey = std::mem::take(&mut playbook.journeys).get("welcome").cloned().unwrap();
+    let mut journey = Arc::into_inner(journey).unwrap();
+    journey.steps = Vec::from_iter((0..200_usize).map(|ix| JourneyStep {
+        id: format!("s{ix}").into(),
+        action: Action::Goal { name: format!("g{ix}").into(), then: (ix < 199).then_some(ix + 1) },
+    }));
+    playbook.journeys = JourneyCatalogue::new(vec![journey]);
+    let mut ann = Subject::consenting(Arc::new(playbook));
+    ann.event("joined", &[]);
+    assert!(ended(&ann).is_empty());
+    advance_time(&mut ann, MINUTE_MS);
+    assert_eq!(ann.customer().journeys.past().next().map(|past| past.goals.len()), Some(200));
+}
+
+#[test]
+fn a_paused_step_is_listed_as_waiting_and_gives_up_after_a_week() {
+    let mut ann = consenting(PLAYBOOK);
+    let pause = Hold {
+        scope: HoldScope::All,
+        subject: "".into(),
+        reason: "test".into(),
+        by: "ops".into(),
+        at: ann.now,
+        marketing_only: false,
+        stops_experiment: false,
+        is_recovery: false,
+        stops_orders: false,
+    };
+    ann.active.holds = Arc::new(Holds::new(vec![pause]));
+    ann.event("joined", &[]);
+    ann.wait(SENDING_DELAY_MS_MAX - 1);
+    ann.apply(&Command::Timer(ann.now));
+    assert_at_step(&ann, "welcome", "greet");
+    assert_eq!(ann.customer().pending_dispatches(&ann.active.playbook, ann.now)[0].reason, WaitReason::Held);
+    advance_time(&mut ann, 1);
+    assert_at_step(&ann, "welcome", "rest");
+    let unsent = ann.customer().outbox.unsent()[0].clone();
+    assert!(&*unsent.code == "expired" && unsent.needs_attention(), "{unsent:?}");
+}
+
+#[test]
+fn a_key_that_would_have_no_effect_is_an_error() {
+    for (from, to, expected) in [
+        ("on: joined", "on: joined, restart: true, reentry: never", "restart contradicts"),
+        ("    steps:", "    exit_on: [{goal: paid}]\n    steps:", "has no condition"),
+        ("    steps:", "    exit_on: [{on: left}]\n    steps:", "unknown event left"),
+        ("for: 1d", "for: 1d, before: 1h", "before needs a date"),
+        ("offer: bundle", "offer: bundle, arbitrate: false", "arbitrate is for a step that sends"),
+        ("after: 1d", "after: 1d, from: sent", "the step sends nothing"),
+        ("after: 1d", "after: 1d, from: dawn", "dawn"),
+    ] {
+        let files = [("playbook.yaml".to_owned(), PLAYBOOK.replace(from, to))];
+        let Err(diagnostics) = compile(&files, &Dictionary::default()) else { panic!("{to} compiles") };
+        assert!(diagnostics.iter().any(|diagnostic| diagnostic.to_string().contains(expected)), "{to}");
+    }
+}
