@@ -165,7 +165,7 @@ journeys:
     purpose: service
     entry: {on: telco.portout.requested, reentry: 90d}
     # A customer who stays without the discount is not asked why they leave.
-    exit_on: [{on: telco.portout.withdrawn, when: "!responded('port-out-half-price', 'accepted', '30d')"}]
+    exit_on: [{on: telco.portout.withdrawn, when: "!responded('accepted', 'port-out-half-price', 30)"}]
     steps:
       - id: worth-it
         branch:
