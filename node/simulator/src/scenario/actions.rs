@@ -42,7 +42,11 @@ const KINDS: &[(&str, Option<&[&str]>)] = &[
 pub enum Action {
     Events(Vec<Event>),
     /// Without a channel, the reply arrives on that of the latest message.
-    Reply { id: String, text: String, channel: Option<Name> },
+    Reply {
+        id: String,
+        text: String,
+        channel: Option<Name>,
+    },
     /// Null unsets a tag.
     Tags(Vec<(String, Value)>),
     Consents(Vec<ConsentBody>),
@@ -52,7 +56,11 @@ pub enum Action {
     /// Refers to the latest message or decision that has the report's offer and channel.
     Response(Box<ResponseReport>),
     /// `number` counts the customer's orders from 1.
-    OrderResult { order: Option<Name>, number: Option<usize>, result: OrderResult },
+    OrderResult {
+        order: Option<Name>,
+        number: Option<usize>,
+        result: OrderResult,
+    },
     Campaign(Box<CampaignBody>),
     Pause(HoldBody),
     /// Releases the hold with this id.
@@ -98,7 +106,9 @@ impl Reader<'_> {
             "tags" => Action::Tags(self.read_tags(kind)?),
             "consents" => Action::Consents(self.read_consents(entry, kind, at)?),
             "lists" => Action::Lists(read_lists(kind)?),
-            "decision" => Action::Decision(entry.request(json!({"channel": kind.json()}), &["at", "customer", "decision"])?),
+            "decision" => Action::Decision(
+                entry.request(json!({"channel": kind.json()}), &["at", "customer", "decision"])?,
+            ),
             "response" => {
                 entry.optional_name("offer", &self.names.offers)?;
                 let body = json!({"response_id": self.read_id(entry, 0)?, "at": Time(self.read_own_time(entry, at)?)});
@@ -107,7 +117,10 @@ impl Reader<'_> {
             "order_result" => Action::OrderResult {
                 order: entry.optional_name("order", &self.names.orders)?,
                 number: entry.get("number").map(Field::count).transpose()?,
-                result: entry.request(json!({"state": kind.json(), "at": Time(at)}), &["at", "customer", "order_result", "order", "number"])?,
+                result: entry.request(
+                    json!({"state": kind.json(), "at": Time(at)}),
+                    &["at", "customer", "order_result", "order", "number"],
+                )?,
             },
             "campaign" => Action::Campaign(self.read_campaign(entry, kind, at)?),
             "pause" => Action::Pause(self.read_hold(entry, kind, at)?.0),
@@ -153,7 +166,12 @@ impl Reader<'_> {
         entry.get("time").map_or(Ok(arrival), |time| time.time(self.scenario.start))
     }
 
-    fn read_consents(&self, entry: Field<'_>, consents: Field<'_>, at: Timestamp) -> Parsed<Vec<ConsentBody>> {
+    fn read_consents(
+        &self,
+        entry: Field<'_>,
+        consents: Field<'_>,
+        at: Timestamp,
+    ) -> Parsed<Vec<ConsentBody>> {
         let channel = entry.optional_text("channel")?.unwrap_or("any");
         let purposes = Vec::from_iter(self.active.playbook.vocabulary.purposes.iter());
         let read = |purpose: &str, state: &str| -> Parsed<ConsentBody> {
@@ -169,21 +187,28 @@ impl Reader<'_> {
     }
 
     fn read_campaign(&self, entry: Field<'_>, name: Field<'_>, at: Timestamp) -> Parsed<Box<CampaignBody>> {
-        let mut campaign: Box<CampaignBody> = entry.request(json!({"run": name.json()}), &["at", "campaign"])?;
+        let mut campaign: Box<CampaignBody> =
+            entry.request(json!({"run": name.json()}), &["at", "campaign"])?;
         if self.campaign_names().contains(&campaign.run.as_str()) {
-            return Err(name.error(format!("campaign {} is started twice", campaign.run), "rename one of them, or repeat it with every"));
+            return Err(name.error(
+                format!("campaign {} is started twice", campaign.run),
+                "rename one of them, or repeat it with every",
+            ));
         }
         let resolve_offset = |key: &str| Some(entry.get(key)?.time(self.scenario.start).ok()?.to_string());
         campaign.start = resolve_offset("start").or(campaign.start.take());
         campaign.end = resolve_offset("end").or(campaign.end.take());
-        SimulatedRun::new(&campaign, self.active, at).map_err(|problem| entry.api_error(&problem.to_string()))?;
+        SimulatedRun::new(&campaign, self.active, at)
+            .map_err(|problem| entry.api_error(&problem.to_string()))?;
         Ok(campaign)
     }
 
     fn read_hold(&self, entry: Field<'_>, scope: Field<'_>, at: Timestamp) -> Parsed<(HoldBody, Hold)> {
-        let body: HoldBody = entry.request(json!({"scope": scope.json(), "reason": "scenario"}), &["at", scope.key])?;
+        let body: HoldBody =
+            entry.request(json!({"scope": scope.json(), "reason": "scenario"}), &["at", scope.key])?;
         let hold = body.clone().into_hold(at).map_err(|error| entry.api_error(&error.detail))?;
-        check_hold_subject(&hold, &self.active.playbook).map_err(|problem| entry.api_error(&problem.to_string()))?;
+        check_hold_subject(&hold, &self.active.playbook)
+            .map_err(|problem| entry.api_error(&problem.to_string()))?;
         if hold.scope == HoldScope::Run {
             entry.check_name(&hold.subject, "campaign", &self.campaign_names())?;
         }
@@ -212,6 +237,10 @@ impl Reader<'_> {
 fn read_lists(lists: Field<'_>) -> Parsed<Vec<(Name, bool)>> {
     match lists.items() {
         Ok(items) => items.into_iter().map(|item| item.text().map(|list| (Name::from(list), true))).collect(),
-        Err(_) => lists.entries()?.into_iter().map(|field| field.flag().map(|joins| (Name::from(field.key), joins))).collect(),
+        Err(_) => lists
+            .entries()?
+            .into_iter()
+            .map(|field| field.flag().map(|joins| (Name::from(field.key), joins)))
+            .collect(),
     }
 }

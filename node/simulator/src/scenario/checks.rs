@@ -22,29 +22,42 @@ impl Scenario {
                 ExpectedState::Tags(tags) => differing_tags(tags, customer, simulator),
                 ExpectedState::Journey(journey) => differing_journey(journey, customer, simulator),
             }?;
-            Some(Mismatch { line: expectation.line, message: format!("expected {{{}}}, but {actual}", expectation.description) })
+            Some(Mismatch {
+                line: expectation.line,
+                message: format!("expected {{{}}}, but {actual}", expectation.description),
+            })
         };
         self.expectations.iter().filter_map(check).collect()
     }
 
     /// Gives each expectation records of its own. Reports those that lack some, and the messages and orders that are left over.
     pub(super) fn check_records(&self, timeline: &[Record]) -> Vec<Mismatch> {
-        let candidates = Vec::from_iter(self.expectations.iter().map(|expectation| expectation.matching_records(timeline)));
+        let candidates = Vec::from_iter(
+            self.expectations.iter().map(|expectation| expectation.matching_records(timeline)),
+        );
         let mut owners = vec![None; timeline.len()];
         let mut mismatches = Vec::new();
         for (index, expectation) in self.expectations.iter().enumerate() {
             let ExpectationKind::Records { count, .. } = expectation.kind else { continue };
-            let found = (0..count).take_while(|_| assign_record(index, &candidates, &mut owners, &mut vec![false; candidates.len()])).count();
+            let found = (0..count)
+                .take_while(|_| {
+                    assign_record(index, &candidates, &mut owners, &mut vec![false; candidates.len()])
+                })
+                .count();
             if found < count {
                 let share = if count > 1 { format!(" {} of", count - found) } else { String::new() };
-                mismatches.push(Mismatch { line: expectation.line, message: format!("missing{share} {{{}}}", expectation.description) });
+                mismatches.push(Mismatch {
+                    line: expectation.line,
+                    message: format!("missing{share} {{{}}}", expectation.description),
+                });
             }
         }
         for (record, owner) in timeline.iter().zip(owners) {
             if owner.is_none() && matches!(record.kind, RecordKind::Message(_) | RecordKind::Order(_)) {
                 let customer = record.customer.as_ref().map_or("", |id| self.customer_name(id));
                 let offset = format_offset(record.at, self.start);
-                let message = format!("unexpected {} at {offset} for {customer}: {}", record.kind.name(), record.kind);
+                let message =
+                    format!("unexpected {} at {offset} for {customer}: {}", record.kind.name(), record.kind);
                 mismatches.push(Mismatch { line: self.line, message });
             }
         }
@@ -53,7 +66,12 @@ impl Scenario {
 }
 
 /// Finds an augmenting path of the bipartite matching, so that a vague expectation does not take the only record of a precise one.
-fn assign_record(expectation: usize, candidates: &[Vec<usize>], owners: &mut [Option<usize>], visited: &mut [bool]) -> bool {
+fn assign_record(
+    expectation: usize,
+    candidates: &[Vec<usize>],
+    owners: &mut [Option<usize>],
+    visited: &mut [bool],
+) -> bool {
     if std::mem::replace(&mut visited[expectation], true) {
         return false;
     }
@@ -85,11 +103,17 @@ impl Expectation {
 impl RecordPattern {
     fn matches(&self, record: &RecordKind, timeline: &[Record]) -> bool {
         match (self, record) {
-            (RecordPattern::Message { channel, contains, offer, journey, to }, RecordKind::Message(message)) => {
+            (
+                RecordPattern::Message { channel, contains, offer, journey, to },
+                RecordKind::Message(message),
+            ) => {
                 *channel == message.channel
                     && contains.iter().all(|text| contains_text(&message.content, text))
                     && allows(offer, Some(&message.offer))
-                    && allows(journey, message.origin.as_ref().and_then(Origin::step).map(|(journey, _)| journey))
+                    && allows(
+                        journey,
+                        message.origin.as_ref().and_then(Origin::step).map(|(journey, _)| journey),
+                    )
                     && (to.is_none() || *to == message.to)
             }
             (RecordPattern::Order { order: name, data, offer, journey, state }, RecordKind::Order(order)) => {
@@ -97,7 +121,9 @@ impl RecordPattern {
                     && data.as_ref().is_none_or(|data| is_subset(data, &order_data(order)))
                     && allows(offer, order.offer.as_ref())
                     && allows(journey, order.journey.as_ref().map(|instance| &instance.journey))
-                    && state.as_deref().is_none_or(|state| state == latest_state(order, timeline).state.as_str())
+                    && state
+                        .as_deref()
+                        .is_none_or(|state| state == latest_state(order, timeline).state.as_str())
             }
             (RecordPattern::Decision { channel, offers }, RecordKind::Decision(logged)) => {
                 *channel == logged.decision.channel && *offers == decided_offers(logged)
@@ -118,7 +144,8 @@ pub fn latest_state<'a>(order: &'a Order, timeline: &'a [Record]) -> &'a Order {
 }
 
 fn differing_tags(expected: &[(String, Value)], id: &CustomerId, simulator: &Simulator) -> Option<String> {
-    let Reply::View(view) = simulator.try_command(simulator.customer(id).customer_id(), &Command::View) else {
+    let Reply::View(view) = simulator.try_command(simulator.customer(id).customer_id(), &Command::View)
+    else {
         return Some("the customer can't be read".to_owned());
     };
     let differences = expected.iter().filter_map(|(name, value)| {
@@ -132,9 +159,16 @@ fn differing_tags(expected: &[(String, Value)], id: &CustomerId, simulator: &Sim
 fn differing_journey(expected: &ExpectedJourney, id: &CustomerId, simulator: &Simulator) -> Option<String> {
     let customer = simulator.customer(id);
     let details = |wanted_event: &str| -> Vec<Name> {
-        let records = simulator.timeline.iter().filter(|record| record.customer.as_ref() == Some(customer.customer_id()));
+        let records = simulator
+            .timeline
+            .iter()
+            .filter(|record| record.customer.as_ref() == Some(customer.customer_id()));
         let details = records.filter_map(|record| match &record.kind {
-            RecordKind::Journey { journey, event, detail } if *journey == expected.journey && **event == *wanted_event => Some(Name::clone(detail)),
+            RecordKind::Journey { journey, event, detail }
+                if *journey == expected.journey && **event == *wanted_event =>
+            {
+                Some(Name::clone(detail))
+            }
             _ => None,
         });
         details.collect()
@@ -173,8 +207,12 @@ fn contains_text(content: &Json, expected: &str) -> bool {
 /// Compares only the expected keys of a map, and numbers and times by their values.
 fn is_subset(expected: &Json, actual: &Json) -> bool {
     match (expected, actual) {
-        (Json::Object(fields), Json::Object(_)) => fields.iter().all(|(key, value)| is_subset(value, &actual[key])),
-        (Json::Number(left), Json::Number(right)) if left.is_f64() || right.is_f64() => left.as_f64() == right.as_f64(),
+        (Json::Object(fields), Json::Object(_)) => {
+            fields.iter().all(|(key, value)| is_subset(value, &actual[key]))
+        }
+        (Json::Number(left), Json::Number(right)) if left.is_f64() || right.is_f64() => {
+            left.as_f64() == right.as_f64()
+        }
         (Json::String(left), Json::String(right)) if left != right => {
             Timestamp::parse(left).is_some_and(|at| Timestamp::parse(right) == Some(at))
         }

@@ -13,14 +13,21 @@ use std::collections::BTreeMap;
 const CANDIDATES_MAX: usize = 200_000;
 
 /// The first of `NAME`, `NAME~1`, `NAME~2`, … that is in exactly the stated control groups, in the stated arms, and in every rollout.
-pub fn choose_ids(customers: &[Field<'_>], timeline: &[Field<'_>], playbook: &Playbook) -> Parsed<BTreeMap<String, CustomerId>> {
+pub fn choose_ids(
+    customers: &[Field<'_>],
+    timeline: &[Field<'_>],
+    playbook: &Playbook,
+) -> Parsed<BTreeMap<String, CustomerId>> {
     let runs = Vec::from_iter(timeline.iter().copied().filter_map(run_control_group));
     let holdouts = playbook.holdouts.iter().map(|holdout| &*holdout.id);
     let group_names = Vec::from_iter(holdouts.chain(runs.iter().map(|(run, _)| *run)));
     let mut ids = BTreeMap::<String, CustomerId>::new();
     for &customer in customers {
         customer.allow_keys(&["tags", "consents", "lists", "aliases", "control_groups", "arms"])?;
-        let groups = customer.list("control_groups")?.into_iter().map(|group| group.name("control group", &group_names));
+        let groups = customer
+            .list("control_groups")?
+            .into_iter()
+            .map(|group| group.name("control group", &group_names));
         let groups = groups.collect::<Parsed<Vec<_>>>()?;
         let is_stated = |name: &str| groups.iter().any(|group| **group == *name);
         let arms = read_arms(customer, playbook)?;
@@ -31,15 +38,25 @@ pub fn choose_ids(customers: &[Field<'_>], timeline: &[Field<'_>], playbook: &Pl
                 && ids.values().all(|other| other.as_str() != id.as_str())
         };
         let missed_rollouts = |id: &String| {
-            playbook.use_cases.iter().filter(|use_case| use_case.upto_bucket > 0 && !use_case.is_rolled_out_to(id)).count()
+            playbook
+                .use_cases
+                .iter()
+                .filter(|use_case| use_case.upto_bucket > 0 && !use_case.is_rolled_out_to(id))
+                .count()
         };
         let name = parse_id(customer, customer.key, playbook)?;
         let numbered = (1..CANDIDATES_MAX).map(|number| format!("{}~{number}", name.as_str()));
         let candidates = std::iter::once(name.as_str().to_owned()).chain(numbered).filter(is_in_groups);
         // Several small rollouts may have no customer in common.
-        let id = candidates.clone().find(|id| missed_rollouts(id) == 0).or_else(|| candidates.min_by_key(missed_rollouts));
+        let id = candidates
+            .clone()
+            .find(|id| missed_rollouts(id) == 0)
+            .or_else(|| candidates.min_by_key(missed_rollouts));
         let id = id.ok_or_else(|| {
-            customer.error(format!("no customer is in exactly the groups of {}", customer.key), "change its control_groups or arms")
+            customer.error(
+                format!("no customer is in exactly the groups of {}", customer.key),
+                "change its control_groups or arms",
+            )
         })?;
         ids.insert(customer.key.to_owned(), parse_id(customer, &id, playbook)?);
     }
@@ -48,7 +65,10 @@ pub fn choose_ids(customers: &[Field<'_>], timeline: &[Field<'_>], playbook: &Pl
 
 /// The name and size of a campaign's own control group.
 fn run_control_group(entry: Field<'_>) -> Option<(&str, u16)> {
-    let campaign = CampaignBody { control_share: entry.get("control_share")?.json().as_f64(), ..CampaignBody::default() };
+    let campaign = CampaignBody {
+        control_share: entry.get("control_share")?.json().as_f64(),
+        ..CampaignBody::default()
+    };
     Some((entry.get("campaign")?.text().ok()?, campaign.control_buckets().ok()??))
 }
 
@@ -66,5 +86,6 @@ fn read_arms<'a>(customer: Field<'a>, playbook: &'a Playbook) -> Parsed<Vec<(&'a
 }
 
 fn is_in_arm(experiment: &Experiment, arm: &str, id: &str) -> bool {
-    assign_arm(std::slice::from_ref(experiment), id, |_| true).is_some_and(|assigned| *assigned.arm.id == *arm)
+    assign_arm(std::slice::from_ref(experiment), id, |_| true)
+        .is_some_and(|assigned| *assigned.arm.id == *arm)
 }

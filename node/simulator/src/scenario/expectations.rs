@@ -15,15 +15,41 @@ pub struct Expectation {
 }
 
 pub enum ExpectationKind {
-    Records { at: Option<RangeInclusive<Timestamp>>, customer: Option<CustomerId>, count: usize, pattern: RecordPattern },
-    State { at: Timestamp, customer: CustomerId, state: ExpectedState },
+    Records {
+        at: Option<RangeInclusive<Timestamp>>,
+        customer: Option<CustomerId>,
+        count: usize,
+        pattern: RecordPattern,
+    },
+    State {
+        at: Timestamp,
+        customer: CustomerId,
+        state: ExpectedState,
+    },
 }
 
 pub enum RecordPattern {
-    Message { channel: Name, contains: Vec<String>, offer: Option<Name>, journey: Option<Name>, to: Option<String> },
-    Order { order: Name, data: Option<Json>, offer: Option<Name>, journey: Option<Name>, state: Option<Name> },
-    Decision { channel: Name, offers: Vec<Name> },
-    Withheld { code: String },
+    Message {
+        channel: Name,
+        contains: Vec<String>,
+        offer: Option<Name>,
+        journey: Option<Name>,
+        to: Option<String>,
+    },
+    Order {
+        order: Name,
+        data: Option<Json>,
+        offer: Option<Name>,
+        journey: Option<Name>,
+        state: Option<Name>,
+    },
+    Decision {
+        channel: Name,
+        offers: Vec<Name>,
+    },
+    Withheld {
+        code: String,
+    },
 }
 
 pub enum ExpectedState {
@@ -55,18 +81,26 @@ impl Reader<'_> {
                 count: entry.get("count").map_or(Ok(1), Field::count)?,
             },
         };
-        self.scenario.expectations.push(Expectation { line: entry.node.at.line, description: entry.describe(&[]), kind });
+        self.scenario.expectations.push(Expectation {
+            line: entry.node.at.line,
+            description: entry.describe(&[]),
+            kind,
+        });
         Ok(())
     }
 
     fn read_pattern(&self, entry: Field<'_>, kind: Field<'_>) -> Parsed<RecordPattern> {
-        let allow_keys = |keys: &[&str]| entry.allow_keys(&[&["at", "customer", "count", kind.key][..], keys].concat());
+        let allow_keys =
+            |keys: &[&str]| entry.allow_keys(&[&["at", "customer", "count", kind.key][..], keys].concat());
         let offer = entry.optional_name("offer", &self.names.offers)?;
         let journey = entry.optional_name("journey", &self.names.journeys)?;
         Ok(match kind.key {
             "message" => {
                 allow_keys(&["contains", "offer", "journey", "to"])?;
-                let texts = entry.get("contains").into_iter().flat_map(|field| field.items().unwrap_or_else(|_| vec![field]));
+                let texts = entry
+                    .get("contains")
+                    .into_iter()
+                    .flat_map(|field| field.items().unwrap_or_else(|_| vec![field]));
                 RecordPattern::Message {
                     channel: kind.name("outbound channel", &self.names.channels)?,
                     contains: texts.map(|field| field.text().map(str::to_owned)).collect::<Parsed<_>>()?,
@@ -87,8 +121,15 @@ impl Reader<'_> {
             }
             "decision" => {
                 allow_keys(&["offers"])?;
-                let offers = entry.require("offers")?.items()?.into_iter().map(|item| item.name("offer", &self.names.offers));
-                RecordPattern::Decision { channel: kind.text()?.into(), offers: offers.collect::<Parsed<_>>()? }
+                let offers = entry
+                    .require("offers")?
+                    .items()?
+                    .into_iter()
+                    .map(|item| item.name("offer", &self.names.offers));
+                RecordPattern::Decision {
+                    channel: kind.text()?.into(),
+                    offers: offers.collect::<Parsed<_>>()?,
+                }
             }
             _ => {
                 allow_keys(&[])?;

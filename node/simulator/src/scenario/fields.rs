@@ -65,7 +65,8 @@ impl<'a> Field<'a> {
     }
 
     pub fn require(self, key: &str) -> Parsed<Field<'a>> {
-        self.get(key).ok_or_else(|| self.error(format!("an entry of {} lacks {key}", self.key), &format!("add {key}")))
+        self.get(key)
+            .ok_or_else(|| self.error(format!("an entry of {} lacks {key}", self.key), &format!("add {key}")))
     }
 
     /// The items of an optional list.
@@ -86,7 +87,10 @@ impl<'a> Field<'a> {
     pub fn kind(self, kinds: &[&str]) -> Parsed<Field<'a>> {
         self.entries()?;
         kinds.iter().find_map(|kind| self.get(kind)).ok_or_else(|| {
-            self.error(format!("an entry of {} has no kind", self.key), &format!("add one of {}", kinds.join(", ")))
+            self.error(
+                format!("an entry of {} has no kind", self.key),
+                &format!("add one of {}", kinds.join(", ")),
+            )
         })
     }
 
@@ -137,7 +141,9 @@ impl<'a> Field<'a> {
             NodeKind::Number(value) => Value::Number(*value),
             NodeKind::Text(value) => Value::Text(value.clone()),
             NodeKind::List(items) => Value::List(items.iter().map(convert).collect()),
-            NodeKind::Map(entries) => Value::Map(entries.iter().map(|(key, node)| (key.clone(), convert(node))).collect()),
+            NodeKind::Map(entries) => {
+                Value::Map(entries.iter().map(|(key, node)| (key.clone(), convert(node))).collect())
+            }
         }
     }
 
@@ -147,8 +153,10 @@ impl<'a> Field<'a> {
 
     /// The map's entries on one line, except those with these keys.
     pub fn describe(self, omitted: &[&str]) -> String {
-        let fields = self.entries().unwrap_or_default().into_iter().filter(|field| !omitted.contains(&field.key));
-        let describe = |field: Field<'_>| format!("{}: {}", field.key, node_api::value::plain_text(&field.json()));
+        let fields =
+            self.entries().unwrap_or_default().into_iter().filter(|field| !omitted.contains(&field.key));
+        let describe =
+            |field: Field<'_>| format!("{}: {}", field.key, node_api::value::plain_text(&field.json()));
         fields.map(describe).collect::<Vec<_>>().join(", ")
     }
 

@@ -14,7 +14,10 @@ use std::sync::Arc;
 ///
 /// # Errors
 /// The first error of each invalid entry.
-pub fn read_scenarios(files: &[(String, String)], playbook: &Arc<Playbook>) -> Result<Vec<Scenario>, Vec<Diagnostic>> {
+pub fn read_scenarios(
+    files: &[(String, String)],
+    playbook: &Arc<Playbook>,
+) -> Result<Vec<Scenario>, Vec<Diagnostic>> {
     let mut diagnostics = DiagnosticSink::default();
     let active = PlaybookState::new(Arc::clone(playbook), Timestamp::MIN);
     let names = Names::from_playbook(playbook);
@@ -26,8 +29,15 @@ pub fn read_scenarios(files: &[(String, String)], playbook: &Arc<Playbook>) -> R
         let entries = root.allow_keys(&["scenarios"]).and_then(|()| root.list("scenarios"));
         for entry in entries.map_err(|error| errors.push(error)).unwrap_or_default() {
             match read_scenario(entry, file, &active, &names, &mut errors) {
-                Ok(scenario) if scenarios.iter().any(|other| other.name == scenario.name && other.file == *file) => {
-                    errors.push(entry.error(format!("scenario {} is defined twice", scenario.name), "rename one of them"));
+                Ok(scenario)
+                    if scenarios.iter().any(|other| other.name == scenario.name && other.file == *file) =>
+                {
+                    errors.push(
+                        entry.error(
+                            format!("scenario {} is defined twice", scenario.name),
+                            "rename one of them",
+                        ),
+                    );
                 }
                 Ok(scenario) => scenarios.push(scenario),
                 Err(error) => errors.push(error),
@@ -75,11 +85,19 @@ pub struct Reader<'a> {
     pub aliases: BTreeMap<String, CustomerId>,
 }
 
-fn read_scenario(entry: Field<'_>, file: &str, active: &PlaybookState, names: &Names<'_>, errors: &mut Vec<ParseError>) -> Parsed<Scenario> {
+fn read_scenario(
+    entry: Field<'_>,
+    file: &str,
+    active: &PlaybookState,
+    names: &Names<'_>,
+    errors: &mut Vec<ParseError>,
+) -> Parsed<Scenario> {
     entry.allow_keys(&["name", "start", "customers", "gateways", "timeline", "until", "expect"])?;
     let start_field = entry.require("start")?;
-    let start = start_field.text().ok().and_then(|text| Timestamp::parse_in(text, &active.playbook.tenant.zone));
-    let start = start.ok_or_else(|| start_field.wrong_value("write a time such as 2027-03-01T09:00:00+01:00"))?;
+    let start =
+        start_field.text().ok().and_then(|text| Timestamp::parse_in(text, &active.playbook.tenant.zone));
+    let start =
+        start.ok_or_else(|| start_field.wrong_value("write a time such as 2027-03-01T09:00:00+01:00"))?;
     let until_field = entry.require("until")?;
     let until = until_field.time(start)?;
     if until < start {
@@ -101,7 +119,9 @@ fn read_scenario(entry: Field<'_>, file: &str, active: &PlaybookState, names: &N
     errors.extend(entry.get("gateways").and_then(|field| reader.add_initial_state(entry, field, None).err()));
     errors.extend(customer_fields.into_iter().filter_map(|field| reader.add_customer(field).err()));
     errors.extend(timeline.into_iter().filter_map(|field| reader.add_input(field).err()));
-    errors.extend(entry.require("expect")?.items()?.into_iter().filter_map(|field| reader.add_expectation(field).err()));
+    errors.extend(
+        entry.require("expect")?.items()?.into_iter().filter_map(|field| reader.add_expectation(field).err()),
+    );
     Ok(reader.scenario)
 }
 
@@ -115,7 +135,12 @@ impl Reader<'_> {
         Ok(())
     }
 
-    fn add_initial_state(&mut self, parent: Field<'_>, field: Field<'_>, customer: Option<CustomerId>) -> Parsed<()> {
+    fn add_initial_state(
+        &mut self,
+        parent: Field<'_>,
+        field: Field<'_>,
+        customer: Option<CustomerId>,
+    ) -> Parsed<()> {
         let at = self.scenario.start;
         let action = self.read_action(parent, field, at)?;
         let description = format!("{}: {}", field.key, field.json());
@@ -147,7 +172,8 @@ impl Reader<'_> {
     }
 
     pub fn read_customer(&self, entry: Field<'_>) -> Parsed<Option<CustomerId>> {
-        let names = Vec::from_iter(self.scenario.customers.keys().chain(self.aliases.keys()).map(String::as_str));
+        let names =
+            Vec::from_iter(self.scenario.customers.keys().chain(self.aliases.keys()).map(String::as_str));
         let name = entry.optional_name("customer", &names)?;
         Ok(name.and_then(|name| self.scenario.customers.get(&*name).or(self.aliases.get(&*name)).cloned()))
     }
@@ -155,14 +181,17 @@ impl Reader<'_> {
     pub fn require_customer(&self, entry: Field<'_>) -> Parsed<CustomerId> {
         let customers = &self.scenario.customers;
         let only = customers.values().next().filter(|_| customers.len() == 1);
-        let missing = || entry.error(format!("the scenario has {} customers", customers.len()), "add customer: NAME");
+        let missing =
+            || entry.error(format!("the scenario has {} customers", customers.len()), "add customer: NAME");
         self.read_customer(entry)?.or_else(|| only.cloned()).ok_or_else(missing)
     }
 }
 
 /// The id under which a node would store a new customer or alias.
 pub fn parse_id(field: Field<'_>, text: &str, playbook: &Playbook) -> Parsed<CustomerId> {
-    let invalid = || field.error(format!("{text:?} is not a valid id"), "write 1 to 128 bytes without control characters");
+    let invalid = || {
+        field.error(format!("{text:?} is not a valid id"), "write 1 to 128 bytes without control characters")
+    };
     let id = CustomerId::new(text).ok_or_else(invalid)?;
     Ok(normalised_id(playbook, &id).unwrap_or(id))
 }

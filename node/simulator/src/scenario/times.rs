@@ -5,8 +5,10 @@ use playbook::Timestamp;
 use playbook::base::timestamp::{DAY_MS, HOUR_MS, MINUTE_MS};
 use std::ops::RangeInclusive;
 
-const UNITS: [(char, i64); 5] = [('w', 7 * DAY_MS), ('d', DAY_MS), ('h', HOUR_MS), ('m', MINUTE_MS), ('s', 1_000)];
-const FIX: &str = "write an offset from the start, such as 0s or 1d12h, or a time such as 2027-03-01T09:00:00+01:00";
+const UNITS: [(char, i64); 5] =
+    [('w', 7 * DAY_MS), ('d', DAY_MS), ('h', HOUR_MS), ('m', MINUTE_MS), ('s', 1_000)];
+const FIX: &str =
+    "write an offset from the start, such as 0s or 1d12h, or a time such as 2027-03-01T09:00:00+01:00";
 
 impl Field<'_> {
     pub fn time(self, start: Timestamp) -> Parsed<Timestamp> {
@@ -46,7 +48,8 @@ fn parse_time(text: &str, start: Timestamp) -> Option<Timestamp> {
     let (sign, terms) = text.strip_prefix('-').map_or((1, text), |terms| (-1, terms));
     let mut at = None;
     for term in terms.split_inclusive(char::is_alphabetic) {
-        let (count, unit_ms) = UNITS.iter().find_map(|(unit, unit_ms)| Some((term.strip_suffix(*unit)?, *unit_ms)))?;
+        let (count, unit_ms) =
+            UNITS.iter().find_map(|(unit, unit_ms)| Some((term.strip_suffix(*unit)?, *unit_ms)))?;
         let count: u32 = count.trim().parse().ok()?;
         at = Some(at.unwrap_or(start).plus_ms(sign * i64::from(count) * unit_ms));
     }

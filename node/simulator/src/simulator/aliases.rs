@@ -40,8 +40,20 @@ impl EntryRouter for Router<'_> {
     type Error = TurnError;
 
     async fn run_turn(&self, request: EntryRequest) -> Result<CallResponse, TurnError> {
-        let reply = Simulator::run_turn(&mut self.0.borrow_mut(), &request.customer, &request.command, request.via.as_ref());
-        Ok(CallResponse { customer: request.customer, reply, revision: 0, is_new_customer: false, shard: 0, epoch: 0 })
+        let reply = Simulator::run_turn(
+            &mut self.0.borrow_mut(),
+            &request.customer,
+            &request.command,
+            request.via.as_ref(),
+        );
+        Ok(CallResponse {
+            customer: request.customer,
+            reply,
+            revision: 0,
+            is_new_customer: false,
+            shard: 0,
+            epoch: 0,
+        })
     }
 }
 

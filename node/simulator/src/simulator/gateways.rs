@@ -56,7 +56,8 @@ impl Simulator {
         let at = self.now;
         let contact_id = || message.contact_id.clone();
         let attempt = message.attempt;
-        let report = |result| Command::Dispatched(DispatchReport { contact_id: contact_id(), attempt, result, at });
+        let report =
+            |result| Command::Dispatched(DispatchReport { contact_id: contact_id(), attempt, result, at });
         let is_voucher = voucher_pool_name(&message.channel).is_some();
         let behaviour = match self.gateways.behaviours.get(&message.channel) {
             _ if self.gateways.refuse_orders && message.order.is_some() => GatewayBehaviour::Refuse,
@@ -66,7 +67,10 @@ impl Simulator {
         };
         if let Err(open_ms) = self.pass_breaker(&message.channel, behaviour) {
             let reason = DelayReason::GatewayFailing.as_str().to_owned();
-            return Some(report(DispatchResult::NotSent { reason, not_before: Some(at.plus_ms(open_ms as i64)) }));
+            return Some(report(DispatchResult::NotSent {
+                reason,
+                not_before: Some(at.plus_ms(open_ms as i64)),
+            }));
         }
         if message.is_at_most_once {
             let claim = Command::ClaimAttempt(AttemptClaim { contact_id: contact_id(), attempt });
@@ -74,7 +78,9 @@ impl Simulator {
                 return None;
             }
         }
-        if let Some(order) = &message.order && self.gateways.received_orders.insert(Name::clone(&order.key)) {
+        if let Some(order) = &message.order
+            && self.gateways.received_orders.insert(Name::clone(&order.key))
+        {
             self.record(Some(&message.customer), RecordKind::Order(order.clone()));
         }
         let reason = format!("simulated: {}", behaviour.as_str());
@@ -85,7 +91,13 @@ impl Simulator {
             GatewayBehaviour::Done | GatewayBehaviour::Fail if message.order.is_some() => {
                 let is_done = behaviour == GatewayBehaviour::Done;
                 let code = (is_voucher && is_done).then(|| "TEST-CODE".to_owned());
-                Command::ReportOrder(OrderReport { order_id: contact_id(), is_done, reason: None, at: None, code })
+                Command::ReportOrder(OrderReport {
+                    order_id: contact_id(),
+                    is_done,
+                    reason: None,
+                    at: None,
+                    code,
+                })
             }
             _ => {
                 if message.order.is_none() && message.instruction.is_none() {

@@ -30,7 +30,8 @@ impl Simulator {
         let id = customer.customer_id();
         for pending in customer.pending_dispatches(&self.active.playbook, self.now) {
             let pending = pending.with_holds(&self.active.holds, &self.active.playbook);
-            let subject = pending.origin.as_ref().map_or_else(|| pending.channel.to_string(), ToString::to_string);
+            let subject =
+                pending.origin.as_ref().map_or_else(|| pending.channel.to_string(), ToString::to_string);
             let code = pending.reason.as_str();
             let key = (pending.since, subject.clone(), code);
             let recorded = self.waiting.entry(id.clone()).or_default();
@@ -44,8 +45,12 @@ impl Simulator {
 
 fn from_reply(reply: &Reply) -> Option<RecordKind> {
     match reply {
-        Reply::Response(outcome) => Some(RecordKind::withheld("response", outcome.code?, outcome.detail.as_deref())),
-        Reply::TextReceived(outcome) => Some(RecordKind::withheld("reply", outcome.code?, outcome.detail.as_deref())),
+        Reply::Response(outcome) => {
+            Some(RecordKind::withheld("response", outcome.code?, outcome.detail.as_deref()))
+        }
+        Reply::TextReceived(outcome) => {
+            Some(RecordKind::withheld("reply", outcome.code?, outcome.detail.as_deref()))
+        }
         _ => None,
     }
 }
@@ -57,7 +62,8 @@ fn from_fact(fact: &Fact, customer: &Customer) -> Option<RecordKind> {
         (FactKind::Response, _) => None,
         (_, Some(code)) if !fact.body.flag("retracted") => {
             let subject = ["origin", "order", "journey", "channel"].into_iter().find_map(text)?;
-            let unsent = customer.outbox.unsent().iter().rfind(|unsent| unsent.at == fact.at && unsent.code == code);
+            let unsent =
+                customer.outbox.unsent().iter().rfind(|unsent| unsent.at == fact.at && unsent.code == code);
             Some(RecordKind::withheld(&subject, &code, unsent.map(|unsent| unsent.detail.as_str())))
         }
         (FactKind::Journey, None) => Some(RecordKind::Journey {

@@ -35,12 +35,17 @@ pub fn run(args: &TestArgs) -> Result<(), Failure> {
     let playbook = Arc::new(compile(&directory.files, &Dictionary::default()).map_err(invalid)?.playbook);
     let mut scenarios = read_scenarios(&directory.scenarios, &playbook).map_err(invalid)?;
     if scenarios.is_empty() {
-        return Err(Failure::Usage(format!("{} has no scenarios; add a file NAME.test.yaml with the key scenarios", args.dir.display())));
+        return Err(Failure::Usage(format!(
+            "{} has no scenarios; add a file NAME.test.yaml with the key scenarios",
+            args.dir.display()
+        )));
     }
     let filter = args.name.as_deref().unwrap_or_default();
     scenarios.retain(|scenario| scenario.name.contains(filter) || scenario.file.contains(filter));
     if scenarios.is_empty() {
-        return Err(Failure::Usage(format!("no scenario's name or file contains {filter:?}; omit it to run all")));
+        return Err(Failure::Usage(format!(
+            "no scenario's name or file contains {filter:?}; omit it to run all"
+        )));
     }
     let mut failed = 0;
     let mut results = Vec::new();
@@ -55,7 +60,9 @@ pub fn run(args: &TestArgs) -> Result<(), Failure> {
     }
     let passed = scenarios.len() - failed;
     if args.json {
-        print_json(&json!({"valid": true, "findings": [], "passed": passed, "failed": failed, "scenarios": results}));
+        print_json(
+            &json!({"valid": true, "findings": [], "passed": passed, "failed": failed, "scenarios": results}),
+        );
     }
     print_status(&format_args!("{passed} passed, {failed} failed"));
     if failed == 0 { Ok(()) } else { Err(Failure::AlreadyPrinted) }
@@ -64,7 +71,9 @@ pub fn run(args: &TestArgs) -> Result<(), Failure> {
 fn report_invalid(mut diagnostics: Vec<Diagnostic>, args: &TestArgs) -> Failure {
     diagnostics.retain(|diagnostic| diagnostic.severity == Severity::Error);
     if args.json {
-        print_json(&json!({"valid": false, "findings": diagnostics, "passed": 0, "failed": 0, "scenarios": []}));
+        print_json(
+            &json!({"valid": false, "findings": diagnostics, "passed": 0, "failed": 0, "scenarios": []}),
+        );
     } else {
         diagnostics.iter().for_each(|diagnostic| print(diagnostic));
     }
@@ -100,7 +109,8 @@ fn print_report(scenario: &Scenario, report: &Report, playbook: &Playbook, args:
 }
 
 fn report_json(scenario: &Scenario, report: &Report) -> Json {
-    let failures = report.failures.iter().map(|failure| json!({"line": failure.line, "message": failure.message}));
+    let failures =
+        report.failures.iter().map(|failure| json!({"line": failure.line, "message": failure.message}));
     let timeline = report.timeline.iter().map(|record| record_json(scenario, record));
     json!({
         "name": scenario.name, "file": scenario.file, "line": scenario.line, "passed": report.failures.is_empty(),
