@@ -93,9 +93,12 @@ scenarios:
       - {at: 1h, customer: ann, retire_alias: sim-1}
       - {at: 2h, customer: bob, add_alias: sim-1}
       - {at: 3h, customer: sim-1, tags: {balance: 0}}
+      - {at: 1d, customer: ann, retire_alias: "+491705550100"}
+      - {at: 1d1h, customer: ann, event: bill.overdue, data: {bill: b-1}}
     until: 2d
     expect:
       - {at: 1m, customer: ann, withheld: quiet_hours}
       - {at: 1h, customer: ann, withheld: id_retired}
+      - {at: 1d1h, customer: ann, withheld: no_address}
       - {customer: ann, tags: {balance: 0.5}}
       - {at: 10h..11h, customer: bob, message: sms}

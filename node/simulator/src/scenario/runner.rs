@@ -75,8 +75,11 @@ impl Scenario {
         let problem = result.err()?;
         simulator
             .record(input.customer.as_ref(), RecordKind::withheld("input", problem.code(), Some("refused")));
-        let is_expected = self.expectations.iter().any(|expectation| {
-            matches!(&expectation.kind, ExpectationKind::Records { pattern: RecordPattern::Withheld { code }, .. } if code == problem.code())
+        let is_expected = self.expectations.iter().any(|expectation| match &expectation.kind {
+            ExpectationKind::Records { pattern: RecordPattern::Withheld { code }, .. } => {
+                code == problem.code()
+            }
+            _ => false,
         });
         (!is_expected).then(|| Mismatch { line: input.line, message: problem.to_string() })
     }
@@ -137,9 +140,9 @@ fn apply_to_customer(simulator: &mut Simulator, id: &CustomerId, action: &Action
         Action::AddAlias(alias) => return Ok(simulator.add_alias(id, alias)?),
         Action::RetireAlias(alias) => {
             let was_linked = simulator.retire_alias(id, alias)?;
-            return was_linked
-                .then_some(())
-                .ok_or_else(|| invalid_input("the customer has no such alias; add it to aliases"));
+            return was_linked.then_some(()).ok_or_else(|| {
+                invalid_input("the customer has no such alias or address; add it to aliases")
+            });
         }
         _ => return apply_to_all(simulator, action),
     };

@@ -9,6 +9,7 @@ use futures_util::FutureExt;
 use playbook::Timestamp;
 use playbook::base::command_error::CommandError;
 use playbook::base::customer_id::CustomerId;
+use playbook::base::identity::IdentityReply;
 use std::cell::RefCell;
 use std::sync::Arc;
 
@@ -27,10 +28,11 @@ impl Simulator {
         complete(identity::add_alias(&router, customer, alias, None))?.map(drop)
     }
 
-    /// Returns whether the customer had the alias.
+    /// Returns whether the customer had the alias, as an id or as an address.
     pub fn retire_alias(&mut self, customer: &CustomerId, alias: &CustomerId) -> Result<bool, CommandError> {
         let router = Router(RefCell::new(self));
-        Ok(complete(identity::retire_alias(&router, customer, alias, Timestamp::MAX))??.applied)
+        let outcome = complete(identity::retire_alias(&router, customer, alias, Timestamp::MAX))??;
+        Ok(outcome.applied || outcome.response.reply == Reply::Identity(IdentityReply::Done))
     }
 }
 
