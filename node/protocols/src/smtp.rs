@@ -5,6 +5,7 @@
 pub(crate) mod reports;
 mod session;
 mod mail;
+mod mime;
 mod rejection;
 mod bounce;
 #[cfg(test)]
@@ -86,7 +87,7 @@ impl SmtpChannel {
         let message = outgoing.message;
         let deadline = Instant::now() + outgoing.timeout();
         let to = Mailbox::parse(message.to.as_deref().unwrap_or(message.customer.as_str()));
-        let to = to.ok_or_else(|| {
+        let to = to.map(mail::with_ascii_domain).ok_or_else(|| {
             SendOutcome::refused("its address is not an e-mail address; check the channel's to")
         })?;
         let password = outgoing.secret().await.map_err(SendOutcome::not_sent)?;

@@ -65,6 +65,16 @@ impl Mail<'_> {
     }
 }
 
+/// Converts an international domain to Punycode, which needs no SMTPUTF8.
+pub fn with_ascii_domain(mailbox: Mailbox) -> Mailbox {
+    let convert = |(local, domain): (&str, &str)| {
+        Mailbox::parse(&format!("{local}@{}", idna::domain_to_ascii(domain).ok()?))
+    };
+    let converted =
+        mailbox.address.split_once('@').filter(|(_, domain)| !domain.is_ascii()).and_then(convert);
+    converted.unwrap_or(mailbox)
+}
+
 fn mailbox(mailbox: &Mailbox) -> String {
     let Mailbox { name, address } = mailbox;
     match encode_header(name) {

@@ -24,6 +24,9 @@ const UNKNOWN_WITH_STATUS: [(&str, &str); 4] = [
 const UNKNOWN_STATUSES: [&str; 5] = ["5.1.1", "5.1.2", "5.1.3", "5.1.6", "5.1.10"];
 const CONTENT_PHRASES: &str = "spam, virus, content, too large, too big";
 const RECIPIENT_PHRASES: &str = "recipient address, mailbox, greylist, unrouteable";
+/// Phrases of a refusal that may concern the sender.
+const POLICY_PHRASES: &str = "prohibit, policy, denied, block, banned, refused, not allowed, not permitted, unauthori, not authori, \
+    message rejected, abuse, reverse, account disabled, limit";
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum RejectionKind {
@@ -38,12 +41,20 @@ pub enum RejectionKind {
 }
 
 impl RejectionKind {
+    /// Classifies a reply that a delivery report quotes. The report's `status` counts only if the reply has none and suggests no
+    /// policy: some servers report every 550 as an unknown mailbox.
+    pub fn classify_reported(code: u16, text: &str, status: &str) -> RejectionKind {
+        let is_trusted = status.starts_with('5')
+            && status_in(text).is_none()
+            && !contains_phrase(&normalize_words(text), POLICY_PHRASES);
+        RejectionKind::classify(code, &format!("{} {text}", if is_trusted { status } else { "" }))
+    }
+
     /// Classifies a reply with a code of 400 or above.
     pub fn classify(code: u16, text: &str) -> RejectionKind {
         let status = status_in(text).unwrap_or_default();
         let words = normalize_words(text);
-        let mentions =
-            |phrases: &str| phrases.split(", ").any(|phrase| words.contains(&format!(" {phrase}")));
+        let mentions = |phrases: &str| contains_phrase(&words, phrases);
         let is_permanent = code >= 500 && !status.starts_with('4');
         let is_unknown = mentions(UNKNOWN_RECIPIENT_PHRASES)
             || UNKNOWN_STATUSES.contains(&status)
@@ -79,6 +90,10 @@ pub fn status_in(text: &str) -> Option<&str> {
             && word.split('.').count() == 3
             && word.split('.').all(is_number)
     })
+}
+
+fn contains_phrase(words: &str, phrases: &str) -> bool {
+    phrases.split(", ").any(|phrase| words.contains(&format!(" {phrase}")))
 }
 
 /// The words in lower case, each after a space. Addresses and URLs are left out.

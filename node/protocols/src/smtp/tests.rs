@@ -1,7 +1,8 @@
 use super::bounce::{Report, Verdict};
-use super::mail::Mail;
+use super::mail::{Mail, with_ascii_domain};
 use super::rejection::RejectionKind;
 use super::session::Reply;
+use base64::prelude::{BASE64_STANDARD, Engine};
 use futures_util::FutureExt;
 use playbook::protocols::{Mailbox, Smtp, SmtpTls};
 use playbook::{Timestamp, Value};
@@ -26,8 +27,9 @@ fn only_an_address_that_does_not_exist_bounces_hard() {
         for text in replies {
             let reply = read(format!("{text}\r\n").as_bytes()).expect("a reply");
             assert_eq!(RejectionKind::classify(reply.code, &reply.text), expected, "{text}");
-            let is_hard = expected == RejectionKind::UnknownRecipient;
             for status in ["5.0.0", "5.1.1"] {
+                let is_hard = expected == RejectionKind::UnknownRecipient
+                    || (*text, status) == ("550 Mailbox unavailable", "5.1.1");
                 let fields = format!(
                     "Action: failed\nStatus: {status}\nDiagnostic-Code: smtp; {}",
                     text.replace('\n', "\n ")
@@ -112,6 +114,62 @@ fn a_report_counts_for_the_recipient_of_its_mail() {
         assert_eq!(verdict(&format!("Reporting-MTA: dns; relay{fields}")), expected, "{fields}");
         assert_eq!(Report::parse(&format!("Subject: Out of office\n\n{}", report(&fields))), None);
     }
+}
+
+fn verdict_of_mail(mail: &str) -> Option<Verdict> {
+    let report = Report::parse(&mail.replace('\n', "\r\n"))?;
+    assert_eq!(report.contact_id, "c-1");
+    report.verdict("ann@example.org").map(|(verdict, _)| verdict)
+}
+
+#[test]
+fn the_status_counts_where_the_diagnostic_has_none_in_any_encoding() {
+    let fields = "Action: failed\nStatus: 5.1.2\nDiagnostic-Code: smtp; 550 Host unknown";
+    let encoded = report(&BASE64_STANDARD.encode(fields))
+        .replace("delivery-status\n", "delivery-status\nContent-Transfer-Encoding: base64\n");
+    let truncated =
+        report(fields).replace("text/rfc822-headers", "message/rfc822").replace("--B--\n", "Dear A");
+    for mail in [report(fields), encoded, truncated] {
+        assert_eq!(verdict_of_mail(&mail), Some(Verdict::HardBounce), "{mail}");
+    }
+}
+
+#[test]
+fn a_notice_in_plain_text_counts_for_the_address_that_it_names() {
+    let notice = |text: &str| {
+        format!(
+            "From: MAILER-DAEMON@relay.example\n\nThis is a permanent error.\n\n{text}\n\n--- A copy follows.\n\n\
+             To: ann@example.org\nX-Rapport-Contact-Id: c-1\n\nNo such user\n"
+        )
+    };
+    let hard = Some(Verdict::HardBounce);
+    let soft = Some(Verdict::SoftBounce);
+    for (text, expected) in [
+        ("<ann@example.org>:\nNo host has that name. (#5.1.2)", hard),
+        ("  ann@example.org\n    error after RCPT TO:<ann@example.org>:\n    550 User unknown", hard),
+        ("  ann@example.org\n    error after MAIL FROM:<news@telco.example>:\n    550 User unknown", soft),
+        ("<ann@example.org>:\nRemote host said: 450 User unknown", soft),
+        ("  ann@example.org\n    timeout\n  bob@example.org\n    550 User unknown", soft),
+        ("<joann@example.org>:\n550 User unknown", None),
+        ("<ann@example.org>:\nUser unknown\n\nAttempts will continue.", None),
+    ] {
+        assert_eq!(verdict_of_mail(&notice(text)), expected, "{text}");
+        assert_eq!(verdict_of_mail(&notice(text).replace("MAILER-DAEMON", "ann")), None);
+    }
+}
+
+#[test]
+fn deeply_nested_mails_are_no_report() {
+    let header = "Content-Type:message/rfc822\n";
+    let nested = format!("{header}\n").repeat(6_500) + "Subject: a\n\nb";
+    let encoded = format!("{header}Content-Transfer-Encoding: base64\n\n{}", BASE64_STANDARD.encode(&nested));
+    assert_eq!([nested, encoded].map(|mail| Report::parse(&mail)), [None, None]);
+}
+
+#[test]
+fn an_international_domain_is_sent_as_punycode() {
+    let mailbox = Mailbox::parse("Ann@bücher.example").expect("a mailbox");
+    assert_eq!(&*with_ascii_domain(mailbox).address, "Ann@xn--bcher-kva.example");
 }
 
 #[test]
