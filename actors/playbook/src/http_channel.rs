@@ -27,6 +27,8 @@ pub struct HttpChannel {
     pub retry: Option<ResponseRule>,
     /// Responses that mean "this address does not exist".
     pub bounce: Option<ResponseRule>,
+    /// Responses that mean "this message cannot be sent", while others can.
+    pub fail: Vec<ResponseRule>,
     /// Where the response has the gateway's id of the message.
     pub message_id: Option<IdSource>,
     /// How receipts are read.
@@ -48,6 +50,7 @@ impl HttpChannel {
             success: ResponseRule::default(),
             retry: None,
             bounce: None,
+            fail: Vec::new(),
             message_id: None,
             receipts: None,
             replies: None,

@@ -49,6 +49,8 @@ fn the_fcm_recipe_signs_its_assertion_and_drops_only_unregistered_tokens() {
         () if request.body.contains("uninstalled:") => {
             response_with(404, r#"{"error": {"details": [{"errorCode": "UNREGISTERED"}]}}"#)
         }
+        () if request.body.contains("foreign:") => response_with(403, "SENDER_ID_MISMATCH"),
+        () if request.body.contains("apple:") => response_with(401, "THIRD_PARTY_AUTH_ERROR"),
         () if request.body.contains("misrouted:") => response_with(404, "no such project"),
         () => response_with(200, "{}"),
     });
@@ -67,7 +69,7 @@ fn the_fcm_recipe_signs_its_assertion_and_drops_only_unregistered_tokens() {
     fs::write(home.path().join("secrets/sms"), format!("{account:#}")).unwrap();
     let node = home.start();
     let device = |name: &str| format!("{name}:{}", "Xy".repeat(80));
-    for name in ["ann", "uninstalled", "misrouted"] {
+    for name in ["ann", "foreign", "apple", "uninstalled", "misrouted"] {
         add(&node, name, &device(name), AWKWARD);
         deliver(&node, name, "sms");
     }
@@ -81,7 +83,11 @@ fn the_fcm_recipe_signs_its_assertion_and_drops_only_unregistered_tokens() {
     let push: Json = serde_json::from_str(&system.request_with(&device("ann")).body).unwrap();
     assert_eq!(push["message"]["notification"]["body"], AWKWARD);
     contact_state(&node, "ann", "sent");
-    contact_state(&node, "uninstalled", "failed");
+    let ttl = push["message"]["android"]["ttl"].as_str().unwrap().trim_end_matches('s');
+    assert!((1..=7 * 86_400).contains(&ttl.parse::<i64>().unwrap()), "{push}");
+    for name in ["foreign", "apple", "uninstalled"] {
+        contact_state(&node, name, "failed");
+    }
     until("a retry", || {
         node.client().view("misrouted")["outbox"]["waiting"][0]["last_error"].is_string().then_some(())
     });
@@ -92,6 +98,7 @@ fn the_fcm_recipe_signs_its_assertion_and_drops_only_unregistered_tokens() {
             == true
     };
     assert_eq!(["ann", "uninstalled", "misrouted"].map(is_listed), [false, true, false]);
+    assert_eq!(["foreign", "apple"].map(is_listed), [false; 2]);
 
     let test = json!({"offer": "note", "to": device("tester")});
     assert_eq!(node.client().json("POST", "/v1/customers/ann/test-messages", &test).ok()["result"], "sent");

@@ -3,6 +3,7 @@
 use super::context::CompileContext;
 use super::orders::channels_for_orders;
 use super::rule_names::ContactOrigin;
+use crate::edition::Edition;
 use crate::source::{Channel as Raw, Feed as RawFeed, Source, Text};
 use crate::text::FilePosition;
 use playbook::TagKind;
@@ -22,6 +23,7 @@ use playbook::sources::BrokerAccess;
 use playbook::text_message::is_named_sms;
 use std::collections::BTreeMap;
 use std::sync::Arc;
+use url::Url;
 
 /// Default timeout per attempt. Gateways that queue respond in under a second.
 const TIMEOUT_MS: i64 = 10_000;
@@ -253,7 +255,20 @@ fn url(raw: &Raw, label: &str, cx: &mut CompileContext<'_>) -> Option<Name> {
         let fix = "begin with http:// or https://";
         return cx.fail(url.at, format!("{label}: {} is not a URL", url.value), fix);
     }
+    check_url(&url.value, url.at, &format!("{label}: url"), cx);
     Some(url.value.as_str().into())
+}
+
+/// Checks the host and the port. The message omits the URL, which may contain a secret.
+pub(super) fn check_url(text: &str, at: FilePosition, label: &str, cx: &mut CompileContext<'_>) {
+    // Without the path, whose first segment the parser would take for a missing host.
+    let origin = text.split('/').take(3).collect::<Vec<_>>().join("/");
+    if let Err(error) = Url::parse(&origin)
+        && !origin.contains("{{")
+    {
+        let fix = "write it as https://HOST/PATH or https://HOST:PORT/PATH".to_owned();
+        cx.error_since(Edition::SECOND, at, format!("{label} is not valid: {error}"), fix);
+    }
 }
 
 fn path(raw: &Raw, label: &str, cx: &mut CompileContext<'_>) -> Option<Name> {

@@ -116,6 +116,10 @@ impl<'a> CompileContext<'a> {
         }
     }
 
+    pub fn require_version(&mut self, at: FilePosition, feature: &str, since: ClusterVersion) {
+        self.diagnostics.require_version(at, feature, since);
+    }
+
     pub fn advise(&mut self, at: FilePosition, message: impl Into<String>, fix: impl Into<String>) {
         self.diagnostics.advise(at, message, fix);
     }

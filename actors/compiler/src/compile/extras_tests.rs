@@ -289,3 +289,16 @@ fn invalid_smpp_and_smtp_keys_are_reported() {
         );
     }
 }
+
+#[test]
+fn a_url_needs_a_valid_host_and_port() {
+    let is_reported = |url: &str| {
+        let source = format!("channels: {{sms: {{kind: webhook, url: '{url}'}}}}");
+        diagnostics_for(&source).iter().any(|diagnostic| diagnostic.contains("url is not valid"))
+    };
+    assert_eq!(
+        ["https://", "https:///send", "http://a.example:99999/", "http://a b.example/"].map(is_reported),
+        [true; 4]
+    );
+    assert_eq!(["https://a.example?b=c", "http://[::1]:8080/send"].map(is_reported), [false; 2]);
+}

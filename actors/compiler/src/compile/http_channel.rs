@@ -5,6 +5,7 @@ use crate::source::http_channel::{HttpKeys, ResponseRule as RawRule, TextMap};
 use crate::source::{Channel as Raw, Text};
 use crate::text::{FilePosition, nearest};
 use playbook::base::value::Name;
+use playbook::base::version::ClusterVersion;
 use playbook::http_channel::{
     Auth, Grant, HttpChannel, IdSource, ReceiptMapping, ReplyMapping, ResponseRule, Segment, Syntax, Template,
 };
@@ -13,7 +14,9 @@ use playbook::placeholder::{Filter, placeholders};
 const METHODS: [&str; 5] = ["GET", "POST", "PUT", "PATCH", "DELETE"];
 /// The valid placeholders: the fields of a webhook's message or order, plus some that only templates have.
 const PLACEHOLDERS: &str = "contact_id customer to line channel purpose offer content script attempt at expires_at \
-    unsubscribe_url test order_id order journey data ordered_at secret numeric_id at_xmlrpc sms_coding";
+    unsubscribe_url test order_id order journey data ordered_at secret numeric_id at_xmlrpc sms_coding \
+    ttl_seconds expires_at_unix";
+const PLACEHOLDERS_SINCE_V2: [&str; 2] = ["ttl_seconds", "expires_at_unix"];
 /// The placeholders that have nested fields.
 const WITH_FIELDS: [&str; 3] = ["content", "data", "secret"];
 /// The statuses that a receipt may report.
@@ -58,6 +61,10 @@ pub fn compile(address: Name, raw: &Raw, label: &str, cx: &mut CompileContext<'_
         }
         if channel.bounce.is_some() && !has_address {
             compiler.error(raw.kind.at, "bounce has no address to blocklist", "add to: t.TAG");
+        }
+        channel.fail = keys.fail.iter().map(|rule| compiler.rule(rule)).collect();
+        if channel.fail.iter().any(|rule| rule.statuses.is_empty() && rule.body_contains.is_none()) {
+            compiler.error(raw.kind.at, "fail would match ordinary responses", "add status or body_contains");
         }
         channel.message_id = keys.message_id.as_ref().and_then(|source| compiler.id_source(source));
         channel.receipts = keys.receipts.as_ref().and_then(|fields| compiler.receipts(fields, keys));
@@ -149,6 +156,9 @@ impl Compiler<'_, '_> {
     fn template(&mut self, text: &Text, syntax: Syntax) -> Template {
         self.cx.check_filters(&text.value, text.at, &self.label);
         for placeholder in placeholders(&text.value) {
+            if PLACEHOLDERS_SINCE_V2.contains(&placeholder.name) {
+                self.cx.require_version(text.at, placeholder.name, ClusterVersion::V2);
+            }
             let valid_names = || PLACEHOLDERS.split_whitespace();
             let is_known = match placeholder.name.split_once('.') {
                 Some((root, field)) => WITH_FIELDS.contains(&root) && !field.is_empty(),
@@ -208,6 +218,13 @@ impl Compiler<'_, '_> {
                 let client_id = require("client_id")?;
                 if !token_url.starts_with("https://") && !token_url.starts_with("http://") {
                     self.error(auth.at, "token_url is not a URL", "begin with http:// or https://");
+                } else {
+                    super::channels::check_url(
+                        &token_url,
+                        auth.at,
+                        &format!("{}: token_url", self.label),
+                        self.cx,
+                    );
                 }
                 Some(Auth::OAuth2 { token_url, client_id, scope: get(auth, "scope"), grant })
             }

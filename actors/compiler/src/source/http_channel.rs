@@ -13,8 +13,11 @@ sections! {
         receipts: Option<TextMap>, statuses: BTreeMap<String, Text>, replies: Option<TextMap>,
         #[serde(default, skip_serializing_if = "Option::is_none")]
         bounce: Option<ResponseRule>,
+        /// Since `ClusterVersion::V2`.
+        #[serde(default, skip_serializing_if = "Vec::is_empty")]
+        fail: Vec<ResponseRule>,
     }
-    /// `success`, `retry` or `bounce`
+    /// `success`, `retry`, `bounce` or an item of `fail`
     ResponseRule { status: Vec<Text>, body_contains: Option<Text>, body_lacks: Option<Text>, }
 }
 
@@ -38,6 +41,7 @@ pub(super) fn read(fields: &mut Fields<'_>) -> Option<HttpKeys> {
         success: fields.inner("success").map(rule),
         retry: fields.inner("retry").map(rule),
         bounce: fields.inner("bounce").map(rule),
+        fail: fields.nested("fail", "a rule of fail", |fields| Some(read_rule(fields))),
         message_id: texts(fields.inner("message_id"), &["field", "after"]),
         receipts: texts(receipts, &receipt_keys),
         statuses,
@@ -55,9 +59,14 @@ fn texts(fields: Option<Fields<'_>>, keys: &[&'static str]) -> Option<TextMap> {
 }
 
 fn rule(mut fields: Fields<'_>) -> ResponseRule {
+    let rule = read_rule(&mut fields);
+    fields.close();
+    rule
+}
+
+fn read_rule(fields: &mut Fields<'_>) -> ResponseRule {
     let status = fields.texts("status");
     let body_contains = fields.text("body_contains");
     let body_lacks = fields.text("body_lacks");
-    fields.close();
     ResponseRule { status, body_contains, body_lacks }
 }

@@ -1126,6 +1126,8 @@ keys! {
         "retry": Object(&HTTP_RULE);
         /// With `http`: the responses that mean "this address does not exist", which blocklist it. Checked before `retry`.
         "bounce": Object(&HTTP_RULE);
+        /// With `http`: the responses that fail only this message, without a retry or a blocklist entry. Checked before `retry`.
+        "fail": List(&Object(&HTTP_RULE)), since(ClusterVersion::V2);
         /// With `http`: where the response has the gateway's message id, for `receipts`.
         "message_id": Object(&HTTP_MESSAGE_ID);
         /// With `http`: the fields of the gateway's calls to `/v1/channels/{id}/receipts`.

@@ -70,7 +70,7 @@ impl Http {
         let json = outgoing.json()?;
         let mut values = PlaceholderValues::default();
         if channel.placeholders().next().is_some() {
-            values = PlaceholderValues::from_message(outgoing.message, &json);
+            values = PlaceholderValues::from_message(outgoing.message, &json, outgoing.now);
             values.country = self
                 .core
                 .node
@@ -110,7 +110,9 @@ impl Http {
         let response = outgoing.transport.request(request, &body, timeout).await;
         let response = response.map_err(|error| classify_error(&error))?;
         let credential = credential.map(|(_, credential)| credential);
-        if let Some(token) = credential.as_deref().filter(|_| response.status == 401) {
+        if let Some(token) =
+            credential.as_deref().filter(|_| response.status == 401 && !matches_fail(channel, &response))
+        {
             self.tokens.invalidate(token).await;
         }
         if channel.bounce.as_ref().is_some_and(|rule| matches(rule, &response) == Some(true)) {
@@ -192,6 +194,9 @@ fn classify(channel: &HttpChannel, response: &HttpResponse, outgoing: &Outgoing<
     let status = response.status.as_u16();
     let now = outgoing.now;
     let reason = format!("the gateway answered {status}");
+    if matches_fail(channel, response) {
+        return DispatchResult::Refused { reason: format!("{reason}, which matches fail") };
+    }
     if channel.retry.as_ref().is_some_and(|rule| matches(rule, response) == Some(true)) {
         let reason = format!("{reason}, which matches retry");
         return DispatchResult::NotSent { reason, not_before: retry_after(&response.headers, now) };
@@ -208,6 +213,10 @@ fn classify(channel: &HttpChannel, response: &HttpResponse, outgoing: &Outgoing<
         }
         (_, result) => result,
     }
+}
+
+fn matches_fail(channel: &HttpChannel, response: &HttpResponse) -> bool {
+    channel.fail.iter().any(|rule| matches(rule, response) == Some(true))
 }
 
 /// Whether the response matches the rule. `None` if that depends on a part of the body that did not arrive.

@@ -115,6 +115,22 @@ const FEATURES: &[Feature] = &[
         request: |client| client.send("DELETE", "/v1/customers/called/journeys/reminder", &[], b""),
     },
     Feature {
+        since: ClusterVersion::V2,
+        keyword: "fail",
+        request: |client| {
+            let channel = json!({"kind": "http", "url": "http://127.0.0.1:9/", "fail": [{"status": [403]}]});
+            publish_item(client, "channels", "refusing", &channel)
+        },
+    },
+    Feature {
+        since: ClusterVersion::V2,
+        keyword: "ttl_seconds",
+        request: |client| {
+            let channel = json!({"kind": "http", "url": "http://127.0.0.1:9/?ttl={{ ttl_seconds }}"});
+            publish_item(client, "channels", "expiring", &channel)
+        },
+    },
+    Feature {
         since: ClusterVersion::TEST,
         keyword: "test_release",
         request: |client| publish_file(client, "key.yaml", "test_release: 1"),

@@ -3,6 +3,7 @@
 use engine::command::send_and_retry::OutboundMessage;
 use node_api::value::{at_path, plain_text};
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
+use playbook::Timestamp;
 use playbook::base::customer_id::CustomerId;
 use playbook::http_channel::{Escape, Segment, Template};
 use playbook::phone::repair_id;
@@ -12,6 +13,8 @@ use std::collections::BTreeMap;
 
 /// Everything but the unreserved characters of RFC 3986.
 const RESERVED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_').remove(b'~');
+/// Four weeks, the most that Firebase Cloud Messaging accepts.
+const TTL_SECONDS_MAX: i64 = 28 * 86_400;
 
 /// The values of a template's placeholders.
 #[derive(Default)]
@@ -25,7 +28,7 @@ pub(super) struct PlaceholderValues {
 
 impl PlaceholderValues {
     /// `json` is the message as a webhook gets it.
-    pub fn from_message(message: &OutboundMessage, json: &[u8]) -> PlaceholderValues {
+    pub fn from_message(message: &OutboundMessage, json: &[u8], now: Timestamp) -> PlaceholderValues {
         let mut fields: Json = serde_json::from_slice(json).unwrap_or_default();
         let time = message.dispatched_at.to_string().replace('-', "");
         let text = text_message(&message.content, str::to_owned);
@@ -34,6 +37,8 @@ impl PlaceholderValues {
         fields["test"] = (fields["test"] == true).into();
         fields["numeric_id"] = (CustomerId::hash_of(&message.contact_id) >> 1).into();
         fields["at_xmlrpc"] = format!("{}+0000", time.get(..17).unwrap_or_default()).into();
+        fields["ttl_seconds"] = (message.expires_at.since_ms(now) / 1_000).clamp(0, TTL_SECONDS_MAX).into();
+        fields["expires_at_unix"] = (message.expires_at.ms() / 1_000).into();
         fields["sms_coding"] = TextMessageLength::from_text(&text).non_gsm_char.map_or(0, |_| 2).into();
         PlaceholderValues { fields, ..PlaceholderValues::default() }
     }
