@@ -418,9 +418,11 @@ fn a_traceparent_is_logged_returned_and_passed_on() {
     let trace_id = "5e".repeat(16);
     let parent = format!("00-{trace_id}-{}-01", "7f".repeat(8));
     let request = json!({"channel": "sms", "direction": "outbound", "deliver": true}).to_string();
-    let headers = [("content-type", "application/json"), ("traceparent", &*parent)];
+    let state = format!("a=1, long={}, b=2", "x".repeat(600));
+    let headers = [("content-type", "application/json"), ("traceparent", &*parent), ("tracestate", &*state)];
     let reply = node.client().send("POST", "/v1/customers/ann/decisions", &headers, request.as_bytes());
     assert_eq!(reply.header("traceparent"), parent);
     assert_eq!(system.request_with("Hello").header("traceparent"), parent);
+    assert_eq!(system.request_with("Hello").header("tracestate"), "a=1,b=2");
     until("the request to be logged", || node.log().contains(&trace_id).then_some(()));
 }

@@ -56,7 +56,7 @@ impl Drop for Receiver {
 
 fn decide(node: &Node, customer: &str, trace: &str, flags: &str, body: &Json) -> Reply {
     let parent = format!("00-{trace}-{CALLER_SPAN}-{flags}");
-    let headers = [("content-type", "application/json"), ("traceparent", &*parent)];
+    let headers = [("content-type", "application/json"), ("traceparent", &*parent), ("tracestate", "a=2")];
     let path = format!("/v1/customers/{customer}/decisions");
     let reply = node.client().send("POST", &path, &headers, body.to_string().as_bytes());
     reply.ok();
@@ -117,6 +117,7 @@ fn one_trace_follows_a_request_across_two_nodes_to_the_gateway_without_personal_
     assert_eq!(json!([turn["status"], send["status"]]), json!([0, 2]));
     let passed_on = format!("00-{trace}-{}-01", send["id"].as_str().unwrap());
     assert_eq!(gateway.received()[0].header("traceparent"), passed_on);
+    assert_eq!(gateway.received()[0].header("tracestate"), "a=2");
     for span in receiver.spans().iter().map(Json::to_string) {
         assert!(
             [customer, "klingon", "More data", "127.0.0.1", "/readyz"]

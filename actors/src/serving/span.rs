@@ -2,6 +2,8 @@
 //!
 //! A span's parent is a W3C `traceparent`, which travels with a call through queues and between nodes. So no future is instrumented,
 //! and an untraced call pays only for a few branches. Spans must hold no personal data: errors are recorded by their code.
+//!
+//! From cluster version 2, a call's `traceparent` may be followed by a space and the caller's `tracestate`.
 
 use playbook::Name;
 use std::sync::OnceLock;
@@ -30,8 +32,9 @@ impl TraceSpan {
     #[cold]
     pub fn start(name: &str, kind: SpanKind, traceparent: &mut Option<Name>) -> TraceSpan {
         let Some(start) = TRACER.get() else { return TraceSpan(None) };
-        let (span, span_traceparent) = start(name, kind, traceparent.as_deref());
-        *traceparent = span_traceparent;
+        let (parent, state) = traceparent.as_deref().map(split_state).unzip();
+        let (span, span_traceparent) = start(name, kind, parent);
+        *traceparent = span_traceparent.map(|own| with_state(own, state.flatten()));
         TraceSpan(Some(Box::new(span)))
     }
 
@@ -76,5 +79,23 @@ impl TraceSpan {
 
 /// Whether a `traceparent` has the flag `sampled`, its lowest bit.
 pub fn is_sampled(traceparent: &str) -> bool {
-    traceparent.chars().next_back().and_then(|digit| digit.to_digit(16)).is_some_and(|flags| flags & 1 == 1)
+    split_state(traceparent)
+        .0
+        .chars()
+        .next_back()
+        .and_then(|digit| digit.to_digit(16))
+        .is_some_and(|flags| flags & 1 == 1)
+}
+
+/// Appends a `tracestate` to a `traceparent`.
+pub fn with_state(traceparent: Name, state: Option<&str>) -> Name {
+    match state {
+        Some(state) => format!("{traceparent} {state}").into(),
+        None => traceparent,
+    }
+}
+
+/// The values of the headers `traceparent` and `tracestate`.
+pub fn split_state(context: &str) -> (&str, Option<&str>) {
+    context.split_once(' ').map_or((context, None), |(parent, state)| (parent, Some(state)))
 }

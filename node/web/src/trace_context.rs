@@ -1,19 +1,23 @@
 //! W3C Trace Context: a request's `traceparent` is logged, returned, and propagated to the messages that its turn sends.
 //!
-//! Unless the node exports traces, the value is passed on unchanged. An invalid one is ignored, as the standard requires.
+//! Unless the node exports traces, the value is passed on unchanged. An invalid one is ignored, as the standard requires. Its
+//! `tracestate` is only propagated.
 
 use actix_web::dev::{ServiceRequest, ServiceResponse};
 use actix_web::http::header::{HeaderName, HeaderValue};
-use actors::serving::span::{SpanKind, TRACER, TraceSpan, is_sampled};
+use actors::serving::span::{SpanKind, TRACER, TraceSpan, is_sampled, split_state, with_state};
 use futures_util::future::LocalBoxFuture;
 use node_runtime::routing::TRACEPARENT;
 use playbook::Name;
+use playbook::base::version::ClusterVersion;
 use storage::metrics::Stopwatch;
 use tracing::{Instrument, debug, info, info_span};
 
 const HEADER: HeaderName = HeaderName::from_static("traceparent");
 /// Version, trace id, parent id and flags, in hexadecimal digits.
 const FIELD_LENGTHS: [usize; 4] = [2, 32, 16, 2];
+/// The standard asks for at least this much of a `tracestate` to be propagated.
+const STATE_BYTES_MAX: usize = 512;
 /// Probes and scrapes, which start no trace.
 const UNTRACED: [&str; 3] = ["/healthz", "/readyz", "/metrics"];
 
@@ -33,6 +37,10 @@ impl RequestTrace {
         if traceparent.is_none() && (TRACER.get().is_none() || UNTRACED.contains(&request.path())) {
             return None;
         }
+        if ClusterVersion::V2.is_active() {
+            let values = request.headers().get_all("tracestate").filter_map(|value| value.to_str().ok());
+            traceparent = traceparent.map(|parent| with_state(parent, join_state(values).as_deref()));
+        }
         let is_logged = traceparent.as_deref().is_some_and(is_sampled);
         // Before routing, the route has to be searched for.
         let route = TRACER.get().and_then(|_| request.match_name());
@@ -51,7 +59,7 @@ impl RequestTrace {
     ) -> Result<ServiceResponse, actix_web::Error> {
         let stopwatch = Stopwatch::start();
         let trace_id = &self.traceparent[3..35];
-        let traceparent = &*self.traceparent;
+        let (traceparent, _) = split_state(&self.traceparent);
         let request = TRACEPARENT.scope(Name::clone(&self.traceparent), request);
         let mut response = request.instrument(info_span!("request", trace_id)).await?;
         let route = response.request().match_name().unwrap_or("unmatched");
@@ -86,6 +94,17 @@ fn parse(text: &str) -> Option<Name> {
     // Later versions may add fields.
     let is_valid = version != "ff" && (version != "00" || fields.next().is_none());
     is_valid.then(|| format!("00-{trace}-{parent}-{flags}").into())
+}
+
+/// Joins the values of `tracestate`, without the members that are malformed or do not fit.
+fn join_state<'a>(values: impl Iterator<Item = &'a str>) -> Option<String> {
+    let mut state = String::new();
+    for member in values.flat_map(|value| value.split(',')).map(str::trim) {
+        if member.contains('=') && state.len() + member.len() <= STATE_BYTES_MAX {
+            state.extend([member, ","]);
+        }
+    }
+    state.strip_suffix(',').map(str::to_owned)
 }
 
 #[cfg(test)]

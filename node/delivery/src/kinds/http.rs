@@ -8,6 +8,7 @@ mod template;
 
 use super::{ChannelKind, Outgoing, Probe, SendOutcome};
 use crate::gateway_ids;
+use actors::serving::span::split_state;
 use base64::prelude::{BASE64_STANDARD, Engine};
 use engine::command::dispatch_report::DispatchResult;
 use futures_util::future::LocalBoxFuture;
@@ -95,8 +96,10 @@ impl Http {
         for (name, value) in outgoing.delivery_attempt(&body, signing_secret.as_deref()).http_headers() {
             headers.extend((name != "content-type" || !body.is_empty()).then_some((name, value)));
         }
-        headers
-            .extend(outgoing.message.traceparent.as_deref().map(|parent| ("traceparent", parent.to_owned())));
+        if let Some((parent, state)) = outgoing.message.traceparent.as_deref().map(split_state) {
+            headers.insert("traceparent", parent.to_owned());
+            headers.extend(state.map(|state| ("tracestate", state.to_owned())));
+        }
         for (name, value) in &channel.headers {
             headers.insert(name, values.render(value).map_err(SendOutcome::refused)?);
         }
