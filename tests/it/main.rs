@@ -50,6 +50,7 @@ mod kafka;
 mod overrides;
 mod orders;
 mod vouchers;
+mod phone_numbers;
 mod plans;
 mod playbooks;
 mod preflight;

@@ -7,3 +7,4 @@ mod addresses;
 mod replies;
 mod erasure_requests;
 mod lifts;
+mod phone_numbers;

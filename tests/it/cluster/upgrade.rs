@@ -3,6 +3,7 @@
 //! The upgrade is from this build to its test release, or from the binary `RAPPORT_TEST_OLDER_BIN` to this build.
 //! `tests/upgrade` provides that binary.
 
+mod chile;
 mod features;
 
 use super::campaigns;
@@ -65,8 +66,12 @@ fn a_cluster_upgrades_from_the_previous_release() {
 fn a_standalone_node_upgrades_from_the_previous_release() {
     let new = Home::new();
     let old = new.with_settings(&Build::previous().settings());
-    assert!(old.start().terminate().success());
+    let node = old.start();
+    chile::publish(node.client());
+    chile::store(node.client(), 0);
+    assert!(node.terminate().success());
     let node = new.start();
+    chile::assert_upgraded(node.client(), 1);
     assert_eq!(gauges(&node), [ClusterVersion::LATEST.0; 2]);
     assert_playbook_ids_unchanged(node.client());
     assert!(node.terminate().success());
@@ -242,6 +247,9 @@ impl Drill {
         }
         let gateway = Gateway::new();
         publish(&fleet, &gateway);
+        chile::publish(fleet.node(0).client());
+        wait_for_playbook(&fleet);
+        chile::store(fleet.node(0).client(), 0);
         let crowd = Traffic::begin(fleet.running());
         let import = crowd.import_tags(|batch| {
             let line = |n| json!({"customer": format!("import{batch}-{n}"), "source": "crm", "set": {"step": batch}});
@@ -263,6 +271,11 @@ impl Drill {
         }
         features::assert_refused_by_old_node(self.fleet.node(0).client(), new.version);
         features::assert_refused_by_new_node(self.fleet.node(1).client(), new.version);
+        chile::store(self.fleet.node(1).client(), 1);
+        for batch in [0, 1] {
+            chile::assert_found(self.fleet.node(0).client(), "", batch);
+            chile::assert_found(self.fleet.node(1).client(), "+", batch);
+        }
         // Old nodes follow a playbook that a new one has stored.
         features::publish_file(self.fleet.node(1).client(), "added.yaml", "tags: [{id: added, type: int}]")
             .ok();
@@ -341,6 +354,7 @@ impl Drill {
     }
 
     fn use_new_features(&self) {
+        chile::assert_upgraded(self.fleet.node(0).client(), 2);
         features::assert_accepted(self.fleet.node(0).client(), self.new.version);
         wait_for_playbook(&self.fleet);
         self.crowd.wait_for_responses(50);
