@@ -62,9 +62,9 @@ journeys:
           - {when: "has(t.stay_days) && t.stay_days > 2", then: large-pass}
           - {when: "has(t.stay_days)", then: small-pass}
           - {then: first-timer}
-      - {id: month-pass, offer: welcome-pass-month, send: sms, arbitrate: false, on_accept: covered, on_reject: end, on_ignore: {after: 12h, then: end}}
-      - {id: large-pass, offer: welcome-pass-large, send: sms, arbitrate: false, on_accept: covered, on_reject: end, on_ignore: {after: 12h, then: end}}
-      - {id: small-pass, offer: welcome-pass-small, send: sms, arbitrate: false, on_accept: covered, on_reject: end, on_ignore: {after: 12h, then: end}}
+      - {id: month-pass, offer: welcome-pass-month, send: sms, arbitrate: false, on_accept: covered, on_reject: end, on_ignore: {after: 2d, then: end}}
+      - {id: large-pass, offer: welcome-pass-large, send: sms, arbitrate: false, on_accept: covered, on_reject: end, on_ignore: {after: 2d, then: end}}
+      - {id: small-pass, offer: welcome-pass-small, send: sms, arbitrate: false, on_accept: covered, on_reject: end, on_ignore: {after: 2d, then: end}}
       # Nobody buys a pass before they have used data once.
       - {id: first-timer, wait: {event: telco.usage.data, when: "data.roaming && data.mb >= 20", timeout: 3d}, then: small-pass, else: end}
       - {id: covered, goal: pass-bought, then: home}

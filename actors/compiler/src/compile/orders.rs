@@ -319,7 +319,7 @@ pub fn lint_missing_fulfilment(
     }
 }
 
-/// Warns of offers that can still be accepted after their step was left, when `on_accept` no longer places their order.
+/// Warns of offers with an order that can still be accepted after their step was left, when `on_accept` no longer runs.
 pub fn lint_late_acceptances(
     source: &Source,
     offers: &[Offer],
@@ -335,8 +335,9 @@ pub fn lint_late_acceptances(
                 continue;
             };
             let orders = journey.orders_after_acceptance(step);
-            let Some(order) = orders.first() else { continue };
             let Some(offer) = offers.iter().find(|offer| offer.id == step.offer) else { continue };
+            let own_order = offer.order().filter(|_| step.accept.is_some());
+            let Some(order) = orders.first().copied().or(own_order) else { continue };
             // A step stays until the end of a sent offer's own response window.
             let outlasts_window = step.send.as_ref().is_some_and(|channel| {
                 offer.response_window_ms(channel).is_some()
