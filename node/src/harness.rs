@@ -14,8 +14,8 @@ use node_runtime::peer::in_process::InProcessNetwork;
 use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
-use storage::Store;
-use storage::faulty::Faulty;
+use storage::faulty::{Fault, Faulty};
+use storage::{Store, StoreError};
 
 /// How long [`TestCluster::catch_up`] waits for each node.
 const CATCH_UP_TIMEOUT: Duration = Duration::from_secs(60);
@@ -28,6 +28,8 @@ pub struct TestCluster {
     pub nodes: Vec<BackgroundNode>,
     /// The peer network, in which each node has its [`TestCluster::peer_address`].
     pub network: InProcessNetwork,
+    /// Each node needs its own handle of the store, because a handle has only one change listener. `None` while the node is killed.
+    pub handles: Vec<Option<Arc<Faulty>>>,
 }
 
 impl TestCluster {
@@ -40,11 +42,23 @@ impl TestCluster {
         clock: &TestClock,
     ) -> Result<TestCluster, NodeError> {
         let network = InProcessNetwork::default();
-        let start = |number| {
+        let handles = Vec::from_iter((0..count).map(|_| Arc::new(Faulty::new(Arc::clone(store)))));
+        let start = |number: usize| {
             let options = TestCluster::node_options(number, count, dir, options);
-            TestCluster::start_node(options, store, clock, &network)
+            TestCluster::start_node(options, &handles[number], clock, &network)
         };
-        Ok(TestCluster { nodes: (0..count).map(start).collect::<Result<_, _>>()?, network })
+        let nodes = (0..count).map(start).collect::<Result<_, _>>()?;
+        Ok(TestCluster { nodes, network, handles: handles.into_iter().map(Some).collect() })
+    }
+
+    /// Cuts a node off from its peers and the store, so that it saves and hands over nothing more. [`TestCluster::restart`] replaces it.
+    pub fn kill(&mut self, number: usize) {
+        self.network.isolate(&TestCluster::peer_address(number));
+        if let Some(handle) = self.handles[number].take() {
+            handle.set_fault_policy(|_| {
+                Fault::FailBefore(StoreError::Unavailable("the node was killed".into()))
+            });
+        }
     }
 
     /// Stops one node and starts it again, on another HTTP port. The other arguments are those of [`TestCluster::start`].
@@ -57,8 +71,13 @@ impl TestCluster {
         clock: &TestClock,
     ) -> Result<(), NodeError> {
         let options = TestCluster::node_options(number, self.nodes.len(), dir, options);
-        self.nodes.remove(number).stop()?;
-        self.nodes.insert(number, TestCluster::start_node(options, store, clock, &self.network)?);
+        let stopped = self.nodes.remove(number).stop();
+        let handle = Arc::new(Faulty::new(Arc::clone(store)));
+        match self.handles[number].replace(Arc::clone(&handle)) {
+            Some(_) => stopped?,
+            None => self.network.reconnect(&TestCluster::peer_address(number)),
+        }
+        self.nodes.insert(number, TestCluster::start_node(options, &handle, clock, &self.network)?);
         Ok(())
     }
 
@@ -119,12 +138,11 @@ impl TestCluster {
 
     fn start_node(
         options: NodeOptions,
-        store: &Arc<dyn Store>,
+        handle: &Arc<Faulty>,
         clock: &TestClock,
         network: &InProcessNetwork,
     ) -> Result<BackgroundNode, NodeError> {
-        // Each node needs its own handle, because a handle has only one change listener.
-        let store = Some(Arc::new(Faulty::new(Arc::clone(store))) as Arc<dyn Store>);
+        let store = Some(Arc::clone(handle) as Arc<dyn Store>);
         let clock = clock.clock();
         let network = Some(network.clone());
         BackgroundNode::start_in(options, Environment { clock, store, network, ..Environment::system() })

@@ -217,6 +217,6 @@ impl Tenant {
 
     pub fn stop(self) {
         let nodes = self.nodes.into_iter().map(|node| node.process).collect();
-        TestCluster { nodes, network: self.network }.stop().unwrap();
+        TestCluster { nodes, network: self.network, handles: Vec::new() }.stop().unwrap();
     }
 }
