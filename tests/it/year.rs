@@ -1,7 +1,8 @@
 //! Months of an operator's life, played through the public API on nodes with a test clock.
 //!
-//! [`customers`], [`marketers`], [`campaigns`], [`operations`] and [`protocols`] act on one [`World`]. The [`gateway`] enters what it receives in the
-//! [`books`], which use no product code. After every day the [`audit`] compares them with each place that shows a figure.
+//! [`customers`], [`marketers`], [`campaigns`], [`service`], [`operations`] and [`protocols`] act on one [`World`]. The [`gateway`] and the
+//! [`charging`] system enter what they receive in the [`books`], which use no product code, and [`predictions`] reports what never arrives.
+//! After every day the [`audit`] compares the books with each place that shows a figure.
 //!
 //! A seed fixes the actions, but not the order in which nodes work, so no check depends on who gets the last unit of a stock.
 //! To add a feature, add its action to [`ACTIONS`], its effect to the books, and its figures to the audit.
@@ -9,19 +10,27 @@
 mod world;
 mod site;
 mod books;
+mod predictions;
+mod control_groups;
 mod gateway;
+mod charging;
 mod customers;
 mod marketers;
 mod campaigns;
+mod service;
 mod operations;
 mod protocols;
 mod audit;
+mod learner;
+mod faults;
 
+use faults::Fault;
+use std::collections::BTreeMap;
 use world::{DAY, World};
 
 type Action = fn(&mut World);
 
-/// One is drawn at each of [`HOURS`], without replacement, so that every seed plays all of them every two weeks or sooner.
+/// One is drawn at each of [`HOURS`], without replacement, so that every seed plays all of them every 18 days.
 const ACTIONS: &[Action] = &[
     campaigns::launch_once,
     campaigns::launch_once,
@@ -38,6 +47,18 @@ const ACTIONS: &[Action] = &[
     marketers::edit_audience,
     marketers::edit_journey,
     marketers::restart_experiment,
+    marketers::change_roaming_terms,
+    marketers::edit_control_group,
+    charging::buy_passes,
+    charging::drop_calls,
+    charging::drop_calls,
+    charging::pause_orders,
+    charging::kill_node_with_open_orders,
+    service::send_bills,
+    service::remind_debtors,
+    service::sign_contracts,
+    service::send_notice,
+    service::recycle_number,
     operations::throttle_gateway,
     operations::break_gateway,
     operations::pause_sending,
@@ -56,7 +77,6 @@ const ACTIONS: &[Action] = &[
     customers::renew,
     customers::visit_app,
     customers::visit_app,
-    customers::get_bills,
     customers::reply_stop,
     customers::withdraw_consent,
     customers::unsubscribe,
@@ -70,57 +90,149 @@ const ACTIONS: &[Action] = &[
 const HOURS: [u64; 3] = [8, 14, QUIET_HOUR];
 const QUIET_HOUR: u64 = 21;
 const CUSTOMERS: usize = 300;
+/// After the last action, all results have arrived and all response windows have closed within this time.
+const WIND_DOWN_DAYS: u64 = 28;
+/// A wrong total stays wrong, so only this many discrepancies of each kind are printed.
+const EXAMPLES_MAX: u64 = 3;
+
+#[derive(Clone, Copy)]
+struct Setup {
+    seed: u64,
+    days: u64,
+    nodes: u64,
+    is_on_sqlite: bool,
+    /// With 4,000 declared tags, the learner accumulates its examples in sums from the thousandth on.
+    unused_tags: u64,
+    fault: Option<Fault>,
+}
+
+impl Setup {
+    fn from_env(days: u64) -> Setup {
+        Setup {
+            seed: setting("SEED", 1),
+            days: setting("DAYS", days),
+            nodes: setting("NODES", 1),
+            is_on_sqlite: setting("SQLITE", 0) == 1,
+            unused_tags: setting("TAGS", 0),
+            fault: None,
+        }
+    }
+}
 
 #[test]
 #[ignore = "needs npm, pip3"]
 fn sixty_days_agree_with_the_books() {
-    play(setting("SEED", 1), setting("DAYS", 60), setting("NODES", 1));
+    play(&Setup::from_env(60));
 }
 
 #[test]
 #[ignore = "needs npm, pip3, --long"]
-fn four_years_on_one_node_agree_with_the_books() {
-    (1..=4).for_each(|offset| play(setting("SEED", 1) + offset, setting("DAYS", 365), 1));
+fn two_years_on_one_node_agree_with_the_books() {
+    let setup = Setup::from_env(365);
+    (1..=2).for_each(|offset| play(&Setup { seed: setup.seed + offset, ..setup }));
+}
+
+#[test]
+#[ignore = "needs npm, pip3, --long"]
+fn a_year_on_sqlite_agrees_with_the_books() {
+    play(&Setup { seed: setting("SEED", 4), is_on_sqlite: true, ..Setup::from_env(365) });
+}
+
+#[test]
+#[ignore = "needs npm, pip3, --long"]
+fn an_accumulating_learner_agrees_with_the_books() {
+    play(&Setup { seed: setting("SEED", 5), unused_tags: 4_000, ..Setup::from_env(120) });
 }
 
 #[test]
 #[ignore = "needs npm, pip3, --long"]
 fn a_year_on_three_nodes_agrees_with_the_books() {
-    play(setting("SEED", 1), setting("DAYS", 365), 3);
+    play(&Setup { nodes: 3, ..Setup::from_env(365) });
 }
 
-fn play(seed: u64, days: u64, nodes: u64) {
-    let replay = format!(
-        "RAPPORT_YEAR_SEED={seed} RAPPORT_YEAR_DAYS={days} RAPPORT_YEAR_NODES={nodes} ./tests/run --test it year::sixty"
-    );
+fn play(setup: &Setup) {
+    let Setup { seed, days, nodes, is_on_sqlite, unused_tags, .. } = *setup;
+    let settings = [
+        ("SEED", seed),
+        ("DAYS", days),
+        ("NODES", nodes),
+        ("SQLITE", u64::from(is_on_sqlite)),
+        ("TAGS", unused_tags),
+    ];
+    let variables = settings.map(|(name, value)| format!("RAPPORT_YEAR_{name}={value}")).join(" ");
+    let replay = format!("{variables} ./tests/run --test it year::sixty");
     println!("{replay}");
-    let mut world = World::start(seed, nodes as usize);
-    marketers::publish_first(&mut world);
+    let found = simulate(setup);
+    assert!(
+        found.is_empty(),
+        "the output lists the actions and {} discrepancies. Replay: {replay}",
+        found.len()
+    );
+}
+
+/// Returns all discrepancies, or those until a planted fault is detected.
+fn simulate(setup: &Setup) -> Vec<String> {
+    let mut world = World::start(setup);
+    marketers::publish_first(&mut world, setup);
     customers::register(&mut world, CUSTOMERS);
     operations::replace_list(&mut world);
     let mut remaining = Vec::new();
     let mut audit = audit::Audit::default();
-    let mut failed_days = 0;
-    for day in 0..days {
-        for hour in HOURS {
-            world.advance_to(day * DAY + hour);
-            if remaining.is_empty() {
-                remaining = ACTIONS.to_vec();
-            }
-            let action = remaining.swap_remove(world.rng.below(remaining.len() as u64) as usize);
-            world.perform(action);
+    let mut found = Vec::<String>::new();
+    let mut counts_by_kind = BTreeMap::<String, u64>::new();
+    for day in 0..=setup.days {
+        if day < setup.days {
+            play_day(&mut world, day, &mut remaining);
+        } else {
+            wind_down(&mut world, day);
         }
+        predictions::close_day(&mut world);
         audit.close_day(&world);
-        let found = world.discrepancies.take();
-        found.iter().for_each(|discrepancy| world.log(format_args!("DISCREPANCY {discrepancy}")));
-        failed_days += u64::from(!found.is_empty());
-        if failed_days >= setting("FAILED_DAYS", 1) {
+        if day == setup.days {
+            learner::check(&world);
+            audit::summarise(&world, setup.days);
+        }
+        for discrepancy in world.discrepancies.take() {
+            let label = discrepancy.split(": ").next().unwrap_or_default();
+            let count = counts_by_kind.entry(label.replace(char::is_numeric, "")).or_default();
+            *count += 1;
+            if *count <= EXAMPLES_MAX {
+                world.log(format_args!("DISCREPANCY {discrepancy}"));
+            }
+            found.push(discrepancy);
+        }
+        if setup
+            .fault
+            .is_some_and(|fault| found.iter().any(|discrepancy| discrepancy.contains(fault.symptom())))
+        {
             break;
         }
     }
-    assert!(failed_days == 0, "the output lists the actions and discrepancies. Replay: {replay}");
-    audit::summarise(&world);
+    println!("discrepancies: {counts_by_kind:#?}");
     world.site.stop();
+    found
+}
+
+fn play_day(world: &mut World, day: u64, remaining: &mut Vec<Action>) {
+    for hour in HOURS {
+        world.advance_to(day * DAY + hour);
+        if remaining.is_empty() {
+            remaining.extend_from_slice(ACTIONS);
+        }
+        let action = remaining.swap_remove(world.rng.below(remaining.len() as u64) as usize);
+        world.perform(action);
+    }
+}
+
+fn wind_down(world: &mut World, first_day: u64) {
+    world.perform(campaigns::cancel_all);
+    for day in first_day..first_day + WIND_DOWN_DAYS {
+        HOURS.into_iter().for_each(|hour| world.advance_to(day * DAY + hour));
+        if day.is_multiple_of(3) {
+            world.site.catch_up();
+        }
+    }
+    world.site.catch_up();
 }
 
 fn setting(name: &str, default: u64) -> u64 {

@@ -2,9 +2,10 @@
 
 use super::books::{Figures, Message};
 use super::campaigns::{DRAIN_HOURS, Run};
-use super::customers;
-use super::site::{count, items, text};
+use super::predictions::Verdict;
+use super::site::{cents, count, items, number, text};
 use super::world::{DAY, World, date};
+use super::{charging, control_groups, customers};
 use serde_json::Value as Json;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -22,13 +23,13 @@ pub struct Audit {
     /// The books of the day before, by origin.
     yesterday: Sums,
     /// Sent messages and their cost, of runs that have ended and have nothing waiting.
-    closed: BTreeMap<String, (u64, u64)>,
+    closed: BTreeMap<String, (u64, i64)>,
 }
 
 impl Audit {
     pub fn close_day(&mut self, world: &World) {
         let of_actions = world.discrepancies.take();
-        let books = world.books.figures_by(|message| &message.origin, "inbound");
+        let books = world.books.figures_by(|source| source.origin);
         let mut runs = Json::Null;
         for _ in 0..PASSES_MAX * world.site.clients.len() {
             world.discrepancies.take();
@@ -36,6 +37,9 @@ impl Audit {
             self.read_facts(world);
             compare_sums(world, "facts", &self.facts, &books);
             check_totals(world, &books);
+            if world.hour / DAY % 3 == 1 {
+                control_groups::check_home(world);
+            }
             runs = world.site.get("/v1/campaigns")["campaigns"].take();
             check_origins(world, items(&runs), &books);
             if world.discrepancies.is_empty() {
@@ -54,7 +58,7 @@ impl Audit {
             let after =
                 self.position.as_ref().map_or_else(String::new, |position| format!("&after={position}"));
             let page =
-                world.site.client().get(&format!("/v1/facts?types=contact,response&limit=1000{after}"));
+                world.site.client().get(&format!("/v1/facts?types=contact,response,order&limit=1000{after}"));
             assert_eq!(page.status, 200, "{page}");
             for fact in serde_json::Deserializer::from_slice(&page.body).into_iter::<Json>() {
                 self.add_fact(&fact.unwrap());
@@ -134,7 +138,7 @@ impl Audit {
 }
 
 /// Prints what the simulation has exercised, and fails if that is too little to prove anything.
-pub fn summarise(world: &World) {
+pub fn summarise(world: &World, days: u64) {
     let mut reasons = BTreeMap::<String, u64>::new();
     for run in items(&world.site.get("/v1/campaigns")["campaigns"]) {
         for (state, counts) in
@@ -145,17 +149,34 @@ pub fn summarise(world: &World) {
             }
         }
     }
-    let by_offer = world.books.figures_by(|message| &message.offer, "data");
+    let by_offer = world.books.figures_by(|source| source.offer);
     println!("{} runs, {:?}\n{by_offer:?}\n{reasons:?}", world.runs.len(), total(&by_offer));
-    if world.hour >= 59 * DAY {
-        for offer in ["data", "sample", "renewal", "gift", "bill"] {
-            assert!(figures_of(&by_offer, offer).delivered > 0, "no message of {offer} was delivered");
-        }
-        for reason in ["cap", "holdout", "consent", "blocklisted", "no_address", "quiet_hours"] {
-            assert!(reasons.contains_key(&format!("withheld: {reason}")), "nobody was withheld for {reason}");
-        }
-        assert!(total(&by_offer).accepted > world.books.accepted_in_app, "no message was accepted");
+    let verdicts = world.predictions.verdicts();
+    let orders = charging::results(world);
+    println!("{verdicts:?}\nsales, credits and declined orders: {orders:?}");
+    if days < 60 {
+        return;
     }
+    let found = &world.discrepancies;
+    for offer in ["data", "sample", "renewal", "gift", "bill", "notice", "dunning", "welcome"] {
+        found.require(
+            figures_of(&by_offer, offer).delivered > 0,
+            format_args!("no message of {offer} was delivered"),
+        );
+    }
+    for reason in ["cap", "holdout", "consent", "blocklisted", "no_address", "quiet_hours", "suppressed"] {
+        found.require(
+            reasons.contains_key(&format!("withheld: {reason}")),
+            format_args!("nobody was withheld for {reason}"),
+        );
+    }
+    found.require(
+        total(&by_offer).accepted > world.books.app_acceptances.len() as u64,
+        "no message was accepted",
+    );
+    found.require(!orders.contains(&0), "orders lack a kind of result");
+    let predicted = verdicts.get(&Verdict::MustSend).copied().unwrap_or(0);
+    found.require(3 * predicted > total(&by_offer).sent, "under a third of the messages were predicted");
 }
 
 /// The programme's totals by origin, and once a week by channel.
@@ -171,10 +192,11 @@ fn check_totals(world: &World, by_origin: &Sums) {
         );
         let purchases = count(&kpis["total"]["outcomes"]["purchase"]["events"]);
         world.discrepancies.compare("purchases", &purchases, &world.books.purchases);
+        kpis
     };
-    check("origin", by_origin);
+    charging::check_ledger(world, &check("origin", by_origin));
     if (world.hour / DAY).is_multiple_of(7) {
-        check("channel", &world.books.figures_by(|message| &message.channel, "app"));
+        check("channel", &world.books.figures_by(|source| source.channel));
     }
 }
 
@@ -214,17 +236,45 @@ fn check_origins(world: &World, runs: &[Json], books: &Sums) {
             format_args!("{name} is overdue: {shown}"),
         );
     }
-    for step in items(&world.site.get("/v1/journeys/renewal/messages")["steps"]) {
-        let id = text(&step["step"]);
-        let messages = &step["messages"];
-        let accounted = check(&format!("journey:renewal/{id}"), messages);
-        if let Some(arrivals) = world.books.arrivals.get(id) {
-            found.compare(format_args!("step {id} {messages} accounts for"), &accounted, arrivals);
+    for journey in ["renewal", "dunning", "welcome"] {
+        for step in items(&world.site.get(&format!("/v1/journeys/{journey}/messages"))["steps"]) {
+            let id = text(&step["step"]);
+            let messages = &step["messages"];
+            let accounted = check(&format!("journey:{journey}/{id}"), messages) as usize;
+            let entered = |days_ago: u64| {
+                world.books.renewals.iter().filter(move |(_, hour)| hour + days_ago * DAY <= world.hour)
+            };
+            let arrivals = match id {
+                "thanks" => entered(0).count()..=entered(0).count(),
+                // Outages and pauses delay this step.
+                "tips" => {
+                    entered(7).filter(|(person, _)| !world.books.is_erased(*person)).count()
+                        ..=entered(2).count()
+                }
+                _ => continue,
+            };
+            found.require(
+                arrivals.contains(&accounted),
+                format_args!("step {id} must account for {arrivals:?}: {messages}"),
+            );
         }
     }
     let queued = world.site.get_all("/v1/messages/waiting", "waiting");
-    let queued = queued.iter().filter(|message| message["offer"] != "bill").count() as u64;
-    found.compare("waiting messages of all origins, against the queue", &waiting, &queued);
+    let is_counted = |message: &&Json| message["offer"] != "bill" && message["purpose"] != "order";
+    let queued = Vec::from_iter(queued.iter().filter(is_counted));
+    // A step that waits for the end of a pause is listed before it has a message.
+    let paused_steps = queued
+        .iter()
+        .filter(|message| message["reason"] == "held" && message["contact_id"].is_null())
+        .count();
+    found.require(
+        (queued.len() - paused_steps..=queued.len()).contains(&(waiting as usize)),
+        format_args!(
+            "{waiting} messages of all origins wait, but the queue has {}: {}",
+            queued.len(),
+            serde_json::json!(queued)
+        ),
+    );
 }
 
 fn check_report(world: &World, run: &Run, expected: Figures) {
@@ -317,18 +367,9 @@ fn sum(by_reason: &Json) -> u64 {
     by_reason.as_object().map_or(0, |counts| counts.values().map(count).sum())
 }
 
-fn cents(amount: &Json) -> u64 {
-    (amount.as_f64().unwrap_or(0.0) * 100.0).round() as u64
-}
-
 /// No cell of this table contains a comma.
 fn csv_cell(csv: &str, run: &str, column: &str) -> Option<f64> {
     let index =
         csv.lines().next()?.split(',').position(|title| title.trim_matches('"').starts_with(column))?;
     csv.lines().find(|line| line.contains(run))?.split(',').nth(index).map(number)
-}
-
-/// Ignores units and separators. An empty cell is 0.
-fn number(cell: &str) -> f64 {
-    cell.replace(|letter: char| !letter.is_ascii_digit() && letter != '.', "").parse().unwrap_or(0.0)
 }

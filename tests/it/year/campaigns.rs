@@ -8,10 +8,10 @@ use super::customers::{self, COHORTS};
 use super::marketers::{self, OFFERS};
 use super::site::{Deployment, count, items, text};
 use super::world::{DAY, World, time};
-use super::{gateway, operations};
+use super::{control_groups, gateway, operations, predictions};
 use crate::harness::until;
 use serde_json::{Value as Json, json};
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 /// After a run's end, its last messages have been sent or abandoned within this time.
 pub const DRAIN_HOURS: u64 = 2 * DAY;
@@ -29,13 +29,20 @@ pub struct Run {
     evaluated: u64,
     /// How many rounds each customer was in the audience of.
     rounds: BTreeMap<usize, usize>,
-    /// Customers whom the first round withheld as a control group.
-    control: BTreeSet<usize>,
 }
 
 impl Run {
     pub fn origin(&self) -> String {
         format!("campaign:{}", self.name)
+    }
+
+    pub fn holds_out(&self, person: usize) -> bool {
+        control_groups::is_in_run_control(&self.name, self.control_share(), person)
+    }
+
+    /// Whether the run may have ended before a customer's message was queued.
+    pub fn may_have_stopped(&self, now: u64) -> bool {
+        self.has_budget() || now >= self.ends_at
     }
 
     /// What should have kept this run from sending a new message.
@@ -47,7 +54,7 @@ impl Run {
         let cost = (parts * new.part_cents()) as f64 / 100.0;
         let rules = [
             ("a cancellation", self.is_cancelled),
-            ("the campaign's control group", self.control.contains(&new.person)),
+            ("the campaign's control group", self.holds_out(new.person)),
             (
                 "one message per member and round",
                 earlier().filter(|old| old.person == new.person).count() >= rounds,
@@ -59,6 +66,14 @@ impl Run {
             ),
         ];
         rules.into_iter().find(|(_, is_violated)| *is_violated).map(|(rule, _)| rule)
+    }
+
+    fn control_share(&self) -> f64 {
+        self.request["control_share"].as_f64().unwrap_or(0.0)
+    }
+
+    fn has_budget(&self) -> bool {
+        !self.request["budget"].is_null() || !self.request["budget_amount"].is_null()
     }
 
     fn path(&self, rest: &str) -> String {
@@ -109,6 +124,13 @@ pub fn launch_daily(world: &mut World, offer: &'static str) -> Option<usize> {
     launch(world, &[offer], 3, json!({"every": "day"}))
 }
 
+pub fn launch_notice(world: &mut World) {
+    if sender(world, "notice", "shortcode").is_none() {
+        let request = json!({"offers": ["notice"], "channel": "shortcode", "audience": "vip", "purpose": "regulatory", "notice": true});
+        start(world, 2, request);
+    }
+}
+
 /// Messages wait while the playbook and the customers change, so they are decided again.
 pub fn launch_into_outage(world: &mut World) {
     operations::break_gateway(world);
@@ -138,6 +160,14 @@ pub fn pause(world: &mut World) {
 pub fn cancel(world: &mut World) {
     if let Some(index) = world.runs.iter().rposition(|run| run.ends_at > world.hour) {
         cancel_run(world, index);
+    }
+}
+
+pub fn cancel_all(world: &mut World) {
+    for index in 0..world.runs.len() {
+        if world.runs[index].ends_at > world.hour {
+            cancel_run(world, index);
+        }
     }
 }
 
@@ -212,12 +242,20 @@ fn launch(world: &mut World, offers: &[&'static str], days: u64, mut request: Js
         1 => request["audience"] = json!("focus"),
         _ => request["segment"] = json!(cohort_rule(world.rng.below(COHORTS))),
     }
+    request["offers"] = json!([offer]);
+    request["channel"] = json!(channel);
+    request["control_share"] = json!(world.pick(&[0.0, 0.1, 0.2]));
+    Some(start(world, days, request))
+}
+
+/// Returns the index of the new run.
+fn start(world: &mut World, days: u64, mut request: Json) -> usize {
     // The end never coincides with a round.
     let name = format!("run-{:03}", world.runs.len());
     let ends_at = world.hour + days * DAY + 3;
-    let common = json!({"run": name, "offers": [offer], "channel": channel, "rate": 100_000,
-                        "end": time(ends_at).to_string(), "control_share": world.pick(&[0.0, 0.1, 0.2])});
-    request.as_object_mut().unwrap().extend(common.as_object().unwrap().clone());
+    request["run"] = json!(name);
+    request["rate"] = json!(100_000);
+    request["end"] = json!(time(ends_at).to_string());
     world.log(format_args!("launch {request}"));
     if request["budget_amount"].is_null() {
         world.site.post("/v1/campaigns", &request);
@@ -226,7 +264,7 @@ fn launch(world: &mut World, offers: &[&'static str], days: u64, mut request: Js
     }
     world.runs.push(Run { name, request, ends_at, ..Run::default() });
     finish_rounds(world);
-    Some(world.runs.len() - 1)
+    world.runs.len() - 1
 }
 
 /// Saves and submits a draft, and launches what the node has stored.
@@ -257,18 +295,31 @@ fn book_round(world: &mut World, index: usize, shown: &Json) {
     if shown["ended_by"] != "budget" || evaluated > expected {
         found.compare(format_args!("{} evaluated", run.name), &evaluated, &expected);
     }
-    if run.evaluated == 0 && run.request["budget"].is_null() && run.request["budget_amount"].is_null() {
+    if run.evaluated == 0 && !run.has_budget() {
         let mut reasons = BTreeMap::<String, u64>::new();
         for &member in &members {
             let explained = world.site.get(&customers::path(member, &format!("/campaigns/{}", run.name)));
             if let Some(reason) = explained["reason"].as_str() {
                 *reasons.entry(reason.to_owned()).or_default() += 1;
-                run.control.extend((reason == "holdout").then_some(member));
             }
         }
         let what = format!("{}: reasons against its customers' explanations", run.name);
         found.compare(what, &shown["counts"]["reasons"], &json!(reasons));
     }
     run.evaluated = evaluated;
-    members.into_iter().for_each(|member| *run.rounds.entry(member).or_default() += 1);
+    members.iter().for_each(|member| *run.rounds.entry(*member).or_default() += 1);
+    let run = &world.runs[index];
+    // The predictions check that exactly these members are held out.
+    let held_out = members.iter().filter(|member| run.holds_out(**member)).count();
+    control_groups::check_share(world, &run.name, run.control_share(), held_out, members.len());
+    let message = Message::new(
+        0,
+        &run.origin(),
+        text(&run.request["channel"]),
+        text(&run.request["offers"][0]),
+        world.hour,
+    );
+    for person in members {
+        predictions::expect(world, Message { person, ..message.clone() });
+    }
 }

@@ -1,9 +1,9 @@
 //! What customers do: sign up, respond, buy, opt out, turn out to be duplicates, and leave.
 
-use super::books::{Person, Status};
-use super::gateway;
-use super::site::{LINKS_URL, count, items};
-use super::world::{DAY, World};
+use super::books::{ACCEPTANCE_CENTS, Message, PURCHASE_CENTS, Person, SUPPRESSION_HOURS, Source, Status};
+use super::site::{LINKS_URL, cents, count, items, text};
+use super::world::{DAY, World, time};
+use super::{charging, control_groups, gateway, predictions, service};
 use serde_json::{Value as Json, json};
 use tests::rng::Rng;
 
@@ -15,18 +15,22 @@ const JOURNEY_HOURS: u64 = 12 * DAY;
 pub fn register(world: &mut World, how_many: usize) {
     let first = world.books.people.len();
     let mut aliases = "customer,alias\n".to_owned();
+    let mut held_out = 0;
     for number in first..first + how_many {
         let household = number / 2;
         let line = if household.is_multiple_of(3) { household * 2 } else { number };
-        let phone = world.rng.percent(93).then(|| format!("+49170{}", 1_000_000 + line));
+        let phone = world.rng.percent(93).then(|| phone_number(line));
         let cohort = world.rng.below(COHORTS);
         world.books.people.push(Person { cohort, household, phone, ..Person::default() });
         world.site.client().grant(&format!("c{number}"));
         set_tags(world, number);
-        world.books.people[number].is_control = open_app(world, number)["arm"] == "control";
+        world.books.programme.enrol(number);
+        held_out += usize::from(open_app(world, number)["arm"] == "control");
         aliases += &format!("c{number},card-{number}\n");
     }
     world.site.import(&["aliases"], &aliases).assert_success();
+    let share = world.books.programme.share();
+    control_groups::check_share(world, "the universal control group", share, held_out, how_many);
 }
 
 pub fn sign_up(world: &mut World) {
@@ -37,7 +41,7 @@ pub fn sign_up(world: &mut World) {
 /// Schedules the receipt and the response of a message. Either may be late, repeated or missing, and they come in any order.
 pub fn plan_reaction(world: &mut World, index: usize, rng: &mut Rng) {
     let message = &world.books.messages[index];
-    let has_offer = message.is_marketing && message.offer != "renewal";
+    let has_offer = message.is_marketing && message.has_offer();
     let reports: &[&'static str] = match rng.below(100) {
         0 if message.channel == "email" => &["bounced"],
         0..5 => &["failed"],
@@ -50,50 +54,79 @@ pub fn plan_reaction(world: &mut World, index: usize, rng: &mut Rng) {
     };
     for &response in reports {
         let delay = if rng.percent(70) { rng.below(12) } else { rng.below(10 * DAY) };
-        world.after(delay, move |world| report(world, index, response));
+        let lateness = if response == "accepted" && rng.percent(30) { 2 * DAY } else { 0 };
+        world.after(delay, move |world| {
+            let at = world.hour;
+            if lateness == 0 {
+                report(world, index, response, at);
+            } else {
+                world.after(lateness, move |world| report(world, index, response, at));
+            }
+        });
     }
 }
 
-pub fn report(world: &mut World, index: usize, response: &str) {
+/// Reports a receipt or a response that was given at the hour `at`.
+pub fn report(world: &mut World, index: usize, response: &str, at: u64) {
     let message = world.books.messages[index].clone();
-    let Person { is_erased, household, .. } = world.books.people[message.person];
-    if is_erased {
+    let person = message.person;
+    if world.books.is_erased(person) {
         return;
     }
-    let body = json!({"contact_id": message.contact_id, "response": response});
-    let answer = world.site.post(&path(message.person, "/responses"), &body);
-    if response == "bounced" {
-        world.books.bounced.insert(message.to.clone());
-    }
-    world.books.messages[index].status = match response {
-        "bounced" | "failed" => Status::Failed,
-        "accepted" if answer["applied"] == true => {
-            let is_first = message.status != Status::Accepted
-                && (message.offer != "router" || world.books.households_with_router.insert(household));
-            world.discrepancies.require(is_first, format_args!("accepted once too often: {message:?}"));
-            send_event(world, message.person, "bought", &message.contact_id, &json!({"amount": 10}));
-            world.books.purchases += 1;
-            Status::Accepted
+    let body = json!({"contact_id": message.contact_id, "response": response, "at": time(at).to_string()});
+    let reply = world.site.post(&path(person, "/responses"), &body);
+    let mut status = message.status.max(Status::Delivered);
+    match response {
+        "failed" => status = Status::Failed,
+        "bounced" => {
+            status = Status::Failed;
+            world.books.bounced.insert(message.to);
         }
-        _ => message.status.max(Status::Delivered),
-    };
+        "rejected" => {
+            world.books.people[person].suppressed_until = at + SUPPRESSION_HOURS;
+            service::send_bill(world, person, "a bill after a rejection");
+        }
+        "accepted" => {
+            let is_applied = reply["applied"] == true;
+            let counts = acceptance_counts(world, &message, at).unwrap_or(is_applied);
+            let label = format!("acceptance applied: at hour {at}, {reply} for {message:?}");
+            world.discrepancies.compare(label, &is_applied, &counts);
+            if counts {
+                status = Status::Accepted;
+                book_acceptance(world, person, message.source(), message.price_cents, at);
+                send_event(
+                    world,
+                    person,
+                    "bought",
+                    &message.contact_id,
+                    &json!({"amount": PURCHASE_CENTS / 100}),
+                );
+                world.books.record_purchase(person, world.hour);
+            }
+        }
+        _ => {}
+    }
+    world.books.messages[index].status = status;
 }
 
 /// Enters customers into the journey, unless it is archived.
 pub fn renew(world: &mut World) {
     let now = world.hour;
-    for number in choose(world, "renew", 6, |person| !is_in_journey(person, now)) {
+    for number in choose(world, "renew", 6, |person| person.in_journey_until <= now) {
         send_event(world, number, "renewed", &format!("{number}-{now}"), &json!({}));
         if world.catalogue.item("journeys", "renewal")["archived"] == true {
             continue;
         }
-        world.books.people[number].renewed_at = Some(now);
-        *world.books.arrivals.entry("thanks").or_default() += 1;
-        // An hour early, to precede the other tasks of the hour at which the wait ends.
-        world.after(2 * DAY - 1, move |world| {
-            let is_erased = world.books.people[world.books.survivor(number)].is_erased;
-            *world.books.arrivals.entry("tips").or_default() += u64::from(!is_erased);
-        });
+        world.books.people[number].in_journey_until = now + JOURNEY_HOURS;
+        world.books.renewals.push((number, now));
+        for (step, channel, offer, days) in [
+            ("thanks", "shortcode", "renewal", 0),
+            ("tips", "email", "renewal", 2),
+            ("gift", "brand", "gift", 2),
+        ] {
+            let origin = format!("journey:renewal/{step}");
+            predictions::expect(world, Message::new(number, &origin, channel, offer, now + days * DAY));
+        }
     }
 }
 
@@ -101,34 +134,51 @@ pub fn renew(world: &mut World) {
 pub fn visit_app(world: &mut World) {
     for number in choose(world, "visit the app", 5, |_| true) {
         let decision = open_app(world, number);
-        if let Some(item) = items(&decision["items"]).first() {
-            let body = json!({"decision_id": decision["decision_id"], "offer": item["offer"], "response": "accepted"});
-            let answer = world.site.post(&path(number, "/responses"), &body);
-            world.books.accepted_in_app += u64::from(answer["applied"] == true);
-        }
+        accept_in_app(world, number, &decision, "data");
     }
 }
 
-/// Service messages reach everybody with a phone, whatever they have opted out of.
-pub fn get_bills(world: &mut World) {
-    let request =
-        json!({"channel": "shortcode", "direction": "outbound", "purpose": "service", "deliver": true});
-    for number in choose(world, "get bills", 10, |person| person.phone.is_some()) {
-        let decision = world.site.post(&path(number, "/decisions"), &request);
-        world
-            .discrepancies
-            .require(decision["items"][0]["offer"] == "bill", format_args!("no bill: {decision}"));
-    }
+/// Returns the decision.
+pub fn open_app(world: &mut World, number: usize) -> Json {
+    let decision = world.site.post(&path(number, "/decisions"), &json!({"channel": "app"}));
+    let impression = Message::new(number, "inbound", "app", text(&decision["items"][0]["offer"]), world.hour);
+    let expected = if world.books.barriers(&impression).is_empty() { 2 } else { 0 };
+    let shown = items(&decision["items"]).len();
+    world.discrepancies.compare(format_args!("offers in the app: {decision}"), &shown, &expected);
+    world.books.app_impressions.extend((shown > 0).then_some(impression));
+    decision
 }
 
-/// Two replies in one callback, on another channel than the marketing.
+/// Accepts an offer of the customer's latest decision, if that has it.
+pub fn accept_in_app(world: &mut World, number: usize, decision: &Json, offer: &str) {
+    let Some(item) = items(&decision["items"]).iter().find(|item| item["offer"] == offer) else { return };
+    let body = json!({"decision_id": decision["decision_id"], "offer": offer, "response": "accepted"});
+    let reply = world.site.post(&path(number, "/responses"), &body);
+    world
+        .discrepancies
+        .require(reply["applied"] == true, format_args!("refused in the app: c{number}, {reply}"));
+    let latest = world.books.app_impressions.iter_mut().rfind(|impression| impression.person == number);
+    if let Some(impression) = latest.filter(|impression| impression.offer == offer) {
+        impression.status = Status::Accepted;
+    }
+    let source = Source::new("inbound", "app", offer);
+    world.books.app_acceptances.push(source.clone());
+    book_acceptance(world, number, source, cents(&item["price"]), world.hour);
+}
+
 pub fn reply_stop(world: &mut World) {
+    let senders = choose(world, "reply STOP", 2, |person| person.phone.is_some());
+    send_stop(world, &senders);
+}
+
+/// All replies come in one callback, on another channel than the marketing.
+pub fn send_stop(world: &mut World, senders: &[usize]) {
     let mut results = Vec::new();
-    for number in choose(world, "reply STOP", 2, |person| person.phone.is_some()) {
+    for &number in senders {
         let phone = world.books.people[number].phone.clone().unwrap();
         let words = world.pick(&["STOP", "Stop - Ann", "STOP SHOP", "Стоп"]);
         results.push(json!({"id": format!("{number}-{}", world.hour), "from": &phone[1..], "text": words}));
-        world.books.stopped.insert(phone);
+        world.books.stop(&phone);
     }
     world.site.post("/v1/channels/shortcode/replies", &json!({"results": results}));
 }
@@ -150,7 +200,7 @@ pub fn unsubscribe(world: &mut World) {
         let headers = [("content-type", "application/x-www-form-urlencoded")];
         let reply = world.site.client().send("POST", link, &headers, b"List-Unsubscribe=One-Click");
         world.discrepancies.require(reply.status == 200, format_args!("{link}: {reply}"));
-        world.books.stopped.insert(format!("c{number}@mail.example"));
+        world.books.stop(&format!("c{number}@mail.example"));
     }
 }
 
@@ -158,24 +208,14 @@ pub fn unsubscribe(world: &mut World) {
 pub fn merge(world: &mut World) {
     let now = world.hour;
     let duplicate = choose(world, "are duplicates", 1, |_| true)[0];
-    let survivor = choose(world, "absorb them", 1, |person| !is_in_journey(person, now))[0];
+    let survivor = choose(world, "absorb them", 1, |person| person.in_journey_until <= now)[0];
     if duplicate == survivor {
         return;
     }
     let body = json!({"from": format!("c{duplicate}"), "merge_id": format!("m{now}")});
     world.site.post(&path(survivor, "/merge"), &body);
-    let books = &mut world.books;
-    books.people[duplicate].merged_into = Some(survivor);
-    let Person { has_opted_out, is_on_list, renewed_at, .. } = books.people[duplicate];
-    let merged = &mut books.people[survivor];
-    merged.has_opted_out |= has_opted_out;
-    merged.is_on_list |= is_on_list;
-    merged.renewed_at = merged.renewed_at.max(renewed_at);
-    books
-        .messages
-        .iter_mut()
-        .filter(|message| message.person == duplicate)
-        .for_each(|message| message.person = survivor);
+    world.books.merge(duplicate, survivor);
+    world.predictions.merge(duplicate, survivor);
     gateway::collect(world);
     set_tags(world, survivor);
 }
@@ -211,6 +251,27 @@ pub fn path(number: usize, rest: &str) -> String {
     format!("/v1/customers/c{number}{rest}")
 }
 
+pub fn set_tags(world: &World, number: usize) {
+    let Person { cohort, household, phone, .. } = &world.books.people[number];
+    let household = format!("h{household}");
+    let email = world.books.address(number, "email");
+    let neighbour = phone_number(number ^ 1);
+    let tags = json!({"cohort": cohort, "household": household, "phone": phone, "email": email, "neighbour": neighbour});
+    world.site.client().tag(&format!("c{number}"), &tags).ok();
+}
+
+pub fn send_event(world: &World, number: usize, kind: &str, id: &str, data: &Json) {
+    send_event_at(world, number, kind, id, data, world.hour);
+}
+
+pub fn send_event_at(world: &World, number: usize, kind: &str, id: &str, data: &Json, hour: u64) {
+    let subject = format!("card-{number}");
+    let event = json!({"specversion": "1.0", "id": id, "source": "/crm", "type": kind, "subject": subject,
+                       "time": time(hour).to_string(), "data": data});
+    let answer = world.site.post("/v1/events", &event);
+    world.discrepancies.require(count(&answer["accepted"]) == 1, format_args!("{event}: {answer}"));
+}
+
 fn erase_customer(world: &mut World, number: usize) {
     let survivor = world.books.survivor(number);
     if !std::mem::replace(&mut world.books.people[survivor].is_erased, true) {
@@ -218,25 +279,36 @@ fn erase_customer(world: &mut World, number: usize) {
     }
 }
 
-fn is_in_journey(person: &Person, now: u64) -> bool {
-    person.renewed_at.is_some_and(|at| now < at + JOURNEY_HOURS)
+/// `None` if it depends on when the message was decided, which may be a day before it was sent.
+fn acceptance_counts(world: &World, message: &Message, at: u64) -> Option<bool> {
+    let person = &world.books.people[message.person];
+    let earlier =
+        person.acceptances.iter().filter(|(offer, _)| *offer == message.offer).map(|(_, hour)| *hour).max();
+    let offer = world.catalogue.item("offers", &message.offer);
+    let is_refused = message.status == Status::Accepted
+        || at >= message.hour + message.window_hours
+        || earlier > Some(message.hour)
+        || (message.offer == "router" && world.books.households_with_router.contains(&person.household))
+        || (offer["order"].is_string() && !world.catalogue.is_available(&message.offer));
+    if is_refused {
+        Some(false)
+    } else {
+        earlier.is_none_or(|hour| hour + DAY <= message.hour).then_some(true)
+    }
 }
 
-fn open_app(world: &World, number: usize) -> Json {
-    world.site.post(&path(number, "/decisions"), &json!({"channel": "app"}))
+fn book_acceptance(world: &mut World, person: usize, source: Source, price_cents: i64, at: u64) {
+    let books = &mut world.books;
+    books.people[person].acceptances.push((source.offer.clone(), at));
+    books.credit(person, at, -ACCEPTANCE_CENTS);
+    if source.offer == "router" {
+        books.households_with_router.insert(books.people[person].household);
+    }
+    if world.catalogue.item("offers", &source.offer)["order"].is_string() {
+        charging::expect_sale(world, person, source, price_cents, at);
+    }
 }
 
-fn set_tags(world: &World, number: usize) {
-    let Person { cohort, household, phone, .. } = &world.books.people[number];
-    let household = format!("h{household}");
-    let email = format!("c{number}@mail.example");
-    let tags = json!({"cohort": cohort, "household": household, "phone": phone, "email": email});
-    world.site.client().tag(&format!("c{number}"), &tags).ok();
-}
-
-fn send_event(world: &World, number: usize, kind: &str, id: &str, data: &Json) {
-    let subject = format!("card-{number}");
-    let event = json!({"specversion": "1.0", "id": id, "source": "/crm", "type": kind, "subject": subject, "data": data});
-    let answer = world.site.post("/v1/events", &event);
-    world.discrepancies.require(count(&answer["accepted"]) == 1, format_args!("{event}: {answer}"));
+fn phone_number(line: usize) -> String {
+    format!("+49170{}", 1_000_000 + line)
 }

@@ -1,9 +1,9 @@
 //! The carrier: takes, throttles or refuses messages, and enters them in the books.
 
-use super::books::{Message, Status};
-use super::site::text;
+use super::books::{Books, Message};
+use super::site::{cents, number, text};
 use super::world::World;
-use super::{campaigns, customers};
+use super::{campaigns, charging, customers, predictions};
 use crate::harness::Gateway;
 use serde_json::Value as Json;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -11,15 +11,17 @@ use std::sync::{Arc, mpsc};
 use tests::rng::Rng;
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 
-const TAKEN: u16 = 200;
-const REFUSED: u16 = 422;
+pub const TAKEN: u16 = 200;
+pub const REFUSED: u16 = 422;
 const THROTTLED: u16 = 429;
 /// The message was taken, but the node can't know that.
-const RESPONSE_LOST: u16 = 502;
+pub const RESPONSE_LOST: u16 = 502;
 
 pub struct Carrier {
     pub server: Gateway,
     throttled_percent: Arc<AtomicU64>,
+    /// The hour at which the throttling last changed.
+    changed_at: Option<u64>,
     attempts: mpsc::Receiver<(Json, u16)>,
 }
 
@@ -40,10 +42,16 @@ impl Carrier {
             let _ = record.send((body.clone(), status));
             status
         });
-        Carrier { server, throttled_percent, attempts }
+        Carrier { server, throttled_percent, changed_at: None, attempts }
     }
 
-    pub fn throttle(&self, percent: u64) {
+    /// A circuit breaker may stay open until the clock next moves.
+    pub fn is_disrupted(&self, now: u64) -> bool {
+        self.throttled_percent.load(Ordering::Acquire) > 0 || self.changed_at == Some(now)
+    }
+
+    pub fn throttle(&mut self, percent: u64, now: u64) {
+        self.changed_at = Some(now);
         self.throttled_percent.store(percent, Ordering::Release);
     }
 }
@@ -53,6 +61,10 @@ pub fn collect(world: &mut World) {
     world.site.cluster.settle().unwrap();
     for (body, status) in Vec::from_iter(world.carrier.attempts.try_iter()) {
         let message = read(world, &body);
+        if status != THROTTLED {
+            let is_triggered = world.predictions.record_attempt(&message, status != REFUSED);
+            world.discrepancies.require(is_triggered, format_args!("sent without a trigger: {message:?}"));
+        }
         match status {
             THROTTLED => {}
             REFUSED => *world.books.refused.entry(message.origin).or_default() += 1,
@@ -61,10 +73,13 @@ pub fn collect(world: &mut World) {
                 if message.origin == "journey:renewal/tips" {
                     world.books.mails.insert(message.person, text(&body["content"]["html"]).to_owned());
                 }
+                if message.is_marketing {
+                    world.books.credit(message.person, message.hour, -message.figures().cents);
+                }
                 let index = world.books.messages.len();
                 world.books.messages.push(message);
                 if status == RESPONSE_LOST {
-                    world.after(0, move |world| customers::report(world, index, "delivered"));
+                    world.after(0, move |world| customers::report(world, index, "delivered", world.hour));
                 } else {
                     let mut rng = rng_of(!world.seed, &body);
                     customers::plan_reaction(world, index, &mut rng);
@@ -72,6 +87,13 @@ pub fn collect(world: &mut World) {
             }
         }
     }
+    charging::collect(world);
+    predictions::revise(world);
+}
+
+/// The customer of a message or an order.
+pub fn recipient(books: &Books, body: &Json) -> usize {
+    books.survivor(text(&body["customer"])[1..].parse().unwrap())
 }
 
 /// The fate of an attempt does not depend on the order in which attempts arrive.
@@ -87,20 +109,17 @@ fn read(world: &World, body: &Json) -> Message {
         ("bill", _) => "request".to_owned(),
         ("renewal", "shortcode") => "journey:renewal/thanks".to_owned(),
         ("renewal", _) => "journey:renewal/tips".to_owned(),
+        ("dunning" | "welcome", _) => format!("journey:{offer}/{}", text(&body["content"]["text"])),
         ("gift", _) => "journey:renewal/gift".to_owned(),
         _ => campaigns::sender(world, offer, channel).map_or_else(String::new, campaigns::Run::origin),
     };
     Message {
         contact_id: text(&body["contact_id"]).to_owned(),
-        person: world.books.survivor(text(&body["customer"])[1..].parse().unwrap()),
         to: text(&body["to"]).to_owned(),
-        channel: channel.to_owned(),
-        offer: offer.to_owned(),
         text: text(&body["content"]["text"]).to_owned(),
-        is_marketing: body["purpose"] == "marketing",
-        origin,
-        hour: world.hour,
-        status: Status::Sent,
+        price_cents: cents(&number(text(&body["content"]["price"])).into()),
+        window_hours: world.catalogue.response_window_hours(offer),
+        ..Message::new(recipient(&world.books, body), &origin, channel, offer, world.hour)
     }
 }
 
@@ -116,7 +135,7 @@ fn check(world: &World, message: &Message) {
     found.require(!is_repeat, format_args!("sent twice: {message:?}"));
     let texts = world.catalogue.texts(&message.offer, &message.channel);
     found.require(
-        texts.contains(&message.text.as_str()),
+        texts.contains(&message.text.as_str()) || message.origin.ends_with(&format!("/{}", message.text)),
         format_args!("the active texts are {texts:?}: {message:?}"),
     );
 }

@@ -1,10 +1,10 @@
 //! Changes to the playbook: offers, audiences, the journey and the experiment.
 
 use super::books::ACCEPTANCE_CENTS;
-use super::campaigns;
 use super::customers::COHORTS;
-use super::site::{count, items, text};
+use super::site::{count, items, number, text};
 use super::world::{DAY, World};
+use super::{Setup, campaigns};
 use serde_json::{Value as Json, json};
 use std::collections::BTreeMap;
 
@@ -28,6 +28,10 @@ impl Catalogue {
         offer.is_object() && offer["valid"].is_null()
     }
 
+    pub fn response_window_hours(&self, offer: &str) -> u64 {
+        number(self.item("offers", offer)["answer_within"].as_str().unwrap_or("14d")) as u64 * DAY
+    }
+
     /// The texts that a message may have. Everybody who gets the tested offer is in an arm.
     pub fn texts(&self, offer: &str, channel: &str) -> Vec<&str> {
         let arms = items(&self.item("experiments", "wording")["arms"]).iter();
@@ -48,14 +52,17 @@ impl Catalogue {
     }
 }
 
-pub fn publish_first(world: &mut World) {
+pub fn publish_first(world: &mut World, setup: &Setup) {
     let offers = vec![
         with(offer("data", 1), "channels", json!(["brand", "email", "app"])),
-        offer("roaming", 3),
+        with(offer("roaming", 3), "order", json!("sale")),
+        with(with(offer("pass", 1), "order", json!("sale")), "channels", json!(["app"])),
         offer("router", 2),
         offer("sample", 1),
-        with(offer("gift", 2), "journey_only", json!(true)),
+        with(without(offer("gift", 2), "answer_within"), "journey_only", json!(true)),
         archived(offer("expired", 1)),
+        json!({"id": "notice", "kind": "service", "purpose": "regulatory", "value": {"clv": 1}, "channels": ["shortcode"],
+               "content": {"default": content("Prices rise", 1)}}),
         json!({"id": "bill", "kind": "service", "purpose": "service", "value": {"clv": 1}, "channels": ["shortcode", "smsc", "relay"],
                "content": {"default": content("Your bill", 2), "relay": {"subject": "Your bill", "text": "It is ready."}}}),
     ];
@@ -65,7 +72,7 @@ pub fn publish_first(world: &mut World) {
         ("journeys", vec![journey(0)]),
         ("experiments", vec![experiment(0, 0.5)]),
     ];
-    let mut yaml = include_str!("playbook.yaml").to_owned();
+    let mut yaml = read_file("playbook.yaml");
     for (section, list) in sections {
         yaml += &format!("{section}:\n");
         for item in list {
@@ -73,9 +80,20 @@ pub fn publish_first(world: &mut World) {
             world.catalogue.set(section, item);
         }
     }
-    world
-        .site
-        .post("/v1/playbooks", &json!({"files": [{"name": "all.yaml", "text": yaml}], "activate": true}));
+    if let Some(fault) = setup.fault {
+        yaml = fault.plant(&yaml);
+    }
+    let tags = Json::from_iter(
+        (0..setup.unused_tags).map(|index| json!({"id": format!("unused_{index}"), "type": "number"})),
+    );
+    let files = [
+        ("all.yaml", yaml),
+        ("programmes.yaml", read_file("programmes.yaml")),
+        ("tags.yaml", format!("tags: {tags}")),
+    ];
+    let files = files.map(|(name, yaml)| json!({"name": name, "text": yaml}));
+    world.site.post("/v1/playbooks", &json!({"files": files, "activate": true}));
+    world.books.programme.start_phase(0, "u", 0.05, Vec::new());
     world.site.wait_until_ready();
 }
 
@@ -87,7 +105,7 @@ pub fn edit_offer_together(world: &mut World) {
     let seen = with(world.catalogue.item("offers", id).clone(), "title", json!("Working title"));
     let version = world.site.post(&format!("{DRAFT}/edits"), &replacement("offers", &seen))["version"].take();
     let title = format!("{id} {}", world.hour);
-    let reworded = with(seen.clone(), "content", json!({"default": content(&title, parts)}));
+    let reworded = with(seen.clone(), "content", offer_content(&title, parts));
     let edits =
         [reworded.clone(), with(seen.clone(), "title", json!(title)), with(seen, "title", json!("Other"))];
     let statuses = edits.map(|item| {
@@ -120,8 +138,7 @@ pub fn archive_offer(world: &mut World) {
     campaigns::check_warned(world, id, &review);
     world.after(2 * DAY, move |world| {
         world.log(format_args!("{id} is restored"));
-        let mut item = world.catalogue.item("offers", id).clone();
-        item.as_object_mut().unwrap().remove("valid");
+        let item = without(world.catalogue.item("offers", id).clone(), "valid");
         publish(world, "offers", item);
     });
 }
@@ -139,6 +156,32 @@ pub fn publish_and_roll_back(world: &mut World) {
     if let Some(run) = run {
         campaigns::cancel_run(world, run);
     }
+}
+
+pub fn change_roaming_terms(world: &mut World) {
+    change_terms(world, "roaming");
+}
+
+/// What was presented keeps its price and its response window.
+pub fn change_terms(world: &mut World, id: &str) {
+    let mut item = world.catalogue.item("offers", id).clone();
+    item["price"] = json!(world.rng.within(100, 999) as f64 / 100.0);
+    item["answer_within"] = json!(world.pick(&["2d", "5d", "9d"]));
+    item["prior"] = json!({"default": world.pick(&[0.05, 0.3])});
+    world.log(format_args!("{id} costs {} within {}", item["price"], item["answer_within"]));
+    publish(world, "offers", item);
+}
+
+pub fn edit_control_group(world: &mut World) {
+    let share = world.pick(&[0.05, 0.1]).unwrap();
+    let salt = format!("u{}", world.hour);
+    world.log(format_args!("the universal control group gets a new salt and a share of {share}"));
+    let review = publish(world, "holdouts", json!({"id": "universal", "share": share, "salt": salt}));
+    let is_warned = items(&review["breaks"]).iter().any(|breakage| breakage["code"] == "new_phase");
+    world.discrepancies.require(is_warned, format_args!("no warning of a new phase: {review}"));
+    let customers = world.books.customers(|_| true);
+    world.books.programme.start_phase(world.hour, &salt, share, customers);
+    world.site.finish_scans();
 }
 
 pub fn edit_audience(world: &mut World) {
@@ -191,6 +234,16 @@ fn with(mut item: Json, field: &str, value: Json) -> Json {
     item
 }
 
+fn without(mut item: Json, field: &str) -> Json {
+    item.as_object_mut().unwrap().remove(field);
+    item
+}
+
+/// Tests run in the directory of their package.
+fn read_file(name: &str) -> String {
+    std::fs::read_to_string(format!("it/year/{name}")).expect(name)
+}
+
 fn archived(offer: Json) -> Json {
     with(offer, "valid", json!({"to": "2030-12-31"}))
 }
@@ -199,11 +252,15 @@ fn content(wording: &str, parts: u64) -> Json {
     json!({"text": wording.to_owned() + &".".repeat((parts as usize - 1) * 160)})
 }
 
+fn offer_content(wording: &str, parts: u64) -> Json {
+    json!({"default": with(content(wording, parts), "price", json!("{{ price }}"))})
+}
+
 fn offer(id: &str, parts: u64) -> Json {
-    // The journey sends its gift only while that ranks first.
-    let value = if id == "gift" { 1_000 } else { 10 };
-    json!({"id": id, "title": id, "value": {"clv": value}, "cost": ACCEPTANCE_CENTS as f64 / 100.0,
-           "channels": ["brand", "email"], "content": {"default": content(id, parts)}})
+    // The app shows the pass in second place, and the journey sends its gift although that is outranked.
+    let value = if matches!(id, "pass" | "gift") { 1 } else { 10_000 };
+    json!({"id": id, "title": id, "value": {"clv": value}, "cost": ACCEPTANCE_CENTS as f64 / 100.0, "price": 2.99,
+           "answer_within": "7d", "channels": ["brand", "email"], "content": offer_content(id, parts)})
 }
 
 fn audience(cohort: u64) -> Json {

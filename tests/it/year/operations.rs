@@ -24,11 +24,18 @@ pub fn break_gateway(world: &mut World) {
 pub fn pause_sending(world: &mut World) {
     let channel = world.pick(&CHANNELS).unwrap();
     let hours = world.pick(&[1, 1, 12, 30]).unwrap();
+    pause_channel(world, channel, hours);
+}
+
+pub fn pause_channel(world: &mut World, channel: &'static str, hours: u64) {
     if !world.books.paused_channels.insert(channel) {
         return;
     }
     world.log(format_args!("{channel} is paused for {hours} h"));
-    world.site.post("/v1/holds", &json!({"scope": "channel", "id": channel, "reason": "wrong price"}));
+    world.site.post(
+        "/v1/holds",
+        &json!({"scope": "channel", "id": channel, "reason": "wrong price", "orders": true}),
+    );
     world.site.catch_up();
     world.after(hours, move |world| {
         world.site.call("DELETE", &format!("/v1/holds/channel:{channel}"), &Json::Null);
@@ -99,10 +106,11 @@ pub fn drop_purchase_file(world: &mut World) {
     world.site.catch_up();
     world.after(1, move |world| {
         world.site.catch_up();
-        let books = &mut world.books;
-        books.purchases +=
-            buyers.iter().filter(|person_ix| !books.people[books.survivor(**person_ix)].is_erased).count()
-                as u64;
+        for buyer in buyers {
+            if !world.books.is_erased(buyer) {
+                world.books.record_purchase(buyer, world.hour);
+            }
+        }
     });
     world.after(3 * DAY, move |_| {
         let mut archive =
@@ -115,8 +123,8 @@ pub fn drop_purchase_file(world: &mut World) {
 
 fn throttle(world: &mut World, percent: u64, hours: u64) {
     world.log(format_args!("the gateway throttles {percent} % for {hours} h"));
-    world.carrier.throttle(percent);
-    world.after(hours, |world| world.carrier.throttle(0));
+    world.carrier.throttle(percent, world.hour);
+    world.after(hours, |world| world.carrier.throttle(0, world.hour));
 }
 
 fn table(header: &str, rows: impl Iterator<Item = String>) -> String {

@@ -1,18 +1,23 @@
 # What never changes. marketers.rs adds offers, audiences, journeys and experiments.
 # The nodes are in staging: their `endpoints` replace every address, through all edits, rollbacks and restarts.
+edition: 2
 tenant: {zone: Europe/Berlin, currency: EUR}
 kpi: {active: clv}
 explore: {start: 0, steady: 0, ramp: 1d}
-learning: {enabled: false}
 tags:
   - {id: cohort, type: int}
   - {id: household, type: string}
   - {id: phone, type: string}
+  - {id: neighbour, type: string}   # another customer's number, for a planted fault
+  - {id: signed_at, type: time}
   - {id: email, type: string}
   - {id: billing_email, type: string}
 events:
   - {type: renewed}
   - {type: bought, data: {amount: number}}
+  - {type: call_dropped, data: {call: string}}
+  - {type: overdue, data: {bill: string}}
+  - {type: paid, data: {bill: string}}
 outcomes:
   - {id: purchase, on: bought, amount: data.amount, worth: data.amount}
 sources:
@@ -36,6 +41,11 @@ channels:
   relay: {kind: smtp, host: relay.invalid, port: 25, tls: none, from: bounces@telco.example, to: t.billing_email, cost: 0.01,
     timeout: 60s, retry_first: 5m, give_up_after: 1h}
   email: {kind: webhook, url: "https://gateway.invalid/send", to: t.email, cost: 0.01, timeout: 60s, retry_first: 5m}
+  charging: {kind: webhook, url: "https://charging.invalid/orders", timeout: 60s, retry_first: 5m}
+replies:
+  en: {yes: ["yes"]}
+suppress:
+  - {on: rejected, scope: all, then: 10d}
 layouts:
   - {id: brand, html: '<html><body>{{ content }}<a href="{{ unsubscribe_url }}">Unsubscribe</a></body></html>'}
 blocklists:

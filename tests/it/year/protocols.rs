@@ -30,8 +30,7 @@ impl Servers {
 
 /// Barred numbers in a row hold up no other text. Of the two that leave, one gets a receipt for its first part only.
 pub fn text_bills(world: &mut World) {
-    let own_phone = |person: &Person| person.phone.is_some() && !person.household.is_multiple_of(3);
-    let chosen = choose(world, "get bills over SMPP", BARRED + 2, own_phone);
+    let chosen = choose(world, "get bills over SMPP", BARRED + 2, Person::has_own_phone);
     let phones =
         Vec::from_iter(chosen.iter().filter_map(|person_ix| world.books.people[*person_ix].phone.clone()));
     let barred = Json::from_iter(phones[..BARRED].iter().map(|phone| (&phone[1..], VENDOR_STATUS)));
@@ -87,7 +86,7 @@ pub fn reply_stop_in_ucs2(world: &mut World) {
     let headers = [("content-type", "application/x-www-form-urlencoded")];
     let reply = world.site.client().send("POST", "/v1/channels/jasmin/replies", &headers, form.as_bytes());
     world.discrepancies.require(reply.status == 200, format_args!("{form}: {reply}"));
-    world.books.stopped.extend(phones);
+    phones.iter().for_each(|phone| world.books.stop(phone));
 }
 
 fn wait_for_bind(world: &World) {
@@ -108,14 +107,7 @@ fn send_bill(world: &World, person: usize, channel: &str, to: &str) -> Option<Me
     world.discrepancies.require(item["offer"] == "bill", format_args!("no bill: {decision}"));
     Some(Message {
         contact_id: item["contact_id"].as_str()?.to_owned(),
-        person,
         to: to.to_owned(),
-        channel: channel.to_owned(),
-        offer: text(&item["offer"]).to_owned(),
-        text: String::new(),
-        is_marketing: false,
-        origin: "request".to_owned(),
-        hour: world.hour,
-        status: Status::Sent,
+        ..Message::new(person, "request", channel, text(&item["offer"]), world.hour)
     })
 }

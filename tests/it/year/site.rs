@@ -1,11 +1,14 @@
 //! The nodes under test, and the ways to reach them.
 
+use super::Setup;
 use crate::harness::{Client, CommandOutput, rapport, until};
 use node::harness::{Site, TestCluster};
 use node::{NodeOptions, TestClock};
 use playbook::Timestamp;
 use serde_json::{Value as Json, json};
 use std::path::PathBuf;
+use std::sync::Arc;
+use storage::{Embedded, EmbeddedOptions, Faulty};
 
 pub const LINKS_URL: &str = "https://links.telco.example";
 const SHARDS: u64 = 8;
@@ -19,8 +22,12 @@ pub struct Deployment {
 
 impl Deployment {
     /// `channels` has the endpoint of each channel.
-    pub fn start(nodes: usize, now: Timestamp, channels: &Json) -> Deployment {
+    pub fn start(setup: &Setup, now: Timestamp, channels: &Json) -> Deployment {
         let mut site = Site::new(now, NodeOptions::default());
+        if setup.is_on_sqlite {
+            let store = Embedded::open(site.dir.path(), EmbeddedOptions::default()).unwrap();
+            site.store = Arc::new(Faulty::new(Arc::new(store)));
+        }
         let folder = site.dir.path().join("shop");
         std::fs::create_dir(&folder).unwrap();
         let endpoints = json!({"channels": channels, "sources": {"shop": {"path": folder}}});
@@ -35,7 +42,8 @@ impl Deployment {
             endpoints: serde_json::from_value(endpoints).unwrap(),
             ..NodeOptions::default()
         };
-        let mut deployment = Deployment { cluster: site.start(nodes), clients: Vec::new(), site };
+        let mut deployment =
+            Deployment { cluster: site.start(setup.nodes as usize), clients: Vec::new(), site };
         deployment.connect();
         deployment
     }
@@ -105,6 +113,15 @@ impl Deployment {
         self.cluster.catch_up().unwrap();
     }
 
+    /// Starts the scans that are due, and waits for them.
+    pub fn finish_scans(&self) {
+        self.catch_up();
+        until("all scans to end", || {
+            self.catch_up();
+            items(&self.get("/v1/jobs")["scans"]).iter().all(|scan| scan["state"] != "running").then_some(())
+        });
+    }
+
     pub fn restart(&mut self, number: usize) {
         // Open connections would delay the shutdown.
         self.clients.clear();
@@ -151,4 +168,13 @@ pub fn count(number: &Json) -> u64 {
 
 pub fn text(value: &Json) -> &str {
     value.as_str().unwrap_or_default()
+}
+
+pub fn cents(amount: &Json) -> i64 {
+    (amount.as_f64().unwrap_or(0.0) * 100.0).round() as i64
+}
+
+/// Ignores units and separators. An empty text is 0.
+pub fn number(formatted: &str) -> f64 {
+    formatted.replace(|letter: char| !letter.is_ascii_digit() && letter != '.', "").parse().unwrap_or(0.0)
 }

@@ -1,9 +1,12 @@
 //! The state of a simulation: its clock, its agenda and its discrepancies.
 
+use super::Setup;
 use super::books::Books;
 use super::campaigns::{self, Run};
+use super::charging::ChargingSystem;
 use super::gateway::{self, Carrier};
 use super::marketers::Catalogue;
+use super::predictions::Predictions;
 use super::protocols::Servers;
 use super::site::Deployment;
 use playbook::Timestamp;
@@ -11,6 +14,7 @@ use serde_json::json;
 use std::cell::RefCell;
 use std::collections::BTreeMap;
 use std::fmt::{Debug, Display};
+use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::time::Duration;
 use tests::rng::Rng;
 
@@ -18,6 +22,8 @@ use tests::rng::Rng;
 pub const DAY: u64 = 24;
 /// Four weeks before daylight saving time begins.
 const START: &str = "2031-03-03T00:00:00Z";
+/// After so many failed actions, the books no longer describe the nodes.
+const FAILED_ACTIONS_MAX: u64 = 8;
 
 type Task = Box<dyn FnOnce(&mut World)>;
 
@@ -25,7 +31,9 @@ pub struct World {
     pub site: Deployment,
     pub carrier: Carrier,
     pub servers: Servers,
+    pub charging: ChargingSystem,
     pub books: Books,
+    pub predictions: Predictions,
     pub catalogue: Catalogue,
     pub runs: Vec<Run>,
     pub seed: u64,
@@ -34,23 +42,29 @@ pub struct World {
     pub hour: u64,
     pub discrepancies: Discrepancies,
     agenda: BTreeMap<u64, Vec<Task>>,
+    failed_actions: u64,
 }
 
 impl World {
-    pub fn start(seed: u64, nodes: usize) -> World {
+    pub fn start(setup: &Setup) -> World {
+        let seed = setup.seed;
+        let charging = ChargingSystem::start(seed);
         let carrier = Carrier::start(seed);
         let servers = Servers::start();
         let gateway = json!({"url": carrier.server.url("send")});
         let channels = json!({
             "brand": gateway, "shortcode": gateway, "jasmin": gateway, "email": gateway,
+            "charging": {"url": charging.server.url("orders")},
             "smsc": {"host": "127.0.0.1", "port": servers.smsc.port},
             "relay": {"host": "127.0.0.1", "port": servers.relay.port},
         });
         World {
-            site: Deployment::start(nodes, time(0), &channels),
+            site: Deployment::start(setup, time(0), &channels),
             carrier,
             servers,
+            charging,
             books: Books::default(),
+            predictions: Predictions::default(),
             catalogue: Catalogue::default(),
             runs: Vec::new(),
             seed,
@@ -58,6 +72,7 @@ impl World {
             hour: 0,
             discrepancies: Discrepancies::default(),
             agenda: BTreeMap::new(),
+            failed_actions: 0,
         }
     }
 
@@ -71,12 +86,10 @@ impl World {
 
     /// Performs an action and then the tasks that are due. The messages of each are in the books before the next begins.
     pub fn perform(&mut self, action: super::Action) {
-        action(self);
-        gateway::collect(self);
+        self.run(Box::new(action));
         while self.agenda.keys().next().is_some_and(|due| *due <= self.hour) {
             for task in self.agenda.pop_first().unwrap().1 {
-                task(self);
-                gateway::collect(self);
+                self.run(task);
             }
         }
     }
@@ -94,6 +107,15 @@ impl World {
     /// The test runner shows these lines after a failure.
     pub fn log(&self, action: impl Display) {
         println!("day {} {:02}:00 {action}", self.hour / DAY, self.hour % DAY);
+    }
+
+    /// A failed task is a discrepancy, so that the simulation goes on to find the others.
+    fn run(&mut self, task: Task) {
+        let result = catch_unwind(AssertUnwindSafe(|| task(self)));
+        self.discrepancies.require(result.is_ok(), "an action failed: see its panic above");
+        self.failed_actions += u64::from(result.is_err());
+        assert!(self.failed_actions < FAILED_ACTIONS_MAX, "too many actions have failed");
+        gateway::collect(self);
     }
 }
 
@@ -128,4 +150,9 @@ pub fn time(hour: u64) -> Timestamp {
 /// Such as `2031-03-03`. At the hours of the simulation, the tenant's date is that of UTC.
 pub fn date(hour: u64) -> String {
     time(hour).to_string()[..10].to_owned()
+}
+
+/// Such as `2031-03`.
+pub fn month(hour: u64) -> String {
+    date(hour)[..7].to_owned()
 }
