@@ -1,9 +1,13 @@
 //! How much of the possible gain do the accumulating models reach at 1 % response with 600 tags, and at what CPU cost?
 //!
 //! `cargo bench -p benches --bench learning_stream -- SCENARIO 1,2,3 [DIR]`, where the scenario is `20-offers`, `200-offers`,
-//! `correlated` or `uplift`. Generated decisions go through the production sampling rates, sums and solver, without a store. Share 1
-//! is the oracle, and 0 the best choice that is the same for everybody. With `DIR`, the sampled rows of seed 1 are written
+//! `correlated`, `uplift` or `uplift-operator`.
+//! Generated decisions go through the production sampling rates, sums and solver, without a store. Share 1
+//! is the oracle, and 0 the best choice that is the same for everybody. With `DIR`, the sampled rows of the last seed are written
 //! there for `learning_stream.py`, the baseline.
+
+#[path = "learning_stream/operator.rs"]
+mod operator;
 
 use benches::cpu_seconds;
 use learning::TrainingExample;
@@ -12,6 +16,7 @@ use learning::interactions::accumulate;
 use learning::regression::OnlineRegression;
 use learning::sampling::{HOUR_MAX, POSITIVES_MAX, batch_size, impression_level, level_for, oversampling};
 use learning::uplift::{OnlineUplift, TrialExample};
+use operator::{Profile, profile_index};
 use playbook::base::msgpack;
 use playbook::base::splitmix::SplitMix64;
 use playbook::base::timestamp::HOUR_MS;
@@ -32,6 +37,8 @@ struct Population {
     normals: Vec<f64>,
     /// Whether tags come in blocks of 20 that are correlated at 0.8.
     is_correlated: bool,
+    /// If there are any, tags and risks come from these.
+    profiles: Vec<Profile>,
 }
 
 fn main() {
@@ -40,11 +47,16 @@ fn main() {
     let scenario = arguments.first().map_or("smoke test", String::as_str);
     let run = |seed: u64| {
         let population = Population::new(seed, scenario == "correlated");
-        let dir = arguments.get(2).filter(|_| seed == 1);
+        let dir = arguments.get(2);
         match scenario {
             "20-offers" | "correlated" => propensity(&population, (20, 4), 3_000_000, dir),
             "200-offers" => propensity(&population, (200, 20), 15_000_000, dir),
-            "uplift" => uplift(&population, 20_000_000),
+            "uplift" => uplift(&population, 20_000_000, None),
+            "uplift-operator" => uplift(
+                &Population { profiles: operator::profiles(&population), ..population },
+                20_000_000,
+                dir,
+            ),
             "smoke test" => propensity(&population, (2, 2), 300, None),
             _ => panic!("unknown scenario {scenario}"),
         }
@@ -158,7 +170,7 @@ fn propensity(
 
 /// 1 % buy and 1.5 % leave. A message adds purchases for the 30 % highest in one tag, and churn for the 15 % highest in another.
 /// The trials come from ten campaigns of an hour, spread over a week.
-fn uplift(population: &Population, trials: u64) -> [f64; 2] {
+fn uplift(population: &Population, trials: u64, dir: Option<&String>) -> [f64; 2] {
     let added = |customer: u64| {
         [(17, 0.524, 0.008), (402, 1.036, 0.003)]
             .map(|(tag, from, rate)| rate * f64::from(population.tag(customer, tag) > from))
@@ -169,13 +181,20 @@ fn uplift(population: &Population, trials: u64) -> [f64; 2] {
     let mut sums = OnlineUplift::default();
     let mut model = None;
     let mut seconds = 0.0;
-    [0..1, 1..10].map(|campaigns| {
+    // By profile: the sum of the sampled trials' inverse-probability estimates of the effect.
+    let mut by_profile = vec![0.0; population.profiles.len()];
+    let shares = [0..1, 1..10].map(|campaigns| {
         for campaign in campaigns.clone() {
             let play = |customer: u64| {
                 let is_treated = population.uniform(customer, 1) < TREATED_SHARE;
                 let [buys, leaves] = if is_treated { added(customer) } else { [0.0; 2] };
                 let happens = |(draw, rate)| f64::from(population.uniform(customer, draw) < rate);
-                (customer, is_treated, worth_of([(2, 0.01 + buys), (3, 0.015 + leaves)].map(happens)))
+                let risks = population.profile(customer).map_or([1.0; 2], |profile| profile.risks);
+                (
+                    customer,
+                    is_treated,
+                    worth_of([(2, 0.01 * risks[0] + buys), (3, 0.015 * risks[1] + leaves)].map(happens)),
+                )
             };
             let mut hour: Vec<_> = (campaign * trials / 10..(campaign + 1) * trials / 10).map(play).collect();
             let arms = [false, true]
@@ -188,6 +207,12 @@ fn uplift(population: &Population, trials: u64) -> [f64; 2] {
             hour.retain(|(customer, is_treated, worth)| {
                 population.level(*customer) >= level(*is_treated, *worth)
             });
+            for &(customer, is_treated, worth) in &hour {
+                if let Some(sum) = by_profile.get_mut(profile_index(customer)) {
+                    *sum += f64::from(1_u32 << level(is_treated, worth)) * worth
+                        / (f64::from(is_treated) + TREATED_SHARE - 1.0);
+                }
+            }
             let at = Timestamp::from_ms(campaign as i64 * 17 * HOUR_MS);
             let trial = |&(customer, is_treated, worth): &(u64, bool, f64)| TrialExample {
                 customer,
@@ -214,7 +239,8 @@ fn uplift(population: &Population, trials: u64) -> [f64; 2] {
         let model = model.as_ref().expect("a model");
         let if_leading = share(&values, |customer| {
             let tags = population.tags(customer);
-            let matching = model.rules.matching("sms", &|tag| Some(&tags[tag.0 as usize].1));
+            let matching =
+                model.rules.matching("sms", &|tag| Some(&tags.iter().find(|pair| pair.0 == tag)?.1));
             usize::from(model.rules.effect(matching, pools.each_ref(), 1.0) > 0.0)
         });
         let count = campaigns.end * trials / 10;
@@ -225,7 +251,24 @@ fn uplift(population: &Population, trials: u64) -> [f64; 2] {
             model.gain.interval()
         );
         if leads { if_leading } else { share(&values, |_| 1) }
-    })
+    });
+    if let Some(dir) = dir {
+        TEST_CUSTOMERS
+            .zip(&values)
+            .for_each(|(customer, values)| by_profile[profile_index(customer)] = values[1]);
+        export_profiles(&population.profiles, &by_profile, dir);
+    }
+    shares
+}
+
+/// Writes each profile's inputs and effect for the baseline.
+fn export_profiles(profiles: &[Profile], effects: &[f64], dir: &str) {
+    let values = profiles
+        .iter()
+        .zip(effects)
+        .flat_map(|(profile, effect)| (0..TAGS).map(|tag| profile.baseline_input(tag)).chain([*effect]));
+    let bytes: Vec<u8> = values.flat_map(|value| (value as f32).to_le_bytes()).collect();
+    std::fs::write(format!("{dir}/profiles"), bytes).expect("a writable file");
 }
 
 /// The share of the oracle's gain over the best constant choice that `choose` achieves. `values` is indexed by test customer and choice.
@@ -241,7 +284,7 @@ fn share(values: &[Vec<f64>], choose: impl Fn(u64) -> usize) -> f64 {
 
 impl Population {
     fn new(seed: u64, is_correlated: bool) -> Population {
-        let empty = Population { seed, normals: Vec::new(), is_correlated };
+        let empty = Population { seed, normals: Vec::new(), is_correlated, profiles: Vec::new() };
         // Box and Muller's transform.
         let normal = |n| {
             (-2.0 * empty.uniform(n, 8).ln()).sqrt() * (std::f64::consts::TAU * empty.uniform(n, 9)).cos()
@@ -265,7 +308,14 @@ impl Population {
         self.normals[(self.hash(customer, draw) >> 49) as usize]
     }
 
+    fn profile(&self, customer: u64) -> Option<&Profile> {
+        self.profiles.get(profile_index(customer))
+    }
+
     fn tag(&self, customer: u64, tag: usize) -> f64 {
+        if let Some(profile) = self.profile(customer) {
+            return profile.scores[tag].into();
+        }
         let independent = self.normal(customer, 1_000 + tag);
         if self.is_correlated {
             (independent + 2.0 * self.normal(customer, 100 + tag / 20)) / 5_f64.sqrt()
@@ -275,6 +325,9 @@ impl Population {
     }
 
     fn tags(&self, customer: u64) -> Vec<(TagNumber, TagValue)> {
+        if let Some(profile) = self.profile(customer) {
+            return profile.tags();
+        }
         (0..TAGS).map(|tag| (TagNumber(tag as u32), TagValue::Number(self.tag(customer, tag)))).collect()
     }
 
