@@ -6,6 +6,7 @@
 //! randomised, see `engine::decision::incremental`. Once there are more trials than fit into memory, [`OnlineUplift`] takes over.
 
 mod check;
+mod precision;
 mod rules;
 mod search;
 mod sums;

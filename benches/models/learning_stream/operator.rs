@@ -55,16 +55,25 @@ pub fn profiles(population: &Population) -> Vec<Profile> {
             );
             scores.extend((0..3).map(|copy| blur(score, 0.985, 1_000 + 3 * measure + copy) as f32));
         }
-        let risks = risk_weights.each_ref().map(|weights| {
-            (weights.iter().map(|(tag, weight)| weight * f64::from(scores[*tag])).sum::<f64>() - 0.5).exp()
-        });
+        let risks = risk_weights
+            .each_ref()
+            .map(|weights| weights.iter().map(|(tag, weight)| weight * f64::from(scores[*tag])).sum::<f64>());
         let lacks_consent = number < PROFILES && population.uniform(number, 70) < 0.2;
         let is_missing = std::array::from_fn(|block| {
             lacks_consent || block >= 5 && population.uniform(number, 71 + block) < 0.3
         });
         Profile { scores, risks, is_missing }
     };
-    (0..PROFILES + TEST_CUSTOMERS.count() as u64).map(profile).collect()
+    let mut profiles: Vec<Profile> = (0..PROFILES + TEST_CUSTOMERS.count() as u64).map(profile).collect();
+    // The attributes are correlated, so the standard deviation of their sum has to be measured.
+    for outcome in 0..2 {
+        let variance = profiles.iter().map(|profile| profile.risks[outcome].powi(2)).sum::<f64>()
+            / profiles.len() as f64;
+        for profile in &mut profiles {
+            profile.risks[outcome] = (profile.risks[outcome] / variance.sqrt() - 0.5).exp();
+        }
+    }
+    profiles
 }
 
 impl Profile {

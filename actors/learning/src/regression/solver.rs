@@ -1,11 +1,13 @@
 //! Fits a regression: screens all tags, updates the effects of the promising ones in turn, drops the rest, and calibrates.
 
 pub(super) mod sums;
+mod coupling;
 
 use super::effect::{ByBin, Effect, Histogram, Prior};
 use super::features::{BINS_MAX, Feature, features_of};
 use super::{Linear, Loss, Pools, Regression, Row};
 use crate::binary_features::FEATURES_MAX;
+use coupling::Coupling;
 use playbook::base::sort::SharedSort;
 use playbook::base::value::Name;
 use serde::{Deserialize, Serialize};
@@ -87,6 +89,7 @@ struct Solver<'a> {
     /// Whether it fits a batch of [`sums::OnlineRegression`], whose bins and weights have to stay as they are.
     accumulates: bool,
     cells: Vec<Cell>,
+    coupling: Coupling,
     priors: [Prior; LEVELS],
 }
 
@@ -127,6 +130,7 @@ impl<'a> Solver<'a> {
             features_max: FEATURES_MAX,
             accumulates: false,
             cells: cells.to_vec(),
+            coupling: Coupling::default(),
             priors: [Prior::estimate(std::iter::empty(), terms); LEVELS],
         }
     }
@@ -214,11 +218,13 @@ impl<'a> Solver<'a> {
         let mut in_model: Vec<&mut Term> = terms.iter_mut().filter(|term| term.is_in_model).collect();
         in_model.shared_sort_by(|a, b| b.explained.total_cmp(&a.explained));
         for term in in_model {
+            self.coupling.apply(term, &self.points);
             for level in 0..LEVELS {
                 let (effects, counts) = self.posterior(term, level);
                 term.counts[level] = counts;
                 self.replace(term, level, effects, self.step_max());
             }
+            self.coupling.revert(term, &self.points);
             term.explained = term.effects.iter().flatten().map(|effect| effect.explained).sum();
         }
         if self.loss == Loss::Squared && !self.accumulates {
@@ -285,10 +291,13 @@ impl<'a> Solver<'a> {
     }
 
     fn clear(&mut self, term: &mut Term) {
-        for level in 0..LEVELS {
-            self.replace(term, level, Vec::new(), f64::MAX);
-            term.effects[level].clear();
+        let has_effect = term.effects.iter().flatten().any(|effect| !effect.mean.is_empty());
+        if has_effect {
+            self.coupling.apply(term, &self.points);
+            (0..LEVELS).for_each(|level| self.replace(term, level, Vec::new(), f64::MAX));
+            self.coupling.revert(term, &self.points);
         }
+        term.effects = Default::default();
     }
 
     /// Moves a tag's effects towards new ones, and the predictions with them.

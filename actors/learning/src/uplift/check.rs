@@ -25,6 +25,13 @@ pub struct Prediction {
     pub effect: Option<f64>,
 }
 
+impl Prediction {
+    /// The trial's worth minus the worth that was predicted for its group.
+    pub(super) fn residual(self, trial: &TrialExample) -> f64 {
+        trial.worth - self.baseline - f64::from(trial.is_treated) * self.effect.unwrap_or(0.0)
+    }
+}
+
 /// Sums of the trials' doubly robust effects.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct EffectCheck {
@@ -53,7 +60,7 @@ impl EffectCheck {
         let effect = prediction.effect.unwrap_or(0.0);
         let treated = f64::from(u8::from(trial.is_treated));
         let overlap = trial.probability * (1.0 - trial.probability);
-        let residual = trial.worth - prediction.baseline - treated * effect;
+        let residual = prediction.residual(trial);
         let value = trial.weight * (effect + residual * (treated - trial.probability) / overlap - trial.cost);
         let unchanged = EffectMoments { size: overlap, weights: trial.weight, ..EffectMoments::default() };
         let pooled = trial.weight * residual * residual / overlap;

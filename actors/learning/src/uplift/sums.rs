@@ -4,6 +4,7 @@
 //! additive, so the rule search proposes conjunctions of conditions, which they see as further tags. Each trial is evaluated before it
 //! is learned from.
 
+use super::precision::NoiseModel;
 use super::rules::{Conjunction, EXPECTED_MAX, RULES_MAX, Rules};
 use super::search::Table;
 use super::{
@@ -14,6 +15,7 @@ use crate::binary_features::{BinaryFeature, active_features_of};
 use crate::regression::{Loss, OnlineRegression, Row, is_anonymous};
 use playbook::base::timestamp::Timestamp;
 use playbook::base::value::Name;
+use playbook::base::version::ClusterVersion;
 use playbook::{TagNumber, TagValue};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
@@ -41,6 +43,12 @@ pub struct OnlineUplift {
     qini: [f64; 3],
     /// Trials so far: untreated, treated, and with an outcome.
     counts: [u64; 3],
+    /// Since `ClusterVersion::V2`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    noise: Option<NoiseModel>,
+    /// Since `ClusterVersion::V2`: like `qini`, with the trials weighted by their precision, which gives the check more power.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    ranking: Option<[f64; 3]>,
 }
 
 impl OnlineUplift {
@@ -69,13 +77,16 @@ impl OnlineUplift {
         };
         self.check.decay(decay);
         trials.iter().zip(&predictions).for_each(|(trial, prediction)| self.check.record(trial, *prediction));
-        let batch = qini(&trials, &predictions, &weights);
-        let [weight, sum, variance] = self.qini;
-        self.qini = [
-            decay * weight + total,
-            decay * sum + total * batch.mean,
-            decay * decay * variance + (total * batch.error).powi(2),
-        ];
+        let earlier_qini = self.qini;
+        add_qini(&mut self.qini, decay, &trials, &predictions, &weights);
+        let precisions =
+            self.noise.as_ref().map_or_else(|| vec![1.0; trials.len()], |noise| noise.precisions(&trials));
+        if ClusterVersion::V2.is_active() {
+            self.noise.get_or_insert_default().add(&trials, &predictions, at);
+            let weights =
+                Vec::from_iter(weights.iter().zip(&precisions).map(|(weight, precision)| weight * precision));
+            add_qini(self.ranking.get_or_insert(earlier_qini), decay, &trials, &predictions, &weights);
+        }
 
         self.add_conjunctions(self.search(&trials, &weights), &trials);
         for trial in trials.iter_mut().filter(|trial| !trial.tags.is_empty()) {
@@ -88,7 +99,11 @@ impl OnlineUplift {
             }
         }
         let mut rows: Vec<Row<'_>> = trials.iter().map(row).collect();
-        self.worth.add(&rows, at, Loss::Squared, RULES_MAX - 1);
+        // The baseline serves only to reduce variance, to which a trial contributes by its squared weight. Where trials without an outcome
+        // are sampled sparsely, subtracting the mean worth from them would add more noise than it removes.
+        let by_variance =
+            Vec::from_iter(rows.iter().map(|row| Row { weight: row.weight * row.weight, ..*row }));
+        self.worth.add(&by_variance, at, Loss::Squared, RULES_MAX - 1);
         for ((row, trial), prediction) in rows.iter_mut().zip(&trials).zip(&predictions) {
             let treatment = f64::from(trial.is_treated) - trial.probability;
             let effect = prediction.effect.unwrap_or(0.0);
@@ -96,6 +111,7 @@ impl OnlineUplift {
             row.weight *= treatment * treatment;
             row.offset = if is_first { 0.0 } else { effect };
         }
+        rows.iter_mut().zip(precisions).for_each(|(row, precision)| row.weight *= precision);
         self.update_slope(&rows, &trials, decay);
         for (row, trial) in rows.iter_mut().zip(&trials) {
             row.offset = self.slope() * (trial.expected - self.expected_mean);
@@ -109,7 +125,6 @@ impl OnlineUplift {
         let [untreated, treated, with_outcome] = self.counts;
         fit.shared.intercept -= self.slope() * self.expected_mean;
         let rules = Rules::from_regression(&fit, &self.conjunctions, self.slope());
-        let weight = self.qini[0].max(f64::MIN_POSITIVE);
         fit.features.retain(|feature| matches!(feature, BinaryFeature::Channel(_)));
         let model = EffectModel {
             rules,
@@ -121,11 +136,11 @@ impl OnlineUplift {
             with_outcome,
             average: self.check.average(),
             gain: self.check.gain(),
-            qini: Estimate { mean: self.qini[1] / weight, error: self.qini[2].sqrt() / weight },
+            qini: to_estimate(self.qini),
             passes_check: previous.is_some_and(|model| model.passes_check),
         };
         let passes = self.check.passes(model.passes_check)
-            || self.check.passes_by_ranking(model.qini, model.passes_check);
+            || self.check.passes_by_ranking(self.ranking.map_or(model.qini, to_estimate), model.passes_check);
         EffectModel { passes_check: passes && model.has_enough_trials(), ..model }
     }
 
@@ -135,7 +150,10 @@ impl OnlineUplift {
         self.conjunctions
             .retain(|_, conditions| conditions.iter().filter_map(|condition| condition.0.tag()).all(keep));
         let keep = |tag| keep(tag) || self.conjunctions.contains_key(&tag);
-        self.worth.retain_tags(&keep) | self.effect.retain_tags(&keep) | (self.conjunctions.len() < before)
+        self.noise.as_mut().is_some_and(|noise| noise.retain_tags(&keep))
+            | self.worth.retain_tags(&keep)
+            | self.effect.retain_tags(&keep)
+            | (self.conjunctions.len() < before)
     }
 
     fn slope(&self) -> f64 {
@@ -221,7 +239,30 @@ impl OnlineUplift {
     }
 }
 
-fn row(trial: &TrialExample) -> Row<'_> {
+/// Adds a batch to sums like [`OnlineUplift::qini`].
+fn add_qini(
+    sums: &mut [f64; 3],
+    decay: f64,
+    trials: &[TrialExample],
+    predictions: &[Prediction],
+    weights: &[f64],
+) {
+    let batch = qini(trials, predictions, weights);
+    let total: f64 = weights.iter().sum();
+    let [weight, sum, variance] = *sums;
+    *sums = [
+        decay * weight + total,
+        decay * sum + total * batch.mean,
+        decay * decay * variance + (total * batch.error).powi(2),
+    ];
+}
+
+fn to_estimate([weight, sum, variance]: [f64; 3]) -> Estimate {
+    let weight = weight.max(f64::MIN_POSITIVE);
+    Estimate { mean: sum / weight, error: variance.sqrt() / weight }
+}
+
+pub(super) fn row(trial: &TrialExample) -> Row<'_> {
     Row {
         customer: trial.customer,
         inputs: (Some(&trial.channel), &trial.tags),

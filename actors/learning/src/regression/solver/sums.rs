@@ -4,6 +4,7 @@
 //! is a combination of pools, such as an offer in a channel. The next batch is fitted together with these sums, starting from the last
 //! solution (assumed density filtering). Memory depends on the cells and tags, not on the number of rows.
 
+use super::coupling::Coupling;
 use super::{LEVELS, Point, SWEEPS, Solver, Term};
 use crate::regression::effect::{Effect, Prior};
 use crate::regression::features::{Feature, assign_bins, candidates};
@@ -87,9 +88,16 @@ impl OnlineRegression {
         if self.rows == 0 {
             solver.search(&mut self.terms);
         } else {
+            // Acceptances are informative enough for a batch's own rows to share an effect among correlated tags.
+            if loss == Loss::Squared {
+                let rows_by_cell =
+                    cells.iter().map(|cell| members.get(&cell.pools()).map_or(&[][..], Vec::as_slice));
+                solver.coupling = Coupling::new(rows_by_cell, &solver.points);
+            }
             self.terms.iter_mut().for_each(|term| term.is_in_model = true);
             solver.sweep(&mut self.terms);
             solver.select(&mut self.terms, f64::MIN_POSITIVE);
+            self.terms.iter_mut().for_each(|term| solver.coupling.apply(term, &solver.points));
         }
         self.save(solver, &members);
         (self.latest, self.rows) = (self.latest.max(Some(at)), self.rows + rows.len() as u64);
