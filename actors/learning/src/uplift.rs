@@ -1,9 +1,14 @@
 //! The incremental (uplift) model: how much a contact changes a customer's value.
 //!
-//! A doubly robust learner (Kennedy 2023). Two outcome models and the logged probability of treatment turn each trial into an
-//! unbiased, noisy estimate of its own effect. These are regressed on customer and offer, weighted by the overlap p (1 - p), so
-//! that an unlikely treatment adds little noise. All three regressions are sums of rules (`rules`, `search`). For how trials are
-//! randomised, see `engine::decision::incremental`. Once there are more trials than fit into memory, [`OnlineUplift`] takes over.
+//! It learns from *trials*: decisions in which chance determined whether the customer got the offer (see `engine::decision::incremental`).
+//! No trial shows both outcomes, so training follows the doubly robust learner of Kennedy (2023):
+//!
+//! 1. Fit one model of a customer's value with the contact, and one without it.
+//! 2. Estimate each trial's effect as the difference of the two, corrected by the observed outcome. This is noisy but unbiased.
+//! 3. Fit a third model, which predicts those estimates from the customer and the offer.
+//!
+//! Each model is a sum of weighted rules (`rules`), which `search` finds. `check` decides whether the result may be used. Once there are
+//! more trials than fit into memory, [`OnlineUplift`] takes over.
 
 mod check;
 mod precision;
@@ -23,7 +28,7 @@ use playbook::base::sort::SharedSort;
 use playbook::base::timestamp::Timestamp;
 use playbook::base::value::Name;
 use playbook::{TagNumber, TagValue};
-use search::{Fit, Table};
+use search::{Fit, TrialColumns};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 
@@ -36,7 +41,7 @@ const TAGS_MAX: usize = 16;
 /// Each trial is evaluated by a model of the customers in the other folds.
 const FOLDS: u64 = 3;
 /// Standard errors on each side of a 95 % confidence interval.
-const Z: f64 = 1.96;
+const Z_95: f64 = 1.96;
 
 /// A matured trial: whether the customer got the offer was randomised.
 #[derive(Clone, Debug, PartialEq)]
@@ -106,10 +111,10 @@ impl EffectModel {
     /// Trains a model and evaluates it by cross-validation with an [`EffectCheck`].
     pub fn train(trials: &[TrialExample], previous: Option<&EffectModel>, now: Timestamp) -> EffectModel {
         let treated = trials.iter().filter(|trial| trial.is_treated).count() as u64;
-        let empty = EffectModel {
+        let untrained = EffectModel {
             rules: Rules::default(),
             without_tags: Rules::default(),
-            examined: tags_of(trials),
+            examined: distinct_tags(trials),
             learned_at: now,
             treated,
             untreated: trials.len() as u64 - treated,
@@ -120,8 +125,8 @@ impl EffectModel {
             passes_check: false,
         };
         // Without outcomes, as when their events are not connected, every contact would look like a certain loss.
-        if !empty.has_enough_trials() {
-            return empty;
+        if !untrained.has_enough_trials() {
+            return untrained;
         }
         let latest = trials.iter().map(|trial| trial.at).max().unwrap_or(now);
         let weight =
@@ -135,23 +140,24 @@ impl EffectModel {
             trial_check.decay(weight / trial.weight);
             check.add(&trial_check);
         }
-        let untagged = Table::new(trials, &[]);
+        let untagged = TrialColumns::new(trials, &[]);
         let all_rows = Vec::from_iter(0..trials.len());
-        let table = Table::new(trials, &relevant_tags(trials, &all_rows, &weights));
-        let learner = Learner { trials, weights: &weights, table: &table };
-        let (fit, observed, _) = learner.fit(&all_rows);
-        let without_tags = untagged.fit_effect(&all_rows, &observed, &learner.overlap(), Vec::new());
-        // Weighted by overlap. Otherwise the treatments that an active model makes rare would swamp the evidence that promoted it.
-        let ranking = qini(trials, &predictions, &learner.overlap());
+        let table = TrialColumns::new(trials, &relevant_tags(trials, &all_rows, &weights));
+        let learner = DoublyRobustLearner { trials, weights: &weights, table: &table };
+        let FittedModels { effect, trial_effects, .. } = learner.fit(&all_rows);
+        let without_tags =
+            untagged.fit_effect(&all_rows, &trial_effects, &learner.overlap_weights(), Vec::new());
+        // An active model makes some assignments rare. Without overlap weights, their noise would drown the evidence that promoted it.
+        let ranking_quality = qini_coefficient(trials, &predictions, &learner.overlap_weights());
         let was_passing = previous.is_some_and(|model| model.passes_check);
         EffectModel {
-            rules: fit.to_rules(&table),
+            rules: effect.to_rules(&table),
             without_tags: without_tags.to_rules(&untagged),
             average: check.average(),
             gain: check.gain(),
-            qini: qini(trials, &predictions, &weights),
-            passes_check: check.passes(was_passing) || check.passes_by_ranking(ranking, was_passing),
-            ..empty
+            qini: qini_coefficient(trials, &predictions, &weights),
+            passes_check: check.passes(was_passing) || check.passes_by_ranking(ranking_quality, was_passing),
+            ..untrained
         }
     }
 
@@ -207,7 +213,7 @@ impl Estimate {
 
     /// The 95 % confidence interval.
     pub fn interval(self) -> [f64; 2] {
-        [self.mean - Z * self.error, self.mean + Z * self.error]
+        [self.mean - Z_95 * self.error, self.mean + Z_95 * self.error]
     }
 
     fn is_negative(self) -> bool {
@@ -215,24 +221,35 @@ impl Estimate {
     }
 }
 
-struct Learner<'a> {
-    trials: &'a [TrialExample],
-    weights: &'a [f64],
-    table: &'a Table,
+/// The result of the three training steps.
+struct FittedModels {
+    /// Predicts the effect of the contact.
+    effect: Fit,
+    /// Predicts the value without the contact.
+    baseline: Fit,
+    /// The estimate of each trial's own effect.
+    trial_effects: Vec<f64>,
 }
 
-impl Learner<'_> {
-    /// The effect model of these rows, the doubly robust estimate of every trial's effect, and the model of the worth without contact.
-    fn fit(&self, rows: &[usize]) -> (Fit, Vec<f64>, Fit) {
-        let Learner { trials, weights, table } = *self;
+/// The training data. All fields are indexed by trial.
+struct DoublyRobustLearner<'a> {
+    trials: &'a [TrialExample],
+    weights: &'a [f64],
+    table: &'a TrialColumns,
+}
+
+impl DoublyRobustLearner<'_> {
+    /// Trains on the trials with these indices.
+    fn fit(&self, rows: &[usize]) -> FittedModels {
+        let DoublyRobustLearner { trials, weights, table } = *self;
         let worths: Vec<f64> = trials.iter().map(|trial| trial.worth).collect();
         let (treated, untreated): (Vec<usize>, Vec<usize>) =
             rows.iter().partition(|row| trials[**row].is_treated);
-        // Each stage starts from the rules of the one before: what separates outcomes is far easier to find than what separates
-        // effects, and often the same.
+        // Each model starts from the rules of the previous one. Attributes that predict outcomes are easier to find than those that
+        // predict effects, and are often the same.
         let treated_model = table.fit(&treated, &worths, weights, Vec::new());
         let untreated_model = table.fit(&untreated, &worths, weights, treated_model.terms.clone());
-        let observe = |(row, trial): (usize, &TrialExample)| {
+        let estimate_effect = |(row, trial): (usize, &TrialExample)| {
             let if_treated = treated_model.predict(table, row);
             let if_untreated = untreated_model.predict(table, row);
             let correction = if trial.is_treated {
@@ -242,28 +259,28 @@ impl Learner<'_> {
             };
             if_treated - if_untreated + correction
         };
-        let observed: Vec<f64> = trials.iter().enumerate().map(observe).collect();
-        (
-            table.fit_effect(rows, &observed, &self.overlap(), untreated_model.terms.clone()),
-            observed,
-            untreated_model,
-        )
+        let trial_effects: Vec<f64> = trials.iter().enumerate().map(estimate_effect).collect();
+        let effect =
+            table.fit_effect(rows, &trial_effects, &self.overlap_weights(), untreated_model.terms.clone());
+        FittedModels { effect, baseline: untreated_model, trial_effects }
     }
 
-    fn overlap(&self) -> Vec<f64> {
+    /// Weights each trial by `p (1 - p)`, where `p` is its probability of treatment. A nearly certain assignment says little about the effect.
+    fn overlap_weights(&self) -> Vec<f64> {
         let pairs = self.trials.iter().zip(self.weights);
         pairs.map(|(trial, weight)| weight * trial.probability * (1.0 - trial.probability)).collect()
     }
 }
 
-/// Each trial's out-of-fold prediction.
+/// Predicts each trial with models that were trained without its customer.
 fn cross_validate(trials: &[TrialExample], weights: &[f64]) -> Vec<Prediction> {
     let mut predictions = vec![Prediction::default(); trials.len()];
     for fold in 0..FOLDS {
         let (test, train): (Vec<usize>, Vec<usize>) =
             (0..trials.len()).partition(|row| trials[*row].customer % FOLDS == fold);
-        let table = Table::new(trials, &relevant_tags(trials, &train, weights));
-        let (effect, _, baseline) = Learner { trials, weights, table: &table }.fit(&train);
+        let table = TrialColumns::new(trials, &relevant_tags(trials, &train, weights));
+        let FittedModels { effect, baseline, .. } =
+            DoublyRobustLearner { trials, weights, table: &table }.fit(&train);
         for row in test {
             predictions[row] = Prediction {
                 baseline: baseline.predict(&table, row),
@@ -274,7 +291,7 @@ fn cross_validate(trials: &[TrialExample], weights: &[f64]) -> Vec<Prediction> {
     predictions
 }
 
-fn tags_of(trials: &[TrialExample]) -> Vec<TagNumber> {
+fn distinct_tags(trials: &[TrialExample]) -> Vec<TagNumber> {
     let mut tags = BTreeSet::new();
     tags.extend(trials.iter().flat_map(|trial| &trial.tags).map(|(tag, _)| *tag));
     tags.into_iter().collect()
@@ -282,7 +299,7 @@ fn tags_of(trials: &[TrialExample]) -> Vec<TagNumber> {
 
 /// All tags if they are few, else those that matter most to the outcome of treated or untreated customers.
 fn relevant_tags(trials: &[TrialExample], rows: &[usize], weights: &[f64]) -> Vec<TagNumber> {
-    let all = tags_of(trials);
+    let all = distinct_tags(trials);
     if all.len() <= TAGS_MAX {
         return all;
     }
@@ -304,10 +321,12 @@ fn relevant_tags(trials: &[TrialExample], rows: &[usize], weights: &[f64]) -> Ve
     importance.into_iter().take(TAGS_MAX).map(|(tag, _)| tag).collect()
 }
 
-/// The area between the Qini curve and the diagonal. Each trial adds its effect beyond the average, times the share of trials
-/// that are ranked behind it, less a half. Ties share their rank.
-fn qini(trials: &[TrialExample], predictions: &[Prediction], weights: &[f64]) -> Estimate {
-    let net = |(trial, prediction): (&TrialExample, &Prediction)| {
+/// Measures how well the predictions rank customers by effect: 0 for a random order, and positive if higher ranks gain more.
+///
+/// It is the area between the Qini curve and the diagonal, computed as the covariance of a trial's observed effect with its percentile
+/// rank. Ties share their rank.
+fn qini_coefficient(trials: &[TrialExample], predictions: &[Prediction], weights: &[f64]) -> Estimate {
+    let net_effects = |(trial, prediction): (&TrialExample, &Prediction)| {
         let effect = prediction.effect.unwrap_or(0.0);
         let treated = f64::from(trial.is_treated);
         let correction =
@@ -315,7 +334,7 @@ fn qini(trials: &[TrialExample], predictions: &[Prediction], weights: &[f64]) ->
         (effect - trial.cost, effect + correction - trial.cost)
     };
     // Predicted and observed effect, less the cost.
-    let held_out: Vec<(f64, f64)> = trials.iter().zip(predictions).map(net).collect();
+    let held_out: Vec<(f64, f64)> = trials.iter().zip(predictions).map(net_effects).collect();
     let average =
         Estimate::weighted_mean(&held_out.iter().map(|effects| effects.1).collect::<Vec<_>>(), weights).mean;
     let mut order: Vec<usize> = (0..held_out.len()).collect();

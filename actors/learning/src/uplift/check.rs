@@ -2,7 +2,7 @@
 //!
 //! The check is read after every training, so it uses the reports' confidence sequence.
 
-use super::{Estimate, TrialExample, Z};
+use super::{Estimate, TrialExample, Z_95};
 use playbook::Name;
 use playbook::base::version::ClusterVersion;
 use playbook::statistics::sequence::half_width;
@@ -112,7 +112,7 @@ impl EffectCheck {
     /// interval is, or when withholding contacts causes a loss.
     pub fn passes(&self, was_passing: bool) -> bool {
         let is_positive = |sums: EffectMoments| {
-            sums.values > sums.deviation() * if was_passing { Z } else { half_width(sums.size, ALPHA) }
+            sums.values > sums.deviation() * if was_passing { Z_95 } else { half_width(sums.size, ALPHA) }
         };
         (is_positive(self.gain) || is_positive(self.average) || self.passes_for_an_offer(was_passing))
             && self.is_harmless()
@@ -121,7 +121,7 @@ impl EffectCheck {
     /// Like `passes`, but tests the Qini coefficient. With rare outcomes, it shows much sooner than the gain that a model has found real
     /// differences between customers.
     pub(super) fn passes_by_ranking(&self, qini: Estimate, was_passing: bool) -> bool {
-        let z_score = if was_passing { Z } else { half_width(self.average.size, ALPHA) };
+        let z_score = if was_passing { Z_95 } else { half_width(self.average.size, ALPHA) };
         qini.mean > z_score * qini.error && self.is_harmless()
     }
 
@@ -131,7 +131,7 @@ impl EffectCheck {
         offers > 1.0
             && self.by_offer.values().any(|[average, gain]| {
                 let z_score_min = if was_passing {
-                    (Z * Z + 2.0 * offers.ln()).sqrt()
+                    (Z_95 * Z_95 + 2.0 * offers.ln()).sqrt()
                 } else {
                     half_width(average.size, ALPHA / offers)
                 };
@@ -147,7 +147,7 @@ impl EffectCheck {
         let alpha = ALPHA / self.by_offer.len().max(1) as f64;
         let is_loss =
             |[_, gain]: &[EffectMoments; 2]| gain.z_score_within(self.gain) < -half_width(gain.size, alpha);
-        self.gain.values >= -Z * self.gain.deviation() && !self.by_offer.values().any(is_loss)
+        self.gain.values >= -Z_95 * self.gain.deviation() && !self.by_offer.values().any(is_loss)
     }
 
     fn add_to_offer(&mut self, offer: &Name, added: [EffectMoments; 2]) {
@@ -183,7 +183,7 @@ impl EffectMoments {
         if self.weights <= 0.0 {
             return Estimate::default();
         }
-        let error = self.deviation() / self.weights * half_width(self.size, ALPHA) / Z;
+        let error = self.deviation() / self.weights * half_width(self.size, ALPHA) / Z_95;
         Estimate { mean: self.values / self.weights, error }
     }
 }

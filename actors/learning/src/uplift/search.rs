@@ -30,7 +30,7 @@ const ROUNDS: usize = 20;
 const NEGLIGIBLE: f64 = 1e-5;
 
 /// The trials as columns of codes.
-pub(super) struct Table {
+pub(super) struct TrialColumns {
     /// Group, family, offer, channel, and the tags.
     columns: Vec<Column>,
     /// The expected values, centred and divided by their root mean square.
@@ -84,8 +84,8 @@ struct ResidualSums {
     wwrr: f64,
 }
 
-impl Table {
-    pub fn new(trials: &[TrialExample], tags: &[TagNumber]) -> Table {
+impl TrialColumns {
+    pub fn new(trials: &[TrialExample], tags: &[TagNumber]) -> TrialColumns {
         let pool = |level: usize| {
             Column::categorical(
                 trials
@@ -103,7 +103,7 @@ impl Table {
         let squares = expected().map(|value| value * value).sum::<f64>() / trials.len() as f64;
         let expected_scale = if squares > 0.0 { squares.sqrt() } else { 1.0 };
         let expected = expected().map(|value| (value - expected_mean) / expected_scale).collect();
-        Table { columns, expected, expected_mean, expected_scale }
+        TrialColumns { columns, expected, expected_mean, expected_scale }
     }
 
     /// Fits these rows, starting from some terms. `target` and `weights` are by row of the table.
@@ -199,13 +199,13 @@ impl Column {
 }
 
 impl Fit {
-    pub fn predict(&self, table: &Table, row: usize) -> f64 {
+    pub fn predict(&self, table: &TrialColumns, row: usize) -> f64 {
         let met = self.terms.iter().zip(&self.weights).filter(|(term, _)| table.satisfies(term, row));
         met.map(|(_, weight)| weight).sum::<f64>() + self.weights[self.terms.len()] * table.expected[row]
     }
 
     /// Converts the fit to the form that decisions use.
-    pub fn to_rules(&self, table: &Table) -> Rules {
+    pub fn to_rules(&self, table: &TrialColumns) -> Rules {
         let per_expected = self.weights[self.terms.len()] / table.expected_scale;
         let mut rules =
             vec![Rule { weight: self.weights[0] - per_expected * table.expected_mean, ..Rule::default() }];
@@ -230,7 +230,7 @@ impl Fit {
 }
 
 struct Problem<'a> {
-    table: &'a Table,
+    table: &'a TrialColumns,
     rows: &'a [usize],
     target: &'a [f64],
     weights: &'a [f64],

@@ -6,10 +6,10 @@
 
 use super::precision::NoiseModel;
 use super::rules::{Conjunction, EXPECTED_MAX, RULES_MAX, Rules};
-use super::search::Table;
+use super::search::TrialColumns;
 use super::{
-    EffectCheck, EffectModel, Estimate, Learner, Prediction, TAGS_MAX, TrialExample, cross_validate, qini,
-    relevant_tags,
+    DoublyRobustLearner, EffectCheck, EffectModel, Estimate, Prediction, TAGS_MAX, TrialExample,
+    cross_validate, qini_coefficient, relevant_tags,
 };
 use crate::binary_features::{BinaryFeature, active_features_of};
 use crate::regression::{Loss, OnlineRegression, Row, is_anonymous};
@@ -212,8 +212,8 @@ impl OnlineUplift {
             0 => relevant_tags(trials, &all_rows, weights),
             _ => self.selected().into_iter().filter(|tag| seen.insert(*tag)).take(TAGS_MAX).collect(),
         };
-        let table = Table::new(trials, &tags);
-        Learner { trials, weights, table: &table }.fit(&all_rows).0.to_rules(&table)
+        let table = TrialColumns::new(trials, &tags);
+        DoublyRobustLearner { trials, weights, table: &table }.fit(&all_rows).effect.to_rules(&table)
     }
 
     /// Adds the conjunctions that differ from existing ones in more than thresholds. At capacity, unused ones are evicted.
@@ -247,7 +247,7 @@ fn add_qini(
     predictions: &[Prediction],
     weights: &[f64],
 ) {
-    let batch = qini(trials, predictions, weights);
+    let batch = qini_coefficient(trials, predictions, weights);
     let total: f64 = weights.iter().sum();
     let [weight, sum, variance] = *sums;
     *sums = [
