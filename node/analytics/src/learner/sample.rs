@@ -1,9 +1,16 @@
 //! The learner's sample of decisions, stratified by hour.
 //!
-//! Each node stores a row for every decision of its log whose sampling level ([`learning::sampling`]) meets the threshold for the hour's
-//! count so far. Counts only grow, so the stored rows are a superset of the sample for the final count. The learner raises the thresholds
-//! further until its window fits into memory. The sufficient statistics use a larger sample of busy hours: those *extra* rows are stored in
-//! one partition per level.
+//! Every decision has a pseudo-random *level* ([`learning::sampling`]): half of them have level 1 or more, a quarter level 2 or more, and so
+//! on. Keeping those at or above a minimum level thus gives a uniform sample, on which all nodes agree. The busier an hour, the higher its
+//! minimum. A node only knows the hour's count so far, so it may store rows that readers later skip, but never too few.
+//!
+//! The sample has two readers:
+//!
+//! * [`Sample`] reads the *training window*: at least a week of examples, thinned out until they fit into memory.
+//! * [`Backlog`] feeds the accumulating models a few hours (a *step*) at a time. It can afford more rows of a busy hour. These *extra* rows
+//!   have one partition per level, and expire sooner.
+//!
+//! An example *matures* when its response window closes, because only then is its label known.
 //!
 //! A row holds a turn's position in the fact log but no id, so it identifies nobody once the customer's facts are erased. For the choice of
 //! candidates, see [`sources`](super::sources).
@@ -28,10 +35,11 @@ pub const TTL_MS: i64 = 190 * DAY_MS;
 
 /// How long the extra rows of impressions and acceptances are kept after they mature. The sums may be rewound by six days.
 const EXTRA_TTL_MS: i64 = 8 * DAY_MS;
-/// The minimum number of examples in a step after the first batch, and the hours after which a smaller step is taken anyway.
-const STEP_MIN: (usize, i64) = (2_000, 24);
+/// After the first batch, a step needs this many examples, unless it has waited for `STEP_WAIT_HOURS_MAX`.
+const STEP_EXAMPLES_MIN: usize = 2_000;
+const STEP_WAIT_HOURS_MAX: i64 = 24;
 /// The learner's window has at most about this many entries, by stratum.
-const WINDOW_MAX: [u64; STRATA.len()] = [30_000, 15_000, 15_000, 50_000, 15_000, 15_000];
+const WINDOW_ENTRIES_MAX: [u64; STRATA.len()] = [30_000, 15_000, 15_000, 50_000, 15_000, 15_000];
 /// The window covers at least this many matured hours. It grows by whole days while it has room.
 const WINDOW_HOURS_MIN: i64 = 7 * 24;
 const ROWS_PER_WRITE: usize = 500;
@@ -49,7 +57,7 @@ pub enum Stratum {
     Histories,
     /// Trials in which the customer got the offer.
     Treated,
-    /// The other trials.
+    /// Trials in which the offer was withheld.
     Untreated,
 }
 
@@ -135,18 +143,18 @@ impl Additive for HourCounts {
 }
 
 impl HourCounts {
-    /// The sampling levels of this hour. A sampled impression always has its acceptance in the sample too.
-    fn levels(&self, floor: Levels) -> Levels {
+    /// The minimum levels of this hour in the training window. A sampled impression always has its acceptance in the sample too.
+    fn window_levels(&self, min_levels: Levels) -> Levels {
         let mut levels: Levels =
-            std::array::from_fn(|index| level_for(self.counts[index], HOUR_MAX).max(floor[index]));
+            std::array::from_fn(|index| level_for(self.counts[index], HOUR_MAX).max(min_levels[index]));
         levels[Stratum::Accepted as usize] =
             levels[Stratum::Accepted as usize].min(levels[Stratum::Decisions as usize]);
         levels
     }
 
-    /// The sampling levels including extra rows, given the level of impressions.
-    fn extra_levels(&self, impressions: u32) -> Levels {
-        let mut levels = self.levels(Levels::default());
+    /// The minimum levels for the accumulating models, which include extra rows, given the level of impressions.
+    fn accumulation_levels(&self, impressions: u32) -> Levels {
+        let mut levels = self.window_levels(Levels::default());
         let positives_level = |stratum: Stratum| level_for(self.counts[stratum as usize], POSITIVES_MAX);
         levels[Stratum::Decisions as usize] = impressions;
         levels[Stratum::Accepted as usize] = positives_level(Stratum::Accepted).min(impressions);
@@ -155,7 +163,7 @@ impl HourCounts {
     }
 
     /// Impression counts by the hour in which they mature, or the trial count under `hour`.
-    fn due(&self, hour: i64, kind: Stratum) -> Vec<(i64, u64)> {
+    fn counts_by_due_hour(&self, hour: i64, kind: Stratum) -> Vec<(i64, u64)> {
         let [impressions, .., treated, untreated] = self.counts;
         let mut due: Vec<(i64, u64)> = if kind.is_trial() {
             vec![(hour, treated + untreated)]
@@ -201,12 +209,11 @@ pub async fn store_rows(
     let Some(first) = added.keys().next() else { return Ok(added) };
     let mut counts = read_hours(store, *first).await?;
     counts.add_all(&added);
-    let base_and_extra_levels = |counts: &HourCounts| {
+    let both_levels = |counts: &HourCounts| {
         let impressions = level_for(counts.counts[Stratum::Decisions as usize], IMPRESSIONS_MAX);
-        (counts.levels(Levels::default()), counts.extra_levels(impressions))
+        (counts.window_levels(Levels::default()), counts.accumulation_levels(impressions))
     };
-    let levels: BTreeMap<i64, _> =
-        counts.iter().map(|(hour, counts)| (*hour, base_and_extra_levels(counts))).collect();
+    let levels: BTreeMap<i64, _> = counts.iter().map(|(hour, counts)| (*hour, both_levels(counts))).collect();
     let is_sampled = |candidate: &&Candidate| {
         candidate.level >= levels[&hour_of(candidate)].1[candidate.pointer.stratum as usize]
     };
@@ -220,6 +227,7 @@ pub async fn store_rows(
         let is_short_lived = extra.is_some() && !stratum.is_trial();
         Row {
             partition: partition(hour_of(candidate), stratum, extra),
+            // High levels sort first, so that every sample is a prefix of the partition.
             key: format!("{:02}/{}/{}/{index}", LEVEL_MAX - candidate.level, position.at_us, position.log),
             version: 1,
             value: msgpack::to_vec(&candidate.matures_at),
@@ -250,24 +258,26 @@ pub struct Sample {
 }
 
 impl Sample {
-    /// The matured entries of the window, and all entries of contact histories. With `trials_ms`, the length of the outcome window,
+    /// The matured entries of the window, and all entries of contact histories. With `outcome_window_ms`, the length of the outcome window,
     /// the matured trials instead.
     pub async fn read(
         &mut self,
         store: &dyn Store,
         now: Timestamp,
-        trials_ms: Option<i64>,
+        outcome_window_ms: Option<i64>,
     ) -> Result<Vec<Entry>, StoreError> {
         let mut hours = read_hours(store, (now.ms() - TTL_MS).div_euclid(HOUR_MS)).await?;
-        let delay_ms = trials_ms.unwrap_or_else(|| late_arrivals(&hours, now).delay_ms());
+        let delay_ms = outcome_window_ms.unwrap_or_else(|| late_arrivals(&hours, now).delay_ms());
         if std::mem::replace(&mut self.delay_ms, delay_ms) != delay_ms {
             self.hours.clear();
         }
         for (hour, counts) in &mut hours {
-            for stratum in STRATA.into_iter().filter(|stratum| stratum.is_trial() != trials_ms.is_some()) {
+            for stratum in
+                STRATA.into_iter().filter(|stratum| stratum.is_trial() != outcome_window_ms.is_some())
+            {
                 counts.counts[stratum as usize] = 0;
             }
-            if let Some(window_ms) = trials_ms {
+            if let Some(window_ms) = outcome_window_ms {
                 let first = Timestamp::from_ms(hour * HOUR_MS + window_ms);
                 counts.maturity_range =
                     counts.counts.iter().any(|count| *count > 0).then(|| (first, first.plus_ms(HOUR_MS - 1)));
@@ -277,11 +287,11 @@ impl Sample {
                     .map(|(first, last)| (first.plus_ms(delay_ms), last.plus_ms(delay_ms)));
             }
         }
-        let (first_hour, floor) = window(&hours, now);
+        let (first_hour, min_levels) = training_window(&hours, now);
         let mut previous = std::mem::take(&mut self.hours);
         let mut maturity_times = Vec::new();
         for (hour, counts) in hours {
-            let state = (counts.clone(), counts.levels(floor));
+            let state = (counts.clone(), counts.window_levels(min_levels));
             let first_maturity = counts.maturity_range.map_or(now, |range| range.0);
             maturity_times.push(first_maturity);
             let is_read = |stratum: &Stratum| {
@@ -338,7 +348,7 @@ impl Backlog {
         batch: usize,
         has_stats: bool,
     ) -> Option<Range<i64>> {
-        let all_due = self.hours.iter().flat_map(|(hour, counts)| counts.due(*hour, kind));
+        let all_due = self.hours.iter().flat_map(|(hour, counts)| counts.counts_by_due_hour(*hour, kind));
         let mut due: Vec<(i64, u64)> = all_due.filter(|(hour, _)| hours.contains(hour)).collect();
         due.sort_unstable();
         let first = due.first()?.0;
@@ -349,7 +359,8 @@ impl Backlog {
                 return Some(first..hour + 1);
             }
         }
-        (has_stats && (total >= STEP_MIN.0 || hours.end - first > STEP_MIN.1)).then_some(first..hours.end)
+        (has_stats && (total >= STEP_EXAMPLES_MIN || hours.end - first > STEP_WAIT_HOURS_MAX))
+            .then_some(first..hours.end)
     }
 
     /// The entries of a step.
@@ -364,15 +375,15 @@ impl Backlog {
             |stratum: &Stratum| *stratum != Stratum::Histories && stratum.is_trial() == kind.is_trial();
         let mut entries = Vec::new();
         for (hour, counts) in &self.hours {
-            if !counts.due(*hour, kind).iter().any(|(due, _)| step.contains(due)) {
+            if !counts.counts_by_due_hour(*hour, kind).iter().any(|(due, _)| step.contains(due)) {
                 continue;
             }
-            let base_levels = counts.levels(Levels::default());
+            let window_levels = counts.window_levels(Levels::default());
             let [impressions, accepted, ..] = counts.counts;
             let levels = if has_extras {
-                counts.extra_levels(impression_level(impressions, accepted))
+                counts.accumulation_levels(impression_level(impressions, accepted))
             } else {
-                base_levels
+                window_levels
             };
             // An acceptance follows its sampled impression, even if the two disagree about the end of the window.
             let is_in_step = |entry: &Entry| {
@@ -381,7 +392,8 @@ impl Backlog {
                         && entry.level >= levels[Stratum::Decisions as usize]
             };
             for stratum in STRATA.into_iter().filter(is_of_kind) {
-                for extra in (levels[stratum as usize]..base_levels[stratum as usize]).map(Some).chain([None])
+                for extra in
+                    (levels[stratum as usize]..window_levels[stratum as usize]).map(Some).chain([None])
                 {
                     let loaded =
                         read_entries(store, &partition(*hour, stratum, extra), stratum, levels, 0).await?;
@@ -401,7 +413,7 @@ fn late_arrivals(hours: &BTreeMap<i64, HourCounts>, now: Timestamp) -> LateArriv
 }
 
 /// Returns the first hour of the learner's window, and the lowest sampling levels that keep it within its size limits.
-fn window(hours: &BTreeMap<i64, HourCounts>, now: Timestamp) -> (i64, Levels) {
+fn training_window(hours: &BTreeMap<i64, HourCounts>, now: Timestamp) -> (i64, Levels) {
     let mut total = HourCounts::default();
     let mut first_hour = i64::MAX;
     let mut last_matured = None;
@@ -411,7 +423,7 @@ fn window(hours: &BTreeMap<i64, HourCounts>, now: Timestamp) -> (i64, Levels) {
             let last = *last_matured.get_or_insert(*hour);
             let begins_day = (last - hour) / 24 > last.saturating_sub(first_hour) / 24;
             let is_filled =
-                |stratum: Stratum| total.counts[stratum as usize] >= WINDOW_MAX[stratum as usize] / 2;
+                |stratum: Stratum| total.counts[stratum as usize] >= WINDOW_ENTRIES_MAX[stratum as usize] / 2;
             let is_full =
                 is_filled(Stratum::Decisions) || is_filled(Stratum::Treated) && is_filled(Stratum::Untreated);
             if last - hour >= WINDOW_HOURS_MIN && begins_day && is_full {
@@ -421,12 +433,14 @@ fn window(hours: &BTreeMap<i64, HourCounts>, now: Timestamp) -> (i64, Levels) {
         total.add_all(counts);
         first_hour = *hour;
     }
-    let mut floor: Levels = std::array::from_fn(|index| level_for(total.counts[index], WINDOW_MAX[index]));
+    let mut min_levels: Levels =
+        std::array::from_fn(|index| level_for(total.counts[index], WINDOW_ENTRIES_MAX[index]));
     // A history needs the same customers in every hour.
-    let histories = || hours.values().map(|counts| counts.counts[3]);
-    floor[3] =
-        level_for(histories().sum(), WINDOW_MAX[3]).max(level_for(histories().max().unwrap_or(0), HOUR_MAX));
-    (first_hour, floor)
+    let histories = || hours.values().map(|counts| counts.counts[Stratum::Histories as usize]);
+    min_levels[Stratum::Histories as usize] =
+        level_for(histories().sum(), WINDOW_ENTRIES_MAX[Stratum::Histories as usize])
+            .max(level_for(histories().max().unwrap_or(0), HOUR_MAX));
+    (first_hour, min_levels)
 }
 
 fn partition(hour: i64, stratum: Stratum, extra_level: Option<u32>) -> String {
@@ -454,13 +468,13 @@ async fn read_entries(
     partition: &str,
     stratum: Stratum,
     levels: Levels,
-    matures_in_ms: i64,
+    delay_ms: i64,
 ) -> Result<Vec<Entry>, StoreError> {
     let end = format!("{:02}", LEVEL_MAX + 1 - levels[stratum as usize]);
     let range = RowRange { to: Some(&end), limit: 2 * HOUR_MAX as usize, ..RowRange::all(partition) };
     let entry = |row: &Row| {
         let parts: Vec<i64> = row.key.split('/').filter_map(|part| part.parse().ok()).collect();
-        let [rank, at_us, log, index] = parts[..] else {
+        let [inverted_level, at_us, log, index] = parts[..] else {
             return Err(corrupt_row(row, &"its key is malformed"));
         };
         let pointer =
@@ -468,8 +482,8 @@ async fn read_entries(
         let matures_at: Timestamp = decode(row)?;
         Ok(Entry {
             pointer,
-            matures_at: matures_at.plus_ms(matures_in_ms),
-            level: LEVEL_MAX.saturating_sub(rank as u32),
+            matures_at: matures_at.plus_ms(delay_ms),
+            level: LEVEL_MAX.saturating_sub(inverted_level as u32),
             levels,
         })
     };
@@ -662,7 +676,8 @@ mod tests {
                     },
                 )
             };
-            let (first, _) = window(&(0..1_024).map(counts).collect(), Timestamp::from_ms(1_024 * HOUR_MS));
+            let (first, _) =
+                training_window(&(0..1_024).map(counts).collect(), Timestamp::from_ms(1_024 * HOUR_MS));
             assert_eq!(1_000 - first, expected_hours, "{per_hour} an hour");
         };
         check(3_600_000, 7 * 24);
