@@ -46,7 +46,7 @@ impl Customer {
             ItemWriter { cx: &cx, ranker: &FullScan, localiser: Localiser::new(&cx.inputs, cx.revision) };
         let scored =
             ScoredOffer { ix, propensity: 0.0, context_weight: 1.0, value: 0.0, lever: 1.0, priority: 0.0 };
-        let item = writer.render(&ListedOffer { scored, shown_probability: 1.0 }, 0, None);
+        let item = writer.render(&ListedOffer { scored, shown_probability: 1.0 }, 0, None, None);
         let preview = script::preview(&cx, &playbook.offers[ix], item.plan.as_ref(), arm, &writer.localiser);
         let (content, missing) =
             preview.filter(|(_, missing)| !missing.is_empty()).unwrap_or((item.content, Vec::new()));
