@@ -127,7 +127,7 @@ fn figures(context: &PageContext, run: &CampaignAnswer, totals: &Figures) -> Mar
             (ui::figure("Progress", percent(done).replace(".0", ""), progress))
             @if run.journey.is_some() { (ui::figure("Entered the journey", format_count(counts.entered), "")) }
             @else { (ui::figure("Sent", format_count(totals.sent), accepted)) }
-            @if totals.orders > 0 { (ui::figure("Orders", format_count(totals.orders), format!("{} failed", format_count(totals.failed_orders)))) }
+            @if run.messages.orders > 0 { (ui::figure("Orders", format_count(run.messages.orders), format!("{} failed", format_count(run.messages.failed_orders)))) }
             (ui::figure("Excluded", format_count(excluded), format!("of {} evaluated", format_count(counts.asked))))
             (ui::figure("Cost", context.formatter.money(totals.cost), budget))
         }
