@@ -350,8 +350,6 @@ keys! {
         "yes": List(&Expression), title("list of texts");
         /// With `folder`: further words for false.
         "no": List(&Expression), title("list of texts");
-        /// The text sent, once per message, to a customer whose YES is refused. It has no placeholders.
-        "refused": Text, since(ClusterVersion::V2);
     }
 
     LIFECYCLE {
@@ -1457,6 +1455,8 @@ keys! {
         "yes": List(&Expression), title("list of texts");
         /// Reject the last offer sent by that channel.
         "no": List(&Expression), title("list of texts");
+        /// The text sent, once per message, to a customer whose YES is refused. It has no placeholders.
+        "refused": Text, since(ClusterVersion::V2);
     }
 
     LANGUAGES {
