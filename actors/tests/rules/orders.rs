@@ -300,15 +300,20 @@ fn step_waits_for_the_order_placed_by_the_acceptance() {
 }
 
 #[test]
-fn order_beyond_the_queue_limit_fails_immediately() {
+fn beyond_the_queue_limit_an_acceptance_is_refused_and_a_steps_order_fails() {
     let mut ann = ann();
     for number in 0..=OPEN_MAX {
         ann.wait(1_000);
         let accepted = accept(&mut ann);
         let state = outcome_of(&accepted).order.as_ref().map(|order| order.state);
-        let expected = if number < OPEN_MAX { OrderState::Waiting } else { OrderState::Failed };
-        assert_eq!(state, Some(expected), "{number}");
+        let expected = if number < OPEN_MAX {
+            (Some(OrderState::Waiting), None)
+        } else {
+            (None, Some("too_many_orders"))
+        };
+        assert_eq!((state, outcome_of(&accepted).code), expected, "{number}");
     }
+    assert_eq!(begin(&mut ann, "t-1").state, OrderState::Failed);
 }
 
 #[test]

@@ -174,11 +174,21 @@ fn a_budget_holds_on_two_nodes_and_reports_leave_out_failed_orders() {
         let kpis = client.get("/v1/kpis").ok();
         let report = client.get("/v1/reports/offer/phone").ok();
         let sales = f64::from(10 - failed);
-        for row in [&kpis["total"], &report["groups"][0]] {
-            let figures = json!([row["accepted"], row["orders"], row["failed_orders"], row["cost"]]);
-            assert_eq!(figures, json!([10, 10, failed, sales * 3.5]), "{row}");
+        let groups = report["groups"].as_array().unwrap();
+        let sum_groups = |field: &str| groups.iter().map(|group| group[field].as_f64().unwrap()).sum::<f64>();
+        for (field, expected) in [
+            ("accepted", 10.0),
+            ("orders", 10.0),
+            ("failed_orders", f64::from(failed)),
+            ("cost", sales * 3.5),
+        ] {
+            assert_eq!(
+                [kpis["total"][field].as_f64(), Some(sum_groups(field))],
+                [Some(expected); 2],
+                "{field}"
+            );
         }
-        assert_eq!(report["groups"][0]["value"], json!(sales * 120.0));
+        assert_eq!(json!(sum_groups("value")), json!(sales * 120.0));
     }
     cluster.stop().unwrap();
 }

@@ -13,6 +13,7 @@ orders:
     limit: {count: 3, window: {calendar: day}}
     budget: {amount: 0.5, window: {calendar: month}}
   - {id: call-back, to: charging}
+offers: [{id: news, kind: info, title: News, value: {clv: 1}}]
 journeys:
   - id: dropped-call
     purpose: service
