@@ -14,7 +14,7 @@ tags: [{id: price, type: int}, {id: seen_at, type: time}]
 events: [{type: paid}]
 offers:
   - {id: sale, value: {clv: 9}}
-  - {id: terms, purpose: regulatory, value: {clv: 1}, eligible: 't.price > 0'}
+  - {id: terms, purpose: regulatory, value: {clv: 1}, rules: {eligible: 't.price > 0'}}
 ";
 
 fn suppressing(scope: &str) -> String {

@@ -292,8 +292,8 @@ fn each_answer_suppresses_at_its_count_its_scope_and_for_its_time() {
         5,
         &["data-xl", "data-s"],
     );
-    let all = ["data-xl", "data-s", "coupon", "phone", "bill-help"];
-    check("{on: rejected, count: 1, scope: all, then: 2d}", &[("coupon", Rejected)], 2, &all);
+    let sales = ["data-xl", "data-s", "coupon", "phone"];
+    check("{on: rejected, count: 1, scope: all, then: 2d}", &[("coupon", Rejected)], 2, &sales);
     check("{on: rejected, count: 1, scope: all, channels: [sms], then: 2d}", &[("coupon", Rejected)], 2, &[]);
     check(
         "{on: rejected, count: 1, scope: offer, then: 30d}",

@@ -15,7 +15,7 @@ offers:
     kind: info
     purpose: regulatory
     value: {clv: 1}
-    eligible: "t.new_price > 0"
+    rules: {eligible: "t.new_price > 0"}
     content: {default: {text: "Your new price is {{ t.new_price }}."}}
     variants: [{language: de, content: {default: {text: "Ihr neuer Preis ist {{ t.new_price }}."}}}]
 quiet_hours: [{match: "true", local: ["21:00-08:00"], on_hit: defer}]

@@ -4,6 +4,7 @@ explore: {start: 0, steady: 0, ramp: 1d}
 channels:
   app: {kind: inbound}
   sms: {kind: file, path: sms.ndjson}
+tags: [{id: age, type: int}]
 events: [{type: roaming.started}, {type: contract.ending}]
 offers:
   - {id: day-pass, family: bundle, value: {clv: 1}, content: {default: {text: A day of data.}}}
