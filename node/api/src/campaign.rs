@@ -88,7 +88,7 @@ pub struct CampaignBody {
     /// Start after this page of customers: a `next_cursor` of `GET /v1/customers`.
     pub after: Option<String>,
     /// Also reach customers without consent to profiling: the audience, the offers' rules and the texts read their tags. Only for
-    /// service and regulatory messages.
+    /// service and regulatory messages. Since `ClusterVersion::V2`.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub notice: bool,
 }
@@ -129,7 +129,7 @@ pub struct ReachBody {
     pub limit: Option<i64>,
     /// `next_cursor` of the previous page.
     pub cursor: Option<String>,
-    /// Count as for a campaign with `notice`.
+    /// Count as for a campaign with `notice`. Since `ClusterVersion::V2`.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub notice: bool,
 }
