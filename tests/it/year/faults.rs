@@ -27,7 +27,7 @@ impl Fault {
         let (correct, faulty) = match self {
             Fault::CapOfOne => ("limit: 2,", "limit: 1,"),
             Fault::RejectionSuppressesService => {
-                (r#""id":"bill""#, r#""id":"bill","eligible":"!responded('rejected', '*', 10)""#)
+                (r#""id":"bill""#, r#""id":"bill","rules":{"eligible":"!responded('rejected', '*', 10)"}"#)
             }
             Fault::LateAcceptancesDropped => (r#""answer_within":"7d""#, r#""answer_within":"1d""#),
             Fault::TripledControlGroup => ("share: 0.05", "share: 0.15"),
