@@ -281,11 +281,10 @@ impl Player<'_> {
                 return self.systems.lock().behaviours.extend(behaviours.iter().cloned());
             }
         };
-        let reply = if body.is_null() {
-            self.client.send(method, &path, &[], b"")
-        } else {
-            self.client.json(method, &path, &body)
-        };
+        let is_batch = matches!(input.action, Action::Events(_));
+        let content_type = if is_batch { "application/cloudevents-batch+json" } else { "application/json" };
+        let body = if body.is_null() { String::new() } else { body.to_string() };
+        let reply = self.client.send(method, &path, &[("content-type", content_type)], body.as_bytes());
         // A scenario may expect a refusal.
         if reply.status >= 300 {
             println!("  line {}: {reply}", input.line);
