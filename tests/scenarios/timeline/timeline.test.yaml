@@ -50,6 +50,7 @@ scenarios:
       dan: {tags: {phone: "+491705550103"}, consents: [marketing, profiling], lists: [vip], control_groups: [spring]}
     timeline:
       - {at: 1h, campaign: spring, channel: sms, audience: vip, offers: [bundle], every: week, control_share: 0.5, end: 15d}
+      - {at: 90m, customer: ann, reply: Maybe}
       - {at: 2h, customer: ann, reply: "YES"}
       - {at: 1d, customer: ann, lists: {vip: false}}
       - {at: 1d, customer: bob, lists: [vip]}
@@ -58,6 +59,7 @@ scenarios:
     expect:
       - {at: 1h, customer: ann, message: sms, offer: bundle}
       - {at: 1h, withheld: holdout, count: 2}
+      - {at: 90m, withheld: no_keyword}
       - {at: 2h, customer: ann, order: book, offer: bundle, data: {price: 3}}
       - {at: 7d1h, customer: bob, message: sms}
       - {at: 14d1h, customer: bob, withheld: consent}

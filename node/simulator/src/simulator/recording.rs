@@ -8,7 +8,9 @@ use engine::command::waiting::WaitReason;
 use engine::customer::Customer;
 use engine::customer::fact::{Fact, FactKind};
 use engine::customer::orders::OrderState;
+use engine::decision::main_reason::main_reason;
 use playbook::base::customer_id::CustomerId;
+use playbook::replies::ReplyIntent;
 
 impl Simulator {
     pub(super) fn record_outcome(&mut self, id: &CustomerId, outcome: &Outcome) {
@@ -17,6 +19,7 @@ impl Simulator {
         let orders = outcome.orders.iter().filter(|order| order.state != OrderState::Waiting);
         let orders = orders.map(|order| RecordKind::OrderState(Box::new(order.clone())));
         let facts = outcome.facts.iter().filter_map(|fact| from_fact(fact, &customer));
+        let facts = facts.filter(|record| !repeats_empty_decision(record, outcome));
         for kind in from_reply(&outcome.reply).into_iter().chain(orders).chain(facts).chain(decisions) {
             self.record(Some(id), kind);
         }
@@ -43,10 +46,31 @@ impl Simulator {
     }
 }
 
+/// An empty decision has its own record, so its reason would count twice.
+fn repeats_empty_decision(record: &RecordKind, outcome: &Outcome) -> bool {
+    let RecordKind::Withheld { subject, code, .. } = record else { return false };
+    outcome.decisions.iter().any(|logged| {
+        logged.decision.items.is_empty()
+            && logged.request.origin().to_string() == *subject
+            && main_reason(&logged.decision.withheld, logged.decision.basis) == code.as_str()
+    })
+}
+
 fn from_reply(reply: &Reply) -> Option<RecordKind> {
     match reply {
         Reply::Response(outcome) => {
             Some(RecordKind::withheld("response", outcome.code?, outcome.detail.as_deref()))
+        }
+        Reply::TextReceived(outcome)
+            if outcome.meaning == ReplyIntent::Unknown
+                && outcome.code.is_none()
+                && !outcome.is_event_applied =>
+        {
+            Some(RecordKind::withheld(
+                "reply",
+                "no_keyword",
+                Some("the text is not among the playbook's replies"),
+            ))
         }
         Reply::TextReceived(outcome) => {
             Some(RecordKind::withheld("reply", outcome.code?, outcome.detail.as_deref()))

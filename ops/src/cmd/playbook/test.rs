@@ -90,7 +90,8 @@ fn print_report(scenario: &Scenario, report: &Report, playbook: &Playbook, args:
     if has_passed && !args.verbose {
         return;
     }
-    let name_width = scenario.customers.keys().map(String::len).max().unwrap_or(0);
+    let ids = report.timeline.iter().filter_map(|record| record.customer.as_ref());
+    let name_width = ids.map(|id| scenario.customer_name(id).len()).max().unwrap_or(0);
     for (index, record) in report.timeline.iter().enumerate() {
         if index == TIMELINE_LINES_MAX && !args.verbose {
             print(&format_args!("    {} more lines with --verbose", report.timeline.len() - index));
