@@ -25,8 +25,8 @@ fn numbers_work_in_every_region() {
 
 fn check_regions(is_selected: fn(&str) -> bool) {
     let gateway = Gateway::new();
-    let home = Home::new().without_playbook();
-    let node = home.spawn().until_listening();
+    let home = Home::new();
+    let node = home.start();
     let client = node.client();
     for line in EXAMPLES.lines().skip(1).filter(|line| is_selected(&line[..2])) {
         let fields: Vec<&str> = line.split('\t').collect();

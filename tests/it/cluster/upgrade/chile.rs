@@ -1,17 +1,18 @@
 //! Chilean numbers, whose MSISDNs release 0.2 stored with the calling code twice.
 
-use super::features::publish_file;
+use super::features::{publish_file, publish_item};
 use crate::harness::Client;
 use serde_json::json;
 
 const PLAYBOOK: &str = "
 aliases: [{kind: phone, country: CL}]
 tags: [{id: chile_batch, type: int}]
-channels: {chile: {kind: file, path: chile.ndjson, to: {alias: phone}}}
 blocklists: [{id: chile-dnd, kind: phone, channels: [chile]}]
 ";
 
 pub fn publish(client: &Client) {
+    let channel = json!({"kind": "file", "path": "chile.ndjson", "to": {"alias": "phone"}});
+    publish_item(client, "channels", "chile", &channel).ok();
     publish_file(client, "chile.yaml", PLAYBOOK).ok();
 }
 

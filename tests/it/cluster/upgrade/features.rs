@@ -203,7 +203,7 @@ fn publish_text(client: &Client, text: &str) -> Reply {
     publish_item(client, "offers", "text", &offer)
 }
 
-fn publish_item(client: &Client, section: &str, id: &str, item: &Json) -> Reply {
+pub fn publish_item(client: &Client, section: &str, id: &str, item: &Json) -> Reply {
     let edit = json!({"section": section, "id": id, "action": "replace", "item": item});
     client.json("POST", "/v1/playbooks/edits", &json!({"edits": [edit], "activate": true}))
 }
