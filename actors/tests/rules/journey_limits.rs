@@ -14,6 +14,7 @@ use std::sync::Arc;
 
 const PLAYBOOK: &str = "
 kpi: {active: clv}
+tags: [{id: balance, type: number}]
 events: [{type: joined}]
 channels: {sms: {kind: file, path: sms.ndjson}}
 offers: [{id: bundle, value: {clv: 1}, content: {default: {text: Buy}}}]

@@ -138,7 +138,7 @@ fn deferred_messages_are_sent_in_decision_order_service_first() {
     let due = ann.customer().next_due().expect("the morning");
     ann.now = due;
     let morning = ann.apply(&Command::Timer(due));
-    assert_eq!(rest(&mut ann, morning), ["bill", "outage", "advert", "data-s"]);
+    assert_eq!(rest(&mut ann, morning), ["bill", "outage", "data-s", "advert"]);
 }
 
 #[test]

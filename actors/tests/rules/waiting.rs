@@ -88,7 +88,7 @@ fn messages_deferred_by_quiet_hours_are_listed() {
         listed,
         [
             (WaitReason::QuietHours, false, false, None),
-            (WaitReason::QuietHours, true, false, Some("welcome"))
+            (WaitReason::QuietHours, false, false, Some("welcome"))
         ]
     );
     assert!(waiting.iter().all(|message| message.next_at == at("2026-11-11T07:00:00Z")));

@@ -1,5 +1,6 @@
 tenant: {zone: Europe/Berlin, currency: EUR}
 kpi: {active: clv}
+tags: [{id: balance, type: number}]
 explore: {start: 0, steady: 0, ramp: 1d}
 channels:
   sms: {kind: file, path: sms.ndjson}
