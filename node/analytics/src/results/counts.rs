@@ -58,7 +58,8 @@ pub struct CountedBody {
     journey: Option<Name>,
     step: Option<Name>,
     migrated: bool,
-    /// Only of journey facts.
+    /// Since `ClusterVersion::V2`: why a journey entry was missed.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
     reason: Option<Name>,
     order: Option<Name>,
     /// The time at which an order counts, which is also that of its corrections.
