@@ -391,10 +391,8 @@ impl Customer {
         if may_send && outcome.changed && !Section::is_untouched(&self.billing) {
             self.process_due_orders(turn, &mut outcome);
         }
-        if may_send
-            && outcome.changed
-            && !(Section::is_untouched(&self.outbox) && Section::is_untouched(&self.journeys))
-        {
+        let has_journey_moved = !Section::is_untouched(&self.journeys) && !self.journeys.is_idle();
+        if may_send && outcome.changed && (has_journey_moved || !Section::is_untouched(&self.outbox)) {
             self.send_and_resume_journeys(turn, &mut outcome);
         }
         outcome.facts.extend(outcome.plans.iter().map(facts::from_plan));
