@@ -43,11 +43,13 @@ pub struct Comparison {
     pub margin: Option<f64>,
     /// By how much the variance grows because customers count more than once (Kish 1965); 1 when none does.
     pub design_effect: f64,
+    /// The typical amount of a customer who has any. It is needed where gains and losses cancel in the sums; otherwise it follows from them.
+    pub typical_amount: Option<f64>,
 }
 
 impl From<DesiredDirection> for Comparison {
     fn from(direction: DesiredDirection) -> Self {
-        Comparison { direction, margin: None, design_effect: 1.0 }
+        Comparison { direction, margin: None, design_effect: 1.0, typical_amount: None }
     }
 }
 
@@ -83,6 +85,7 @@ pub fn compare_shares(group: Share, other: Share, options: Comparison) -> Option
         // The pooled variance is a floor, since a small group estimates its own poorly.
         standard_error: (variance(group) + variance(other)).max(pooled * (1.0 - pooled) / customers).sqrt(),
         customers,
+        variance_per_lift: (1.0 - 2.0 * pooled).max(0.0) / other.total as f64,
     };
     Some(observed.compare(options))
 }
@@ -100,6 +103,8 @@ pub fn compare_means(group: AmountStats, other: AmountStats, options: Comparison
         squares: group.squares + other.squares,
     };
     let lift = group.mean() - other.mean();
+    let typical_amount = options.typical_amount.unwrap_or(pooled.squares / pooled.sum.abs());
+    let typical_amount = if typical_amount.is_finite() { typical_amount } else { 0.0 };
     // The pooled variance is a floor: a small group without a large amount would look certain.
     let standard_error = unpooled_error.max((pooled.variance() / customers).sqrt());
     let observed = ObservedDifference {
@@ -107,13 +112,14 @@ pub fn compare_means(group: AmountStats, other: AmountStats, options: Comparison
         interval: Interval { low: lift - Z_95 * standard_error, high: lift + Z_95 * standard_error },
         standard_error,
         customers,
+        variance_per_lift: (typical_amount - 2.0 * pooled.mean().abs()).max(0.0) / other.customers as f64,
     };
     Some(observed.compare(options))
 }
 
-/// The half-width of the confidence sequence behind a [`Difference::detectable_effect`], for groups in which each customer counts once.
-pub fn sequence_bound(detectable_effect: f64, [group, other]: [u64; 2]) -> f64 {
-    detectable_effect / (1.0 + Z_80 / half_width(effective_sample_size(group, other), ALPHA))
+/// The standard error behind the [`Difference::detectable_effect`] of a decrease, for groups in which each customer counts once.
+pub fn error_of_detectable_decrease(detectable_effect: f64, [group, other]: [u64; 2]) -> f64 {
+    detectable_effect / (half_width(effective_sample_size(group, other), ALPHA) + Z_80)
 }
 
 /// The [`Difference::detectable_effect`] that groups of these sizes will have at a baseline rate; `None` if either is empty.
@@ -128,6 +134,8 @@ struct ObservedDifference {
     interval: Interval,
     standard_error: f64,
     customers: f64,
+    /// How much the squared standard error grows with a lift that comes from more customers having the outcome.
+    variance_per_lift: f64,
 }
 
 impl ObservedDifference {
@@ -174,7 +182,23 @@ impl ObservedDifference {
         let growth_needed = (verdict == GroupVerdict::TooEarly && target_effect > 0.0)
             .then(|| (0..8).fold(1.0, refine_growth));
         let relative = (baseline != 0.0).then(|| lift / baseline);
+        let detectable_effect = match options.direction {
+            DesiredDirection::More => self.detectable_increase(detectable_effect),
+            DesiredDirection::Less => detectable_effect,
+        };
         Difference { lift, relative, interval, detectable_effect, verdict, growth_needed }
+    }
+
+    /// Corrects a detectable effect for the variance that the effect itself would add. With rare outcomes and a small control group, that
+    /// is most of the variance.
+    fn detectable_increase(&self, at_observed_variance: f64) -> f64 {
+        let observed = (self.means[0] - self.means[1]).max(0.0);
+        if observed >= at_observed_variance {
+            return at_observed_variance;
+        }
+        // Solves effect² = at_observed_variance² + slope * (effect - observed).
+        let slope = (at_observed_variance / self.standard_error).powi(2) * self.variance_per_lift;
+        slope / 2.0 + (slope * slope / 4.0 + at_observed_variance.powi(2) - slope * observed).sqrt()
     }
 }
 

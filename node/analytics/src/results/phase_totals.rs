@@ -3,7 +3,9 @@
 //! Phases share customers, so their errors are correlated to an unknown degree. The sum of the intervals' half-widths holds for any correlation.
 
 use node_api::report::{EstimateAnswer, MoneyAnswer, NetValueAnswer, ProgrammeAnswer, ResultWord};
-use playbook::statistics::difference::sequence_bound;
+use playbook::statistics::Z_95;
+use playbook::statistics::difference::{ALPHA, error_of_detectable_decrease};
+use playbook::statistics::sequence::{effective_sample_size, half_width};
 
 /// The programme's effect in one phase.
 pub(super) struct PhaseEffect {
@@ -44,7 +46,7 @@ fn add_net_values(phases: &[PhaseEffect], customers: f64) -> Option<NetValueAnsw
         sum.per_customer.mean += weight * net.per_customer.mean;
         sum.per_customer.error += weight * net.per_customer.error;
         detectable += weight * net.per_customer.visible?;
-        bound += phase.total_bound(net.per_customer.visible?);
+        bound += phase.sequence_bound((net.high - net.total) / Z_95);
     }
     // As in a single phase, costs alone give no verdict.
     let has_outcomes = sum.gains != 0.0 || sum.losses != 0.0;
@@ -67,7 +69,10 @@ fn add_churn(phases: &[PhaseEffect]) -> Option<EstimateAnswer> {
         sum.total += avoided.total;
         sum.low += avoided.low;
         sum.high += avoided.high;
-        bound += phase.total_bound(phase.detectable_churn?);
+        let ProgrammeAnswer { customers, control_customers, .. } = phase.programme;
+        let rate_error =
+            error_of_detectable_decrease(phase.detectable_churn?, [customers, control_customers]);
+        bound += phase.sequence_bound(rate_error * customers as f64);
     }
     Some(EstimateAnswer { verdict: verdict(sum.total, bound), ..sum })
 }
@@ -83,9 +88,9 @@ fn verdict(gain: f64, bound: f64) -> ResultWord {
 }
 
 impl PhaseEffect {
-    /// The half-width of the confidence sequence of a total, given its detectable effect per customer.
-    fn total_bound(&self, detectable: f64) -> f64 {
+    /// The half-width of the confidence sequence of a total, given its standard error.
+    fn sequence_bound(&self, standard_error: f64) -> f64 {
         let ProgrammeAnswer { customers, control_customers, .. } = self.programme;
-        sequence_bound(detectable, [customers, control_customers]) * customers as f64
+        half_width(effective_sample_size(customers, control_customers), ALPHA) * standard_error
     }
 }

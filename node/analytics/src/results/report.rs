@@ -295,7 +295,7 @@ impl ReportSubject<'_> {
             )
         });
         let direction = rule.map_or(DesiredDirection::More, |rule| rule.desired_direction);
-        let comparison = Comparison { direction, margin, design_effect };
+        let comparison = Comparison { direction, margin, design_effect, typical_amount: None };
         let share = |counts: &GroupCounts| Share {
             count: counts.tally(name).customers.min(counts.customers),
             total: counts.customers,
@@ -350,13 +350,15 @@ impl ReportSubject<'_> {
         } else {
             group.squares > 0.0 || control.is_some_and(|control| control.squares > 0.0)
         };
+        // A score rises through other answers, not through more of them.
+        let typical_amount = is_score.then_some(0.0);
         // Only outcomes are paired, and their pairs include customers who answered no survey.
         let is_paired = is_outcome(name) && !is_score;
         let design_effect = pair.design_effect(&|counts| {
             if is_paired { counts.round_correlation(&amount_series(name), amounts(counts)) } else { 1.0 }
         });
         let direction = rule.map_or(DesiredDirection::More, |rule| rule.desired_direction);
-        let comparison = Comparison { direction, margin, design_effect };
+        let comparison = Comparison { direction, margin, design_effect, typical_amount };
         let money = has_amount.then(|| self.compare_amounts(group, control, comparison))?;
         // With few answers, the interval can exceed the largest possible difference between two scores.
         let max_difference = rule
@@ -398,11 +400,18 @@ impl ReportSubject<'_> {
             squares: counts.net_squares,
         };
         let design_effect = pair.design_effect(&|counts| counts.round_correlation(NET_SERIES, net(counts)));
+        let gross: f64 = pair.group.tallies.values().map(|count| count.worth.abs()).sum();
+        let typical_amount = Some(pair.group.net_squares / gross);
         let mut compared = self.compare_amounts(
             net(pair.group),
             pair.control.map(net),
             // A share of all revenue is no measure of whether marketing pays.
-            Comparison { direction: DesiredDirection::More, margin: Some(0.0), design_effect },
+            Comparison {
+                direction: DesiredDirection::More,
+                margin: Some(0.0),
+                design_effect,
+                typical_amount,
+            },
         );
         // Costs accrue before outcomes and have little variance, so on their own they would make every campaign look worse.
         let has_outcome = |counts: &GroupCounts| {

@@ -160,8 +160,9 @@ async fn net_value_is_gains_minus_churn_minus_costs() {
         assert_eq!([net.gains, net.losses, net.costs], [600.0, 100.0, 60.0], "{id}");
         assert_near(net.total, 440.0);
         // Each customer's own net value: 20 of 27.5, 2 of -100.5 and 18 of -0.5, against one of -100.
-        let variance = |sum: f64, squares: f64| (squares - sum * sum / 40.0) / 39.0;
-        let error = ((variance(340.0, 35_330.0) + variance(-100.0, 10_000.0)) / 40.0).sqrt();
+        // Their pooled variance exceeds that within the groups.
+        let pooled_variance: f64 = (45_330.0 - 240.0 * 240.0 / 80.0) / 79.0;
+        let error = (pooled_variance / 20.0).sqrt();
         assert_near(net.high - net.total, 40.0 * playbook::statistics::Z_95 * error);
         assert_eq!(
             (report.currency.as_deref(), net.per_customer.unit.as_deref()),
