@@ -195,6 +195,7 @@ mod tests {
 
     /// A day of 200 trials, 95 % of them treated. One customer in ten buys for 100, and a contact adds `effect` on average.
     fn simulate_day(check: &mut EffectCheck, seed: &mut u64, effect: f64, predicted: f64) {
+        check.decay((-1.0_f64 / 30.0).exp2());
         simulate_offer(check, seed, "offer", effect, predicted);
     }
 
@@ -217,7 +218,6 @@ mod tests {
             has_outcome: true,
             weight: 1.0,
         };
-        check.decay((-1.0_f64 / 30.0).exp2());
         for _ in 0..200 {
             trial.is_treated = uniform() < trial.probability;
             let buys = 100.0 * uniform() < if trial.is_treated { 10.0 + effect } else { 10.0 };
@@ -284,7 +284,7 @@ mod tests {
         for (effect, expected) in [(9.0, true), (0.0, false)] {
             let mut check = EffectCheck::default();
             let mut seed = 4;
-            for _ in 0..60 {
+            for _ in 0..120 {
                 simulate_offer(&mut check, &mut seed, "useful", effect, 1.0);
                 simulate_offer(&mut check, &mut seed, "harmful", -effect, 1.0);
             }
