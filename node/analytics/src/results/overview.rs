@@ -116,19 +116,17 @@ async fn read_phases(
     active: &PlaybookState,
     holdout: Option<&Name>,
 ) -> Result<Vec<ProgrammePhase>, StoreError> {
-    let read_phase = async |holdout: &Name, report_id: &Name| {
-        let assigned =
-            read_groups(store, ReportKind::Experiment.as_str(), report_id, &Span::default()).await?;
-        Ok::<_, StoreError>(ProgrammePhase {
-            holdout: holdout.clone(),
-            report_id: report_id.clone(),
+    let kind = ReportKind::Experiment.as_str();
+    if active.phases.holdouts.is_untracked() {
+        let id = holdout.map_or("", |id| &**id);
+        let assigned = read_groups(store, kind, id, &Span::default()).await?;
+        return Ok(vec![ProgrammePhase {
+            holdout: id.into(),
+            report_id: id.into(),
             last_day: None,
             is_enrolling: false,
             assigned,
-        })
-    };
-    if let Some(holdout) = holdout.filter(|_| active.phases.holdouts.is_untracked()) {
-        return Ok(vec![read_phase(holdout, holdout).await?]);
+        }]);
     }
     let enrolment = Enrolment::read(store).await?;
     let mut phases = Vec::new();
@@ -138,7 +136,9 @@ async fn read_phases(
                 .ended_at
                 .map(|end| Day::from_timestamp(end.plus_ms(-1), &active.playbook.tenant.zone)),
             is_enrolling: enrolment.is_pending(phase),
-            ..read_phase(&phase.holdout, &phase.report_id).await?
+            holdout: phase.holdout.clone(),
+            report_id: phase.report_id.clone(),
+            assigned: read_groups(store, kind, &phase.report_id, &Span::default()).await?,
         });
     }
     Ok(phases)
