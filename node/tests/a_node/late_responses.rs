@@ -32,7 +32,7 @@ impl Tenant {
     fn start(offer_keys: &str) -> Tenant {
         let options = NodeOptions {
             shard_count: 16,
-            log: "warn".into(),
+            log: "error".into(),
             deadline_ms: 30_000,
             ..NodeOptions::default()
         };
