@@ -2,6 +2,7 @@
 
 use crate::enums::EnumStr;
 use crate::import::TagLine;
+use crate::strict;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
@@ -11,14 +12,16 @@ pub const SAMPLE_ROWS_MAX: usize = 500;
 /// A random sample of a file.
 #[derive(Clone, Debug, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-pub struct DriftBody {
+pub struct TagDriftBody {
     /// At most 500 rows. List the empty cells of a table under `unset`.
+    #[serde(deserialize_with = "strict::objects")]
+    #[schemars(with = "Vec<TagLine>")]
     pub rows: Vec<TagLine>,
 }
 
 /// The columns of a sample that differ from the stored values. It contains no stored value.
 #[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
-pub struct DriftAnswer {
+pub struct TagDriftAnswer {
     /// Sorted by tag.
     pub drifted: Vec<ColumnDrift>,
     /// Tags that were not compared: fewer than 20 of the customers have a value, or the caller may not see it.

@@ -2,6 +2,7 @@
 
 use crate::event::EventsAnswer;
 use crate::import::ImportAnswer;
+use crate::strict;
 use crate::time::Time;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -29,6 +30,8 @@ pub struct ImportSummary {
     /// False while it runs, and after a failure.
     pub finished: bool,
     /// Its rows by outcome.
+    #[serde(deserialize_with = "strict::nested_object")]
+    #[schemars(with = "ImportCounts")]
     pub counts: ImportCounts,
 }
 

@@ -13,7 +13,7 @@ tags:
   - {id: calls, type: int}
   - {id: plan, type: enum, values: [gold, basic]}
   - {id: ends_at, type: time}
-events: [{id: call, data: {ends_at: time}, updates: [{tag: calls, sum: "1", window: 30d}]}]
+events: [{type: call, data: {ends_at: time}, updates: [{tag: calls, sum: "1", window: 30d}]}]
 pauses: [{id: debtors, when: "t.debt > 0"}]
 offers: [{id: upgrade, title: Upgrade, value: {clv: 1}, rules: {eligible: "t.plan == 'gold'"}}]
 "#;

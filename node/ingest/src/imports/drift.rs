@@ -8,7 +8,7 @@ use actix_web::{HttpRequest, web};
 use engine::command::tags::parse_tag_value;
 use engine::command::{Command, Reply};
 use node_api::import::TagLine;
-use node_api::import_checks::{ColumnDrift, DriftAnswer, DriftBody, SAMPLE_ROWS_MAX};
+use node_api::import_checks::{ColumnDrift, SAMPLE_ROWS_MAX, TagDriftAnswer, TagDriftBody};
 use node_web::Core;
 use node_web::error::Problem;
 use node_web::masks::TagMask;
@@ -51,8 +51,8 @@ struct Column {
 pub async fn check(
     request: HttpRequest,
     core: web::Data<Core>,
-    body: Body<DriftBody>,
-) -> ApiResult<DriftAnswer> {
+    body: Body<TagDriftBody>,
+) -> ApiResult<TagDriftAnswer> {
     let rows = body.read(&core).await?.rows;
     if rows.len() > SAMPLE_ROWS_MAX {
         return Err(Problem::bad_request(
@@ -85,7 +85,7 @@ pub async fn check(
             }
         }
     }
-    let mut response = DriftAnswer::default();
+    let mut response = TagDriftAnswer::default();
     for (tag, column) in columns {
         if let Some((code, detail)) = column.drift() {
             response.drifted.push(ColumnDrift {

@@ -5,7 +5,7 @@ use crate::client::Client;
 use crate::error::Failure;
 use crate::output::{Show, print_status};
 use node_api::import::TagLine;
-use node_api::import_checks::{DriftAnswer, SAMPLE_ROWS_MAX};
+use node_api::import_checks::{SAMPLE_ROWS_MAX, TagDriftAnswer};
 use node_tables::row::{Reject, Row};
 use node_tables::table::Table;
 use serde_json::{Value as Json, json};
@@ -40,8 +40,8 @@ pub fn check(file: &mut OpenedFile, client: &Client) -> Result<(), Failure> {
             rows.push(json);
         }
     }
-    let DriftAnswer { drifted, not_compared } =
-        client.post::<DriftAnswer>("/v1/imports/tags/drift", &json!({ "rows": rows }))?.into_inner();
+    let TagDriftAnswer { drifted, not_compared } =
+        client.post::<TagDriftAnswer>("/v1/imports/tags/drift", &json!({ "rows": rows }))?.into_inner();
     let mut findings: Vec<String> =
         drifted.iter().map(|column| format!("{}: {}", column.tag.show(), column.detail)).collect();
     if errors.len() * 2 > sample.len() {
