@@ -31,8 +31,8 @@ events:
       - {tag: level, crosses: data.amount, at: [29.7], per: month}
       - {tag: percent, crosses: data.amount, at: [90], per: month, of: '33'}
 offers:
-  - {id: by-window, value: {clv: 1}, eligible: 't.paid_30d >= 29.7'}
-  - {id: by-formula, value: {clv: 1}, eligible: 't.paid - 29.6 >= 0.1'}
+  - {id: by-window, value: {clv: 1}, rules: {eligible: 't.paid_30d >= 29.7'}}
+  - {id: by-formula, value: {clv: 1}, rules: {eligible: 't.paid - 29.6 >= 0.1'}}
 ";
 
 /// The value of a `number` tag.
