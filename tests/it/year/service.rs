@@ -103,9 +103,10 @@ fn retire_number(world: &mut World, former: usize, phone: &str) {
     world.books.bounced.remove(phone);
     world.predictions.waive(world.books.survivor(former));
     let import = world.site.import(&["aliases"], &format!("customer,alias\nc{former},{phone}\n"));
-    world
-        .discrepancies
-        .require(import.exit_code != 0, format_args!("an old file returned a number: {import:?}"));
+    world.discrepancies.require(
+        import.stderr.contains("alias_retired"),
+        format_args!("an old file returned a number: {import:?}"),
+    );
     send_bill(world, world.books.survivor(former), "a bill to a retired number");
 }
 
