@@ -1,6 +1,6 @@
 //! Chilean numbers, whose MSISDNs release 0.2 stored with the calling code twice.
 
-use super::features::{publish_file, publish_item};
+use super::features::{publish_channel, publish_file};
 use crate::harness::Client;
 use serde_json::json;
 
@@ -12,7 +12,7 @@ blocklists: [{id: chile-dnd, kind: phone, channels: [chile]}]
 
 pub fn publish(client: &Client) {
     let channel = json!({"kind": "file", "path": "chile.ndjson", "to": {"alias": "phone"}});
-    publish_item(client, "channels", "chile", &channel).ok();
+    publish_channel(client, "chile", &channel).ok();
     publish_file(client, "chile.yaml", PLAYBOOK).ok();
 }
 

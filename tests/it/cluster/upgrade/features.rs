@@ -119,7 +119,7 @@ const FEATURES: &[Feature] = &[
         keyword: "fail",
         request: |client| {
             let channel = json!({"kind": "http", "url": "http://127.0.0.1:9/", "fail": [{"status": [403]}]});
-            publish_item(client, "channels", "refusing", &channel)
+            publish_channel(client, "refusing", &channel)
         },
     },
     Feature {
@@ -127,7 +127,7 @@ const FEATURES: &[Feature] = &[
         keyword: "ttl_seconds",
         request: |client| {
             let channel = json!({"kind": "http", "url": "http://127.0.0.1:9/?ttl={{ ttl_seconds }}"});
-            publish_item(client, "channels", "expiring", &channel)
+            publish_channel(client, "expiring", &channel)
         },
     },
     Feature {
@@ -203,7 +203,17 @@ fn publish_text(client: &Client, text: &str) -> Reply {
     publish_item(client, "offers", "text", &offer)
 }
 
-pub fn publish_item(client: &Client, section: &str, id: &str, item: &Json) -> Reply {
+/// Publishes the active playbook with one more channel.
+pub fn publish_channel(client: &Client, id: &str, channel: &Json) -> Reply {
+    let mut files = client.get(&format!("/v1/playbooks/{}/files", active(client))).ok()["files"].take();
+    let extended = format!("\nchannels:\n  {id}: {channel}\n");
+    for file in files.as_array_mut().expect("a list") {
+        file["text"] = file["text"].as_str().expect("a text").replace("\nchannels:\n", &extended).into();
+    }
+    client.json("POST", "/v1/playbooks", &json!({"files": files, "activate": true}))
+}
+
+fn publish_item(client: &Client, section: &str, id: &str, item: &Json) -> Reply {
     let edit = json!({"section": section, "id": id, "action": "replace", "item": item});
     client.json("POST", "/v1/playbooks/edits", &json!({"edits": [edit], "activate": true}))
 }
