@@ -23,9 +23,9 @@ preferred_channel: {tag: preferred_channel, order: [sms, push, email]}
 # answer the last offer sent on that channel. Any other reply is an event (`rapport.reply` in events.yaml), for a journey or a
 # person to read.
 replies:
-  de: {stop: [stop, stopp, abmelden, keine Werbung], yes: [ja, ok, ja bitte], no: [nein, nein danke]}
-  en: {stop: [stop, stop all, unsubscribe, quit], yes: ["yes", "y", ok, "yes please"], no: ["no", "n", no thanks]}
-  tr: {stop: [dur, iptal], yes: [evet], no: [hayır]}
-  pl: {stop: [stop, rezygnuję], yes: [tak], no: [nie]}
-  uk: {stop: [стоп], yes: [так], no: [ні]}
-  ar: {stop: [توقف, إلغاء], yes: [نعم], no: [لا]}
+  de: {stop: [stop, stopp, abmelden, keine Werbung], yes: [ja, ok, ja bitte], no: [nein, nein danke], refused: "Dieses Angebot ist leider nicht mehr verfügbar."}
+  en: {stop: [stop, stop all, unsubscribe, quit], yes: ["yes", "y", ok, "yes please"], no: ["no", "n", no thanks], refused: "This offer is no longer available."}
+  tr: {stop: [dur, iptal], yes: [evet], no: [hayır], refused: "Bu teklif artık geçerli değil."}
+  pl: {stop: [stop, rezygnuję], yes: [tak], no: [nie], refused: "Ta oferta nie jest już dostępna."}
+  uk: {stop: [стоп], yes: [так], no: [ні], refused: "Ця пропозиція більше недоступна."}
+  ar: {stop: [توقف, إلغاء], yes: [نعم], no: [لا], refused: "هذا العرض لم يعد متاحًا."}

@@ -12,6 +12,8 @@ use std::collections::BTreeMap;
 
 /// The event type of replies, if the playbook declares it.
 pub const REPLY_EVENT: &str = "rapport.reply";
+/// Recorded in place of a journey on the contact of a refusal text.
+pub const REFUSAL_SUBJECT: &str = "refused-reply";
 
 crate::string_enum! {
     #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]

@@ -21,6 +21,7 @@ use playbook::base::timestamp::Timestamp;
 use playbook::base::value::Name;
 use playbook::base::word::InternedStr;
 pub use playbook::fields::{EXTERNAL, MESSAGE};
+use playbook::replies::REFUSAL_SUBJECT;
 use serde::{Deserialize, Serialize};
 pub use summary::{CapSummary, ContactPressure, ContactSummary};
 
@@ -347,7 +348,8 @@ impl Contact {
             at: self.reserved_at,
             response: self.response(),
             title: None,
-            journey: (*self.kind == *MESSAGE).then(|| Name::clone(&self.offer)),
+            journey: (*self.kind == *MESSAGE && *self.offer != *REFUSAL_SUBJECT)
+                .then(|| Name::clone(&self.offer)),
             text: None,
             sent_at: self.sent_at,
             direction: Some(self.direction),

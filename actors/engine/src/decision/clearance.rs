@@ -22,6 +22,7 @@ use playbook::base::word::InternedStr;
 use playbook::contact_rules::{Cap, CapSubject, CountedContacts, OnQuiet, QuietHours};
 use playbook::fields::STORED_CONTACT_FIELDS;
 use playbook::offer::Offer;
+use playbook::replies::REFUSAL_SUBJECT;
 use playbook::rules::PastResponse;
 use playbook::{Playbook, Rule, RuleInputs, Scalar, TagNumber, TagValue};
 
@@ -194,6 +195,7 @@ fn check_playbook(inputs: &SendingInputs<'_>) -> Option<Objection> {
             Some(journey) => {
                 ("not_rolled_out", format!("the use case of journey {} was rolled back", journey.id))
             }
+            None if *contact.offer == *REFUSAL_SUBJECT => return None,
             None => ("journey_gone", format!("the playbook has no journey {} any more", contact.offer)),
         },
         _ => match playbook.offer(&contact.offer) {

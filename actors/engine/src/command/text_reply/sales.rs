@@ -13,11 +13,8 @@ use crate::customer::outbox::UnsentMessage;
 use playbook::base::origin::Origin;
 use playbook::base::value::Value;
 use playbook::journeys::Action;
-use playbook::replies::ReplyIntent;
+use playbook::replies::{REFUSAL_SUBJECT, ReplyIntent};
 use playbook::{Name, Timestamp};
-
-/// Recorded in place of an offer on the contact of a refusal text.
-const REFUSAL_SUBJECT: &str = "refused-reply";
 
 impl Customer {
     /// The latest message with `claims_replies` that a YES or NO may answer, unless an offer was sent after it.
