@@ -61,13 +61,20 @@ pub struct CountedBody {
     /// Since `ClusterVersion::V2`: why a journey entry was missed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     reason: Option<Name>,
+    /// The order's template. Since `ClusterVersion::V2`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
     order: Option<Name>,
-    /// The time at which an order counts, which is also that of its corrections.
+    /// The time at which an order and its corrections count. Since `ClusterVersion::V2`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub booked_at: Option<String>,
+    /// The channel of the acceptance. Since `ClusterVersion::V2`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
     sale_channel: Option<Name>,
-    /// The change in the number of orders.
+    /// The change in the number of orders. Since `ClusterVersion::V2`.
+    #[serde(default, skip_serializing_if = "is_zero")]
     placed: f64,
-    /// The change in the number of failed orders.
+    /// The change in the number of failed orders. Since `ClusterVersion::V2`.
+    #[serde(default, skip_serializing_if = "is_zero")]
     failed: f64,
     /// Since `ClusterVersion::V2`: the day of the decision, if it is not that of the fact.
     #[serde(default, skip_serializing_if = "Option::is_none")]
