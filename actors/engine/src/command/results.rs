@@ -11,7 +11,7 @@ use crate::command::orders::booking::ORDER_PLACED;
 use crate::command::outcome::{Outcome, Turn};
 use crate::command::respond::Response;
 use crate::customer::Customer;
-use crate::customer::contact_history::{Charge, Contact, MESSAGE};
+use crate::customer::contact_history::{Charge, Contact, EXTERNAL, MESSAGE};
 use crate::customer::fact::{Fact, FactFields};
 use crate::customer::orders::Order;
 use crate::customer::results::{LISTED, ReportKind, ReportMembership, ReportOutcome};
@@ -55,6 +55,26 @@ struct ResponseContext<'a> {
     at: Timestamp,
 }
 
+impl<'a> ResponseContext<'a> {
+    /// The activity whose holdouts are credited. A removed offer still has costs, and its buyers' outcomes still count.
+    fn marketing_action(self, turn: Turn<'a>) -> Option<MarketingAction<'a>> {
+        let playbook = &*turn.active.playbook;
+        let from_offer = |offer| MarketingAction::from_offer(offer, playbook, turn.now);
+        let Some(contact) = self.contact else {
+            return self.offer.map(from_offer).or_else(|| {
+                let journey = playbook.journeys.get(self.origin?.step()?.0)?;
+                Some(MarketingAction::from_step(&journey.id, &journey.purpose, playbook, turn.now))
+            });
+        };
+        if *contact.kind == *EXTERNAL {
+            return None;
+        }
+        let from_purpose =
+            || MarketingAction::from_step(&contact.offer, &contact.purpose, playbook, turn.now);
+        Some(self.offer.map_or_else(from_purpose, from_offer))
+    }
+}
+
 impl Customer {
     /// Builds the fact for a new response, with its changes to report counts. `code` is the reason if it had no effect.
     pub(super) fn attribute_response(
@@ -91,8 +111,15 @@ impl Customer {
         let channel = contact.map_or(impression_channel, |contact| &contact.channel);
         let is_offer = contact.is_none_or(|contact| *contact.kind != *MESSAGE);
         let offer = playbook.offer(id).filter(|_| is_offer);
-        let context =
-            ResponseContext { id, offer, contact, origin: origin.as_ref(), is_order_correction: false, at };
+        let credited_offer = turn.active.offer_or_removed(id).filter(|_| is_offer);
+        let context = ResponseContext {
+            id,
+            offer: credited_offer,
+            contact,
+            origin: origin.as_ref(),
+            is_order_correction: false,
+            at,
+        };
         let mut counts = Vec::new();
         if let Some(offer) = offer.filter(|_| is_counted && has_outcomes) {
             let groups = self.offer_groups(offer, Some(LISTED), turn);
@@ -106,9 +133,8 @@ impl Customer {
         }
         if is_counted {
             let accepted = offer.filter(|_| response.kind == ResponseKind::Accepted);
-            let costed_offer = || if is_offer { turn.active.offer_or_removed(id) } else { None };
             let cost = (response.kind == ResponseKind::Accepted)
-                .then(|| acceptance_cost(costed_offer(), contact))
+                .then(|| acceptance_cost(credited_offer, contact))
                 .flatten();
             let worth = cost.map_or(0.0, |cost| -cost);
             let metric = response.kind.as_str().into();
@@ -161,14 +187,7 @@ impl Customer {
         turn: Turn<'_>,
     ) -> Vec<FactFields> {
         let playbook = &*turn.active.playbook;
-        let marketing = match context.contact {
-            Some(contact) => MarketingAction::from_contact(contact, playbook, turn.now),
-            None => context.offer.map(|offer| MarketingAction::from_offer(offer, playbook, turn.now)),
-        };
-        let marketing = marketing.or_else(|| {
-            let journey = playbook.journeys.get(context.origin?.step()?.0)?;
-            Some(MarketingAction::from_step(&journey.id, &journey.purpose, playbook, turn.now))
-        });
+        let marketing = context.marketing_action(turn);
         let phases = &turn.active.phases.holdouts;
         let holdouts: Vec<&Name> = marketing
             .into_iter()
