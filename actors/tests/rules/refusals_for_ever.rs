@@ -22,9 +22,10 @@ fn covers(scope: SuppressScope, refused: usize, other: usize) -> bool {
     let other = OFFERS[other];
     match scope {
         SuppressScope::Offer => refused.0 == other.0,
+        _ if other.0 == "bill-help" => false,
         SuppressScope::Family => refused.1 == other.1,
         SuppressScope::Group => refused.2 == other.2,
-        SuppressScope::Partner => refused.3 == other.3,
+        SuppressScope::Partner => refused.3 == other.3 && other.3 != "own",
         SuppressScope::All => true,
     }
 }
@@ -132,7 +133,7 @@ fn channel_refusal_is_permanent_for_that_channel() {
     ann.respond(no);
     for _ in 0..6 {
         ann.wait(700 * DAY_MS);
-        assert_eq!(offered(&mut ann, "sms", Direction::Outbound), [""; 0]);
+        assert_eq!(offered(&mut ann, "sms", Direction::Outbound), ["bill-help"], "a service offer");
         assert!(offered(&mut ann, "email", Direction::Outbound).contains(&"coupon".to_owned()));
     }
 }

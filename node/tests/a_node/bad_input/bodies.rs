@@ -46,6 +46,7 @@ pub const NEVER_SENT: &[&str] = &["data_base64"];
 
 const OF_A_CAMPAIGN: &[&str] = &[
     "control_share",
+    "notice",
     "budget_amount",
     "title",
     "segment",
@@ -534,7 +535,7 @@ pub fn all(client: &RawClient) -> Vec<Body> {
             "/v1/reach".into(),
             json!({
                 "segment": "t.age < 30", "channel": "sms", "purpose": "service", "offers": ["data-xl"], "use_case": null,
-                "limit": 3, "cursor": "42", "audience": null, "run": "spring", "control_share": null, "journey": null
+                "limit": 3, "cursor": "42", "audience": null, "run": "spring", "control_share": null, "journey": null, "notice": false
             }),
             &[
                 "segment",
@@ -546,6 +547,7 @@ pub fn all(client: &RawClient) -> Vec<Body> {
                 "audience",
                 "run",
                 "control_share",
+                "notice",
                 "journey",
             ],
         ),
@@ -555,7 +557,7 @@ pub fn all(client: &RawClient) -> Vec<Body> {
             "/v1/reach/counts".into(),
             json!({
                 "segment": "t.age < 30", "channel": "sms", "purpose": "service", "offers": ["data-xl"], "use_case": null,
-                "limit": null, "cursor": null, "audience": null, "run": "spring", "control_share": null, "journey": null
+                "limit": null, "cursor": null, "audience": null, "run": "spring", "control_share": null, "journey": null, "notice": false
             }),
             &[
                 "segment",
@@ -567,6 +569,7 @@ pub fn all(client: &RawClient) -> Vec<Body> {
                 "audience",
                 "run",
                 "control_share",
+                "notice",
                 "journey",
             ],
         ),
@@ -657,7 +660,7 @@ fn campaign() -> Json {
         "run": "spring", "segment": "t.age < 30", "channel": "sms", "purpose": "service", "offers": ["data-xl"],
         "use_case": null, "rate": 10, "start": "2130-12-24T10:00", "end": "2130-12-31T10:00", "every": "7d",
         "budget": 1000, "hours": ["09:00-18:00"], "days": ["mon"], "after": "42", "best_first": true,
-        "audience": null, "journey": null, "title": "Spring", "control_share": 0.0, "budget_amount": null
+        "audience": null, "journey": null, "title": "Spring", "control_share": 0.0, "budget_amount": null, "notice": false
     })
 }
 
