@@ -444,6 +444,24 @@ fn a_voucher_pool_without_an_id_is_reported() {
 }
 
 #[test]
+fn accepting_a_removed_offer_counts_in_the_programme_report() {
+    let sold = "
+events: [{type: bought}]
+outcomes: [{id: purchase, on: bought}]
+holdouts: [{id: universal, share: 0.01, salt: u}]
+offers: [{id: pass-7, value: {clv: 2}, cost: 1}]
+";
+    let mut ann = Subject::consenting(playbook_of(sold));
+    let decision_id = ann.decide("app", Direction::Inbound).decision_id;
+    let node = ActivePlaybook::new(ann.active.clone());
+    node.switch(PlaybookState::new(playbook_of(&sold.replace("pass", "other")), ann.now));
+    ann.active = node.current();
+    let command = acceptance(&ann, &decision_id);
+    let facts = format!("{:?}", ann.apply(&command).facts);
+    assert!(facts.contains("universal@2026-11") && facts.contains("worth"), "{facts}");
+}
+
+#[test]
 fn an_offer_that_is_removed_with_its_order_is_still_ordered_and_paid_for() {
     let sold =
         PLAYBOOK.replace("order: pass}", "order: pass, owner: \"partner:cafe\", partner_pays: 2, cost: 1}");
