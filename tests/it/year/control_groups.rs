@@ -1,8 +1,8 @@
 //! Who is in a control group, and a recount of Home's net value from the phases of the universal one.
 
-use super::site::{cents, items};
+use super::site::{cents, count, items, text};
 use super::world::{World, month};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 
 /// The hash seeds of assignments, which no release may change.
@@ -21,11 +21,14 @@ struct Phase {
     share: f64,
     /// By customer and month: purchases minus the costs of marketing.
     net_cents: BTreeMap<usize, BTreeMap<String, i64>>,
+    /// The ids of customers that consist of an unmatched STOP. They count in their group, without any results.
+    stop_senders: BTreeSet<String>,
 }
 
 impl Programme {
     pub fn start_phase(&mut self, from: u64, salt: &str, share: f64, customers: Vec<usize>) {
-        self.0.push(Phase { from, salt: salt.to_owned(), share, net_cents: BTreeMap::new() });
+        let stop_senders = self.0.last().map(|phase| phase.stop_senders.clone()).unwrap_or_default();
+        self.0.push(Phase { from, salt: salt.to_owned(), share, net_cents: BTreeMap::new(), stop_senders });
         customers.into_iter().for_each(|person| self.enrol(person));
     }
 
@@ -58,7 +61,7 @@ impl Programme {
 
 impl Phase {
     fn holds_out(&self, person: usize) -> bool {
-        is_assigned(HOLDOUT_SEED, &self.salt, self.share, person)
+        is_assigned(HOLDOUT_SEED, &self.salt, self.share, &format!("c{person}"))
     }
 
     fn credit(&mut self, person: usize, month: String, cents: i64) {
@@ -71,7 +74,10 @@ impl Phase {
     fn net_value_cents(&self, month: &str) -> f64 {
         let [treated, control] = [false, true].map(|is_control| {
             let group = self.net_cents.iter().filter(|(person, _)| self.holds_out(**person) == is_control);
-            Vec::from_iter(group.map(|(_, months)| months.get(month).copied().unwrap_or(0) as f64))
+            let results = group.map(|(_, months)| months.get(month).copied().unwrap_or(0) as f64);
+            let is_in_group =
+                |id: &&String| is_assigned(HOLDOUT_SEED, &self.salt, self.share, id) == is_control;
+            Vec::from_iter(results.chain(self.stop_senders.iter().filter(is_in_group).map(|_| 0.0)))
         });
         treated.iter().sum::<f64>()
             - control.iter().sum::<f64>() * treated.len() as f64 / control.len() as f64
@@ -79,7 +85,16 @@ impl Phase {
 }
 
 pub fn is_in_run_control(run: &str, share: f64, person: usize) -> bool {
-    is_assigned(RUN_SEED, run, share, person)
+    is_assigned(RUN_SEED, run, share, &format!("c{person}"))
+}
+
+/// A STOP from a number that leads to no customer creates one. That depends on attempts which the books do not record, so the node is asked.
+pub fn enrol_stop_sender(world: &mut World, phone: &str) {
+    let view = world.site.get(&format!("/v1/customers/%2B{}", &phone[1..]));
+    let id = text(&view["customer"]);
+    if id.ends_with(phone) && count(&view["revision"]) > 0 {
+        world.books.programme.0.last_mut().expect("a phase").stop_senders.insert(id.to_owned());
+    }
 }
 
 /// Checks that `held_out` of `customers` is a plausible draw.
@@ -107,7 +122,7 @@ pub fn check_home(world: &World) {
     );
 }
 
-fn is_assigned(seed: u64, salt: &str, share: f64, person: usize) -> bool {
-    let hash = xxh3_64_with_seed(format!("c{person}").as_bytes(), xxh3_64_with_seed(salt.as_bytes(), seed));
+fn is_assigned(seed: u64, salt: &str, share: f64, customer: &str) -> bool {
+    let hash = xxh3_64_with_seed(customer.as_bytes(), xxh3_64_with_seed(salt.as_bytes(), seed));
     hash % 10_000 < (share * 10_000.0).round() as u64
 }

@@ -174,13 +174,21 @@ pub fn reply_stop(world: &mut World) {
 /// All replies come in one callback, on another channel than the marketing.
 pub fn send_stop(world: &mut World, senders: &[usize]) {
     let mut results = Vec::new();
-    for &number in senders {
-        let phone = world.books.people[number].phone.clone().unwrap();
+    let phones =
+        Vec::from_iter(senders.iter().map(|number| world.books.people[*number].phone.clone().unwrap()));
+    for (number, phone) in senders.iter().zip(&phones) {
         let words = world.pick(&["STOP", "Stop - Ann", "STOP SHOP", "Стоп"]);
         results.push(json!({"id": format!("{number}-{}", world.hour), "from": &phone[1..], "text": words}));
-        world.books.stop(&phone);
     }
     world.site.post("/v1/channels/shortcode/replies", &json!({"results": results}));
+    book_stops(world, &phones);
+}
+
+pub fn book_stops(world: &mut World, phones: &[String]) {
+    for phone in phones {
+        world.books.stop(phone);
+        control_groups::enrol_stop_sender(world, phone);
+    }
 }
 
 pub fn withdraw_consent(world: &mut World) {

@@ -3,7 +3,7 @@
 //! These channels give up before the clock next stops, so a bill leaves at once or never.
 
 use super::books::{Message, Person, Status};
-use super::customers::{choose, path};
+use super::customers::{book_stops, choose, path};
 use super::site::text;
 use super::world::World;
 use crate::harness::relay::Relay;
@@ -86,7 +86,7 @@ pub fn reply_stop_in_ucs2(world: &mut World) {
     let headers = [("content-type", "application/x-www-form-urlencoded")];
     let reply = world.site.client().send("POST", "/v1/channels/jasmin/replies", &headers, form.as_bytes());
     world.discrepancies.require(reply.status == 200, format_args!("{form}: {reply}"));
-    phones.iter().for_each(|phone| world.books.stop(phone));
+    book_stops(world, &phones);
 }
 
 fn wait_for_bind(world: &World) {

@@ -78,7 +78,10 @@ pub fn send_notice(world: &mut World) {
 
 /// A number bounces and opts out before it is retired. Its former holder's attribute is never updated.
 pub fn recycle_number(world: &mut World) {
-    let former = choose(world, "give up their number", 1, Person::has_own_phone)[0];
+    // An earlier STOP may have made the number a customer of its own.
+    let is_sole_holder =
+        |person: &Person| person.has_own_phone() && !person.doubtful_consents.contains("brand");
+    let former = choose(world, "give up their number", 1, is_sole_holder)[0];
     let phone = world.books.people[former].phone.clone().unwrap();
     world.site.cli(&["customer", "alias", "add", &format!("c{former}"), &phone]).assert_success();
     let last_bill = world.books.messages.len();
