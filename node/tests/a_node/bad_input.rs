@@ -18,6 +18,8 @@ use std::path::Path;
 /// What is let through: a route's operation (`*`: every route), the end of a field's path, the slip, and why.
 const ALLOWED: &[(&str, &str, Kind, &str)] = &[
     ("postResponse", "reason", Kind::Control, "words of a person may have several lines"),
+    ("importResponses", "reason", Kind::Control, "a reason may have several lines"),
+    ("importResponses", "reason", Kind::Empty, "a reason is optional"),
     (
         "moveJourney",
         "steps.wait",
