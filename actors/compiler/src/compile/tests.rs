@@ -554,7 +554,7 @@ fn references_in_journey_texts_must_exist() {
     check("{{ event.mbb }}", "no event that leads here has a field mbb; did you mean mb?");
     check(
         "{{ t.age | any }}",
-        "any is not a valid filter for t.age; use default: 'words', date, date: '%d.%m.%Y', money, round: 1, upcase, downcase or capitalize",
+        "any is not a valid filter for t.age; use default: 'words', date, date: '%d.%m.%Y', money, round: 1, digits, upcase, downcase or capitalize",
     );
     check("{{ t.age", "{{ is not closed; close it with }}");
 }
