@@ -649,7 +649,7 @@ pub fn all(client: &RawClient) -> Vec<Body> {
             "holdSending",
             "POST",
             "/v1/holds".into(),
-            json!({"scope": "channel", "id": "sms", "reason": "a wrong price", "by": "desk-7"}),
+            json!({"scope": "channel", "id": "sms", "reason": "a wrong price", "by": "desk-7", "orders": true}),
             &["by"],
         ),
     ]
