@@ -401,7 +401,9 @@ impl JourneyCompiler<'_, '_> {
                 let fix = "give until a date or a tag of type time, or remove before";
                 cx.error(before.at, format!("{label}: before needs a date"), fix);
             }
-            (None, Some(WaitCondition::Condition(rule))) if rule.reads_clock() => {
+            (None, Some(WaitCondition::Condition(rule)))
+                if rule.rest().is_some_and(entry_checks::may_become_true_with_time) =>
+            {
                 let message =
                     format!("{label}: unless a tag changes, its rule on time is evaluated only once a day");
                 cx.advise(wait.position.at, message, "for an exact time, write {until: t.DATE, before: 3h}");

@@ -5,7 +5,7 @@ use crate::compile::times::minute_of_day;
 use crate::source::{Source, Text, journeys as raw};
 use playbook::journeys::{Action, Journey, JourneyCatalogue};
 use playbook::offer::Offer;
-use playbook::rules::expr::Expr;
+use playbook::rules::expr::{Comparison, Expr};
 
 pub(super) fn daily_minute(
     text: &Text,
@@ -50,14 +50,28 @@ pub fn warn_of_missed_customers(
     }
 }
 
-/// `responded()` is exempt: it usually narrows another trigger.
 fn lacks_daily(journey: &Journey) -> bool {
     let entry = &journey.entry;
-    let mut reads_clock = false;
-    if let Some(rest) = entry.when.as_ref().and_then(|when| when.rest()) {
-        rest.visit(&mut |node| reads_clock |= node.reads_clock() && !matches!(node, Expr::Responded(_)));
+    let condition = entry.when.as_ref().and_then(|when| when.rest());
+    entry.on.is_none() && entry.daily_minute.is_none() && condition.is_some_and(may_become_true_with_time)
+}
+
+/// `days_since(…) < 30` can only become false. `responded()` is exempt: it usually narrows another trigger.
+pub(super) fn may_become_true_with_time(condition: &Expr) -> bool {
+    match condition {
+        Expr::All(operands) | Expr::Any(operands) => operands.iter().any(may_become_true_with_time),
+        Expr::Compare(Comparison::Less | Comparison::LessOrEqual, left, right)
+            if matches!((&**left, &**right), (Expr::DaysSince(_), Expr::Literal(_))) =>
+        {
+            false
+        }
+        _ => {
+            let mut reads_clock = false;
+            condition
+                .visit(&mut |node| reads_clock |= node.reads_clock() && !matches!(node, Expr::Responded(_)));
+            reads_clock
+        }
     }
-    reads_clock && entry.on.is_none() && entry.daily_minute.is_none()
 }
 
 /// `None` unless the journey sends only service or regulatory messages, and needs consent to profiling for them.
