@@ -11,6 +11,8 @@ use crate::customer::sales::Sale;
 use playbook::base::value::{Name, Value};
 use playbook::orders::RESULT_EVENT;
 
+const PLAN_CANCELLATION_REASON: &str = "order_failed";
+
 impl Customer {
     /// Applies the results that orders have received since the last call.
     pub(super) fn apply_order_results(&mut self, turn: Turn<'_>, outcome: &mut Outcome) {
@@ -89,7 +91,7 @@ impl Customer {
         let entry = self.plans.cancel(CancelledPlan {
             instance: Name::clone(&instance),
             at: sale.accepted_at,
-            reason: Some("order_failed".into()),
+            reason: Some(PLAN_CANCELLATION_REASON.into()),
             by: sale.by,
         })?;
         sale.issued_plan = Some(instance);
