@@ -21,7 +21,7 @@ const FEATURES: &[Feature] = &[
         keyword: "columns",
         request: |client| {
             let channel = json!({"kind": "file", "path": "calls.csv", "columns": ["offer"]});
-            publish_item(client, "channels", "calls", &channel)
+            publish_channel(client, "calls", &channel)
         },
     },
     Feature {
