@@ -446,6 +446,7 @@ fn a_voucher_pool_without_an_id_is_reported() {
 #[test]
 fn accepting_a_removed_offer_counts_in_the_programme_report() {
     let sold = "
+tags: [{id: age, type: int}]
 events: [{type: bought}]
 outcomes: [{id: purchase, on: bought}]
 holdouts: [{id: universal, share: 0.01, salt: u}]
