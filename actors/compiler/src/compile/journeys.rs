@@ -395,11 +395,20 @@ impl JourneyCompiler<'_, '_> {
             cx.warning(wait.position.at, format!("{label} may wait for ever"), fix);
         }
         let before_ms = optional(&wait.before, |text| cx.duration(text, label))?;
-        let may_be_date =
-            matches!(condition, None | Some(WaitCondition::Time(_) | WaitCondition::TimeInTag(_)));
-        if let Some(before) = wait.before.as_ref().filter(|_| !may_be_date) {
-            let fix = "give until a date or a tag of type time, or remove before";
-            cx.error(before.at, format!("{label}: before needs a date"), fix);
+        match (&wait.before, &condition) {
+            (_, None | Some(WaitCondition::Time(_) | WaitCondition::TimeInTag(_))) => {}
+            (Some(before), _) => {
+                let fix = "give until a date or a tag of type time, or remove before";
+                cx.error(before.at, format!("{label}: before needs a date"), fix);
+            }
+            (None, Some(WaitCondition::Condition(rule)))
+                if rule.rest().is_some_and(entry_checks::may_become_true_with_time) =>
+            {
+                let message =
+                    format!("{label}: unless a tag changes, its rule on time is evaluated only once a day");
+                cx.advise(wait.position.at, message, "for an exact time, write {until: t.DATE, before: 3h}");
+            }
+            (None, _) => {}
         }
         let then = self.next_step(step, label, cx);
         let otherwise = match (&step.otherwise, timeout_ms) {
