@@ -71,7 +71,6 @@ pub struct OrderAccount {
     pub release_on_failure: bool,
     /// Whether its place under the limit is currently released.
     pub is_released: bool,
-    pub is_refunded: bool,
     /// Whether another order's result triggered it. It then raises no event, which rules out loops.
     pub follows_result: bool,
     /// Whether the latest result has yet to reach the sale and the journeys.

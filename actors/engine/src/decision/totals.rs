@@ -56,8 +56,6 @@ pub struct UnitChanges {
     pub owed: Vec<Unit>,
     /// Amounts that new orders take from their budgets. The turn may commit only if they are available.
     pub spent: Vec<Spending>,
-    /// Amounts returned by orders that never reached their system.
-    pub refunded: Vec<Spending>,
 }
 
 impl UnitChanges {
@@ -67,7 +65,6 @@ impl UnitChanges {
         self.released.extend(other.released);
         self.owed.extend(other.owed);
         self.spent.extend(other.spent);
-        self.refunded.extend(other.refunded);
     }
 
     /// Cancels out a unit that the turn both releases and takes, so that it need not be leased.

@@ -85,7 +85,6 @@ impl Shard {
     /// Settles the units that a saved turn releases or owes.
     pub(super) async fn apply_quota_changes(&self, changes: &UnitChanges, deadline: Instant) {
         self.charge_owed_units(changes);
-        self.shared.leases.refund(&changes.refunded);
         if !changes.released.is_empty() {
             Box::pin(with_store_timeout(deadline, self.shared.leases.release(&changes.released))).await;
         }

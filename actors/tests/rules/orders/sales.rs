@@ -106,10 +106,7 @@ fn only_a_definite_failure_releases_the_sale_and_a_late_success_restores_it_once
         let order = last(&ann);
         let released = usize::from(is_definite);
         assert_eq!((order.state, order.is_doubtful), (OrderState::Failed, !is_definite), "{first:?}");
-        assert_eq!(
-            [outcome.units.released.len(), outcome.units.refunded.len(), outcome.plans.len()],
-            [released; 3]
-        );
+        assert_eq!([outcome.units.released.len(), outcome.plans.len()], [released; 2]);
         assert_eq!(ann.customer().refusals.iter().count(), 1 - released);
 
         for restored in [released, 0] {
@@ -137,7 +134,7 @@ fn a_failure_lifts_only_the_suppression_of_its_acceptance() {
         accept(&mut ann);
         ann.respond(Response { contact_id, ..response(ResponseKind::Rejected) });
         let key = last(&ann).key;
-        assert!(report(&mut ann, &key, false, None).units.refunded.is_empty(), "the report may be corrected");
+        report(&mut ann, &key, false, None);
         let ends: Vec<_> = ann.customer().refusals.iter().map(|suppression| suppression.until).collect();
         assert_eq!(ends, [Some(ann.now.plus_ms(expected_days * DAY_MS))]);
     }

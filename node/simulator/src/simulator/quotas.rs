@@ -48,8 +48,7 @@ impl Quotas {
         }
         let owed = changes.owed.iter().map(|unit| (unit.name(), 1));
         let released = changes.released.iter().map(|unit| (unit.name(), -1));
-        let refunded = changes.refunded.iter().map(|budget| (budget.unit.name(), -(budget.amount as i64)));
-        for (name, count) in needs.into_iter().chain(owed).chain(released).chain(refunded) {
+        for (name, count) in needs.into_iter().chain(owed).chain(released) {
             self.0.entry(name).and_modify(|remaining| *remaining -= count);
         }
         Ok(true)

@@ -20,7 +20,7 @@ impl Customer {
             self.orders().all().iter().filter(|order| order.has_new_result()).cloned().collect();
         // Release first, so that a journey can make the offer again.
         for order in &settled {
-            self.settle_account(order, outcome);
+            self.settle_account(order);
             self.settle_sale(order, turn, outcome);
         }
         self.advance_journeys_on_orders(turn, outcome);
@@ -31,8 +31,8 @@ impl Customer {
         }
     }
 
-    /// Returns or retakes the order's place under its limit, and refunds its budget.
-    fn settle_account(&mut self, order: &Order, outcome: &mut Outcome) {
+    /// Returns or retakes the order's place under its limit. Its budget stays spent, because a `done` may follow any failure.
+    fn settle_account(&mut self, order: &Order) {
         let section = &mut *self.billing;
         let Some(account) = section.orders.get_mut(&order.key).and_then(|order| order.account.as_deref_mut())
         else {
@@ -52,11 +52,6 @@ impl Customer {
             }
         }
         account.is_released = is_released;
-        // A system that has received the order may yet correct its report, so a refund could exceed the budget.
-        if is_released && order.reported_at.is_none() && !account.is_refunded {
-            account.is_refunded = true;
-            outcome.units.refunded.extend(account.spending.clone());
-        }
     }
 
     /// Releases or restores the sale that the order fulfils, unless it is in that state already.
