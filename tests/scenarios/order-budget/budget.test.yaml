@@ -3,7 +3,7 @@ scenarios:
     start: 2027-03-01T09:00:00Z
     customers:
       ann: {}
-    gateways: {charging: fail}
+    gateways: {charging: refuse}
     timeline:
       - {at: 0s, event: dropped, data: {call: 1}}
       - {at: 1m, order_result: done}
