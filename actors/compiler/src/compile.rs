@@ -496,7 +496,14 @@ pub fn collect_offer_tags(offer: &Offer, playbook: &Playbook, tags: &mut HashSet
     tags.extend(offer.value.iter().flat_map(|value| value.reads_tags()));
     let variants = offer.extras.iter().flat_map(|extras| &extras.variants).map(|variant| &variant.content);
     for content in std::iter::once(&offer.content).chain(variants) {
-        content.for_each_template(|text| tags.extend(texts::tags_read(text, &playbook.conditions, &tag)));
+        content.for_each_template(|text| {
+            tags.extend(texts::tags_read(
+                text,
+                playbook::conditions::Syntax::Liquid,
+                &playbook.conditions,
+                &tag,
+            ))
+        });
     }
     if let Some(extras) = &offer.extras {
         tags.extend(extras.volume_fit.iter().flat_map(|fit| fit.usage.reads_tags()));

@@ -216,14 +216,41 @@ fn a_text_of_revision_1_replays_unchanged() {
 
 #[test]
 fn edition_2_refuses_tags_that_would_be_sent_as_source() {
-    for template in
-        ["{% assign a = 1 %}", "{% unless user.vip %}a{% endunless %}", "{% comment %}a", "{% if t.gb }"]
-    {
+    for template in [
+        "{% assign a = 1 %}",
+        "{% unless c.channel == 'emial' %}a{% endunless %}",
+        "{% unless user.vip %}a{% endunless %}",
+        "{% comment %}a",
+        "{% if t.gb }",
+    ] {
         let is_valid = |edition: u8| {
             let source = format!("{}edition: {edition}", source(&text(template), ""));
             compile(&[("p.yaml".to_owned(), source)], &Dictionary::default()).is_ok()
         };
         assert_eq!([1, 2].map(is_valid), [true, false], "{template}");
+    }
+}
+
+#[test]
+fn unless_on_a_restricted_tag_stays_literal_in_edition_1() {
+    let template = "a{% unless t.gb > 1 %}b{% endunless %}";
+    let by_purpose = source(&text(template), "")
+        .replace("type: number", "type: number, basis: contract, purposes: [service]");
+    let by_partner =
+        source(&text(template), ", owner: 'partner:cafe'") + "partners: [{id: cafe, tags: [name]}]\n";
+    for (restricted, permitted) in [
+        (&by_purpose, by_purpose.replace("[service]", "[marketing]")),
+        (&by_partner, by_partner.replace("[name]", "[gb]")),
+    ] {
+        for volume in ["0.5", "2.5"] {
+            assert_eq!(sent(customer(restricted, &[("gb", volume)]), "text"), template);
+        }
+        assert_eq!(sent(customer(&permitted, &[("gb", "2.5")]), "text"), "a");
+        let files = |text: String| [("p.yaml".to_owned(), text)];
+        assert!(compile_stored(&files(restricted.to_owned()), &Dictionary::default()).is_ok());
+        for refused in [format!("{restricted}edition: 2"), restricted.replace("unless", "if")] {
+            assert!(compile(&files(refused), &Dictionary::default()).is_err());
+        }
     }
 }
 

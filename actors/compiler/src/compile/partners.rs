@@ -4,12 +4,17 @@
 use super::context::CompileContext;
 use super::extras::audience_min;
 use super::texts::tags_read;
+use crate::edition::Edition;
 use crate::source::{Offer as RawOffer, Source};
 use crate::text::FilePosition;
 use playbook::base::nearest::suggest;
+use playbook::conditions::Syntax;
 use playbook::offer::Offer;
 use playbook::text_message::collect_texts;
 use playbook::{Partner, Rule, TagNumber};
+
+/// The usage of a tag in a condition that was literal text in release 0.2.
+const LIQUID_CONDITION: &str = "condition in content";
 
 /// The declared partners, sorted by id.
 pub fn partners(source: &Source, cx: &mut CompileContext<'_>) -> Vec<Partner> {
@@ -47,7 +52,8 @@ pub fn check(
         if !partner.tags.contains(&tag) {
             let id = cx.dictionary().id(tag).cloned().unwrap_or_default();
             let message = format!("{label}, {usage}: partner {name} may not read tag {id}");
-            cx.error(at, message, format!("remove it, or add it to the tags of partner {name}"));
+            let fix = format!("remove it, or add it to the tags of partner {name}");
+            report_forbidden_read(usage, at, message, fix, cx);
         }
     }
     if [&offer.eligible, &offer.applicable, &offer.suitable].into_iter().flatten().any(Rule::reads_responses)
@@ -70,8 +76,24 @@ pub fn check_purposes(offer: &Offer, raw: &RawOffer, label: &str, cx: &mut Compi
             let id = cx.dictionary().id(tag).cloned().unwrap_or_default();
             let purposes = basis.purposes.join(", ");
             let message = format!("{label}, {usage}: tag {id} may not be read for {}", offer.purpose);
-            cx.error(at, message, format!("remove it: it is restricted to {purposes}"));
+            let fix = format!("remove it: it is restricted to {purposes}");
+            report_forbidden_read(usage, at, message, fix, cx);
         }
+    }
+}
+
+/// Released playbooks may have a forbidden Liquid condition. The renderer leaves it as literal text.
+fn report_forbidden_read(
+    usage: &str,
+    at: FilePosition,
+    message: String,
+    fix: String,
+    cx: &mut CompileContext<'_>,
+) {
+    if usage == LIQUID_CONDITION {
+        cx.error_since(Edition::SECOND, at, format!("{message}, so the block would be sent as it is"), fix);
+    } else {
+        cx.error(at, message, fix);
     }
 }
 
@@ -116,9 +138,13 @@ fn tag_reads(
     for content in raw.content.values().chain(variants.flat_map(|variant| variant.content.values())) {
         let mut texts = Vec::new();
         collect_texts(&content.value, &mut texts);
-        let tags =
-            texts.into_iter().flat_map(|text| tags_read(text, &cx.conditions, &|id| cx.tag_number(id)));
-        reads.extend(tags.map(|tag| (tag, content.at, "content")));
+        for text in texts {
+            let basic_tags = tags_read(text, Syntax::Basic, &cx.conditions, &|id| cx.tag_number(id));
+            for tag in tags_read(text, Syntax::Liquid, &cx.conditions, &|id| cx.tag_number(id)) {
+                let usage = if basic_tags.contains(&tag) { "content" } else { LIQUID_CONDITION };
+                reads.push((tag, content.at, usage));
+            }
+        }
     }
     reads
 }

@@ -101,16 +101,20 @@ pub fn check_texts(
     }
 }
 
-/// The tags that a text prints or tests.
+/// The tags that a text prints or tests when it is rendered with `syntax`.
 pub fn tags_read(
     text: &str,
+    syntax: Syntax,
     conditions: &Conditions,
     number_of: &dyn Fn(&str) -> Option<TagNumber>,
 ) -> Vec<TagNumber> {
     let printed =
         placeholders(text).filter_map(|placeholder| number_of(placeholder.name.strip_prefix("t.")?));
-    let tested =
-        rules_in(text, Syntax::Liquid).filter_map(|rule| conditions.get(rule)).flat_map(Rule::reads_tags);
+    let tested = rules_in(text, syntax)
+        .filter_map(|source| {
+            conditions.get(source).filter(|rule| syntax == Syntax::Liquid || rule.text() == source)
+        })
+        .flat_map(Rule::reads_tags);
     printed.chain(tested).collect()
 }
 
@@ -226,8 +230,12 @@ fn check_conditions(
         }
         match compiled {
             Some(Ok(compiled)) => {
-                cx.check_functions(compiled.text(), at, label);
-                cx.check_names(&compiled, ContactOrigin::Internal, at, label);
+                if syntax == Syntax::Basic || allows_liquid {
+                    cx.check_functions(compiled.text(), at, label);
+                }
+                if syntax == Syntax::Basic || Edition::from_source(cx.source) >= Edition::SECOND {
+                    cx.check_names(&compiled, ContactOrigin::Internal, at, label);
+                }
                 for id in unguarded_inequalities(&compiled, &mut guarded, cx) {
                     let message = format!(
                         "{label}, {source}: != is not true where t.{id} is missing, unlike in Liquid"

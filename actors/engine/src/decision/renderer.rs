@@ -91,6 +91,12 @@ impl<W: Fn(&str, &Localiser<'_>) -> Option<Operand>> Renderer<'_, W> {
                 if is_translated && self.localiser.syntax() == Syntax::Basic {
                     return Value::Null;
                 }
+                // Offers share their compiled conditions, and released playbooks may have forbidden ones.
+                if self.localiser.syntax() == Syntax::Liquid
+                    && rule.reads_tags().any(|tag| self.is_forbidden(tag))
+                {
+                    return Value::Null;
+                }
                 // A tag may have become private since an earlier version of a journey was compiled.
                 let is_private = |tag: TagNumber| playbook.tags.get(&tag).is_some_and(|tag| tag.private);
                 Value::Bool(!rule.reads_tags().any(is_private) && rule.holds(self) == Some(true))
@@ -117,6 +123,17 @@ impl<W: Fn(&str, &Localiser<'_>) -> Option<Operand>> Renderer<'_, W> {
                 text.map_or(Value::Null, Value::Text)
             }
         }
+    }
+
+    /// Whether the offer's purpose or partner forbids reading the tag.
+    fn is_forbidden(&self, tag: TagNumber) -> bool {
+        let Some(offer) = self.inputs.offer else { return false };
+        let playbook = self.inputs.playbook;
+        let basis = playbook.tags.get(&tag).and_then(|tag| tag.basis.as_deref());
+        let owner = offer.owner.strip_prefix("partner:");
+        let partner = playbook.partners.iter().find(|partner| owner == Some(&*partner.id));
+        basis.is_some_and(|basis| !basis.permits(&offer.purpose))
+            || partner.is_some_and(|partner| !partner.tags.contains(&tag))
     }
 
     fn tag_operand(&self, id: &str, localiser: &Localiser<'_>) -> Option<Operand> {
