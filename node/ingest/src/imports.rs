@@ -627,7 +627,7 @@ impl<F> ImportTally<F> {
                 None if outcome.applied => self.response.applied += 1,
                 None | Some(REPEATED) => self.response.unchanged += 1,
                 Some(code) => {
-                    self.add_rejected(rejected_line(index, id(), code, outcome.detail.unwrap_or_default()))
+                    self.add_rejected(rejected_line(index, id(), code, outcome.detail.unwrap_or_default()));
                 }
             },
             Ok(Reply::Refused(refusal)) => {

@@ -56,7 +56,7 @@ fn compile_pool(pool: &Raw, source: &Source, cx: &mut CompileContext<'_>) -> Vou
         let fix = format!("add an order: {{id: .., voucher: {}}}", pool.id.value);
         cx.advise(pool.id.at, format!("{label}: no order issues its codes"), fix);
     }
-    VoucherPool { warn_below: u64::try_from(warn_below).unwrap_or(0), adapter: POOL_ADAPTER.clone() }
+    VoucherPool { warn_below: u64::try_from(warn_below).unwrap_or(0), adapter: POOL_ADAPTER }
 }
 
 /// Resolves an order's reference to a pool.

@@ -152,7 +152,7 @@ impl Customer {
         match self.plan_deferral(&PendingRequest { request: &request, ..*pending }, quiet_hold, turn.now) {
             Ok(deferred) => self.outbox.defer(DeferredRequest { awaits_blocklist, ..deferred }),
             Err(objection) => {
-                self.abandon_request(&request, objection.code, &objection.detail, turn, outcome)
+                self.abandon_request(&request, objection.code, &objection.detail, turn, outcome);
             }
         }
     }

@@ -105,7 +105,7 @@ async fn enrol_part(core: &Core, part: &mut ScanPart) -> JobResult {
             match result {
                 // A retry would fail again, and block the remaining customers.
                 Err(error) if error.needs_operator() => {
-                    warn!(%error, "the holdout's enrolment skipped a customer")
+                    warn!(%error, "the holdout's enrolment skipped a customer");
                 }
                 result => result.map_err(|error| error.to_string())?,
             }

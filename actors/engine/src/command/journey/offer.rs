@@ -43,7 +43,7 @@ impl Customer {
                 Some(Action::Offer(step)) => self.attempt_offer(&mut instance, step, turn, outcome),
                 _ => {
                     instance.next_attempt_at =
-                        journey.is_none().then(|| turn.now.plus_ms(DEFINITION_RETRY_MS))
+                        journey.is_none().then(|| turn.now.plus_ms(DEFINITION_RETRY_MS));
                 }
             }
             self.journeys.running[ix] = instance;
