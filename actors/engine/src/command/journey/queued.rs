@@ -1,4 +1,4 @@
-//! Keeps an instance in step with its queued messages: it waits for them, and cancels those that are obsolete.
+//! Synchronises an instance with its queued messages: it waits for them, and cancels those that are obsolete.
 //!
 //! The outbox is inspected at the end of a turn, so it does not matter how a message left it, or how often it was rerouted.
 
@@ -35,7 +35,7 @@ pub(super) struct Sender<'a> {
     contact_id: Option<&'a str>,
 }
 
-/// The state of an instance's message that has not left yet.
+/// The state of an instance's unsent message.
 #[derive(Clone, Copy)]
 pub(super) struct QueuedMessage {
     pub next_at: Timestamp,
@@ -148,7 +148,7 @@ impl Customer {
         }
     }
 
-    /// A step that sends waits for any earlier message. A timer stops only for a delayed one, and starts again when that has left.
+    /// Blocks a sending step while an earlier message is unsent. Suspends a timer while that message is delayed, and then restarts it.
     fn follow_queued_message(
         &self,
         instance: &mut JourneyInstance,
