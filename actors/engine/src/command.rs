@@ -16,7 +16,7 @@ pub mod dry_run;
 pub mod sample;
 mod channels;
 pub mod respond;
-mod repeats;
+mod idempotency;
 mod stock;
 pub(crate) mod targets;
 pub mod response_window;

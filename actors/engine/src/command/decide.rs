@@ -4,7 +4,7 @@ use crate::command::outcome::{Outcome, Turn};
 use crate::command::presented_price::record_prices;
 use crate::command::regulatory::MissedMessage;
 use crate::command::send_and_retry::PendingRequest;
-use crate::command::{Reply, facts, repeats};
+use crate::command::{Reply, facts, idempotency};
 use crate::customer::Customer;
 use crate::customer::contact_history::ContactHistory;
 use crate::customer::dedupe::{FingerprintMatch, IdHash};
@@ -33,12 +33,12 @@ impl Customer {
         let dedupe_key = request
             .request_id
             .as_deref()
-            .map(|id| (id, IdHash::request(id), repeats::request_fingerprint(request)));
+            .map(|id| (id, IdHash::request(id), idempotency::request_fingerprint(request)));
         if let Some((id, hash, fingerprint)) = dedupe_key
             && let Some(decision_id) = self.recent.decision_for(hash)
         {
             if self.recent.compare_fingerprint(hash, fingerprint) == FingerprintMatch::Different {
-                return repeats::id_taken("request_id", id);
+                return idempotency::id_taken("request_id", id);
             }
             let decision_id = decision_id.to_owned();
             return Outcome::unchanged(Reply::DecidedBefore { decision_id });

@@ -11,7 +11,7 @@ use crate::command::results::REACHED;
 use crate::command::stock::OUT_OF_STOCK;
 use crate::command::tags::check_timestamp;
 use crate::command::targets::NEEDS_EVENT;
-use crate::command::{Reply, facts, repeats};
+use crate::command::{Reply, facts, idempotency};
 use crate::customer::Customer;
 use crate::customer::contact_history::{Contact, ReceiptEffect, Unit};
 use crate::customer::dedupe::{FingerprintMatch, IdHash};
@@ -57,12 +57,12 @@ impl Customer {
             Err(reply) => return Outcome::unchanged(*reply),
         };
         let (by_id, by_content) = dedupe_keys(response, &target);
-        let fingerprint = repeats::response_fingerprint(response, &target);
+        let fingerprint = idempotency::response_fingerprint(response, &target);
         if let (Some(hash), Some(id)) = (by_id, &response.response_id)
             && self.recent.contains_response(hash)
             && self.recent.compare_fingerprint(hash, fingerprint) == FingerprintMatch::Different
         {
-            return repeats::id_taken("response_id", id);
+            return idempotency::id_taken("response_id", id);
         }
         let is_seen = |hash: &Option<IdHash>| hash.is_some_and(|hash| self.recent.contains_response(hash));
         if is_seen(&by_id) || is_seen(&by_content) {

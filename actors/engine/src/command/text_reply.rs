@@ -10,7 +10,7 @@ use crate::command::outcome::{Outcome, Turn};
 use crate::command::respond::Response;
 use crate::command::response_window::REPEATED;
 use crate::command::tags::check_timestamp;
-use crate::command::{Reply, repeats};
+use crate::command::{Reply, idempotency};
 use crate::customer::Customer;
 use crate::customer::contact_history::Contact;
 use crate::customer::dedupe::{FingerprintMatch, IdHash};
@@ -46,7 +46,7 @@ impl Customer {
             Err(refusal) => return Outcome::unchanged(Reply::Refused(refusal)),
         };
         let hash = IdHash::response(&format!("text\n{}", text.reply_id));
-        let fingerprint = repeats::text_fingerprint(text);
+        let fingerprint = idempotency::text_fingerprint(text);
         let is_seen = self.recent.contains_response(hash);
         let fingerprint_match = self.recent.compare_fingerprint(hash, fingerprint);
         let is_repeated = match (fingerprint_match, meaning) {
@@ -76,7 +76,7 @@ impl Customer {
         }
         // A STOP applies even if its id was already used.
         if is_seen && meaning != ReplyIntent::Stop {
-            return repeats::id_taken("reply_id", &text.reply_id);
+            return idempotency::id_taken("reply_id", &text.reply_id);
         }
         if let Some(id) =
             text.contact_id.as_ref().filter(|_| explicit_contact.is_none() && meaning != ReplyIntent::Stop)
