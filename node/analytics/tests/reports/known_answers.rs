@@ -332,10 +332,10 @@ async fn control_group_gets_a_journeys_promises_but_not_its_marketing() {
     // The purposes of its messages, and how many orders there are.
     let walk = |tenant: &mut Tenant, person: &mut Person, then: &str| {
         tenant.now = day(1.0);
-        let reserved = tenant.event(person, "recharge", 0.0).contacts;
+        let sent = tenant.event(person, "recharge", 0.0).dispatches;
         (tenant.now, tenant.active) = (day(3.0), active(&format!("{PLAYBOOK}{BONUS}{then}")));
         let orders = tenant.apply(person, &Command::Timer(tenant.now)).orders.len().min(1);
-        (Vec::from_iter(reserved.iter().map(|contact| contact.purpose.to_string())).join(" "), orders)
+        (Vec::from_iter(sent.iter().map(|message| message.purpose.to_string())).join(" "), orders)
     };
     for scope in ["", ", match: \"c.purpose == 'marketing'\"", ", use_case: loyalty"] {
         let holdout = format!("holdouts: [{{id: control, share: 0.5, salt: u{scope}}}]");

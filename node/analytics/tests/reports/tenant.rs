@@ -119,14 +119,14 @@ impl Tenant {
         }
     }
 
-    /// One turn, from snapshot to snapshot as in a shard, and the gateway's receipts.
+    /// One turn, from snapshot to snapshot as in a shard, and the gateway's receipts with the messages that they release.
     pub fn apply(&mut self, person: &mut Person, command: &Command) -> Outcome {
         let mut customer = if person.snapshot.is_empty() {
             Customer::new(&person.id)
         } else {
             Customer::decode(&person.id, &person.snapshot).expect("a snapshot")
         };
-        let outcome = customer.apply(
+        let mut outcome = customer.apply(
             command,
             Turn {
                 active: &self.active,
@@ -153,12 +153,14 @@ impl Tenant {
             });
         }
         let has_receipts = self.has_receipts;
+        let mut released = Vec::new();
         for message in outcome.dispatches.iter().filter(|_| has_receipts) {
             let contact_id = message.contact_id.clone();
             let attempt = message.attempt;
             let report = DispatchReport { contact_id, attempt, result: DispatchResult::Sent, at: self.now };
-            self.apply(person, &Command::Dispatched(report));
+            released.extend(self.apply(person, &Command::Dispatched(report)).dispatches);
         }
+        outcome.dispatches.extend(released);
         outcome
     }
 
