@@ -502,7 +502,7 @@ pub fn collect_offer_tags(offer: &Offer, playbook: &Playbook, tags: &mut HashSet
                 playbook::conditions::Syntax::Liquid,
                 &playbook.conditions,
                 &tag,
-            ))
+            ));
         });
     }
     if let Some(extras) = &offer.extras {
