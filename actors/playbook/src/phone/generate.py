@@ -17,6 +17,7 @@ def main() -> None:
         if example is None:
             continue
         metadata = phonenumbers.PhoneMetadata.metadata_for_region(region)
+        assert metadata is not None and metadata.country_code is not None and metadata.mobile is not None
         lengths[metadata.country_code].update(metadata.mobile.possible_length)
         styles = [phonenumbers.PhoneNumberFormat.E164, phonenumbers.PhoneNumberFormat.NATIONAL]
         examples.append("\t".join([region, *(phonenumbers.format_number(example, style) for style in styles)]))
