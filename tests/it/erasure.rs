@@ -12,14 +12,14 @@ use serde_json::{Value as Json, json};
 use std::collections::BTreeSet;
 use std::fs;
 
-const ID: &str = "subscriber-qzx1";
-const MERGED: &str = "subscriber-qzx2";
+const ID: &str = "subscriber-qzxjvkw1";
+const MERGED: &str = "subscriber-qzxjvkw2";
 const NUMBER: &str = "+491709876543";
 const SPELLED: &str = "0170 9876543";
 const MAIL: &str = "wilhelmina@example.com";
 const NAME: &str = "Wilhelmina";
 /// What no spelling of the ids, the number or the name lacks.
-const TRACES: [&str; 3] = ["qzx", "9876543", "ilhelmina"];
+const TRACES: [&str; 3] = ["qzxjvkw", "9876543", "ilhelmina"];
 const STAYS: &str = "subscriber-who-stays";
 const LINKS: &str = "https://go.example";
 
@@ -146,7 +146,7 @@ fn use_every_feature(home: &Home, node: &Node, gateway: &Gateway) -> String {
     call(client, "POST", &own("/merge"), &json!({"from": MERGED, "merge_id": "m"}));
 
     let identify =
-        json!({"messageId": "s", "userId": ID, "anonymousId": "browser-qzx", "traits": {"name": NAME}});
+        json!({"messageId": "s", "userId": ID, "anonymousId": "browser-qzxjvkw", "traits": {"name": NAME}});
     call(client, "POST", "/segment/v1/identify", &identify);
 
     // Events, imports, a journey with a letter, and an event that is refused.
@@ -200,7 +200,7 @@ fn use_every_feature(home: &Home, node: &Node, gateway: &Gateway) -> String {
     // The TM Forum's APIs, by other ids and spellings, while the hubs are away.
     tmf(
         "customerManagement/v4/customer",
-        &json!({"id": SPELLED, "name": NAME, "engagedParty": {"id": "party-qzx"}}),
+        &json!({"id": SPELLED, "name": NAME, "engagedParty": {"id": "party-qzxjvkw"}}),
     );
     tmf("productInventory/v4/product", &product(&format!("sim-{NUMBER}"), MAIL));
     tmf(messages, &text(json!([{"phoneNumber": NUMBER, "name": NAME}, {"id": STAYS}])));
@@ -225,7 +225,7 @@ fn missing_in_export(node: &Node) -> Vec<String> {
     let expected = [
         ("/view/tags", "Wilhelminaville"),
         ("/view/aliases", MAIL),
-        ("/view/aliases", "browser-qzx"),
+        ("/view/aliases", "browser-qzxjvkw"),
         ("/view/merges", MERGED),
         ("/view/journeys", "welcome"),
         ("/view/orders", "C-"),
@@ -240,7 +240,7 @@ fn missing_in_export(node: &Node) -> Vec<String> {
         ("/adapters/addresses", "dnd"),
         ("/adapters/campaign_rejects", "spring"),
         ("/adapters/erasure_requests", ID),
-        ("/adapters/tmf/customers", "party-qzx"),
+        ("/adapters/tmf/customers", "party-qzxjvkw"),
         ("/adapters/tmf/products", "of-the-merged"),
         ("/adapters/tmf/products", "sim-"),
         ("/adapters/tmf/messages", SPELLED),
