@@ -650,7 +650,7 @@ pub fn all(client: &RawClient) -> Vec<Body> {
             "POST",
             "/v1/holds".into(),
             json!({"scope": "channel", "id": "sms", "reason": "a wrong price", "by": "desk-7", "orders": true}),
-            &["by"],
+            &["by", "orders"],
         ),
     ]
 }
