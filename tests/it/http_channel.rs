@@ -383,8 +383,9 @@ fn a_message_with_its_receipt_takes_four_requests_to_the_customer_and_timer_tabl
     let system = System::start(|_| response_with(200, ""));
     let (server, keyspace) = crate::scylla::keyspace();
     let store = crate::scylla::on_keyspace(&server, &keyspace);
-    let home =
-        home(&format!("  sms: {{kind: webhook, url: '{}', timeout: 5s, retry_first: 10s}}", system.url), "");
+    let channel = format!("  sms: {{kind: webhook, url: '{}', timeout: 5s, retry_first: 10s}}", system.url);
+    // The calibration check reads a bounded sample of decisions, which here would be nearly all of them.
+    let home = home(&format!("{channel}\nlearning: {{enabled: false}}"), "");
     let home = home.with_settings(&store).with_settings(&[("RAPPORT_SHARD_COUNT", "4")]);
     let node = home.start();
     let customers = crate::outbound::customer_ids(40);
