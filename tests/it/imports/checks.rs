@@ -26,7 +26,7 @@ fn publish(client: &Client, text: &str) -> Json {
     serde_json::from_slice::<Json>(&reply.body).expect("JSON")["breaks"].take()
 }
 
-/// Charges are drawn anew each night and grow, debts are rare, and some plans change or are missing.
+/// Charges are redrawn each night and grow, debts are rare, and some plans change or are missing.
 fn nightly_file(night: u64, write_charges: &dyn Fn(f64) -> String) -> String {
     let mut rng = SplitMix64::new(night);
     let mut file = "customer,charges,debt,plan\n".to_owned();

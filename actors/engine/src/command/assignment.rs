@@ -542,7 +542,7 @@ fn group_in_holdout_report(report_id: &Name, control: Option<&Name>, buckets: u3
     }
 }
 
-/// The name under which the first treatment is recorded. For a partial holdout that is the exposure, which each phase needs anew.
+/// The name under which the first treatment is recorded. For a partial holdout that is the exposure, which is recorded per phase.
 fn divergence_key<'a>(holdout: &'a Holdout, turn: Turn<'a>) -> &'a Name {
     if holdout.matches.is_some() { turn.active.phases.holdouts.report_id(holdout) } else { &holdout.id }
 }

@@ -183,7 +183,7 @@ impl Customer {
         })
     }
 
-    /// `repeated` if a sale already covers the presentation, whoever reported it and however its order ended.
+    /// `repeated` if a sale already covers the presentation, regardless of its reporter and its order's result.
     pub(in crate::command) fn find_repeat(&self, purchase: &Purchase) -> Option<InternedStr> {
         let terms = &purchase.sale.terms;
         let mut same_offer = self.billing.ledger.sales.iter().filter(|sale| sale.terms.offer == terms.offer);
