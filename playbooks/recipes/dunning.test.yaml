@@ -1,0 +1,41 @@
+scenarios:
+  - name: three reminders, also from last night's file and without any consent
+    start: 2027-03-01T12:00
+    customers:
+      ann: {tags: {phone: "+491705550100"}}
+    timeline:
+      - {at: 0s, event: bill.overdue, time: -30h, data: {bill: B-1001, amount: 39.9}}
+    until: 14d
+    expect:
+      - {at: 1d, message: sms, contains: [friendly reminder, B-1001, "39.90"]}
+      - {at: 5d, message: sms, contains: not received}
+      - {at: 10d, message: sms, contains: Final reminder}
+
+  - name: a payment stops the reminders of its bill, and marketing waits for the last one
+    start: 2027-03-01T12:00
+    customers:
+      ann: {tags: {phone: "+491705550100"}, consents: [marketing, profiling]}
+    timeline:
+      - {at: 0s, event: bill.overdue, data: {bill: B-1001, amount: 39.9}}
+      - {at: 1h, event: bill.overdue, data: {bill: B-1002, amount: 15}}
+      - {at: 2d, event: bill.paid, data: {bill: B-1001, still_overdue: 15}}
+      - {at: 7d, event: bill.paid, data: {bill: B-1002, still_overdue: 0}}
+    until: 14d
+    expect:
+      - {at: 1d, message: sms, contains: B-1001}
+      - {at: 1d1h, message: sms, contains: B-1002}
+      - {at: 3d, tags: {in_arrears: true}}
+      - {at: 5d1h, message: sms, contains: B-1002}
+      - {tags: {in_arrears: false}}
+
+  - name: a payment at night cancels the reminder that waits for the morning
+    start: 2027-03-01T00:30
+    customers:
+      ann: {tags: {phone: "+491705550100"}}
+    timeline:
+      - {at: 0s, event: bill.overdue, data: {bill: B-1001, amount: 39.9}}
+      - {at: 1d6h, event: bill.paid, data: {bill: B-1001, still_overdue: 0}}
+    until: 14d
+    expect:
+      - {at: 1d, withheld: quiet_hours}
+      - {journey: dunning, goal: paid}

@@ -1,0 +1,36 @@
+# Payment reminders
+# Reminds of an unpaid bill 1, 5 and 10 days after it was due, and suspends marketing until it is paid.
+# Needs: bill.overdue when the due date passes, and bill.paid with the amount that is still overdue on other bills.
+journeys:
+  - id: dunning
+    purpose: service
+    entry: {on: bill.overdue, within: 3d, reentry: per key, key: data.bill}
+    exit_on: [{on: bill.paid, goal: paid}]
+    steps:
+      - {id: until-day-1, wait: {for: 1d}, then: first-reminder}
+      - id: first-reminder
+        message:
+          channel: sms
+          purpose: service
+          content: {text: "A friendly reminder: your bill {{ event.bill }} for {{ event.amount | money }} is still open. Pay in a minute at https://example.com/pay"}
+        then: until-day-5
+      - {id: until-day-5, wait: {for: 4d}, then: second-reminder}
+      - id: second-reminder
+        message:
+          channel: sms
+          purpose: service
+          content: {text: "We have not received {{ event.amount | money }} for bill {{ event.bill }}. Please pay, or ask us for more time: https://example.com/pay"}
+        then: until-day-10
+      - {id: until-day-10, wait: {for: 5d}, then: final-reminder}
+      - id: final-reminder
+        message:
+          channel: sms
+          purpose: service
+          content: {text: "Final reminder: please pay {{ event.amount | money }} for bill {{ event.bill }} now to avoid restrictions on your line: https://example.com/pay"}
+        then: end
+
+pauses:
+  - {id: overdue-bill, when: t.in_arrears}
+
+quiet_hours:
+  - {match: "c.offer == 'dunning'", local: ["20:00-09:00"]}

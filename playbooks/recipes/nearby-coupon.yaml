@@ -1,0 +1,32 @@
+# Nearby coupon
+# Offers a voucher to a customer who is near one of your shops, within half an hour or not at all.
+# Needs: location.seen from your app, consent to location, your shops as fences, and codes from `rapport voucher add shop-coupons FILE`.
+fences:
+  - {id: flagship-store, lat: 52.5219, lon: 13.4132, radius_m: 150, group: shops}
+
+vouchers:
+  - {id: shop-coupons}
+
+offers:
+  - id: accessories-coupon
+    title: 20% off accessories
+    journey_only: true
+    value: {clv: 6}
+    trigger: {at: t.near_shop_since, lives: 30m}
+    order: shop-coupon-code
+    content:
+      sms: {text: "You are just around the corner! Drop in today for 20% off cases, chargers and headphones. Reply YES for your code."}
+
+orders:
+  - {id: shop-coupon-code, voucher: shop-coupons}
+
+journeys:
+  - id: nearby-coupon
+    entry: {when: "has(t.near_shop_since)", reentry: 30d}
+    steps:
+      - {id: offer, offer: accessories-coupon, send: sms, on_accept: issue-code, on_ignore: {after: 4h, then: end}}
+      - {id: issue-code, order: shop-coupon-code, then: code, else: apology}
+      - id: code
+        message: {channel: sms, purpose: service, content: {text: "Your code is {{ order.code }}. Show it at the till for 20% off accessories."}}
+        then: end
+      - {id: apology, message: {channel: sms, purpose: service, content: {text: order-failed}}, then: end}

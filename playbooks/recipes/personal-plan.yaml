@@ -1,0 +1,33 @@
+# Personal plan
+# Offers a plan whose volume and price are computed from the customer's last three months of usage.
+# Needs: data.used for three months, or an import of usage_mb_month_1, usage_mb_month_2 and usage_mb_month_3.
+price_plans:
+  - id: made-to-measure
+    unit: GB
+    volume: {formula: "(t.usage_mb_month_1 + t.usage_mb_month_2 + t.usage_mb_month_3) / 3000", step: 1, round: up, max: 60}
+    price: {formula: "4.99 + 0.75 * c.volume"}
+    lasts: 30d
+
+offers:
+  - id: made-to-measure
+    title: A plan made for you
+    journey_only: true
+    price_plan: made-to-measure
+    value: {clv: "c.price * 3"}
+    order: add-personal-plan
+    content:
+      sms: {text: "We have sized a plan to the way you use your phone: {{ plan.volume }} {{ plan.unit }} for {{ plan.price | money }}, valid until {{ plan.valid_to | date }}. Reply YES to get it."}
+
+orders:
+  - {id: add-personal-plan, to: charging, done_when: taken, data: {gb: c.volume, price: c.price}}
+
+journeys:
+  - id: personal-plan
+    entry: {when: "min(t.usage_mb_month_1, t.usage_mb_month_2, t.usage_mb_month_3) >= 2000", daily: "10:00", reentry: 90d}
+    steps:
+      - {id: offer, offer: made-to-measure, send: sms, on_accept: activate, on_ignore: {after: 7d, then: end}}
+      - {id: activate, order: add-personal-plan, then: confirmation, else: apology}
+      - id: confirmation
+        message: {channel: sms, purpose: service, content: {text: "Your personal plan is active. You can follow your usage in our app."}}
+        then: end
+      - {id: apology, message: {channel: sms, purpose: service, content: {text: order-failed}}, then: end}

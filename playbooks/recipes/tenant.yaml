@@ -1,0 +1,14 @@
+# The tenant and contact policy under which the recipes are tested. `rapport recipe add` leaves yours as they are.
+edition: 2
+tenant: {zone: Europe/Berlin, currency: EUR}
+kpi: {active: clv}
+
+caps:
+  - {id: marketing-week, match: "c.purpose == 'marketing'", limit: 2, window: {rolling: 7d}}
+
+quiet_hours:
+  - {match: "c.purpose == 'marketing'", local: ["21:00-08:00"]}
+
+# There is no rule for acceptances, because offers of the family `bundle` are bought again and again.
+suppress:
+  - {on: rejected, scope: offer, then: 90d}

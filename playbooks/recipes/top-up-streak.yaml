@@ -1,0 +1,17 @@
+# Top-up streak
+# Rewards every third top-up in a month with free data, up to four times.
+# Needs: topup.completed, with the id of the top-up.
+orders:
+  - {id: add-streak-bonus, to: charging, done_when: taken, data: {gb: 1}, limit: {count: 4, window: {calendar: month}}}
+
+journeys:
+  - id: top-up-streak
+    entry: {on: topup.completed, when: "t.topups_month in [3, 6, 9, 12]", reentry: per key, key: data.topup}
+    steps:
+      - {id: add-bonus, order: add-streak-bonus, then: confirmation, else: end}
+      - id: confirmation
+        message:
+          channel: sms
+          purpose: marketing
+          content: {text: "Three top-ups, one reward: we have added 1 GB of free data to your account. Enjoy!"}
+        then: end
