@@ -30,7 +30,8 @@ journeys:
         message: {channel: sms, purpose: marketing, content: {text: "How likely are you to recommend us to a friend? Please reply with a number from 0 (not at all) to 10 (very likely)."}}
         then: answer
         else: end
-      - {id: answer, wait: {event: rapport.reply, when: "number(data.text) >= 0 && number(data.text) <= 6", timeout: 3d}, then: call-back, else: end}
+      - {id: answer, wait: {event: rapport.reply, when: "number(data.text) >= 0 && number(data.text) <= 10", timeout: 3d}, then: score, else: end}
+      - {id: score, branch: [{when: "number(data.text) <= 6", then: call-back}, {then: thanks}]}
       - {id: call-back, order: low-score-call-back, then: call-notice, else: thanks}
       - {id: call-notice, message: {channel: sms, purpose: service, content: {text: "Thank you for being honest. We would like to put things right, and will call you shortly."}}, then: end}
       - {id: thanks, message: {channel: sms, purpose: service, content: {text: "Thank you for your feedback. It helps us to get better."}}, then: end}

@@ -16,7 +16,9 @@ journeys:
     entry: {when: "t.topups_90d >= 5 && t.topup_mean_90d >= 15", reentry: 180d}
     steps:
       - {id: offer, offer: postpaid-plan, send: sms, on_accept: switch-plan, on_ignore: {after: 7d, then: end}}
-      - {id: switch-plan, order: change-contract, then: confirmation, else: apology}
+      - {id: switch-plan, order: change-contract, then: leave-prepaid, else: apology}
+      # Without a last top-up, the recipes for prepaid customers no longer start.
+      - {id: leave-prepaid, set_tag: {last_topup_at: null}, then: confirmation}
       - id: confirmation
         message: {channel: sms, purpose: service, content: {text: "Welcome to your monthly plan! It is active now, and your remaining credit goes towards your first bill."}}
         then: switched

@@ -14,7 +14,7 @@ offers:
 
 journeys:
   - id: roaming-welcome
-    entry: {on: roaming.started, within: 6h, reentry: per key, key: data.trip}
+    entry: {on: roaming.started, within: 6h, reentry: per key, key: "[data.trip, data.country]"}
     exit_on: [{on: roaming.ended}]
     steps:
       - id: prices

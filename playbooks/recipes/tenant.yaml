@@ -12,3 +12,6 @@ quiet_hours:
 # There is no rule for acceptances, because offers of the family `bundle` are bought again and again.
 suppress:
   - {on: rejected, scope: offer, then: 90d}
+
+holdouts:
+  - {id: universal, share: 0.05, salt: recipes}

@@ -17,7 +17,7 @@ orders:
 
 journeys:
   - id: win-back
-    entry: {when: "days_since(t.last_topup_at) >= 30", daily: "10:00", reentry: 90d}
+    entry: {when: "days_since(t.last_topup_at) >= 30 && days_since(t.last_topup_at) < 365", daily: "10:00", reentry: 90d}
     steps:
       - {id: offer, offer: comeback-bonus, send: sms, on_accept: add-bonus, on_ignore: {after: 7d, then: end}}
       - {id: add-bonus, order: add-comeback-bonus, then: confirmation, else: apology}

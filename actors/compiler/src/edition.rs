@@ -68,6 +68,7 @@ pub(crate) fn resolve_defaults(source: &mut Source) -> Vec<ResolvedDefault> {
         resolve_sales_defaults(source, &mut resolver);
         resolve_regional_defaults(source, &mut resolver);
         resolver.resolve_offer_steps(source);
+        resolver.resolve_prices(source);
     }
     resolver.resolved
 }
@@ -120,6 +121,22 @@ fn resolve_regional_defaults(source: &mut Source, resolver: &mut Resolver) {
     }
 }
 
+/// Replaces a variable in a formula; `None` if the formula does not read it.
+fn replace_name(formula: &str, name: &str, replacement: &str) -> Option<String> {
+    if !formula.contains(name) {
+        return None;
+    }
+    let is_separator = |ch: char| !ch.is_alphanumeric() && !"._".contains(ch);
+    let replace = |word: &str| {
+        if word.trim_end_matches(is_separator) == name {
+            word.replace(name, replacement)
+        } else {
+            word.to_owned()
+        }
+    };
+    Some(formula.split_inclusive(is_separator).map(replace).collect()).filter(|replaced| replaced != formula)
+}
+
 #[derive(Default)]
 struct Resolver {
     resolved: Vec<ResolvedDefault>,
@@ -134,6 +151,22 @@ impl Resolver {
                 if let Some(on_ignore) = &mut step.on_ignore {
                     let name = format!("{label}: on_ignore.from");
                     self.set_default(&mut on_ignore.from, "sent".to_owned(), step.id.at, name);
+                }
+            }
+        }
+    }
+
+    /// Only a price plan gives `c.price` a value in a decision. For any other offer it defaults to the offer's own price.
+    fn resolve_prices(&mut self, source: &mut Source) {
+        for offer in &mut source.offers {
+            let Some(price) = offer.price.as_ref().map(|price| format!("{:?}", price.value)) else {
+                continue;
+            };
+            for formula in offer.value.values_mut() {
+                if let Some(resolved) = replace_name(&formula.value, "c.price", &price) {
+                    formula.value = resolved;
+                    let description = format!("offer {}: c.price defaults to {price}", offer.id.value);
+                    self.resolved.push(ResolvedDefault { at: formula.at, description });
                 }
             }
         }

@@ -240,10 +240,25 @@ pub enum Reentry {
     After {
         ms: i64,
     },
-    /// Once per value of the formula, such as a trip number.
-    PerKey(Formula),
+    /// Once per value of the key, such as a trip number.
+    PerKey(EntryKey),
     /// Once per calendar period in the customer's zone. Months are billing months.
     Per(CalendarUnit),
+}
+
+/// The formulas whose values together identify an instance. There is at least one.
+#[derive(Debug)]
+pub struct EntryKey(pub Vec<Formula>);
+
+impl EntryKey {
+    pub fn reads_tags(&self) -> impl Iterator<Item = TagNumber> {
+        self.0.iter().flat_map(Formula::reads_tags)
+    }
+
+    /// Whether the key reads a field of the event.
+    pub fn reads_event(&self) -> bool {
+        self.0.iter().any(|part| !part.reads_data().is_empty())
+    }
 }
 
 /// A step's index; `None`: the end.

@@ -322,6 +322,11 @@ impl Rule {
         self.0.properties.context()
     }
 
+    /// Fields of the event that the rule reads.
+    pub fn reads_data(&self) -> Vec<Name> {
+        self.rest().map(data_fields).unwrap_or_default()
+    }
+
     /// Whether the rule uses `owns()`.
     #[inline]
     pub fn reads_products(&self) -> bool {
@@ -392,6 +397,16 @@ impl Rule {
     }
 }
 
+fn data_fields(expr: &expr::Expr) -> Vec<Name> {
+    let mut fields = Vec::new();
+    expr.visit(&mut |node| {
+        if let expr::Expr::Data(field) | expr::Expr::HasData(field) = node {
+            fields.push(Name::clone(field));
+        }
+    });
+    fields
+}
+
 impl Formula {
     /// Compiles a numeric formula.
     #[inline]
@@ -414,9 +429,27 @@ impl Formula {
         Formula::compile(text, scope, ExpectedType::Any)
     }
 
+    /// Compiles one formula of any type, or a list of several such as `[data.trip, data.country]`.
+    pub fn one_or_list(text: &str, scope: &Scope<'_>) -> Result<Vec<Formula>, Vec<RuleError>> {
+        let trees = match parse::parse(text).map_err(|error| vec![error])? {
+            parse::RuleTree::List(trees) if trees.len() > 1 => trees,
+            tree => vec![tree],
+        };
+        trees.iter().map(|tree| Formula::from_tree(tree, text, scope, ExpectedType::Any)).collect()
+    }
+
     fn compile(text: &str, scope: &Scope<'_>, expected: ExpectedType) -> Result<Formula, Vec<RuleError>> {
         let tree = parse::parse(text).map_err(|error| vec![error])?;
-        let expr = check::formula(&tree, scope, expected)?;
+        Formula::from_tree(&tree, text, scope, expected)
+    }
+
+    fn from_tree(
+        tree: &parse::RuleTree,
+        text: &str,
+        scope: &Scope<'_>,
+        expected: ExpectedType,
+    ) -> Result<Formula, Vec<RuleError>> {
+        let expr = check::formula(tree, scope, expected)?;
         let reads = RuleDependencies::from_expr(&expr, scope);
         let properties =
             RuleProperties::new(text, Some(reads).filter(|reads| *reads != RuleDependencies::default()));
@@ -458,13 +491,7 @@ impl Formula {
 
     /// Fields of the event that the formula reads.
     pub fn reads_data(&self) -> Vec<Name> {
-        let mut fields = Vec::new();
-        self.0.code.visit(&mut |node| {
-            if let expr::Expr::Data(field) | expr::Expr::HasData(field) = node {
-                fields.push(Name::clone(field));
-            }
-        });
-        fields
+        data_fields(&self.0.code)
     }
 
     /// The formula as its author wrote it. Not for agents: it may name private tags.

@@ -20,6 +20,7 @@ use playbook::base::msgpack;
 use playbook::base::nearest::suggest;
 use playbook::base::timestamp::{DAY_MS, Timestamp};
 use playbook::base::value::{Name, Value};
+use playbook::base::version::ClusterVersion;
 use playbook::channels::PREFERRED;
 use playbook::contact_rules::CalendarUnit;
 use playbook::contents::ANY_CHANNEL;
@@ -27,11 +28,10 @@ use playbook::dictionary::tag_value;
 use playbook::experiments::{Experiment, step_key};
 use playbook::extras::Variant;
 use playbook::journeys::{
-    Action, DelayedTransition, ExitCondition, Journey, JourneyCatalogue, JourneyEntry, JourneyStep,
+    Action, DelayedTransition, EntryKey, ExitCondition, Journey, JourneyCatalogue, JourneyEntry, JourneyStep,
     MessageStep, NoResponseTransition, OfferStep, OrderStep, Reentry, StepTarget, Wait, WaitCondition,
 };
 use playbook::placeholder::placeholders;
-use playbook::rules::expr::Expr;
 use playbook::{
     Contents, DataField, EventType, Formula, PreferredChannel, Rule, TagKind, TagNumber, TagValue, UseCase,
 };
@@ -205,7 +205,7 @@ fn compile_journey(
     Some(compiled)
 }
 
-/// The event fields that the journey's messages and orders reference.
+/// The event fields that the journey's messages, branches and orders reference.
 fn saved_event_fields(
     journey: &str,
     steps: &[JourneyStep],
@@ -237,13 +237,10 @@ fn saved_event_fields(
                         );
                     });
                 }
-                for condition in message.conditions.values().filter_map(Rule::rest) {
-                    condition.visit(&mut |expr| {
-                        if let Expr::Data(field) | Expr::HasData(field) = expr {
-                            fields.insert(Name::clone(field));
-                        }
-                    });
-                }
+                fields.extend(message.conditions.values().flat_map(Rule::reads_data));
+            }
+            Action::Branch(branches) => {
+                fields.extend(branches.iter().flat_map(|(when, _)| when).flat_map(Rule::reads_data));
             }
             Action::Order(step) => {
                 fields.extend(
@@ -286,8 +283,12 @@ impl JourneyCompiler<'_, '_> {
         }
         let reentry = match (&entry.reentry, &entry.key) {
             (Some(text), Some(key)) if text.value == "per key" => {
-                let compiled = Formula::any_type(&key.value, &cx.scope().with_data(data));
-                Reentry::PerKey(cx.ok_or_report(compiled, key, &label)?)
+                let compiled = Formula::one_or_list(&key.value, &cx.scope().with_data(data));
+                let parts = cx.ok_or_report(compiled, key, &label)?;
+                if parts.len() > 1 {
+                    cx.require_version(key.at, "a list as the key", ClusterVersion::V2);
+                }
+                Reentry::PerKey(EntryKey(parts))
             }
             (Some(text), None) if text.value == "per key" => {
                 return cx.fail(
@@ -478,8 +479,16 @@ impl JourneyCompiler<'_, '_> {
         cx: &mut CompileContext<'_>,
     ) -> Option<Vec<(Option<Rule>, StepTarget)>> {
         let mut branches = Vec::new();
+        let data = self.events.iter().flat_map(|event| event.data.clone()).collect();
         for branch in &step.branch {
-            let when = optional(&branch.when, |text| cx.rule_for_all_purposes(text, label))?;
+            let when = optional(&branch.when, |text| {
+                let rule = cx.rule_with_data(text, &data, label)?;
+                cx.check_rule_unrestricted(&rule, text.at, label);
+                if !rule.reads_data().is_empty() {
+                    cx.require_version(text.at, "a branch that reads data", ClusterVersion::V2);
+                }
+                Some(rule)
+            })?;
             branches.push((when, self.target(&branch.then, cx)?));
         }
         if branches.last().is_none_or(|(when, _)| when.is_some()) {

@@ -16,6 +16,7 @@ use jiff::tz::TimeZone;
 use playbook::base::case_folding::is_same_name;
 use playbook::base::nearest::suggest;
 use playbook::base::value::{Name, Value};
+use playbook::fields::PLAN_FIELDS;
 use playbook::offer::{Offer, OfferKind, Validity};
 use playbook::vocabulary::{OWN, PURPOSES};
 use playbook::{Affinity, Contents, EventType, Formula, Partner, Tag, TagKind, TagNumber, TagValue, UseCase};
@@ -226,9 +227,15 @@ fn purpose(text: Option<&Text>, label: &str, cx: &mut CompileContext<'_>) -> Nam
 
 /// Checks every value formula and returns the active KPI's.
 fn value(raw: &RawOffer, kpi: &str, label: &str, cx: &mut CompileContext<'_>) -> Option<Formula> {
+    let has_plan = raw.extras.as_ref().is_some_and(|extras| extras.price_plan.is_some());
     let mut active = None;
     for (key, text) in &raw.value {
         let formula = cx.number_formula(text, format_args!("{label}, value in {key}"));
+        let mut fields = formula.iter().flat_map(Formula::reads_context);
+        if let Some(field) = fields.find(|field| !has_plan && PLAN_FIELDS.contains(&&***field)) {
+            let message = format!("{label}: its value reads c.{field}, which it does not have");
+            cx.warning(text.at, message, "write the amount; as it is, the offer is never made");
+        }
         if key == kpi {
             active = formula;
         }

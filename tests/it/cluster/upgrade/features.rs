@@ -53,6 +53,27 @@ const FEATURES: &[Feature] = &[
     },
     Feature {
         since: ClusterVersion::V2,
+        keyword: "list",
+        request: |client| {
+            let entry = json!({"when": "t.age > 200", "reentry": "per key", "key": "[t.age, t.age + 1]"});
+            let journey = json!({"entry": entry, "steps": [{"id": "done", "exit": "done"}]});
+            publish_item(client, "journeys", "by-two-values", &journey)
+        },
+    },
+    Feature {
+        since: ClusterVersion::V2,
+        keyword: "data",
+        request: |client| {
+            let text = "events: [{type: scored, data: {score: int}}]
+journeys:
+  - id: by-score
+    entry: {on: scored}
+    steps: [{id: score, branch: [{when: data.score < 7, then: end}, {then: end}]}]";
+            publish_file(client, "scores.yaml", text)
+        },
+    },
+    Feature {
+        since: ClusterVersion::V2,
         keyword: "notice",
         request: |client| {
             let run = json!({"run": "terms", "channel": "sms", "purpose": "regulatory", "notice": true});

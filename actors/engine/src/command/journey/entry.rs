@@ -296,13 +296,15 @@ pub(crate) struct CurrentEvent<'a> {
 /// The instance key; `None`: the journey requires one and the event has none.
 pub(super) fn instance_key(journey: &Journey, inputs: &JourneyInputs<'_>) -> Option<Option<Name>> {
     let Reentry::PerKey(key) = &journey.entry.reentry else { return Some(None) };
-    let text = match key.scalar(inputs)? {
+    let format = |value| match value {
         Scalar::Text(text) | Scalar::Name(text) => text.to_owned(),
         Scalar::Int(int) => int.to_string(),
         Scalar::Number(number) => number.to_string(),
         Scalar::Bool(bool) => bool.to_string(),
         Scalar::Time(at) => at.to_string(),
     };
+    let parts = key.0.iter().map(|part| part.scalar(inputs).map(format)).collect::<Option<Vec<String>>>()?;
+    let text = parts.join(", ");
     Some(Some(if text.len() <= KEY_BYTES_MAX {
         text.as_str().into()
     } else {

@@ -144,7 +144,7 @@ impl Customer {
         turn: Turn<'_>,
     ) -> bool {
         let inputs = JourneyInputs::new(self, journey, Some(event), turn);
-        let has_key = matches!(&journey.entry.reentry, Reentry::PerKey(key) if !key.reads_data().is_empty())
+        let has_key = matches!(&journey.entry.reentry, Reentry::PerKey(key) if key.reads_event())
             && instance_key(journey, &inputs).is_some();
         !is_for_other_instance(journey, instance, &inputs)
             && (has_key

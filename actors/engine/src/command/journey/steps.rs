@@ -39,6 +39,8 @@ pub(crate) struct JourneyInputs<'a> {
     customer: &'a Customer,
     playbook: &'a Playbook,
     event: Option<&'a CurrentEvent<'a>>,
+    /// The fields that an instance saved from its events. They are read when there is no current event.
+    saved_fields: &'a [(Name, Value)],
     now: Timestamp,
     pub(super) may_read_tags: bool,
 }
@@ -63,7 +65,14 @@ impl<'a> JourneyInputs<'a> {
     ) -> Self {
         let may_read_tags = is_service(purpose)
             || customer.consents.permits_profiling("any", &turn.active.playbook.default_bases, turn.now);
-        JourneyInputs { customer, playbook: &turn.active.playbook, event, now: turn.now, may_read_tags }
+        JourneyInputs {
+            customer,
+            playbook: &turn.active.playbook,
+            event,
+            saved_fields: &[],
+            now: turn.now,
+            may_read_tags,
+        }
     }
 }
 
@@ -75,7 +84,10 @@ impl RuleInputs for JourneyInputs<'_> {
     }
 
     fn data(&self, path: &str) -> Option<Scalar<'_>> {
-        Scalar::from_value(self.event?.data.at(path)?)
+        Scalar::from_value(match self.event {
+            Some(event) => event.data.at(path)?,
+            None => &self.saved_fields.iter().find(|(name, _)| **name == *path)?.1,
+        })
     }
 
     fn event_time(&self) -> Option<Timestamp> {
@@ -414,7 +426,10 @@ impl Customer {
                 self.evaluate_wait(instance, journey, wait, turn)
             }
             Action::Branch(branches) => {
-                let inputs = JourneyInputs::new(self, journey, None, turn);
+                let inputs = JourneyInputs {
+                    saved_fields: &instance.event,
+                    ..JourneyInputs::new(self, journey, None, turn)
+                };
                 let holds = |when: &Rule| when.holds(&inputs) == Some(true);
                 let taken = branches.iter().find(|(when, _)| when.as_ref().is_none_or(holds));
                 NextStep::To(taken.and_then(|(_, then)| *then))

@@ -181,7 +181,7 @@ pub(super) fn is_for_other_instance(
     instance: &JourneyInstance,
     inputs: &JourneyInputs<'_>,
 ) -> bool {
-    matches!(&journey.entry.reentry, Reentry::PerKey(key) if !key.reads_data().is_empty())
+    matches!(&journey.entry.reentry, Reentry::PerKey(key) if key.reads_event())
         && instance_key(journey, inputs).is_some_and(|key| key != instance.key)
 }
 
