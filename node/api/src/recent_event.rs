@@ -76,3 +76,21 @@ pub struct RecentEventsAnswer {
     /// How many events were refused since each node started, by code.
     pub refused: BTreeMap<String, u64>,
 }
+
+/// Selects an event type.
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct LastEventQuery {
+    /// The event type. The playbook need not declare it.
+    #[serde(rename = "type")]
+    pub kind: String,
+}
+
+/// The latest event of a type.
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+pub struct LastEventAnswer {
+    /// The time of its arrival, within a second; null if none has arrived since the nodes started.
+    pub at: Option<Time>,
+    /// The error code; null unless it was rejected.
+    pub code: Option<String>,
+}

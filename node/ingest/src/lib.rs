@@ -7,6 +7,7 @@ mod event_sink;
 mod segment;
 mod retirements;
 mod recent_events;
+mod last_events;
 pub mod lines;
 mod batches;
 mod imports;

@@ -7,6 +7,7 @@
 //! An erasure writes a marker before it reads the rows, and a node reads the markers after it has written its rows. So one of the
 //! two deletes the events that were still buffered.
 
+use crate::last_events::LastEvents;
 use actix_web::web;
 use node_api::recent_event::{RecentEvent, RecentEventsAnswer, RecentEventsQuery};
 use node_api::time::Time;
@@ -48,6 +49,7 @@ pub struct RecentEvents {
     accepted_at_ms: AtomicI64,
     buffer: Mutex<EventBuffer>,
     versions: RowVersions,
+    pub(crate) last: LastEvents,
 }
 
 #[derive(Clone, Debug, Default)]
@@ -67,10 +69,12 @@ impl RecentEvents {
             accepted_at_ms: AtomicI64::new(0),
             buffer: Mutex::default(),
             versions: RowVersions::default(),
+            last: LastEvents::default(),
         }
     }
 
     pub fn record_accepted(&self, now: Timestamp, customer: &CustomerId, id: &str, kind: &str) {
+        self.last.record(now, kind, None);
         let last = self.accepted_at_ms.load(Ordering::Relaxed);
         if now.ms() < last.saturating_add(SAMPLE_INTERVAL_MS) {
             return;
@@ -87,6 +91,7 @@ impl RecentEvents {
         event: (&str, &str),
         error: (&str, &str),
     ) {
+        self.last.record(now, event.1, Some(error.0));
         let code = Some(error.0.to_owned());
         let detail = Some(error.1.to_owned());
         self.push(RecentEvent { code, detail, ..self.event(now, customer, event.0, event.1) });
@@ -193,6 +198,7 @@ async fn store_new(core: &Core) -> Result<(), Box<dyn std::error::Error>> {
     let events = buffer.by_key(core).await?;
     let version = recent.versions.next(now.ms(), 0);
     let mut rows = vec![row(COUNTS, &recent.node, version, serde_json::to_vec(&buffer.codes)?, now)];
+    rows.extend(recent.last.to_row(&recent.node, version, now)?);
     for (key, event) in &events {
         rows.push(row(EVENTS, key, version, serde_json::to_vec(event)?, event.at.0));
     }
@@ -260,7 +266,10 @@ fn row(partition: &str, key: &str, version: i64, value: Vec<u8>, at: Timestamp) 
     Row { partition: partition.to_owned(), key: key.to_owned(), version, value, expires_at_ms }
 }
 
-async fn read<T: DeserializeOwned>(core: &Core, partition: &str) -> Result<Vec<(Row, T)>, StoreError> {
+pub(crate) async fn read<T: DeserializeOwned>(
+    core: &Core,
+    partition: &str,
+) -> Result<Vec<(Row, T)>, StoreError> {
     let decode = |row: Row| {
         let value =
             serde_json::from_slice(&row.value).map_err(|error| unreadable(&row.key, &error.to_string()))?;

@@ -25,6 +25,10 @@ pub(crate) const ROUTES: &[Route] = &[
              pseudonym.",
         )
         .errors(&[400, 503]),
+    route!(Get, "/v1/events/last", "getLastEvent", SeePlaybooks, crate::last_events::show)
+        .partial()
+        .summary("Get when an event of one type last arrived, declared or not, and whether it was rejected.")
+        .errors(&[400, 503]),
     route!(Post, "/v1/cloudevents", "postCloudEvents", Events, event_sink::post)
         .limits(Limits::RECORDS)
         .summary("A sink for senders of CloudEvents: the status says whether each event is durable.")
