@@ -5,6 +5,7 @@
 pub mod demo;
 pub mod node;
 pub mod playbook;
+mod recipe;
 pub mod customer;
 pub mod import;
 pub mod cluster;
@@ -42,7 +43,7 @@ use remote::Remote;
 /// The sections of `rapport --help`, which group commands by the kind of user.
 const GROUPS: [(&str, &[&str]); 5] = [
     ("Getting started", &["demo"]),
-    ("Marketers", &["playbook", "campaign", "journey", "customer", "voucher", "partner", "report"]),
+    ("Marketers", &["playbook", "recipe", "campaign", "journey", "customer", "voucher", "partner", "report"]),
     ("Data scientists", &["learning", "experiment", "backtest", "tags"]),
     ("Integrators", &["import", "export", "feed", "hub", "plan"]),
     (
@@ -73,6 +74,9 @@ pub enum Command {
     /// Validate, compare and activate playbooks
     #[command(subcommand)]
     Playbook(playbook::PlaybookCommand),
+    /// List ready-made, tested programmes, and add one to a playbook
+    #[command(subcommand)]
+    Recipe(recipe::RecipeCommand),
     /// Inspect, merge or erase customers, and request decisions
     #[command(subcommand)]
     Customer(Remote<customer::CustomerCommand>),
@@ -171,6 +175,7 @@ pub fn run(cli: Cli) -> Result<(), Failure> {
         Command::Demo(args) => demo::run(&args),
         Command::Node(args) => node::run(*args),
         Command::Playbook(command) => playbook::run(command),
+        Command::Recipe(command) => recipe::run(&command),
         Command::Customer(Remote(command, call)) => customer::run(command, &call),
         Command::Import(command) => import::run(&command),
         Command::Cluster(command) => cluster::run(&command),

@@ -54,6 +54,7 @@ mod phone_numbers;
 mod plans;
 mod playbooks;
 mod preflight;
+mod recipes;
 mod scenarios;
 mod cli;
 mod demo;

@@ -24,8 +24,10 @@ const ITEM_CHANGES_MAX: usize = 100;
 const LOCATED_DIAGNOSTICS_MAX: usize = 20;
 
 /// Sections without ids that are edited as one item, whose id is the section's name. That item has a list under `entries`.
-const WHOLE_SECTIONS: [&str; 6] =
-    ["kpi", "learning", "context_weights", "channels", "quiet_hours", "suppress"];
+const WHOLE_SECTIONS: [&str; 7] =
+    ["kpi", "learning", "context_weights", "channels", "quiet_hours", "suppress", REPLIES];
+/// A map whose item has it under `entries` too, because `id` is the code of a language.
+const REPLIES: &str = "replies";
 /// Sections whose item combines the entries of all files. An edit moves them all into the first file.
 const MULTI_FILE_SECTIONS: [&str; 2] = ["quiet_hours", "suppress"];
 /// The section whose items use `type` as their id.
@@ -181,6 +183,7 @@ fn section_to_items(section: &str, content: Json) -> Vec<Json> {
             items
         }
         (Json::Array(entries), true) => vec![json!({"id": section, "entries": entries})],
+        (languages, true) if section == REPLIES => vec![json!({"id": section, "entries": languages})],
         (Json::Object(mut fields), true) => {
             fields.insert("id".to_owned(), section.into());
             vec![fields.into()]

@@ -1,0 +1,308 @@
+//! The ready-made programmes of `playbooks/recipes`, and how one is merged into a playbook.
+//!
+//! A recipe's file has its own items. The attributes, events, channels and orders that it uses come from `shared.yaml` (`shared`).
+//! [`Recipe::plan`] compares both with a playbook. The console submits that plan as edits, and [`Recipe::add_to`] writes it to files.
+
+mod shared;
+
+use crate::edits::{apply_all, find_item};
+use crate::yaml_edit::{YamlFile, json_equals};
+use crate::{PlaybookFiles, list_diagnostics};
+use compiler::compile::compile;
+use node_api::playbook_edit::{EditAction, ItemEdit};
+use node_api::value::plain_text;
+use playbook::base::nearest::suggest;
+use playbook::replies::REPLY_EVENT;
+use playbook::{Diagnostic, Dictionary, Severity};
+use serde_json::{Value as Json, json};
+
+/// The declarations that recipes share.
+pub const SHARED: &str = include_str!("../../../playbooks/recipes/shared.yaml");
+/// The tenant and contact policy that the scenarios assume.
+const TENANT: &str = include_str!("../../../playbooks/recipes/tenant.yaml");
+/// The sub-directory of a playbook that holds its recipes.
+const DIRECTORY: &str = "recipes/";
+/// The KPI in which recipes state their offers' values.
+const KPI: &str = "clv";
+/// The family of offers that customers accept repeatedly.
+const REPEATABLE_FAMILY: &str = "bundle";
+/// The only section of a recipe whose entries have no ids.
+const QUIET_HOURS: &str = "quiet_hours";
+
+macro_rules! recipes {
+    ($($name:literal,)*) => {
+        &[$(Recipe {
+            name: $name,
+            text: include_str!(concat!("../../../playbooks/recipes/", $name, ".yaml")),
+            scenarios: include_str!(concat!("../../../playbooks/recipes/", $name, ".test.yaml")),
+        }),*]
+    };
+}
+
+/// All recipes, in the order in which they are listed.
+pub const RECIPES: &[Recipe] = recipes![
+    "welcome",
+    "low-balance",
+    "recharge-and-get",
+    "top-up-streak",
+    "bundle-expiry",
+    "data-warning",
+    "personal-plan",
+    "roaming-welcome",
+    "prepaid-to-postpaid",
+    "contract-renewal",
+    "price-rise-notice",
+    "dunning",
+    "win-back",
+    "save-desk",
+    "port-out",
+    "dropped-calls",
+    "abandoned-cart",
+    "device-insurance",
+    "nearby-coupon",
+    "birthday",
+];
+
+/// A programme with its scenarios.
+#[derive(Debug)]
+pub struct Recipe {
+    /// Also the id of its first journey.
+    pub name: &'static str,
+    /// Its playbook file, which begins with three comment lines: the title, the summary and the data that it needs.
+    pub text: &'static str,
+    /// Its file for `playbook test`.
+    pub scenarios: &'static str,
+}
+
+/// What adding a recipe changes in one playbook.
+#[derive(Debug, Default)]
+pub struct Plan {
+    /// The recipe's own items that the playbook lacks.
+    pub items: Vec<ItemEdit>,
+    /// The shared declarations that the playbook lacks.
+    pub declarations: Vec<ItemEdit>,
+    /// The event types that other systems must send.
+    pub events: Vec<String>,
+    /// The attributes that it reads and no event sets.
+    pub imported_tags: Vec<String>,
+    /// What the user should do before relying on it.
+    pub warnings: Vec<String>,
+    /// The recipe's file, without the items that the playbook has.
+    document: Json,
+}
+
+/// Why a recipe was not added. Nothing has changed.
+#[derive(Debug, thiserror::Error)]
+pub enum RecipeError {
+    /// No recipe has this name.
+    #[error("there is no recipe {name}; {fix}")]
+    Unknown { name: String, fix: String },
+    /// The playbook uses one of the recipe's names for something else.
+    #[error("{0}")]
+    Conflict(String),
+    /// The playbook does not compile with the recipe.
+    #[error("the playbook would be invalid with this recipe:\n{}", list_diagnostics(.0))]
+    Invalid(Vec<Diagnostic>),
+}
+
+/// The playbook of all recipes and all shared declarations.
+pub fn playbook_files() -> PlaybookFiles {
+    let recipes = RECIPES.iter().map(|recipe| (recipe.name, recipe.text));
+    let files = [("tenant", TENANT), ("shared", SHARED)].into_iter().chain(recipes);
+    files.map(|(name, text)| (format!("{name}.yaml"), text.to_owned())).collect()
+}
+
+/// Finds a recipe by name.
+pub fn find(name: &str) -> Result<&'static Recipe, RecipeError> {
+    RECIPES.iter().find(|recipe| recipe.name == name).ok_or_else(|| {
+        let names = RECIPES.iter().map(|recipe| recipe.name);
+        RecipeError::Unknown { name: name.to_owned(), fix: suggest(name, names, "see `rapport recipe list`") }
+    })
+}
+
+impl Recipe {
+    pub fn title(&self) -> &'static str {
+        self.header_line(0)
+    }
+
+    pub fn summary(&self) -> &'static str {
+        self.header_line(1)
+    }
+
+    /// The data that it needs, as the rest of a sentence that begins with "Needs".
+    pub fn needs(&self) -> &'static str {
+        self.header_line(2).trim_start_matches("Needs: ")
+    }
+
+    /// The name and text of its scenario file in a playbook's directory.
+    pub fn scenario_file(&self) -> (String, String) {
+        (format!("{DIRECTORY}{}.test.yaml", self.name), self.scenarios.to_owned())
+    }
+
+    /// Merges the recipe into a playbook's files, and returns what it has changed. Adding it again changes nothing.
+    ///
+    /// # Errors
+    /// A conflict, or an invalid result. `files` is then unchanged.
+    pub fn add_to(&self, files: &mut PlaybookFiles) -> Result<Plan, RecipeError> {
+        let plan = self.plan(files)?;
+        let mut merged = apply_declarations(files.clone(), &plan.declarations)?;
+        if !plan.items.is_empty() {
+            let name = format!("{DIRECTORY}{}.yaml", self.name);
+            if files.iter().any(|(existing, _)| *existing == name) {
+                return Err(RecipeError::Conflict(format!(
+                    "{name} exists and differs from the recipe; remove it to start again"
+                )));
+            }
+            let text = YamlFile::parse(self.text).and_then(|file| file.rewrite(&plan.document));
+            merged.push((name, text.unwrap_or_else(|| format!("{:#}\n", plan.document))));
+        }
+        merged.sort();
+        compile(&merged, &Dictionary::default()).map_err(|mut diagnostics| {
+            diagnostics.retain(|diagnostic| diagnostic.severity == Severity::Error);
+            RecipeError::Invalid(diagnostics)
+        })?;
+        *files = merged;
+        Ok(plan)
+    }
+
+    /// Compares the recipe with a playbook's files. It does not compile the result.
+    ///
+    /// # Errors
+    /// The first conflict with an item of the playbook.
+    pub fn plan(&self, files: &PlaybookFiles) -> Result<Plan, RecipeError> {
+        let mut document = parse(self.text);
+        let mut declarations = shared::used_by(&document);
+        if is_first_edition(files) {
+            write_edition_defaults(&mut document);
+            write_edition_defaults(&mut declarations);
+        }
+        use_active_kpi(&mut document, files);
+        let mut plan =
+            Plan { warnings: Vec::from_iter(suppression_warning(&document, files)), ..Plan::default() };
+        shared::merge(&declarations, self.text, files, &mut plan)?;
+        for (section, items) in document.as_object().into_iter().flatten() {
+            let missing = missing_items(section, items, files)?;
+            if missing.is_empty() {
+                continue;
+            }
+            if section == QUIET_HOURS {
+                let mut entries = existing_entries(files, section);
+                entries.extend(missing.iter().cloned());
+                plan.items.push(ItemEdit::replace(section, section, json!({"entries": entries})));
+            } else {
+                let create = |item: &Json| ItemEdit::create(section, &plain_text(&item["id"]), item.clone());
+                plan.items.extend(missing.iter().map(create));
+            }
+            plan.document[section] = missing.into();
+        }
+        Ok(plan)
+    }
+
+    fn header_line(&self, index: usize) -> &'static str {
+        self.text.lines().nth(index).unwrap_or_default().trim_start_matches("# ")
+    }
+}
+
+fn parse(text: &str) -> Json {
+    YamlFile::parse(text).map(|file| file.to_json()).unwrap_or_default()
+}
+
+fn elements(list: &Json) -> impl Iterator<Item = &Json> {
+    list.as_array().into_iter().flatten()
+}
+
+fn elements_mut<'a>(parent: &'a mut Json, key: &str) -> impl Iterator<Item = &'a mut Json> + use<'a> {
+    parent.get_mut(key).and_then(Json::as_array_mut).into_iter().flatten()
+}
+
+/// The playbook's item; null if it has none.
+fn existing_item(files: &PlaybookFiles, section: &str, id: &str) -> Json {
+    find_item(files, section, id).map(|(_, item)| item).unwrap_or_default()
+}
+
+/// The playbook's entries in a section without ids.
+fn existing_entries(files: &PlaybookFiles, section: &str) -> Vec<Json> {
+    elements(&existing_item(files, section, section)["entries"]).cloned().collect()
+}
+
+/// The items that the playbook lacks. A different item with the same id is a conflict.
+fn missing_items(section: &str, items: &Json, files: &PlaybookFiles) -> Result<Vec<Json>, RecipeError> {
+    if section == QUIET_HOURS {
+        let existing = existing_entries(files, section);
+        let is_missing = |entry: &&Json| !existing.iter().any(|other| other["match"] == entry["match"]);
+        return Ok(elements(items).filter(is_missing).cloned().collect());
+    }
+    let mut missing = Vec::new();
+    for item in elements(items) {
+        let id = plain_text(&item["id"]);
+        match find_item(files, section, &id) {
+            None => missing.push(item.clone()),
+            Some((_, existing)) if json_equals(&existing, item) => {}
+            Some((index, _)) => {
+                return Err(RecipeError::Conflict(format!(
+                    "{section} in {} already has a different {id}; rename or remove it to add this recipe",
+                    files[index].0
+                )));
+            }
+        }
+    }
+    Ok(missing)
+}
+
+/// New declarations go outside the recipes' files, so that removing one recipe breaks no other.
+fn apply_declarations(files: PlaybookFiles, edits: &[ItemEdit]) -> Result<PlaybookFiles, RecipeError> {
+    let apply = |files, action| {
+        let edits = Vec::from_iter(edits.iter().filter(|edit| edit.action == action).cloned());
+        apply_all(files, &edits).map_err(|problem| RecipeError::Conflict(problem.to_document().detail))
+    };
+    let (recipes, others): (PlaybookFiles, PlaybookFiles) =
+        apply(files, EditAction::Replace)?.into_iter().partition(|(name, _)| name.starts_with(DIRECTORY));
+    Ok([apply(others, EditAction::Create)?, recipes].concat())
+}
+
+fn is_first_edition(files: &PlaybookFiles) -> bool {
+    let mut candidates = files.iter().filter(|(_, text)| text.contains("edition"));
+    !candidates.any(|(_, text)| parse(text)["edition"].as_i64().is_some_and(|edition| edition > 1))
+}
+
+/// Sets the keys whose defaults of edition 2 the recipes rely on, so that they behave alike in edition 1.
+fn write_edition_defaults(document: &mut Json) {
+    for order in elements_mut(document, "orders") {
+        order["recheck"] = true.into();
+        order["release_on_failure"] = true.into();
+    }
+    for journey in elements_mut(document, "journeys") {
+        let reply_waits = elements(&journey["steps"]).filter(|step| step["wait"]["event"] == REPLY_EVENT);
+        let reply_waits = Vec::from_iter(reply_waits.map(|step| step["id"].clone()));
+        for step in elements_mut(journey, "steps") {
+            if step.get("send").is_some() {
+                step["arbitrate"] = false.into();
+                step["on_ignore"]["from"] = "sent".into();
+            } else if step.get("message").is_some() && reply_waits.contains(&step["then"]) {
+                step["message"]["claims_replies"] = true.into();
+            }
+        }
+    }
+}
+
+/// An offer without a value in the active KPI would never be made.
+fn use_active_kpi(document: &mut Json, files: &PlaybookFiles) {
+    let kpi = existing_item(files, "kpi", "kpi");
+    let active = kpi["active"].as_str().unwrap_or(KPI);
+    for offer in elements_mut(document, "offers") {
+        let value = offer["value"][KPI].take();
+        offer["value"] = json!({active: value});
+    }
+}
+
+fn suppression_warning(document: &Json, files: &PlaybookFiles) -> Option<String> {
+    let offer = elements(&document["offers"]).find(|offer| offer["family"] == REPEATABLE_FAMILY)?;
+    let rules = existing_entries(files, "suppress");
+    rules.iter().any(|rule| rule["on"] == "accepted" && rule["match"].is_null()).then(|| {
+        format!(
+            "Your suppression rules withhold `{}` after an acceptance. To sell it repeatedly, give them \
+             `match: \"c.family != '{REPEATABLE_FAMILY}'\"`.",
+            plain_text(&offer["id"])
+        )
+    })
+}

@@ -1,0 +1,211 @@
+//! The declarations of `shared.yaml` that a recipe uses, and their merge with a playbook's own.
+//!
+//! A declaration that the playbook already has stays as it is, if the recipe can work with it. An event only gains updates.
+
+use super::{Plan, RecipeError, SHARED, elements, existing_item, parse};
+use crate::PlaybookFiles;
+use node_api::playbook_edit::ItemEdit;
+use node_api::value::plain_text;
+use playbook::replies::REPLY_EVENT;
+use serde_json::{Value as Json, json};
+use std::collections::BTreeSet;
+
+/// Pairs of section and id.
+type References = BTreeSet<(&'static str, String)>;
+
+/// The part of `shared.yaml` that a recipe refers to, directly or through other declarations.
+pub(super) fn used_by(recipe: &Json) -> Json {
+    let shared = parse(SHARED);
+    let mut references = References::new();
+    collect_references("", recipe, &mut references);
+    loop {
+        let count = references.len();
+        let used = select(&shared, &references);
+        collect_references("", &used, &mut references);
+        if references.len() == count {
+            return used;
+        }
+    }
+}
+
+/// Adds to the plan the declarations that the playbook lacks.
+pub(super) fn merge(
+    declarations: &Json,
+    recipe_text: &str,
+    files: &PlaybookFiles,
+    plan: &mut Plan,
+) -> Result<(), RecipeError> {
+    for section in ["tags", "orders", "texts"] {
+        for item in elements(&declarations[section]) {
+            let id = plain_text(&item["id"]);
+            let existing = existing_item(files, section, &id);
+            if existing.is_null() {
+                plan.declarations.push(ItemEdit::create(section, &id, item.clone()));
+            } else if section == "tags" {
+                check_type(&format!("the attribute {id}"), &existing["type"], &item["type"])?;
+            }
+        }
+    }
+    for event in elements(&declarations["events"]) {
+        plan.declarations.extend(merge_event(event, recipe_text, files)?);
+        plan.events.extend(Some(plain_text(&event["type"])).filter(|kind| kind != REPLY_EVENT));
+    }
+    let updates =
+        Vec::from_iter(elements(&declarations["events"]).flat_map(|event| elements(&event["updates"])));
+    let imported = elements(&declarations["tags"])
+        .filter(|tag| !updates.iter().any(|update| update["tag"] == tag["id"]));
+    plan.imported_tags = imported.map(|tag| plain_text(&tag["id"])).collect();
+    merge_channels(&declarations["channels"], files, plan)?;
+    plan.declarations.extend(merge_replies(&declarations["replies"], files));
+    Ok(())
+}
+
+/// Collects everything that could name a declaration. `key` is the key that holds the value.
+fn collect_references(key: &str, value: &Json, references: &mut References) {
+    match value {
+        Json::Object(tags) if key == "set_tag" => {
+            references.extend(tags.keys().map(|id| ("tags", id.clone())))
+        }
+        Json::Object(fields) => {
+            fields.iter().for_each(|(key, value)| collect_references(key, value, references))
+        }
+        Json::Array(items) => items.iter().for_each(|item| collect_references(key, item, references)),
+        Json::String(text) => {
+            let sections: &[&'static str] = match key {
+                "on" | "event" | "reversed_by" => &["events"],
+                "order" | "on_reversal" => &["orders"],
+                "channel" | "channels" | "to" => &["channels"],
+                "send" => &["channels", "replies"],
+                "text" => &["texts"],
+                _ => &[],
+            };
+            references.extend(sections.iter().map(|section| (*section, text.clone())));
+            references
+                .extend(words(text).filter_map(|word| Some(("tags", word.strip_prefix("t.")?.to_owned()))));
+        }
+        _ => {}
+    }
+}
+
+/// The names in a rule or text, such as `t.balance`.
+fn words(text: &str) -> impl Iterator<Item = &str> {
+    text.split(|ch: char| !ch.is_alphanumeric() && !"._".contains(ch))
+}
+
+/// The referenced declarations, and the events that update a referenced tag, each with only those updates.
+fn select(shared: &Json, references: &References) -> Json {
+    let is_used = |section: &'static str, id: &Json| references.contains(&(section, plain_text(id)));
+    let mut used = json!({});
+    for section in ["tags", "orders", "texts"] {
+        used[section] =
+            elements(&shared[section]).filter(|item| is_used(section, &item["id"])).cloned().collect();
+    }
+    let select_event = |event: &Json| {
+        let mut fields = event.as_object()?.clone();
+        fields.remove("updates");
+        let updates = elements(&event["updates"]).filter(|update| is_used("tags", &update["tag"]));
+        let updates = Vec::from_iter(updates.cloned());
+        if !updates.is_empty() {
+            fields.insert("updates".to_owned(), updates.into());
+        }
+        (fields.contains_key("updates") || is_used("events", &event["type"])).then(|| Json::from(fields))
+    };
+    used["events"] = elements(&shared["events"]).filter_map(select_event).collect();
+    for (id, channel) in pairs(&shared["channels"]).filter(|(id, _)| is_used("channels", &json!(id))) {
+        used["channels"][id] = channel.clone();
+    }
+    if references.iter().any(|(section, _)| *section == "replies") {
+        used["replies"] = shared["replies"].clone();
+    }
+    used
+}
+
+fn pairs(map: &Json) -> impl Iterator<Item = (&String, &Json)> {
+    map.as_object().into_iter().flatten()
+}
+
+fn check_type(subject: &str, existing: &Json, needed: &Json) -> Result<(), RecipeError> {
+    let [existing, needed] =
+        [existing, needed].map(|kind| kind.as_str().unwrap_or_default().trim_end_matches('?'));
+    if existing == needed || (existing, needed) == ("number", "int") {
+        return Ok(());
+    }
+    Err(RecipeError::Conflict(if existing.is_empty() {
+        format!("the recipe needs {subject}, which your playbook lacks; add it with the type {needed}")
+    } else {
+        format!("{subject} has the type {existing}, and the recipe needs {needed}; change or rename it")
+    }))
+}
+
+/// A new field would make the node reject the events that are sent today, so a missing one is a conflict.
+fn merge_event(
+    event: &Json,
+    recipe_text: &str,
+    files: &PlaybookFiles,
+) -> Result<Option<ItemEdit>, RecipeError> {
+    let id = plain_text(&event["type"]);
+    let mut existing = existing_item(files, "events", &id);
+    if existing.is_null() {
+        return Ok(Some(ItemEdit::create("events", &id, event.clone())));
+    }
+    let mut updates = Vec::from_iter(elements(&existing["updates"]).cloned());
+    let is_missing = |update: &&Json| !updates.iter().any(|other| other["tag"] == update["tag"]);
+    let missing = Vec::from_iter(elements(&event["updates"]).filter(is_missing).cloned());
+    let readers = format!("{recipe_text} {}", json!(missing));
+    for (field, kind) in pairs(&event["data"]) {
+        let is_field =
+            |word: &str| matches!(word.split_once('.'), Some(("data" | "event", name)) if name == field);
+        if words(&readers).any(is_field) {
+            check_type(&format!("the field {field} of the event {id}"), &existing["data"][field], kind)?;
+        }
+    }
+    if missing.is_empty() {
+        return Ok(None);
+    }
+    updates.extend(missing);
+    existing["updates"] = updates.into();
+    Ok(Some(ItemEdit::replace("events", &id, existing)))
+}
+
+fn merge_channels(channels: &Json, files: &PlaybookFiles, plan: &mut Plan) -> Result<(), RecipeError> {
+    let existing = existing_item(files, "channels", "channels");
+    let mut merged = existing.clone();
+    for (id, channel) in pairs(channels) {
+        let is_inbound = channel["kind"] == "inbound";
+        if existing[id].is_null() {
+            merged[id] = channel.clone();
+            plan.warnings.extend(channel["path"].as_str().map(|path| {
+                format!(
+                    "The new channel `{id}` writes to the file `{path}` until you connect your system to it."
+                )
+            }));
+        } else if is_inbound != (existing[id]["kind"] == "inbound") {
+            let needed = if is_inbound { "is inbound" } else { "sends" };
+            return Err(RecipeError::Conflict(format!(
+                "the recipe needs a channel {id} that {needed}; change or rename yours"
+            )));
+        }
+    }
+    if merged != existing {
+        plan.declarations.push(ItemEdit::replace("channels", "channels", merged));
+    }
+    Ok(())
+}
+
+/// The recipes' texts ask for the reply YES, so some language must have it as a keyword.
+fn merge_replies(replies: &Json, files: &PlaybookFiles) -> Option<ItemEdit> {
+    let english = replies.get("en")?;
+    let mut languages = existing_item(files, "replies", "replies")["entries"].clone();
+    let is_yes = |keyword: &Json| plain_text(keyword).eq_ignore_ascii_case("yes");
+    if pairs(&languages).any(|(_, keywords)| elements(&keywords["yes"]).any(is_yes)) {
+        return None;
+    }
+    if !languages.is_object() {
+        languages = json!({});
+    }
+    let mut keywords = english.as_object()?.clone();
+    keywords.extend(pairs(&languages["en"]).map(|(key, value)| (key.clone(), value.clone())));
+    keywords["yes"] = elements(&languages["en"]["yes"]).chain(elements(&english["yes"])).cloned().collect();
+    languages["en"] = keywords.into();
+    Some(ItemEdit::replace("replies", "replies", json!({"entries": languages})))
+}
