@@ -13,6 +13,7 @@ mod journeys;
 mod offers;
 mod operator;
 mod phone;
+mod recipes;
 mod reports;
 mod search;
 mod settings;

@@ -51,7 +51,6 @@ fn a_marketer_builds_tries_and_publishes_a_three_step_welcome_journey() {
     browser.open("/console/journeys");
     browser.screenshot("journeys");
     browser.press("New journey");
-    browser.screenshot("journey-templates");
     browser.press("Blank journey");
     browser.fill("Journey name", "First days");
     browser.choose("Entry event", "telco.app.first_use");

@@ -15,11 +15,12 @@ use actix_web::HttpResponse;
 use actix_web::http::Method;
 use maud::{Markup, html};
 use node_api::draft::{DraftAnswer, DraftEdit, DraftState};
-use node_api::playbook::MistakeAnswer;
+use node_api::playbook::{MistakeAnswer, PlaybookFilesAnswer};
 use node_api::playbook_edit::{
     CheckQuery, EditAnswer, ItemAnswer, ItemEdit, PlaybookEdit, SUMMARY_BYTES_MAX,
 };
 use node_api::url::{encode, with_query};
+use node_playbooks::PlaybookFiles;
 use node_playbooks::catalogue_versions::authored_id;
 use node_web::access::rights::Right;
 use node_web::access::token::new_secret;
@@ -127,6 +128,13 @@ pub(crate) async fn item(
 ) -> Result<Json, ApiError> {
     let path = format!("/v1/playbooks/{}/items/{section}/{}", encode(&base(context, form)), encode(id));
     Ok(context.api.get::<ItemAnswer>(&path).await?.item)
+}
+
+/// Loads the files of the form's base version.
+pub(super) async fn files(context: &PageContext, form: &Form) -> Result<PlaybookFiles, ApiError> {
+    let path = format!("/v1/playbooks/{}/files", encode(&base(context, Some(form))));
+    let response: PlaybookFilesAnswer = context.api.get(&path).await?;
+    Ok(response.files.into_iter().map(|file| (file.name, file.text)).collect())
 }
 
 /// Whether the form was sent for [`submit`], and not by one of the page's own buttons.

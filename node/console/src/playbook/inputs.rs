@@ -223,6 +223,9 @@ pub(super) fn label(item: &Json, path: &[&str]) -> String {
                 if rest.is_empty() { "text".to_owned() } else { humanize(&rest.join(" ")) }
             );
         }
+        ["entries", language, key @ ("yes" | "no" | "refused")] => {
+            return format!("{} ({})", capitalize(key), language_name(language));
+        }
         ["entries", index, key] => {
             let entry = member(&item["entries"], index);
             let scope = ["offer", "family", "group"].into_iter().find_map(|scope| entry[scope].as_str());

@@ -6,7 +6,7 @@ mod compiled;
 mod diagram;
 mod panel;
 mod dry_run;
-mod templates;
+mod gallery;
 mod editor;
 
 use super::{active_playbook, edit, journey_path};
@@ -41,6 +41,8 @@ const SCAN_BUDGET: Duration = Duration::from_millis(800);
 pub(super) fn configure(pages: &mut web::ServiceConfig) {
     pages
         .route("/journeys", web::get().to(list))
+        .route("/journeys/new/{recipe}", web::get().to(gallery::show))
+        .route("/journeys/new/{recipe}", web::post().to(gallery::save))
         .route("/journeys/id/{id}", web::get().to(show))
         .route("/journeys/id/{id}", web::post().to(run))
         .route("/journeys/id/{id}/people", web::get().to(show_step_counts));

@@ -24,6 +24,7 @@ const FIELD_ORDER: [&str; 7] = ["title", "price", "valid", "rules", "channels", 
 pub(super) fn noun(section: &str) -> String {
     match section {
         "segments" => "report segment".to_owned(),
+        "replies" => "reply keywords".to_owned(),
         "kpi" | "learning" | "context_weights" => "strategy".to_owned(),
         _ => Setting::from_section(section)
             .map_or_else(|| humanize(section.trim_end_matches('s')), |setting| setting.noun.to_owned()),
@@ -33,7 +34,7 @@ pub(super) fn noun(section: &str) -> String {
 /// An item with its noun: `frequency cap: SMS week`.
 pub(super) fn subject(section: &str, id: &str, item: &Json) -> String {
     match section {
-        "quiet_hours" | "suppress" => noun(section),
+        "quiet_hours" | "suppress" | "replies" => noun(section),
         _ => format!("{}: {}", noun(section), name(section, id, item)),
     }
 }

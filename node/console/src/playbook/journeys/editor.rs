@@ -5,9 +5,9 @@
 
 use super::diagram::{Diagram, icon};
 use super::dry_run::{self, DryRun};
+use super::gallery;
 use super::panel::Panel;
 use super::steps::{self, KINDS, STEPS_MAX, name};
-use super::templates;
 use crate::api_client::ApiError;
 use crate::form::{self, Form};
 use crate::layout::MenuItem;
@@ -56,11 +56,10 @@ pub(super) async fn show(context: PageContext) -> Result<HttpResponse, ApiError>
         ["id", "archived", "migrate"]
             .into_iter()
             .for_each(|key| inputs::set(&mut editor.item, &[key], Json::Null));
-    } else if let Some((title, item)) = templates::find(editor.playbook, query.text("template")) {
-        form.set("name", title);
-        editor.item = item;
+    } else if query.has("template") {
+        editor.item = json!({"steps": []});
     } else {
-        return Ok(templates::page(&context));
+        return Ok(gallery::list(&context, editor.playbook));
     }
     Ok(Box::pin(editor.page(form)).await)
 }
