@@ -138,7 +138,11 @@ async fn merge_until_superseded(core: &Core, job: &JobContext, mut merger: Merge
             match merged? {
                 MergeOutcome::Superseded => return Ok(()),
                 MergeOutcome::Idle => {}
-                // Merging takes at most half of the time.
+                // A log is behind, so its next delta is merged as soon as it arrives.
+                MergeOutcome::Completed if merger.pause().is_zero() => {
+                    (has_merged, next_round) = (true, Instant::now());
+                }
+                // Otherwise merging takes at most half of the time.
                 MergeOutcome::Completed => {
                     (has_merged, next_round) = (true, Instant::now() + pause.max(started.elapsed()));
                 }

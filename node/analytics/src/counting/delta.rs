@@ -5,7 +5,7 @@ use crate::learner::predictions;
 use crate::learner::sample::{self, HourCounts};
 use crate::learner::sources::candidates;
 use crate::metrics;
-use crate::results::counts::{Activity, CountedBody};
+use crate::results::counts::{Activity, CountedBody, GroupCounts};
 use crate::results::rows::{Additive, Arrivals, GroupsByDay, groups_partition, missed_entries_key};
 use engine::customer::fact::{DecodedFact, decode, outcome_changes};
 use learning::OutcomeCounts;
@@ -15,6 +15,7 @@ use node_runtime::consumer::Consumer;
 use playbook::base::day::{Day, TimeZone};
 use playbook::base::msgpack;
 use playbook::base::timestamp::DAY_MS;
+use playbook::base::version::ClusterVersion;
 use playbook::{Playbook, Timestamp};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -22,10 +23,9 @@ use storage::{Row, Store, StoreError, StoredFacts};
 use tracing::warn;
 
 const TURNS_PER_READ: usize = 500;
-/// A delta ends after this many turns, rows of reports, or entries in the days' breakdowns. That keeps it to a few megabytes.
+/// A delta ends after this many turns, or [entries](Delta::entry_count) of about 50 bytes. That keeps it to a few megabytes.
 const TURNS_MAX: usize = 50_000;
-const ROWS_MAX: usize = 4_000;
-const DAY_ENTRIES_MAX: usize = 40_000;
+const ENTRIES_MAX: usize = 80_000;
 /// The merger deletes deltas. The TTL removes any that arrive after their round.
 const TTL_MS: i64 = 400 * DAY_MS;
 /// A withdrawal that arrives later than this is historical data, as in an initial consent import, and is not counted as an opt-out.
@@ -52,6 +52,9 @@ pub struct Delta {
     /// Since `ClusterVersion::V2`, before which no prediction is logged: by hour of maturity.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub(super) predictions: BTreeMap<i64, PredictionCounts>,
+    /// Since `ClusterVersion::V2`: whether it ended at a limit, so that more facts are waiting.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(super) is_full: bool,
 }
 
 impl Delta {
@@ -118,6 +121,7 @@ impl Delta {
             self.predictions.entry(*hour).or_default().merge(counts, usize::MAX);
         }
         self.has_gap |= other.has_gap;
+        self.is_full |= other.is_full;
     }
 
     pub(super) fn decode(row: &Row) -> Result<Delta, StoreError> {
@@ -137,10 +141,16 @@ impl Delta {
         bytes
     }
 
-    fn is_full(&self) -> bool {
-        self.days.values().map(|day| day.breakdown.len()).sum::<usize>() >= DAY_ENTRIES_MAX
-            || self.days.len() + self.groups.values().map(BTreeMap::len).sum::<usize>() >= ROWS_MAX
+    /// The size of the sums. An entry of a day's breakdown is as large as two tallies.
+    fn entry_count(&self) -> usize {
+        let groups = self.groups.values().flat_map(BTreeMap::values).flat_map(BTreeMap::values);
+        let in_groups: usize = groups.flat_map(BTreeMap::values).map(group_entry_count).sum();
+        in_groups + self.days.values().map(|day| 2 * (1 + day.breakdown.len())).sum::<usize>()
     }
+}
+
+fn group_entry_count(counts: &GroupCounts) -> usize {
+    1 + counts.tallies.len() + counts.segments.values().map(group_entry_count).sum::<usize>()
 }
 
 /// The range of log positions that a delta covers; 0 is before the first fact.
@@ -202,7 +212,7 @@ impl Submission {
             sampled.extend(page_candidates);
             predictions::count(store, &responses, &mut delta.predictions).await?;
             count += turns.len();
-            let is_full = count >= TURNS_MAX || delta.is_full();
+            let is_full = count >= TURNS_MAX || delta.entry_count() >= ENTRIES_MAX;
             if is_full || turns.len() < TURNS_PER_READ {
                 break is_full;
             }
@@ -214,6 +224,7 @@ impl Submission {
             return Ok(None);
         }
         metrics::count_turns(count);
+        delta.is_full = is_full && ClusterVersion::V2.is_active();
         (delta.sample, delta.has_gap) = (sample::store_rows(store, &sampled, now).await?, consumer.has_gap());
         Ok(Some(Submission {
             is_full,

@@ -31,7 +31,9 @@ pub(super) const PLAN_KEY: &str = "counts-plan";
 const OUTCOMES_PARTITION: &str = "outcomes/buckets";
 /// Deltas or buckets per page; each may be megabytes in size.
 const LARGE_ROWS_PER_PAGE: usize = 8;
-const UPDATE_CONCURRENCY: usize = 32;
+const READ_CONCURRENCY: usize = 32;
+/// Rows are written in batches of about this size, because a store commits each call.
+const BATCH_BYTES: usize = 256 << 10;
 /// Exceeds the number of rounds that can run during a backup: three days at the shortest pause.
 const ROUNDS_SKIPPED: i64 = 1_000_000;
 
@@ -104,7 +106,7 @@ impl Merger {
         Ok(Some(merger))
     }
 
-    /// Runs a round with the pending deltas, and announces that the next round follows after `pause`.
+    /// Runs a round with the pending deltas, and announces that the next round follows after `pause`, or at once if a delta was full.
     pub async fn merge(&mut self, pause: Duration, now: Timestamp) -> Result<MergeOutcome, StoreError> {
         let (delta, deltas) = self.read_inbox(None).await?;
         if deltas.is_empty() {
@@ -115,9 +117,14 @@ impl Merger {
         if !Document::new(&*self.store, PLAN_KEY).replace(&mut self.revision, &plan).await? {
             return Ok(MergeOutcome::Superseded);
         }
-        self.progress.pause_ms = pause.as_millis() as u64;
+        self.progress.pause_ms = if delta.is_full { 0 } else { pause.as_millis() as u64 };
         self.complete(&plan, delta, now).await?;
         Ok(MergeOutcome::Completed)
+    }
+
+    /// The pause that the last round has announced.
+    pub fn pause(&self) -> Duration {
+        Duration::from_millis(self.progress.pause_ms)
     }
 
     /// The outcome counts of the cluster.
@@ -262,19 +269,25 @@ impl Round<'_> {
         let updates = sums.into_iter().map(|(partition, key, sums)| async move {
             let stored = self.store.rows(RowRange::single(&partition, &key), IGNORE_EXPIRY).await?.pop();
             if stored.as_ref().is_some_and(|row| row.version >= self.number) {
-                return Ok(());
+                return Ok::<_, StoreError>(None);
             }
             let mut total: T = stored.as_ref().map(decode).transpose()?.unwrap_or_default();
             total.add_all(sums);
             let value = msgpack::to_vec_named(&total);
             let expires_at_ms = Some(self.expires_at_ms);
-            self.store
-                .write_rows(
-                    vec![Row { partition, key, version: self.number, value, expires_at_ms }],
-                    self.now.ms(),
-                )
-                .await
+            Ok(Some(Row { partition, key, version: self.number, value, expires_at_ms }))
         });
-        stream::iter(updates).buffer_unordered(UPDATE_CONCURRENCY).try_collect().await
+        let mut updated = stream::iter(updates).buffered(READ_CONCURRENCY);
+        let mut batch = Vec::new();
+        let mut bytes = 0;
+        while let Some(row) = updated.try_next().await? {
+            bytes += row.as_ref().map_or(0, |row| row.value.len());
+            batch.extend(row);
+            if bytes >= BATCH_BYTES {
+                self.store.write_rows(std::mem::take(&mut batch), self.now.ms()).await?;
+                bytes = 0;
+            }
+        }
+        if batch.is_empty() { Ok(()) } else { self.store.write_rows(batch, self.now.ms()).await }
     }
 }

@@ -216,8 +216,48 @@ async fn a_round_takes_one_compare_and_set_and_the_same_writes_for_fifty_logs_as
         assert_reports(&*store, 200).await;
         [calls()[0] - before[0], calls()[1] - before[1]]
     };
-    // Two offers, the day, the outcome counts and the progress.
-    assert_eq!([writes_of_round(5).await, writes_of_round(50).await], [[1, 5]; 2]);
+    // The offers, the day, the outcome counts and the progress.
+    assert_eq!([writes_of_round(5).await, writes_of_round(50).await], [[1, 4]; 2]);
+}
+
+/// A purchase that counts for an offer on each of 24 days.
+fn purchase(n: i64, offer_count: i64) -> StoredFacts {
+    let count = |days: i64| {
+        let offer = format!("o{}", (n + days) % offer_count);
+        let count = FactFields::new().with("kind", "offer").with("id", &offer).with("group", "optimised");
+        count.with("channel", "app").with("day", &day(days * TURNS_A_DAY)).with("what", "outcome:purchase")
+    };
+    let body = FactFields::new().with("counts", Vec::from_iter((0..24).map(count)));
+    let (body, personal) =
+        encode(&[Fact { kind: FactKind::Outcome, at: time(n), body, personal: FactFields::new() }]);
+    let offset = FactOffset { log: 0, ..place(n) };
+    StoredFacts { offset, customer: None, personal: personal.into(), body: body.into() }
+}
+
+#[tokio::test]
+async fn many_offers_and_days_fit_one_round_and_only_a_full_delta_skips_the_pause() {
+    const PAUSE: Duration = Duration::from_secs(4);
+    for (offer_count, purchases, expected_pauses) in
+        [(500, 120, vec![PAUSE]), (2_400, 24, vec![Duration::ZERO, PAUSE])]
+    {
+        let faulty = Arc::new(Faulty::new(Arc::new(Memory::default())));
+        let store = Arc::clone(&faulty) as Arc<dyn Store>;
+        store.restore_facts((0..2_400).map(|n| purchase(n, offer_count)).collect()).await.unwrap();
+        let mut merger = begin(&store, time(0)).await.unwrap().unwrap();
+        let mut pauses = Vec::new();
+        while pauses.len() < 10
+            && let Some(mut submission) = read(&*store, 0, &playbook()).await
+        {
+            submission.submit(&*store, time(0)).await.unwrap();
+            assert_eq!(merger.merge(PAUSE, time(0)).await, Ok(MergeOutcome::Completed));
+            pauses.push(merger.pause());
+        }
+        assert_eq!(pauses, expected_pauses);
+        assert!(faulty.calls(Operation::WriteRows) < 50, "rows are written in batches");
+        let days = read_groups(&*store, "offer", "o100", &Span::default()).await.unwrap();
+        let events = days.values().map(|day| day["optimised"]["app"].tally("outcome:purchase").events);
+        assert_eq!(events.sum::<u64>(), purchases);
+    }
 }
 
 #[tokio::test]
