@@ -42,7 +42,7 @@ impl Playbooks {
         check_build(&next)?;
         self.check_destinations(&next, Arc::default()).await?;
         if self.store.playbook(id).await?.is_none() {
-            self.store.put_playbook(self.chunked_row(id).await?).await?;
+            crate::stored::write(&*self.store, self.load_row(id).await?).await?;
         }
         let with_catalogue = self.with_catalogue(id).await?;
         let active = node.playbook().map(|active| active.playbook);

@@ -9,9 +9,9 @@ mod rows;
 
 pub(crate) use rows::reset_progress;
 
-use crate::PlaybookError;
 use crate::catalogue_versions::{authored_id, parse_catalogue_version};
 use crate::compiling::run_blocking;
+use crate::{PlaybookError, stored};
 use actors::serving::options::Clock;
 use backfill::Task;
 use compiler::compile::excerpt::Extractor;
@@ -86,7 +86,9 @@ impl Archive {
             return Ok(());
         }
         // A playbook that a restore has lost must remain replaceable.
-        let Some(row) = self.store.playbook(authored_id(&playbook.id)).await? else { return Ok(()) };
+        let Some(row) = stored::read_if_intact(&*self.store, authored_id(&playbook.id)).await? else {
+            return Ok(());
+        };
         let playbook = Arc::clone(playbook);
         let entries = run_blocking(move || extract(&row.body, Some(&playbook), keys)).await??;
         self.rows.write(entries, precedence, tier).await

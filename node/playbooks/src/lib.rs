@@ -2,7 +2,7 @@
 //!
 //! Reading order: files ([`directory`]), build features (`compiling`), `activation` and its `schedule`, allowed successors
 //! (`succession`), [`approvals`], the `archive`, simulation on stored customers ([`preflight`], `activation_preflight`), id
-//! normalisation ([`normalized_aliases`]), original source files ([`uploaded_files`], `chunks`), diffs ([`difference`], [`patch`]), `lineage`,
+//! normalisation ([`normalized_aliases`]), original source files ([`uploaded_files`], `chunks`), rows (`stored`), diffs ([`difference`], [`patch`]), `lineage`,
 //! what depends on a playbook (`uses`, `breaks`),
 //! [`named_drafts`], single-item changes ([`edits`], `yaml_edit`, `merge`, [`price_check`]), ready-made programmes ([`recipes`]), and catalogue offers ([`catalogue_versions`]).
 //!
@@ -27,6 +27,7 @@ mod partner_view;
 mod normalized_aliases;
 pub mod uploaded_files;
 mod chunks;
+mod stored;
 mod difference;
 pub mod patch;
 mod lineage;
@@ -311,7 +312,7 @@ impl Playbooks {
             stored_at_ms: (self.clock)().ms(),
             body: Arc::clone(&accepted.canonical),
         };
-        self.store.put_playbook(row).await?;
+        stored::write(&*self.store, row).await?;
         Ok(accepted)
     }
 
@@ -382,9 +383,9 @@ impl Playbooks {
     }
 
     async fn load_row(&self, id: &str) -> Result<PlaybookRow, PlaybookError> {
-        match self.store.playbook(authored_id(id)).await? {
+        match stored::read(&*self.store, authored_id(id)).await? {
             Some(row) => Ok(row),
-            None => Box::pin(self.chunked_row(id)).await,
+            None => Box::pin(uploaded_files::chunked_row(&*self.store, id)).await,
         }
     }
 

@@ -163,7 +163,7 @@ impl Playbooks {
         for pair in activations.windows(2).rev().take(FORMER_PLAYBOOKS_MAX) {
             let id = &pair[0].playbook_id;
             let period = [pair[0].at_ms, pair[1].at_ms].map(Timestamp::from_ms);
-            let Some(row) = self.store.playbook(id).await? else { continue };
+            let Some(row) = crate::stored::read_if_intact(&*self.store, id).await? else { continue };
             bytes += row.body.len();
             if bytes > FORMER_BYTES_MAX {
                 break;

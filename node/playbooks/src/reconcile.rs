@@ -1,12 +1,12 @@
 //! Makes the dictionary, the archive and the catalogue usable after their tables were restored from different times.
 
-use crate::archive;
 use crate::catalogue::log::Log;
+use crate::{PlaybookError, archive, stored};
 use actors::serving::options::Clock;
 use compiler::compile::from_canonical;
 use playbook::Dictionary;
 use std::sync::Arc;
-use storage::{Store, StoreError, StoredDictionary};
+use storage::{Activation, PlaybookRow, Store, StoreError, StoredDictionary};
 
 /// Exceeds the number of playbooks that could be stored during one backup. Bounded because each can take seconds to compile.
 const NEWEST_PLAYBOOKS: usize = 16;
@@ -14,7 +14,8 @@ const NEWEST_PLAYBOOKS: usize = 16;
 /// Numbers the tags of playbooks that are newer than the dictionary. Nodes would otherwise use numbers that are stored nowhere.
 pub(crate) async fn reconcile(store: &Arc<dyn Store>, clock: &Clock) -> Result<(), StoreError> {
     for (id, _) in store.playbooks().await?.iter().rev().take(NEWEST_PLAYBOOKS).rev() {
-        let (Some(row), Some(stored)) = (store.playbook(id).await?, store.dictionary().await?) else {
+        let (Some(row), Some(stored)) = (read_if_intact(&**store, id).await?, store.dictionary().await?)
+        else {
             continue;
         };
         let dictionary =
@@ -26,8 +27,31 @@ pub(crate) async fn reconcile(store: &Arc<dyn Store>, clock: &Clock) -> Result<(
             store.put_dictionary(StoredDictionary { version: stored.version + 1, body }).await?;
         }
     }
+    activate_last_intact(&**store, clock).await?;
     archive::reset_progress(&**store, clock).await?;
     Log { store: Arc::clone(store), clock: Arc::clone(clock) }.reconcile().await
+}
+
+/// Returns to an earlier playbook if the chunks of the active one are newer than the backup of their table.
+async fn activate_last_intact(store: &dyn Store, clock: &Clock) -> Result<(), StoreError> {
+    let activations = store.activations().await?;
+    for (age, activation) in activations.iter().rev().take(NEWEST_PLAYBOOKS).enumerate() {
+        if read_if_intact(store, &activation.playbook_id).await?.is_some() {
+            if age > 0 {
+                let again = Activation { at_ms: clock().ms(), ..activation.clone() };
+                store.activate(again, activations.len() as u64).await?;
+            }
+            break;
+        }
+    }
+    Ok(())
+}
+
+async fn read_if_intact(store: &dyn Store, id: &str) -> Result<Option<PlaybookRow>, StoreError> {
+    stored::read_if_intact(store, id).await.map_err(|error| match error {
+        PlaybookError::Store(error) => error,
+        error => StoreError::Unavailable(error.to_string()),
+    })
 }
 
 #[cfg(test)]

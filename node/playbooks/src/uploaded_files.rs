@@ -1,7 +1,7 @@
 //! A playbook's original files, with comments and order, kept for further editing.
 //!
-//! Nodes always run the canonical form, which has the same id. Both are stored in chunks that versions share. The version of a draft
-//! exists only in this form until it is activated.
+//! Nodes always run the canonical form, which has the same id. Both are stored in chunks that versions share. The versions of drafts
+//! and large playbooks exist only in this form.
 
 use super::catalogue_versions::authored_id;
 use super::{AcceptedPlaybook, PlaybookError, PlaybookFiles, Playbooks, chunks, compiling::run_blocking};
@@ -10,7 +10,7 @@ use node_runtime::store::kv::{Document, Format, unreadable};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use std::io;
-use storage::PlaybookRow;
+use storage::{PlaybookRow, Store};
 
 /// The key of a playbook's files is this prefix followed by its id.
 const KEY_PREFIX: &str = "playbook-files/";
@@ -73,17 +73,6 @@ impl Playbooks {
         }
     }
 
-    /// The row of a version, assembled from its chunks.
-    pub(super) async fn chunked_row(&self, id: &str) -> Result<PlaybookRow, PlaybookError> {
-        let Some(StoredFiles::Chunked { canonical, stored_at_ms, .. }) =
-            self.files_document(id).get().await?
-        else {
-            return Err(PlaybookError::Unknown(id.to_owned()));
-        };
-        let body = chunks::read(&*self.store, &canonical).await?.into();
-        Ok(PlaybookRow { id: authored_id(id).to_owned(), stored_at_ms, body })
-    }
-
     /// Stores a playbook's files. The latest upload for an id wins.
     pub(super) async fn store_uploaded_files(
         &self,
@@ -106,8 +95,21 @@ impl Playbooks {
     }
 
     fn files_document(&self, id: &str) -> Document<'_, StoredFiles> {
-        Document::with_format(&*self.store, &key(id), FORMAT)
+        document(&*self.store, id)
     }
+}
+
+/// The row of a version, assembled from its chunks.
+pub(super) async fn chunked_row(store: &dyn Store, id: &str) -> Result<PlaybookRow, PlaybookError> {
+    let Some(StoredFiles::Chunked { canonical, stored_at_ms, .. }) = document(store, id).get().await? else {
+        return Err(PlaybookError::Unknown(id.to_owned()));
+    };
+    let body = chunks::read(store, &canonical).await?.into();
+    Ok(PlaybookRow { id: authored_id(id).to_owned(), stored_at_ms, body })
+}
+
+fn document<'a>(store: &'a dyn Store, id: &str) -> Document<'a, StoredFiles> {
+    Document::with_format(store, &key(id), FORMAT)
 }
 
 fn key(id: &str) -> String {
@@ -129,7 +131,7 @@ mod tests {
     use node_runtime::store::kv::Revision;
     use playbook::Timestamp;
     use std::sync::Arc;
-    use storage::{Memory, Store};
+    use storage::Memory;
 
     fn open(store: &Arc<dyn Store>) -> Playbooks {
         Playbooks::new(Arc::clone(store), Arc::new(|| Timestamp::from_ms(0)))

@@ -31,6 +31,7 @@ mod late_responses;
 mod incremental;
 mod activations;
 mod playbook_failure;
+mod playbook_storage;
 mod archive;
 mod access;
 mod opt_outs;

@@ -134,12 +134,12 @@ impl Cluster {
     }
 }
 
-fn wait<T>(work: impl Future<Output = T>) -> T {
+pub fn wait<T>(work: impl Future<Output = T>) -> T {
     tokio::runtime::Builder::new_current_thread().build().unwrap().block_on(work)
 }
 
 /// Stores a customer's state under an id, without a turn.
-async fn copy(from: &dyn CustomerStore, id: &str, to: &Memory, new_id: &str) {
+pub async fn copy(from: &dyn CustomerStore, id: &str, to: &Memory, new_id: &str) {
     let key = |id: &str| CustomerKey { hash: CustomerId::hash_of(id), id: id.into() };
     let snapshot = from.load(&key(id)).await.unwrap().unwrap().snapshot;
     let contacts = Vec::new();

@@ -6,6 +6,7 @@ use super::rows::{Precedence, Tier};
 use super::{Archive, extract};
 use crate::PlaybookError;
 use crate::compiling::run_blocking;
+use crate::stored::read_if_intact;
 use compiler::compile::Outline;
 use learning::definitions::DefinitionKey;
 use playbook::base::msgpack;
@@ -85,10 +86,10 @@ impl Archive {
         if self.rows.is_done(&task.name(), tier).await? {
             return Ok(());
         }
-        let Some(playbook) = self.store.playbook(&task.playbook_id).await? else { return Ok(()) };
+        let Some(playbook) = read_if_intact(&*self.store, &task.playbook_id).await? else { return Ok(()) };
         let is_replaced = task.replacement.is_some();
         let successor = match &task.replacement {
-            Some((_, id)) => self.store.playbook(id).await?,
+            Some((_, id)) => read_if_intact(&*self.store, id).await?,
             None => None,
         };
         let extracted = run_blocking(move || {
