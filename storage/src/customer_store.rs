@@ -218,6 +218,9 @@ pub trait CustomerStore: Send + Sync {
     async fn erase(&self, customer: &CustomerKey, fence: Fence, revision: u64)
     -> Result<Erasure, StoreError>;
 
+    /// The token at which a scan finds this customer.
+    fn scan_token(&self, customer: &CustomerKey) -> Result<i64, StoreError>;
+
     /// Up to `rows_max` customers of a range, in token order. Following `next` visits each customer exactly once; those added or
     /// erased during the scan may be missed.
     async fn scan(&self, tokens: TokenRange, rows_max: usize) -> Result<CustomerPage, StoreError> {

@@ -260,6 +260,10 @@ forward! {
         fn erase(customer: &CustomerKey, fence: Fence, revision: u64) -> Erasure => Erase, customer, fence;
     }
 
+    fn scan_token(&self, customer: &CustomerKey) -> Result<i64, StoreError> {
+        self.inner.scan_token(customer)
+    }
+
     async fn scan(&self, tokens: TokenRange, rows_max: usize) -> Result<CustomerPage, StoreError> {
         let call = Call { operation: Operation::Scan, customer: None, fence: None };
         let counted = async move {

@@ -235,6 +235,10 @@ fn token_of(customer: &CustomerKey) -> (i64, Arc<str>) {
 
 #[async_trait]
 impl CustomerStore for Memory {
+    fn scan_token(&self, customer: &CustomerKey) -> Result<i64, StoreError> {
+        Ok(token_of(customer).0)
+    }
+
     async fn scan(&self, tokens: TokenRange, rows_max: usize) -> Result<CustomerPage, StoreError> {
         let tables = self.tables();
         let rows = tables.tokens.range((*tokens.start(), Arc::from(""))..);

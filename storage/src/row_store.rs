@@ -13,6 +13,9 @@ use std::sync::atomic::{AtomicI64, Ordering};
 /// The maximum size of keys and values written atomically to one partition. CQL servers reject much larger batches.
 pub const ATOMIC_BYTES_MAX: usize = 40_000;
 
+/// The start of every [`reference_key`].
+pub const REFERENCE_PREFIX: &str = "ref/";
+
 /// A sentinel end key that selects only the range's first key. No key sorts before it, so it is never a real bound.
 const SINGLE_KEY_END: &str = "\0";
 
@@ -94,6 +97,11 @@ pub trait RowStore: Send + Sync {
 /// The partition of the rows that belong to a customer.
 pub fn customer_partition(id: &str) -> String {
     format!("customer/{id}")
+}
+
+/// The key, in a customer's partition, of the reference to a row elsewhere that an erasure must delete. `key` must not contain a tab.
+pub fn reference_key(partition: &str, key: &str) -> String {
+    format!("{REFERENCE_PREFIX}{partition}\t{key}")
 }
 
 /// Generates strictly increasing row versions.

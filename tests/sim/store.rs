@@ -200,6 +200,10 @@ impl Client {
 
 #[async_trait]
 impl CustomerStore for Client {
+    fn scan_token(&self, customer: &CustomerKey) -> Result<i64, StoreError> {
+        Ok(customer.hash as i64)
+    }
+
     async fn load(&self, customer: &CustomerKey) -> Result<Option<StoredCustomer>, StoreError> {
         self.read(customer.hash).await
     }

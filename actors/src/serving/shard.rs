@@ -6,6 +6,7 @@
 mod activation;
 mod due;
 pub mod unsent_index;
+pub mod list_index;
 mod totals;
 mod addresses;
 pub mod definitions;

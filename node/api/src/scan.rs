@@ -6,6 +6,7 @@ use crate::limits::FieldError;
 use crate::outbound::UnsentAnswer;
 use crate::strict;
 use crate::time::Time;
+use playbook::TagNumber;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -64,12 +65,23 @@ pub struct ScanPage {
     pub after: Option<ScanCursor>,
     /// The maximum number of customers.
     pub rows_max: usize,
+    /// Who may be skipped.
+    pub filter: ListFilter,
+}
+
+/// Permits a scan to skip the customers who are on none of some lists. The reader must still check each customer.
+#[derive(Clone, Default)]
+pub struct ListFilter {
+    /// The lists' reserved tags. Empty: nobody is skipped.
+    pub lists: Vec<TagNumber>,
+    /// Customers who left a list after this time are still read.
+    pub since_ms: i64,
 }
 
 impl ScanPage {
     /// A page of all customers.
     pub fn full_range(after: Option<ScanCursor>, rows_max: usize) -> ScanPage {
-        ScanPage { tokens: token_range(0, 1), after, rows_max }
+        ScanPage { tokens: token_range(0, 1), after, rows_max, filter: ListFilter::default() }
     }
 }
 

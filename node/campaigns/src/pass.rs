@@ -24,7 +24,7 @@ use node_runtime::store::secret_key::{self, SecretKey};
 use node_web::Core;
 use node_web::masks::TagAccess;
 use node_web::masks::runs::private_tags;
-use node_web::scan::{PartPage, ScanCounters, ScanKind, ScanPart};
+use node_web::scan::{PartPage, ScanCounters, ScanKind, ScanPart, lists};
 use playbook::base::timestamp::DAY_MS;
 use std::cell::RefCell;
 use std::sync::Arc;
@@ -158,6 +158,7 @@ impl<'a> Worker<'a> {
         let active = self.core.node.require_playbook()?;
         // The run must end even if its rule no longer compiles.
         let rule = validate_spec(&run.spec, &active.playbook).unwrap_or_default();
+        part.restrict_to_lists(lists::required_by(rule.as_deref()));
         let examine = || {
             let selector = self.selector(active.clone(), rule.clone());
             move |customer| Some(selector.examine(customer))
@@ -195,10 +196,11 @@ impl<'a> Worker<'a> {
         Ok(())
     }
 
-    async fn read(&self, part: &ScanPart, rows: usize) -> JobResult<Option<PartPage<Selection>>> {
+    async fn read(&self, part: &mut ScanPart, rows: usize) -> JobResult<Option<PartPage<Selection>>> {
         let active = self.core.node.require_playbook()?;
         let rule = validate_spec(&self.run().spec, &active.playbook)?;
         self.record_private_tags(private_tags(rule.as_deref(), &active.playbook)).await?;
+        part.restrict_to_lists(lists::required_by(rule.as_deref()));
         let selector = self.selector(active, rule);
         part.read(rows, move |customer| selector.examine(customer)).await
     }

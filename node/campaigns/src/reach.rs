@@ -44,8 +44,6 @@ pub const KIND: ScanKind = ScanKind {
 
 /// Customers of a segment that are shown as examples.
 const EXAMPLES_MAX: usize = 10;
-/// Customers per scan page. A page takes tens of milliseconds of CPU time.
-const PAGE_ROWS: usize = 200;
 /// The name prefix of the scan counters for exclusion reasons.
 const REASON_PREFIX: &str = "out/";
 
@@ -156,10 +154,12 @@ async fn count_part(core: &Core, part: &mut ScanPart) -> JobResult {
         scan::cancel(core, &part.scan().id).await?;
         return Ok(());
     };
+    part.restrict_to_lists(scan::lists::required_by(dry_run.segment.as_ref()));
     let dry_run = Arc::new(DryRun { now: Timestamp::from_ms(part.scan().started_at_ms), ..dry_run });
     loop {
         let dry_run = Arc::clone(&dry_run);
-        let page = part.read(PAGE_ROWS, move |mut customer| dry_run.evaluate(&mut customer)).await?;
+        let page =
+            part.read(scan::parallel_rows(core), move |mut customer| dry_run.evaluate(&mut customer)).await?;
         let Some(page) = page else { return Ok(()) };
         part.commit(page.end, &to_counters(&page.items)).await?;
     }

@@ -27,8 +27,6 @@ pub(crate) const KIND: ScanKind = ScanKind {
     on_end: None,
 };
 
-/// Customers per page: a few milliseconds of CPU time, so that decisions are not delayed.
-const PAGE_ROWS: usize = 200;
 const MEMBERS: &str = "members";
 const WITHOUT_CONSENT: &str = "hidden";
 
@@ -87,12 +85,14 @@ async fn count(core: &Core, part: &mut ScanPart) -> JobResult {
         scan::cancel(core, &part.scan().id).await?;
         return Ok(());
     };
+    part.restrict_to_lists(scan::lists::required_by(rule.as_ref()));
     let channel = channel.unwrap_or_else(|| "".into());
     let now = Timestamp::from_ms(part.scan().started_at_ms);
     let segment = Arc::new(Segment { rule, playbook: active.playbook, channel, now });
     loop {
         let segment = Arc::clone(&segment);
-        let page = part.read(PAGE_ROWS, move |mut customer| segment.evaluate(&mut customer)).await?;
+        let page =
+            part.read(scan::parallel_rows(core), move |mut customer| segment.evaluate(&mut customer)).await?;
         let Some(page) = page else { return Ok(()) };
         let members = page.items.iter().filter(|is_member| **is_member).count();
         let counters = [(MEMBERS, members), (WITHOUT_CONSENT, page.items.len() - members)];

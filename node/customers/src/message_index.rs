@@ -74,7 +74,7 @@ impl IndexPage {
     pub async fn read<T: Send + 'static>(
         self,
         core: &Core,
-        map: impl Fn(Customer) -> Option<T> + Send + 'static,
+        map: impl Fn(Customer) -> Option<T> + Send + Sync + 'static,
     ) -> Result<(Vec<T>, usize, Option<String>), Problem> {
         let may_be_incomplete = self.index == Index::Unsent && self.after.is_none();
         if self.scan.after.is_some() || may_be_incomplete && !is_backfilled(core).await? {

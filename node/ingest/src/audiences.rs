@@ -14,7 +14,7 @@ use node_api::audience::{
     AudienceAnswer, AudienceChange, AudienceChangeAnswer, AudienceLoadAnswer, AudienceMembersPage,
     AudiencesAnswer, CUSTOMERS_MAX,
 };
-use node_api::scan::EngagedQuery;
+use node_api::scan::{EngagedQuery, ListFilter};
 use node_runtime::call_error::CallError;
 use node_runtime::jobs::JobResult;
 use node_runtime::store::kv::Document;
@@ -66,9 +66,11 @@ pub async fn members(
     query: web::Query<EngagedQuery>,
     AudiencePath(id): AudiencePath,
 ) -> ApiResult<AudienceMembersPage> {
-    let page = query.page()?;
+    let mut page = query.page()?;
     let list = find_list(&id, &core)?;
     let playbook = core.node.require_playbook()?.playbook;
+    let lists = Vec::from_iter(playbook.audiences.get(&list).and_then(Audience::list_tag));
+    page.filter = ListFilter { lists, since_ms: (core.clock)().ms() };
     let member =
         move |customer: Customer| customer.lists(&playbook).contains(&list).then(|| customer.id().to_owned());
     let (customers, _, next_cursor) = scan::scan_page(&core, page, member).await?;
@@ -160,6 +162,7 @@ async fn sweep(core: &Core, part: &mut ScanPart) -> JobResult {
     let (audience, load): (Name, i64) = serde_json::from_value(part.scan().params.clone())?;
     let playbook = core.node.require_playbook()?.playbook;
     let Some(tag) = playbook.audiences.get(&audience).and_then(Audience::list_tag) else { return Ok(()) };
+    part.restrict_to_lists(vec![tag]);
     let change = MembershipChange::Commit(load);
     let affected = move |customer: Customer| {
         let stored = customer.list_load(tag);

@@ -18,6 +18,7 @@ mod import_history;
 mod import_relay;
 mod audiences;
 mod list_sizes;
+mod list_backfill;
 pub mod sources;
 mod metrics;
 
@@ -39,9 +40,12 @@ pub const FEATURE: Feature = Feature {
         sources::folder::start_job(core);
         import_relay::start_job(core);
         import_history::start_job(core);
+        list_backfill::start_job(core);
     },
-    scans: &[audiences::SWEEP, list_sizes::SCAN],
+    scans: &[audiences::SWEEP, list_sizes::SCAN, list_backfill::SCAN],
     describe_metrics: metrics::describe,
     erase: Some(|core, ids| Box::pin(recent_events::erase(core, ids))),
+    // The index may be older than the customers.
+    reconcile: Some(|store, _| Box::pin(node_web::scan::lists::state(&**store).delete())),
     ..Feature::NONE
 };

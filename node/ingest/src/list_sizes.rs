@@ -14,6 +14,7 @@ use node_web::Core;
 use node_web::reply::{self, ApiResult};
 use node_web::scan::{self, NewScan, Scan, ScanCounters, ScanKind, ScanPart};
 use playbook::Timestamp;
+use playbook::audiences::Audience;
 use playbook::base::timestamp::DAY_MS;
 use serde::{Deserialize, Serialize};
 use serde_json::Value as Json;
@@ -28,8 +29,6 @@ pub(crate) const SCAN: ScanKind = ScanKind {
     run: |core, part| Box::pin(count(core, part)),
     on_end: None,
 };
-/// Customers per page: a few milliseconds of CPU time.
-const PAGE_ROWS: usize = 500;
 /// Polling intervals for a running count. Their sum bounds the request's wait.
 const POLL_INTERVALS_MS: [u64; 6] = [25, 75, 200, 400, 500, 800];
 /// A count stays valid for one millisecond per customer, within these bounds, so that large bases are scanned less often.
@@ -101,9 +100,12 @@ fn is_valid(scan: &Scan, now: Timestamp) -> bool {
 
 async fn count(core: &Core, part: &mut ScanPart) -> JobResult {
     let playbook = core.node.require_playbook()?.playbook;
+    part.restrict_to_lists(playbook.audiences.values().filter_map(Audience::list_tag).collect());
     loop {
         let playbook = Arc::clone(&playbook);
-        let page = part.read(PAGE_ROWS, move |customer: Customer| Some(customer.lists(&playbook))).await?;
+        let page = part
+            .read(scan::parallel_rows(core), move |customer: Customer| Some(customer.lists(&playbook)))
+            .await?;
         let Some(page) = page else { return Ok(()) };
         let mut counters = ScanCounters::new();
         for list in page.items.iter().flatten() {

@@ -11,11 +11,10 @@ use playbook::base::customer_id::CustomerId;
 use ring::digest::SHA256;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
+use storage::row_store::{REFERENCE_PREFIX, reference_key};
 use storage::{Row, RowRange, StoreError, customer_partition};
 use tokio::sync::OnceCell;
 
-/// The key of a reference is this, the target's partition, a tab, and the target's key.
-const REFERENCE_PREFIX: &str = "ref/";
 /// A reference outlives its target by this long, which gives the store time to purge the expired target.
 const REFERENCE_GRACE_MS: i64 = 86_400_000;
 const PAGE_ROWS: usize = 500;
@@ -55,7 +54,7 @@ impl<'a> RowWrites<'a> {
     /// Writes a row that is deleted when one of these customers is erased. An empty value deletes it. `key` must not contain a tab.
     pub fn put_shared(&mut self, customers: &[CustomerId], partition: &str, key: &str, value: Vec<u8>) {
         for customer in customers {
-            let reference = format!("{REFERENCE_PREFIX}{partition}\t{key}");
+            let reference = reference_key(partition, key);
             if value.is_empty() {
                 self.delete_last(customer, reference);
             } else {

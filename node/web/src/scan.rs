@@ -3,6 +3,8 @@
 //! [`scan_page`] reads one page, for a paged route or for a [`ScanPart`]. A partitioned [`Scan`] is a job whose parts run on all nodes.
 
 mod throttle;
+mod slices;
+pub mod lists;
 mod part;
 mod registry;
 mod runner;
@@ -18,24 +20,54 @@ pub(crate) use throttle::ScanThrottle;
 
 use crate::Core;
 use crate::error::Problem;
-use actix_web::web;
 use engine::customer::Customer;
+use futures_util::{TryStreamExt, stream};
 use learning::active::PlaybookState;
 use node_api::scan::ScanPage;
 use playbook::base::customer_id::CustomerId;
 use playbook::base::version::ClusterVersion;
 use playbook::rules::parse::check_version;
 use playbook::{Playbook, Rule};
-use storage::{CustomerPage, ScanCursor, StoredCustomer};
+use slices::{Slice, SliceReader};
+use std::sync::Arc;
+use storage::{ScanCursor, StoredCustomer};
 
 /// Reads one page of the store and applies `map` to each customer. Returns the results, the number of customers, and the cursor of the next
-/// page.
+/// page. Slices of the page are mapped in parallel, while the next ones are read.
 pub async fn scan_page<T: Send + 'static>(
     core: &Core,
     scan: ScanPage,
-    map: impl Fn(Customer) -> Option<T> + Send + 'static,
+    map: impl Fn(Customer) -> Option<T> + Send + Sync + 'static,
 ) -> Result<(Vec<T>, usize, Option<String>), Problem> {
-    fold_page(core, scan, Vec::new(), move |items, customer| items.extend(map(customer))).await
+    map_page(core, scan, Arc::new(map)).await
+}
+
+async fn map_page<T: Send + 'static>(
+    core: &Core,
+    scan: ScanPage,
+    map: Arc<dyn Fn(Customer) -> Option<T> + Send + Sync>,
+) -> Result<(Vec<T>, usize, Option<String>), Problem> {
+    let mut reader = SliceReader::open(core, scan).await?;
+    let slices = stream::try_unfold(&mut reader, |reader| async move {
+        let slice = reader.read().await?;
+        Ok::<_, Problem>(slice.map(|slice| (slice, reader)))
+    });
+    let map_slice = |slice: Slice| {
+        let map = Arc::clone(&map);
+        slice.process(core, move |rows| {
+            Vec::from_iter(rows.iter().filter_map(|(id, stored)| decode_customer(id, stored)).map(&*map))
+        })
+    };
+    let results: Vec<Option<T>> =
+        slices.map_ok(map_slice).try_buffered(core.scan_throttle.slot_count()).try_concat().await?;
+    let count = results.len();
+    let next = reader.into_cursor().map(|cursor| cursor.as_str().to_owned());
+    Ok((results.into_iter().flatten().collect(), count, next))
+}
+
+/// A page size that gives each of this node's threads a slice.
+pub fn parallel_rows(core: &Core) -> usize {
+    core.scan_throttle.slot_count().saturating_mul(throttle::SLICE_ROWS)
 }
 
 /// Folds the customers of one page into `state`. `visit` runs on a blocking thread, throttled in favour of live traffic.
@@ -62,26 +94,17 @@ pub async fn fold_rows<S: Send + 'static>(
     mut state: S,
     mut visit: impl Fn(&mut S, &str, &StoredCustomer) + Send + 'static,
 ) -> Result<(S, Option<ScanCursor>), Problem> {
-    let mut after = scan.after;
-    let mut rows_left = scan.rows_max;
-    loop {
-        let rows = rows_left.min(core.scan_throttle.slice_rows(scan.rows_max));
-        let slot = core.scan_throttle.take_slot().await;
-        let CustomerPage { customers, next } =
-            core.store.scan_range(scan.tokens.clone(), after, rows).await?;
-        let scanned = web::block(move || {
-            for (id, stored) in &customers {
+    let mut reader = SliceReader::open(core, scan).await?;
+    while let Some(slice) = reader.read().await? {
+        let visited = slice.process(core, move |rows| {
+            for (id, stored) in rows {
                 visit(&mut state, id, stored);
             }
             (state, visit)
         });
-        (state, visit) = scanned.await.map_err(|error| Problem::internal("internal", error.to_string()))?;
-        core.scan_throttle.release(slot, core.router.live_call_total());
-        (after, rows_left) = (next, rows_left - rows);
-        if after.is_none() || rows_left == 0 {
-            return Ok((state, after));
-        }
+        (state, visit) = visited.await?;
     }
+    Ok((state, reader.into_cursor()))
 }
 
 /// Decodes a stored customer. Returns `None` for an alias, whose customer has its own row, and for an unreadable customer, which a

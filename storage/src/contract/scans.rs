@@ -54,6 +54,11 @@ pub async fn token_ranges_partition_all_customers(store: Arc<dyn Store>) {
         }
         assert_eq!(visited, full_scan, "{parts} parts");
     }
+    for key in (0..10).map(customer) {
+        let token = store.scan_token(&key).expect("a token");
+        let page = store.scan(token..=token, 10).await.expect("a page");
+        assert_eq!(Vec::from_iter(page.customers.into_iter().map(|(id, _)| id)), [key.id]);
+    }
 }
 
 pub async fn a_scan_returns_the_same_state_as_a_load(store: Arc<dyn Store>) {

@@ -3,7 +3,7 @@
 use super::Embedded;
 use super::queue::{CallPriority, PutError};
 use super::readers::Reader;
-use super::schema::to_store_error;
+use super::schema::{slots, to_store_error};
 use super::writer::{QueuedWrite, Write, WriteOutcome};
 use crate::decision_chain;
 use crate::key_value::scan_start;
@@ -71,6 +71,10 @@ fn queue_error(error: &PutError, waiting_max: usize) -> StoreError {
 impl CustomerStore for Embedded {
     fn for_bulk(&self) -> Option<Arc<dyn Store>> {
         Some(Arc::new(self.with_priority(CallPriority::Bulk)))
+    }
+
+    fn scan_token(&self, customer: &CustomerKey) -> Result<i64, StoreError> {
+        Ok(slots(customer.hash).0)
     }
 
     async fn scan(&self, tokens: TokenRange, rows_max: usize) -> Result<CustomerPage, StoreError> {

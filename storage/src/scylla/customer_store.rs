@@ -566,6 +566,10 @@ impl CustomerStore for Scylla {
         self.save_turn(&save).await
     }
 
+    fn scan_token(&self, customer: &CustomerKey) -> Result<i64, StoreError> {
+        self.token(&customer.id)
+    }
+
     async fn scan(&self, tokens: TokenRange, rows_max: usize) -> Result<CustomerPage, StoreError> {
         self.scan_page(tokens, rows_max).await
     }

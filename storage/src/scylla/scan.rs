@@ -104,7 +104,7 @@ impl Scylla {
         Ok(next.map(|token| ScanCursor(token.to_string())))
     }
 
-    fn token(&self, id: &str) -> Result<i64, StoreError> {
+    pub(super) fn token(&self, id: &str) -> Result<i64, StoreError> {
         let token =
             self.statements.load.calculate_token(&(id,)).map_err(|error| outcome::decode_error(&error))?;
         token.map(|token| token.value()).ok_or_else(|| outcome::decode_error(&"a statement without a token"))

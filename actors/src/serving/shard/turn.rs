@@ -5,7 +5,7 @@
 use crate::serving::call::{CallResponse, CustomerCall};
 use crate::serving::error::TurnError;
 use crate::serving::metrics;
-use crate::serving::shard::Shard;
+use crate::serving::shard::{Shard, list_index};
 use crate::serving::span::{SpanKind, TraceSpan};
 use engine::command::addresses::AddressLookups;
 use engine::command::campaign::CHANNEL_BUSY;
@@ -91,6 +91,13 @@ impl Shard {
         let (mut outcome, update) = self.apply_within_quotas(call, &customer).await?;
         *finished_timers = std::mem::take(&mut outcome.timers.to_remove);
         let is_new_customer = customer.stored.is_none() && matches!(update, EntryUpdate::Save(_));
+        let mut former_list_rows = Vec::new();
+        if let EntryUpdate::Save(snapshot) = &update
+            && list_index::may_change_lists(&call.command)
+        {
+            let indexing = Box::pin(self.index_lists(call, customer.snapshot.as_ref().ok(), snapshot));
+            former_list_rows = indexing.await.inspect_err(|_| self.release_units(&outcome.units))?;
+        }
         let revision = match update {
             EntryUpdate::Save(snapshot) => self.save_with_units(call, customer, snapshot, &outcome).await?,
             EntryUpdate::Unchanged => {
@@ -108,6 +115,9 @@ impl Shard {
         for mut message in outcome.dispatches.drain(..) {
             message.traceparent.clone_from(&call.traceparent);
             self.shared.options.dispatcher.enqueue(message, self.epoch.0);
+        }
+        if !former_list_rows.is_empty() {
+            Box::pin(self.expire_list_rows(call, former_list_rows)).await;
         }
         outcome.decisions.iter().for_each(|logged| metrics::record_decision(&logged.decision));
         if !outcome.missed_messages.is_empty() {

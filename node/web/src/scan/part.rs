@@ -9,9 +9,10 @@ use crate::Core;
 use cluster::Epoch;
 use engine::customer::Customer;
 use futures_util::future::try_join_all;
-use node_api::scan::ScanPage;
+use node_api::scan::{ListFilter, ScanPage};
 use node_runtime::jobs::{JobContext, JobResult};
 use node_runtime::store::kv::unreadable;
+use playbook::TagNumber;
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
 use std::time::Duration;
@@ -36,6 +37,7 @@ pub struct ScanPart {
     stored_at: Option<Instant>,
     /// The tokens to read, in ascending order. Those of other parts are ignored.
     ranges: Vec<TokenRange>,
+    lists: Vec<TagNumber>,
 }
 
 pub struct PartPage<T> {
@@ -110,6 +112,11 @@ impl ScanPart {
         self.ranges = ranges.to_vec();
     }
 
+    /// Permits skipping the customers who have been on none of these lists since the scan started. Empty: nobody is skipped.
+    pub fn restrict_to_lists(&mut self, lists: Vec<TagNumber>) {
+        self.lists = lists;
+    }
+
     /// The part's tokens after the last commit.
     pub fn unread(&self) -> Vec<TokenRange> {
         let part_range = token_range(self.number(), self.scan.part_count());
@@ -133,7 +140,7 @@ impl ScanPart {
     pub async fn read<T: Send + 'static>(
         &self,
         rows_max: usize,
-        map: impl Fn(Customer) -> Option<T> + Send + 'static,
+        map: impl Fn(Customer) -> Option<T> + Send + Sync + 'static,
     ) -> JobResult<Option<PartPage<T>>> {
         if self.checkpoint.is_at_end {
             return Ok(None);
@@ -144,7 +151,9 @@ impl ScanPart {
             let end = PageEnd { next: None, scanned: 0 };
             return Ok(Some(PartPage { items: Vec::new(), scanned: 0, tokens: None, end }));
         };
-        let page = ScanPage { tokens: range.clone(), after: self.cursor(), rows_max: rows_max.max(1) };
+        let filter = ListFilter { lists: self.lists.clone(), since_ms: self.scan.started_at_ms };
+        let page =
+            ScanPage { tokens: range.clone(), after: self.cursor(), rows_max: rows_max.max(1), filter };
         let (items, scanned, next) = scan_page(&self.core, page, map).await?;
         let last = next.clone().and_then(|next| ScanCursor::from(next).token()).unwrap_or(*range.end());
         let next = next.or_else(|| (unread.len() > 1).then(|| last.to_string()));
@@ -194,7 +203,7 @@ impl ScanPart {
         let scan = Arc::clone(scan);
         let stored_at = is_read_only.then(Instant::now);
         let ranges = vec![token_range(0, 1)];
-        let part = ScanPart { core, job, scan, epoch, checkpoint, stored_at, ranges };
+        let part = ScanPart { core, job, scan, epoch, checkpoint, stored_at, ranges, lists: Vec::new() };
         Ok((!part.checkpoint.is_done).then_some(part))
     }
 

@@ -1,0 +1,65 @@
+//! Reads a page of customers in slices. Each holds a slot of the [throttle](super::throttle) from its read until it has been processed.
+
+use super::lists;
+use super::throttle::Slot;
+use crate::Core;
+use crate::error::Problem;
+use actix_web::web;
+use node_api::scan::ScanPage;
+use std::sync::Arc;
+use storage::{CustomerPage, ScanCursor, StoreError, StoredCustomer};
+
+pub(super) struct SliceReader<'a> {
+    core: &'a Core,
+    /// What is left of the page.
+    rest: ScanPage,
+    uses_index: bool,
+}
+
+pub(super) struct Slice {
+    customers: Vec<(Arc<str>, StoredCustomer)>,
+    slot: Slot,
+}
+
+impl<'a> SliceReader<'a> {
+    pub async fn open(core: &'a Core, page: ScanPage) -> Result<Self, StoreError> {
+        Ok(SliceReader { core, uses_index: lists::is_usable(core, &page.filter).await?, rest: page })
+    }
+
+    /// `None` at the end of the page.
+    pub async fn read(&mut self) -> Result<Option<Slice>, StoreError> {
+        let core = self.core;
+        let rows = self.rest.rows_max.min(core.scan_throttle.slice_rows());
+        if rows == 0 {
+            return Ok(None);
+        }
+        let slot = core.scan_throttle.take_slot().await;
+        let CustomerPage { customers, next } = if self.uses_index {
+            lists::read(core, &self.rest, rows).await?
+        } else {
+            core.store.scan_range(self.rest.tokens.clone(), self.rest.after.take(), rows).await?
+        };
+        self.rest.rows_max = if next.is_some() { self.rest.rows_max - rows } else { 0 };
+        self.rest.after = next;
+        Ok(Some(Slice { customers, slot }))
+    }
+
+    /// The cursor of the next page, once this one has been read.
+    pub fn into_cursor(self) -> Option<ScanCursor> {
+        self.rest.after
+    }
+}
+
+impl Slice {
+    /// Runs `work` on a blocking thread.
+    pub async fn process<R: Send + 'static>(
+        self,
+        core: &Core,
+        work: impl FnOnce(&[(Arc<str>, StoredCustomer)]) -> R + Send + 'static,
+    ) -> Result<R, Problem> {
+        let Slice { customers, slot } = self;
+        let result = web::block(move || work(&customers)).await;
+        core.scan_throttle.release(slot, core.router.live_call_total());
+        result.map_err(|error| Problem::internal("internal", error.to_string()))
+    }
+}
