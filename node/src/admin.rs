@@ -53,7 +53,8 @@ pub async fn metrics(core: web::Data<Core>) -> HttpResponse {
     node_web::metrics::set_access_open(core.access.auth_mode() == AuthMode::Open);
     let recorder = core.state::<PrometheusHandle>();
     recorder.run_upkeep();
-    HttpResponse::Ok().content_type("text/plain; version=0.0.4; charset=utf-8").body(recorder.render())
+    let text = recorder.render() + &node_campaigns::metrics::render(&core);
+    HttpResponse::Ok().content_type("text/plain; version=0.0.4; charset=utf-8").body(text)
 }
 
 fn gateway_response((channel, status): (Name, GatewayStatus)) -> GatewayAnswer {

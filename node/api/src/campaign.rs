@@ -496,11 +496,26 @@ impl CampaignAnswer {
     }
 }
 
-/// All campaign runs.
+/// Selects a page of campaign runs.
+#[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct CampaignsQuery {
+    /// The number of runs, 1 to 200; default: 200, which includes all that have not ended.
+    #[schemars(range(min = 1, max = 200))]
+    #[serde(default, deserialize_with = "strict::integer_in_query")]
+    pub limit: Option<i64>,
+    /// `next_cursor` of the previous page.
+    pub cursor: Option<String>,
+}
+
+/// A page of campaign runs.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct CampaignsAnswer {
     /// The newest first.
     pub campaigns: Vec<CampaignAnswer>,
+    /// Cursor of the next page; absent: this was the last.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub next_cursor: Option<String>,
 }
 
 /// Customers for whom a run could not make a decision.

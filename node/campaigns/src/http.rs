@@ -1,7 +1,8 @@
 //! Routes that start, show, pause, resume and end campaign runs.
 
 use crate::budget::MoneyBudget;
-use crate::registry::RunError;
+use crate::listing;
+use crate::registry::{INDEX_LEN_MAX, RunError};
 use crate::rounding::{round_response, rounding_of};
 use crate::rounds::{self, registry};
 use crate::run::{CampaignRun, RunEnd, RunSettings, RunSpec, RunState, RunStep};
@@ -17,7 +18,7 @@ use jiff::tz::TimeZone;
 use learning::active::PlaybookState;
 use node_api::campaign::{
     CampaignAnswer, CampaignBody, CampaignCounts, CampaignQuery, CampaignRejects, CampaignTargeting,
-    CampaignTrouble, CampaignWarning, CampaignsAnswer, audience_rule, part_cost,
+    CampaignTrouble, CampaignWarning, CampaignsAnswer, CampaignsQuery, audience_rule, part_cost,
 };
 use node_api::cursor::parse_store_cursor;
 use node_api::limits::FieldError;
@@ -109,14 +110,22 @@ pub async fn start(
 }
 
 /// `GET /v1/campaigns`
-pub async fn list(request: HttpRequest, core: web::Data<Core>) -> ApiResult<CampaignsAnswer> {
+pub async fn list(
+    request: HttpRequest,
+    core: web::Data<Core>,
+    query: web::Query<CampaignsQuery>,
+) -> ApiResult<CampaignsAnswer> {
+    let limit = query.limit.map_or(Ok(INDEX_LEN_MAX), usize::try_from).unwrap_or(0);
+    if !(1..=INDEX_LEN_MAX).contains(&limit) {
+        return Err(Problem::bad_request("bad_limit", format!("limit must be 1 to {INDEX_LEN_MAX}")));
+    }
     let active = core.node.require_playbook()?;
     let mask = TagMask::from_request(&request, &core);
-    let runs = registry(&core).all().await?;
+    let (runs, next_cursor) = listing::page(&core, query.cursor.as_deref(), limit).await?;
     let campaigns = partial::collect(
         join_all(runs.into_iter().map(|run| to_response(&core, &active, &mask, run))).await,
     )?;
-    Ok(reply::json(&CampaignsAnswer { campaigns }))
+    Ok(reply::json(&CampaignsAnswer { campaigns, next_cursor }))
 }
 
 /// `GET /v1/campaigns/{run}`

@@ -9,6 +9,7 @@
 mod run;
 mod budget;
 mod registry;
+mod listing;
 mod rejects;
 mod evaluation;
 mod audience;
@@ -26,7 +27,7 @@ mod drafts;
 mod explain;
 pub mod simulation;
 mod routes;
-mod metrics;
+pub mod metrics;
 
 use node_web::feature::Feature;
 use node_web::personal_rows::RowMigration;
@@ -36,6 +37,8 @@ pub const FEATURE: Feature = Feature {
     routes: routes::ROUTES,
     init: |setup| {
         setup.states.insert(rejects::RejectsUpgrade(RowMigration::new("upgraded/campaign-rejects")));
+        setup.states.insert(listing::HistoryUpgrade::default());
+        setup.states.insert(metrics::RunGauges::default());
         Ok(())
     },
     start_jobs: |core| {

@@ -1,10 +1,15 @@
 //! Metrics of campaign runs. Only the node that starts a run's rounds reports it, so there is one series for a run and not one per node.
+//!
+//! The series end with the run. The process's recorder never forgets one, so the values are kept here until a scrape.
 
 use crate::rounds::{registry, step};
 use crate::run::{CampaignRun, RunStep};
 use metrics::gauge;
+use node_runtime::telemetry;
 use node_web::{Core, scan};
+use parking_lot::Mutex;
 use playbook::Timestamp;
+use std::collections::BTreeMap;
 
 storage::declare_metrics! {
     gauge PROGRESS = "node_campaign_progress_ratio", "share of customers that a run's current scan has read";
@@ -15,8 +20,25 @@ storage::declare_metrics! {
 /// How often the scan checkpoints of an active run are read. Each read covers up to 1,024 rows.
 const READ_INTERVAL_MS: i64 = 30_000;
 
-/// Keeps the gauges of one run. They return to 0 when it is dropped, because the run has ended or moved to another node.
-pub(crate) struct RunMonitor {
+/// The values of each monitored run, by metric.
+#[derive(Default)]
+pub(crate) struct RunGauges(Mutex<BTreeMap<String, [(&'static str, f64); 3]>>);
+
+/// The series of the runs that this node monitors, in the text format of Prometheus.
+pub fn render(core: &Core) -> String {
+    telemetry::render_transient(&|| {
+        describe();
+        for (run, values) in &*core.state::<RunGauges>().0.lock() {
+            for (name, value) in values {
+                gauge!(*name, "run" => run.clone()).set(*value);
+            }
+        }
+    })
+}
+
+/// Keeps the gauges of one run. They are removed when it is dropped, because the run has ended or moved to another node.
+pub(crate) struct RunMonitor<'a> {
+    core: &'a Core,
     run: String,
     read_at: Timestamp,
     progress: f64,
@@ -26,9 +48,11 @@ pub(crate) struct RunMonitor {
     is_failing: bool,
 }
 
-impl RunMonitor {
-    pub fn new(run: &str, now: Timestamp) -> Self {
+impl<'a> RunMonitor<'a> {
+    pub fn new(core: &'a Core, run: &str) -> Self {
+        let now = (core.clock)();
         RunMonitor {
+            core,
             run: run.to_owned(),
             read_at: now,
             progress: 0.0,
@@ -39,7 +63,8 @@ impl RunMonitor {
     }
 
     /// Updates the gauges. A failed read counts as no progress.
-    pub async fn update(&mut self, core: &Core, run: &CampaignRun) {
+    pub async fn update(&mut self, run: &CampaignRun) {
+        let core = self.core;
         let now = (core.clock)();
         match run.scan_id() {
             None => (self.progressed_at, self.is_failing, self.progress, self.scanned) = (now, false, 0.0, 0),
@@ -60,20 +85,17 @@ impl RunMonitor {
             }
             Some(_) => return,
         }
-        self.set_gauges(now);
-    }
-
-    fn set_gauges(&self, now: Timestamp) {
-        gauge!(PROGRESS, "run" => self.run.clone()).set(self.progress);
-        gauge!(STALLED, "run" => self.run.clone())
-            .set(now.since_ms(self.progressed_at).max(0) as f64 / 1_000.0);
-        gauge!(FAILING, "run" => self.run.clone()).set(f64::from(u8::from(self.is_failing)));
+        let values = [
+            (PROGRESS, self.progress),
+            (STALLED, now.since_ms(self.progressed_at).max(0) as f64 / 1_000.0),
+            (FAILING, f64::from(u8::from(self.is_failing))),
+        ];
+        core.state::<RunGauges>().0.lock().insert(self.run.clone(), values);
     }
 }
 
-impl Drop for RunMonitor {
+impl Drop for RunMonitor<'_> {
     fn drop(&mut self) {
-        (self.progress, self.is_failing) = (0.0, false);
-        self.set_gauges(self.progressed_at);
+        self.core.state::<RunGauges>().0.lock().remove(&self.run);
     }
 }

@@ -1,5 +1,6 @@
 //! The registry of campaign runs: a document for each, and one that lists their names.
 
+use super::listing;
 use super::run::{CampaignRun, RunState};
 use node_delivery::gateway::holds::run_key;
 use node_runtime::store::kv::Document;
@@ -12,8 +13,8 @@ use storage::{Store, StoreError};
 pub(crate) const INDEX_KEY: &str = "campaigns";
 /// Bounded because each open run has a job that runs continuously.
 pub const OPEN_MAX: usize = 64;
-/// Beyond this, the oldest finished runs are dropped from the index.
-const INDEX_LEN_MAX: usize = 200;
+/// Beyond this, the oldest finished runs are dropped from the index. The [`listing`] still has them.
+pub(crate) const INDEX_LEN_MAX: usize = 200;
 
 #[derive(Debug, thiserror::Error)]
 pub enum RunError {
@@ -74,13 +75,9 @@ impl RunRegistry {
         self.run_document(run).peek().await?.ok_or_else(|| RunError::Unknown(run.to_owned()))
     }
 
-    /// All runs, the newest first.
-    pub async fn all(&self) -> Result<Vec<CampaignRun>, RunError> {
-        let mut runs = Vec::new();
-        for entry in self.read_index().await?.iter().rev() {
-            runs.extend(partial::skip_unreadable(self.run_document(&entry.run).get().await)?.flatten());
-        }
-        Ok(runs)
+    /// The names of the latest runs and of all open ones, the newest first.
+    pub async fn indexed_names(&self) -> Result<Vec<String>, RunError> {
+        Ok(self.read_index().await?.into_iter().rev().map(|entry| entry.run).collect())
     }
 
     /// The names of the runs that are not over.
@@ -117,6 +114,7 @@ impl RunRegistry {
             Ok(stored.insert(saved).clone())
         };
         let saved = self.run_document(&name).update_option(upsert).await?;
+        listing::record(&*self.0, &saved).await?;
         // Also repairs the list when a run is started again after a crash between the two writes.
         self.update_index(&name, is_over(&saved)).await?;
         Ok(saved)
@@ -227,7 +225,7 @@ mod tests {
             RunState::Ended
         );
         assert!(registry.open_run_names().await.expect("a list").is_empty());
-        assert_eq!(registry.all().await.expect("runs").len(), 1);
+        assert_eq!(registry.indexed_names().await.expect("runs").len(), 1);
         assert!(matches!(registry.get("autumn").await, Err(RunError::Unknown(_))));
     }
 

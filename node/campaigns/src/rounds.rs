@@ -100,7 +100,7 @@ pub fn run_of(scan: &Scan) -> &str {
 }
 
 async fn start_rounds(core: &Core, job: &JobContext, name: &str) -> JobResult {
-    let mut monitor = RunMonitor::new(name, (core.clock)());
+    let mut monitor = RunMonitor::new(core, name);
     loop {
         let _consumed_notification = job.record_may_have_changed();
         let run = registry(core).get(name).await?;
@@ -125,7 +125,7 @@ async fn start_rounds(core: &Core, job: &JobContext, name: &str) -> JobResult {
         }
         job.idle().await;
         while !job.record_may_have_changed() && !run_is_due(core, &run) {
-            monitor.update(core, &run).await;
+            monitor.update(&run).await;
             job.idle().await;
         }
     }

@@ -10,8 +10,8 @@ pub(crate) const ROUTES: &[Route] = &[
         .errors(&[400, 409, 413, 422, 503]),
     route!(Get, "/v1/campaigns", "listCampaigns", Report, http::list)
         .partial()
-        .summary("List campaign runs and their progress, newest first.")
-        .errors(&[503]),
+        .summary("List campaign runs and their progress, newest first. Paginated.")
+        .errors(&[400, 503]),
     route!(Get, "/v1/campaigns/{run}", "showCampaign", Report, http::show)
         .summary("Get a campaign run: its progress, its results and anything that blocks it.")
         .errors(&[400, 404, 503]),

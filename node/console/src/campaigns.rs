@@ -20,7 +20,7 @@ use crate::table::{Cell, Table};
 use crate::ui::{self, Header, Tone};
 use actix_web::{HttpResponse, web};
 use maud::{Markup, html};
-use node_api::campaign::{CampaignAnswer, CampaignsAnswer};
+use node_api::campaign::{CampaignAnswer, CampaignsAnswer, CampaignsQuery};
 use node_api::url::encode;
 use node_web::access::rights::Right;
 
@@ -54,7 +54,8 @@ pub fn title(run: &CampaignAnswer) -> String {
 }
 
 async fn list(context: PageContext) -> Result<HttpResponse, ApiError> {
-    let runs = all_runs(&context).await?;
+    let CampaignsAnswer { campaigns: runs, next_cursor } =
+        load_page(&context, context.query().raw("cursor")).await?;
     let figures = recent::run_figures(&context, &runs).await;
     let recent = |run: &CampaignAnswer, cell: &dyn Fn(&Figures) -> Cell| {
         figures.get(&run.run).map_or_else(Cell::none, cell)
@@ -87,6 +88,9 @@ async fn list(context: PageContext) -> Result<HttpResponse, ApiError> {
         (header(&context, "List", "Figures are since each campaign's start."))
         @if !unlaunched.is_empty() { (drafts::table(&context, &unlaunched)) }
         (table)
+        @if let Some(cursor) = next_cursor {
+            div.actions { (ui::link_button(&format!("{LIST}?cursor={}", encode(&cursor)), "Older campaigns", "")) }
+        }
     };
     Ok(context.page("Campaigns", MenuItem::Campaigns, &body))
 }
@@ -95,13 +99,18 @@ async fn load(context: &PageContext, run: &str) -> Result<CampaignAnswer, ApiErr
     context.api.get(&format!("/v1/campaigns/{}", encode(run))).await
 }
 
-/// The newest first. A node without a playbook has none.
+/// The latest runs and all open ones, the newest first.
 pub async fn all_runs(context: &PageContext) -> Result<Vec<CampaignAnswer>, ApiError> {
+    Ok(load_page(context, None).await?.campaigns)
+}
+
+/// A node without a playbook has no runs.
+async fn load_page(context: &PageContext, cursor: Option<String>) -> Result<CampaignsAnswer, ApiError> {
     context.require(Right::Report)?;
     if context.formatter.playbook().is_none() {
-        return Ok(Vec::new());
+        return Ok(CampaignsAnswer { campaigns: Vec::new(), next_cursor: None });
     }
-    Ok(context.api.get::<CampaignsAnswer>("/v1/campaigns").await?.campaigns)
+    context.api.query("/v1/campaigns", &CampaignsQuery { limit: None, cursor }).await
 }
 
 fn header(context: &PageContext, tab: &str, description: &str) -> Markup {

@@ -68,6 +68,13 @@ pub fn start(options: &NodeOptions, describe: &dyn Fn()) -> Result<PrometheusHan
     Ok(installed.insert(handle).clone())
 }
 
+/// Renders the metrics that `record` sets, without keeping them: for series whose labels come and go.
+pub fn render_transient(record: &dyn Fn()) -> String {
+    let recorder = PrometheusBuilder::new().build_recorder();
+    metrics::with_local_recorder(&recorder, record);
+    recorder.handle().render()
+}
+
 /// Starts to export traces if the environment names a collector. A node that can't export them still serves.
 pub fn start_traces(node_id: &str, authorities: &dyn Fn() -> Result<Vec<CertificateDer<'static>>, String>) {
     if is_tracing_configured(&|name| std::env::var(name).unwrap_or_default()) {

@@ -8,6 +8,8 @@ mod origins;
 mod deliveries;
 mod editing;
 mod alerts;
+mod lists;
+mod listing;
 mod attention;
 mod notices;
 mod daily_entry;

@@ -9,8 +9,9 @@ mod run_text;
 use crate::client::TypedResponse;
 use crate::cmd::flags::{CallArgs, run_name};
 use crate::error::Failure;
+use crate::output::{OutputFormat, print};
 use clap::{Args, Subcommand};
-use node_api::campaign::{CampaignAnswer, CampaignBody, CampaignsAnswer, ReachBody};
+use node_api::campaign::{CampaignAnswer, CampaignBody, CampaignsAnswer, CampaignsQuery, ReachBody};
 use node_api::url::encode;
 use playbook::Name;
 use std::path::PathBuf;
@@ -23,6 +24,12 @@ pub enum CampaignCommand {
     Run(Box<CampaignRunArgs>),
     /// List runs, the newest first
     List {
+        /// The number of runs, up to 200
+        #[arg(long, value_name = "N")]
+        limit: Option<i64>,
+        /// Continue after the page that printed this cursor
+        #[arg(long)]
+        cursor: Option<String>,
         #[command(flatten)]
         call: CallArgs,
     },
@@ -201,7 +208,9 @@ pub fn run(command: &CampaignCommand) -> Result<(), Failure> {
     match command {
         CampaignCommand::Run(args) if args.dry_run => reach::run(args),
         CampaignCommand::Run(args) => follow::run(args),
-        CampaignCommand::List { call } => show_all(call),
+        CampaignCommand::List { limit, cursor, call } => {
+            list(call, &CampaignsQuery { limit: *limit, cursor: cursor.clone() })
+        }
         CampaignCommand::Show(args) => show(args, None),
         CampaignCommand::Pause(args) => show(args, Some("pause")),
         CampaignCommand::Resume(args) => show(args, Some("resume")),
@@ -220,9 +229,12 @@ fn show(args: &NamedRun, action: Option<&str>) -> Result<(), Failure> {
     Ok(())
 }
 
-fn show_all(call: &CallArgs) -> Result<(), Failure> {
+fn list(call: &CallArgs, query: &CampaignsQuery) -> Result<(), Failure> {
     let (client, format) = call.client_and_format();
-    let response = client.get::<CampaignsAnswer>("/v1/campaigns")?;
+    let response = client.query::<CampaignsAnswer>("/v1/campaigns", query)?;
     response.print(format, &run_text::render_table(&response.campaigns));
+    if let Some(cursor) = response.next_cursor.as_ref().filter(|_| format == OutputFormat::Text) {
+        print(&format!("Older runs: rapport campaign list --cursor {cursor}"));
+    }
     Ok(())
 }

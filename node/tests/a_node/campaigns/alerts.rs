@@ -62,7 +62,10 @@ fn a_run_without_progress_is_stalled_unless_it_is_paused() {
     until_stalled();
     tenant.nodes[0].store.heal();
     tenant.ended("stuck");
-    until_metric(&tenant, stalled, |seconds| seconds == 0.0);
+    until("the run has no series", || {
+        let metrics = tenant.client().get("/metrics").body;
+        (!String::from_utf8_lossy(&metrics).contains(r#"run="stuck""#)).then_some(())
+    });
     tenant.stop();
 }
 
