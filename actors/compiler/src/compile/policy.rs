@@ -4,6 +4,7 @@ use super::campaigns::check_exclusive;
 use super::context::{CompileContext, optional};
 use super::tenant_default;
 use super::times::{DayBound, parse_time};
+use crate::compile::rule_names::compared_texts;
 use crate::edition::Edition;
 use crate::source::{
     Cap as RawCap, Holdout as RawHoldout, Located, Offer, SHARED_TAG_PREFIX, Source, Suppress as RawSuppress,
@@ -29,6 +30,7 @@ use playbook::fields::OFFER_FIELDS;
 use playbook::offer::{ContextWeight, OfferScope};
 use playbook::outcomes::ResultRules;
 use playbook::use_cases::{PILOT_SHARE, PILOT_SHARE_MAX, RolloutStage, UseCase};
+use playbook::vocabulary::NameSet;
 use playbook::{Learning, ModelChoice, Objective, Rule, STRENGTH_DEFAULT, TagKind, Tenant};
 use std::collections::BTreeSet;
 
@@ -301,7 +303,8 @@ fn suppression(raw: &RawSuppress, cx: &mut CompileContext<'_>) -> Option<Suppres
         raw.channels.iter().filter_map(|name| cx.channel(&name.value, name.at, label)).collect();
     let count = u32::try_from(count.value).ok();
     let by = optional(&raw.by, |text| cx.keyword(text, label, &ResponseBy::NAMES));
-    let matches = optional(&raw.matches, |text| offer_rule(text, "match of a suppression", cx));
+    let matches =
+        optional(&raw.matches, |text| offer_rule(text, "match of a suppression", &OFFER_FIELDS, cx));
     Some(SuppressionRule {
         matches: matches?,
         on: on?,
@@ -347,8 +350,7 @@ pub fn holdouts(source: &Source, cx: &mut CompileContext<'_>) -> Vec<Holdout> {
             let use_case_rule =
                 raw.use_case.as_ref().and_then(|text| rule_for_use_case(text, raw, source, cx));
             let matches = use_case_rule.as_ref().or(raw.matches.as_ref());
-            let matches =
-                matches.and_then(|text| offer_rule(text, &format!("match of holdout {}", raw.id.value), cx));
+            let matches = matches.and_then(|text| holdout_rule(text, &raw.id.value, source, cx));
             let use_case = raw.use_case.as_ref().map(|text| text.value.as_str().into());
             holdouts.push(Holdout { id, buckets, salt, matches, use_case });
         }
@@ -416,12 +418,29 @@ pub fn use_cases(source: &Source, cx: &mut CompileContext<'_>) -> Vec<UseCase> {
     use_cases
 }
 
-/// Compiles a rule that selects offers, regardless of the customer and the request.
-fn offer_rule(text: &Text, label: &str, cx: &mut CompileContext<'_>) -> Option<Rule> {
+/// Compiles a holdout's `match`, which may also read `c.journey`.
+fn holdout_rule(text: &Text, id: &str, source: &Source, cx: &mut CompileContext<'_>) -> Option<Rule> {
+    const JOURNEY: &str = "journey";
+    let label = format!("match of holdout {id}");
+    let rule = offer_rule(text, &label, &[&OFFER_FIELDS[..], &[JOURNEY]].concat(), cx)?;
+    if rule.reads_context().iter().any(|path| **path == *JOURNEY) {
+        cx.require_version(text.at, "c.journey in a holdout", ClusterVersion::V2);
+    }
+    let journeys = NameSet::from_names(source.journeys.iter().map(|journey| journey.id.value.as_str()));
+    for name in rule.rest().into_iter().flat_map(|expr| compared_texts(expr, JOURNEY)) {
+        if !name.is_empty() && journeys.find(&name).is_none() {
+            cx.error(text.at, format!("{label}: there is no journey {name}"), journeys.suggestion(&name));
+        }
+    }
+    Some(rule)
+}
+
+/// Compiles a rule that selects offers by these `fields`, regardless of the customer and the request.
+fn offer_rule(text: &Text, label: &str, fields: &[&str], cx: &mut CompileContext<'_>) -> Option<Rule> {
     let rule = cx.rule(text, label)?;
-    let request_field = rule.reads_context().iter().find(|path| !OFFER_FIELDS.contains(&&***path));
+    let request_field = rule.reads_context().iter().find(|path| !fields.contains(&&***path));
     if rule.reads_tags().next().is_some() || rule.reads_history() || request_field.is_some() {
-        let fix = format!("read only c.{}", OFFER_FIELDS.join(", c."));
+        let fix = format!("read only c.{}", fields.join(", c."));
         cx.error(text.at, format!("{label} reads more than the offer's properties"), fix);
     }
     Some(rule)

@@ -114,6 +114,16 @@ impl<'a> RuleVocabulary<'a> {
     }
 }
 
+/// The texts with which an expression compares this field of `c.`.
+pub fn compared_texts(expr: &Expr, field: &str) -> Vec<String> {
+    let mut texts = Vec::new();
+    expr.visit(&mut |node| {
+        let comparisons = text_comparisons(node).into_iter().filter(|(name, _)| *name == field);
+        texts.extend(comparisons.map(|(_, text)| text.to_owned()));
+    });
+    texts
+}
+
 /// Lists the values plus the empty string: a contact without an offer has no family or group.
 fn values_or_empty<'a>(texts: impl Iterator<Item = &'a Text>) -> NameSet {
     NameSet::from_names(texts.map(|text| text.value.as_str()).chain([""]))

@@ -25,6 +25,8 @@ pub struct MarketingAction<'a> {
     id: &'a str,
     purpose: &'a str,
     offer: Option<&'a Offer>,
+    /// The originating journey.
+    journey: Option<&'a str>,
     /// The use case of the originating journey.
     use_case: Option<&'a Name>,
 }
@@ -37,13 +39,14 @@ impl<'a> MarketingAction<'a> {
             id: &offer.id,
             purpose: &offer.purpose,
             offer: Some(offer),
+            journey: None,
             use_case: None,
         }
     }
 
     /// A message or an order of a journey.
     pub fn from_step(journey: &'a str, purpose: &'a str, playbook: &'a Playbook, now: Timestamp) -> Self {
-        MarketingAction { playbook, now, id: journey, purpose, offer: None, use_case: None }
+        MarketingAction { playbook, now, id: journey, purpose, offer: None, journey: None, use_case: None }
             .in_journey(journey)
     }
 
@@ -80,13 +83,19 @@ impl<'a> MarketingAction<'a> {
 
     /// Attributes the action to a journey.
     #[must_use]
-    pub fn in_journey(self, journey: &str) -> Self {
-        MarketingAction { use_case: self.playbook.results.use_case_of_journey.get(journey), ..self }
+    pub fn in_journey(self, journey: &'a str) -> Self {
+        let use_case = self.playbook.results.use_case_of_journey.get(journey);
+        MarketingAction { journey: Some(journey), use_case, ..self }
     }
 
-    /// Whether the holdout withholds this action. Service messages are never withheld.
-    pub fn is_covered_by(&self, holdout: &Holdout) -> bool {
+    /// False for service messages.
+    pub fn can_be_withheld(&self) -> bool {
         !is_service(self.purpose)
+    }
+
+    /// Whether the holdout withholds this action.
+    pub fn is_covered_by(&self, holdout: &Holdout) -> bool {
+        self.can_be_withheld()
             && (holdout.matches.as_ref().is_none_or(|rule| rule.holds(self) == Some(true))
                 || self.use_case.is_some() && self.use_case == holdout.use_case.as_ref())
     }
@@ -136,6 +145,7 @@ impl RuleInputs for MarketingAction<'_> {
         Some(Scalar::Name(match path {
             "purpose" => self.purpose,
             "offer" => self.id,
+            "journey" => self.journey.unwrap_or_default(),
             "owner" => self.offer.map_or(OWN, |offer| &offer.owner),
             "family" => self.offer.map_or("", |offer| &offer.family),
             "group" => self.offer.map_or("", |offer| &offer.group),

@@ -505,7 +505,7 @@ impl Customer {
             }
         }
         instance.due_at = Some(ignored_at);
-        // A control group of the journey's use case is held out of its offers, whatever use case those have.
+        // A control group of the journey or its use case is held out of its offers, but may still get those elsewhere.
         let standalone = MarketingAction::from_offer(offer, playbook, turn.now);
         let is_held_out = |marketing: MarketingAction<'_>| marketing.applicable_holdout(self.id()).is_some();
         if is_held_out(standalone.in_journey(&instance.journey)) && !is_held_out(standalone) {
