@@ -10,6 +10,7 @@ pub mod tag_row;
 mod month_import;
 pub mod audiences;
 mod consents;
+pub mod unsubscribes;
 pub(crate) mod decide;
 pub mod campaign;
 pub mod dry_run;

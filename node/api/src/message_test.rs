@@ -64,6 +64,10 @@ pub struct MessagePreview {
     /// Unpublished edits to apply first; they need the right `draft`.
     #[serde(default, deserialize_with = "strict::objects")]
     pub edits: Vec<ItemEdit>,
+    /// Use the texts of the stored playbook with this id; default: the active one. Can't be combined with `customer` or `edits`.
+    #[schemars(length(min = 1, max = 128))]
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub playbook: Option<Name>,
 }
 
 /// An offer's messages.
@@ -161,6 +165,14 @@ impl MessagePreview {
         limits::check_optional_name("arm", self.arm.as_deref(), NAME_BYTES_MAX)?;
         limits::check_optional_name("language", self.language.as_deref(), NAME_BYTES_MAX)?;
         limits::check_optional_name("customer", self.customer.as_deref(), NAME_BYTES_MAX)?;
+        limits::check_optional_name("playbook", self.playbook.as_deref(), NAME_BYTES_MAX)?;
+        // An earlier playbook may print a tag that has since become private.
+        if self.playbook.is_some() && (self.customer.is_some() || !self.edits.is_empty()) {
+            return Err(FieldError::new(
+                "bad_request",
+                "playbook can't be combined with customer or edits; omit it",
+            ));
+        }
         Ok(self.customer.as_deref().and_then(CustomerId::new))
     }
 }

@@ -3,6 +3,7 @@
 use crate::code_labels::not_sent;
 use crate::enums::EnumStr;
 use crate::report::ShareAnswer;
+use crate::time::Time;
 use playbook::Name;
 use playbook::base::origin::Origin;
 use schemars::JsonSchema;
@@ -89,6 +90,24 @@ pub struct MessageTotals {
     /// Orders that have failed or timed out; omitted if 0. Since `ClusterVersion::V2`.
     #[serde(default, skip_serializing_if = "is_zero")]
     pub failed_orders: u64,
+    /// Opt-outs that are attributed to these messages; omitted if 0. Since `ClusterVersion::V2`.
+    #[serde(default, skip_serializing_if = "is_zero")]
+    pub unsubscribed: u64,
+    /// The first decision with an offer, if the origin is a campaign run. Since `ClusterVersion::V2`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub first_decision: Option<PlaybookUse>,
+    /// The latest such decision. Since `ClusterVersion::V2`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub last_decision: Option<PlaybookUse>,
+}
+
+/// The playbook that supplied a decision's text. Since `ClusterVersion::V2`.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema)]
+pub struct PlaybookUse {
+    /// The time of the decision.
+    pub at: Time,
+    /// The playbook's id, which `POST /v1/message-previews` accepts.
+    pub playbook: Name,
 }
 
 fn is_zero(count: &u64) -> bool {
@@ -138,6 +157,9 @@ impl MessageTotals {
         self.clicked += other.clicked;
         self.accepted += other.accepted;
         self.rejected += other.rejected;
+        self.unsubscribed += other.unsubscribed;
+        self.first_decision = self.first_decision.iter().chain(&other.first_decision).min().cloned();
+        self.last_decision = self.last_decision.iter().chain(&other.last_decision).max().cloned();
         self.parts += other.parts;
         self.orders += other.orders;
         self.failed_orders = self.failed_orders.wrapping_add(other.failed_orders);

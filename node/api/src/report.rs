@@ -430,6 +430,9 @@ pub struct KpiAnswer {
     /// import of history, are left out. They have no offer, channel, segment or arm.
     #[serde(default)]
     pub opt_outs: u64,
+    /// Opt-outs that are attributed to a message: the one whose link was used or that a STOP answered, or else the last one of the week before.
+    #[serde(default)]
+    pub unsubscribed: u64,
     /// Clicks per offer presented.
     pub click_rate: ShareAnswer,
     /// Acceptances per offer presented.

@@ -72,6 +72,10 @@ fn round_messages(totals: &MessageTotals, rounding: Rounding) -> MessageTotals {
             + rounding.scale(totals.cost - totals.message_cost, totals.accepted.max(totals.orders)),
         orders: rounding.apply(totals.orders),
         failed_orders: rounding.apply(totals.failed_orders),
+        unsubscribed: rounding.apply(totals.unsubscribed),
+        // Each is the time at which a single customer was selected.
+        first_decision: None,
+        last_decision: None,
     }
 }
 

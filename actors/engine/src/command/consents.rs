@@ -19,6 +19,7 @@ impl Customer {
     pub(crate) fn on_consents(&mut self, records: &[ConsentRecord], turn: Turn<'_>) -> Outcome {
         let vocabulary = &turn.active.playbook.vocabulary;
         let matched = !records.iter().any(|record| record.state.is_opt_out()) || self.is_known();
+        let candidates = self.unsubscribe_candidates(records, turn);
         let mut recorded = 0;
         let mut new_facts = Vec::new();
         for record in records.iter().filter(|record| record.state.is_opt_out()) {
@@ -31,6 +32,9 @@ impl Customer {
             for interpretation in vocabulary.expand_opt_out(&record, records) {
                 self.record_opt_out(interpretation, turn.now, &mut new_facts);
             }
+        }
+        if let Some(fact) = new_facts.first_mut() {
+            self.attribute_unsubscribe(fact, &candidates, turn);
         }
         let mut others = records.iter().enumerate().filter(|(_, record)| !record.state.is_opt_out());
         let result = match others.find_map(|(ix, record)| timestamp_error(ix, record, turn.now)) {

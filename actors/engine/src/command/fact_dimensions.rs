@@ -65,6 +65,7 @@ impl Customer {
 
 fn is_counted(fact: &Fact) -> bool {
     matches!(fact.kind, FactKind::Decision | FactKind::Contact | FactKind::Response | FactKind::Outcome)
+        || fact.kind == FactKind::Consent && fact.body.text("message_channel").is_some()
 }
 
 /// Whether the fact is the first to show that its message was sent.

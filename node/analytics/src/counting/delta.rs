@@ -94,7 +94,7 @@ impl Delta {
                     .entry(reason.clone())
                     .or_default() += 1;
             }
-            let totals = fact.body.totals(&fact.kind);
+            let totals = fact.body.totals(&fact.kind, fact.at);
             if totals != MessageTotals::default() {
                 fact.body.origin_keys().for_each(|key| self.origins.entry(key).or_default().merge(&totals));
             }

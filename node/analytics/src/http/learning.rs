@@ -98,9 +98,9 @@ fn learned_model(active: &PlaybookState) -> LearnedModelAnswer {
             ("better", ModelChoice::Touchpoint) => "it predicts later outcomes better than `interactions`",
             ("better", _) => "it predicts later outcomes better than priors and affinities",
             ("worse", _) => {
-                "it predicts worse than the tier below, but not yet clearly enough to be replaced"
+                "it predicts worse than a simpler model, but not yet clearly enough to be replaced"
             }
-            _ => "it has not been shown to differ from the tier below",
+            _ => "a trained model is preferred unless it proves worse than a simpler one, and it has not",
         },
     };
     let response = LearnedModelAnswer {

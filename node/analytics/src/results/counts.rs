@@ -6,11 +6,12 @@
 use crate::results::funnel::FunnelAdjustment;
 use crate::results::rows::Additive;
 use engine::customer::results::ROUNDS_SERIES;
-use node_api::origin::MessageTotals;
-use playbook::Name;
+use node_api::origin::{MessageTotals, PlaybookUse};
+use node_api::time::Time;
 use playbook::base::origin::campaign_key;
 use playbook::base::version::ClusterVersion;
 use playbook::statistics::means::AmountStats;
+use playbook::{Name, Timestamp};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
@@ -85,6 +86,12 @@ pub struct CountedBody {
     /// Since `ClusterVersion::V2`: a correction of the impressions, such as -1 for a message that was never sent.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     impressions: Option<f64>,
+    /// Since `ClusterVersion::V2`: the channel of the message that an opt-out is attributed to.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    message_channel: Option<Name>,
+    /// Since `ClusterVersion::V2`: the playbook of a decision.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    playbook: Option<Name>,
 }
 
 impl CountedBody {
@@ -115,7 +122,7 @@ impl CountedBody {
     }
 
     /// The fact's contribution to the lifetime totals.
-    pub fn totals(&self, kind: &str) -> MessageTotals {
+    pub fn totals(&self, kind: &str, at: Timestamp) -> MessageTotals {
         let ActivityCounts {
             offered,
             sent,
@@ -129,8 +136,14 @@ impl CountedBody {
             cost,
             orders,
             failed_orders,
+            unsubscribed,
             ..
         } = self.activity(kind);
+        let is_run_message = !self.offers.is_empty()
+            && self.origin.as_ref().is_some_and(|origin| origin.starts_with("campaign:"))
+            && ClusterVersion::V2.is_active();
+        let playbook = self.playbook.as_ref().filter(|_| is_run_message);
+        let decision = playbook.map(|id| PlaybookUse { at: Time(at), playbook: Name::clone(id) });
         let change = if self.retracted { 1_u64.wrapping_neg() } else { 1 };
         let by_code = |state: &str| {
             let code =
@@ -138,6 +151,9 @@ impl CountedBody {
             BTreeMap::from_iter(code.map(|code| (code.to_owned(), change)))
         };
         MessageTotals {
+            unsubscribed,
+            first_decision: decision.clone(),
+            last_decision: decision,
             orders,
             failed_orders: failed_orders as u64,
             withheld: by_code("withheld"),
@@ -201,6 +217,7 @@ impl CountedBody {
                 (counts.parts, counts.message_cost) = (self.parts as u64, self.message_cost);
                 counts.cost = self.cost.unwrap_or(0.0);
             }
+            "consent" => counts.unsubscribed = u64::from(self.message_channel.is_some()),
             "order" => {
                 counts.orders = self.placed as u64;
                 counts.failed_orders = self.failed as i64;
@@ -218,7 +235,8 @@ impl CountedBody {
         let arm = arm.map(|(experiment, arm)| format!("arm:{experiment}/{arm}"));
         let offer = offer.map(|id| key_for("offer", id));
         let order = self.order.as_ref().map(|id| key_for("order", id));
-        let channel = self.sale_channel.as_ref().or(self.channel.as_ref()).map(|id| key_for("channel", id));
+        let channel = self.sale_channel.as_ref().or(self.message_channel.as_ref()).or(self.channel.as_ref());
+        let channel = channel.map(|id| key_for("channel", id));
         let segments = self.segments.iter().map(|id| key_for("segment", id));
         let origin = self.origin.as_ref().map(|key| key_for("origin", key));
         offer.into_iter().chain(channel).chain(order).chain(origin).chain(arm).chain(segments).collect()
@@ -564,6 +582,9 @@ pub struct ActivityCounts {
     /// Since `ClusterVersion::V2`.
     #[serde(rename = "n", default, skip_serializing_if = "FunnelAdjustment::is_zero")]
     pub funnel_adjustment: FunnelAdjustment,
+    /// Opt-outs that are attributed to a message. Since `ClusterVersion::V2`.
+    #[serde(default, skip_serializing_if = "is_zero")]
+    pub unsubscribed: u64,
 }
 
 impl ActivityCounts {
@@ -577,6 +598,7 @@ impl ActivityCounts {
         self.accepted += other.accepted;
         self.rejected += other.rejected;
         self.opt_outs += other.opt_outs;
+        self.unsubscribed += other.unsubscribed;
         self.cost += other.cost;
         self.message_cost += other.message_cost;
         self.parts += other.parts;
@@ -602,6 +624,7 @@ impl ActivityCounts {
             accepted: self.accepted.saturating_sub(part.accepted),
             rejected: self.rejected.saturating_sub(part.rejected),
             opt_outs: self.opt_outs.saturating_sub(part.opt_outs),
+            unsubscribed: self.unsubscribed.saturating_sub(part.unsubscribed),
             cost: rest(self.cost, part.cost),
             message_cost: rest(self.message_cost, part.message_cost),
             parts: self.parts.saturating_sub(part.parts),
@@ -660,7 +683,7 @@ impl Activity {
                 }
                 body.offer.as_ref()
             }
-            "order" if counts != ActivityCounts::default() => body.offer.as_ref(),
+            "order" | "consent" if counts != ActivityCounts::default() => body.offer.as_ref(),
             _ => return has_unsent,
         };
         if let (Some(partner), Some(pays), Some(offer)) = (&body.partner, body.partner_pays, offer) {

@@ -136,6 +136,7 @@ fn kpi_row(id: &str, counts: &ActivityCounts, outcomes: &Outcomes, playbook: Opt
         accepted,
         rejected,
         opt_outs: counts.opt_outs,
+        unsubscribed: counts.unsubscribed,
         click_rate: rate(funnel.clicked),
         acceptance_rate: rate(funnel.accepted),
         outcomes: outcomes.iter().map(|(id, count)| (id.clone(), outcome(id, count))).collect(),

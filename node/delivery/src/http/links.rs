@@ -16,6 +16,7 @@ use actix_web::http::header::{
 use actix_web::{HttpMessage, HttpRequest, HttpResponse, rt, web};
 use engine::command::Command;
 use engine::command::respond::Response;
+use engine::command::unsubscribes::in_reply_to;
 use engine::command::view::CustomerView;
 use node_runtime::routing::Priority;
 use node_web::customer::{load_view, record_consents};
@@ -175,6 +176,8 @@ fn consent_records(
         let purpose = selected_purpose.or(message_purpose).map_or(MARKETING, |purpose| purpose);
         return Ok(vec![ConsentRecord { state: ConsentState::Granted, ..record(purpose) }]);
     }
+    let basis = contact.map(|contact| format!("used the link{}", in_reply_to(&contact.contact_id)));
+    let record = |purpose: &str| ConsentRecord { basis: basis.clone(), ..record(purpose) };
     let uses_message_purpose = form.purpose.is_none() && *channel != *ANY_CHANNEL;
     Ok(match selected_purpose.or(message_purpose.filter(|_| uses_message_purpose)) {
         Some(purpose) => vec![record(purpose)],

@@ -25,8 +25,8 @@ use node_api::message_test::{
 };
 use node_api::playbook_edit::ItemEdit;
 use node_api::value;
-use node_playbooks::draft_hidden_tag_usage;
 use node_playbooks::edits::try_edits;
+use node_playbooks::{Playbooks, draft_hidden_tag_usage};
 use node_runtime::call_error::CallError;
 use node_web::Core;
 use node_web::access::caller::Caller;
@@ -64,7 +64,7 @@ const PREVIEWED_MAX: usize = 200;
 /// `POST /v1/message-previews`
 ///
 /// # Errors
-/// 403 `forbidden`, 404 `unknown_offer`, 422 `unknown_channel`, or edit, request, call and store errors.
+/// 403 `forbidden`, 404 `unknown_offer` or `unknown_playbook`, 422 `unknown_channel`, or edit, request, call and store errors.
 pub async fn preview(
     request: HttpRequest,
     core: web::Data<Core>,
@@ -78,6 +78,10 @@ pub async fn preview(
     }
     let blank_customer = CustomerId::new(BLANK_CUSTOMER).expect("a valid id");
     let mut renderer = MessageRenderer::new(&request, &core, &params.edits, &blank_customer).await?;
+    if let Some(id) = params.playbook.as_deref().filter(|id| **id != *renderer.active.playbook.id) {
+        let playbook = core.state::<Playbooks>().by_id(id).await?;
+        renderer.active = PlaybookState::new(playbook, renderer.active.learning_since);
+    }
     if let Some(customer) = &customer {
         test_recipients::require_customer(&core, &caller, customer).await?;
         audit_customer(&request, customer.as_str());

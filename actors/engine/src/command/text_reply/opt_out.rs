@@ -5,6 +5,7 @@
 use super::{TextOutcome, TextReply};
 use crate::command::Reply;
 use crate::command::outcome::{Outcome, Turn};
+use crate::command::unsubscribes::in_reply_to;
 use crate::customer::Customer;
 use crate::customer::consent::REPLY_SOURCE;
 use crate::customer::contact_history::Contact;
@@ -34,7 +35,7 @@ impl Customer {
                 && **other != purpose
                 && self.consents.permits(other, channel, &playbook.default_bases, turn.now)
         };
-        let reply_suffix = contact.map_or_else(String::new, |contact| format!(" in reply to {}", contact.id));
+        let reply_suffix = contact.map_or_else(String::new, |contact| in_reply_to(&contact.id));
         let record = |purpose: &Name| ConsentRecord {
             purpose: Name::clone(purpose),
             channel: Name::clone(channel),
