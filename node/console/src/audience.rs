@@ -11,7 +11,7 @@ use crate::api_client::ApiError;
 use crate::form::Form;
 use crate::layout::MenuItem;
 use crate::page_context::PageContext;
-use crate::results::recent::{self, ListKind};
+use crate::results::recent::{ListKind, PeriodFigures};
 use crate::table::{Cell, Table};
 use crate::ui::{self, Header, Tone};
 use crate::{rules, used_by};
@@ -96,7 +96,7 @@ async fn find(context: &PageContext, id: &str) -> Result<AudienceAnswer, ApiErro
 async fn list(context: PageContext) -> Result<HttpResponse, ApiError> {
     let mut audiences = load_all(&context).await?;
     audiences.sort_by_cached_key(|audience| title(&context, &audience.id).to_lowercase());
-    let figures = recent::figures(&context, ListKind::Audiences, &[]).await;
+    let figures = PeriodFigures::load(&context, ListKind::Audiences).await.figures;
     let uses = used_by::load(&context, UsedSection::Audiences, None).await?;
     let use_count = |audience: &AudienceAnswer| uses.get(&audience.id).map_or(0, |uses| uses.count);
     let new = html! {
@@ -198,7 +198,6 @@ async fn page(
             }
         }
     };
-    let used = used_by::list(uses.get(id));
     let report = html! {
         @if is_tracked(context, id) {
             p.quiet { "Reports break their figures down by this audience." }
@@ -221,7 +220,7 @@ async fn page(
                 (ui::card("Size and reach", size))
                 @if audience.list { (upload::card(context, id, form)) }
             }
-            div { (ui::card("Used by", used)) (ui::card("Report", report)) }
+            div { @if let Some(uses) = uses.get(id) { (ui::card("Used by", used_by::list(uses))) } (ui::card("Report", report)) }
         }
     };
     Ok(context.form_page(&title, MenuItem::Audiences, &body, form))

@@ -8,6 +8,7 @@ mod budget;
 mod review;
 mod power;
 mod run;
+mod texts;
 mod compare;
 mod calendar;
 
@@ -15,7 +16,8 @@ use crate::api_client::ApiError;
 use crate::formatting::{capitalize, channel};
 use crate::layout::MenuItem;
 use crate::page_context::PageContext;
-use crate::results::recent::{self, Figures};
+use crate::results::uplift::{self, Uplift};
+use crate::results::{counted, recent};
 use crate::table::{Cell, Table};
 use crate::ui::{self, Header, Tone};
 use actix_web::{HttpResponse, web};
@@ -23,6 +25,7 @@ use maud::{Markup, html};
 use node_api::campaign::{CampaignAnswer, CampaignsAnswer, CampaignsQuery};
 use node_api::url::encode;
 use node_web::access::rights::Right;
+use playbook::base::timestamp::HOUR_MS;
 
 const LIST: &str = "/console/campaigns";
 const NEW: &str = "/console/campaigns/new";
@@ -57,9 +60,9 @@ async fn list(context: PageContext) -> Result<HttpResponse, ApiError> {
     let CampaignsAnswer { campaigns: runs, next_cursor } =
         load_page(&context, context.query().raw("cursor")).await?;
     let figures = recent::run_figures(&context, &runs).await;
-    let recent = |run: &CampaignAnswer, cell: &dyn Fn(&Figures) -> Cell| {
-        figures.get(&run.run).map_or_else(Cell::none, cell)
-    };
+    let measured = Vec::from_iter(runs.iter().filter(|run| run.control_share > 0.0).map(|run| &*run.run));
+    let uplifts = Uplift::load_all(&context, "campaign", &measured).await;
+    let figures = |run: &CampaignAnswer| figures.get(&run.run).copied();
     let name = |run: &CampaignAnswer| {
         let content = plan::describe_content(&context, &plan::to_body(run));
         let channel_suffix =
@@ -72,13 +75,12 @@ async fn list(context: PageContext) -> Result<HttpResponse, ApiError> {
         ui::empty("No campaigns yet", "A campaign sends an offer to an audience, once or on a schedule.", "");
     let table = Table::new("campaigns", &runs)
         .column("Campaign", name)
-        .status("Status", status)
+        .status("Status", |run| status(&context, run))
         .column("Start", |run| Cell::time(&context.formatter, run.next_start.unwrap_or(run.round_at)))
-        .column("Evaluated", |run| recent(run, &|_| Cell::count(run.counts.asked)))
-        .column("Sent", |run| recent(run, &|stats| Cell::count(stats.sent)))
-        .column("Accepted", |run| recent(run, &|stats| Cell::count(stats.accepted)))
-        .column("Acceptance", |run| recent(run, &|stats| Cell::percent(stats.rate)))
-        .column("Cost", |run| recent(run, &|stats| Cell::money(&context.formatter, stats.cost)))
+        .column("Evaluated", |run| figures(run).map_or_else(Cell::none, |_| Cell::count(run.counts.asked)));
+    let table = counted::columns(table, &context, figures)
+        .column("Acceptance", |run| Cell::percent(figures(run).and_then(|figures| figures.rate)));
+    let table = uplift::column(table, &context, &uplifts, |run| &run.run)
         .actions(|run| html! { a href=(path(&run.run)) { "Open" } (run::list_actions(&context, run)) })
         .search("Search campaigns")
         .empty(empty)
@@ -121,10 +123,11 @@ fn header(context: &PageContext, tab: &str, description: &str) -> Markup {
     }
 }
 
-fn status(run: &CampaignAnswer) -> (&'static str, Tone) {
+fn status(context: &PageContext, run: &CampaignAnswer) -> (&'static str, Tone) {
     match (&*run.state, run.ended_by.as_deref()) {
         _ if run.archived => ("Archived", Tone::Neutral),
         _ if run.cancelled => ("Cancelled", Tone::Neutral),
+        ("ended", _) if waiting_messages(context, run) > 0 => ("Messages waiting", Tone::Info),
         (_, Some("done")) => ("Completed", Tone::Neutral),
         (_, Some("budget")) => ("Budget spent", Tone::Neutral),
         ("ended", _) => ("Ended", Tone::Neutral),
@@ -132,8 +135,21 @@ fn status(run: &CampaignAnswer) -> (&'static str, Tone) {
         _ if run.cannot_send() => ("Can't send", Tone::Bad),
         _ if run.trouble.is_some() => ("Failing", Tone::Bad),
         _ if run.held_by.is_some() => ("On hold", Tone::Warn),
+        ("waiting", _) if run.job.is_none() && run.round > 1 => ("Recurring", Tone::Good),
         ("waiting", _) if run.job.is_none() => ("Scheduled", Tone::Info),
         ("waiting", _) => ("Waiting", Tone::Info),
         _ => ("Running", Tone::Good),
     }
+}
+
+/// The messages that are queued or deferred. The totals lag by some seconds, so those that a recent round has queued and that they lack
+/// count too.
+fn waiting_messages(context: &PageContext, run: &CampaignAnswer) -> u64 {
+    let CampaignAnswer { counts, messages, .. } = run;
+    let is_recent = (context.core.clock)().since_ms(run.round_at.0) < HOUR_MS;
+    if !is_recent || run.legacy || run.rounded {
+        return messages.waiting;
+    }
+    let finished = messages.sent + messages.not_sent.values().sum::<u64>();
+    messages.waiting.max((counts.delivered + counts.deferred).saturating_sub(finished))
 }

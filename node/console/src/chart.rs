@@ -86,14 +86,11 @@ pub fn interval(value: f64, [low, high]: [f64; 2], class: &str) -> Markup {
     }
 }
 
-/// A bar for each step, with its share of the step before.
+/// A bar for each step, with its share of the first.
 pub fn funnel(steps: &[(&str, u64)]) -> Markup {
     let row = |(index, (label, count)): (usize, &(&str, u64))| {
-        let before = index
-            .checked_sub(1)
-            .map(|before| steps[before])
-            .filter(|(_, total)| total >= count && *total > 0);
-        let share = before.map(|(name, total)| {
+        let first = Some(steps[0]).filter(|(_, total)| index > 0 && total >= count && *total > 0);
+        let share = first.map(|(name, total)| {
             format!(" ({} of {})", percent(*count as f64 / total as f64), name.to_lowercase())
         });
         ((*label).to_owned(), *count as f64, format_count(*count) + &share.unwrap_or_default())

@@ -26,7 +26,6 @@ pub enum MenuItem {
     Reports,
     Customers,
     Drafts,
-    Approvals,
     Settings,
     Operations,
     NoItem,
@@ -34,7 +33,7 @@ pub enum MenuItem {
 
 /// Each menu item, with the rights of which the user needs at least one, and its icon as an SVG path on a 20x20 grid.
 #[rustfmt::skip]
-const MENU: [(MenuItem, &[Right], &str); 12] = [
+const MENU: [(MenuItem, &[Right], &str); 11] = [
     (MenuItem::Home, &[Right::Report], "M3 9l7-6 7 6v8h-5v-5H8v5H3z"),
     (MenuItem::Campaigns, &[Right::Report], "M17 3L3 8.5l6 2.5 2.5 6zM9 11l3.5-3.5"),
     (MenuItem::Offers, &[Right::SeePlaybooks, Right::Propose], "M3 3h6.5l8 8-6.5 6.5-8-8zM6.5 6.5h.1"),
@@ -44,13 +43,12 @@ const MENU: [(MenuItem, &[Right], &str); 12] = [
     (MenuItem::Reports, &[Right::Report], "M3 3v14h14M7 14v-4M11 14V6M15 14V9"),
     (MenuItem::Customers, &[Right::SeeCustomer], "M7 6a3 3 0 106 0 3 3 0 10-6 0M4 17c0-7 12-7 12 0"),
     (MenuItem::Drafts, &[Right::Draft], "M3 17l1-4L14 3l3 3L7 16zM12 5l3 3"),
-    (MenuItem::Approvals, &[Right::Draft], "M3 10a7 7 0 1014 0 7 7 0 10-14 0M7 10l2 2.2 4-4.4"),
     (MenuItem::Settings, &[Right::SeePlaybooks], "M3 6h8M15 6h2M3 14h2M9 14h8M11 6a2 2 0 104 0 2 2 0 10-4 0M5 14a2 2 0 104 0 2 2 0 10-4 0"),
     (MenuItem::Operations, &[Right::Hold, Right::Metrics], "M2 10h4l2.5-6 3 12 2.5-6h4"),
 ];
 
 impl MenuItem {
-    fn path(self) -> String {
+    pub fn path(self) -> String {
         format!("{CONSOLE_PREFIX}/{self:?}").to_lowercase()
     }
 }

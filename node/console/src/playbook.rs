@@ -5,6 +5,7 @@
 pub(crate) mod change;
 pub(crate) mod message;
 pub(crate) mod composer;
+pub(crate) mod control_group;
 pub(crate) mod device;
 pub(crate) mod edit;
 mod inputs;
@@ -46,8 +47,7 @@ pub fn configure(pages: &mut web::ServiceConfig) {
         .route("/{section:offers|journeys}/id/{id}/{action:archive|restore}", web::post().to(edit::archive))
         .route("/preview-frame/{images}", web::get().to(device::empty_frame))
         .configure(journeys::configure)
-        .route("/approvals", web::get().to(approvals::list))
-        .route("/drafts", web::get().to(drafts::list))
+        .route("/drafts", web::get().to(approvals::list))
         .route("/drafts/id/{id}", web::get().to(drafts::show))
         .route("/drafts/id/{id}", web::post().to(drafts::handle_action))
         .route("/offers/withdraw", web::post().to(partner::withdraw))

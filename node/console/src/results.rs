@@ -1,22 +1,25 @@
 //! Results pages: Home, reports, experiments, and the strategy with its what-if simulation.
 
+pub mod counted;
 pub mod recent;
+pub mod uplift;
 mod activity;
 mod attention;
 mod experiments;
 mod home;
 mod learning;
 mod lift;
-mod lists;
+mod audiences;
 mod new_experiment;
 mod period;
 mod report;
 mod strategy;
 mod what_if;
 mod tested_text;
+mod use_cases;
 mod winner;
 
-pub use lift::{lift_card, net_value};
+pub use use_cases::use_case_table;
 
 use crate::api_client::ApiError;
 use crate::formatting::{capitalize, format_decimal, humanize};
@@ -29,16 +32,13 @@ use node_api::url::encode;
 use node_web::page_session::CONSOLE_PREFIX;
 use period::Period;
 
-const TABS: [&str; 7] = ["Programme", "Offers", "Campaigns", "Journeys", "Segments", "Audiences", "Learning"];
+const TABS: [&str; 3] = ["Programme", "Audiences", "Learning"];
 
 pub fn configure(pages: &mut web::ServiceConfig) {
     pages
         .route("/home", web::get().to(home::show))
         .route("/reports", web::get().to(report::programme))
-        .route("/reports/offers", web::get().to(lists::offers))
-        .route("/reports/campaigns", web::get().to(lists::campaigns))
-        .route("/reports/journeys", web::get().to(lists::journeys))
-        .route("/reports/{kind:segments|audiences}", web::get().to(lists::segments))
+        .route("/reports/audiences", web::get().to(audiences::show))
         .route("/reports/learning", web::get().to(learning::show))
         .route("/reports/{kind:offer|campaign|journey|use-case}s/id/{id:[^/]*}", web::get().to(report::show))
         .route("/experiments", web::get().to(experiments::list))
@@ -87,6 +87,7 @@ async fn load_report(
         from: period.from.clone(),
         to: period.to.clone(),
         phase: period.phase,
+        against: period.against.clone(),
         ..ResultsQuery::default()
     };
     context.api.query(&format!("/v1/reports/{kind}/{}", encode(id)), &query).await

@@ -26,13 +26,15 @@ pub(crate) async fn load(
     context.api.query("/v1/playbooks/active/uses", &query).await
 }
 
+/// Empty if nothing uses the item.
 pub(crate) async fn card(context: &PageContext, section: UsedSection, id: &str) -> Markup {
-    let uses = load(context, section, Some(id)).await;
-    ui::card("Used by", uses.map_or_else(|error| error_notice("The list", &error), |uses| list(uses.get(id))))
+    match load(context, section, Some(id)).await {
+        Ok(uses) => html! { @if let Some(uses) = uses.get(id) { (ui::card("Used by", list(uses))) } },
+        Err(error) => ui::card("Used by", error_notice("The list", &error)),
+    }
 }
 
-pub(crate) fn list(uses: Option<&ItemUses>) -> Markup {
-    let Some(uses) = uses else { return html! { p.quiet { "Nothing uses it." } } };
+pub(crate) fn list(uses: &ItemUses) -> Markup {
     let others = uses.count.saturating_sub(SHOWN_MAX as u64);
     html! {
         ul.plain {

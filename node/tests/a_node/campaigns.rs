@@ -13,6 +13,7 @@ mod listing;
 mod attention;
 mod notices;
 mod daily_entry;
+mod result_pages;
 
 use crate::opt_outs::site::{ok, until};
 use crate::{Json, json};

@@ -141,7 +141,7 @@ fn a_publisher_rejects_or_approves_a_change_on_its_page() {
     let shown = page(&pat, &path);
     assert!(shown.contains("Approve and publish") && shown.contains("&lt;Small&gt;"), "{shown}");
     assert_eq!([press("do=reject&reason="), press("do=reject&reason=Too+short")], [422, 200]);
-    let listed = page(&ann, "/console/approvals");
+    let listed = page(&ann, "/console/drafts");
     assert!(listed.contains("Nothing is waiting") && listed.contains("Too short"), "{listed}");
     submit();
     assert_eq!(press("do=approve-publish"), 200);

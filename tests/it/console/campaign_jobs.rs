@@ -95,7 +95,7 @@ fn a_marketer_finishes_a_draft_later_tests_and_submits_it_and_a_publisher_approv
     browser.check_page("campaign-review-marketer");
     browser.press("Submit for approval");
 
-    sign_in(&publisher, "Approvals");
+    sign_in(&publisher, "Drafts");
     browser.press(NAME);
     browser.check_page("campaign-approval");
     browser.fill("Reason for rejecting", "<b>Too much</b>");
@@ -109,7 +109,7 @@ fn a_marketer_finishes_a_draft_later_tests_and_submits_it_and_a_publisher_approv
     browser.press("Submit for approval");
     assert_eq!(client.get("/v1/campaigns").ok()["campaigns"], json!([]));
 
-    sign_in(&publisher, "Approvals");
+    sign_in(&publisher, "Drafts");
     browser.press(NAME);
     browser.press("Approve and launch");
     let run = ended(&client, "i-spring-i");
@@ -188,8 +188,7 @@ fn a_marketer_compares_campaigns_and_reads_and_pauses_a_journey() {
     browser.press_in("<b>Young</b>", "Compare");
     browser.choose("Second campaign", "Older");
     browser.press("Show");
-    for words in ["<b>Young</b> is accepted more often", "Sent 5 7", "Accepted 5 0", "Cost EUR 0.25 EUR 0.35"]
-    {
+    for words in ["<b>Young</b> is accepted more often", "Sent 5 7", "Bought 5 0", "Cost EUR 0.25 EUR 0.35"] {
         browser.see(words);
     }
     browser.check_page("campaigns-compared");

@@ -46,7 +46,7 @@ fn a_partner_proposes_an_offer_and_a_publisher_approves_it() {
     assert_eq!(item(&sample, "offers/bohnenglueck-cake-script"), Json::Null);
 
     sign_in(&publisher);
-    browser.go("Approvals");
+    browser.go("Drafts");
     browser.check_page("inbox");
     browser.press("Cake <script>");
     browser.fill("Value (CLV)", "2");

@@ -102,7 +102,7 @@ fn mistyped_price_is_flagged_and_a_submitted_change_is_reviewed() {
     browser.press_in("Data S, 8 GB", "Archive");
     browser.press("Publish");
     browser.see("Archived");
-    browser.go("Approvals");
+    browser.go("Drafts");
     browser.press("Change offer Data M");
     browser.tick("I have checked the price warnings above");
     browser.press("Publish");

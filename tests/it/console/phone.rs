@@ -4,7 +4,7 @@ use super::browser::Browser;
 use super::sample::Sample;
 
 const MENU: &str =
-    "Home Campaigns Offers Journeys Audiences Experiments Reports Customers Approvals Settings Operations";
+    "Home Campaigns Offers Journeys Audiences Experiments Reports Customers Drafts Settings Operations";
 
 #[test]
 #[ignore = "needs browser"]

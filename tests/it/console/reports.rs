@@ -137,6 +137,7 @@ fn a_director_finds_what_the_programme_earned_last_month_and_exports_it() {
     browser.open("/console");
     browser.go("Home");
     browser.see("may be chance");
+    browser.screenshot("home-undecided");
     browser.press("Last month");
     browser.see("February 2031, compared with January 2031");
     browser.see("more than they would have without it");
@@ -161,14 +162,23 @@ fn a_director_finds_what_the_programme_earned_last_month_and_exports_it() {
     assert_eq!(numbers(&csv, "Opt-outs"), [1.0, 0.0]);
 
     browser.press("=Pack <b>");
-    browser.see("more than they would have without it");
+    browser.see("Not measured");
     let shown = browser.text();
-    assert!(!shown.contains("confidence interval") && !shown.contains("Inconclusive"), "{shown}");
+    assert!(!shown.contains("Better") && !shown.contains("Net incremental value"), "{shown}");
     browser.screenshot("report-folded");
-    browser.press("Lift by metric");
-    browser.press("How it adds up");
-    browser.see("confidence interval");
+    browser.press("Compared with a shared control group");
+    browser.see("also lacks other marketing");
     browser.check_page("report");
+    for (page, name) in [
+        ("offers", "offers-with-figures"),
+        ("offers/id/pack", "offer-with-figures"),
+        ("reports", "programme"),
+        ("reports/audiences", "audience-report"),
+        ("reports/learning", "learning"),
+    ] {
+        browser.open(&format!("/console/{page}?period=last-month"));
+        browser.check_page(name);
+    }
 }
 
 #[test]
@@ -257,11 +267,11 @@ fn report_pages_agree_with_the_api_and_keep_their_old_addresses() {
     assert_eq!(numbers(&outcomes, "NPS"), [4.0, 50.0]);
     assert_eq!(numbers(&outcomes, "Top up"), [1, 60, 30].map(|each| f64::from(site.accepted * each)));
     let march = site.page("/home?period=this-month");
-    assert!(march.contains("Inconclusive") && !march.contains("more than they would have"), "{march}");
+    assert!(march.contains("Too early to tell") && !march.contains("more than they would have"), "{march}");
 
-    let offers = site.page("/reports/offers?period=last-month");
+    let offers = site.page("/offers?period=last-month");
     assert!(offers.contains("=Pack &lt;b&gt;") && !offers.contains("<b>"), "{offers}");
-    assert!(site.page("/reports/offers?period=last-month&csv=offers").contains("\n'=Pack <b>,"));
+    assert!(site.page("/offers?period=last-month&csv=offers").contains("\n'=Pack <b>,"));
     let young =
         &site.client.get("/v1/reports/experiment/universal?from=2031-02-01&to=2031-02-28").ok()["segments"];
     let audiences = numbers(&site.page("/reports/audiences?period=last-month&csv=audiences"), "Young");
@@ -270,8 +280,8 @@ fn report_pages_agree_with_the_api_and_keep_their_old_addresses() {
         site.page("/reports?period=last-month&segment=young").contains("Young against the control group")
     );
 
-    for tab in ["", "/offers", "/campaigns", "/journeys", "/segments", "/audiences", "/offers/id/pack"] {
-        site.page(&format!("/reports{tab}?from=9999-12-31&to=0000-01-01"));
+    for page in ["reports", "offers", "journeys", "reports/audiences", "reports/offers/id/pack"] {
+        site.page(&format!("/{page}?from=9999-12-31&to=0000-01-01"));
     }
     assert!(site.page("/reports?from=yesterday").contains("such as 2026-01-31"));
     for (old, new) in [

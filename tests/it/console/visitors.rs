@@ -82,13 +82,14 @@ fn people_sign_in_and_see_what_their_role_can_use() {
     let frame = read(client, "/console/frame/c-1", &cookies);
     assert!(menu(&frame).is_empty(), "{frame}");
 
-    let all = "home campaigns offers journeys audiences experiments reports customers drafts approvals settings operations";
+    let all =
+        "home campaigns offers journeys audiences experiments reports customers drafts settings operations";
     for (role, first, items) in [
         ("admin", "home", all.to_owned()),
         ("marketer", "home", all.replace(" customers", "")),
         ("publisher", "home", all.replace(" customers", "")),
-        ("reader", "home", all.replace(" drafts approvals", "")),
-        ("operator", "operations", all.replace(" audiences", "").replace(" customers drafts approvals", "")),
+        ("reader", "home", all.replace(" drafts", "")),
+        ("operator", "operations", all.replace(" audiences", "").replace(" customers drafts", "")),
         ("agent", "customers", "offers journeys customers settings operations".to_owned()),
         ("partner:acme", "offers", "offers".to_owned()),
     ] {

@@ -113,7 +113,7 @@ impl Audit {
             let name = &run.name;
             let expected = figures_of(books, &run.origin());
             let listed = [expected.sent as f64, expected.accepted as f64, expected.cents as f64 / 100.0];
-            let exported = ["Sent", "Accepted", "Cost"].map(|column| csv_cell(&csv, name, column));
+            let exported = ["Sent", "Bought", "Cost"].map(|column| csv_cell(&csv, name, column));
             found.compare(
                 format_args!("{name} in the CSV (sent, accepted, cost)"),
                 &exported,
@@ -295,7 +295,10 @@ fn check_page(world: &World, run: &Run, expected: Figures) {
         let (_, rest) = page.split_once(&format!(">{label}</span><strong>")).unwrap_or_default();
         number(rest.split(['<', '(']).next().unwrap())
     };
-    let [sent, delivered, accepted] = ["Sent", "Delivered", "Accepted"].map(|label| figure(label) as u64);
+    let [sent, accepted] = ["Sent", "Bought"].map(|label| figure(label) as u64);
+    // The funnel omits this stage while responses account for all known deliveries.
+    let delivered =
+        if page.contains(">Delivered</span>") { figure("Delivered") as u64 } else { expected.delivered };
     let shown = Figures { sent, delivered, accepted, cents: cents(&figure("Cost").into()) };
     world.discrepancies.compare(format_args!("the page of {}", run.name), &shown, &expected);
 

@@ -49,11 +49,14 @@ function restoreForm() {
 }
 restoreForm();
 
-/** Leaves an element with `data-keep` in place, because moving it would reload its frames. @param {Element} old @param {ParentNode} fresh */
+/**
+ * Leaves an element with `data-keep` in place while that value stays the same, because moving it would reload its frames.
+ * @param {Element} old @param {ParentNode} fresh
+ */
 function replaceContent(old, fresh) {
   const [kept, twin] = [old, fresh].map((parent) => [...parent.children].find((child) => child.matches("[data-keep], :has([data-keep])")));
   const nodes = [...fresh.childNodes];
-  if (!kept || !twin) return old.replaceChildren(...nodes);
+  if (!kept || !twin || kept.getAttribute("data-keep") !== twin.getAttribute("data-keep")) return old.replaceChildren(...nodes);
   for (const node of [...old.childNodes]) if (node !== kept) node.remove();
   kept.before(...nodes.slice(0, nodes.indexOf(twin)));
   kept.after(...nodes.slice(nodes.indexOf(twin) + 1));

@@ -26,6 +26,7 @@ const SIZE_SAMPLE_TIME: Duration = Duration::from_millis(150);
 /// Customers evaluated between two checks of the time.
 const PAGE_SIZE: i64 = 100;
 const EXAMPLES_MAX: usize = 10;
+const QUIET_HOURS: &str = "quiet_hours";
 
 /// The reach measured on a sample of customers.
 #[derive(Default)]
@@ -161,13 +162,18 @@ pub async fn section(context: &PageContext, request: &ReachBody) -> Markup {
 /// Renders the matching and reachable counts, and the reasons for exclusion.
 pub fn panel(context: &PageContext, sample: &Sample) -> Markup {
     let Sample { totals, coverage, rule, list_size } = sample;
-    let figure = |label: &str, observed: u64, total: u64, base_label: &str| {
+    let figure = |label: &str, observed: u64, total: u64, base_label: &str, remark: Option<String>| {
         let share = (total > 0)
             .then(|| format!("{} of {base_label}", percent(Share { count: observed, total }.rate())));
-        let note: Vec<String> = sample.bounds(observed).into_iter().chain(share).collect();
+        let note: Vec<String> = sample.bounds(observed).into_iter().chain(share).chain(remark).collect();
         ui::figure(label, sample.format_count(observed), note.join(" · "))
     };
-    let mut reasons: Vec<(&String, &u64)> = totals.out.iter().collect();
+    // Quiet hours depend on the time at which somebody looks, not on the audience.
+    let in_quiet_hours = totals.out.get(QUIET_HOURS).copied().unwrap_or(0);
+    let remark =
+        (in_quiet_hours > 0).then(|| format!("{} after quiet hours", sample.format_count(in_quiet_hours)));
+    let mut reasons: Vec<(&String, &u64)> =
+        totals.out.iter().filter(|(code, _)| *code != QUIET_HOURS).collect();
     reasons.sort_by_key(|(_, count)| std::cmp::Reverse(**count));
     let bar = |(code, count): (&String, &u64)| {
         (capitalize(&reason(code)), *count as f64, sample.format_count(*count))
@@ -177,13 +183,14 @@ pub fn panel(context: &PageContext, sample: &Sample) -> Markup {
         div.reach {
             div.figures {
                 @if list_size.is_some() { (ui::figure("Customers on the list", sample.format_audience_size(), "")) }
-                @else { (figure("Matching customers", totals.customers, coverage.scanned, "all")) }
-                (figure("Reachable now", totals.gets_now, totals.customers, "those matching"))
+                @else { (figure("Matching customers", totals.customers, coverage.scanned, "all", None)) }
+                (figure("Reachable", totals.gets_now + in_quiet_hours, totals.customers, "those matching", remark))
             }
-            @if !reasons.is_empty() { div { p { strong { "Why the others get no message now" } } (ui::bars(&reasons)) } }
+            @if !reasons.is_empty() { div { p { strong { "Why the others get no message" } } (ui::bars(&reasons)) } }
             p.quiet.small {
                 @if sample.is_complete() { "From the whole base of " (pluralize(coverage.scanned, "customer")) "." }
                 @else { "From a sample of " (pluralize(coverage.scanned, "customer")) ", with 95 % confidence intervals." }
+                @if in_quiet_hours > 0 { " Control groups are left out only when quiet hours end." }
                 @if totals.rounded { " The counts depend on a private attribute, so they are rounded, and small ones show as 0." }
                 @if totals.not_looked_at > 0 {
                     " " (percent(totals.not_looked_at as f64 / coverage.scanned as f64))

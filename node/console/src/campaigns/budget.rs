@@ -13,20 +13,25 @@ use maud::{Markup, html};
 use node_api::campaign::{CampaignAnswer, CampaignBody, part_cost};
 use node_web::access::rights::Right;
 use playbook::Playbook;
+use playbook::channels::PREFERRED;
+
+pub(super) const PARTS: &str = "message part";
 
 /// The budget fields: in money if the channel has a price, otherwise in message parts. A budget that was set in the other unit stays
 /// visible.
 pub(super) fn fields(form: &Form, playbook: &Playbook, body: &CampaignBody) -> Markup {
     let price = price(playbook, body);
     let currency = &playbook.tenant.currency;
+    let unit = unit(Some(playbook), body.channel.as_deref());
+    let parts_hint = if unit == PARTS { "A message is one part; a long SMS is several." } else { "" };
     let hint = format!(
-        "For messages. 1,000 message parts cost {currency} {}.",
+        "For messages. 1,000 {unit}s cost {currency} {}.",
         format_number(price.unwrap_or(0.0) * 1_000.0)
     );
     html! {
         @if price.is_some() || form.has("amount") { (form.field("amount", "Budget").unit(currency).hint(&hint).number()) }
         @if price.is_none() || form.has("budget") {
-            (form.field("budget", "Budget in message parts").hint("A message is one part; a long SMS is several.").number())
+            (form.field("budget", &format!("Budget in {unit}s")).hint(parts_hint).number())
         }
     }
 }
@@ -35,7 +40,7 @@ pub(super) fn read(form: &Form, playbook: &Playbook, body: &mut CampaignBody) {
     (body.budget, body.budget_amount) = (form.whole_number("budget"), form.number("amount"));
     match (body.budget, body.budget_amount, price(playbook, body)) {
         (_, Some(_), None) => {
-            form.fail("amount", "This channel has no price. Set the budget in message parts.");
+            form.fail("amount", "This channel has no price. Set the budget in messages.");
         }
         (Some(_), Some(_), _) => {
             form.fail("budget", "Set the budget in money or in parts, and leave the other empty.");
@@ -47,6 +52,13 @@ pub(super) fn read(form: &Form, playbook: &Playbook, body: &mut CampaignBody) {
         (None, None, _) if body.best_first.is_some() => form.fail("best_first", "This needs a budget."),
         _ => {}
     }
+}
+
+/// What a budget counts. Only an SMS can have several parts.
+pub(super) fn unit(playbook: Option<&Playbook>, channel: Option<&str>) -> &'static str {
+    let may_be_sms =
+        |(playbook, channel): (&Playbook, &str)| channel == PREFERRED || playbook.is_sms(channel);
+    if playbook.zip(channel).is_none_or(may_be_sms) { PARTS } else { "message" }
 }
 
 pub(super) fn price(playbook: &Playbook, body: &CampaignBody) -> Option<f64> {
@@ -105,7 +117,7 @@ fn page(context: &PageContext, run: &CampaignAnswer, form: &Form) -> Result<Http
         form.card.narrow method="post" action=(context.request.path()) {
             (context.form_fields()) (form.errors())
             p {
-                "Enter the new total, including the " (pluralize(run.counts.parts, "message part")) " used so far."
+                "Enter the new total, including the " (pluralize(run.counts.parts, unit(context.formatter.playbook(), Some(&run.channel)))) " used so far."
                 @if run.resumable { " The campaign then continues with the customers that it has not reached." }
             }
             (fields)

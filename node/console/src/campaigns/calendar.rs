@@ -6,6 +6,7 @@ use crate::formatting::{capitalize, humanize, pluralize};
 use crate::layout::MenuItem;
 use crate::page_context::PageContext;
 use crate::playbook::edit;
+use crate::results::report_path;
 use crate::rules;
 use crate::table::{Cell, Table};
 use crate::ui::{self, Tone};
@@ -44,7 +45,7 @@ pub(super) async fn show(context: PageContext) -> Result<HttpResponse, ApiError>
                 @for period in periods { span.entry.period { bdi { (capitalize(&humanize(&period.id))) } } }
                 @for run in runs {
                     @let is_past = day < today && run.every.is_some();
-                    @let (state, tone) = if is_past { ("Past round", Tone::Neutral) } else { status(run) };
+                    @let (state, tone) = if is_past { ("Past round", Tone::Neutral) } else { status(&context, run) };
                     a.entry.info[tone == Tone::Info].good[tone == Tone::Good].warn[matches!(tone, Tone::Warn | Tone::Bad)]
                         href=(path(&run.run)) { bdi { (title(run)) } span.small { (state) } }
                 }
@@ -122,7 +123,9 @@ fn table(context: &PageContext, periods: &[CalendarEntry]) -> Markup {
     };
     Table::new("periods", periods)
         .title("Campaign periods")
-        .column("Period", |period| Cell::text(capitalize(&humanize(&period.id))))
+        .column("Period", |period| {
+            Cell::link(capitalize(&humanize(&period.id)), report_path("campaign", &period.id))
+        })
         .column("From", |period| day(days_in(period, zone).start()))
         .column("To", |period| day(days_in(period, zone).end()))
         .column("Audience", audience)

@@ -6,7 +6,8 @@ use crate::api_client::ApiError;
 use crate::formatting::{format_count, percent};
 use crate::layout::MenuItem;
 use crate::page_context::PageContext;
-use crate::results::{self, recent};
+use crate::results::recent;
+use crate::results::uplift::Uplift;
 use crate::ui;
 use actix_web::HttpResponse;
 use maud::{Markup, html};
@@ -46,20 +47,26 @@ async fn column(context: &PageContext, run: &CampaignAnswer) -> Column {
     let figures =
         recent::run_figures(context, std::slice::from_ref(run)).await.remove(&run.run).unwrap_or_default();
     let text = |text: Option<String>| html! { (text.as_deref().unwrap_or("–")) };
-    let cost_per_acceptance = (figures.accepted > 0).then(|| figures.cost / figures.accepted as f64);
-    let (state, tone) = status(run);
+    let cost_per_acceptance = (figures.bought > 0).then(|| figures.cost / figures.bought as f64);
+    let uplift = Uplift::load_all(context, "campaign", &[&run.run]).await.remove(&run.run);
+    let (state, tone) = status(context, run);
     let mut rows = vec![
         (
             "Status",
             html! { (ui::badge(state, tone)) @if run.rounded { " Rounded figures" } @if run.legacy { " Legacy counts" } },
         ),
-        ("Net incremental value", results::net_value(context, &run.run).await),
         ("Evaluated", html! { (format_count(run.counts.asked)) }),
         ("Sent", html! { (format_count(figures.sent)) }),
-        ("Accepted", html! { (format_count(figures.accepted)) }),
+        ("Clicked", html! { (format_count(figures.clicked)) }),
+        ("Bought", html! { (format_count(figures.bought)) }),
+        ("Unsubscribed", text(figures.unsubscribed.map(format_count))),
         ("Acceptance rate", text(figures.rate.map(percent))),
         ("Cost", html! { (context.formatter.money(figures.cost)) }),
         ("Cost per acceptance", text(cost_per_acceptance.map(|cost| context.formatter.money(cost)))),
+        (
+            "Uplift",
+            html! { @if let Some(uplift) = uplift { (uplift.cell(context)) } @else { "Not measured" } },
+        ),
     ];
     rows.extend(plan::settings(context, &plan::to_body(run)));
     rows

@@ -298,7 +298,10 @@ pub fn settings(context: &PageContext, body: &CampaignBody) -> Vec<(&'static str
         let money = cost
             .map(|cost| format!(" ({})", context.formatter.money(cost * parts as f64)))
             .unwrap_or_default();
-        format!("{}{money}{order}", pluralize(parts, "message part"))
+        format!(
+            "{}{money}{order}",
+            pluralize(parts, super::budget::unit(context.formatter.playbook(), body.channel.as_deref()))
+        )
     };
     let all_customers = body.segment.is_none().then(|| "All customers".to_owned());
     let no_limit = body.journey.is_none().then(|| "No limit".to_owned());

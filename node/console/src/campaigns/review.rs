@@ -158,10 +158,12 @@ async fn handle_action(
         "submit" => {
             wizard.save().await?;
             context.api.send(Method::POST, &format!("{draft}/submit"), &()).await?;
-            Some(context.redirect_with_notice(
-                LIST,
-                "The campaign is submitted. A publisher finds it under Approvals.",
-            ))
+            Some(
+                context.redirect_with_notice(
+                    LIST,
+                    "The campaign is submitted. A publisher finds it under Drafts.",
+                ),
+            )
         }
         "reject" => {
             let body = RefusalBody { reason: form.text("reason").into() };
@@ -252,7 +254,9 @@ fn forecast(
         div.figures {
             (audience)
             (ui::figure("Messages", count(messages), if needed > budget { "limited by the budget" } else { period }))
-            (ui::figure("Message parts", count(billed_parts), "as the network charges them"))
+            @if budget::unit(Some(playbook), body.channel.as_deref()) == budget::PARTS {
+                (ui::figure("Message parts", count(billed_parts), "as the network charges them"))
+            }
             (ui::figure("Cost", cost.as_deref().unwrap_or("–"), if cost.is_some() { period } else { "the channel has no price" }))
         }
         (power)

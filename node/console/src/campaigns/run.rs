@@ -1,15 +1,14 @@
 //! A campaign run's page and its actions.
 
 use super::wizard::SCHEDULE;
-use super::{COMPARE, LIST, NEW, drafts, load, path, plan, status, title};
+use super::{COMPARE, LIST, NEW, drafts, load, path, plan, status, texts, title, waiting_messages};
 use crate::api_client::ApiError;
-use crate::chart;
 use crate::deliveries;
 use crate::formatting::{capitalize, format_count, percent, pluralize};
 use crate::layout::MenuItem;
 use crate::page_context::PageContext;
-use crate::results;
-use crate::results::recent::{self, Figures};
+use crate::results::counted::{self, Figures};
+use crate::results::{recent, uplift};
 use crate::ui::{self, Confirm, Header, Tone};
 use actix_web::{HttpResponse, web};
 use futures_util::future::join;
@@ -32,10 +31,10 @@ pub(super) async fn show(context: PageContext, id: web::Path<String>) -> Result<
     let open_drafts = if is_editable(&run) { drafts::load(&context).await? } else { Vec::new() };
     let (mut totals, lift) = join(
         recent::run_figures(&context, std::slice::from_ref(&run)),
-        results::lift_card(&context, "campaign", &id),
+        uplift::card(&context, "campaign", &id),
     )
     .await;
-    let totals = totals.remove(&run.run).unwrap_or_default();
+    let totals = totals.remove(&run.run).unwrap_or_else(|| Figures::from_messages(&run.messages));
     let settings = plan::settings(&context, &plan::to_body(&run));
     let mut reasons = Vec::from_iter(&run.counts.reasons);
     reasons.sort_by_key(|(_, count)| std::cmp::Reverse(**count));
@@ -48,14 +47,18 @@ pub(super) async fn show(context: PageContext, id: web::Path<String>) -> Result<
             p.quiet.small { (pluralize(run.counts.not_looked_at, "more customer")) " could not be matched without consent to profiling." }
         }
     };
-    let (state, tone) = status(&run);
+    let (state, tone) = status(&context, &run);
+    let waiting = waiting_messages(&context, &run);
     let title = title(&run);
-    let refresh_s = REFRESH_S[usize::from(["Scheduled", "Paused"].contains(&state))];
-    let messages = Box::pin(crate::playbook::message::campaign_previews(&context, &run)).await;
+    let refresh_s = REFRESH_S[usize::from(["Scheduled", "Recurring", "Paused"].contains(&state))];
+    let messages = Box::pin(texts::cards(&context, &run)).await;
+    let text_version =
+        run.messages.last_decision.as_ref().filter(|_| totals.sent > 0).map_or("", |last| &last.playbook);
     let lookup = deliveries::customer_lookup(&context, &id).await;
     let body = html! {
-        div #run data-refresh=[(run.state != "ended" || run.messages.waiting > 0).then_some(refresh_s)] {
-            (Header::new(&title).back("Campaigns", LIST).badge(ui::badge(state, tone)).actions(actions(&context, &run)))
+        div #run data-refresh=[(run.state != "ended" || waiting > 0).then_some(refresh_s)] {
+            (Header::new(&title).back("Campaigns", LIST).badge(ui::badge(state, tone)).description(progress(&context, &run))
+                .actions(actions(&context, &run)))
             @for warning in &run.warnings {
                 (ui::notice(if run.cannot_send() { Tone::Bad } else { Tone::Warn }, capitalize(&warning.text) + "."))
             }
@@ -70,19 +73,20 @@ pub(super) async fn show(context: PageContext, id: web::Path<String>) -> Result<
                 (ui::notice(Tone::Info, html! { "There are " a href=(drafts::path(draft)) { "changes" } " that are not in effect yet." }))
             }
             @if run.legacy { (ui::notice(Tone::Warn, LEGACY)) }
-            (figures(&context, &run, &totals))
+            (figures(&context, &run, &totals, waiting))
             div.columns {
                 div {
                     @if run.counts.asked == 0 {
                         (ui::card("", ui::empty("No results yet", "The funnel and the effect appear once customers have been evaluated.", "")))
                     } @else {
-                        (lift)
-                        @if !run.legacy { (ui::card("Funnel", funnel(&run))) }
                         (deliveries::unsent_card(&run.messages))
+                        @if !run.legacy && totals.sent > 0 { (ui::card("Funnel", counted::funnel(&context, &run.channel, &run.messages))) }
+                        (lift)
                         (ui::card("Why customers were excluded or deferred", reasons))
                     }
                 }
-                div { (messages) (ui::card("Settings", ui::properties(&settings))) }
+                // A refresh keeps the previews, until messages with another text have been sent.
+                div { div data-keep=(text_version) { (messages) } (ui::card("Settings", ui::properties(&settings))) }
             }
         }
         (lookup)
@@ -90,48 +94,40 @@ pub(super) async fn show(context: PageContext, id: web::Path<String>) -> Result<
     Ok(context.page(&title, MenuItem::Campaigns, &body))
 }
 
-fn funnel(run: &CampaignAnswer) -> Markup {
-    let messages = &run.messages;
-    chart::funnel(&[
-        ("Evaluated", run.counts.asked),
-        ("Sent", messages.sent),
-        ("Delivered", messages.delivered),
-        ("Opened", messages.opened),
-        ("Accepted", messages.accepted),
-    ])
-}
-
-fn figures(context: &PageContext, run: &CampaignAnswer, totals: &Figures) -> Markup {
-    let counts = &run.counts;
+/// How far the current round has come, or when the next one starts.
+fn progress(context: &PageContext, run: &CampaignAnswer) -> Markup {
+    let is_open = run.state != "ended";
     let done = run.progress.unwrap_or(0.0);
-    let progress = html! {
-        (ui::progress("Progress", done, 1.0))
-        @if run.ranking { "Ranking customers" }
-        @else if let Some(at) = run.next_start { @if run.round > 1 { "Next round " } @else { "Starts " } (context.formatter.relative_time(at)) }
-        @else { (pluralize(counts.walked, "customer")) " checked" }
-    };
-    let budget = html! {
-        @match run.budget {
-            Some(budget) => {
-                (ui::progress("Budget used", counts.parts as f64, budget as f64))
-                (format_count(counts.parts)) " of " (pluralize(budget, "message part"))
-                @if let Some(amount) = run.budget_amount { ", for " (context.formatter.money(amount)) }
-            }
-            None => "Messages and accepted offers",
-        }
-    };
-    let excluded = counts.nothing + counts.refused + counts.failed;
-    let accepted = format!("{} accepted", format_count(totals.accepted));
     html! {
-        div.figures.run {
-            (ui::figure("Progress", percent(done).replace(".0", ""), progress))
-            @if run.journey.is_some() { (ui::figure("Entered the journey", format_count(counts.entered), "")) }
-            @else { (ui::figure("Sent", format_count(totals.sent), accepted)) }
-            @if run.messages.orders > 0 { (ui::figure("Orders", format_count(run.messages.orders), format!("{} failed", format_count(run.messages.failed_orders)))) }
-            (ui::figure("Excluded", format_count(excluded), format!("of {} evaluated", format_count(counts.asked))))
-            (ui::figure("Cost", context.formatter.money(totals.cost), budget))
+        @if is_open && run.job.is_some() {
+            div.round {
+                (ui::progress("Progress", done, 1.0))
+                @if run.ranking { "Ranking customers" } @else { (percent(done)) " of customers checked" }
+            }
+        } @else if let Some(at) = run.next_start {
+            @if run.round > 1 { (pluralize(u64::from(run.round - 1), "round")) " so far. The next starts " } @else { "Starts " }
+            (context.formatter.relative_time(at)) "."
+        } @else if !is_open && done > 0.0 && done < 1.0 {
+            "It ended after checking " (percent(done)) " of customers."
         }
     }
+}
+
+fn figures(context: &PageContext, run: &CampaignAnswer, totals: &Figures, waiting: u64) -> Markup {
+    let counts = &run.counts;
+    let budget = run.budget.map(|budget| {
+        html! {
+            (ui::progress("Budget used", counts.parts as f64, budget as f64))
+            (format_count(counts.parts)) " of " (pluralize(budget, super::budget::unit(context.formatter.playbook(), Some(&run.channel))))
+            @if let Some(amount) = run.budget_amount { ", for " (context.formatter.money(amount)) }
+        }
+    });
+    let sent_note = html! {
+        @if waiting > 0 { div { (format_count(waiting)) " waiting" } }
+        @if run.journey.is_some() { div { (format_count(counts.entered)) " entered the journey" } }
+        div { (format_count(counts.asked)) " evaluated, " (format_count(counts.nothing + counts.refused + counts.failed)) " excluded" }
+    };
+    totals.tiles(context, sent_note, budget)
 }
 
 fn button(context: &PageContext, run: &CampaignAnswer, verb: &str, label: &str, class: &str) -> Markup {

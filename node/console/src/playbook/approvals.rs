@@ -1,4 +1,4 @@
-//! The approvals inbox, and a version's page, where it is approved, rejected, published or restored.
+//! The list of all unpublished work, and a version's page, where it is approved, rejected, published or restored.
 
 use super::change::{self, Change};
 use super::versions::{self, State, Version};
@@ -28,7 +28,7 @@ use node_web::error::Problem;
 use node_web::page_session::CONSOLE_PREFIX;
 use playbook::Name;
 
-/// A row of the inbox: a draft, a campaign, a partner's proposal, or a version that was submitted through the API.
+/// A row of the list: a draft, a campaign, a partner's proposal, or a version that was submitted through the API.
 struct Entry {
     title: String,
     kind: &'static str,
@@ -37,39 +37,53 @@ struct Entry {
     author: String,
     at: Option<Time>,
     rejection: Option<Name>,
+    scheduled_at: Option<Time>,
+    /// False while its authors work on it.
+    is_submitted: bool,
 }
 
-/// `GET /console/approvals`
+/// `GET /console/drafts`
 pub(super) async fn list(context: PageContext) -> Result<HttpResponse, ApiError> {
     context.require(Right::Draft)?;
-    let (rejected, waiting): (Vec<_>, Vec<_>) =
-        entries(&context).await?.into_iter().partition(|entry| entry.rejection.is_some());
+    let (waiting, others): (Vec<_>, Vec<_>) = entries(&context)
+        .await?
+        .into_iter()
+        .partition(|entry| entry.is_submitted && entry.rejection.is_none());
     let table = |id: &str, rows| {
         Table::new(id, rows)
-            .column("Change", |entry: &Entry| Cell::link(&entry.title, &entry.path).note(entry.kind))
-            .column("From", |entry| Cell::text(&entry.author))
-            .column("Submitted", |entry| Cell::time(&context.formatter, entry.at))
+            .column("Name", |entry: &Entry| Cell::link(&entry.title, &entry.path).note(entry.kind))
+            .status("Status", |entry| entry.status)
+            .column("By", |entry| Cell::text(&entry.author))
+            .column("Updated", |entry| Cell::time(&context.formatter, entry.at))
     };
-    let inbox = table("waiting", &waiting)
-        .title("Waiting for approval")
-        .status("Status", |entry| entry.status)
-        .empty(ui::empty(
-            "Nothing is waiting",
-            "Submitted drafts, campaigns and partners' proposals appear here.",
+    let inbox = table("waiting", &waiting).title("Waiting for approval").empty(ui::empty(
+        "Nothing is waiting",
+        "Submitted changes, campaigns and partners' proposals appear here.",
+        "",
+    ));
+    let mut in_progress =
+        table("drafts", &others).title("In progress").search("Search drafts").empty(ui::empty(
+            "Nothing is in progress",
+            "Start a campaign, or edit an offer, a journey or an audience and choose “Save as draft”.",
             "",
         ));
-    let rejected_table = table("rejected", &rejected)
-        .title("Rejected")
-        .column("Reason", |entry| Cell::text(entry.rejection.as_deref().unwrap_or_default()));
+    if others.iter().any(|entry| entry.scheduled_at.is_some()) {
+        in_progress =
+            in_progress.column("Scheduled for", |entry| Cell::time(&context.formatter, entry.scheduled_at));
+    }
+    if others.iter().any(|entry| entry.rejection.is_some()) {
+        in_progress = in_progress
+            .column("Rejected because", |entry| Cell::text(entry.rejection.as_deref().unwrap_or_default()));
+    }
     let body = html! {
-        (Header::new("Approvals").description("Changes that customers see only after a publisher has agreed."))
+        (Header::new("Drafts").description("Changes and campaigns that customers do not see yet."))
         (inbox.render(&context))
-        @if !rejected.is_empty() { (rejected_table.render(&context)) }
+        (in_progress.render(&context))
     };
-    Ok(context.page("Approvals", MenuItem::Approvals, &body))
+    Ok(context.page("Drafts", MenuItem::Drafts, &body))
 }
 
-/// The inbox entries, newest first.
+/// Newest first.
 async fn entries(context: &PageContext) -> Result<Vec<Entry>, ApiError> {
     let drafts = drafts::load(context).await?;
     let mut entries = Vec::new();
@@ -105,7 +119,17 @@ async fn entries(context: &PageContext) -> Result<Vec<Entry>, ApiError> {
                 let kind = "Partner proposal";
                 let status = State::Waiting.badge();
                 let author = partner.to_string();
-                entries.push(Entry { title, kind, path, status, author, at, rejection: reason.clone() });
+                entries.push(Entry {
+                    title,
+                    kind,
+                    path,
+                    status,
+                    author,
+                    at,
+                    rejection: reason.clone(),
+                    scheduled_at: None,
+                    is_submitted: true,
+                });
             }
         }
     }
@@ -113,8 +137,10 @@ async fn entries(context: &PageContext) -> Result<Vec<Entry>, ApiError> {
         DraftState::Scheduled => draft.approvals_missing > 0 || draft.error.is_some(),
         state => state != DraftState::Open,
     };
-    entries.extend(drafts.into_iter().filter(needs_publisher).map(|draft| Entry {
-        kind: "Draft",
+    entries.extend(drafts.into_iter().map(|draft| Entry {
+        kind: "Change",
+        is_submitted: needs_publisher(&draft),
+        scheduled_at: draft.scheduled_at,
         path: drafts::path(&draft.id),
         status: drafts::status(&draft),
         author: draft.authors.join(", "),
@@ -127,6 +153,8 @@ async fn entries(context: &PageContext) -> Result<Vec<Entry>, ApiError> {
     entries.extend(versions::load(context).await?.into_iter().filter(is_open).map(|version| Entry {
         title: version.title(),
         kind: "Version",
+        is_submitted: true,
+        scheduled_at: None,
         path: format!("{CONSOLE_PREFIX}/approvals/id/{}", version.entry.id),
         status: version.state.badge(),
         author: version.entry.handed_in_by.as_deref().unwrap_or_default().to_owned(),
@@ -134,16 +162,16 @@ async fn entries(context: &PageContext) -> Result<Vec<Entry>, ApiError> {
         rejection: version.entry.rejection.map(|rejection| rejection.reason),
     }));
     let unlaunched = campaigns::drafts::load(context).await?.into_iter();
-    entries.extend(unlaunched.filter(|draft| draft.submitted || draft.rejection.is_some()).map(|draft| {
-        Entry {
-            title: campaigns::drafts::title(&draft).to_owned(),
-            kind: "Campaign",
-            path: campaigns::drafts::path(&draft),
-            status: campaigns::drafts::status(&draft),
-            author: draft.author,
-            at: Some(draft.updated_at),
-            rejection: draft.rejection.map(|rejection| rejection.reason),
-        }
+    entries.extend(unlaunched.map(|draft| Entry {
+        is_submitted: draft.submitted,
+        scheduled_at: None,
+        title: campaigns::drafts::title(&draft).to_owned(),
+        kind: "Campaign",
+        path: campaigns::drafts::path(&draft),
+        status: campaigns::drafts::status(&draft),
+        author: draft.author,
+        at: Some(draft.updated_at),
+        rejection: draft.rejection.map(|rejection| rejection.reason),
     }));
     entries.sort_by_key(|entry| std::cmp::Reverse(entry.at.map(|at| at.0)));
     Ok(entries)
@@ -205,11 +233,8 @@ pub(super) async fn update(
         Some(item) => ItemEdit::replace(&change.section, &change.id, item),
         None => ItemEdit::remove(&change.section, &change.id),
     });
-    let change = Change {
-        summary: version.title(),
-        edits: edits.collect(),
-        success_path: format!("{CONSOLE_PREFIX}/approvals"),
-    };
+    let change =
+        Change { summary: version.title(), edits: edits.collect(), success_path: MenuItem::Drafts.path() };
     let response = change::submit_or_fail(&context, &form, change).await?;
     if matches!(form.text("do"), "publish" | "submit" | "draft") && context.may(Right::Publish) {
         let body = RefusalBody { reason: "Replaced by an updated version".into() };
@@ -248,7 +273,7 @@ async fn page(context: &PageContext, id: &str, form: &Form) -> Result<HttpRespon
     };
     let items = changes.as_ref().map_or(&[][..], |changes| &changes.items);
     let (menu_item, list, list_path) = if path.contains("/approvals/") {
-        (MenuItem::Approvals, "Approvals", "approvals")
+        (MenuItem::Drafts, "Drafts", "drafts")
     } else {
         (MenuItem::Settings, "Versions", "settings/versions")
     };
@@ -260,8 +285,11 @@ async fn page(context: &PageContext, id: &str, form: &Form) -> Result<HttpRespon
         @if let Some(at) = version.published_at { ", published " (context.formatter.timestamp(at)) }
     };
     let badge = ui::badge(state.badge().0, state.badge().1);
+    let has_patch =
+        changes.as_ref().is_ok_and(|changes| changes.patch.as_ref().is_some_and(|patch| !patch.is_empty()));
+    let more = html! { @if has_patch { (ui::menu("More", html! { a href={ (path) "/patch" (query) } download { "Download patch" } })) } };
     let body = html! {
-        (Header::new(version.title()).back(list, &format!("{CONSOLE_PREFIX}/{list_path}")).badge(badge).description(description))
+        (Header::new(version.title()).back(list, &format!("{CONSOLE_PREFIX}/{list_path}")).badge(badge).description(description).actions(more))
         (form.errors())
         (version.schedule_notice(context))
         @if let Some(rejection) = entry.rejection.as_ref().filter(|_| state == State::Rejected) {
@@ -295,11 +323,6 @@ async fn page(context: &PageContext, id: &str, form: &Form) -> Result<HttpRespon
                 @if let Some(estimate) = &impact_estimate { (impact::section(context, estimate)) }
                 @if let Some(patch) = changes.patch.as_deref().filter(|patch| !patch.is_empty()) {
                     (review::patch(patch))
-                    p {
-                        a href={ (path) "/patch" (query) } download { "Download patch" } span.quiet {
-                            " for files that are kept in git"
-                        }
-                    }
                 }
             }
             Err(error) => { (error_notice("The changes", error)) }

@@ -291,7 +291,7 @@ fn review_page(
                     button name="do" value="draft" { "Save as draft" }
                 }
                 button name="do" value="edit" formnovalidate { "Go back" }
-                button.quiet name="do" value="patch" formnovalidate { "Download patch" }
+                (ui::menu("More", html! { button name="do" value="patch" formnovalidate { "Download patch" } }))
             }
         }
     };
@@ -300,7 +300,7 @@ fn review_page(
         "journeys" => MenuItem::Journeys,
         "audiences" => MenuItem::Audiences,
         "experiments" => MenuItem::Experiments,
-        "approvals" => MenuItem::Approvals,
+        "approvals" => MenuItem::Drafts,
         _ => MenuItem::Settings,
     };
     context.page("Review", menu_item, &body)

@@ -1,4 +1,4 @@
-//! Drafts: their list, and a draft's page, where it is reviewed, submitted, approved, published, scheduled or discarded.
+//! A draft's page, where it is reviewed, submitted, approved, published, scheduled or discarded.
 
 use super::{approvals, impact, review, working_draft};
 use crate::api_client::ApiError;
@@ -6,7 +6,6 @@ use crate::form::Form;
 use crate::formatting::{capitalize, pluralize};
 use crate::layout::{MenuItem, redirect_to};
 use crate::page_context::PageContext;
-use crate::table::{Cell, Table};
 use crate::ui::{self, Confirm, Header, Tone};
 use crate::used_by;
 use actix_web::http::Method;
@@ -45,28 +44,6 @@ pub(super) fn status(draft: &DraftAnswer) -> (&'static str, Tone) {
         DraftState::Scheduled => ("Scheduled", Tone::Info),
         DraftState::Published => ("Published", Tone::Good),
     }
-}
-
-/// `GET /console/drafts`
-pub(super) async fn list(context: PageContext) -> Result<HttpResponse, ApiError> {
-    let drafts = load(&context).await?;
-    let table = Table::new("drafts", &drafts)
-        .search("Search drafts")
-        .column("Draft", |draft| {
-            Cell::link(&draft.name, path(&draft.id)).note(pluralize(draft.edits.len() as u64, "change"))
-        })
-        .status("Status", status)
-        .column("Authors", |draft| Cell::text(draft.authors.join(", ")))
-        .column("Updated", |draft| Cell::time(&context.formatter, draft.updated_at))
-        .column("Scheduled for", |draft| Cell::time(&context.formatter, draft.scheduled_at))
-        .empty(ui::empty(
-            "No drafts",
-            "Edit an offer, a journey or an audience, and choose “Save as draft”.",
-            "",
-        ));
-    let header =
-        Header::new("Drafts").description("Changes that are collected under a name and published together.");
-    Ok(context.page("Drafts", MenuItem::Drafts, &html! { (header) (table.render(&context)) }))
 }
 
 /// `GET /console/drafts/id/{id}`

@@ -12,15 +12,17 @@ mod editor;
 use super::{active_playbook, edit, journey_path};
 use crate::api_client::ApiError;
 use crate::form::Form;
-use crate::formatting::{capitalize, humanize, pluralize};
+use crate::formatting::{capitalize, format_count, humanize, pluralize};
 use crate::layout::{MenuItem, error_notice};
 use crate::operations::pauses;
 use crate::page_context::PageContext;
-use crate::results::recent::{self, ListKind};
+use crate::results::counted;
+use crate::results::recent::{ListKind, PeriodFigures};
+use crate::results::uplift::{self, Uplift};
 use crate::sample::scan;
 use crate::table::{Cell, Table};
 use crate::ui::{self, Header, Tone};
-use crate::{deliveries, results, rules, used_by};
+use crate::{deliveries, rules, used_by};
 use actix_web::{HttpResponse, web};
 use diagram::Diagram;
 use dry_run::DryRun;
@@ -64,21 +66,16 @@ async fn list(context: PageContext) -> Result<HttpResponse, ApiError> {
     context.require(Right::SeePlaybooks)?;
     let playbook = context.formatter.playbook();
     let rows = Vec::from_iter(playbook.iter().flat_map(|playbook| playbook.journeys.iter()));
-    let figures = recent::figures(
-        &context,
-        ListKind::Journeys,
-        &Vec::from_iter(rows.iter().map(|journey| &*journey.id)),
-    )
-    .await;
+    let period = PeriodFigures::load(&context, ListKind::Journeys).await;
+    let uplifts =
+        Uplift::load_all(&context, "journey", &Vec::from_iter(rows.iter().map(|journey| &*journey.id))).await;
     let may_edit = context.may(Right::Draft) && playbook.is_some();
     let new_button = html! { @if may_edit { (ui::link_button(&format!("{CONSOLE_PREFIX}/journeys/new"), "New journey", "primary")) } };
-    let count = |id: &str, pick: fn(&recent::Figures) -> u64| {
-        figures.get(id).map_or_else(Cell::none, |totals| Cell::count(pick(totals)))
-    };
     let mut table = Table::new("journeys", &rows)
         .search("Search journeys")
         .column("Journey", |journey| {
-            Cell::link(capitalize(&humanize(&journey.id)), journey_path(&journey.id)).note(trigger(journey))
+            Cell::link(capitalize(&humanize(&journey.id)), journey_path(&journey.id) + &period.query)
+                .note(trigger(journey))
         })
         .status("Status", |journey| status(&context, journey))
         .column("Steps", |journey| Cell::count(journey.steps.len() as u64))
@@ -88,10 +85,8 @@ async fn list(context: PageContext) -> Result<HttpResponse, ApiError> {
             &new_button,
         ));
     if context.may(Right::Report) {
-        table = table
-            .column("Customers", |journey| count(&journey.id, |totals| totals.reached))
-            .column("Sent", |journey| count(&journey.id, |totals| totals.sent))
-            .column("Accepted", |journey| count(&journey.id, |totals| totals.accepted));
+        table = counted::columns(table, &context, |journey| period.get(&journey.id));
+        table = uplift::column(table, &context, &uplifts, |journey| &journey.id);
     }
     if may_edit {
         table = table.actions(|journey| {
@@ -101,8 +96,9 @@ async fn list(context: PageContext) -> Result<HttpResponse, ApiError> {
             }
         });
     }
-    let description = "Conversations over several steps. Figures cover the last 30 days.";
-    let body = html! { (Header::new("Journeys").description(description).actions(&new_button)) (table.render(&context)) };
+    let header =
+        Header::new("Journeys").description("Conversations over several steps.").actions(&new_button);
+    let body = html! { (header) @if !rows.is_empty() { (period.picker) } (table.render(&context)) };
     Ok(context.page("Journeys", MenuItem::Journeys, &body))
 }
 
@@ -157,6 +153,8 @@ async fn page(context: &PageContext, id: &str, form: &Form) -> Result<HttpRespon
     }
     let delivery_counts = deliveries::load_journey_messages(context, id).await;
     let messages = html! { @if let Some(delivery_counts) = &delivery_counts { (deliveries::steps_table(context, delivery_counts)) } };
+    let steps = delivery_counts.iter().flatten().flat_map(|counts| &counts.steps);
+    let withheld: u64 = steps.flat_map(|step| step.messages.withheld.values()).sum();
     let reached = delivery_counts.and_then(Result::ok).map(|delivery_counts| delivery_counts.reached);
     let diagram =
         Diagram { reached, dry_run: dry_run.response.as_ref(), ..Diagram::new(context, &item) }.draw().await;
@@ -170,7 +168,8 @@ async fn page(context: &PageContext, id: &str, form: &Form) -> Result<HttpRespon
         }
     };
     let used_by_card = Box::pin(used_by::card(context, UsedSection::Journeys, id)).await;
-    let lift = Box::pin(results::lift_card(context, "journey", id)).await;
+    let lift = Box::pin(uplift::card(context, "journey", id)).await;
+    let period = PeriodFigures::load(context, ListKind::Journeys).await;
     let body = html! {
         (Header::new(&title).back("Journeys", &format!("{CONSOLE_PREFIX}/journeys")).badge(ui::badge(state.0, state.1))
             .actions(actions))
@@ -178,6 +177,11 @@ async fn page(context: &PageContext, id: &str, form: &Form) -> Result<HttpRespon
             (ui::notice(Tone::Warn, html! {
                 "Paused by " bdi { (hold.by) } ": " bdi { (hold.reason) } ". It sends nothing until a publisher resumes it."
             }))
+        }
+        (period.picker)
+        @if let Some(figures) = period.get(id) {
+            @let note = html! { @if withheld > 0 { a href="#t-messages" { (format_count(withheld)) " withheld since it began" } } };
+            (figures.tiles(context, note, None))
         }
         div.journey.wide[!form.has("do")] {
             div.card.canvas role="group" aria-label="Steps" tabindex="0" data-load=[&counts_url] {

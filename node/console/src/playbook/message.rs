@@ -9,15 +9,12 @@ use crate::page_context::PageContext;
 use crate::settings::test_recipients;
 use crate::ui::{self, Tone};
 use maud::{Markup, html};
-use node_api::campaign::CampaignAnswer;
 use node_api::message_test::{
     BLANK_CUSTOMER, MessagePreview, MessagePreviewAnswer, MessageTest, MessageTestAnswer, PreviewedMessage,
 };
 use node_api::url::encode;
 use node_web::access::rights::Right;
 use node_web::page_session::CONSOLE_PREFIX;
-
-const CAMPAIGN_OFFERS_MAX: usize = 3;
 
 /// The preview and its controls. Sends the test message if that button was pressed.
 pub(crate) async fn panel(context: &PageContext, form: Option<&Form>, mut request: MessagePreview) -> Markup {
@@ -86,26 +83,14 @@ pub(crate) fn render_previews(context: &PageContext, response: &MessagePreviewAn
     previews(context, response, RemoteImages::Loaded, None)
 }
 
-/// The current messages of a campaign's first offers.
-pub(crate) async fn campaign_previews(context: &PageContext, run: &CampaignAnswer) -> Markup {
-    let mut cards = Vec::new();
-    for offer in run.offers.iter().flatten().take(CAMPAIGN_OFFERS_MAX) {
-        let channel = Some(run.channel.clone()).filter(|channel| &**channel != "preferred");
-        let request = MessagePreview { offer: offer.clone(), channel, ..MessagePreview::default() };
-        let body = match context.api.post("/v1/message-previews", &request).await {
-            Ok(response) => render_previews(context, &response),
-            Err(error) => html! { p.quiet { "No preview: " (error_detail(&error)) } },
-        };
-        let link = html! { a href=(super::offer_path(offer)) { bdi { (context.formatter.offer(offer)) } } };
-        cards.push(ui::card_with("Message", link, body));
-    }
-    html! {
-        div data-keep {
-            @for card in &cards { (card) }
-            @if cards.is_empty() && run.journey.is_none() {
-                (ui::card("Message", html! { p.quiet { "Each customer gets the message of their best offer." } }))
-            }
+/// One message as its device shows it: that of `channel`, or else the first.
+pub(crate) async fn in_channel(context: &PageContext, request: &MessagePreview, channel: &str) -> Markup {
+    match context.api.post::<MessagePreviewAnswer>("/v1/message-previews", request).await {
+        Ok(MessagePreviewAnswer { messages, .. }) => {
+            let message = messages.iter().find(|message| *message.channel == *channel).or(messages.first());
+            html! { @if let Some(message) = message { (device::show(context, &message.channel, &message.content, RemoteImages::Loaded)) } }
         }
+        Err(error) => html! { p.quiet { "No preview: " (error_detail(&error)) } },
     }
 }
 
@@ -166,7 +151,7 @@ fn heading(message: &PreviewedMessage) -> String {
     placement_label(&message.channel) + &language.unwrap_or_default()
 }
 
-fn error_detail(api_error: &ApiError) -> String {
+pub(crate) fn error_detail(api_error: &ApiError) -> String {
     let error = api_error.problem.mistakes.iter().find(|diagnostic| &*diagnostic.severity == "error");
     error.map_or_else(|| api_error.detail().to_owned(), |error| format!("{}; {}", error.what, error.fix))
 }

@@ -5,14 +5,14 @@
 use super::change::{self, Change};
 use super::composer::languages::{self, Location, TranslatedMessage};
 use super::composer::placeholders;
+use super::control_group::{ControlGroup, FIELD_BEFORE};
 use super::edit::{apply_rule, rule_field};
-use super::inputs::{self, Input, Kind, placement_label};
+use super::inputs::{Input, Kind, placement_label};
 use super::offer_settings::{self, Group};
 use super::{active_playbook, message, offer_path, partner, working_draft};
 use crate::api_client::ApiError;
 use crate::form::{self, Form};
 use crate::layout::MenuItem;
-use crate::numbers;
 use crate::page_context::{IdPath, PageContext};
 use crate::rules::RuleField;
 use crate::ui::{self, Header, Tone};
@@ -27,25 +27,11 @@ use node_web::access::rights::Right;
 use node_web::page_session::CONSOLE_PREFIX;
 use playbook::Playbook;
 use playbook::contents::ANY_CHANNEL;
-use playbook::experiments::Holdout;
 use serde_json::{Value as Json, json};
 
 const RULES: [[&str; 2]; 3] = [["rules", "eligible"], ["rules", "applicable"], ["rules", "suitable"]];
 /// Proposed when the playbook declares no channels.
 const DEFAULT_CHANNELS: [&str; 5] = ["sms", "email", "push", "app", "web"];
-
-/// The holdout that applies only to this offer.
-pub(super) fn control_group<'a>(playbook: &'a Playbook, offer: &str) -> Option<&'a Holdout> {
-    let rule = control_rule(offer);
-    playbook
-        .holdouts
-        .iter()
-        .find(|group| group.matches.as_ref().is_some_and(|condition| *condition.public_text() == *rule))
-}
-
-fn control_rule(offer: &str) -> String {
-    format!("c.offer == '{}'", offer.replace('\\', "\\\\").replace('\'', "\\'"))
-}
 
 /// `GET /console/offers/new`, `GET /console/offers/id/{id}/edit`
 pub(super) async fn show(context: PageContext) -> Result<HttpResponse, ApiError> {
@@ -86,7 +72,9 @@ pub(super) async fn save(context: PageContext, payload: web::Payload) -> Result<
         let name = form.text("title");
         let summary = format!("{verb} offer {}", if name.is_empty() { editor.id.as_str() } else { name });
         let mut edits = vec![editor.edit(&form)];
-        edits.extend(editor.control_edit(&form).await?);
+        if editor.is_new || ControlGroup::is_changed(&form) {
+            edits.extend(ControlGroup::Offer(&editor.id).edit(&context, editor.playbook, &form).await?);
+        }
         if form.is_valid() {
             match change::submit(
                 &context,
@@ -151,13 +139,9 @@ impl<'a> Editor<'a> {
             if playbook.audiences.contains_key(audience.as_str()) && source.is_none() && !is_partner {
                 item["rules"] = json!({"eligible": format!("in_audience('{audience}')")});
             }
-            let group = source.as_ref().filter(|_| !is_partner).and_then(|id| control_group(playbook, id));
-            form.set(
-                "control",
-                group
-                    .map(|holdout| numbers::to_input_value(f64::from(holdout.buckets) / 100.0))
-                    .unwrap_or_default(),
-            );
+            if let Some(id) = source.as_ref().filter(|_| !is_partner) {
+                ControlGroup::Offer(id).prefill(playbook, form);
+            }
             let channels = if source.is_some() { offer_channels(playbook, &item) } else { Vec::new() };
             channels.iter().for_each(|channel| form.add("channels", channel));
             let languages = playbook.languages.translated.iter().filter(|_| source.is_none());
@@ -282,33 +266,6 @@ impl<'a> Editor<'a> {
         }
     }
 
-    /// The edit of the offer's control group, if any. A resized group keeps its salt, and therefore its members.
-    async fn control_edit(&self, form: &Form) -> Result<Option<ItemEdit>, ApiError> {
-        let share = form.number("control").unwrap_or_default();
-        if !(0.0..100.0).contains(&share) {
-            form.fail("control", "Enter at least 0 and less than 100.");
-        }
-        let share_json = inputs::number(share / 100.0);
-        Ok(match control_group(self.playbook, &self.id) {
-            _ if !self.is_new && form.text("control") == form.text("control_before") => None,
-            Some(group) if share == 0.0 => Some(ItemEdit::remove("holdouts", &group.id)),
-            Some(group) => {
-                let mut item = change::item(self.context, Some(form), "holdouts", &group.id).await?;
-                item["share"] = share_json;
-                Some(ItemEdit::replace("holdouts", &group.id, item))
-            }
-            None if share == 0.0 => None,
-            None => {
-                let id = format!("{}-control", self.id);
-                Some(ItemEdit::create(
-                    "holdouts",
-                    &id,
-                    json!({"share": share_json, "salt": id, "match": control_rule(&self.id)}),
-                ))
-            }
-        })
-    }
-
     async fn preview(&self, form: &Form) -> Markup {
         // Errors are shown when the form is submitted, not while it is being filled in.
         let draft = form.clone();
@@ -353,8 +310,7 @@ impl<'a> Editor<'a> {
                 (Header::new(&title).back("Offers", &format!("{CONSOLE_PREFIX}/offers")).actions(&review))
                 (context.form_fields()) (change::base_field(context, Some(form))) (form.errors())
                 input type="hidden" name="copy_of" value=(form.text("copy_of"));
-                input type="hidden" name="control_before"
-                value=(form.raw("control_before").or_else(|| form.raw("control")).unwrap_or_default());
+                input type="hidden" name=(FIELD_BEFORE) value=(form.text(FIELD_BEFORE));
                 div.columns {
                     div {
                         (ui::card("Basics", fields(&self.basics)))
@@ -370,8 +326,7 @@ impl<'a> Editor<'a> {
                         @if !self.is_partner {
                             (ui::card("Control group", html! {
                                 div.fields {
-                                    (form.field("control", "Control group size").unit("%").placeholder("None")
-                                        .hint(control_hint).number()) div {}
+                                    (ControlGroup::field(form, control_hint)) div {}
                                 }
                             }))
                             (ui::card("More settings", html! { @for group in &self.setting_groups {

@@ -1,14 +1,16 @@
 //! The list of offers, and an offer's page. Both read the compiled playbook, so they are fast with any number of offers.
 
+use super::control_group::ControlGroup;
 use super::inputs::{language_name, placement_label};
-use super::offer_editor::control_group;
 use super::{active_playbook, edit, message, offer_path, partner};
 use crate::api_client::ApiError;
 use crate::form::Form;
-use crate::formatting::{capitalize, format_count, humanize, percent};
+use crate::formatting::{capitalize, humanize, percent, pluralize};
 use crate::layout::MenuItem;
 use crate::page_context::PageContext;
-use crate::results::recent::{self, Figures, ListKind};
+use crate::results::counted::{self, Figures};
+use crate::results::recent::{ListKind, PeriodFigures};
+use crate::results::uplift::{self, Uplift};
 use crate::table::{Cell, Table};
 use crate::ui::{self, Header, Tone};
 use crate::{results, rules, used_by};
@@ -33,31 +35,32 @@ pub(super) async fn list(context: PageContext) -> Result<HttpResponse, ApiError>
         return Box::pin(partner::list(&context)).await;
     }
     context.require(Right::SeePlaybooks)?;
-    let figures = recent::figures(&context, ListKind::Offers, &[]).await;
+    let period = PeriodFigures::load(&context, ListKind::Offers).await;
     let playbook = context.formatter.playbook();
-    let rows = playbook.map_or_else(Vec::new, |playbook| best_first(playbook, &figures));
+    let rows = playbook.map_or_else(Vec::new, |playbook| best_first(playbook, &period.figures));
+    let active = Vec::from_iter(rows.iter().take_while(|row| row.1.is_some()).map(|(offer, _)| &*offer.id));
+    let uplifts = Uplift::load_all(&context, "offer", &active).await;
     let now_ms = context.formatter.now().timestamp().as_millisecond();
     let may_edit = context.may(Right::Draft) && playbook.is_some();
     let new_button = html! { @if may_edit { (ui::link_button(&format!("{CONSOLE_PREFIX}/offers/new"), "New offer", "primary")) } };
     let mut table = Table::new("offers", &rows)
         .search("Search offers")
         .key(|(offer, _)| format!("{}\n{} {} {}", offer.title, offer.id, offer.group, offer.family))
-        .column("Offer", |(offer, _)| Cell::link(&offer.title, offer_path(&offer.id)).note(category(offer)))
+        .column("Offer", |(offer, _)| {
+            Cell::link(&offer.title, offer_path(&offer.id) + &period.query).note(category(offer))
+        })
         .status("Status", |(offer, _)| status(offer, now_ms))
         .column("Price", |(offer, _)| {
             Cell::money(&context.formatter, offer.price.filter(|price| *price != 0.0))
         })
         .empty(ui::empty("No offers yet", "An offer is something to sell, say or ask.", &new_button));
     if context.may(Right::Report) {
-        table = table
-            .column("Impressions", |(_, totals)| {
-                totals.map_or_else(Cell::none, |totals| Cell::count(totals.reached))
-            })
-            .column("Accepted", |(_, totals)| {
-                totals.map_or_else(Cell::none, |totals| Cell::count(totals.accepted))
-            })
-            .column("Acceptance rate", |(_, totals)| Cell::percent(totals.and_then(|totals| totals.rate)))
-            .column("Cost", |(_, totals)| Cell::money(&context.formatter, totals.map(|totals| totals.cost)));
+        table = table.column("Impressions", |(_, totals)| {
+            totals.map_or_else(Cell::none, |totals| Cell::count(totals.reached))
+        });
+        table = counted::columns(table, &context, |(_, totals)| totals.copied())
+            .column("Acceptance", |(_, totals)| Cell::percent(totals.and_then(|totals| totals.rate)));
+        table = uplift::column(table, &context, &uplifts, |(offer, _)| &offer.id);
     }
     if may_edit {
         table = table.actions(|(offer, _)| {
@@ -69,8 +72,10 @@ pub(super) async fn list(context: PageContext) -> Result<HttpResponse, ApiError>
             }
         });
     }
-    let description = "What customers can be offered. Figures cover the last 30 days.";
-    let body = html! { (Header::new("Offers").description(description).actions(&new_button)) (table.render(&context)) };
+    let offers = table.render(&context);
+    let use_cases = Box::pin(results::use_case_table(&context)).await;
+    let header = Header::new("Offers").description("What customers can be offered.").actions(&new_button);
+    let body = html! { (header) @if !rows.is_empty() { (period.picker) } (offers) (use_cases) };
     Ok(context.page("Offers", MenuItem::Offers, &body))
 }
 
@@ -86,7 +91,7 @@ fn best_first<'a>(
         has_figures[offer_ix] = true;
         rows.push((&playbook.offers[offer_ix], Some(totals)));
     }
-    rows.sort_by_key(|(_, totals)| std::cmp::Reverse(totals.map(|totals| (totals.accepted, totals.reached))));
+    rows.sort_by_key(|(_, totals)| std::cmp::Reverse(totals.map(|totals| (totals.bought, totals.reached))));
     let others = playbook.offers.iter().zip(has_figures).filter(|(_, has_figures)| !has_figures);
     rows.extend(others.map(|(offer, _)| (offer, None)));
     rows
@@ -130,8 +135,8 @@ async fn page(context: &PageContext, id: &str, form: Option<&Form>) -> Result<Ht
         .offer(id)
         .ok_or_else(|| Problem::not_found("unknown_offer", "the active playbook has no such offer"))?;
     let state = status(offer, context.formatter.now().timestamp().as_millisecond());
-    let figures = recent::figures(context, ListKind::Offers, &[]).await.remove(id);
-    let lift = Box::pin(results::lift_card(context, "offer", id)).await;
+    let period = PeriodFigures::load(context, ListKind::Offers).await;
+    let lift = Box::pin(uplift::card(context, "offer", id)).await;
     let used_by_card = Box::pin(used_by::card(context, UsedSection::Offers, id)).await;
     let messages = match offer.kind {
         OfferKind::Nothing => html! { p.quiet { "This offer stands for silence, and has no messages." } },
@@ -161,13 +166,9 @@ async fn page(context: &PageContext, id: &str, form: Option<&Form>) -> Result<Ht
         .filter_map(|variant| Some((variant.tone.as_ref()?, variant)));
     let body = html! {
         (header.description(category(offer)).actions(actions))
-        @if let Some(figures) = figures {
-            div.figures {
-                (ui::figure("Impressions", format_count(figures.reached), "Last 30 days"))
-                (ui::figure("Accepted", format_count(figures.accepted), "Last 30 days"))
-                (ui::figure("Acceptance rate", figures.rate.map_or_else(|| "–".to_owned(), percent), "Of impressions"))
-                (ui::figure("Cost", context.formatter.money(figures.cost), "Messages and acceptances"))
-            }
+        (period.picker)
+        @if let Some(figures) = period.get(id) {
+            (figures.tiles(context, pluralize(figures.reached, "impression") + " in all channels", None))
         }
         div.columns {
             div {
@@ -195,8 +196,9 @@ fn details(context: &PageContext, playbook: &Playbook, offer: &Offer) -> Markup 
     let time_or = |at: Option<_>, fallback: &str| {
         at.map_or_else(|| html! { (fallback) }, |at| context.formatter.timestamp(Time(at)))
     };
-    let control =
-        control_group(playbook, &offer.id).map(|group| percent(f64::from(group.buckets) / 10_000.0));
+    let control = ControlGroup::Offer(&offer.id)
+        .find_exclusive(playbook, (context.core.clock)())
+        .map(|group| percent(f64::from(group.buckets) / 10_000.0));
     let properties = [
         (
             "Price",

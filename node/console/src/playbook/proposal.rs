@@ -89,7 +89,7 @@ pub(super) async fn decide(
 }
 
 async fn respond(context: &PageContext, target: &Target, mut form: Form) -> Result<HttpResponse, ApiError> {
-    let inbox = format!("{CONSOLE_PREFIX}/approvals");
+    let inbox = format!("{CONSOLE_PREFIX}/drafts");
     let Some(proposal) = load(context, target).await? else {
         return Ok(
             context.redirect_with_notice(&inbox, "This proposal has already been decided or withdrawn.")
@@ -163,7 +163,7 @@ async fn respond(context: &PageContext, target: &Target, mut form: Form) -> Resu
         }
     };
     let body = html! {
-        (Header::new(&proposal.title).back("Approvals", &inbox).badge(ui::badge("Waiting", Tone::Info)).description(description))
+        (Header::new(&proposal.title).back("Drafts", &inbox).badge(ui::badge("Waiting", Tone::Info)).description(description))
         (form.errors())
         @if let Ok(response) = &check_result { (used_by::breakage_warnings(&response.playbook.breaks)) }
         (review::warnings(context, items, ""))
@@ -181,7 +181,7 @@ async fn respond(context: &PageContext, target: &Target, mut form: Form) -> Resu
             @if context.may(Right::Publish) { (ui::card("Decision", decision)) }
         }
     };
-    Ok(context.form_page(&proposal.title, MenuItem::Approvals, &body, &form))
+    Ok(context.form_page(&proposal.title, MenuItem::Drafts, &body, &form))
 }
 
 async fn approve(
@@ -209,7 +209,7 @@ async fn approve(
         .await?;
     Ok(Some(if is_final {
         context.redirect_with_notice(
-            &format!("{CONSOLE_PREFIX}/approvals"),
+            &format!("{CONSOLE_PREFIX}/drafts"),
             &format!("Approved and published: {}", proposal.title),
         )
     } else {

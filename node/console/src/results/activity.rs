@@ -1,5 +1,6 @@
 //! Activity across all customers in a period: trends, and tables by day, offer, channel or outcome.
 
+use super::counted::{self, Figures};
 use super::period::format_day;
 use super::{label, rate, report_path};
 use crate::chart::{self, Point};
@@ -31,7 +32,7 @@ pub(super) fn buckets(
 }
 
 pub(super) fn trend(days: &[KpiAnswer], span: [&str; 2]) -> Markup {
-    const TITLE: &str = "Accepted offers by day";
+    const TITLE: &str = "Bought by day";
     let point =
         |(label, [accepted, _]): (String, [u64; 2])| Point { label, value: accepted as f64, interval: None };
     let points =
@@ -54,16 +55,12 @@ pub(super) fn rate_cell(row: &KpiAnswer) -> Cell {
 
 /// Appends the KPI columns to a table that already has its identifying columns.
 pub(super) fn columns<'a>(table: Table<'a, KpiAnswer>, context: &'a PageContext) -> Table<'a, KpiAnswer> {
-    table
-        .column("Impressions", |row| Cell::count(row.funnel.impressions))
-        .column("Sent", |row| Cell::count(row.sent))
-        .column("Clicked", |row| Cell::count(row.clicked))
-        .column("Accepted", |row| Cell::count(row.accepted))
+    let table = table.column("Impressions", |row| Cell::count(row.funnel.impressions));
+    counted::columns(table, context, |row| Some(Figures::from_kpis(row)))
         .column("Declined", |row| Cell::count(row.rejected))
         .column("Acceptance rate", rate_cell)
         .optional_count("Orders", |row| row.orders)
         .optional_count("Failed orders", |row| row.failed_orders)
-        .column("Cost", |row| Cell::money(&context.formatter, row.cost))
 }
 
 pub(super) fn by_day(context: &PageContext, days: &[KpiAnswer]) -> Markup {
@@ -72,7 +69,7 @@ pub(super) fn by_day(context: &PageContext, days: &[KpiAnswer]) -> Markup {
         .column("Day", |day| Cell::markup(&day.id, html! { (format_day(&day.id, "%a %-d %b")) }))
         .column("Decisions", |day| Cell::count(day.decisions));
     columns(table, context)
-        .column("Opt-outs", |day| Cell::count(day.opt_outs))
+        .column("All opt-outs", |day| Cell::count(day.opt_outs))
         .empty(empty_state())
         .render(context)
 }
@@ -85,8 +82,8 @@ pub(super) fn by_channel(context: &PageContext, mut channels: Vec<KpiAnswer>) ->
 }
 
 /// False for the row of decisions without an offer.
-pub(super) fn is_active(row: &KpiAnswer) -> bool {
-    row.offered + row.sent + row.clicked + row.accepted + row.rejected > 0
+fn is_active(row: &KpiAnswer) -> bool {
+    row.offered + row.sent + row.clicked + row.accepted + row.rejected + row.unsubscribed > 0
 }
 
 pub(super) fn empty_state() -> Markup {

@@ -13,19 +13,19 @@ use crate::formatting::{format_count, percent, pluralize};
 use crate::layout::MenuItem;
 use crate::page_context::PageContext;
 use crate::playbook::change::{self, Change};
-use crate::playbook::{device, message};
+use crate::playbook::message;
 use crate::table::{Cell, Table};
 use crate::ui::{self, Header, Tone};
 use actix_web::{HttpResponse, web};
 use maud::{Markup, html};
+use node_api::message_test::MessagePreview;
 use node_api::playbook_edit::ItemEdit;
 use node_api::report::{GroupAnswer, ResultWord, ResultsAnswer};
 use node_api::url::encode;
-use node_api::value::to_json;
 use node_web::access::rights::Right;
 use node_web::page_session::CONSOLE_PREFIX;
 use playbook::arms::BUCKETS;
-use playbook::experiments::Experiment;
+use playbook::experiments::{Experiment, ExperimentArm};
 use std::collections::BTreeMap;
 
 const RUNNING: &str = "Running";
@@ -177,13 +177,17 @@ pub(super) async fn show(context: PageContext, id: web::Path<String>) -> Result<
     if let Some(hypothesis) = report.hypothesis.as_deref() {
         header = header.description(hypothesis);
     }
+    let setup = match experiment {
+        Some(experiment) => Box::pin(setup_card(&context, experiment, &report)).await,
+        None => html! {},
+    };
     let body = html! {
         (header)
         (phase_tabs(&context, &report))
         (period.picker(&context, LIFETIME))
         (caveats(&report))
         @if let Some(experiment) = experiment {
-            div.columns { (result_card(&context, experiment, &report)) (setup_card(&context, experiment, &report)) }
+            div.columns { (result_card(&context, experiment, &report)) (setup) }
         } @else if has_ended {
             (ui::card("Result", html! {
                 p.total { strong { (conclusion(&report, false).0) } }
@@ -297,7 +301,7 @@ fn result_card(context: &PageContext, experiment: &Experiment, report: &ResultsA
     ui::card_with("Result", action, body)
 }
 
-fn setup_card(context: &PageContext, experiment: &Experiment, report: &ResultsAnswer) -> Markup {
+async fn setup_card(context: &PageContext, experiment: &Experiment, report: &ResultsAnswer) -> Markup {
     let share = experiment.ramp_buckets as f64 / BUCKETS as f64;
     let audience_rule = experiment.segment.as_ref().map_or("", |rule| rule.text());
     let stop = STOP_RULES.iter().find(|rule| rule.0 == experiment.stop).map_or("", |rule| rule.2);
@@ -313,15 +317,15 @@ fn setup_card(context: &PageContext, experiment: &Experiment, report: &ResultsAn
     properties.extend(
         experiment.until.map(|until| ("Ends", context.formatter.timestamp(node_api::time::Time(until)))),
     );
+    let mut previews = Vec::new();
+    for arm in &experiment.arms {
+        previews.push(arm_previews(context, experiment, arm).await);
+    }
     let body = html! {
         (ui::properties(&properties))
-        @for arm in &experiment.arms {
+        @for (arm, previews) in experiment.arms.iter().zip(&previews) {
             h3 { bdi { (label(&arm.id)) } span.quiet { " " (percent(experiment.share_of(&arm.id).unwrap_or(0.0))) } }
-            @for text in tested_text::arm_texts(arm).iter().filter(|_| context.may(Right::SeePlaybooks)) {
-                @let channel_id = tested_text::channel(context, text.key, text.channel);
-                (message::entry(channel_id, text.language, &device::show_source(context, channel_id, &to_json(&text.content))))
-                p.small { (tested_text::link(context, text.key)) }
-            }
+            (previews)
             @if !arm.levers.is_empty() || !arm.list.is_empty() || arm.explore.is_some() {
                 p.quiet { "Ranks offers differently." }
             } @else if arm.content.is_empty() {
@@ -334,6 +338,25 @@ fn setup_card(context: &PageContext, experiment: &Experiment, report: &ResultsAn
         }
     };
     ui::card("Setup", body)
+}
+
+async fn arm_previews(context: &PageContext, experiment: &Experiment, arm: &ExperimentArm) -> Markup {
+    let mut previews = Vec::new();
+    for text in tested_text::arm_texts(arm).iter().filter(|_| context.may(Right::SeePlaybooks)) {
+        let channel_id = tested_text::channel(context, text.key, text.channel);
+        let request = MessagePreview {
+            offer: text.key.into(),
+            language: text.language.map(Into::into),
+            arm: Some(format!("{}/{}", experiment.id, arm.id).into()),
+            ..MessagePreview::default()
+        };
+        let preview = message::in_channel(context, &request, channel_id).await;
+        previews.push(html! {
+            (message::entry(channel_id, text.language, &preview))
+            p.small { (tested_text::link(context, text.key)) }
+        });
+    }
+    html! { @for preview in previews { (preview) } }
 }
 
 fn by_segment(context: &PageContext, report: &ResultsAnswer) -> Markup {

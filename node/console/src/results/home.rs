@@ -1,11 +1,11 @@
-//! Home: the programme's earnings in a calendar period, compared with the previous period.
+//! Home: what was counted and what the programme earned in a calendar period, compared with the previous period.
 
 use super::lift::{self, SAMPLE_RATIO_WARNING, Verdict};
 use super::period::{CALENDAR, Period, format_day, format_day_range, period_name};
-use super::{activity, label, money, rate, signed};
+use super::{activity, money, rate, signed};
 use crate::api_client::ApiError;
 use crate::chart::{self, Point};
-use crate::formatting::{format_count, format_decimal, format_number};
+use crate::formatting::{format_count, format_decimal, format_number, pluralize};
 use crate::layout::{MenuItem, error_notice};
 use crate::page_context::PageContext;
 use crate::settings::first_run;
@@ -15,7 +15,7 @@ use actix_web::HttpResponse;
 use maud::{Markup, html};
 use node_api::report::{
     Caveat, EstimateAnswer, KpiAnswer, NetValueAnswer, OverviewAnswer, OverviewQuery, PeriodAnswer,
-    ProgrammeAnswer,
+    ProgrammeAnswer, ResultWord,
 };
 use node_web::access::rights::Right;
 use node_web::page_session::CONSOLE_PREFIX;
@@ -85,22 +85,17 @@ fn net_value(period: &PeriodAnswer) -> Option<&NetValueAnswer> {
     period.programme.as_ref()?.net_value.as_ref()
 }
 
+fn decided_total(period: &PeriodAnswer) -> Option<f64> {
+    let net = net_value(period)?;
+    Verdict::decided(net, period.programme.as_ref()?.fair).map(|_| net.total)
+}
+
 fn churn_avoided(period: &PeriodAnswer) -> Option<EstimateAnswer> {
     period.programme.as_ref()?.churn_avoided
 }
 
 fn dashboard(context: &PageContext, overview: &OverviewAnswer, period_key: &str) -> Markup {
     let current = &overview.current;
-    let total = current.activity.funnel;
-    let responses = total.accepted + total.rejected;
-    let offers = [
-        ("Decisions", current.activity.decisions),
-        ("Impressions", total.impressions),
-        ("Answered", responses),
-        ("Accepted", total.accepted),
-    ];
-    let messages = [("Messages sent", total.sent), ("Delivered", total.delivered), ("Opened", total.opened)];
-    let funnel = html! { (chart::funnel(&offers)) @if total.sent > 0 { h3 { "Messages" } (chart::funnel(&messages)) } };
     if context.query().text("csv") == "summary" {
         return summary(context, overview);
     }
@@ -113,12 +108,12 @@ fn dashboard(context: &PageContext, overview: &OverviewAnswer, period_key: &str)
     }
     html! {
         @if overview.is_enrolling { (ui::notice(Tone::Warn, Caveat::Enrolling.as_str())) }
-        (ui::card("", headline(context, overview)))
         (tiles(context, overview))
-        div.halves { (activity::trend(&overview.days, [&current.from, &current.to])) (ui::card("Funnel", funnel)) }
+        (ui::card("", headline(context, overview)))
+        div.halves { (activity::trend(&overview.days, [&current.from, &current.to])) (recommendations(overview)) }
         (best_and_worst(context, &overview.offers, period_key))
         @if !overview.months.is_empty() {
-            (lift::collapsible(context, "months", "Months, with intervals", &months(context, &overview.months)))
+            (lift::collapsible(context, &["months"], "Months, with intervals", &months(context, &overview.months)))
         }
         p.quiet.small {
             @if overview.counted_until.is_some() { "Counted until " (context.formatter.timestamp(overview.counted_until)) ". " }
@@ -127,21 +122,15 @@ fn dashboard(context: &PageContext, overview: &OverviewAnswer, period_key: &str)
     }
 }
 
-/// Compares a figure with the previous period. The programme is counted by whole periods, so no difference is shown for a period in
-/// progress.
-fn compare_with_previous(
-    overview: &OverviewAnswer,
-    values: [Option<f64>; 2],
-    format_value: &dyn Fn(f64) -> String,
-) -> Markup {
+/// Compares decided net values. The programme is counted by whole periods, so no difference is shown for a period in progress.
+fn compare_with_previous(context: &PageContext, overview: &OverviewAnswer) -> Markup {
+    let Some(previous) = decided_total(&overview.previous) else { return html! {} };
     let name = period_name(&overview.previous.period);
     html! {
-        @match values {
-            [_, None] => { "No figure for " (name) }
-            [Some(current), Some(previous)] if !overview.is_running => {
-                (ui::change(&signed(current - previous, 0), Tone::Neutral)) " from " (format_value(previous)) " in " (name)
-            }
-            [_, Some(previous)] => { (format_value(previous)) " in all of " (name) }
+        p {
+            @if let Some(current) = decided_total(&overview.current).filter(|_| !overview.is_running) {
+                (ui::change(&signed(current - previous, 0), Tone::Neutral)) " from " (money(context, previous)) " in " (name)
+            } @else { (money(context, previous)) " in all of " (name) }
         }
     }
 }
@@ -155,7 +144,7 @@ fn headline(context: &PageContext, overview: &OverviewAnswer) -> Markup {
             (_, None) => "No customers were counted both in and outside the control group in this period.",
             _ => lift::no_net_value_reason(context),
         };
-        return html! { h2 { "Net incremental value" } p.quiet { (reason) } };
+        return html! { h2 { "Net incremental value" } p.quiet { (reason) } (churn(overview)) };
     };
     let point = |month: &ProgrammeAnswer| {
         let net = month.net_value.as_ref()?;
@@ -165,14 +154,14 @@ fn headline(context: &PageContext, overview: &OverviewAnswer) -> Markup {
     let points = Vec::from_iter(overview.months.iter().filter_map(point));
     let title =
         format!("By month in {}, with 95 % intervals", overview.currency.as_deref().unwrap_or_default());
-    let totals = [Some(net.total), net_value(&overview.previous).map(|net| net.total)];
     html! {
         @if programme.fair == Some(false) { (ui::notice(Tone::Warn, SAMPLE_RATIO_WARNING)) }
         h2.unseen { "Against the control group" }
         div.headline {
             div {
-                (lift::net_total(context, net, (!overview.is_running).then_some(programme.customers)))
-                p { (compare_with_previous(overview, totals, &|total| money(context, total))) }
+                (lift::net_total(context, net, programme.fair, (!overview.is_running).then_some(programme.customers)))
+                (compare_with_previous(context, overview))
+                (churn(overview))
                 (lift::net_details(context, net))
             }
             div {
@@ -191,69 +180,90 @@ fn headline(context: &PageContext, overview: &OverviewAnswer) -> Markup {
     }
 }
 
+fn churn(overview: &OverviewAnswer) -> Markup {
+    let Some(churn) = churn_avoided(&overview.current) else { return html! {} };
+    let verdict = Verdict { kind: churn.verdict, interval: [churn.low, churn.high] };
+    let is_fair = overview.current.programme.as_ref().is_some_and(|programme| programme.fair != Some(false));
+    let customers = |count: f64| format_decimal(count, 0);
+    html! {
+        p {
+            "Churn avoided: "
+            @if verdict.is_decided() && is_fair {
+                strong { (customers(churn.total)) " customers" }
+                span.quiet { " (95 % interval: " (customers(churn.low)) " to " (customers(churn.high)) ")" }
+            } @else if churn.verdict == ResultWord::Same { "no relevant difference." } @else { "undecided." }
+        }
+    }
+}
+
+/// How a figure compares with that of the previous period.
+fn comparison(previous: &KpiAnswer, change: Option<(String, Tone)>, previous_text: &str) -> Markup {
+    match change {
+        Some((text, tone)) => html! { (ui::change(&text, tone)) " from " (previous_text) },
+        None if previous.decisions + previous.sent == 0 => html! {},
+        None => html! { (previous_text) " in the previous period" },
+    }
+}
+
 fn tiles(context: &PageContext, overview: &OverviewAnswer) -> Markup {
     let current = &overview.current.activity;
     let previous = &overview.previous.activity;
-    let comparison = |change: Option<(String, Tone)>, previous_text: String| match change {
-        Some((text, tone)) => html! { (ui::change(&text, tone)) " from " (previous_text) },
-        None if previous.decisions == 0 => html! { "No figure for the previous period" },
-        None => html! { (previous_text) " in the previous period" },
+    let relative = |current: f64, previous: f64| {
+        let percents = (current / previous - 1.0) * 100.0;
+        (previous > 0.0).then(|| (format!("{}\u{a0}%", signed(percents, 0)), Tone::Neutral))
     };
-    let relative = |current: f64, previous: f64, tone| {
-        (previous > 0.0).then(|| (format!("{}\u{a0}%", signed((current / previous - 1.0) * 100.0, 0)), tone))
+    let tile = |label: &str, select: fn(&KpiAnswer) -> u64, note: &str| {
+        let change = relative(select(current) as f64, select(previous) as f64);
+        let change = comparison(previous, change, &format_count(select(previous)));
+        ui::figure(label, format_count(select(current)), html! { div { (change) } div { (note) } })
     };
+    let [cost, earlier_cost] = [current, previous].map(|totals| totals.cost.unwrap_or(0.0));
+    let cost_note = html! {
+        div { (comparison(previous, relative(cost, earlier_cost), &money(context, earlier_cost))) }
+        div { "Messages, offers and orders" }
+    };
+    html! {
+        div.figures.counted {
+            (tile("Sent", |totals| totals.sent, ""))
+            (tile("Clicked", |totals| totals.clicked, ""))
+            (tile("Bought", |totals| totals.accepted, "Accepted offers"))
+            (tile("Unsubscribed", |totals| totals.unsubscribed, &(pluralize(current.opt_outs, "opt-out") + " in all")))
+            (ui::figure("Cost", money(context, cost), cost_note))
+        }
+    }
+}
+
+/// The funnel of top recommendations in all channels, and their acceptance rate.
+fn recommendations(overview: &OverviewAnswer) -> Markup {
+    let current = &overview.current.activity;
+    let previous = &overview.previous.activity;
+    let total = current.funnel;
+    let share = current.acceptance_rate;
+    let earlier = previous.acceptance_rate;
     // A change is coloured only if it is statistically significant.
-    let tone = |is_better: bool, is_worse: bool| match (is_better, is_worse) {
+    let tone = match (share.low > earlier.high, share.high < earlier.low) {
         (true, _) => Tone::Good,
         (_, true) => Tone::Bad,
         _ => Tone::Neutral,
     };
-    let share = current.acceptance_rate;
-    let earlier = previous.acceptance_rate;
     let points = format!("{}\u{a0}pp", signed((share.rate - earlier.rate) * 100.0, 1));
-    let points = (previous.funnel.impressions > 0)
-        .then(|| (points, tone(share.low > earlier.high, share.high < earlier.low)));
-    let acceptance = html! { @if current.funnel.impressions > 0 {
-        div { (comparison(points, rate(earlier.rate))) }
-        details { summary { "95 % interval" } (rate(share.low)) " to " (rate(share.high)) }
-    } @else { "No impressions" } };
-
-    let churn = churn_avoided(&overview.current);
-    let churned = [churn, churn_avoided(&overview.previous)].map(|churn| churn.map(|churn| churn.total));
-    let customers = |count: f64| format_decimal(count, 0);
-    let churn_note = html! { @match (churn, &overview.churn_outcome) {
-        (Some(churn), Some(outcome)) => {
-            @let verdict = Verdict { kind: churn.verdict, interval: [churn.low, churn.high] };
-            div { (label(outcome)) ": " (verdict.status().0.to_lowercase()) }
-            div { (compare_with_previous(overview, churned, &customers)) }
-            details { summary { "95 % interval" } (customers(churn.low)) " to " (customers(churn.high)) }
+    let change = (previous.funnel.impressions > 0).then_some((points, tone));
+    let steps = [
+        ("Impressions", total.impressions),
+        ("Answered", total.accepted + total.rejected),
+        ("Accepted", total.accepted),
+    ];
+    let body = html! {
+        (chart::funnel(&steps))
+        @if total.impressions > 0 {
+            p {
+                "Acceptance rate: " strong { (rate(share.rate)) }
+                @if change.is_some() { ", " (comparison(previous, change, &rate(earlier.rate))) }
+            }
+            p.quiet.small { "95 % interval: " (rate(share.low)) " to " (rate(share.high)) ". Responses count on the day of their impression." }
         }
-        (_, None) => { "The playbook has no outcome for churn" }
-        _ => { "Needs a control group" }
-    } };
-
-    let [cost, earlier_cost] = [current, previous].map(|totals| totals.cost.unwrap_or(0.0));
-    let cost_note = html! {
-        div { (comparison(relative(cost, earlier_cost, Tone::Neutral), money(context, earlier_cost))) }
-        div { "All messages and accepted offers" }
     };
-    let [opt_outs, earlier_opt_outs] = [current, previous].map(|totals| totals.opt_outs as f64);
-    let increase = opt_outs - earlier_opt_outs;
-    let noise = 2.0 * (opt_outs + earlier_opt_outs).sqrt();
-    let opt_outs_note = comparison(
-        relative(opt_outs, earlier_opt_outs, tone(increase < -noise, increase > noise)),
-        format_number(earlier_opt_outs),
-    );
-    let avoided =
-        churn.map_or_else(|| "–".to_owned(), |churn| format!("{} customers", customers(churn.total)));
-    html! {
-        div.figures {
-            (ui::figure("Acceptance rate", if current.funnel.impressions > 0 { rate(share.rate) } else { "–".to_owned() }, acceptance))
-            (ui::figure("Churn avoided", avoided, churn_note))
-            (ui::figure("Cost", money(context, cost), cost_note))
-            (ui::figure("Opt-outs", format_count(current.opt_outs), opt_outs_note))
-        }
-    }
+    ui::card("Top recommendations", body)
 }
 
 /// Offers for sale or retention by acceptance rate. No offer is in both lists.
@@ -314,7 +324,10 @@ fn summary(context: &PageContext, overview: &OverviewAnswer) -> Markup {
                 churn_avoided(period).map(|estimate| vec![estimate.total, estimate.low, estimate.high]),
             ),
             ("Acceptance rate (%)".to_owned(), percents),
-            ("Accepted offers".to_owned(), Some(without_interval(total.accepted as f64))),
+            ("Sent".to_owned(), Some(without_interval(total.sent as f64))),
+            ("Clicked".to_owned(), Some(without_interval(total.clicked as f64))),
+            ("Bought".to_owned(), Some(without_interval(total.accepted as f64))),
+            ("Unsubscribed".to_owned(), Some(without_interval(total.unsubscribed as f64))),
             (format!("Cost ({currency})"), Some(without_interval(total.cost.unwrap_or(0.0)))),
             ("Opt-outs".to_owned(), Some(without_interval(total.opt_outs as f64))),
         ]

@@ -43,11 +43,11 @@ pub(super) async fn show(context: PageContext) -> Result<HttpResponse, ApiError>
     let days =
         load_kpis(&context, &Period::from_key("last-91-days", context.formatter.now().date()), "day").await?;
     let priors = Table::new("learned", &items)
-        .title("Acceptance rate by offer and channel")
+        .title("Learned rates by offer and channel")
         .search("Search offers")
         .column("Offer", |row| Cell::text(context.formatter.offer(&row.offer)))
         .column("Channel", |row| Cell::text(capitalize(&channel(&row.channel))))
-        .column("Impressions", |row| Cell::count(row.shown))
+        .column("Examples", |row| Cell::count(row.shown))
         .column("Accepted", |row| Cell::count(row.accepted))
         .column("Expected at first", |row| Cell::percent(row.prior))
         .column("Learned", |row| Cell::percent(row.learned))
@@ -80,7 +80,10 @@ fn weekly_rate_chart(kpis: &KpisAnswer) -> Markup {
     );
     let body = html! {
         (chart::columns(TITLE, &points, &|value| format!("{}\u{a0}%", format_number(value))))
-        p.quiet.small { "With 95 % confidence intervals. Campaigns and seasons move this rate too, not only learning." }
+        p.quiet.small {
+            (pluralize(kpis.total.funnel.impressions, "impression")) " in 13 weeks, counted as on Home, with 95 % confidence intervals. "
+            "Campaigns and seasons move this rate too, not only learning."
+        }
     };
     html! { @if !points.is_empty() { (ui::card(TITLE, body)) } }
 }
@@ -92,7 +95,7 @@ fn overview(context: &PageContext, learning: &LearningAnswer) -> Markup {
         ("Offers are scored by", html! { strong { (model_title(&model.decides)) } }),
         (
             "Learned from",
-            html! { (pluralize(learning.impressions, "impression")) ", " (format_count(learning.accepted)) " accepted" },
+            html! { (pluralize(learning.impressions, "example")) " since learning began, " (format_count(learning.accepted)) " of them accepted" },
         ),
     ];
     if let Some((offer, reward)) = model.best_for_all.as_ref().zip(model.best_for_all_reward) {
@@ -181,7 +184,12 @@ fn comparison(check: &ModelGate) -> Markup {
                     (signed(check.gain, 2)) " " (check.unit) " (95 % interval: " (signed(low, 2)) " to " (signed(high, 2)) ")."
                 }
             }
-        } @else { p { "Too few responses yet to compare it with " (champion) "." } }
+        } @else {
+            p { "Not compared with " (champion) " yet." }
+            p.quiet.small {
+                "A model is tested only on examples that arrive after it was trained, and it has had " (format_count(check.judged)) " so far."
+            }
+        }
     }
 }
 

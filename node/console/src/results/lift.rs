@@ -1,24 +1,18 @@
 //! Differences to a control group or a first variant, each with its confidence interval and verdict.
 
-use super::period::Period;
-use super::recent::{event_count, treated_groups};
-use super::{label, load_report, money, rate, report_path, signed};
+use super::{label, money, rate, signed};
 use crate::chart;
 use crate::formatting::format_decimal;
-use crate::layout::error_notice;
 use crate::page_context::PageContext;
 use crate::table::{Cell, Table};
 use crate::ui::{self, Tone};
 use engine::customer::results::OPTIMISED;
 use maud::{Markup, html};
 use node_api::report::{GroupAnswer, NetValueAnswer, OutcomeAnswer, ResultWord, ResultsAnswer, unit_label};
-use node_web::access::rights::Right;
 
 pub(super) const SAMPLE_RATIO_WARNING: &str = "The sizes of the groups do not fit their planned shares (sample ratio \
                                       mismatch). Find the cause before you trust any difference.";
 
-const ALL_MARKETING_WARNING: &str = "These figures cover all marketing to these customers, because they are compared with the \
-                             universal control group. Only a control group of its own shows what this alone adds.";
 const COSTS_ONLY: &str = "Only costs so far";
 const PENDING_VERDICT_HINT: &str =
     "The interval excludes zero, but a verdict needs more evidence, because it may be checked every day.";
@@ -35,6 +29,15 @@ impl Verdict {
     fn from_net_value(net: &NetValueAnswer) -> Option<Self> {
         let kind = net.per_customer.verdict.filter(|_| net.gains != 0.0 || net.losses != 0.0)?;
         Some(Verdict { kind, interval: [net.low, net.high] })
+    }
+
+    /// The verdict of a net value that may be a headline: better or worse, in groups of the planned sizes.
+    pub fn decided(net: &NetValueAnswer, is_fair: Option<bool>) -> Option<Self> {
+        Verdict::from_net_value(net).filter(|verdict| verdict.is_decided() && is_fair != Some(false))
+    }
+
+    pub fn is_decided(self) -> bool {
+        matches!(self.kind, ResultWord::Better | ResultWord::Worse)
     }
 
     /// The label and tone. A verdict may be checked every day, so it needs more evidence than an interval that excludes zero.
@@ -166,60 +169,16 @@ impl<'a> Lift<'a> {
     }
 }
 
-/// A card with the lifetime uplift of a campaign run, offer or journey, for its detail page.
-pub async fn lift_card(context: &PageContext, kind: &str, id: &str) -> Markup {
-    const TITLE: &str = "Against the control group";
-    if !context.may(Right::Report) {
-        return html! {};
-    }
-    match load_report(context, kind, id, &Period::default()).await {
-        Err(error) if error.status != 404 => error_notice(TITLE, &error),
-        Ok(report) if !report.groups.is_empty() => {
-            let link = ui::link_button(&report_path(kind, id), "Full report", "small");
-            html! {
-                (ui::card_with(TITLE, link, effect(context, &report, &report.groups)))
-                (table(context, &Lift::all(&report, &report.groups), None))
-            }
-        }
-        _ => ui::card(TITLE, html! { p.quiet { "No customer has been counted yet." } }),
-    }
-}
-
-/// A run's net value and its verdict, in one line.
-pub async fn net_value(context: &PageContext, run: &str) -> Markup {
-    let report = match load_report(context, "campaign", run, &Period::default()).await {
-        Err(error) if error.status != 404 => return error_notice("The net value", &error),
-        report => report.ok().filter(|report| !report.covers_all_marketing),
-    };
-    let treated = report.iter().flat_map(|report| &report.groups).find(|group| group.id == OPTIMISED);
-    let Some(net) = treated.and_then(|group| group.net_value.as_ref()) else {
-        return html! { "Not measured" };
-    };
-    let (status, tone) = Verdict::from_net_value(net).map_or((COSTS_ONLY, Tone::Neutral), Verdict::status);
-    html! { (money(context, net.total)) " " (ui::badge(status, tone)) }
-}
-
-/// The funnel of a report's treated customers and their messages. Stages that nobody reached are omitted.
-pub(super) fn funnel(report: &ResultsAnswer) -> Markup {
-    let count = |stage: &str| event_count(report, stage);
-    let mut steps = vec![("Customers", treated_groups(report).map(|group| group.customers).sum())];
-    let stages = [("Sent", count("sent")), ("Delivered", count("delivered")), ("Opened", count("opened"))];
-    // Omit message stages with fewer events than acceptances: most acceptances then came from the app or an agent.
-    steps.extend(stages.into_iter().filter(|(_, reached)| *reached >= count("accepted").max(1)));
-    steps.push(("Accepted", count("accepted")));
-    chart::funnel(&steps)
-}
-
 /// The net incremental value of the treated group in `groups`, or the reason that there is none.
 pub(super) fn effect(context: &PageContext, report: &ResultsAnswer, groups: &[GroupAnswer]) -> Markup {
     let treated = groups.iter().find(|group| group.id == OPTIMISED);
     let final_customers = treated.filter(|group| group.window_closed).map(|group| group.customers);
+    let is_fair = treated.and_then(|group| group.fair);
     let has_control = groups.iter().any(|group| Some(&group.id) == report.against.as_ref());
     html! {
-        @if treated.is_some_and(|group| group.fair == Some(false)) { (ui::notice(Tone::Warn, SAMPLE_RATIO_WARNING)) }
-        @if report.covers_all_marketing && *report.kind != *"experiment" { (ui::notice(Tone::Warn, ALL_MARKETING_WARNING)) }
+        @if is_fair == Some(false) { (ui::notice(Tone::Warn, SAMPLE_RATIO_WARNING)) }
         @match treated.filter(|_| has_control).map(|group| group.net_value.as_ref()) {
-            Some(Some(net)) => { div.headline { div { (net_total(context, net, final_customers)) (net_details(context, net)) } } }
+            Some(Some(net)) => { div.headline { div { (net_total(context, net, is_fair, final_customers)) (net_details(context, net)) } } }
             Some(None) => { p.quiet { (no_net_value_reason(context)) } }
             None => { p.quiet { "No control group with comparable customers was counted, so the effect is unknown." } }
         }
@@ -236,33 +195,32 @@ pub(super) fn no_net_value_reason(context: &PageContext) -> &'static str {
     }
 }
 
-/// `final_customers` is the size of the treated group once no more outcomes can count.
-pub(super) fn net_total(context: &PageContext, net: &NetValueAnswer, final_customers: Option<u64>) -> Markup {
-    let Some(verdict) = Verdict::from_net_value(net) else {
-        return html! {
-            h3 { "Net incremental value" }
-            p.total { strong { (money(context, net.total)) } }
-            p { "The groups do not differ in any outcome with a worth yet, so this is the cost alone." }
-        };
-    };
+/// The amount if it is decided, and otherwise the reason that it is not. `final_customers` is the size of the treated group once no
+/// more outcomes can count.
+pub(super) fn net_total(
+    context: &PageContext,
+    net: &NetValueAnswer,
+    is_fair: Option<bool>,
+    final_customers: Option<u64>,
+) -> Markup {
     let detectable =
         net.per_customer.visible.zip(final_customers).map(|(effect, customers)| effect * customers as f64);
-    let inconclusive = detectable.map(|effect| {
-format!("Inconclusive: this difference may be chance. Groups of this size detect an effect of {} or more.", money(context, effect))
-});
-    let meaning = match verdict.kind {
-        ResultWord::Better => {
-            "Customers who got marketing brought this much more than they would have without it."
-        }
-        ResultWord::Worse => "Customers who got marketing brought less than they would have without it.",
-        ResultWord::Same | ResultWord::TooEarly => {
-            inconclusive.as_deref().unwrap_or("It is too early to tell: this difference may be chance.")
-        }
-    };
     html! {
         h3 { "Net incremental value" }
-        p.total { strong { (money(context, net.total)) } }
-        p { (meaning) }
+        @if let Some(verdict) = Verdict::decided(net, is_fair) {
+            p.total { strong { (money(context, net.total)) } }
+            p {
+                "Customers who got marketing brought " @if verdict.kind == ResultWord::Better { "this much more" } @else { "less" }
+                " than they would have without it."
+            }
+        } @else {
+            p.undecided { strong { @if final_customers.is_some() { "Inconclusive" } @else { "Too early to tell" } } }
+            p {
+                @if Verdict::from_net_value(net).is_none() { "The groups do not differ in any outcome with a worth." }
+                @else { "The difference to the control group may be chance." }
+                @if let Some(effect) = detectable { " Groups of this size detect an effect of " (money(context, effect)) " or more." }
+            }
+        }
     }
 }
 
@@ -279,7 +237,7 @@ pub(super) fn net_details(context: &PageContext, net: &NetValueAnswer) -> Markup
             -net.losses,
         ),
         ("Additional cost of messages and offers", -net.costs),
-        ("Net incremental value", net.total),
+        ("Estimated net incremental value", net.total),
     ];
     html! {
         details {
@@ -292,7 +250,7 @@ pub(super) fn net_details(context: &PageContext, net: &NetValueAnswer) -> Markup
     }
 }
 
-/// The columns of a net value, for a table of months, campaigns or segments.
+/// The columns of a net value, for a table of months or segments.
 pub(super) fn net_columns<'a, T>(
     table: Table<'a, T>,
     context: &PageContext,
@@ -321,8 +279,8 @@ pub(super) fn round_to_cents(amount: f64) -> f64 {
     (amount * 100.0).round() / 100.0 + 0.0
 }
 
-/// The confirmed differences, and below them a collapsed table of all comparisons. `baseline` is the first variant of an experiment.
-pub(super) fn table(context: &PageContext, lifts: &[Lift<'_>], baseline: Option<&str>) -> Markup {
+/// A table of all comparisons. `baseline` is the first variant of an experiment.
+pub(super) fn metrics(context: &PageContext, lifts: &[Lift<'_>], baseline: Option<&str>) -> Markup {
     if lifts.is_empty() {
         return html! {};
     }
@@ -335,7 +293,7 @@ pub(super) fn table(context: &PageContext, lifts: &[Lift<'_>], baseline: Option<
     if baseline.is_some() {
         table = table.column("Variant", |comparison| Cell::text(label(comparison.group)));
     }
-    let table = table
+    table
         .column(if baseline.is_some() { "Result" } else { "With marketing" }, |comparison| {
             value_cell(comparison, comparison.value)
         })
@@ -345,22 +303,32 @@ pub(super) fn table(context: &PageContext, lifts: &[Lift<'_>], baseline: Option<
         .column("Difference", Lift::difference_cell)
         .column("95 % interval of the difference", Lift::interval_cell)
         .column("Verdict", |comparison| comparison.verdict.cell())
-        .render(context);
-    let confirmed = lifts
-        .iter()
-        .filter(|comparison| matches!(comparison.verdict.kind, ResultWord::Better | ResultWord::Worse));
+        .render(context)
+}
+
+/// The confirmed differences, and below them the collapsed [`metrics`].
+pub(super) fn table(context: &PageContext, lifts: &[Lift<'_>], baseline: Option<&str>) -> Markup {
+    if lifts.is_empty() {
+        return html! {};
+    }
+    let table = metrics(context, lifts, baseline);
+    let confirmed = lifts.iter().filter(|comparison| comparison.verdict.is_decided());
     let confirmed_list = html! { @for comparison in confirmed {
         p { (comparison.verdict.badge()) " " (comparison.title) ": " strong { (comparison.format_difference(comparison.lift)) } }
     } };
     html! {
         // An experiment lists these in its result card.
         @if baseline.is_none() && !confirmed_list.0.is_empty() { (ui::card("Confirmed differences", confirmed_list)) }
-        (collapsible(context, "lift", "Lift by metric, with intervals", &table))
+        (collapsible(context, &["lift"], "Lift by metric, with intervals", &table))
     }
 }
 
-/// Wraps a table in a collapsed section, which stays open while the table is sorted or paged.
-pub(super) fn collapsible(context: &PageContext, id: &str, label: &str, table: &Markup) -> Markup {
-    let is_in_use = context.query().pairs().iter().any(|(name, _)| name.split('.').next() == Some(id));
+/// Wraps the tables with these ids in a collapsed section, which stays open while one is sorted or paged.
+pub(super) fn collapsible(context: &PageContext, ids: &[&str], label: &str, table: &Markup) -> Markup {
+    let is_in_use = context
+        .query()
+        .pairs()
+        .iter()
+        .any(|(name, _)| name.split('.').next().is_some_and(|id| ids.contains(&id)));
     html! { details.folded open[is_in_use] { summary { (label) } (table) } }
 }

@@ -12,7 +12,7 @@ use crate::page_context::PageContext;
 use crate::playbook::change::{self, Change};
 use crate::playbook::composer::languages::{Location, TranslatedMessage};
 use crate::playbook::composer::placeholders;
-use crate::playbook::{device, message, working_draft};
+use crate::playbook::{message, working_draft};
 use crate::ui::{self, Header, Tone};
 use actix_web::{HttpResponse, web};
 use maud::{Markup, html};
@@ -287,8 +287,11 @@ async fn page(context: &PageContext, form: &Form, text_test: &TextTest) -> Resul
     };
     let count = text_test.variants.len();
     let channel_id = tested_text::channel(context, form.text("offer"), form.text("channel"));
+    let edits = working_draft::with_edits(context, &[]);
+    let request = MessagePreview { offer: form.text("offer").into(), edits, ..MessagePreview::default() };
+    let current = Box::pin(message::in_channel(context, &request, channel_id)).await;
     let variants = html! {
-        details { summary { "Current text" } (device::show_source(context, channel_id, &text_test.current["content"])) }
+        details { summary { "Current text" } (current) }
         @for ((number, texts), ordinal) in text_test.variants.iter().zip(1_usize..) {
             fieldset.variant data-variant=(number) {
                 legend { "Variant " (ordinal) }

@@ -24,6 +24,8 @@ pub(super) struct Period {
     pub calendar: Option<String>,
     /// The phase of an experiment; `None`: the latest.
     pub phase: Option<u32>,
+    /// The group that a report compares with; `None`: its default.
+    pub against: Option<String>,
 }
 
 impl Period {
@@ -68,7 +70,13 @@ impl Period {
             }
             _ => return Period { key, ..Period::default() },
         };
-        Period { key, from: Some(first.to_string()), to: Some(last.to_string()), calendar, phase: None }
+        Period {
+            key,
+            from: Some(first.to_string()),
+            to: Some(last.to_string()),
+            calendar,
+            ..Period::default()
+        }
     }
 
     /// The selected period as a query string, for links to other reports.

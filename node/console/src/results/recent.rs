@@ -1,18 +1,21 @@
-//! The figures that lists show beside each item. They cover a campaign's whole lifetime, and the last 30 days for anything else.
+//! Loads the figures that lists and item pages show: those of a campaign's whole lifetime, and of the selected period for anything else.
 
-use super::period::Period;
+use super::counted::Figures;
+use super::period::{Period, RECENT};
 use super::{load_kpis, load_report};
 use crate::api_client::ApiError;
+use crate::layout::error_notice;
 use crate::page_context::PageContext;
-use engine::customer::results::{OPTIMISED, UNCOMPARED};
 use futures_util::{StreamExt, stream};
+use maud::{Markup, html};
 use node_api::campaign::CampaignAnswer;
-use node_api::report::{GroupAnswer, KpiAnswer, ResultsAnswer};
+use node_api::report::ResultsAnswer;
+use node_web::access::rights::Right;
 use std::collections::BTreeMap;
 
 /// The maximum number of reports that one page loads.
 pub(super) const REPORTS_MAX: usize = 100;
-const REPORT_CONCURRENCY: usize = 16;
+pub(super) const REPORT_CONCURRENCY: usize = 16;
 
 #[derive(Clone, Copy, Debug)]
 pub enum ListKind {
@@ -21,26 +24,52 @@ pub enum ListKind {
     Audiences,
 }
 
-#[derive(Clone, Debug, Default)]
-pub struct Figures {
-    /// Impressions of an offer or in an audience; customers of a campaign or journey, without its control group.
-    pub reached: u64,
-    pub sent: u64,
-    pub accepted: u64,
-    /// Acceptances per offer presented.
-    pub rate: Option<f64>,
-    pub cost: f64,
+/// The figures of the period in the page's query, by default the last 30 days.
+#[derive(Default)]
+pub struct PeriodFigures {
+    /// By id. An item without activity is missing.
+    pub figures: BTreeMap<String, Figures>,
+    /// The choice of the period, and any error. Empty for a user who may not read reports.
+    pub picker: Markup,
+    /// The period as a query string, for links to items.
+    pub query: String,
+    pub is_loaded: bool,
 }
 
-impl Figures {
-    pub(super) fn from_report(report: &ResultsAnswer) -> Self {
-        Figures {
-            reached: treated_groups(report).map(|group| group.customers).sum(),
-            sent: event_count(report, "sent"),
-            accepted: event_count(report, "accepted"),
-            rate: None,
-            cost: report.groups.iter().fold(0.0, |cost, group| cost + group.cost),
+impl PeriodFigures {
+    pub async fn load(context: &PageContext, kind: ListKind) -> Self {
+        if !context.may(Right::Report) {
+            return PeriodFigures::default();
         }
+        let period = Period::from_query(context, RECENT);
+        let dimension = match kind {
+            ListKind::Offers => "offer",
+            ListKind::Audiences => "segment",
+            ListKind::Journeys => "origin",
+        };
+        let kpis = load_kpis(context, &period, dimension).await;
+        let mut figures = BTreeMap::<String, Figures>::new();
+        for row in kpis.iter().flat_map(|kpis| &kpis.items) {
+            if !matches!(kind, ListKind::Journeys) {
+                figures.insert(row.id.clone(), Figures::from_kpis(row));
+            } else if let Some((journey, _)) =
+                row.id.strip_prefix("journey:").and_then(|step| step.split_once('/'))
+            {
+                let sum = figures.entry(journey.to_owned()).or_default();
+                *sum = sum.plus(Figures::from_kpis(row));
+            }
+        }
+        let picker = html! {
+            (period.picker(context, RECENT))
+            @if let Err(error) = &kpis { (error_notice("The figures", error)) }
+        };
+        PeriodFigures { figures, picker, query: Period::query(context), is_loaded: kpis.is_ok() }
+    }
+
+    /// An item's figures, which are 0 without activity. `None` if they could not be loaded.
+    pub fn get(&self, id: &str) -> Option<Figures> {
+        let zero = Figures { unsubscribed: Some(0), ..Figures::default() };
+        self.is_loaded.then(|| self.figures.get(id).copied().unwrap_or(zero))
     }
 }
 
@@ -48,46 +77,10 @@ impl Figures {
 pub async fn run_figures(context: &PageContext, runs: &[CampaignAnswer]) -> BTreeMap<String, Figures> {
     let legacy = Vec::from_iter(runs.iter().filter(|run| run.legacy).map(|run| &*run.run));
     let reports = reports(context, "campaign", &legacy, &Period::default()).await.unwrap_or_default();
-    let from_counts = |CampaignAnswer { counts, messages, .. }: &CampaignAnswer| Figures {
-        reached: counts.delivered + counts.deferred + counts.entered,
-        sent: messages.sent,
-        accepted: messages.accepted,
-        rate: messages.acceptance_rate().map(|share| share.rate),
-        cost: messages.cost,
+    let figures = |run: &CampaignAnswer| {
+        reports.get(&run.run).map_or_else(|| Figures::from_messages(&run.messages), Figures::from_report)
     };
-    let figures =
-        |run: &CampaignAnswer| reports.get(&run.run).map_or_else(|| from_counts(run), Figures::from_report);
     runs.iter().filter(|run| run.counts.asked > 0).map(|run| (run.run.clone(), figures(run))).collect()
-}
-
-/// The figures by id. An id is missing if it has no data, or if the user may not read reports. Journeys are loaded one by one, so only the
-/// first hundred `ids` are; the other lists ignore `ids`.
-pub async fn figures(context: &PageContext, list_kind: ListKind, ids: &[&str]) -> BTreeMap<String, Figures> {
-    let period = Period::from_key("last-30-days", context.formatter.now().date());
-    let kind = match list_kind {
-        ListKind::Offers => "offer",
-        ListKind::Audiences => "segment",
-        ListKind::Journeys => "journey",
-    };
-    if matches!(list_kind, ListKind::Journeys) {
-        let reports = reports(context, kind, ids, &period).await.unwrap_or_default();
-        return reports.into_iter().map(|(id, report)| (id, Figures::from_report(&report))).collect();
-    }
-    let items = load_kpis(context, &period, kind).await.map(|kpis| kpis.items).unwrap_or_default();
-    let to_figures = |row: KpiAnswer| {
-        let rate = (row.funnel.impressions > 0).then_some(row.acceptance_rate.rate);
-        (
-            row.id,
-            Figures {
-                reached: row.funnel.impressions,
-                sent: row.sent,
-                accepted: row.accepted,
-                rate,
-                cost: row.cost.unwrap_or(0.0),
-            },
-        )
-    };
-    items.into_iter().map(to_figures).collect()
 }
 
 /// Loads the reports of the first `REPORTS_MAX` ids, omitting empty ones.
@@ -108,14 +101,4 @@ pub(super) async fn reports(
         .filter(should_keep)
         .map(|response| response.map(|report| (report.id.clone(), report)))
         .collect()
-}
-
-/// How often a stage or a response occurred. A merge can move a customer's messages into a control group, so all groups count.
-pub(super) fn event_count(report: &ResultsAnswer, status: &str) -> u64 {
-    report.groups.iter().filter_map(|group| group.responses.get(status)).map(|outcome| outcome.events).sum()
-}
-
-/// All groups except control groups.
-pub(super) fn treated_groups(report: &ResultsAnswer) -> impl Iterator<Item = &GroupAnswer> {
-    report.groups.iter().filter(|group| group.id == OPTIMISED || UNCOMPARED.contains(&group.id.as_str()))
 }

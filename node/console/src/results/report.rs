@@ -1,11 +1,13 @@
 //! The report of the whole programme, and that of one offer, campaign, journey or use case.
 
+use super::counted::Figures;
 use super::lift::{self, Lift};
 use super::period::{CALENDAR, LIFETIME, Period, format_day_range};
+use super::uplift::Uplift;
 use super::{activity, label, load_kpis, load_report, reports_header};
 use crate::api_client::ApiError;
 use crate::audience;
-use crate::formatting::{format_number, humanize};
+use crate::formatting::{format_number, humanize, pluralize};
 use crate::layout::{MenuItem, error_notice};
 use crate::page_context::PageContext;
 use crate::table::{Cell, Table};
@@ -18,7 +20,9 @@ use node_api::campaign::CampaignAnswer;
 use node_api::report::{Caveat, GroupAnswer, ResultsAnswer};
 use node_api::url::encode;
 use node_web::access::rights::Right;
-use node_web::page_session::CONSOLE_PREFIX;
+
+const SHARED_CONTROL_WARNING: &str = "This control group also lacks other marketing, so the differences are not the effect of this \
+                                      item alone, and must not be added up over items.";
 
 /// `GET /console/reports`
 pub(super) async fn programme(context: PageContext) -> Result<HttpResponse, ApiError> {
@@ -51,6 +55,10 @@ pub(super) async fn programme(context: PageContext) -> Result<HttpResponse, ApiE
         @match (report, days, breakdown) {
             (Err(error), ..) | (_, Err(error), _) | (.., Err(error)) => { (error_notice("The report", &error)) }
             (Ok(report), Ok(days), Ok(breakdown)) => {
+                @let row = segment.map_or(Some(&days.total), |id| breakdown.items.iter().find(|row| row.id == id));
+                @if let Some(figures) = row.map(Figures::from_kpis) {
+                    (figures.tiles(&context, pluralize(figures.reached, "impression") + " in all channels", None))
+                }
                 @if let Some(report) = &report { (programme_effect(&context, report, segment)) }
                 @if let Some(segment) = segment {
                     @let rows = Vec::from_iter(breakdown.items.into_iter().filter(|row| row.id == segment));
@@ -121,43 +129,62 @@ pub(super) async fn show(
     let kind = path.kind.replace('-', "_");
     let id = &path.id;
     let period = Period::from_query(&context, LIFETIME);
-    let (title, tab) = match kind.as_str() {
-        "offer" => (context.formatter.offer(id), "offers"),
-        "campaign" => {
-            let run = context.api.get::<CampaignAnswer>(&format!("/v1/campaigns/{}", encode(id))).await;
-            (run.map_or_else(|_| label(id), |run| crate::campaigns::title(&run)), "campaigns")
-        }
-        "journey" => (label(id), "journeys"),
-        _ => (label(id), "offers"),
+    let run = match kind.as_str() {
+        "campaign" => context.api.get::<CampaignAnswer>(&format!("/v1/campaigns/{}", encode(id))).await.ok(),
+        _ => None,
     };
-    let report = match load_report(&context, &kind, id, &period).await {
+    let (title, menu_item) = match kind.as_str() {
+        "offer" => (context.formatter.offer(id), MenuItem::Offers),
+        "campaign" => (run.as_ref().map_or_else(|| label(id), crate::campaigns::title), MenuItem::Campaigns),
+        "journey" => (label(id), MenuItem::Journeys),
+        _ => (label(id), MenuItem::Offers),
+    };
+    let uplift = match Uplift::load(&context, &kind, id, &period).await {
         // A run has no report until it reaches somebody.
         Err(error) if error.status == 404 && (kind == "campaign" || period.key != "all-time") => None,
         Err(error) if error.status != 400 => return Err(error),
-        report => Some(report),
+        uplift => Some(uplift),
     };
     let description = format!(
         "Report of the {}. Customers count on the day on which it first reached them.",
         humanize(&kind)
     );
+    let lifetime = run.filter(|run| period.key == "all-time" && !run.legacy).map(|run| run.messages);
     let body = html! {
-        (Header::new(&title).back("Reports", &format!("{CONSOLE_PREFIX}/reports/{tab}")).description(description))
+        (Header::new(&title).back(&format!("{menu_item:?}"), &menu_item.path()).description(description))
         (period.picker(&context, LIFETIME))
-        @match &report {
+        @match &uplift {
             Some(Err(error)) => { (error_notice("The report", error)) }
-            Some(Ok(report)) if !report.groups.is_empty() => {
+            Some(Ok(uplift)) if !uplift.report.groups.is_empty() => {
+                @let report = &uplift.report;
                 (caveats(report))
-                (ui::card("Against the control group", lift::effect(&context, report, &report.groups)))
-                (lift::table(&context, &Lift::all(report, &report.groups), None))
-                (ui::card("Funnel", lift::funnel(report)))
+                (lifetime.as_ref().map_or_else(|| Figures::from_report(report), Figures::from_messages).tiles(&context, "", None))
+                (uplift.section(&context, &html! {}))
                 (groups(&context, report, "Group"))
-                (by_segment(&context, report))
+                (comparisons(&context, uplift))
                 p.quiet.small { "Counted until " (context.formatter.timestamp(report.counted_until)) "." }
             }
             _ => { (ui::card("", activity::empty_state())) }
         }
     };
-    Ok(context.page(&title, MenuItem::Reports, &body))
+    Ok(context.page(&title, menu_item, &body))
+}
+
+/// The collapsed comparisons by segment, and with a shared control group.
+fn comparisons(context: &PageContext, uplift: &Uplift) -> Markup {
+    let report = &uplift.report;
+    if !uplift.has_reached_anybody() {
+        return html! {};
+    }
+    if uplift.has_own_control || report.against.is_none() {
+        return by_segment(context, report);
+    }
+    let shared = html! {
+        (ui::notice(Tone::Warn, SHARED_CONTROL_WARNING))
+        (lift::metrics(context, &Lift::all(report, &report.groups), None))
+        (by_segment(context, report))
+    };
+    lift::collapsible(context, &["lift", "segments"], "Compared with a shared control group", &shared)
 }
 
 /// Warnings that apply to the whole report.
@@ -183,7 +210,7 @@ pub(super) fn groups(context: &PageContext, report: &ResultsAnswer, noun: &str) 
         .column(noun, name)
         .column("Customers", |group| Cell::count(group.customers))
         .column("Clicked", |group| Cell::count(group.clicked))
-        .column("Accepted", |group| Cell::count(group.accepted))
+        .column("Bought", |group| Cell::count(group.accepted))
         .column(&value, |group| Cell::number(group.value, format_number(group.value)))
         .optional_count("Orders", |group| group.orders)
         .optional_count("Failed orders", |group| group.failed_orders)
@@ -203,7 +230,7 @@ fn by_segment(context: &PageContext, report: &ResultsAnswer) -> Markup {
         .title("By segment and audience")
         .column("Segment", |(id, _)| Cell::text(segment_name(context, id)))
         .column("Customers", |(_, group)| Cell::count(group.customers))
-        .column("Accepted", |(_, group)| Cell::count(group.accepted));
+        .column("Bought", |(_, group)| Cell::count(group.accepted));
     let table = lift::net_columns(table, context, |(_, group)| group.net_value.as_ref()).render(context);
-    lift::collapsible(context, "segments", "Segments and audiences, with intervals", &table)
+    lift::collapsible(context, &["segments"], "Segments and audiences, with intervals", &table)
 }

@@ -101,8 +101,8 @@ async fn placeholder_page(context: PageContext) -> Option<HttpResponse> {
         *page.status_mut() = StatusCode::SERVICE_UNAVAILABLE;
         return Some(page);
     }
-    // Approvals and Versions stay available, because the first playbook may be waiting there.
-    let works_without_playbook = menu_item == MenuItem::Approvals
+    // Drafts and Versions stay available, because the first playbook may be waiting there.
+    let works_without_playbook = menu_item == MenuItem::Drafts
         || ["/console/settings", "/console/operations", "/console/operations/pause"].contains(&path)
         || path.starts_with("/console/settings/versions")
         || path.starts_with(super::tokens::PATH);

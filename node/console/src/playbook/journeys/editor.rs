@@ -14,6 +14,7 @@ use crate::layout::MenuItem;
 use crate::page_context::{IdPath, PageContext};
 use crate::playbook::change::{self, Change};
 use crate::playbook::composer::placeholders;
+use crate::playbook::control_group::{self, ControlGroup};
 use crate::playbook::{active_playbook, inputs, journey_path, message, working_draft};
 use crate::ui::Header;
 use actix_web::{HttpResponse, web};
@@ -50,8 +51,10 @@ pub(super) async fn show(context: PageContext) -> Result<HttpResponse, ApiError>
     let mut form = Form::default();
     if let Some(id) = &editor.id {
         editor.item = change::item(&context, None, "journeys", id).await?;
+        ControlGroup::Journey(id).prefill(editor.playbook, &mut form);
     } else if query.has("from") {
         editor.item = change::item(&context, None, "journeys", query.text("from")).await?;
+        ControlGroup::Journey(query.text("from")).prefill(editor.playbook, &mut form);
         form.set("name", format!("Copy of {}", name(&editor.item["id"])));
         ["id", "archived", "migrate"]
             .into_iter()
@@ -189,17 +192,25 @@ impl<'a> Editor<'a> {
         if self.id.is_none() && next_form.required("name").is_empty() {
             "entry".clone_into(&mut self.panel);
         }
+        let id = self.id(form);
+        let mut control_edit = None;
+        if self.id.is_none() || ControlGroup::is_changed(form) {
+            control_edit = ControlGroup::Journey(&id).edit(self.context, self.playbook, next_form).await?;
+        }
+        if next_form.error(control_group::FIELD).is_some() {
+            "entry".clone_into(&mut self.panel);
+        }
         if !next_form.is_valid() {
             return Ok(None);
         }
-        let id = self.id(form);
         let item = self.item.clone();
         let (verb, edit) = match self.id {
             Some(_) => ("Change", ItemEdit::replace("journeys", &id, item)),
             None => ("Create", ItemEdit::create("journeys", &id, item)),
         };
         let summary = format!("{verb} journey {}", name(&id.as_str().into()));
-        let change = Change { summary, edits: vec![edit], success_path: journey_path(&id) };
+        let edits = [edit].into_iter().chain(control_edit).collect();
+        let change = Change { summary, edits, success_path: journey_path(&id) };
         let rejection = match change::submit(self.context, form, change).await? {
             Ok(response) => return Ok(Some(response)),
             Err(rejection) => rejection,
@@ -262,11 +273,15 @@ impl<'a> Editor<'a> {
                 working_draft::with_edits(context, &[ItemEdit::replace("journeys", &id, self.item.clone())]);
             dry_run.run(&form, &id, &edits).await;
         }
-        let shows_name_field = self.id.is_none() && fields.is_some() && self.step().is_none();
+        let shows_entry = fields.is_some() && self.step().is_none();
+        let shows_name_field = self.id.is_none() && shows_entry;
+        let control_hint =
+            "They enter, but get none of its marketing, so that reports can show what it adds.";
         let (heading, panel) = match (&fields, &dry_run) {
             (Some(fields), _) => fields.render(
                 &form,
                 &html! { @if shows_name_field { (form.field("name", "Journey name").text()) } },
+                &html! { @if shows_entry { (ControlGroup::field(&form, control_hint)) } },
             ),
             (_, Some(dry_run)) => ("Dry run".to_owned(), dry_run.render(&form)),
             _ => ("Add a step".to_owned(), self.step_picker(&form)),
@@ -278,6 +293,8 @@ impl<'a> Editor<'a> {
                 .await;
         let is_carried = |field: &str| {
             field == "name" && !shows_name_field
+                || field == control_group::FIELD && !shows_entry
+                || field == control_group::FIELD_BEFORE
                 || !is_test && dry_run::FIELD_PREFIXES.iter().any(|prefix| field.starts_with(prefix))
         };
         let title = self

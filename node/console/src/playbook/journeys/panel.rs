@@ -459,8 +459,8 @@ impl<'a> Panel<'a> {
         item
     }
 
-    /// Returns the heading and the body. `preamble` is rendered above the fields.
-    pub(super) fn render(&self, form: &Form, preamble: &Markup) -> (String, Markup) {
+    /// Returns the heading and the body. `preamble` is rendered above the basic fields, and `closing` below them.
+    pub(super) fn render(&self, form: &Form, preamble: &Markup, closing: &Markup) -> (String, Markup) {
         let step = self.step.map(|index| &self.item["steps"][index]);
         let kind = step.map_or("entry", |step| steps::kind(self.context, step));
         let (basics, others) = self.fields.split_at(self.basic_count);
@@ -475,6 +475,7 @@ impl<'a> Panel<'a> {
             @for field in basics { (field.render(self.context, form)) }
             @if let Some((texts, step)) = self.texts.as_ref().zip(step) { (texts.show(form)) (languages::chooser(&step["message"], form)) }
             @if step.is_none() { button.small.below name="do" value="add-exit" { "Add exit condition" } }
+            (closing)
             @if kind == "set_tag" {
                 div.with-button {
                     (form.field(NEW_TAG, "Attribute").select([("", "Choose…".to_owned())].into_iter().chain(attributes())))

@@ -153,7 +153,7 @@ fn channels(context: &PageContext, playbook: &Playbook, uses: &UsesAnswer) -> Ma
         .column("Used by", |(id, _)| {
             uses.get(id).map_or_else(Cell::none, |uses| {
                 let count = pluralize(uses.count, "item");
-                Cell::markup(&count, html! { details { summary { (count) } (used_by::list(Some(uses))) } })
+                Cell::markup(&count, html! { details { summary { (count) } (used_by::list(uses)) } })
             })
         })
         .column("Messages per second", |(id, _)| {

@@ -1,0 +1,160 @@
+//! What was counted for a campaign, an offer or a journey. Every page shows these figures first, with the same labels.
+
+use crate::chart;
+use crate::formatting::{format_count, percent, pluralize};
+use crate::page_context::PageContext;
+use crate::table::{Cell, Table};
+use crate::ui;
+use engine::customer::results::{OPTIMISED, UNCOMPARED};
+use maud::{Markup, Render, html};
+use node_api::origin::MessageTotals;
+use node_api::report::{KpiAnswer, ResultsAnswer};
+use playbook::channels::Destination;
+
+#[derive(Clone, Copy, Debug, Default)]
+pub struct Figures {
+    /// Impressions; for a report, the customers outside its control groups.
+    pub reached: u64,
+    pub sent: u64,
+    pub clicked: u64,
+    /// Accepted offers.
+    pub bought: u64,
+    /// `None` for figures from a report, which does not count them.
+    pub unsubscribed: Option<u64>,
+    /// Acceptances per offer presented.
+    pub rate: Option<f64>,
+    pub orders: u64,
+    pub failed_orders: u64,
+    pub cost: f64,
+}
+
+impl Figures {
+    pub fn from_messages(messages: &MessageTotals) -> Self {
+        Figures {
+            reached: messages.offered,
+            sent: messages.sent,
+            clicked: messages.clicked,
+            bought: messages.accepted,
+            unsubscribed: Some(messages.unsubscribed),
+            rate: messages.acceptance_rate().map(|share| share.rate),
+            orders: messages.orders,
+            failed_orders: messages.failed_orders,
+            cost: messages.cost,
+        }
+    }
+
+    pub(super) fn from_kpis(row: &KpiAnswer) -> Self {
+        Figures {
+            reached: row.funnel.impressions,
+            sent: row.sent,
+            clicked: row.clicked,
+            bought: row.accepted,
+            unsubscribed: Some(row.unsubscribed),
+            rate: (row.funnel.impressions > 0).then_some(row.acceptance_rate.rate),
+            orders: row.orders,
+            failed_orders: row.failed_orders,
+            cost: row.cost.unwrap_or(0.0),
+        }
+    }
+
+    pub(super) fn from_report(report: &ResultsAnswer) -> Self {
+        let groups = || report.groups.iter();
+        let treated = groups().filter(|group| group.id == OPTIMISED || UNCOMPARED.contains(&&*group.id));
+        Figures {
+            reached: treated.map(|group| group.customers).sum(),
+            sent: event_count(report, "sent"),
+            clicked: event_count(report, "clicked"),
+            bought: event_count(report, "accepted"),
+            unsubscribed: None,
+            rate: None,
+            orders: groups().map(|group| group.orders).sum(),
+            failed_orders: groups().map(|group| group.failed_orders).sum(),
+            cost: groups().fold(0.0, |cost, group| cost + group.cost),
+        }
+    }
+
+    /// The sum of two steps of a journey. It has no rate.
+    pub(super) fn plus(self, other: Figures) -> Self {
+        Figures {
+            reached: self.reached + other.reached,
+            sent: self.sent + other.sent,
+            clicked: self.clicked + other.clicked,
+            bought: self.bought + other.bought,
+            unsubscribed: Some(self.unsubscribed.unwrap_or(0) + other.unsubscribed.unwrap_or(0)),
+            rate: None,
+            orders: self.orders + other.orders,
+            failed_orders: self.failed_orders + other.failed_orders,
+            cost: self.cost + other.cost,
+        }
+    }
+
+    /// The figures as a row of tiles. `budget` replaces the note on the cost.
+    pub fn tiles(&self, context: &PageContext, sent_note: impl Render, budget: Option<Markup>) -> Markup {
+        let bought_note = html! {
+            div { @if let Some(rate) = self.rate { "Acceptance rate " (percent(rate)) } @else { "Accepted offers" } }
+            @if self.orders > 0 { div { (pluralize(self.orders, "order")) ", " (format_count(self.failed_orders)) " failed" } }
+        };
+        let cost_note = budget.unwrap_or_else(|| html! { "Messages, offers and orders" });
+        html! {
+            div.figures.counted {
+                (ui::figure("Sent", format_count(self.sent), sent_note))
+                (ui::figure("Clicked", format_count(self.clicked), ""))
+                (ui::figure("Bought", format_count(self.bought), bought_note))
+                @if let Some(count) = self.unsubscribed { (ui::figure("Unsubscribed", format_count(count), "")) }
+                (ui::figure("Cost", context.formatter.money(self.cost), cost_note))
+            }
+        }
+    }
+}
+
+/// Appends a column for each figure.
+pub fn columns<'a, T>(
+    table: Table<'a, T>,
+    context: &'a PageContext,
+    figures: impl Fn(&T) -> Option<Figures> + Copy + 'a,
+) -> Table<'a, T> {
+    let count = move |select: fn(Figures) -> Option<u64>| {
+        move |row: &T| figures(row).and_then(select).map_or_else(Cell::none, Cell::count)
+    };
+    table
+        .column("Sent", count(|figures| Some(figures.sent)))
+        .column("Clicked", count(|figures| Some(figures.clicked)))
+        .column("Bought", count(|figures| Some(figures.bought)))
+        .column("Unsubscribed", count(|figures| figures.unsubscribed))
+        .column("Cost", move |row| Cell::money(&context.formatter, figures(row).map(|figures| figures.cost)))
+}
+
+/// The funnel of the messages that were sent by `channel`.
+pub fn funnel(context: &PageContext, channel: &str, messages: &MessageTotals) -> Markup {
+    let adapter = context.formatter.playbook().and_then(|playbook| playbook.adapter(channel));
+    chart::funnel(&reported_stages(adapter.and_then(|adapter| adapter.destination.as_ref()), messages))
+}
+
+/// A response proves that its message was delivered and opened, so those counts grow even without receipts. They are shown only if the
+/// channel is set up for such receipts, or if responses can't explain them.
+fn reported_stages(destination: Option<&Destination>, messages: &MessageTotals) -> Vec<(&'static str, u64)> {
+    let MessageTotals { sent, delivered, opened, clicked, accepted, rejected, unsubscribed, .. } = *messages;
+    let has_receipt = |kind: &str| match destination {
+        Some(Destination::Smpp(_)) => kind == "delivered",
+        Some(Destination::Http(http)) => {
+            http.receipts.iter().flat_map(|receipts| receipts.statuses.values()).any(|status| *status == kind)
+        }
+        _ => false,
+    };
+    // A complaint also proves delivery, and is all that most mail relays report of it.
+    let may_be_complaints = matches!(destination, Some(Destination::Smtp(_))) && delivered * 2 < sent;
+    let stages = [
+        ("Sent", sent, true),
+        ("Delivered", delivered, has_receipt("delivered") || delivered > opened && !may_be_complaints),
+        ("Opened", opened, has_receipt("seen") || opened > clicked + accepted + rejected),
+        ("Clicked", clicked, has_receipt("clicked") || clicked > 0),
+        ("Bought", accepted, true),
+        ("Unsubscribed", unsubscribed, true),
+    ];
+    stages.into_iter().filter(|stage| stage.2).map(|(label, count, _)| (label, count)).collect()
+}
+
+/// How often a stage or a response occurred. A merge can move a customer's messages into a control group, so all groups count.
+pub(super) fn event_count(report: &ResultsAnswer, status: &str) -> u64 {
+    report.groups.iter().filter_map(|group| group.responses.get(status)).map(|outcome| outcome.events).sum()
+}
