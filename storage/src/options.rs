@@ -106,6 +106,7 @@ pub struct ScyllaOptions {
     /// The keepalive interval and timeout, milliseconds. Default 3,000, which detects a dead server in 6 seconds.
     pub keepalive_ms: u64,
     /// The maximum number of requests in flight. Default 1,024: more would only queue inside the servers, where they cannot be shed.
+    /// Bulk work gets a quarter of them.
     pub in_flight_max: usize,
     /// The maximum number of callers waiting to send a request; further calls fail as busy. Default 4,096.
     pub waiting_max: usize,

@@ -7,7 +7,7 @@
 //!
 //! Materialized views and features that only one of the two servers has are not used.
 //!
-//! Reading order: encoding (`write_timestamp`, `cell`, `ttl`), connections (`datacenter`, `replication`, `client`, `statements`,
+//! Reading order: encoding (`write_timestamp`, `cell`, `ttl`), connections (`datacenter`, `replication`, `client`, `request_limit`, `statements`,
 //! `outcome`), customers (`customer_store`, `decision_log`, `scan`), `fact_log`, shared state (`playbook_store`, `key_value`, `ownership`,
 //! `recovery`, `reconcile`), schema (`migrate`, `table_settings`) and diagnostics (`inspect`).
 
@@ -19,6 +19,7 @@ mod datacenter;
 mod replication;
 mod tls;
 mod client;
+mod request_limit;
 mod driver;
 mod statements;
 mod customer_store;
@@ -47,6 +48,7 @@ use client::CqlClient;
 use due_index::HourLocks;
 use scylla::value::CqlTimestamp;
 use statements::Statements;
+use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::{Instant, sleep};
 use ttl::ServerClock;
@@ -62,18 +64,18 @@ pub use scan::ScannedCustomer;
 /// The delay between connection attempts.
 const CONNECT_RETRY_INTERVAL: Duration = Duration::from_secs(1);
 
-/// The CQL store. Only one instance per keyspace may own the customers at a time: see [`Scylla::claim`].
+/// The CQL store. Only one instance per keyspace may own the customers at a time: see [`Scylla::claim`]. A clone is the same instance.
+#[derive(Clone)]
 pub struct Scylla {
     client: CqlClient,
-    /// Boxed to keep futures that hold the store small.
-    statements: Box<Statements>,
-    write_clock: WriteClock,
-    hour_locks: HourLocks,
-    timer_removals: due_index::DeferredRemovals,
-    facts: LogState,
-    retention: RetentionState,
-    listener: ChangeListener,
-    clock: ServerClock,
+    statements: Arc<Statements>,
+    write_clock: Arc<WriteClock>,
+    hour_locks: Arc<HourLocks>,
+    timer_removals: Arc<due_index::DeferredRemovals>,
+    facts: Arc<LogState>,
+    retention: Arc<RetentionState>,
+    listener: Arc<ChangeListener>,
+    clock: Arc<ServerClock>,
     options: ScyllaOptions,
 }
 
@@ -95,14 +97,14 @@ impl Scylla {
         let clock = ServerClock::new(server_clock_ms(&client, &statements).await?);
         Ok(Scylla {
             client,
-            statements,
-            write_clock: WriteClock::new(),
-            hour_locks: HourLocks::new(),
-            timer_removals: due_index::DeferredRemovals::default(),
-            facts: LogState::default(),
-            retention: RetentionState::default(),
-            listener: ChangeListener::default(),
-            clock,
+            statements: statements.into(),
+            write_clock: Arc::new(WriteClock::new()),
+            hour_locks: Arc::new(HourLocks::new()),
+            timer_removals: Arc::default(),
+            facts: Arc::default(),
+            retention: Arc::default(),
+            listener: Arc::default(),
+            clock: Arc::new(clock),
             options,
         })
     }

@@ -1,8 +1,9 @@
-//! The CQL session, with its own threads and a limit on requests in flight.
+//! The CQL session, with its own threads.
 //!
 //! The driver handles token-aware routing, reconnection, and re-preparing statements after a server restart.
 
 use super::replication::DatacenterCounts;
+use super::request_limit::{RequestLimit, RequestPermit};
 use super::{datacenter, driver, outcome, tls};
 use crate::{ScyllaOptions, StoreError, metrics};
 use scylla::client::execution_profile::ExecutionProfile;
@@ -22,10 +23,9 @@ use scylla::statement::prepared::PreparedStatement;
 use scylla::statement::{Consistency, SerialConsistency, Statement};
 use scylla::value::{CqlValue, Row};
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 use tokio::runtime::Runtime;
-use tokio::sync::{Semaphore, SemaphorePermit};
 use tokio::time::{Instant, sleep};
 
 /// I/O threads. Socket work is light, and a second thread would only add context switches.
@@ -36,19 +36,18 @@ const ADMIN_TIMEOUT: Duration = Duration::from_secs(60);
 const RETRY_PAUSE: Duration = Duration::from_millis(500);
 
 /// A CQL session with concurrency limits and retries.
+#[derive(Clone)]
 pub(super) struct CqlClient {
-    session: Session,
+    session: Arc<Session>,
     pub keyspace: String,
     /// The contact points, formatted for `--scylla`.
     pub hosts: String,
     /// The local data centre, or `None` if the servers report none.
     pub datacenter: Option<String>,
-    permits: Semaphore,
-    waiting: AtomicUsize,
-    waiting_max: usize,
+    limit: RequestLimit,
     /// How long a failed read or plain write is retried.
-    pub retry_for_ms: AtomicU64,
-    _threads: DriverThreads,
+    pub retry_for_ms: Arc<AtomicU64>,
+    _threads: Arc<DriverThreads>,
 }
 
 impl CqlClient {
@@ -94,16 +93,19 @@ impl CqlClient {
             );
         }
         Ok(CqlClient {
-            session,
+            session: Arc::new(session),
             keyspace: options.keyspace.clone(),
             hosts,
             datacenter,
-            permits: Semaphore::new(options.in_flight_max),
-            waiting: AtomicUsize::new(0),
-            waiting_max: options.waiting_max,
-            retry_for_ms: AtomicU64::new(0),
-            _threads: threads,
+            limit: RequestLimit::new(options),
+            retry_for_ms: Arc::default(),
+            _threads: Arc::new(threads),
         })
+    }
+
+    /// The same session, for bulk requests.
+    pub fn for_bulk(&self) -> CqlClient {
+        CqlClient { limit: self.limit.for_bulk(), ..self.clone() }
     }
 
     /// All servers of the cluster.
@@ -308,13 +310,8 @@ impl CqlClient {
     }
 
     /// Acquires a permit for one request in flight.
-    pub async fn permit(&self) -> Result<SemaphorePermit<'_>, StoreError> {
-        if let Ok(permit) = self.permits.try_acquire() {
-            return Ok(permit);
-        }
-        let _waiting = WaitingCall::try_new(&self.waiting, self.waiting_max)?;
-        let closed = |_| StoreError::Unavailable("the store is closed".into());
-        self.permits.acquire().await.map_err(closed)
+    pub async fn permit(&self) -> Result<RequestPermit<'_>, StoreError> {
+        self.limit.acquire().await
     }
 }
 
@@ -324,27 +321,6 @@ fn table(statement: &PreparedStatement) -> &str {
 
 fn count_request(statement: &PreparedStatement, kind: &'static str) {
     metrics::count_cql_request(table(statement), kind);
-}
-
-/// Counts a caller while it waits.
-struct WaitingCall<'a>(&'a AtomicUsize);
-
-impl<'a> WaitingCall<'a> {
-    fn try_new(count: &'a AtomicUsize, waiting_max: usize) -> Result<Self, StoreError> {
-        let before = count.fetch_add(1, Ordering::AcqRel);
-        let waiting = WaitingCall(count);
-        if before >= waiting_max {
-            metrics::count_busy();
-            return Err(StoreError::Busy { waiting_max });
-        }
-        Ok(waiting)
-    }
-}
-
-impl Drop for WaitingCall<'_> {
-    fn drop(&mut self) {
-        self.0.fetch_sub(1, Ordering::AcqRel);
-    }
 }
 
 /// A dedicated runtime for the driver, so that a busy shard cannot delay reading responses.

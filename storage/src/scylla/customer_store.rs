@@ -11,14 +11,15 @@ use super::{ScannedCustomer, Scylla, outcome};
 use crate::decision_chain::{CHAIN_GRACE_MS, ChainLink};
 use crate::shared_log::{PendingFacts, Segment};
 use crate::{
-    CustomerKey, CustomerPage, CustomerStore, DecisionRow, Erasure, FactOffset, Fence, Save, StoreError,
-    StoredCustomer, TokenRange,
+    CustomerKey, CustomerPage, CustomerStore, DecisionRow, Erasure, FactOffset, Fence, Save, Store,
+    StoreError, StoredCustomer, TokenRange,
 };
 use async_trait::async_trait;
 use futures_util::future::join;
 use scylla::serialize::value::SerializeValue;
 use scylla::statement::prepared::PreparedStatement;
 use scylla::value::{CqlValue, Row};
+use std::sync::Arc;
 
 /// The values of the `kind` column in a customer's partition.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -554,6 +555,10 @@ fn clock_key(customer: &CustomerKey) -> u64 {
 
 #[async_trait]
 impl CustomerStore for Scylla {
+    fn for_bulk(&self) -> Option<Arc<dyn Store>> {
+        Some(Arc::new(Scylla { client: self.client.for_bulk(), ..self.clone() }))
+    }
+
     async fn load(&self, customer: &CustomerKey) -> Result<Option<StoredCustomer>, StoreError> {
         Ok(self.load_customer(customer).await?.map(|(stored, _)| stored))
     }
