@@ -19,8 +19,10 @@ use tracing::warn;
 const NDJSON: &str = "application/x-ndjson";
 /// The content type of a single fact, in the structured mode of CloudEvents.
 const CLOUD_EVENT: &str = "application/cloudevents+json; charset=UTF-8";
-/// The maximum number of Kafka records or notifications in flight, each for a different customer.
-const RECORDS_IN_FLIGHT_MAX: usize = 16;
+/// The maximum number of notifications in flight, each for a different customer and on a connection of its own.
+const NOTIFICATIONS_IN_FLIGHT_MAX: usize = 16;
+/// The same for Kafka records, which share their connections: 12,800 per second if brokers acknowledge in 10 ms.
+const RECORDS_IN_FLIGHT_MAX: usize = 128;
 
 /// A serialised fact that awaits delivery.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -111,7 +113,7 @@ impl FeedAttempt<'_> {
                         result => result,
                     }
                 };
-                send_individually(facts, &send).await
+                send_individually(facts, NOTIFICATIONS_IN_FLIGHT_MAX, &send).await
             }
             Destination::Webhook { url } => {
                 let key = batch_key(facts);
@@ -125,7 +127,7 @@ impl FeedAttempt<'_> {
                     let attempt = self.attempt(CLOUD_EVENT, &fact.position, &fact.json, secret);
                     transport.publish(topic, &fact.customer, &attempt).await
                 };
-                send_individually(facts, &send).await
+                send_individually(facts, RECORDS_IN_FLIGHT_MAX, &send).await
             }
             _ => unreachable!("the compiler allows other destinations only for channels"),
         }
@@ -178,12 +180,12 @@ fn apply_result(result: DispatchResult, facts: &mut [FactLine]) -> DeliveryOutco
 /// Sends each fact separately. A customer's facts stay in order: each is sent only after the previous one was acknowledged.
 async fn send_individually<F: Future<Output = DispatchResult>>(
     facts: &mut [FactLine],
+    in_flight_max: usize,
     send: &impl Fn(FactLine) -> F,
 ) -> DeliveryOutcome {
-    let mut queues: Vec<Vec<(usize, &mut FactLine)>> =
-        (0..RECORDS_IN_FLIGHT_MAX).map(|_| Vec::new()).collect();
+    let mut queues: Vec<Vec<(usize, &mut FactLine)>> = (0..in_flight_max).map(|_| Vec::new()).collect();
     for (index, fact) in facts.iter_mut().enumerate().filter(|(_, fact)| !fact.is_acknowledged) {
-        let queue = CustomerId::hash_of(&fact.customer) % RECORDS_IN_FLIGHT_MAX as u64;
+        let queue = CustomerId::hash_of(&fact.customer) % in_flight_max as u64;
         queues[queue as usize].push((index, fact));
     }
     let failures = join_all(queues.into_iter().map(|queue| send_in_order(queue, send))).await;
@@ -247,14 +249,14 @@ mod tests {
         };
         let maybe_sent = DispatchResult::Doubtful { reason: "broke off".into() };
         let retry_later = DeliveryOutcome::RetryLater { reason: "broke off".into(), not_before: None };
-        assert_eq!(send_individually(&mut facts, &send(Some("2"), maybe_sent)).await, retry_later);
+        assert_eq!(send_individually(&mut facts, 16, &send(Some("2"), maybe_sent)).await, retry_later);
         let acknowledged: Vec<bool> = facts.iter().map(|fact| fact.is_acknowledged).collect();
         assert_eq!(acknowledged, [true, true, false, true, false, true]);
         let refused = DispatchResult::Refused { reason: "too large".into() };
         let expected = DeliveryOutcome::Refused { reason: "too large".into(), count: 1 };
-        assert_eq!(send_individually(&mut facts, &send(Some("4"), refused)).await, expected);
+        assert_eq!(send_individually(&mut facts, 16, &send(Some("4"), refused)).await, expected);
         assert_eq!(
-            send_individually(&mut facts, &send(None, DispatchResult::Sent)).await,
+            send_individually(&mut facts, 16, &send(None, DispatchResult::Sent)).await,
             DeliveryOutcome::Acknowledged
         );
         let sent = sent.into_inner().expect("not poisoned");

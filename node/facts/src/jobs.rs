@@ -41,7 +41,13 @@ enum HubStream {
     Notices(Hub),
 }
 
+/// Feeds have a thread of their own, because they serialise every fact.
 pub(crate) fn start(core: &Arc<Core>) {
+    let shared = Arc::clone(core);
+    core.jobs.start_on_new_thread("feeds", move || start_senders(&shared));
+}
+
+fn start_senders(core: &Arc<Core>) {
     core.on_every_node(
         Job::periodic("feed_replays", REPLAY_POLL_INTERVAL).watching(REPLAYS_KEY),
         async |core, _| {

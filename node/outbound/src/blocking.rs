@@ -7,9 +7,13 @@ use std::io;
 use std::sync::LazyLock;
 use tokio::runtime::{Builder, Runtime};
 
+/// Each Kafka record in flight takes a thread. This leaves some for name resolution beside a dozen stalled feeds.
+const THREADS_MAX: usize = 2_048;
+
 /// Only its blocking pool is used. Threads start on demand and end when idle.
-static POOL: LazyLock<io::Result<Runtime>> =
-    LazyLock::new(|| Builder::new_current_thread().thread_name("outbound").build());
+static POOL: LazyLock<io::Result<Runtime>> = LazyLock::new(|| {
+    Builder::new_current_thread().max_blocking_threads(THREADS_MAX).thread_name("outbound").build()
+});
 
 /// Runs `call` on another thread. The call continues if the future is dropped.
 ///

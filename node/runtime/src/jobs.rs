@@ -25,6 +25,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 use supervisor::{Instance, Placement};
+use tokio::sync::oneshot;
 use tokio::time::{Instant, sleep};
 
 /// The bounds of the default delay before a failed job is restarted.
@@ -168,6 +169,8 @@ pub struct Jobs {
     round: Arc<AtomicU64>,
     /// Each guard of [`Jobs::expedite`] is a weak reference to this.
     expedited: Arc<()>,
+    /// Each thread of [`Jobs::start_on_new_thread`] ends when its sender is dropped.
+    threads: Arc<Mutex<Vec<oneshot::Sender<()>>>>,
 }
 
 impl Jobs {
@@ -232,6 +235,25 @@ impl Jobs {
             }
             Ok(())
         });
+    }
+
+    /// Calls `start` on a new thread, on which the jobs that it starts then run, and waits until it has returned. For jobs whose work
+    /// would delay timers and gateways.
+    pub fn start_on_new_thread(&self, name: &str, start: impl FnOnce() + Send + 'static) {
+        let (started_sender, started) = std::sync::mpsc::channel::<()>();
+        let (stop_sender, stopped) = oneshot::channel();
+        self.threads.lock().push(stop_sender);
+        let run = async move {
+            start();
+            drop(started_sender);
+            let _ = stopped.await;
+        };
+        let thread = std::thread::Builder::new().name(name.to_owned());
+        thread
+            .spawn(move || actix_web::rt::System::new().block_on(run))
+            .expect("a starting node can create a thread");
+        // Nothing is sent: this returns when the sender is dropped.
+        let _ = started.recv();
     }
 
     /// Notifies the jobs that watch this record. Returns whether there are any.
@@ -329,6 +351,9 @@ impl Jobs {
             sleep(POLL_INTERVAL).await;
         }
         ending.iter().for_each(|instance| self.remove(instance));
+        if phase == StopPhase::Last {
+            self.threads.lock().clear();
+        }
     }
 
     fn start(&self, job: Job, scope: JobScope, placement: Option<Placement>, run: JobFn) -> Arc<Instance> {

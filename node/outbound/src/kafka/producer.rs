@@ -27,8 +27,8 @@ use std::time::Duration;
 use tokio::time::Instant;
 use tracing::debug;
 
-/// The producer's queue capacity: a channel's 64 attempts in flight, plus as many that were just abandoned.
-const RECORDS_MAX: &str = "128";
+/// The producer's queue capacity: a feed's 128 records in flight, plus as many that were just abandoned.
+const RECORDS_MAX: &str = "256";
 /// librdkafka's highest limit, in bytes, so that only the topic's own limit applies.
 const RECORD_BYTES_MAX: &str = "1000000000";
 /// The maximum backoff between reconnects.
