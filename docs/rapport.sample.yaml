@@ -210,8 +210,12 @@
 #shard_count: 16384
 
 # Threads that serve HTTP requests; the same number again serves other nodes, loads and timers. Default
-# 2.
-#thread_count: 2
+# 0: one for each CPU that the process may use, from 2 to 64.
+#thread_count: 0
+
+# Maximum concurrent turns of imports, campaigns and their timers while other requests arrive. Fewer lower the latency of
+# decisions, and slow that work. Default 0: eight for each of `thread_count`.
+#bulk_turns_max: 0
 
 # Bytes of idle customers kept in memory; beyond that the least recently used are evicted. Default
 # 1073741824 (1 GiB): about 400,000 customers of 2.5 KB.
@@ -248,8 +252,8 @@
 #waiting_bytes_max: 268435456
 
 # Maximum calls in flight on the node; beyond that callers get 429. Bulk input is refused first, then
-# events, then decisions, the care desk last. Default 4096: at 5,000 calls per second the last waits
-# under a second.
+# events, then decisions, the care desk last. An overloaded node refuses calls earlier, by their waiting
+# time. Default 4096: room for the calls that wait during a failover.
 #in_flight_max: 4096
 
 # Maximum customer timers fired per second, such as journey steps and message retries. Default 2000, so

@@ -80,6 +80,7 @@ impl Node {
         // A provided store is shared, so validate a member's options as if it were the CQL store.
         let store_kind = if is_member { StoreKind::Scylla } else { options.store };
         NodeOptions { store: store_kind, ..options.clone() }.check()?;
+        let options = options.with_machine_defaults();
         let keyspace = (options.store == StoreKind::Scylla).then_some(options.keyspace.as_str());
         version::select_release(keyspace).map_err(NodeError::Options)?;
         let describe = || FEATURES.iter().for_each(|feature| (feature.describe_metrics)());
@@ -268,6 +269,7 @@ fn node_state(
         thread_count: options.thread_count,
         resident_bytes_max: options.resident_bytes_max,
         in_flight_max: options.in_flight_max,
+        bulk_turns_max: options.bulk_turns_max,
         timers_per_second_max: options.wakes_per_second_max,
         uptime: uptime.clone(),
         dispatcher: states.get::<Gateway>().sink.clone(),

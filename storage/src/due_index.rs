@@ -7,10 +7,13 @@ use crate::{Fence, StoreError};
 use async_trait::async_trait;
 use std::sync::Arc;
 
+/// Bulk timers are stored under their shard's number plus this, which exceeds every shard's. Since `ClusterVersion::V2`.
+pub const BULK_TIMERS_OFFSET: u32 = 1 << 16;
+
 /// A timer. All fields form the primary key, so inserts are idempotent.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct TimerRow {
-    /// The customer's shard.
+    /// The customer's shard, plus [`BULK_TIMERS_OFFSET`] for a bulk timer.
     pub shard: u32,
     /// When it is due, milliseconds since 1970 in UTC.
     pub at_ms: i64,
@@ -24,7 +27,7 @@ pub trait TimerIndex: Send + Sync {
     /// Inserts rows of one shard.
     async fn put_timers(&self, fence: Fence, rows: Vec<TimerRow>) -> Result<(), StoreError>;
 
-    /// Removes rows of one shard, ignoring missing ones. A former owner cannot remove a later owner's rows.
+    /// Removes rows, ignoring missing ones. A former owner cannot remove a later owner's rows.
     async fn remove_timers(&self, fence: Fence, rows: Vec<TimerRow>) -> Result<(), StoreError>;
 
     /// Lets the store piggyback the removal of one shard's rows on a later request, at the latest the next read of the shard. The rows may

@@ -7,6 +7,7 @@ use crate::{InteractionTable, OfferModel, OutcomeCountsTable, PriorTable, scorin
 use parking_lot::{RwLock, RwLockWriteGuard};
 use playbook::base::hold::{Hold, Holds};
 use playbook::base::limits::CONTACTS_MAX;
+use playbook::base::send_slots::SendSlots;
 use playbook::base::timestamp::Timestamp;
 use playbook::base::value::Name;
 use playbook::offer::Offer;
@@ -39,6 +40,8 @@ pub struct PlaybookState {
     pub contacts_max: usize,
     /// The length of this node's short links before their token; 0: links are not shortened.
     pub link_prefix_chars: u16,
+    /// Set only in a served turn. Without it, deferred messages are not spread.
+    pub send_slots: Option<Arc<SendSlots>>,
 }
 
 impl PlaybookState {
@@ -59,6 +62,7 @@ impl PlaybookState {
             holds: Arc::default(),
             contacts_max: CONTACTS_MAX,
             link_prefix_chars: 0,
+            send_slots: None,
         }
     }
 

@@ -28,5 +28,6 @@ pub mod response;
 pub mod consent;
 pub mod held_customers;
 pub mod hold;
+pub mod send_slots;
 pub mod identity;
 mod shared_bytes;

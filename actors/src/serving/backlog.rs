@@ -1,4 +1,4 @@
-//! Backpressure from channels to campaign runs, based on each channel's queue length and send rate on this node.
+//! Backpressure from channels to campaign runs and bulk timers, based on each channel's queue length and send rate on this node.
 //!
 //! A run may queue as many messages as its channel sends in half a second. More would need another pre-send check, or overflow the queue.
 

@@ -7,14 +7,13 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use tokio::sync::Notify;
 
-/// About 2,000 turns per second at 10 ms per commit.
-const TURNS_MAX: u64 = 32;
 /// The limit is lifted after this long without an interactive call.
 const UNLIMITED_AFTER_MS: u64 = 1_000;
 
 /// Limits a node's concurrent bulk turns.
 #[derive(Default)]
 pub(crate) struct BulkTurnLimiter {
+    turns_max: u64,
     count: AtomicU64,
     turn_ended: Notify,
     /// When the limit is lifted, on the node's monotonic clock.
@@ -25,6 +24,10 @@ pub(crate) struct BulkTurnLimiter {
 pub(crate) struct BulkTurnPermit(Arc<BulkTurnLimiter>);
 
 impl BulkTurnLimiter {
+    pub fn new(turns_max: usize) -> Self {
+        BulkTurnLimiter { turns_max: turns_max as u64, ..BulkTurnLimiter::default() }
+    }
+
     /// Records an interactive call.
     pub fn record_interactive_call(&self, now_ms: u64) {
         self.limited_until_ms.store(now_ms + UNLIMITED_AFTER_MS, Ordering::Relaxed);
@@ -36,7 +39,7 @@ impl BulkTurnLimiter {
             // Subscribe before checking, so that no notification is lost.
             let turn_ended = self.turn_ended.notified();
             let is_unlimited = now_ms() >= self.limited_until_ms.load(Ordering::Relaxed);
-            let try_increment = |count| (is_unlimited || count < TURNS_MAX).then_some(count + 1);
+            let try_increment = |count| (is_unlimited || count < self.turns_max).then_some(count + 1);
             if self.count.fetch_update(Ordering::AcqRel, Ordering::Acquire, try_increment).is_ok() {
                 return BulkTurnPermit(Arc::clone(self));
             }
@@ -57,9 +60,11 @@ mod tests {
     use super::*;
     use futures_util::FutureExt;
 
+    const TURNS_MAX: u64 = 4;
+
     #[test]
     fn bulk_turns_are_limited_during_interactive_traffic() {
-        let turns = Arc::new(BulkTurnLimiter::default());
+        let turns = Arc::new(BulkTurnLimiter::new(TURNS_MAX as usize));
         let try_acquire = |now_ms: u64| turns.acquire(move || now_ms).now_or_never();
         let unlimited_permits: Vec<_> = (0..2 * TURNS_MAX).map_while(|_| try_acquire(0)).collect();
         assert_eq!(unlimited_permits.len() as u64, 2 * TURNS_MAX);

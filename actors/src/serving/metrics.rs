@@ -6,6 +6,7 @@
 use crate::serving::error::TurnError;
 use crate::serving::shard::definitions::LoadResult;
 use engine::command::Command;
+use engine::command::timer::TimerClass;
 use engine::customer::orders::Order;
 use engine::customer::plans::LedgerEntry;
 use engine::decision::Decision;
@@ -39,7 +40,9 @@ storage::declare_metrics! {
         "outcome count tables activated; each one updates the priors";
     counter OUTCOMES_DROPPED = "actors_evidence_dropped_total",
         "outcomes not counted because the limit of offer and channel pairs is reached";
-    counter TIMERS = "actors_wakes_total", "customer timers fired, by outcome: done or failed";
+    counter TIMERS = "actors_wakes_total", "customer timers fired, by outcome: done, failed or channel_busy";
+    gauge TIMER_LAG = "actors_timer_lag_seconds" in Seconds,
+        "time for which the oldest waiting timer has been due, by class: service or bulk";
     counter TIMER_REMOVALS = "actors_due_rows_total",
         "removals of expired timers, by outcome: removed or left; a timer that is left fires once without \
          effect";
@@ -82,12 +85,16 @@ pub(crate) fn record_definition_load(key: &DefinitionKey, result: &LoadResult) {
     metrics::counter!(DEFINITION_LOADS, "kind" => kind, "outcome" => outcome).increment(1);
 }
 
-/// Counts fired and failed timers.
-pub(crate) fn record_timers(fired: usize, failed: usize) {
-    for (outcome, count) in [("done", fired), ("failed", failed)].into_iter().filter(|(_, count)| *count > 0)
-    {
-        metrics::counter!(TIMERS, "outcome" => outcome).increment(count as u64);
-    }
+pub(crate) fn record_timer(outcome: &'static str) {
+    metrics::counter!(TIMERS, "outcome" => outcome).increment(1);
+}
+
+pub(crate) fn set_timer_lag(class: TimerClass, lag_ms: i64) {
+    let class = match class {
+        TimerClass::Service => "service",
+        TimerClass::Bulk => "bulk",
+    };
+    metrics::gauge!(TIMER_LAG, "class" => class).set(lag_ms as f64 / 1_000.0);
 }
 
 pub(crate) fn record_timer_removal(is_removed: bool) {

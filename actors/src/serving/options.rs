@@ -26,9 +26,11 @@ pub struct RegionOptions {
     pub waiting_per_shard_max: usize,
     /// Maximum calls in flight on the node; 65,536 by default.
     pub in_flight_max: usize,
+    /// Maximum concurrent bulk turns while there are interactive calls; 16 by default.
+    pub bulk_turns_max: usize,
     /// Maximum timers fired per second; 2,000 by default, so that a day's backlog does not starve callers.
     pub timers_per_second_max: u32,
-    /// Maximum timers in flight; 64 by default: enough to share commits without crowding out callers.
+    /// Maximum timers of each class in flight; 64 by default: enough to share commits without crowding out callers.
     pub timers_in_flight_max: usize,
     /// Maximum customer loads per second for a while after a failover; 5,000 by default, so that the store keeps capacity for existing
     /// traffic.
@@ -100,6 +102,7 @@ impl Default for RegionOptions {
             waiting_per_customer_max: 64,
             waiting_per_shard_max: 4096,
             in_flight_max: 65_536,
+            bulk_turns_max: 16,
             timers_per_second_max: 2_000,
             timers_in_flight_max: 64,
             activations_per_second_max: 5_000,

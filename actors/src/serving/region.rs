@@ -7,6 +7,7 @@ pub mod batch;
 mod fallback;
 
 use crate::serving::activation_limit::ActivationLimit;
+use crate::serving::bulk_turns::BulkTurnLimiter;
 use crate::serving::call::{CallPriority, CallResponse, CustomerCall};
 use crate::serving::error::{TurnError, overloaded};
 pub(crate) use crate::serving::in_flight::CallPermit;
@@ -88,6 +89,7 @@ impl Region {
         let bulk_store = store.for_bulk().unwrap_or_else(|| Arc::clone(&store));
         let leases = Leases::new(Arc::clone(&store), ownership.clone(), options.uptime.clone());
         threads[0].spawn(Leases::run_maintenance(Arc::downgrade(&leases), Arc::clone(&clock)));
+        let bulk_turns = Arc::new(BulkTurnLimiter::new(options.bulk_turns_max));
         let shared = Arc::new(SharedState {
             options,
             store,
@@ -99,8 +101,9 @@ impl Region {
             resident_bytes: AtomicU64::new(0),
             in_flight: AtomicU64::new(0),
             refused_values: RefusedValues::default(),
-            bulk_turns: Arc::default(),
+            bulk_turns,
             timers,
+            send_slots: Arc::default(),
             leases,
             activation_limit,
             placement_changed: Notify::new(),
@@ -161,7 +164,7 @@ impl Region {
         routed_epoch: Epoch,
     ) -> Result<oneshot::Receiver<Result<CallResponse, TurnError>>, TurnError> {
         if let ShardAccess::Served(running, permit) = self.find_shard(shard, routed_epoch)? {
-            return Ok(self.enqueue(&running, permit, call));
+            return Ok(self.enqueue(&running, permit, call).await);
         }
         let _parked = self.slot(shard).park(self.shared.options.waiting_per_shard_max)?;
         loop {
@@ -169,22 +172,27 @@ impl Region {
             let mut next_change = pin!(self.shared.placement_changed.notified());
             next_change.as_mut().enable();
             if let ShardAccess::Served(running, permit) = self.find_shard(shard, routed_epoch)? {
-                return Ok(self.enqueue(&running, permit, call));
+                return Ok(self.enqueue(&running, permit, call).await);
             }
             let changed = tokio::time::timeout_at(call.deadline, next_change).await;
             changed.map_err(|_| TurnError::DeadlinePassed)?;
         }
     }
 
-    /// Enqueues a call, on this thread if it runs turns.
-    fn enqueue(
+    /// Enqueues a call, on this thread if it runs turns. A bulk call first waits for its permit.
+    async fn enqueue(
         &self,
         running: &RunningShard,
         permit: CallPermit,
         call: CustomerCall,
     ) -> oneshot::Receiver<Result<CallResponse, TurnError>> {
         let (reply, receiver) = ReplyTo::single();
-        let queued_call = QueuedCall { call, reply, _permit: permit, _bulk_permit: None };
+        let bulk_permit = match call.priority {
+            CallPriority::Interactive => None,
+            // Boxed to keep every call's future small.
+            CallPriority::Bulk => Box::pin(self.shared.bulk_permit(Instant::now(), call.deadline)).await,
+        };
+        let queued_call = QueuedCall { call, reply, _permit: permit, _bulk_permit: bulk_permit };
         if self.arbiters.is_empty() || RUNS_TURNS.get() {
             running.shard.enqueue(queued_call);
         } else {

@@ -1,17 +1,19 @@
 //! State shared by all shards of a node.
 
 use crate::serving::activation_limit::ActivationLimit;
-use crate::serving::bulk_turns::BulkTurnLimiter;
+use crate::serving::bulk_turns::{BulkTurnLimiter, BulkTurnPermit};
 use crate::serving::call::CallPriority;
 use crate::serving::leases::Leases;
 use crate::serving::options::{Clock, RegionOptions};
 use crate::serving::refused_values::RefusedValues;
 use crate::serving::timers::Timers;
 use learning::active::ActivePlaybook;
+use playbook::base::send_slots::SendSlots;
 use std::sync::Arc;
 use std::sync::atomic::AtomicU64;
 use storage::Store;
 use tokio::sync::Notify;
+use tokio::time::{Instant, timeout_at};
 
 pub(crate) struct SharedState {
     pub options: RegionOptions,
@@ -27,6 +29,7 @@ pub(crate) struct SharedState {
     pub refused_values: RefusedValues,
     pub bulk_turns: Arc<BulkTurnLimiter>,
     pub timers: Timers,
+    pub send_slots: Arc<SendSlots>,
     pub leases: Arc<Leases>,
     pub activation_limit: ActivationLimit,
     /// Notifies parked calls, in arrival order, after a placement change is applied.
@@ -40,6 +43,13 @@ impl SharedState {
             CallPriority::Interactive => &*self.store,
             CallPriority::Bulk => &*self.bulk_store,
         }
+    }
+
+    /// Waits until another bulk turn may start. After half of its time since `queued_at` a call proceeds without a permit, so bulk work
+    /// cannot starve.
+    pub async fn bulk_permit(&self, queued_at: Instant, deadline: Instant) -> Option<BulkTurnPermit> {
+        let timeout = deadline.saturating_duration_since(queued_at) / 2;
+        timeout_at(queued_at + timeout, self.bulk_turns.acquire(|| self.uptime_ms())).await.ok()
     }
 
     /// Whether this node owns the shard under this epoch, by its lease.

@@ -1,29 +1,52 @@
 //! The node's timers for the next hour, fed by the due index and by turns.
 //!
-//! For reading the index and firing timers, see [`crate::serving::region::timers`].
+//! Each [class](TimerClass) has its own queue, and its own part of the index. For reading the index and firing timers, see
+//! [`crate::serving::region::timers`].
 
 pub(crate) mod queue;
 
-use cluster::{Epoch, ShardId};
+use crate::serving::call::CallPriority;
+use engine::command::timer::TimerClass;
 use parking_lot::{Mutex, MutexGuard};
-use queue::{Row, TimerQueue};
-use std::sync::Arc;
+use queue::TimerQueue;
+use storage::BULK_TIMERS_OFFSET;
+
+pub(crate) const CLASSES: [TimerClass; 2] = [TimerClass::Service, TimerClass::Bulk];
 
 pub(crate) struct Timers {
-    queue: Mutex<TimerQueue>,
+    queues: [Mutex<TimerQueue>; CLASSES.len()],
 }
 
 impl Timers {
     pub fn new(shard_count: u32) -> Self {
-        Timers { queue: Mutex::new(TimerQueue::new(shard_count)) }
+        Timers { queues: CLASSES.map(|_| Mutex::new(TimerQueue::new(shard_count))) }
     }
 
-    /// Schedules a row that was just stored.
-    pub fn schedule(&self, shard: ShardId, epoch: Epoch, customer: Arc<str>, at_ms: i64) {
-        self.queue().schedule(epoch, &Row { shard: shard.0, at_ms, customer });
+    pub fn queue(&self, class: TimerClass) -> MutexGuard<'_, TimerQueue> {
+        self.queues[class as usize].lock()
     }
+}
 
-    pub(crate) fn queue(&self) -> MutexGuard<'_, TimerQueue> {
-        self.queue.lock()
+/// The number under which the index stores a shard's timers of this class.
+pub(crate) fn stored_shard(shard: u32, class: TimerClass) -> u32 {
+    match class {
+        TimerClass::Service => shard,
+        TimerClass::Bulk => shard + BULK_TIMERS_OFFSET,
+    }
+}
+
+/// The priority at which timers of this class fire.
+pub(crate) fn priority(class: TimerClass) -> CallPriority {
+    match class {
+        TimerClass::Service => CallPriority::Interactive,
+        TimerClass::Bulk => CallPriority::Bulk,
+    }
+}
+
+/// The class of the timers that fire at this priority.
+pub(crate) fn class(priority: CallPriority) -> TimerClass {
+    match priority {
+        CallPriority::Interactive => TimerClass::Service,
+        CallPriority::Bulk => TimerClass::Bulk,
     }
 }

@@ -444,6 +444,6 @@ async fn a_timer_under_an_alias_fires_for_a_customer_on_another_node() {
         TimerRow { shard: shard_of(&alias).0, at_ms: 0, customer: alias.as_str().into(), key: "wake".into() };
     let n1 = &bench.nodes[0];
     n1.store.put_timers(Fence(1), vec![due]).await.expect("noted");
-    let round = n1.region.fire_due_timers_through(|| Everywhere(&bench)).await;
+    let round = n1.region.fire_due_timers_through(|_| Everywhere(&bench)).await;
     assert_eq!((round.fired, round.failed), (1, 0));
 }

@@ -63,6 +63,7 @@ mod caps_model;
 mod caps_subjects;
 mod shared_caps;
 mod clearance;
+mod bursts;
 mod calendar;
 mod clocks;
 mod telesales;

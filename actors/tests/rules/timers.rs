@@ -17,7 +17,7 @@ use std::sync::atomic::{AtomicI64, Ordering};
 use std::time::Duration;
 use storage::faulty::{Fault, Faulty, Gate, Operation};
 use storage::memory::Memory;
-use storage::{Fence, Store, StoreError, TimerRow};
+use storage::{BULK_TIMERS_OFFSET, Fence, Store, StoreError, TimerRow};
 use tokio::time::Instant;
 
 const SHARDS: u32 = 4;
@@ -30,6 +30,7 @@ pub struct Bench {
     /// What is behind it, which never fails.
     pub stored: Arc<dyn Store>,
     pub ownership: Handle,
+    pub playbook: ActivePlaybook,
     pub now_ms: Arc<AtomicI64>,
 }
 
@@ -60,8 +61,8 @@ impl Bench {
         let now_ms = Arc::new(AtomicI64::new(now.ms()));
         let clock_ms = Arc::clone(&now_ms);
         let clock = Arc::new(move || Timestamp::from_ms(clock_ms.load(Ordering::Relaxed)));
-        let region = Region::start(options, store.clone(), active, clock, ownership.clone());
-        Bench { region, store, stored, ownership, now_ms }
+        let region = Region::start(options, store.clone(), active.clone(), clock, ownership.clone());
+        Bench { region, store, stored, ownership, playbook: active, now_ms }
     }
 
     pub fn wait(&self, ms: i64) {
@@ -88,7 +89,7 @@ impl Bench {
     /// Every row there is.
     pub async fn rows(&self) -> Vec<TimerRow> {
         let mut rows = Vec::new();
-        for shard in 0..SHARDS {
+        for shard in (0..SHARDS).flat_map(|shard| [shard, shard + BULK_TIMERS_OFFSET]) {
             rows.extend(self.stored.due(shard, i64::MAX, 9_999).await.expect("rows"));
         }
         rows
@@ -186,13 +187,18 @@ async fn timer_backlog_fires_at_the_configured_rate() {
 }
 
 /// A node that is alone.
-struct Alone<'a>(&'a Bench);
+pub struct Alone<'a>(pub &'a Bench, pub CallPriority);
 
 impl EntryRouter for Alone<'_> {
     type Error = TurnError;
 
     async fn run_turn(&self, ask: EntryRequest) -> Result<CallResponse, TurnError> {
-        self.0.call(ask.customer.as_str(), Command::clone(&ask.command)).await
+        let EntryRequest { customer, via, command } = ask;
+        let deadline = Instant::now() + Duration::from_secs(10);
+        self.0
+            .region
+            .call(CustomerCall { customer, via, traceparent: None, command, deadline, priority: self.1 })
+            .await
     }
 }
 
@@ -212,7 +218,7 @@ async fn a_stuck_timer_blocks_no_other() {
         bench.assert_rows(&[]).await;
     };
     tokio::select! {
-        () = bench.region.run_timers(|| Alone(&bench)) => panic!("it goes on until the region stops"),
+        () = bench.region.run_timers(|priority| Alone(&bench, priority)) => panic!("it goes on until the region stops"),
         () = others_are_woken => {}
     }
 }

@@ -138,6 +138,7 @@ pub fn waiting(reason: &str) -> String {
         "best_hour" => "it waits for the customer's best send time",
         "in_order" => "an earlier message or billing instruction must be delivered first",
         "held" => "sending is on hold",
+        "run_rate" => "the campaign sends its deferred messages at its rate",
         other => return other.replace('_', " "),
     };
     label.to_owned()

@@ -63,6 +63,11 @@ pub struct DecisionQuestion {
     /// Whether a request that times out still gets a response, with `basis: fallback`: the last presented
     /// offers, or service messages only. Nothing is reserved then.
     pub fallback: Option<bool>,
+    /// The request's deadline in milliseconds, if it is shorter than the node's. With `fallback` there is a response by then;
+    /// without, the request fails unless its decision has begun.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(range(min = 1))]
+    pub deadline_ms: Option<u32>,
     /// Whether this is a preview: nothing is reserved or stored, and it accepts no responses.
     pub look: Option<bool>,
 }
@@ -124,10 +129,17 @@ impl DecisionQuestion {
                  later";
             return Err(FieldError::new("bad_request", detail));
         }
+        if self.deadline_ms == Some(0) {
+            return Err(FieldError::new(
+                "bad_request",
+                "deadline_ms must be at least 1; omit it for the node's deadline",
+            ));
+        }
         let dry_run_conflicts = [
             ("deliver", deliver),
             ("precomputed", is_precomputed),
             ("fallback", self.fallback == Some(true)),
+            ("deadline_ms", self.deadline_ms.is_some()),
         ];
         if let Some((field, _)) =
             dry_run_conflicts.iter().find(|(_, is_set)| self.look == Some(true) && *is_set)

@@ -63,7 +63,7 @@ string_enums! {
     /// A campaign run's result for a customer.
     RunResultWord: "queued", "deferred", "withheld", "entered", "no_decision";
     /// Why a message waits.
-    WaitWord: "gateway_down", "retry", "in_hand", "queue_full", "quiet_hours", "best_hour", "in_order", "held", "blocklist";
+    WaitWord: "gateway_down", "retry", "in_hand", "queue_full", "quiet_hours", "best_hour", "in_order", "held", "blocklist", "run_rate";
     /// The result of a test message.
     TestResultWord: "sent", "not_sent", "doubtful", "refused";
     /// The stage of a decision that excluded an offer.

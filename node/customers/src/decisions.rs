@@ -58,6 +58,8 @@ pub async fn decide(
     }
     let is_dry_run = params.look == Some(true);
     let may_fall_back = params.fallback == Some(true);
+    let timeout_ms = params.deadline_ms.map_or(u64::MAX, u64::from).min(core.options.deadline_ms);
+    let timeout = Duration::from_millis(timeout_ms);
     let decision_request = params.into_request()?;
     require_channel(&caller, &decision_request.channel)?;
     let mask = TagMask::from_request(&request, &core);
@@ -65,9 +67,11 @@ pub async fn decide(
         return dry_run(&core, &mask, &customer, decision_request).await;
     }
     if may_fall_back {
-        decide_or_fall_back(&core, &mask, &customer, decision_request).await
+        decide_or_fall_back(&core, &mask, &customer, decision_request, timeout).await
     } else {
-        Ok(request_decision(&core, &customer, decision_request).await?.to_response(&core, &mask))
+        Ok(request_decision_within(&core, &customer, decision_request, timeout)
+            .await?
+            .to_response(&core, &mask))
     }
 }
 
@@ -117,11 +121,21 @@ pub async fn request_decision(
     customer: &CustomerId,
     request: DecisionRequest,
 ) -> Result<DecisionReply, Problem> {
+    request_decision_within(core, customer, request, Duration::MAX).await
+}
+
+async fn request_decision_within(
+    core: &Core,
+    customer: &CustomerId,
+    request: DecisionRequest,
+    timeout: Duration,
+) -> Result<DecisionReply, Problem> {
     let is_care = is_same_name(&request.channel, CARE_CHANNEL);
     let priority = if is_care { Priority::Care } else { Priority::Decision };
     let normalised = normalised_names(core, &request);
     let is_sent_by_caller = request.direction == Direction::Outbound && !request.delivery.uses_outbox();
-    let response = core.router.call(customer, Command::Decide(Box::new(request)), priority).await?;
+    let response =
+        core.router.call_within(customer, Command::Decide(Box::new(request)), priority, timeout).await?;
     let origin = (&response).into();
     let customer = response.customer;
     let (mut decision, is_repeated) = match response.reply {

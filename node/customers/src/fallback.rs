@@ -30,7 +30,7 @@ use tracing::debug;
 const FALLBACK_BUDGET_DIVISOR: u32 = 4;
 const FALLBACK_BUDGET_MAX: Duration = Duration::from_millis(250);
 
-/// Requests a decision, and returns a fallback if the turn does not finish in time.
+/// Requests a decision, and returns a fallback if the turn does not finish within `budget`.
 ///
 /// # Errors
 /// Permanent errors: the request is invalid, the customer is unreadable, or there is no playbook.
@@ -39,8 +39,8 @@ pub async fn decide_or_fall_back(
     mask: &TagMask,
     customer: &CustomerId,
     request: DecisionRequest,
+    budget: Duration,
 ) -> ApiResult<DecisionAnswer> {
-    let budget = Duration::from_millis(core.options.deadline_ms);
     let deadline = Instant::now() + budget;
     let (sender, receiver) = oneshot::channel();
     let task = decide_and_reply(core.clone(), customer.clone(), request.clone(), sender);

@@ -178,7 +178,7 @@ pub async fn erase_customer(core: &Core, customer: &CustomerId) -> Result<(Reply
     let journaled = journal::begin_erasure(core, &ids).await?;
     // Do this first, while the aliases still resolve: the retry of an interrupted call may name one of them.
     erase_in_features(core, &ids).await?;
-    let admitted = core.router.admit(Priority::Event)?;
+    let admitted = core.router.admit(Priority::Care)?;
     let customer = admitted.resolve_id(customer).await?;
     let response = actors::serving::identity::erase(&admitted, &customer).await??;
     // Again, to cover messages that were sent in the meantime.

@@ -16,9 +16,9 @@ use node_web::Core;
 use node_web::error::Problem;
 use node_web::scan::{self, NewScan, Scan, ScanCounters, ScanKind, ScanPart, decode_customer, scan_page};
 use playbook::base::customer_id::CustomerId;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, HashSet};
 use std::sync::Arc;
-use storage::{CustomerKey, Row, RowRange, StoreError};
+use storage::{BULK_TIMERS_OFFSET, CustomerKey, Row, RowRange, StoreError};
 
 pub(crate) const BACKFILL: ScanKind = ScanKind {
     name: "unsent_index",
@@ -146,13 +146,16 @@ impl Index {
         limit: usize,
     ) -> Result<BTreeMap<u64, CustomerId>, StoreError> {
         let ids: Vec<CustomerId> = match self {
-            Index::Timers => core
-                .store
-                .peek_due(bucket)
-                .await?
-                .iter()
-                .filter_map(|row| CustomerId::new(&row.customer))
-                .collect(),
+            Index::Timers => {
+                let mut rows = core.store.peek_due(bucket).await?;
+                // A customer with rows in both classes is listed with the service timers.
+                if let Some(shard) = bucket.checked_sub(BULK_TIMERS_OFFSET) {
+                    let listed: HashSet<_> =
+                        core.store.peek_due(shard).await?.into_iter().map(|row| row.customer).collect();
+                    rows.retain(|row| !listed.contains(&row.customer));
+                }
+                rows.iter().filter_map(|row| CustomerId::new(&row.customer)).collect()
+            }
             Index::Unsent => {
                 let partition = unsent_index::partition(bucket);
                 let from = format!("{from:016x}");

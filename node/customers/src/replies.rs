@@ -96,7 +96,8 @@ pub async fn find_customer_by_address(
     for id in record.recipient.into_iter().chain(address_ids) {
         let (_, view) = load_view(core, &id).await?;
         if let Some(address) = &retired_address {
-            let admitted = core.router.admit(Priority::Event)?;
+            // The reply may be an opt-out.
+            let admitted = core.router.admit(Priority::Care)?;
             if recycled_numbers::retired_at(&admitted, &view.customer, address).await?.is_some() {
                 continue;
             }

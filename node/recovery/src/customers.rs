@@ -12,7 +12,9 @@ use playbook::{Dictionary, TagValue, Timestamp};
 use std::sync::Arc;
 use storage::decision_chain::ChainLink;
 use storage::scylla::ScannedCustomer;
-use storage::{CustomerKey, Fence, Scylla, StoreError, TimerIndex, token_range};
+use storage::{
+    BULK_TIMERS_OFFSET, CustomerKey, Fence, Scylla, StoreError, TimerIndex, TimerRow, token_range,
+};
 use tokio::task::JoinSet;
 
 /// The number of token ranges read concurrently, each with one or two requests in flight.
@@ -87,8 +89,11 @@ impl CustomerPass {
             Some((last, at_ms)) => !last.is_stored(&*self.store, &key, at_ms).await?,
             None => false,
         };
+        let as_bulk = |row: &TimerRow| TimerRow { shard: row.shard + BULK_TIMERS_OFFSET, ..row.clone() };
         let missing_timers = match timer {
-            Some(row) if !self.store.has_due(&row).await? => vec![row],
+            Some(row) if !self.store.has_due(&row).await? && !self.store.has_due(&as_bulk(&row)).await? => {
+                vec![row]
+            }
             _ => Vec::new(),
         };
         if let Some(epoch) = self.repair_epoch {

@@ -11,7 +11,7 @@ use std::sync::LazyLock;
 use storage::PurgeProgress;
 
 storage::declare_metrics! {
-    counter REFUSED = "node_calls_refused_total", "calls rejected because of in_flight_max";
+    counter REFUSED = "node_calls_refused_total", "calls rejected because of an overload";
     counter FORWARDED = "node_calls_forwarded_total", "calls forwarded to the customer's owner";
     counter RETRIED = "node_calls_tried_again_total",
         "calls retried for a moving shard or unavailable owner";

@@ -175,8 +175,11 @@ pub struct NodeOptions {
     /// 16384: enough for hundreds of nodes to share evenly.
     pub shard_count: u32,
     /// Threads that serve HTTP requests; the same number again serves other nodes, loads and timers. Default
-    /// 2.
+    /// 0: one for each CPU that the process may use, from 2 to 64.
     pub thread_count: usize,
+    /// Maximum concurrent turns of imports, campaigns and their timers while other requests arrive. Fewer lower the latency of
+    /// decisions, and slow that work. Default 0: eight for each of `thread_count`.
+    pub bulk_turns_max: usize,
     /// Bytes of idle customers kept in memory; beyond that the least recently used are evicted. Default
     /// 1073741824 (1 GiB): about 400,000 customers of 2.5 KB.
     pub resident_bytes_max: u64,
@@ -204,8 +207,8 @@ pub struct NodeOptions {
     /// Default 268435456 (256 MiB): a dozen bodies of 16 MiB.
     pub waiting_bytes_max: usize,
     /// Maximum calls in flight on the node; beyond that callers get 429. Bulk input is refused first, then
-    /// events, then decisions, the care desk last. Default 4096: at 5,000 calls per second the last waits
-    /// under a second.
+    /// events, then decisions, the care desk last. An overloaded node refuses calls earlier, by their waiting
+    /// time. Default 4096: room for the calls that wait during a failover.
     pub in_flight_max: usize,
     /// Maximum customer timers fired per second, such as journey steps and message retries. Default 2000, so
     /// that the backlog after a day of downtime leaves capacity for requests.
@@ -347,7 +350,8 @@ impl Default for NodeOptions {
             channel_tls_certificate: None,
             channel_tls_key: None,
             shard_count: 16_384,
-            thread_count: 2,
+            thread_count: 0,
+            bulk_turns_max: 0,
             resident_bytes_max: 1 << 30,
             body_bytes_max: 16 << 20,
             playbook_bytes_max: 128 << 20,
@@ -416,6 +420,20 @@ impl NodeOptions {
                 None => Ok(options),
             }
         })
+    }
+
+    /// Resolves the defaults that depend on the machine. The number of CPUs respects a container's limit.
+    #[must_use]
+    pub fn with_machine_defaults(self) -> NodeOptions {
+        let thread_count = match self.thread_count {
+            0 => std::thread::available_parallelism().map_or(0, usize::from).clamp(2, 64),
+            count => count,
+        };
+        let bulk_turns_max = match self.bulk_turns_max {
+            0 => thread_count.saturating_mul(8),
+            count => count,
+        };
+        NodeOptions { thread_count, bulk_turns_max, ..self }
     }
 
     /// A config file with every key described and commented out at its default.
@@ -554,6 +572,14 @@ mod tests {
         let variables = [("RAPPORT_THREAD_COUNT".to_string(), "two".to_string())];
         let error = NodeOptions::default().with_environment(variables).unwrap_err().to_string();
         assert!(error.contains("RAPPORT_THREAD_COUNT"), "{error}");
+    }
+
+    #[test]
+    fn thread_counts_follow_the_machine_unless_they_are_set() {
+        let cpu_count = std::thread::available_parallelism().unwrap().get();
+        assert_eq!(NodeOptions::default().with_machine_defaults().thread_count, cpu_count.clamp(2, 64));
+        let options = NodeOptions { thread_count: 5, ..NodeOptions::default() }.with_machine_defaults();
+        assert_eq!((options.thread_count, options.bulk_turns_max), (5, 40));
     }
 
     #[test]

@@ -21,8 +21,8 @@ mod tests;
 mod tls_tests;
 
 use crate::error::NodeError;
-use cluster::{Epoch, NodeId};
-use frame::{CallOutcome, Frame, PeerCall, RoutedCall};
+use cluster::NodeId;
+use frame::{CallOutcome, Frame, RoutedCall};
 use futures_util::FutureExt;
 use futures_util::future::BoxFuture;
 use handshake::Handshake;
@@ -179,12 +179,10 @@ impl Peers {
         &self,
         address: &str,
         to: &NodeId,
-        call: PeerCall,
-        epoch: Epoch,
+        call: RoutedCall,
         deadline: Instant,
     ) -> Result<CallOutcome, PeerError> {
-        let calls = vec![RoutedCall { epoch: epoch.0, call }];
-        let outcomes = self.send_batch(address, to, calls, deadline).await?;
+        let outcomes = self.send_batch(address, to, vec![call], deadline).await?;
         outcomes
             .into_iter()
             .next()

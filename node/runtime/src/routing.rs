@@ -4,7 +4,7 @@
 //! owner, calls it locally or remotely, and retries where that is safe.
 //!
 //! Reading order: single calls ([`router`]), id normalisation ([`id_normalisation`]), bulk calls (`batch`), `local` calls,
-//! [`calls_from_peers`], load shedding ([`admission`]), the active playbook and lifecycle ([`node_state`]), [`readiness`], and
+//! [`calls_from_peers`], [`admission`] and load `shedding`, the active playbook and lifecycle ([`node_state`]), [`readiness`], and
 //! consensus changes ([`cluster_change`]).
 
 pub mod router;
@@ -14,6 +14,7 @@ pub mod relay;
 mod local;
 pub mod calls_from_peers;
 pub(crate) mod admission;
+mod shedding;
 pub mod node_state;
 pub mod readiness;
 pub mod cluster_change;

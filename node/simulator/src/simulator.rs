@@ -168,10 +168,10 @@ impl Simulator {
             EntryUpdate::Save(snapshot) => drop(self.entries.insert(id.clone(), snapshot)),
             EntryUpdate::Delete => drop(self.entries.remove(id)),
         }
-        self.timers.extend(outcome.timers.to_insert.map(|at| (at, id.clone())));
-        for at in &outcome.timers.to_remove {
-            self.timers.remove(&(*at, id.clone()));
+        for timer in &outcome.timers.to_remove {
+            self.timers.remove(&(timer.at, id.clone()));
         }
+        self.timers.extend(outcome.timers.to_insert.map(|timer| (timer.at, id.clone())));
         self.record_outcome(id, &outcome);
         self.gateways.queue.extend(outcome.dispatches);
         outcome.reply

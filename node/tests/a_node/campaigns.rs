@@ -131,6 +131,25 @@ fn an_end_that_is_moved_applies_to_what_was_deferred_before_and_so_does_a_hold_o
 }
 
 #[test]
+fn deferred_messages_leave_at_the_runs_rate_in_the_morning() {
+    let tenant = with_customers(NIGHT, 12);
+    tenant.begin("night", &json!({"rate": 8}));
+    tenant.ended("night");
+    tenant.advance_to("2031-03-11T07:00:00Z");
+    let waiting = until("the first second's messages have left", || {
+        let waiting = tenant.client().get("/v1/messages/waiting").json()["waiting"].take();
+        (tenant.message_count() == 8 && waiting.as_array()?.len() == 4).then_some(waiting)
+    });
+    assert_eq!(
+        (&waiting[3]["reason"], &waiting[3]["next_at"]),
+        (&json!("run_rate"), &json!("2031-03-11T07:00:01Z"))
+    );
+    tenant.clock.advance(Duration::from_secs(1));
+    until("all have arrived", || (tenant.message_count() == 12).then_some(()));
+    tenant.stop();
+}
+
+#[test]
 fn an_end_cancels_what_waits_for_the_best_hour() {
     let tenant = Tenant::start(
         1,

@@ -1,7 +1,11 @@
 //! A node whose store is slow: another program holds it.
 
-use super::{Json, json, start};
+use super::{Json, RawClient, json, start};
+use node::NodeOptions;
+use node::harness::Site;
+use playbook::Timestamp;
 use rusqlite::Connection;
+use storage::faulty::{Fault, Gate, Operation};
 
 const PLAYBOOK: &str = r#"
 tags: [{id: age, type: int}]
@@ -50,4 +54,22 @@ fn a_late_decision_falls_back_to_the_last_presented_offer() {
     let metrics = String::from_utf8(client.get("/metrics").body).unwrap();
     assert!(metrics.contains("node_fallbacks_total 1"), "{metrics}");
     node.stop().unwrap();
+}
+
+#[test]
+fn a_request_sets_its_own_deadline() {
+    let options =
+        NodeOptions { deadline_ms: 600_000, shard_count: 4, log: "error".into(), ..NodeOptions::default() };
+    let site = Site::new(Timestamp::parse("2031-03-10T12:00:00Z").unwrap(), options).with_playbook(PLAYBOOK);
+    let cluster = site.start(1);
+    let client = RawClient(cluster.nodes[0].address());
+    let decide = |request: Json| client.json("POST", "/v1/customers/ann/decisions", &request).json();
+    assert_eq!(decide(json!({"channel": "app", "deadline_ms": 0}))["code"], "bad_request");
+    assert!(decide(json!({"channel": "app", "deadline_ms": u32::MAX}))["decision_id"].is_string());
+    let gate = Gate::new();
+    site.store.queue(Operation::Save, Fault::HoldBefore(gate.clone()));
+    assert_eq!(decide(json!({"channel": "app", "fallback": true, "deadline_ms": 50}))["basis"], "fallback");
+    assert_eq!(decide(json!({"channel": "app", "deadline_ms": 50}))["status"], 503);
+    gate.open();
+    cluster.stop().unwrap();
 }

@@ -149,6 +149,7 @@ impl Core {
             dependencies;
         let call_limits = CallLimits {
             in_flight_max: options.in_flight_max,
+            thread_count: options.thread_count,
             deadline: Duration::from_millis(options.deadline_ms),
             retry_after_ms: options.retry_after_s.saturating_mul(1000),
         };

@@ -11,7 +11,7 @@ use futures_util::future::try_join_all;
 use parking_lot::{Mutex, MutexGuard};
 use scylla::statement::prepared::PreparedStatement;
 use scylla::value::CqlValue;
-use std::collections::HashMap;
+use std::collections::{BTreeSet, HashMap};
 use std::ops::RangeInclusive;
 use tokio::sync::RwLock;
 
@@ -88,10 +88,18 @@ impl Scylla {
     /// Flushes a customer's deferred removals before an erasure, since timer rows contain the customer id.
     pub(super) async fn flush_deferred_for(&self, customer: &str) -> Result<(), StoreError> {
         let belongs_to_customer = |(row, _): &&(TimerRow, i64)| *row.customer == *customer;
-        let shard =
-            self.timer_removals.lock().values().flatten().find(belongs_to_customer).map(|(row, _)| row.shard);
-        let Some(shard) = shard else { return Ok(()) };
-        self.write_with_deferred(shard, Vec::new()).await
+        let shards: BTreeSet<u32> = self
+            .timer_removals
+            .lock()
+            .values()
+            .flatten()
+            .filter(belongs_to_customer)
+            .map(|(row, _)| row.shard)
+            .collect();
+        for shard in shards {
+            self.write_with_deferred(shard, Vec::new()).await?;
+        }
+        Ok(())
     }
 
     /// On failure the removals are lost, and their timers fire spuriously after the shard's next read.

@@ -37,7 +37,10 @@ fn damage_is_reported_and_then_repaired() {
     let end_of_epoch = (2_i64 << 30) - 1;
     let at = cql.number(&format!("SELECT at FROM decisions WHERE {row} ALLOW FILTERING"));
     cql.run(&format!("DELETE FROM decisions WHERE {row} AND at = {at}"));
-    cql.run(&format!("DELETE FROM due_hours USING TIMESTAMP {end_of_epoch} WHERE shard IN (0, 1, 2, 3)"));
+    // Service timers, and bulk timers.
+    for shards in ["0, 1, 2, 3", "65536, 65537, 65538, 65539"] {
+        cql.run(&format!("DELETE FROM due_hours USING TIMESTAMP {end_of_epoch} WHERE shard IN ({shards})"));
+    }
     cql.run(&format!("DELETE c3 FROM customers USING TIMESTAMP {end_of_epoch} WHERE id = 'dee'"));
     cql.run("UPDATE customers SET state = 0x00 WHERE id = 'eve'");
     cql.run("UPDATE ownership SET epoch = 0 WHERE one = 'all' IF EXISTS");

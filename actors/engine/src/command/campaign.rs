@@ -4,6 +4,7 @@
 //! ([`crate::decision::totals`]). For scheduling, see `node_campaigns`.
 
 use crate::command::outcome::{Outcome, Turn};
+use crate::command::spreading::PausedWork;
 use crate::customer::Customer;
 use crate::customer::contact_history::Unit;
 use crate::customer::outbox::DeferredRequest;
@@ -24,7 +25,7 @@ use playbook::contact_rules::OnQuiet;
 
 /// The run's budget can't pay for the message.
 pub const OVER_BUDGET: InternedStr = "budget";
-/// The channel's queue is full, so the turn was discarded. The run retries it.
+/// The channel's queue is full, so the turn was discarded. The run or the timer retries it.
 pub const CHANNEL_BUSY: InternedStr = "channel_busy";
 /// A message was cancelled because its run has ended.
 pub const RUN_ENDED: InternedStr = "run_ended";
@@ -143,7 +144,8 @@ impl Customer {
         let Some(hold) = holds.on_run(&params.run).filter(|_| turn.now < deferred.give_up_at) else {
             return Some(deferred);
         };
-        let next_at = hold.next_check_at(self.id(), turn.now).min(deferred.give_up_at);
+        let paused = PausedWork::for_request(self.id(), &deferred.request, deferred.give_up_at);
+        let next_at = self.next_pause_check(hold, paused, turn);
         self.outbox.defer(DeferredRequest { next_at, ..deferred });
         None
     }

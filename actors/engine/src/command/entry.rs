@@ -4,7 +4,7 @@
 //! distinguishes it from a snapshot. For a customer's list of aliases, see `crate::customer::identity`.
 
 use crate::command::outcome::{Outcome, Turn};
-use crate::command::timer::TimerChanges;
+use crate::command::timer::{Timer, TimerChanges, TimerClass};
 use crate::command::{Command, Reply};
 use crate::customer::Customer;
 use crate::customer::alias::{ALIAS_VERSION, Alias, Merged};
@@ -62,10 +62,11 @@ impl StoredEntry {
                 let scheduled = customer.scheduled_work();
                 let (mut outcome, update) = apply_to_customer(&mut customer, command, via, turn);
                 outcome.has_new_unsent = scheduled.has_new_unsent(&customer);
+                let playbook = &turn.active.playbook;
                 outcome.timers = match &update {
-                    EntryUpdate::Delete => TimerChanges::between(scheduled.next_at(), None),
+                    EntryUpdate::Delete => TimerChanges::between(scheduled.timer(playbook), None),
                     EntryUpdate::Save(_) if !customer.is_schedule_untouched() => {
-                        TimerChanges::between(scheduled.next_at(), customer.next_due())
+                        TimerChanges::between(scheduled.timer(playbook), customer.timer(playbook))
                     }
                     EntryUpdate::Save(_) | EntryUpdate::Unchanged => TimerChanges::default(),
                 };
@@ -87,7 +88,8 @@ impl StoredEntry {
                     }
                     EntryUpdate::Delete => None,
                 };
-                outcome.timers = TimerChanges::between(before, next_at);
+                let timer = |at| Timer { at, class: TimerClass::Service };
+                outcome.timers = TimerChanges::between(before.map(timer), next_at.map(timer));
                 if let Command::Timer(fired_at) = command {
                     outcome.timers = outcome.timers.with_fired(*fired_at, next_at);
                 }

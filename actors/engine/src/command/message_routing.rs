@@ -4,6 +4,7 @@
 
 use crate::command::outcome::{Outcome, Turn};
 use crate::command::send_and_retry::{MessageToSend, PendingRequest, deferred_until};
+use crate::command::spreading::PausedWork;
 use crate::command::unit_reuse::unit_limits;
 use crate::command::{Reply, facts};
 use crate::customer::Customer;
@@ -148,9 +149,10 @@ impl Customer {
             }
             contact.units = units.iter().map(|taken| taken.unit.clone()).collect();
             let pause = find_blocking_hold(&contact, self, playbook, &turn.active.holds);
+            let paused = PausedWork::for_step(&id, &message.purpose, turn.now);
             let route = MessageRoute {
                 give_up_at: contact.expires_at.min(turn.now.plus_ms(adapter.give_up_after_ms)),
-                pause_check_at: pause.map(|pause| pause.next_check_at(&id, turn.now)),
+                pause_check_at: pause.map(|pause| self.next_pause_check(pause, paused, turn)),
                 fallback_channels: channels[ix + 1..].to_vec(),
                 contact,
                 units,

@@ -4,7 +4,7 @@
 //! The shard dispatches an [`OutboundMessage`] after the save. The contact id is its idempotency key at the gateway. Clearance is
 //! rechecked before every attempt ([`crate::decision::clearance`]). A contact that meets quiet hours is decided again when they
 //! end. A held contact keeps its slot and polls for release ([`playbook::base::hold`]). A message for the preferred channel falls
-//! back to the next one on failure. For ordering, see `super::sending_order`.
+//! back to the next one on failure. For ordering, see `super::sending_order`; for the times of deferred and held messages, `super::spreading`.
 
 use crate::command::at_most_once::{self, DOUBTFUL};
 use crate::command::campaign::RUN_ENDED;
@@ -12,6 +12,7 @@ use crate::command::dispatch_report::truncate_error;
 use crate::command::not_sent::DECIDED_AGAIN;
 use crate::command::outcome::{Outcome, Turn};
 use crate::command::respond::Response;
+use crate::command::spreading::PausedWork;
 use crate::command::unit_reuse::unit_limits;
 use crate::command::waiting::DelayReason;
 use crate::customer::Customer;
@@ -26,13 +27,14 @@ use crate::decision::blocklists::retry_after_ms;
 use crate::decision::clearance::{Objection, arrival_deadline, send_objections};
 use crate::decision::holds::{contact_hold_attributes, customer_keys, find_blocking_hold};
 use crate::decision::main_reason::main_reason;
-use crate::decision::{Decision, QuietHold};
+use crate::decision::protection::is_service;
+use crate::decision::{Decision, QuietHold, best_hour};
 use playbook::base::customer_id::CustomerId;
 use playbook::base::decision_request::{DecisionRequest, Delivery};
 use playbook::base::hold::HoldAttributes;
 use playbook::base::origin::Origin;
 use playbook::base::response::ResponseKind;
-use playbook::base::timestamp::Timestamp;
+use playbook::base::timestamp::{HOUR_MS, MINUTE_MS, Timestamp};
 use playbook::base::value::{Name, Value};
 use playbook::contact_rules::OnQuiet;
 use playbook::{Adapter, Destination};
@@ -75,6 +77,15 @@ pub struct OutboundMessage {
     pub traceparent: Option<Name>,
 }
 
+impl OutboundMessage {
+    /// Whether it is marketing or part of a campaign run, so that nobody is waiting for it.
+    pub fn is_bulk(&self) -> bool {
+        self.hold_attributes
+            .as_ref()
+            .is_some_and(|attributes| attributes.run.is_some() || !is_service(&self.purpose))
+    }
+}
+
 /// A message sent without a decision, such as by a journey step.
 #[derive(Clone, Debug, PartialEq)]
 pub struct MessageToSend {
@@ -106,7 +117,7 @@ impl Customer {
         let first = decision.items.first().and_then(|item| Some((item, item.contact_id.clone()?)));
         let Some((item, contact_id)) = first else {
             if let Some(quiet_hold) = quiet_hold.filter(|quiet_hold| quiet_hold.on_hit == OnQuiet::Defer) {
-                self.defer(pending, quiet_hold, QuietHold::for_blocklist(decision).is_some(), turn, outcome);
+                self.defer(pending, quiet_hold, decision, turn, outcome);
             } else if pending.give_up_at.is_some() {
                 // The caller of the first decision expects a message, so record that none is sent.
                 let code = main_reason(&decision.withheld, decision.basis);
@@ -143,14 +154,23 @@ impl Customer {
         &mut self,
         pending: &PendingRequest<'_>,
         quiet_hold: QuietHold,
-        awaits_blocklist: bool,
+        decision: &Decision,
         turn: Turn<'_>,
         outcome: &mut Outcome,
     ) {
         let delivery = Delivery::OutboxNow;
         let request = DecisionRequest { request_id: None, delivery, ..pending.request.clone() };
         match self.plan_deferral(&PendingRequest { request: &request, ..*pending }, quiet_hold, turn.now) {
-            Ok(deferred) => self.outbox.defer(DeferredRequest { awaits_blocklist, ..deferred }),
+            Ok(deferred) => {
+                let awaits_blocklist = QuietHold::for_blocklist(decision).is_some();
+                let mut latest = deferred.give_up_at;
+                if decision.withheld.iter().any(|withheld| *withheld.code == *best_hour::CODE) {
+                    let zone = self.zone(&turn.active.playbook, turn.now);
+                    let minute = zone.to_datetime(deferred.next_at.to_jiff()).minute();
+                    latest = latest.min(deferred.next_at.plus_ms(HOUR_MS - i64::from(minute) * MINUTE_MS));
+                }
+                self.defer_in_slot(DeferredRequest { awaits_blocklist, ..deferred }, latest, turn);
+            }
             Err(objection) => {
                 self.abandon_request(&request, objection.code, &objection.detail, turn, outcome);
             }
@@ -244,9 +264,15 @@ impl Customer {
         }
         let hold = find_blocking_hold(contact, self, playbook, &turn.active.holds);
         if let Some(hold) = hold.filter(|_| objections.is_empty()) {
-            let next_evaluation_at = hold.next_check_at(contact_id, turn.now);
+            let paused = PausedWork {
+                key: contact_id,
+                request: message.request.as_deref(),
+                purpose: Some(&contact.purpose),
+                give_up_at: message.give_up_at,
+            };
+            let next_at = self.next_pause_check(hold, paused, turn);
             if let Some(message) = self.outbox.message_mut(contact_id) {
-                message.next_at = next_evaluation_at.min(message.give_up_at);
+                message.next_at = next_at;
                 message.last_error = Some(truncate_error(&hold.description()));
             }
             return;
@@ -290,7 +316,8 @@ impl Customer {
         let Some(message) = self.outbox.message_mut(contact_id) else { return };
         if message.request.is_some() && !message.is_doubtful() && until < message.give_up_at {
             if let Some(deferred) = self.cancel_and_recover_request(contact_id, until, turn, outcome) {
-                self.outbox.defer(deferred);
+                let latest = deferred.give_up_at;
+                self.defer_in_slot(deferred, latest, turn);
             }
             return;
         }
@@ -338,7 +365,8 @@ impl Customer {
         let mut env = self.decision_env(turn);
         let (effective_request, effects) = self.decide_across_channels(&request, turn, &mut env);
         if let Some(hold) = effects.decision.holds.first().filter(|_| effects.decision.items.is_empty()) {
-            let next_at = hold.next_check_at(self.id(), turn.now).min(give_up_at);
+            let next_at =
+                self.next_pause_check(hold, PausedWork::for_request(self.id(), &request, give_up_at), turn);
             return self.outbox.defer(DeferredRequest {
                 request,
                 since,

@@ -8,29 +8,48 @@ use crate::command::outcome::{Outcome, Turn};
 use crate::customer::Customer;
 use playbook::base::timestamp::Timestamp;
 
+/// A customer's row in the due index.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Timer {
+    pub at: Timestamp,
+    pub class: TimerClass,
+}
+
+/// Timers of each class are stored and queued apart, so that a backlog of one does not delay the other.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum TimerClass {
+    /// Service messages and journeys, orders and billing.
+    Service,
+    /// Marketing and campaign runs.
+    Bulk,
+}
+
 /// How a turn moves its customer's row in the due index.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct TimerChanges {
     /// The timer to insert before the save.
-    pub to_insert: Option<Timestamp>,
+    pub to_insert: Option<Timer>,
     /// The timers to remove after the save.
-    pub to_remove: Vec<Timestamp>,
+    pub to_remove: Vec<Timer>,
+    /// Whether the turn is that of the customer's current timer, rather than a spurious one.
+    pub has_fired: bool,
 }
 
 impl TimerChanges {
     /// The changes that move the timer from `before` to `after`.
-    pub fn between(before: Option<Timestamp>, after: Option<Timestamp>) -> Self {
+    pub fn between(before: Option<Timer>, after: Option<Timer>) -> Self {
         if before == after {
             return TimerChanges::default();
         }
-        TimerChanges { to_insert: after, to_remove: before.into_iter().collect() }
+        TimerChanges { to_insert: after, to_remove: before.into_iter().collect(), has_fired: false }
     }
 
-    /// Also deletes the row that fired, unless the same time is due again.
+    /// Also deletes the row that fired, unless the same time is due again. Only the caller knows that row's class.
     #[must_use]
     pub fn with_fired(mut self, fired_at: Timestamp, after: Option<Timestamp>) -> Self {
-        if after != Some(fired_at) && !self.to_remove.contains(&fired_at) {
-            self.to_remove.push(fired_at);
+        self.has_fired = self.to_remove.iter().any(|timer| timer.at == fired_at);
+        if after != Some(fired_at) && !self.has_fired {
+            self.to_remove.push(Timer { at: fired_at, class: TimerClass::Service });
         }
         self
     }

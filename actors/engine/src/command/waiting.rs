@@ -44,6 +44,8 @@ playbook::string_enum! {
         Held = CODE,
         /// A blocklist is stale, or could not be read.
         Blocklist = "blocklist",
+        /// The run's deferred messages leave at its rate.
+        RunRate = "run_rate",
     }
 }
 
@@ -205,7 +207,7 @@ impl Customer {
         !objections.is_empty() && objections.iter().all(|objection| objection.on_hit == Some(OnQuiet::Defer))
     }
 
-    /// A deferred request waits for a blocklist, for quiet hours to end, or otherwise for the best hour.
+    /// A deferred request waits for a blocklist, for quiet hours to end, for the best hour, or for its slot in a run.
     fn pending_request(
         &self,
         deferred: &DeferredRequest,
@@ -232,6 +234,9 @@ impl Customer {
                 _ if deferred.awaits_blocklist => WaitReason::Blocklist,
                 true => WaitReason::QuietHours,
                 false if deferred.message.is_some() => WaitReason::QuietHours,
+                false if playbook.best_hour.is_none() && deferred.request.run.is_some() => {
+                    WaitReason::RunRate
+                }
                 false => WaitReason::BestHour,
             },
             attempts: 0,

@@ -1,12 +1,20 @@
 //! Computes a customer's next timer from the sections that schedule work.
 
+use crate::command::timer::{Timer, TimerClass};
 use crate::customer::Customer;
-use crate::customer::journey::Journeys;
+use crate::customer::journey::{JourneyInstance, Journeys};
 use crate::customer::orders::BillingWithOrders;
-use crate::customer::outbox::Outbox;
 use crate::customer::outbox::drafts::OutboxWithDrafts;
+use crate::customer::outbox::{Outbox, WaitingMessage};
 use crate::customer::section::Section;
-use playbook::base::timestamp::Timestamp;
+use crate::decision::protection::is_service;
+use playbook::Playbook;
+use playbook::base::decision_request::DecisionRequest;
+use playbook::base::timestamp::{DAY_MS, Timestamp};
+use playbook::base::version::ClusterVersion;
+
+/// A timer is a bulk timer only if no service work is due this soon after it, because that work waits until the timer has fired.
+const BULK_LAG_MS_MAX: i64 = DAY_MS;
 
 /// The sections that schedule work, as of the start of a turn. Decoded lazily.
 pub(crate) struct ScheduledWork {
@@ -18,6 +26,10 @@ pub(crate) struct ScheduledWork {
 impl ScheduledWork {
     pub fn next_at(&self) -> Option<Timestamp> {
         earliest(&self.outbox, &self.journeys, &self.billing)
+    }
+
+    pub fn timer(&self, playbook: &Playbook) -> Option<Timer> {
+        timer(&self.outbox, &self.journeys, &self.billing, playbook)
     }
 
     /// Whether the customer has gained an unsent message since the start of the turn.
@@ -42,7 +54,53 @@ pub(crate) fn earliest(
         .min()
 }
 
+fn timer(
+    outbox: &OutboxWithDrafts,
+    journeys: &Journeys,
+    billing: &BillingWithOrders,
+    playbook: &Playbook,
+) -> Option<Timer> {
+    let at = earliest(outbox, journeys, billing)?;
+    let is_service_message = |message: &&WaitingMessage| match &message.request {
+        // Without a purpose, the request may have selected a service offer.
+        Some(request) => is_service_request(request) || request.purpose.is_none(),
+        None => {
+            let draft = outbox.draft(&message.contact_id);
+            let instance = draft.and_then(|draft| draft.step.as_ref()?.instance.as_ref());
+            instance.is_none_or(|instance| sends_service(&instance.journey, playbook))
+        }
+    };
+    let messages = outbox.waiting().filter(is_service_message).map(|message| message.next_at);
+    let requests = outbox.deferred().filter(|deferred| is_service_request(&deferred.request));
+    let instances = journeys.running().filter(|instance| sends_service(&instance.journey, playbook));
+    let mut service_times = messages
+        .chain(requests.map(|deferred| deferred.next_at))
+        .chain(instances.filter_map(JourneyInstance::next_at))
+        .chain(billing.next_at())
+        .chain(billing.orders.next_at());
+    // An earlier release does not read bulk timers.
+    let is_bulk =
+        ClusterVersion::V2.is_active() && !service_times.any(|due| due.since_ms(at) < BULK_LAG_MS_MAX);
+    Some(Timer { at, class: if is_bulk { TimerClass::Bulk } else { TimerClass::Service } })
+}
+
+fn is_service_request(request: &DecisionRequest) -> bool {
+    request.run.is_none() && request.purpose.as_deref().is_some_and(is_service)
+}
+
+/// Whether a journey is a service journey or has a step that sends a service message. A removed one may have.
+fn sends_service(journey: &str, playbook: &Playbook) -> bool {
+    let offer_purpose = |id: &str| Some(&*playbook.offer(id)?.purpose);
+    playbook.journeys.get(journey).is_none_or(|journey| {
+        journey.is_service() || journey.sent_purposes(&offer_purpose).into_iter().any(is_service)
+    })
+}
+
 impl Customer {
+    pub(crate) fn timer(&self, playbook: &Playbook) -> Option<Timer> {
+        timer(&self.outbox, &self.journeys, &self.billing, playbook)
+    }
+
     pub(crate) fn scheduled_work(&self) -> ScheduledWork {
         ScheduledWork {
             outbox: self.outbox.clone(),

@@ -42,7 +42,7 @@ pub struct DecisionRequest {
 }
 
 /// The parameters that a campaign run adds to its decision requests.
-#[derive(Clone, Debug, Default, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, serde::Deserialize)]
 pub struct RunParams {
     pub run: Name,
     /// The length of a short link to this customer; 0: links stay as they are.
@@ -61,6 +61,36 @@ pub struct RunParams {
     /// Whether rules and texts read tags without consent to profiling. Since `ClusterVersion::V2`.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_notice: bool,
+    /// The run's rate, at which its deferred messages are spread; 0: they are not. Since `ClusterVersion::V2`.
+    #[serde(default, skip_serializing_if = "is_zero")]
+    pub per_second: u32,
+}
+
+fn is_zero(number: &u32) -> bool {
+    *number == 0
+}
+
+/// Rows are positional, so only trailing fields may be omitted.
+impl Serialize for RunParams {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        let has_rate = !is_zero(&self.per_second);
+        let has_flag = has_rate || self.is_notice;
+        let count = 6 + usize::from(has_flag) + usize::from(has_rate);
+        let mut fields = serializer.serialize_struct("RunParams", count)?;
+        fields.serialize_field("run", &self.run)?;
+        fields.serialize_field("link_chars", &self.link_chars)?;
+        fields.serialize_field("budgets", &self.budgets)?;
+        fields.serialize_field("parts_paid", &self.parts_charged)?;
+        fields.serialize_field("control_buckets", &self.control_buckets)?;
+        fields.serialize_field("is_recurring", &self.is_recurring)?;
+        if has_flag {
+            fields.serialize_field("is_notice", &self.is_notice)?;
+        }
+        if has_rate {
+            fields.serialize_field("per_second", &self.per_second)?;
+        }
+        fields.end()
+    }
 }
 
 /// Rows are positional. Unset trailing fields are omitted, so a request without them is encoded as in earlier releases.
@@ -210,7 +240,9 @@ mod tests {
         let keyed = DecisionRequest { contact_key: Some(u64::MAX), ..plain.clone() };
         let with_run = DecisionRequest { run: Some(Box::default()), ..plain.clone() };
         let resent = DecisionRequest { explicit_origin: Some(Box::new(Origin::Resend)), ..plain.clone() };
-        for request in [plain, filtered, keyed, with_run, resent] {
+        let params = RunParams { per_second: 20, ..RunParams::default() };
+        let with_rate = DecisionRequest { run: Some(Box::new(params)), ..plain.clone() };
+        for request in [plain, filtered, keyed, with_run, resent, with_rate] {
             let decoded: DecisionRequest = rmp_serde::from_slice(&encode(&request)).expect("readable");
             assert_eq!(decoded, request);
         }

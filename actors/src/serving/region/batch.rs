@@ -25,14 +25,11 @@ type BatchResults = Vec<Option<Result<CallResponse, TurnError>>>;
 /// Calls for the shards of one thread.
 type ThreadBatch = Vec<(Arc<RunningShard>, QueuedCall)>;
 
-/// Enqueues calls as bulk permits become free. After half of its remaining time a call proceeds without one, so loads cannot
-/// starve.
+/// Enqueues calls as bulk permits become free.
 async fn send_thread_batch(shared: Arc<SharedState>, thread_batch: ThreadBatch) {
     let started_at = Instant::now();
     for (running, queued_call) in thread_batch {
-        let timeout = queued_call.call.deadline.saturating_duration_since(started_at) / 2;
-        let permit = shared.bulk_turns.acquire(|| shared.uptime_ms());
-        let permit = tokio::time::timeout_at(started_at + timeout, permit).await.ok();
+        let permit = shared.bulk_permit(started_at, queued_call.call.deadline).await;
         running.shard.enqueue(QueuedCall { _bulk_permit: permit, ..queued_call });
     }
 }

@@ -3,27 +3,40 @@
 //! A shard is read on takeover and then about hourly, one hour ahead; turns report new timers directly. Pending timers thus cost
 //! almost nothing. Only the customer's turn removes a row, so timers fire at least once, and repeats are harmless. After
 //! downtime, overdue timers fire oldest first under a rate limit. A stuck timer occupies one slot and blocks no other.
+//!
+//! Service timers go before bulk timers, which keep a minimum share of the rate. Each class has its own slots.
 
 use crate::serving::call::{CallPriority, CallResponse, CustomerCall};
 use crate::serving::error::TurnError;
 use crate::serving::identity::{EntryRequest, EntryRouter};
 use crate::serving::metrics;
+use crate::serving::rate_limiter::RateLimiter;
 use crate::serving::region::Region;
 use crate::serving::timers::queue::{Row, ShardRead, TimerQueue};
+use crate::serving::timers::{self, CLASSES};
+use engine::command::campaign::CHANNEL_BUSY;
+use engine::command::timer::TimerClass;
 use engine::command::{Command, Reply};
 use futures_util::stream::{FuturesUnordered, StreamExt};
 use parking_lot::MutexGuard;
+use playbook::Name;
 use playbook::base::customer_id::CustomerId;
 use playbook::base::timestamp::Timestamp;
 use std::sync::Arc;
 use std::time::Duration;
 use storage::StoreError;
-use tokio::time::{Instant, Interval, MissedTickBehavior, interval, timeout};
+use tokio::time::{Instant, Interval, MissedTickBehavior, interval, sleep, timeout};
 
 /// The polling interval. A timer can be late by about this much.
 pub(crate) const POLL_INTERVAL: Duration = Duration::from_millis(250);
 
-/// Maximum shards read per round. At startup, 16,384 shards take a few seconds.
+/// The polling interval while timers are due, at which a service timer overtakes a backlog.
+const BUSY_POLL_INTERVAL: Duration = Duration::from_millis(20);
+
+/// While both classes are due, every fourth timer is a bulk timer.
+const BULK_SHARE_DIVISOR: usize = 4;
+
+/// Maximum shards read per round and class. At startup, 16,384 shards take a few seconds.
 pub(crate) const READS_PER_ROUND: usize = 1_024;
 
 /// Maximum concurrent shard reads.
@@ -52,69 +65,95 @@ impl TimerRound {
     }
 }
 
+/// The timers that a loop has started.
+#[derive(Default)]
+struct StartedTimers {
+    total: usize,
+    /// By class.
+    in_flight: [usize; CLASSES.len()],
+}
+
 impl Region {
     /// Reads and fires timers concurrently until the region stops. Each timer gets its own router, since its row may name an
     /// alias of another node's customer.
-    pub async fn run_timers<E: EntryRouter>(&self, new_router: impl Fn() -> E) {
-        tokio::join!(self.read_loop(), self.fire_loop(new_router));
+    pub async fn run_timers<E: EntryRouter>(&self, new_router: impl Fn(CallPriority) -> E) {
+        tokio::join!(
+            self.read_loop(TimerClass::Service),
+            self.read_loop(TimerClass::Bulk),
+            self.fire_loop(new_router)
+        );
     }
 
-    async fn read_loop(&self) {
+    async fn read_loop(&self, class: TimerClass) {
         let mut ticker = poll_ticker();
         while !self.is_stopping() {
             ticker.tick().await;
-            self.read_due(&mut TimerRound::default()).await;
+            self.read_due(class, &mut TimerRound::default()).await;
+            let lag_ms = self.timers(class).lag_ms((self.shared.clock)().ms());
+            metrics::set_timer_lag(class, lag_ms);
         }
     }
 
-    async fn fire_loop<E: EntryRouter>(&self, new_router: impl Fn() -> E) {
-        let mut ticker = poll_ticker();
-        let mut round = TimerRound::default();
-        let mut rows = Vec::new().into_iter();
+    async fn fire_loop<E: EntryRouter>(&self, new_router: impl Fn(CallPriority) -> E) {
+        let limiter = RateLimiter::full(POLL_INTERVAL);
+        let per_second = f64::from(self.shared.options.timers_per_second_max);
+        let started_at = Instant::now();
+        let mut started = StartedTimers::default();
         let mut firing = FuturesUnordered::new();
         while !self.is_stopping() {
-            tokio::select! {
-                _ = ticker.tick(), if rows.len() == 0 => {
-                    metrics::record_timers(round.fired, round.failed);
-                    round = TimerRound::default();
-                    rows = self.take_due().into_iter();
-                }
-                Some(is_done) = firing.next() => round.record(is_done),
+            while limiter.delay(started_at.elapsed()).is_zero()
+                && let Some((class, row)) = self.take_next(&mut started)
+            {
+                limiter.reserve(started_at.elapsed(), per_second);
+                firing.push(self.fire(class, row, new_router(timers::priority(class))));
             }
-            let free_slots = self.in_flight_max().saturating_sub(firing.len());
-            firing.extend(rows.by_ref().take(free_slots).map(|row| self.fire(row, new_router())));
+            tokio::select! {
+                biased;
+                Some((class, _)) = firing.next() => started.in_flight[class as usize] -= 1,
+                () = sleep(if self.has_due_timers() { BUSY_POLL_INTERVAL } else { POLL_INTERVAL }) => {}
+            }
         }
     }
 
     /// Runs one complete round within the configured limits and returns its counts. Reaches only this node's customers.
     pub async fn fire_due_timers(&self) -> TimerRound {
-        self.fire_due_timers_through(|| LocalRouter {
+        self.fire_due_timers_through(|priority| LocalRouter {
             region: self,
             deadline: Instant::now() + TIMER_TIMEOUT,
+            priority,
         })
         .await
     }
 
     /// Runs one round, reaching other nodes' customers through routers from `new_router`.
-    pub async fn fire_due_timers_through<E: EntryRouter>(&self, new_router: impl Fn() -> E) -> TimerRound {
+    pub async fn fire_due_timers_through<E: EntryRouter>(
+        &self,
+        new_router: impl Fn(CallPriority) -> E,
+    ) -> TimerRound {
         let mut round = TimerRound::default();
-        self.read_due(&mut round).await;
-        let due = self.take_due();
-        round.is_full = due.len() == self.timers_per_round();
-        let mut rows = due.into_iter();
-        let mut firing: FuturesUnordered<_> =
-            rows.by_ref().take(self.in_flight_max()).map(|row| self.fire(row, new_router())).collect();
-        while let Some(is_done) = firing.next().await {
-            round.record(is_done);
-            firing.extend(rows.next().map(|row| self.fire(row, new_router())));
+        for class in CLASSES {
+            self.read_due(class, &mut round).await;
         }
-        metrics::record_timers(round.fired, round.failed);
+        let mut started = StartedTimers::default();
+        let mut firing = FuturesUnordered::new();
+        loop {
+            while started.total < self.timers_per_round()
+                && let Some((class, row)) = self.take_next(&mut started)
+            {
+                firing.push(self.fire(class, row, new_router(timers::priority(class))));
+            }
+            let Some((class, is_done)) = firing.next().await else { break };
+            started.in_flight[class as usize] -= 1;
+            round.record(is_done);
+        }
+        round.is_full = started.total == self.timers_per_round();
         round
     }
 
     /// Whether any timer that has been read is due or still firing.
     pub fn has_due_timers(&self) -> bool {
-        self.timers().has_due((self.shared.clock)().ms())
+        let now_ms = (self.shared.clock)().ms();
+        CLASSES.into_iter().any(|class| self.timers(class).has_due(now_ms))
     }
 
     fn timers_per_round(&self) -> usize {
@@ -122,46 +161,61 @@ impl Region {
         (per_second * POLL_INTERVAL.as_millis() as usize / 1_000).max(1)
     }
 
-    fn in_flight_max(&self) -> usize {
-        self.shared.options.timers_in_flight_max.max(1)
-    }
-
     /// Whether this node may act for its customers.
     fn may_fire(&self) -> bool {
         !self.is_stopping() && self.shared.ownership.lease().is_valid_at(self.shared.uptime_ms())
     }
 
-    /// Dequeues the due rows for one round.
-    fn take_due(&self) -> Vec<Row> {
-        if self.may_fire() {
-            self.timers().take_due((self.shared.clock)().ms(), self.timers_per_round())
-        } else {
-            Vec::new()
+    /// Dequeues the next due row of a class that has a free slot, and counts it as started.
+    fn take_next(&self, started: &mut StartedTimers) -> Option<(TimerClass, Row)> {
+        if !self.may_fire() {
+            return None;
         }
+        let options = &self.shared.options;
+        let now_ms = (self.shared.clock)().ms();
+        let mut classes = CLASSES;
+        if (started.total + 1).is_multiple_of(BULK_SHARE_DIVISOR) {
+            classes.reverse();
+        }
+        let has_slot =
+            |class: &TimerClass| started.in_flight[*class as usize] < options.timers_in_flight_max.max(1);
+        let has_room = |channel: &Name| options.dispatcher.backlog.busy_for(channel).is_zero();
+        let take = |class| Some((class, self.timers(class).take_next(now_ms, has_room)?));
+        let (class, row) = classes.into_iter().filter(has_slot).find_map(take)?;
+        started.total += 1;
+        started.in_flight[class as usize] += 1;
+        Some((class, row))
     }
 
-    async fn read_due(&self, round: &mut TimerRound) {
+    async fn read_due(&self, class: TimerClass, round: &mut TimerRound) {
         if !self.may_fire() {
             return;
         }
         let placement = self.shared.ownership.placement();
         let local_node = self.shared.ownership.node();
-        self.timers().update_ownership(|shard| placement.owned_epoch(shard, local_node));
-        let shards = self.timers().take_reads((self.shared.clock)().ms(), READS_PER_ROUND);
+        let now = (self.shared.clock)();
+        let owned_count =
+            self.timers(class).update_ownership(|shard| placement.owned_epoch(shard, local_node));
+        if class == TimerClass::Bulk {
+            let node_share = f64::from(owned_count.max(1)) / f64::from(placement.shard_count().get());
+            self.shared.send_slots.update(node_share, now);
+        }
+        let shards = self.timers(class).take_reads(now.ms(), READS_PER_ROUND);
         let mut shards = shards.into_iter();
         let mut reads: FuturesUnordered<_> =
-            shards.by_ref().take(READS_IN_FLIGHT).map(|read| self.read_shard(read)).collect();
+            shards.by_ref().take(READS_IN_FLIGHT).map(|read| self.read_shard(class, read)).collect();
         while let Some(result) = reads.next().await {
             round.shards_read += usize::from(result.is_ok());
             round.failed += usize::from(result.is_err());
             if let Some(next) = shards.next() {
-                reads.push(self.read_shard(next));
+                reads.push(self.read_shard(class, next));
             }
         }
     }
 
-    async fn read_shard(&self, read: ShardRead) -> Result<(), StoreError> {
-        let query = self.shared.store.due(read.shard, read.until_ms, read.rows_max);
+    async fn read_shard(&self, class: TimerClass, read: ShardRead) -> Result<(), StoreError> {
+        let store = self.shared.store_for(timers::priority(class));
+        let query = store.due(timers::stored_shard(read.shard, class), read.until_ms, read.rows_max);
         let rows = match timeout(READ_TIMEOUT, query).await {
             Ok(rows) => rows,
             Err(_) => Err(StoreError::Unavailable("reading due timers timed out".to_owned())),
@@ -170,19 +224,19 @@ impl Region {
         match rows {
             Ok(rows) => {
                 let rows: Vec<Row> =
-                    rows.into_iter().map(|row| Row::new(row.shard, row.at_ms, row.customer)).collect();
-                self.timers().record_read(&read, &rows);
+                    rows.into_iter().map(|row| Row::new(read.shard, row.at_ms, row.customer)).collect();
+                self.timers(class).record_read(&read, &rows);
                 Ok(())
             }
             Err(error) => {
-                self.timers().record_read_failure(&read, now_ms);
+                self.timers(class).record_read_failure(&read, now_ms);
                 Err(error)
             }
         }
     }
 
-    /// Fires a timer and returns whether its row is finished. The next round drops the rows of shards that have moved.
-    async fn fire<E: EntryRouter>(&self, row: Row, router: E) -> bool {
+    /// Fires a timer and returns its class and whether its row is finished. The next round drops the rows of shards that have moved.
+    async fn fire<E: EntryRouter>(&self, class: TimerClass, row: Row, router: E) -> (TimerClass, bool) {
         let result = match CustomerId::new(&row.customer) {
             Some(customer) => {
                 let command = Arc::new(Command::Timer(Timestamp::from_ms(row.at_ms)));
@@ -193,18 +247,19 @@ impl Region {
             }
         };
         let is_due = |next_at: Option<Timestamp>| next_at.is_some_and(|at| at.ms() == row.at_ms);
-        let is_done = match result {
-            Ok(CallResponse { reply: Reply::TimerFired { next_at }, .. }) => !is_due(next_at),
-            Ok(_) => false,
-            Err(_) => false,
+        let (is_done, outcome) = match result.map(|response| response.reply) {
+            Ok(Reply::TimerFired { next_at }) if !is_due(next_at) => (true, "done"),
+            Ok(Reply::Refused(refusal)) if refusal.code == CHANNEL_BUSY => (false, CHANNEL_BUSY),
+            _ => (false, "failed"),
         };
+        metrics::record_timer(outcome);
         let now_ms = (self.shared.clock)().ms();
-        self.timers().record_fired(row, is_done, now_ms);
-        is_done
+        self.timers(class).record_fired(row, is_done, now_ms);
+        (class, is_done)
     }
 
-    fn timers(&self) -> MutexGuard<'_, TimerQueue> {
-        self.shared.timers.queue()
+    fn timers(&self, class: TimerClass) -> MutexGuard<'_, TimerQueue> {
+        self.shared.timers.queue(class)
     }
 }
 
@@ -218,6 +273,7 @@ pub(crate) fn poll_ticker() -> Interval {
 pub(crate) struct LocalRouter<'a> {
     region: &'a Region,
     deadline: Instant,
+    priority: CallPriority,
 }
 
 impl EntryRouter for LocalRouter<'_> {
@@ -226,7 +282,7 @@ impl EntryRouter for LocalRouter<'_> {
     async fn run_turn(&self, request: EntryRequest) -> Result<CallResponse, TurnError> {
         let EntryRequest { customer, via, command } = request;
         let deadline = self.deadline;
-        let priority = CallPriority::Bulk;
+        let priority = self.priority;
         self.region.call(CustomerCall { customer, via, traceparent: None, command, deadline, priority }).await
     }
 }

@@ -9,22 +9,31 @@ use crate::serving::shard::Shard;
 use crate::serving::shard::turn::{as_not_applied, to_turn_error, with_store_timeout};
 use crate::serving::span::TraceSpan;
 use crate::serving::timers::queue::Row;
+use crate::serving::timers::{self, stored_shard};
+use engine::command::Command;
 use engine::command::entry::StoredEntry;
+use engine::command::timer::{Timer, TimerChanges, TimerClass};
 use playbook::base::customer_id::CustomerId;
-use playbook::base::timestamp::Timestamp;
+use playbook::base::timestamp::HOUR_MS;
+use playbook::base::version::ClusterVersion;
 use storage::TimerRow;
 use tokio::time::Instant;
 
 /// All timer rows use the same key, since a customer has a single timer.
 const KEY: &str = "wake";
 
-/// The row for an entry's next timer, or `None` if nothing is scheduled.
+/// The row for an entry's next timer, or `None` if nothing is scheduled. Without a playbook to tell, it is a service timer.
 pub fn due_row(id: &CustomerId, entry: &StoredEntry, shard: u32) -> Option<TimerRow> {
-    entry.next_due(id).map(|at| row(shard, id, at))
+    entry.next_due(id).map(|at| row(shard, id, Timer { at, class: TimerClass::Service }))
 }
 
-fn row(shard: u32, customer: &CustomerId, at: Timestamp) -> TimerRow {
-    TimerRow { shard, at_ms: at.ms(), customer: customer.to_arc(), key: KEY.to_owned() }
+fn row(shard: u32, customer: &CustomerId, timer: Timer) -> TimerRow {
+    TimerRow {
+        shard: stored_shard(shard, timer.class),
+        at_ms: timer.at.ms(),
+        customer: customer.to_arc(),
+        key: KEY.to_owned(),
+    }
 }
 
 impl Shard {
@@ -32,10 +41,10 @@ impl Shard {
     pub(super) async fn store_timer(
         &self,
         call: &CustomerCall,
-        due_at: Option<Timestamp>,
+        timer: Option<Timer>,
     ) -> Result<(), TurnError> {
-        let Some(at) = due_at else { return Ok(()) };
-        let rows = self.due_rows(&call.customer, vec![at]);
+        let Some(timer) = timer else { return Ok(()) };
+        let rows = vec![row(self.id.0, &call.customer, timer)];
         let span = TraceSpan::for_store_request("store timer", call.traceparent.as_ref());
         let result = with_store_timeout(
             call.deadline,
@@ -49,7 +58,8 @@ impl Shard {
             Some(Err(error)) => return Err(as_not_applied(to_turn_error(error, self.id.0))),
             None => return Err(TurnError::Unavailable("writing the timer index timed out".to_owned())),
         }
-        self.shared.timers.schedule(self.id, self.epoch, call.customer.to_arc(), at.ms());
+        let queued = Row::new(self.id.0, timer.at.ms(), call.customer.to_arc());
+        self.shared.timers.queue(timer.class).schedule(self.epoch, &queued);
         Ok(())
     }
 
@@ -66,15 +76,34 @@ impl Shard {
         metrics::record_timer_removal(matches!(result, Some(Ok(()))));
     }
 
-    /// Cancels the retry timer of a message whose result is known. Returns the rows that are still to be removed.
-    pub(super) fn cancel_timers(&self, rows: Vec<TimerRow>) -> Vec<TimerRow> {
-        for row in &rows {
-            self.shared.timers.queue().remove(&Row::new(row.shard, row.at_ms, row.customer.clone()));
+    /// The rows that a saved turn has made obsolete, as far as the store does not remove them along with a later write.
+    pub(super) fn finished_rows(&self, call: &CustomerCall, changes: &TimerChanges) -> Vec<TimerRow> {
+        let mut immediate = Vec::new();
+        let mut deferred = Vec::new();
+        let to_row =
+            |timer| Some(row(self.id.0, &call.customer, timer)).filter(|_| changes.to_insert != Some(timer));
+        for &timer in &changes.to_remove {
+            match *call.command {
+                Command::Timer(at) if at == timer.at => {
+                    immediate.extend(to_row(Timer { at, class: timers::class(call.priority) }));
+                }
+                // The retry timer of a message whose result is known.
+                Command::Dispatched(_) => {
+                    let queued = Row::new(self.id.0, timer.at.ms(), call.customer.to_arc());
+                    self.shared.timers.queue(timer.class).remove(&queued);
+                    deferred.extend(to_row(timer));
+                }
+                _ => immediate.extend(to_row(timer)),
+            }
+            // After an upgrade, a restore or a playbook change, the row may be in the other class. It would keep the id until it fires.
+            if ClusterVersion::V2.is_active() && timer.at.since_ms((self.shared.clock)()) > HOUR_MS {
+                let others = timers::CLASSES.into_iter().filter(|class| *class != timer.class);
+                deferred.extend(others.filter_map(|class| to_row(Timer { class, ..timer })));
+            }
         }
-        self.shared.store.defer_timer_removal(self.fence(), rows)
-    }
-
-    pub(super) fn due_rows(&self, customer: &CustomerId, times: Vec<Timestamp>) -> Vec<TimerRow> {
-        times.into_iter().map(|at| row(self.id.0, customer, at)).collect()
+        if !deferred.is_empty() {
+            immediate.extend(self.shared.store.defer_timer_removal(self.fence(), deferred));
+        }
+        immediate
     }
 }

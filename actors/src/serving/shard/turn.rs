@@ -2,16 +2,18 @@
 //!
 //! Start reading here. The reply is sent only after the save, so it never reflects state that a crash could lose.
 
-use crate::serving::call::{CallResponse, CustomerCall};
+use crate::serving::call::{CallPriority, CallResponse, CustomerCall};
 use crate::serving::error::TurnError;
 use crate::serving::metrics;
 use crate::serving::shard::{Shard, list_index};
 use crate::serving::span::{SpanKind, TraceSpan};
+use crate::serving::timers::queue::Row;
 use engine::command::addresses::AddressLookups;
 use engine::command::campaign::CHANNEL_BUSY;
 use engine::command::entry::{EntryUpdate, StoredEntry};
 use engine::command::outcome::{Outcome, Turn};
 use engine::command::send_and_retry::OutboundMessage;
+use engine::command::timer::{TimerChanges, TimerClass};
 use engine::command::{Command, Receipt, Reply};
 use engine::customer::fact;
 use engine::customer::snapshot::Snapshot;
@@ -22,7 +24,6 @@ use engine::decision::totals::UnitsLeft;
 use learning::definitions::DefinitionKey;
 use playbook::base::customer_id::CustomerId;
 use playbook::base::limits::{CONSENT_RESERVE_BYTES, SNAPSHOT_BYTES_MAX};
-use playbook::base::timestamp::Timestamp;
 use std::borrow::Cow;
 use std::cmp::Ordering;
 use std::future::Future;
@@ -64,21 +65,17 @@ impl Shard {
         let span = TraceSpan::child("turn", SpanKind::Internal, &mut call.traceparent);
         span.record("rapport.command", turn_metrics.command);
         span.record("rapport.shard", i64::from(self.id.0));
-        let mut finished_timers = Vec::new();
-        let result = self.apply_and_save(&call, &mut finished_timers).await;
+        let mut timers = TimerChanges::default();
+        let result = self.apply_and_save(&call, &mut timers).await;
         span.end(turn_metrics.record(result.as_ref().err(), started_at.elapsed()));
-        let mut finished_timers =
-            if result.is_ok() { self.due_rows(&call.customer, finished_timers) } else { Vec::new() };
-        if !finished_timers.is_empty() && matches!(*call.command, Command::Dispatched(_)) {
-            finished_timers = self.cancel_timers(finished_timers);
-        }
+        let finished_timers = if result.is_ok() { self.finished_rows(&call, &timers) } else { Vec::new() };
         (result, finished_timers)
     }
 
     async fn apply_and_save(
         &self,
         call: &CustomerCall,
-        finished_timers: &mut Vec<Timestamp>,
+        timers: &mut TimerChanges,
     ) -> Result<CallResponse, TurnError> {
         if Instant::now() >= call.deadline {
             return Err(TurnError::DeadlinePassed);
@@ -89,7 +86,7 @@ impl Shard {
             return self.erase(call, &customer).await;
         }
         let (mut outcome, update) = self.apply_within_quotas(call, &customer).await?;
-        *finished_timers = std::mem::take(&mut outcome.timers.to_remove);
+        *timers = TimerChanges { to_remove: std::mem::take(&mut outcome.timers.to_remove), ..outcome.timers };
         let is_new_customer = customer.stored.is_none() && matches!(update, EntryUpdate::Save(_));
         let mut former_list_rows = Vec::new();
         if let EntryUpdate::Save(snapshot) = &update
@@ -221,7 +218,8 @@ impl Shard {
         misses: &mut Vec<DefinitionKey>,
     ) -> Result<(Outcome, EntryUpdate), TurnError> {
         let before = active.snapshot.as_ref().map_err(TurnError::clone)?;
-        let playbook = self.shared.playbook.current();
+        let mut playbook = self.shared.playbook.current();
+        playbook.send_slots = Some(Arc::clone(&self.shared.send_slots));
         let now = (self.shared.clock)();
         let result = catch_unwind(AssertUnwindSafe(|| {
             let id = &call.customer;
@@ -246,22 +244,31 @@ impl Shard {
                 Outcome::refused("customer_too_large", too_large_message(snapshot.len())),
                 EntryUpdate::Unchanged,
             )),
-            _ if self.overruns_channel(&call.command, &outcome) => {
+            _ if self.waits_for_channel(call, &outcome) => {
                 Ok((Outcome::refused(CHANNEL_BUSY, "the channel's queue is full"), EntryUpdate::Unchanged))
             }
             update => Ok((outcome, update)),
         }
     }
 
-    /// Whether a campaign run would add a message to a busy channel. Only the outcome names the channel of a journey or a preference.
-    fn overruns_channel(&self, command: &Command, outcome: &Outcome) -> bool {
-        let is_campaign_run = match command {
-            Command::Decide(request) => request.run.is_some(),
-            command => matches!(command, Command::EnterJourney(_)),
-        };
+    /// Whether a campaign run or a bulk timer would add a message to a busy channel. Such a timer is parked until the channel has room.
+    /// Only the outcome names the channel of a journey or a preference.
+    fn waits_for_channel(&self, call: &CustomerCall, outcome: &Outcome) -> bool {
         let backlog = &self.shared.options.dispatcher.backlog;
-        is_campaign_run
-            && outcome.dispatches.iter().any(|message| !backlog.busy_for(&message.channel).is_zero())
+        let find_busy =
+            || outcome.dispatches.iter().find(|message| !backlog.busy_for(&message.channel).is_zero());
+        match &*call.command {
+            Command::Decide(request) => request.run.is_some() && find_busy().is_some(),
+            Command::EnterJourney(_) => find_busy().is_some(),
+            Command::Timer(at) if call.priority == CallPriority::Bulk && outcome.timers.has_fired => {
+                let may_wait = outcome.dispatches.iter().all(OutboundMessage::is_bulk);
+                let Some(message) = find_busy().filter(|_| may_wait) else { return false };
+                let row = Row::new(self.id.0, at.ms(), call.customer.to_arc());
+                self.shared.timers.queue(TimerClass::Bulk).record_busy_channel(&row, &message.channel);
+                true
+            }
+            _ => false,
+        }
     }
 
     /// Stores the timer, saves, and settles units of quotas. A save with an unknown outcome consumes its units.

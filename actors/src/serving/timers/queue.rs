@@ -2,8 +2,11 @@
 //!
 //! The store is the source of truth: a missing row is found by the next read, and an extra one fires spuriously. A backlog too
 //! large for memory is processed as a k-way merge: a shard is reread when its oldest unread row would be next.
+//!
+//! A row whose message found its channel busy is parked until the channel has room. Rows for other channels pass it.
 
 use cluster::{Epoch, ShardId};
+use playbook::Name;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
@@ -13,6 +16,8 @@ const LOOKAHEAD_MS: i64 = 3_600_000;
 const ROWS_PER_READ: usize = 512;
 /// Maximum rows in memory, at about 100 bytes each. Beyond that, the rows due last are left for a later read.
 const ROWS_MAX: usize = 100_000;
+/// No shard is read while this many rows are parked, because most of what it returned would not fit in memory.
+const PARKED_MAX: usize = ROWS_MAX / 2;
 /// The initial delay of the exponential backoff after a failed timer or read.
 const RETRY_MS: i64 = 5_000;
 const RETRY_MS_MAX: i64 = 600_000;
@@ -49,15 +54,18 @@ pub struct TimerQueue {
     shards: Vec<ShardTimers>,
     rows: BTreeMap<Row, TimerAttempt>,
     waiting: BTreeSet<(i64, Row)>,
+    /// By the channel that they wait for. No set is empty.
+    parked: BTreeMap<Name, BTreeSet<(i64, Row)>>,
     /// Breaks ties between shards whose rows are equally old. Rotates, so that no shard starves.
     first_shard: usize,
 }
 
-#[derive(Clone, Copy)]
 struct TimerAttempt {
-    /// `None` while in flight.
+    /// `None` while in flight or parked.
     at_ms: Option<i64>,
     failed_count: u32,
+    /// The channel that the latest attempt found busy.
+    busy_channel: Option<Name>,
 }
 
 #[derive(Clone)]
@@ -90,14 +98,17 @@ impl TimerQueue {
             shards: vec![ShardTimers::new(None); shard_count as usize],
             rows: BTreeMap::new(),
             waiting: BTreeSet::new(),
+            parked: BTreeMap::new(),
             first_shard: 0,
         }
     }
 
-    /// Applies ownership changes: rereads shards with a new epoch, and drops the rows of lost shards.
-    pub fn update_ownership(&mut self, owned_epoch: impl Fn(ShardId) -> Option<Epoch>) {
+    /// Applies ownership changes: rereads shards with a new epoch, and drops the rows of lost shards. Returns the number of owned shards.
+    pub fn update_ownership(&mut self, owned_epoch: impl Fn(ShardId) -> Option<Epoch>) -> u32 {
+        let mut owned_count = 0;
         for ix in 0..self.shards.len() as u32 {
             let epoch = owned_epoch(ShardId(ix));
+            owned_count += u32::from(epoch.is_some());
             if self.shards[ix as usize].epoch == epoch {
                 continue;
             }
@@ -106,6 +117,7 @@ impl TimerQueue {
             rows.iter().for_each(|row| self.remove(row));
             self.shards[ix as usize] = ShardTimers::new(epoch);
         }
+        owned_count
     }
 
     /// Schedules a newly stored row, unless a later read will load it.
@@ -119,6 +131,9 @@ impl TimerQueue {
 
     /// The shards due for a read, those with the oldest rows first. Rows added from now on are merged with the result.
     pub fn take_reads(&mut self, now_ms: i64, shards_max: usize) -> Vec<ShardRead> {
+        if self.parked.values().map(BTreeSet::len).sum::<usize>() >= PARKED_MAX {
+            return Vec::new();
+        }
         // Skip shards whose unread rows are behind a full batch of older rows in memory.
         let next_ms = self.waiting.iter().nth(ROWS_PER_READ).map_or(i64::MAX, |(at_ms, _)| *at_ms);
         let count = self.shards.len();
@@ -167,37 +182,55 @@ impl TimerQueue {
         }
     }
 
-    /// Takes the due rows, oldest first. They are in flight until [`TimerQueue::record_fired`].
-    pub fn take_due(&mut self, now_ms: i64, rows_max: usize) -> Vec<Row> {
-        let mut due = Vec::new();
-        while due.len() < rows_max {
-            let Some((at_ms, _)) = self.waiting.first() else { break };
-            if *at_ms > now_ms {
-                break;
-            }
-            let Some((_, row)) = self.waiting.pop_first() else { break };
-            if let Some(attempt) = self.rows.get_mut(&row) {
-                attempt.at_ms = None;
-            }
-            due.push(row);
+    /// Takes a parked row whose channel has room, or else the oldest due row. It is in flight until [`TimerQueue::record_fired`].
+    pub fn take_next(&mut self, now_ms: i64, has_room: impl Fn(&Name) -> bool) -> Option<Row> {
+        let released = self.parked.iter().filter(|(channel, _)| has_room(channel));
+        let row = match released.filter_map(|(_, rows)| rows.first()).min() {
+            Some((_, row)) => row.clone(),
+            None if self.waiting.first()?.0 <= now_ms => self.waiting.pop_first()?.1,
+            None => return None,
+        };
+        let attempt = self.rows.get_mut(&row)?;
+        attempt.at_ms = None;
+        if let Some(channel) = attempt.busy_channel.take() {
+            self.unpark(&channel, &row);
         }
-        due
+        Some(row)
     }
 
-    /// Whether any row is due or in flight.
+    /// Whether any row is due, parked or in flight.
     pub fn has_due(&self, now_ms: i64) -> bool {
         self.rows.len() > self.waiting.len()
             || self.waiting.first().is_some_and(|(at_ms, _)| *at_ms <= now_ms)
     }
 
-    /// Finishes a row in flight, or schedules its retry.
+    /// For how long the oldest row that waits, in memory or unread, has been due.
+    pub fn lag_ms(&self, now_ms: i64) -> i64 {
+        let in_memory = self.parked.values().chain([&self.waiting]).filter_map(|rows| Some(rows.first()?.0));
+        let unread = self.shards.iter().map(|shard| shard.read_at_ms).filter(|at_ms| *at_ms != IMMEDIATELY);
+        in_memory.chain(unread).min().map_or(0, |at_ms| now_ms.saturating_sub(at_ms).max(0))
+    }
+
+    /// Makes a row in flight wait for a channel once its attempt has ended.
+    pub fn record_busy_channel(&mut self, row: &Row, channel: &Name) {
+        if let Some(attempt) = self.rows.get_mut(row) {
+            attempt.busy_channel = Some(Name::clone(channel));
+        }
+    }
+
+    /// Finishes a row in flight, parks it, or schedules its retry.
     pub fn record_fired(&mut self, row: Row, is_done: bool, now_ms: i64) {
         if is_done {
             return self.remove(&row);
         }
         let Some(attempt) = self.rows.get_mut(&row) else { return };
+        if let Some(channel) = &attempt.busy_channel {
+            self.parked.entry(Name::clone(channel)).or_default().insert((row.at_ms, row));
+            return;
+        }
         let at_ms = now_ms.saturating_add(retry_ms(attempt.failed_count));
-        *attempt = TimerAttempt { at_ms: Some(at_ms), failed_count: attempt.failed_count + 1 };
+        attempt.at_ms = Some(at_ms);
+        attempt.failed_count += 1;
         self.waiting.insert((at_ms, row));
     }
 
@@ -206,6 +239,17 @@ impl TimerQueue {
         self.shards[row.shard as usize].row_count -= 1;
         if let Some(at_ms) = attempt.at_ms {
             self.waiting.remove(&(at_ms, row.clone()));
+        }
+        if let Some(channel) = attempt.busy_channel {
+            self.unpark(&channel, row);
+        }
+    }
+
+    fn unpark(&mut self, channel: &Name, row: &Row) {
+        let Some(rows) = self.parked.get_mut(channel) else { return };
+        rows.remove(&(row.at_ms, row.clone()));
+        if rows.is_empty() {
+            self.parked.remove(channel);
         }
     }
 
@@ -225,7 +269,10 @@ impl TimerQueue {
         }
         self.shards[row.shard as usize].row_count += 1;
         self.waiting.insert((row.at_ms, row.clone()));
-        self.rows.insert(row.clone(), TimerAttempt { at_ms: Some(row.at_ms), failed_count: 0 });
+        self.rows.insert(
+            row.clone(),
+            TimerAttempt { at_ms: Some(row.at_ms), failed_count: 0, busy_channel: None },
+        );
     }
 
     /// Brings the shard's next read forward, for a row that does not fit in memory.
@@ -254,6 +301,12 @@ mod tests {
         fn read(&self, read: &ShardRead) -> Vec<Row> {
             let due = self.0.iter().filter(|row| row.shard == read.shard && row.at_ms < read.until_ms);
             due.take(read.rows_max).cloned().collect()
+        }
+    }
+
+    impl TimerQueue {
+        fn take_due(&mut self, now_ms: i64, rows_max: usize) -> Vec<Row> {
+            std::iter::from_fn(|| self.take_next(now_ms, |_| true)).take(rows_max).collect()
         }
     }
 
@@ -381,6 +434,21 @@ mod tests {
             (5..=8).contains(&(failed_attempts / failing.len())),
             "{failed_attempts} attempts in ten minutes"
         );
+    }
+
+    #[test]
+    fn a_parked_row_waits_for_its_channel_and_counts_as_lag() {
+        let mut queue = owned_queue();
+        (1..=3).for_each(|n| queue.schedule(OWNED_EPOCH, &row(0, n.into(), n)));
+        for fired in queue.take_due(9, 2) {
+            queue.record_busy_channel(&fired, &"sms".into());
+            queue.record_fired(fired, false, 9);
+        }
+        assert_eq!([(); 2].map(|()| queue.take_next(9, |_| false)), [Some(row(0, 3, 3)), None]);
+        assert_eq!(queue.lag_ms(9), 8);
+        queue.remove(&row(0, 1, 1));
+        assert_eq!(queue.take_due(9, 9), [row(0, 2, 2)]);
+        assert_eq!(queue.lag_ms(9), 0);
     }
 
     #[test]

@@ -29,7 +29,7 @@ caps: [{id: month4, match: "c.purpose == 'marketing'", subject: customer, limit:
 "#;
 
 fn core(store: &Arc<Faulty>) -> web::Data<Core> {
-    let options = NodeOptions::default();
+    let options = NodeOptions::default().with_machine_defaults();
     let now = Timestamp::parse("2026-11-10T12:00:00Z").expect("a time");
     let clock: Clock = Arc::new(move || now);
     let shared: Arc<dyn Store> = Arc::clone(store) as _;
@@ -68,9 +68,15 @@ async fn decided_too_late(core: &web::Data<Core>, store: &Faulty, request: Decis
     send_command(core, &customer, Command::PutConsents(vec![granted])).await;
     let gate = Gate::new();
     store.queue(Operation::Save, Fault::HoldBefore(gate.clone()));
-    let answer = decide_or_fall_back(core, &TagMask::new(Caller::Anonymous, None), &customer, request)
-        .await
-        .expect("an answer");
+    let answer = decide_or_fall_back(
+        core,
+        &TagMask::new(Caller::Anonymous, None),
+        &customer,
+        request,
+        Duration::from_secs(5),
+    )
+    .await
+    .expect("an answer");
     let body = to_bytes(answer.http.into_body()).await.unwrap_or_else(|_| panic!("a body"));
     let answer: Json = serde_json::from_slice(&body).expect("JSON");
     assert_eq!(answer["basis"], "fallback", "{answer}");
@@ -107,8 +113,14 @@ async fn invalid_request_is_still_rejected() {
         ..DecisionRequest::new("sms", Direction::Inbound)
     };
     let ann = CustomerId::new("ann").expect("an id");
-    let refused = decide_or_fall_back(&core, &TagMask::new(Caller::Anonymous, None), &ann, request)
-        .await
-        .expect_err("refused");
+    let refused = decide_or_fall_back(
+        &core,
+        &TagMask::new(Caller::Anonymous, None),
+        &ann,
+        request,
+        Duration::from_secs(5),
+    )
+    .await
+    .expect_err("refused");
     assert_eq!(refused.code(), "not_outbound");
 }

@@ -296,7 +296,7 @@ impl QueueWorker {
         let hash = CustomerId::hash_of(&message.contact_id).wrapping_add(message.attempt.into());
         let Some(key) = CustomerId::new(&sessions[(hash % sessions.len() as u64) as usize]) else { return };
         let relay = Command::Relay(Box::new(message.clone()), queued.epoch);
-        let reply = router.call(&key, relay, Priority::Event).await.map(|response| response.reply);
+        let reply = router.call(&key, relay, call_priority(message)).await.map(|response| response.reply);
         if let Ok(Reply::Relayed { busy_ms }) = &reply {
             let backlog = &self.context.core.state::<Gateway>().sink.backlog;
             backlog.pause(&self.channel, Duration::from_millis(*busy_ms));
@@ -321,7 +321,7 @@ impl QueueWorker {
     async fn claim(&self, queued: &QueuedMessage) -> bool {
         let OutboundMessage { customer, contact_id, attempt, .. } = &queued.message;
         let claim = Command::ClaimAttempt(AttemptClaim { contact_id: contact_id.clone(), attempt: *attempt });
-        match self.context.router.call(customer, claim, Priority::Event).await {
+        match self.context.router.call(customer, claim, call_priority(&queued.message)).await {
             Ok(response) if response.reply == (Reply::Dispatched { recorded: true }) => return true,
             Ok(_) => metrics::count_message("superseded"),
             Err(error) => {
@@ -355,7 +355,7 @@ impl QueueWorker {
             return Ok(());
         }
         let clearance = Command::Clearance(message.contact_id.clone());
-        let response = self.context.router.call(&message.customer, clearance, Priority::Event).await;
+        let response = self.context.router.call(&message.customer, clearance, call_priority(message)).await;
         match response.map_err(|error| format!("its consent could not be checked: {error}"))?.reply {
             Reply::Clearance(objections) => {
                 let opt_out = objections
@@ -444,7 +444,8 @@ impl QueueWorker {
     async fn deliver_result(&self, queued: &QueuedMessage, command: &Command, tries: u32) {
         for round in 1..=tries {
             let router = &self.context.router;
-            match router.call(&queued.message.customer, command.clone(), Priority::Event).await {
+            match router.call(&queued.message.customer, command.clone(), call_priority(&queued.message)).await
+            {
                 Ok(_) => return,
                 // Other errors are permanent, or the router has already retried until the deadline.
                 Err(CallError::Turn(
@@ -457,6 +458,11 @@ impl QueueWorker {
             }
         }
     }
+}
+
+/// The turns that a message causes have the priority of the work that created it.
+fn call_priority(message: &OutboundMessage) -> Priority {
+    if message.is_bulk() { Priority::Batch } else { Priority::Event }
 }
 
 fn failure_code(result: &DispatchResult) -> Option<&'static str> {

@@ -50,7 +50,6 @@ impl NodeOptions {
             return invalid(&format!("{name} must be {min} to {ROWS_DAYS_MAX} days"));
         }
         let counts = [
-            ("thread_count", self.thread_count as u64),
             ("resident_bytes_max", self.resident_bytes_max),
             ("body_bytes_max", self.body_bytes_max as u64),
             ("playbook_bytes_max", self.playbook_bytes_max as u64),

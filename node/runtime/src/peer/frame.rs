@@ -5,15 +5,17 @@
 //! of their Rust names.
 
 use crate::call_error::CallError;
+use crate::routing::Priority;
 use actors::serving::call::CallResponse;
 use bytes::Bytes;
-use cluster::NodeId;
 pub use cluster::command::PROTOCOL;
+use cluster::{Epoch, NodeId};
 use engine::command::export::{Export, ExportPayload};
 use engine::command::view::CustomerView;
 use engine::command::{Command, Reply};
 use playbook::base::customer_id::CustomerId;
 use playbook::base::identity::AliasRoute;
+use playbook::base::version::ClusterVersion;
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
 
@@ -88,6 +90,15 @@ pub struct RoutedCall {
     pub epoch: u64,
     #[serde(rename = "asked")]
     pub call: PeerCall,
+    /// Since `ClusterVersion::V2`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub priority: Option<Priority>,
+}
+
+impl RoutedCall {
+    pub fn new(call: PeerCall, epoch: Epoch, priority: Priority) -> Self {
+        RoutedCall { epoch: epoch.0, call, priority: ClusterVersion::V2.is_active().then_some(priority) }
+    }
 }
 
 /// The wire form of a call.

@@ -7,6 +7,7 @@ use super::handshake::Handshake;
 use super::tls::Tls;
 use super::{PeerError, PeerHandler, PeerLimits, Peers};
 use crate::call_error::CallError;
+use crate::routing::Priority;
 use actors::serving::call::CallResponse;
 use actors::serving::error::TurnError;
 use bytes::Bytes;
@@ -90,7 +91,11 @@ fn frames() -> Vec<Frame> {
     let plain = [
         Frame::Hello(hello),
         Frame::Refused("why".into()),
-        Frame::Request { id: 1, timeout_ms: 2, calls: vec![RoutedCall { epoch: 3, call: call("hm") }] },
+        Frame::Request {
+            id: 1,
+            timeout_ms: 2,
+            calls: vec![RoutedCall::new(call("hm"), Epoch(3), Priority::Batch)],
+        },
         Frame::Response { id: 1, outcomes: vec![successful_outcome()] },
         Frame::Cluster(vec![0, 255, 7]),
         Frame::Ping,
@@ -122,7 +127,11 @@ fn wire_names_are_stable() {
         command: Arc::new(Command::View),
     };
     check(
-        Frame::Request { id: 1, timeout_ms: 2, calls: vec![RoutedCall { epoch: 3, call: view }] },
+        Frame::Request {
+            id: 1,
+            timeout_ms: 2,
+            calls: vec![RoutedCall { epoch: 3, call: view, priority: None }],
+        },
         json!({"Ask": {"id": 1, "left_ms": 2, "calls": [
             {"epoch": 3, "asked": {"customer": "ann", "via": null, "command": "View"}}
         ]}}),
@@ -200,7 +209,7 @@ impl PeerHandler for Echo {
             if let Some(held) = held {
                 held.notified().await;
             }
-            let echo = |RoutedCall { epoch, call }: RoutedCall| {
+            let echo = |RoutedCall { epoch, call, .. }: RoutedCall| {
                 let refusal = CommandError { code: "echo", detail: format!("{:?}", call.command) };
                 let customer = call.customer;
                 let reply = Reply::Refused(refusal);
@@ -261,7 +270,8 @@ pub(super) async fn call_peer_at(
     what: PeerCall,
 ) -> Result<CallOutcome, PeerError> {
     let to = node(name);
-    let asking = from.send_call(address, &to, what, Epoch(6), Instant::now() + Duration::from_secs(10));
+    let routed = RoutedCall::new(what, Epoch(6), Priority::Event);
+    let asking = from.send_call(address, &to, routed, Instant::now() + Duration::from_secs(10));
     timeout(PATIENCE, asking).await.expect("an answer or none, in time")
 }
 
@@ -309,7 +319,7 @@ async fn multiplexed_calls_each_get_their_own_reply() {
     b.set_handler(Arc::new(Echo::default()));
     let address = format!("localhost:{}", b.address().expect("TCP").port());
     let batch = |count: u64| -> Vec<RoutedCall> {
-        (0..count).map(|n| RoutedCall { epoch: n, call: call(&format!("text {n}")) }).collect()
+        (0..count).map(|n| RoutedCall::new(call(&format!("text {n}")), Epoch(n), Priority::Batch)).collect()
     };
     let ask = async |count| {
         let deadline = Instant::now() + Duration::from_secs(10);
@@ -408,7 +418,9 @@ async fn missing_reply_is_lost_and_unreachable_peer_is_not_sent() {
     b.set_handler(Arc::new(Echo { held: Some(Arc::default()), ..Echo::default() }));
     let address = b.address().expect("TCP").to_string();
     let deadline = Instant::now() + Duration::from_millis(100);
-    let lost = a.send_call(&address, &node("b"), call("x"), Epoch(1), deadline).await;
+    let lost = a
+        .send_call(&address, &node("b"), RoutedCall::new(call("x"), Epoch(1), Priority::Event), deadline)
+        .await;
     assert!(matches!(lost, Err(PeerError::OutcomeUnknown(_))), "{lost:?}");
     let cut = async {
         tokio::time::sleep(Duration::from_millis(50)).await;

@@ -1,8 +1,10 @@
-//! Admission control: bounds the calls in flight, and sheds load by priority.
+//! Admission control: bounds the calls in flight, by priority.
 //!
-//! The region separately bounds the queues of each shard and customer.
+//! An overload is usually detected earlier, by [`super::shedding`]. The region separately bounds the queues of each shard and customer.
 
 use actors::serving::call::CallPriority;
+use engine::command::Command;
+use playbook::Playbook;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
@@ -12,16 +14,16 @@ use tokio::time::{Instant, timeout_at};
 /// How long a partly admitted batch waits for more permits. Its remaining calls would otherwise have to queue again.
 const BATCH_WAIT_MAX: Duration = Duration::from_millis(50);
 
-/// How urgent a call is.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+/// How urgent a call is. Since `ClusterVersion::V2`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
 pub enum Priority {
-    /// Bulk input: streams, batches and imports. Retried automatically.
+    /// Bulk work: streams, batches, imports, campaigns and their timers. Retried automatically.
     Batch,
     /// Single events and other writes.
     Event,
     /// A decision for which a user is waiting.
     Decision,
-    /// A care agent who is talking to the customer.
+    /// A care agent who is talking to the customer, an erasure or a service timer.
     Care,
 }
 
@@ -42,6 +44,29 @@ impl Priority {
             Priority::Decision => 95,
             Priority::Care => 100,
         }
+    }
+}
+
+/// Whether a command is refused last, whatever its caller's priority: it fulfils a legal duty, or completes work that has begun.
+pub(super) fn is_essential(command: &Command, playbook: Option<&Playbook>) -> bool {
+    let starts_regulatory_journey = |kind: &str| {
+        playbook.is_some_and(|playbook| {
+            playbook.journeys.on_event(kind).any(|journey| &*journey.purpose == "regulatory")
+        })
+    };
+    match command {
+        Command::PutConsents(records) => records.iter().any(|record| record.state.is_opt_out()),
+        Command::Decide(request) => request.run.is_none() && request.purpose.as_deref() == Some("regulatory"),
+        Command::Events(events) => events.iter().any(|event| starts_regulatory_journey(&event.kind)),
+        // A text reply may be an opt-out.
+        Command::ReceiveText(_) | Command::Erase | Command::LogErasureRequest(_) | Command::Journal(_) => {
+            true
+        }
+        Command::Identity(_) | Command::Timer(_) | Command::ReportOrder(_) => true,
+        Command::Relay(..) | Command::Clearance(_) | Command::ClaimAttempt(_) | Command::Dispatched(_) => {
+            true
+        }
+        _ => false,
     }
 }
 

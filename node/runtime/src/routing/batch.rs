@@ -148,7 +148,8 @@ impl Router {
         let customer_call = |(call, epoch): &(BatchCall<'_>, Epoch)| {
             let customer = call.customer.clone();
             let command = Arc::clone(&call.command);
-            let AdmittedCall { deadline, priority, .. } = call.admitted;
+            let deadline = call.admitted.deadline;
+            let priority = call.admitted.priority.store_priority();
             (CustomerCall { customer, via: None, traceparent: None, command, deadline, priority }, *epoch)
         };
         let calls = batch.iter().map(customer_call).collect();
@@ -166,7 +167,11 @@ impl Router {
         let routed_call = |(call, epoch): &(BatchCall<'_>, Epoch)| {
             let customer = call.customer.clone();
             let command = Arc::clone(&call.command);
-            RoutedCall { epoch: epoch.0, call: PeerCall { customer, via: None, traceparent: None, command } }
+            RoutedCall::new(
+                PeerCall { customer, via: None, traceparent: None, command },
+                *epoch,
+                call.admitted.priority,
+            )
         };
         let calls = batch.iter().map(routed_call).collect();
         match peers.send_batch(&address, node, calls, last_deadline(&batch)).await {

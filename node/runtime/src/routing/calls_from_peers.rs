@@ -2,12 +2,13 @@
 //!
 //! Such calls are never forwarded again, so a call takes at most one hop. A rejection names the owner in this node's view.
 
+use super::admission::Priority;
 use super::router::Router;
 use crate::call_error::CallError;
 use crate::jobs::Jobs;
 use crate::peer::PeerHandler;
 use crate::peer::frame::{CallOutcome, Frame, OwnerHint, PeerCall, RoutedCall};
-use actors::serving::call::{CallPriority, CallResponse, CustomerCall};
+use actors::serving::call::{CallResponse, CustomerCall};
 use cluster::Epoch;
 use futures_util::future::BoxFuture;
 use std::sync::{Arc, OnceLock};
@@ -106,14 +107,26 @@ impl Router {
             Ok(region) => region,
             Err(error) => return calls.iter().map(|_| Err(error.clone())).collect(),
         };
-        // Peers batch calls only for bulk loads.
-        let priority = if calls.len() > 1 { CallPriority::Bulk } else { CallPriority::Interactive };
-        let with_deadline = |RoutedCall { epoch, call: PeerCall { customer, via, traceparent, command } }| {
+        let priority = match &calls[..] {
+            // A call without a priority may be the care desk's.
+            [routed] => routed.priority.unwrap_or(Priority::Care),
+            // Peers batch calls only for bulk loads.
+            _ => Priority::Batch,
+        };
+        let with_deadline = |RoutedCall { epoch, call, .. }| {
+            let PeerCall { customer, via, traceparent, command } = call;
+            let priority = priority.store_priority();
             (CustomerCall { customer, via, traceparent, command, deadline, priority }, Epoch(epoch))
         };
         match <[RoutedCall; 1]>::try_from(calls) {
             Ok([routed]) => {
-                self.admission.count_live_call();
+                if self.shedder.should_refuse(priority) && !self.is_essential(&routed.call.command) {
+                    return vec![Err(self.overloaded())];
+                }
+                if priority != Priority::Batch {
+                    self.admission.count_live_call();
+                }
+                let _timed = self.shedder.start_call(priority);
                 let (call, epoch) = with_deadline(routed);
                 vec![region.serve_call(call, epoch, self.deadline).await]
             }

@@ -3,14 +3,15 @@
 //! A call takes at most one hop: the receiving node either serves it or names the shard's owner. A call that was certainly not applied is
 //! retried until its deadline, so that callers do not notice shard handovers. See [`CallError::is_safe_to_retry`].
 
-use super::admission::{Admission, AdmissionPermit, Priority};
+use super::admission::{Admission, AdmissionPermit, Priority, is_essential};
 use super::batch::missing_response;
 use super::local::LocalRegion;
 use super::node_state::NodeState;
 use super::relay::RelayedWork;
+use super::shedding::{IN_FLIGHT_MIN_PER_THREAD, LoadShedder};
 use crate::call_error::CallError;
 use crate::metrics;
-use crate::peer::frame::{CallOutcome, OwnerHint, PeerCall};
+use crate::peer::frame::{CallOutcome, OwnerHint, PeerCall, RoutedCall};
 use crate::peer::{PeerError, Peers};
 use actors::serving::call::{CallPriority, CallResponse, CustomerCall};
 use actors::serving::error::TurnError;
@@ -37,6 +38,8 @@ const RETRY_DELAY_MAX: Duration = Duration::from_millis(160);
 #[derive(Clone, Copy, Debug)]
 pub struct CallLimits {
     pub in_flight_max: usize,
+    /// The threads that serve requests.
+    pub thread_count: usize,
     /// How long a call may take.
     pub deadline: Duration,
     /// The retry delay suggested to rejected callers.
@@ -58,6 +61,7 @@ pub struct Router {
     /// How long a call may take.
     pub(super) deadline: Duration,
     pub(super) admission: Admission,
+    pub(super) shedder: LoadShedder,
     retry_after_ms: u64,
 }
 
@@ -70,6 +74,7 @@ impl Router {
             relay_queues: Mutex::default(),
             deadline: limits.deadline,
             admission: Admission::new(limits.in_flight_max),
+            shedder: LoadShedder::new(IN_FLIGHT_MIN_PER_THREAD * limits.thread_count.max(2)),
             retry_after_ms: limits.retry_after_ms,
         }
     }
@@ -102,8 +107,20 @@ impl Router {
         command: Command,
         priority: Priority,
     ) -> LocalBoxFuture<'a, Result<CallResponse, CallError>> {
+        self.call_within(customer, command, priority, self.deadline)
+    }
+
+    /// Like [`Router::call`], but no turn starts after `timeout`, if that is shorter than the node's own.
+    pub fn call_within<'a>(
+        &'a self,
+        customer: &'a CustomerId,
+        command: Command,
+        priority: Priority,
+        timeout: Duration,
+    ) -> LocalBoxFuture<'a, Result<CallResponse, CallError>> {
         Box::pin(async move {
-            let admitted = self.admit(priority)?;
+            let mut admitted = self.admit_unless_shed(priority, || self.is_essential(&command))?;
+            admitted.deadline -= self.deadline.saturating_sub(timeout);
             let customer = admitted.resolve_id(customer).await?;
             actors::serving::identity::call(&admitted, &customer, Arc::new(command)).await
         })
@@ -111,8 +128,26 @@ impl Router {
 
     /// Admits one call, which may run several turns before its deadline. On error, nothing was applied.
     pub fn admit(&self, priority: Priority) -> Result<AdmittedCall<'_>, CallError> {
+        self.admit_unless_shed(priority, || false)
+    }
+
+    /// An essential call that its priority does not admit is admitted like one of the care desk, but still runs at its own priority.
+    fn admit_unless_shed(
+        &self,
+        priority: Priority,
+        is_essential: impl Fn() -> bool,
+    ) -> Result<AdmittedCall<'_>, CallError> {
         self.node.require_region()?;
-        self.begin_call(self.admission.admit(priority).ok_or_else(|| self.overloaded())?, priority)
+        let is_shed = self.shedder.should_refuse(priority);
+        let permit = if is_shed { None } else { self.admission.admit(priority) };
+        match permit.or_else(|| is_essential().then(|| self.admission.admit(Priority::Care))?) {
+            Some(permit) => self.begin_call(permit, priority),
+            None => Err(self.overloaded()),
+        }
+    }
+
+    pub(super) fn is_essential(&self, command: &Command) -> bool {
+        is_essential(command, self.node.playbook().as_ref().map(|active| &*active.playbook))
     }
 
     /// Admits one call of bulk input. Waits for a permit up to the call timeout, so that bulk senders get backpressure instead of
@@ -134,16 +169,10 @@ impl Router {
     fn begin_call(&self, permit: AdmissionPermit, priority: Priority) -> Result<AdmittedCall<'_>, CallError> {
         let deadline = Instant::now() + self.deadline;
         let region = self.node.require_region()?;
-        Ok(AdmittedCall {
-            router: self,
-            region,
-            deadline,
-            priority: priority.store_priority(),
-            _permit: Some(permit),
-        })
+        Ok(AdmittedCall { router: self, region, deadline, priority, _permit: Some(permit) })
     }
 
-    fn overloaded(&self) -> CallError {
+    pub(super) fn overloaded(&self) -> CallError {
         metrics::count_refused_call();
         TurnError::Overloaded { queue: "the node's calls in flight", retry_after_ms: self.retry_after_ms }
             .into()
@@ -163,7 +192,7 @@ impl Router {
     pub fn fire_timers(&self) -> LocalBoxFuture<'_, ()> {
         Box::pin(async move {
             let Ok(region) = self.node.require_region() else { return };
-            region.region.run_timers(|| self.timer_call(&region)).await;
+            region.region.run_timers(|priority| self.timer_call(&region, priority)).await;
         })
     }
 
@@ -171,17 +200,18 @@ impl Router {
     pub fn fire_timers_once(&self) -> LocalBoxFuture<'_, bool> {
         Box::pin(async move {
             let Ok(region) = self.node.require_region() else { return false };
-            let round = region.region.fire_due_timers_through(|| self.timer_call(&region)).await;
+            let round =
+                region.region.fire_due_timers_through(|priority| self.timer_call(&region, priority)).await;
             round.fired > 0 || region.region.has_due_timers()
         })
     }
 
-    fn timer_call(&self, region: &Arc<LocalRegion>) -> AdmittedCall<'_> {
+    fn timer_call(&self, region: &Arc<LocalRegion>, priority: CallPriority) -> AdmittedCall<'_> {
         AdmittedCall {
             router: self,
             region: Arc::clone(region),
             deadline: Instant::now() + TIMER_TIMEOUT,
-            priority: CallPriority::Bulk,
+            priority: if priority == CallPriority::Bulk { Priority::Batch } else { Priority::Care },
             _permit: None,
         }
     }
@@ -203,7 +233,7 @@ pub struct AdmittedCall<'a> {
     router: &'a Router,
     pub(super) region: Arc<LocalRegion>,
     pub(super) deadline: Instant,
-    pub(super) priority: CallPriority,
+    pub(super) priority: Priority,
     /// `None` for timers, which have their own limits.
     _permit: Option<AdmissionPermit>,
 }
@@ -273,8 +303,9 @@ impl AdmittedCall<'_> {
             traceparent,
             command,
             deadline: self.deadline,
-            priority: self.priority,
+            priority: self.priority.store_priority(),
         };
+        let _timed = self.router.shedder.start_call(self.priority);
         let result = self.region.serve_call(call, epoch, self.router.deadline).await;
         result.map_err(|error| (error, None))
     }
@@ -291,8 +322,9 @@ impl AdmittedCall<'_> {
         metrics::count_forwarded_calls(1);
         let span = TraceSpan::child("forward", SpanKind::Client, &mut call.traceparent);
         span.record("rapport.owner", tracing::field::display(&owner.node));
+        let call = RoutedCall::new(call, owner.epoch, self.priority);
         let result: Result<CallResponse, FailedAttempt> =
-            match peers.send_call(&address, &owner.node, call, owner.epoch, self.deadline).await {
+            match peers.send_call(&address, &owner.node, call, self.deadline).await {
                 Ok(CallOutcome::Succeeded(response)) => Ok(response.into()),
                 Ok(CallOutcome::Failed { error, hint }) => Err((error, hint)),
                 Ok(CallOutcome::Relayed(_)) => Err((missing_response(), None)),
@@ -306,5 +338,77 @@ impl AdmittedCall<'_> {
             };
         span.end(result.as_ref().err().map(|(error, _)| error.code()));
         result
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::routing::test_node;
+    use actors::serving::options::Clock;
+    use engine::command::event::Event;
+    use playbook::base::consent::{ConsentRecord, ConsentState};
+    use playbook::base::decision_request::{DecisionRequest, Direction};
+    use playbook::{Timestamp, Value};
+    use storage::{Memory, Store};
+
+    const PLAYBOOK: &str = "tags: [{id: age, type: int}]
+events: [{type: roaming}, {type: usage}]
+offers: [{id: a, value: {clv: 1}}]
+journeys: [{id: prices, purpose: regulatory, entry: {on: roaming}, steps: [{id: out, exit: done}]}]
+";
+
+    #[actix_web::test]
+    async fn opt_outs_erasures_and_regulatory_messages_are_refused_last() {
+        let now = Timestamp::from_ms(1_800_000_000_000);
+        let clock: Clock = Arc::new(move || now);
+        let store: Arc<dyn Store> = Arc::new(Memory::default());
+        let router =
+            test_node::router(&test_node::with_playbook(&store, &clock, PLAYBOOK), Duration::from_secs(60));
+        let _in_flight = Vec::from_iter(std::iter::from_fn(|| router.admit(Priority::Decision).ok()));
+        let consent = |state| {
+            Command::PutConsents(vec![ConsentRecord {
+                purpose: "marketing".into(),
+                channel: "any".into(),
+                state,
+                basis: None,
+                source: None,
+                text_version: None,
+                at: now,
+                expires_at: None,
+                zone_shift_ms: 0,
+            }])
+        };
+        let event = |kind: &str| {
+            let data = Value::Null;
+            Command::Events(vec![Event {
+                id: "e1".into(),
+                source: "/t".into(),
+                kind: kind.into(),
+                at: None,
+                data,
+            }])
+        };
+        let decision = |purpose: &str| {
+            let request = DecisionRequest::new("sms", Direction::Outbound);
+            Command::Decide(Box::new(DecisionRequest { purpose: Some(purpose.into()), ..request }))
+        };
+        let ann = CustomerId::new("ann").expect("an id");
+        for (command, is_served) in [
+            (consent(ConsentState::Granted), false),
+            (consent(ConsentState::Withdrawn), true),
+            (event("usage"), false),
+            (event("roaming"), true),
+            (decision("marketing"), false),
+            (decision("regulatory"), true),
+            (Command::Erase, true),
+        ] {
+            let result = router.call(&ann, command.clone(), Priority::Event).await;
+            assert_eq!(
+                result.err().map(|error| error.code()),
+                (!is_served).then_some("overloaded"),
+                "{command:?}"
+            );
+        }
     }
 }

@@ -46,5 +46,8 @@ pub fn with_playbook(store: &Arc<dyn Store>, clock: &Clock, playbook: &str) -> A
 
 /// Creates a router for the node, with a small in-flight limit.
 pub fn router(node: &Arc<NodeState>, deadline: Duration) -> Arc<Router> {
-    Arc::new(Router::new(Arc::clone(node), CallLimits { in_flight_max: 8, deadline, retry_after_ms: 1_000 }))
+    Arc::new(Router::new(
+        Arc::clone(node),
+        CallLimits { in_flight_max: 8, thread_count: 1, deadline, retry_after_ms: 1_000 },
+    ))
 }

@@ -250,7 +250,7 @@ pub fn all(client: &RawClient) -> Vec<Body> {
                 "channel": "sms", "placement": "home", "direction": "outbound", "purpose": "service",
                 "context": {"place": {"lat": 48.1, "lon": 11.5}, "session": {"page": "plans"}, "line": "l1"},
                 "limit": 3, "request_id": "r1", "line": "l1", "deliver": false, "precomputed": false,
-                "fallback": false, "look": false, "offers": ["data-xl"]
+                "fallback": false, "deadline_ms": 60_000, "look": false, "offers": ["data-xl"]
             }),
             &[
                 "offers",
@@ -265,6 +265,7 @@ pub fn all(client: &RawClient) -> Vec<Body> {
                 "deliver",
                 "precomputed",
                 "fallback",
+                "deadline_ms",
                 "look",
             ],
         ),

@@ -8,6 +8,7 @@ use super::queued::{TOO_LATE, offer_key};
 use super::steps::DEFINITION_RETRY_MS;
 use crate::command::outcome::{Outcome, Turn};
 use crate::command::send_and_retry::PendingRequest;
+use crate::command::spreading::PausedWork;
 use crate::customer::Customer;
 use crate::customer::journey::{JourneyInstance, SENDING_DELAY_MS_MAX};
 use crate::customer::outbox::UnsentMessage;
@@ -170,7 +171,11 @@ impl Customer {
         }
         let hold_attributes = offer_hold_attributes(offer, &request.channel, self);
         if let Some(hold) = turn.active.holds.find_blocking(&hold_attributes) {
-            return (NextAttempt::Delayed(hold.next_check_at(self.id(), turn.now)), Some(holds::CODE.into()));
+            let paused = PausedWork::for_step(self.id(), &offer.purpose, turn.now);
+            return (
+                NextAttempt::Delayed(self.next_pause_check(hold, paused, turn)),
+                Some(holds::CODE.into()),
+            );
         }
         if let Some(capped) = step.capped.filter(|_| self.is_capped(offer, turn)) {
             let resume_at = turn.now.plus_ms(capped.after_ms);
