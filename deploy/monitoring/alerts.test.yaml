@@ -26,6 +26,7 @@ tests:
       - {series: 'node_feed_behind_seconds{job="rapport",feed="warehouse"}', values: '30x200'}
       - {series: 'node_consumer_lag_seconds{job="rapport",name="results"}', values: '1x60 20 150 200 1x137'}
       - {series: 'node_consumer_lag_seconds{job="rapport",name="hubs"}', values: '0+60x200'}
+      - {series: 'actors_timer_lag_seconds{job="rapport",class="bulk"}', values: '0+60x50 0x150'}
       - {series: 'node_certificate_days_left{job="rapport"}', values: '300x200'}
       - {series: 'node_http_certificate_days_left{job="rapport"}', values: '60x200'}
       - {series: 'node_store_traces_left{job="rapport"}', values: '1x60 0x140'}
@@ -151,6 +152,7 @@ tests:
       - {series: 'node_source_records_total{job="rapport",source="orders",outcome="dead_letter"}', values: '0+1x200'}
       - {series: 'node_feed_behind_seconds{job="rapport",feed="warehouse"}', values: '0+60x200'}
       - {series: 'node_consumer_lag_seconds{job="rapport",name="results"}', values: '0+60x200'}
+      - {series: 'actors_timer_lag_seconds{job="rapport",instance="n1",class="service"}', values: '90x200'}
       - {series: 'node_certificate_days_left{job="rapport"}', values: '20x200'}
       - {series: 'node_http_certificate_days_left{job="rapport"}', values: '-1x200'}
       - {series: 'node_store_traces_left{job="rapport"}', values: '1x200'}
@@ -176,6 +178,7 @@ tests:
           - {labels: '{alertname="RapportEventsUnusable",source="orders",severity="ticket"}', value: 1}
           - {labels: '{alertname="RapportFeedBehind",feed="warehouse",severity="ticket"}', value: 1}
           - {labels: '{alertname="RapportConsumerBehind",severity="ticket"}', value: 1}
+          - {labels: '{alertname="RapportTimersLate",instance="n1",severity="ticket"}', value: 1}
           - {labels: '{alertname="RapportErasureOverdue",severity="ticket"}', value: 1}
           - {labels: '{alertname="RapportCertificateEnds",severity="ticket"}', value: 1}
           - {labels: '{alertname="RapportHttpCertificateEnds",severity="ticket"}', value: 1}

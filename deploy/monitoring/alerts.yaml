@@ -282,6 +282,19 @@ groups:
             job list` on that node shows the error.
           runbook_url: docs/how-to/background-jobs.md#consumer-lag
 
+      - alert: RapportTimersLate
+        expr: |
+          max by (namespace, instance, class) (
+            actors_timer_lag_seconds{job="rapport",class="service"} > 60 or actors_timer_lag_seconds{job="rapport",class="bulk"} > 3600
+          )
+        for: 5m
+        labels: {severity: ticket}
+        annotations:
+          summary: "The {{ $labels.class }} timers of {{ $labels.instance }} are {{ $value | humanizeDuration }} late"
+          description: >-
+            Journey steps, retries and deferred messages wait, and may expire. Raise wakes_per_second_max, or the rate of a busy channel.
+          runbook_url: docs/how-to/slow-or-failing-requests.md#late-timers
+
       - alert: RapportCertificateEnds
         expr: node_certificate_days_left{job="rapport"} < 21
         labels: {severity: ticket}
