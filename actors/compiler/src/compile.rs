@@ -52,7 +52,7 @@ pub use edition_changes::edition_changes;
 pub use mails::with_builtin_layout;
 pub use times::{DAYS, duration_ms, span_minutes};
 
-use crate::source::{self, Source};
+use crate::source::{self, Located, Source};
 use crate::text::{self, DiagnosticSink, FilePosition, VersionLimit};
 use context::CompileContext;
 use playbook::base::sort::SharedSort;
@@ -317,7 +317,8 @@ fn compile_sections(
     );
     let explore = policy::explore(source, &mut cx);
     let family_max = family_max(source, &mut cx);
-    let approvals = approvals(source, &mut cx);
+    let campaign_approvals = approvals("campaign_approvals", source.campaign_approvals.as_ref(), &mut cx);
+    let approvals = approvals("approvals", source.approvals.as_ref(), &mut cx);
     let journey_dependencies = journeys::JourneyDependencies {
         events: &events,
         zone: &tenant.zone,
@@ -381,6 +382,7 @@ fn compile_sections(
         models,
         family_max,
         approvals,
+        campaign_approvals,
         channels,
         billing,
         orders,
@@ -445,11 +447,11 @@ fn family_max(source: &Source, cx: &mut CompileContext<'_>) -> usize {
     })
 }
 
-fn approvals(source: &Source, cx: &mut CompileContext<'_>) -> usize {
-    let Some(raw) = &source.approvals else { return 0 };
+fn approvals(key: &str, raw: Option<&Located<i64>>, cx: &mut CompileContext<'_>) -> usize {
+    let Some(raw) = raw else { return 0 };
     usize::try_from(raw.value).ok().filter(|count| *count <= APPROVALS_MAX).unwrap_or_else(|| {
         let fix = format!("give a number from 0 to {APPROVALS_MAX}");
-        cx.error(raw.at, format!("approvals is {}", raw.value), fix);
+        cx.error(raw.at, format!("{key} is {}", raw.value), fix);
         0
     })
 }

@@ -131,6 +131,9 @@ pub struct Source {
     pub segments: Vec<Segment>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub approvals: Option<Located<i64>>,
+    /// Since `ClusterVersion::V2`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub campaign_approvals: Option<Located<i64>>,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub models: Vec<Model>,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]

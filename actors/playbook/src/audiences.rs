@@ -35,6 +35,8 @@ pub enum Audience {
     Rule {
         /// The rule, with the audiences that it names expanded.
         expr: Expr,
+        /// The rule as it was written.
+        text: Name,
         /// The rule as it was written, unless it reads a private tag.
         public_text: Name,
     },

@@ -39,6 +39,8 @@ pub struct Extras {
     pub variants: Vec<Variant>,
     /// Whether the offer is a candidate only while the customer is at a journey step that offers it.
     pub journey_only: bool,
+    /// Whether the offer is a candidate only in a campaign run that names it.
+    pub campaign_only: bool,
     /// The use case that limits the rollout; `None` if there is none or it is fully rolled out.
     pub use_case: Option<UseCase>,
     pub response_windows: ResponseWindows,
@@ -101,6 +103,7 @@ impl Extras {
             audience_min: _,
             variants: _,
             journey_only,
+            campaign_only,
             use_case,
             response_windows: _,
             order: _,
@@ -113,6 +116,7 @@ impl Extras {
             || !hours.is_empty()
             || trigger.is_some()
             || *journey_only
+            || *campaign_only
             || use_case.is_some()
     }
 }

@@ -145,6 +145,8 @@ pub struct Playbook {
     pub family_max: usize,
     /// How many people besides its author have to approve the playbook that follows this one.
     pub approvals: usize,
+    /// How many people besides its authors have to approve a campaign.
+    pub campaign_approvals: usize,
     /// Channels by name. Empty: any channel named by an offer is taken as inbound and outbound.
     pub channels: BTreeMap<Name, Channel>,
     /// The adapter for billing events; `None`: billing polls.

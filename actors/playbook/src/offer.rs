@@ -153,6 +153,12 @@ impl Offer {
         self.extras.as_ref()?.use_case.as_ref()
     }
 
+    /// Whether only a campaign run that names the offer sends it.
+    #[inline]
+    pub fn is_campaign_only(&self) -> bool {
+        self.extras.as_ref().is_some_and(|extras| extras.campaign_only)
+    }
+
     /// The order to place on acceptance.
     #[inline]
     pub fn order(&self) -> Option<&Name> {

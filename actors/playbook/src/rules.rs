@@ -257,8 +257,13 @@ impl Audience {
                 "shorten it, or import a list",
             ),
             None => {
-                let text = if reads.private.is_empty() { text } else { explain::REDACTED_CONDITION };
-                return Ok(Audience::Rule { expr, public_text: text.into() });
+                let text = Name::from(text);
+                let public_text = if reads.private.is_empty() {
+                    Name::clone(&text)
+                } else {
+                    explain::REDACTED_CONDITION.into()
+                };
+                return Ok(Audience::Rule { expr, text, public_text });
             }
         };
         Err(vec![RuleError { message, fix: fix.into() }])

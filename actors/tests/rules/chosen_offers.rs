@@ -114,3 +114,20 @@ fn reach_reports_who_could_would_and_does_get_a_message() {
     assert!(has_control_group(&request_for(&["small"]), &active.playbook, now));
     assert!(!has_control_group(&request_for(&["best"]), &active.playbook, now));
 }
+
+#[test]
+fn a_campaign_only_offer_needs_a_run_that_names_it() {
+    let check = |request: DecisionRequest, expected: Option<&str>| {
+        let mut ann = Subject::consenting(playbook_of(
+            &PLAYBOOK.replace("id: best,", "id: best, campaign_only: true,"),
+        ));
+        ann.tag("age", Value::Int(50));
+        let decision = ann.decide_with(request);
+        assert_eq!(decision.items.first().map(|item| &*item.offer), expected, "{decision:?}");
+    };
+    let in_run = |request: DecisionRequest| DecisionRequest { run: Some(Box::default()), ..request };
+    check(in_run(request_for(&["best"])), Some("best"));
+    check(in_run(to_deliver("sms")), None);
+    check(request_for(&["best"]), None);
+    check(to_deliver("sms"), None);
+}

@@ -349,7 +349,7 @@ fn order_errors_and_offers_without_fulfilment_are_reported() {
         ", order: pass}",
         "}",
         &[
-            "p.yaml:10: offer pass-7 can be accepted, but acceptance triggers nothing; add order: ID, or a step on_accept to the journey that offers it; kind: info has nothing to accept",
+            "p.yaml:10: offer pass-7 can be accepted, but acceptance triggers nothing; choose the order that fulfils it, or a journey step that follows its acceptance; if there is nothing to accept, set its kind to info",
         ],
     );
     check(", order: pass}", ", kind: info}", &[]);

@@ -48,7 +48,11 @@ pub fn audiences(source: &Source, cx: &mut CompileContext<'_>) -> Audiences {
             audience(raw, cx)
         };
         // Register a stub for an invalid audience, so that rules that reference it report no further errors.
-        let stub = || Audience::Rule { expr: Expr::Literal(Literal::Bool(false)), public_text: "".into() };
+        let stub = || Audience::Rule {
+            expr: Expr::Literal(Literal::Bool(false)),
+            text: "".into(),
+            public_text: "".into(),
+        };
         let compiled = compiled.unwrap_or_else(stub);
         cx.add_audience(id, &compiled);
         audiences.insert(id.into(), compiled);

@@ -148,6 +148,7 @@ pub fn extras(
             .map(|raw_variant| variant(raw_variant, placeholder_scope(offer), label, cx))
             .collect(),
         journey_only: raw.journey_only.as_ref().is_some_and(|flag| flag.value),
+        campaign_only: raw.campaign_only.as_ref().is_some_and(|flag| flag.value),
         use_case: raw.use_case.as_ref().and_then(|id| use_case(id, dependencies.use_cases, label, cx)),
         response_windows: match &accepted_by {
             Some(rule) => ResponseWindows { default_ms: Some(rule.within_ms), by_channel: Vec::new() },

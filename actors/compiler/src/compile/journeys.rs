@@ -111,6 +111,13 @@ fn report_unused_offers(source: &Source, journeys: &[Journey], cx: &mut CompileC
             let message = format!("offer {} is for journeys only, and none offers it", offer.id.value);
             cx.warning(journey_only.at, message, "add a step with offer, or leave journey_only out");
         }
+        let campaign_only = offer.extras.as_ref().and_then(|extras| extras.campaign_only.as_ref());
+        let is_for_journeys = || journey_only.is_some_and(|flag| flag.value) || is_offered(&offer.id.value);
+        if let Some(campaign_only) = campaign_only.filter(|flag| flag.value && is_for_journeys()) {
+            let message =
+                format!("offer {} is for campaigns only, so no journey can offer it", offer.id.value);
+            cx.error(campaign_only.at, message, "give the journey another offer, or leave campaign_only out");
+        }
     }
 }
 

@@ -313,7 +313,7 @@ pub fn lint_missing_fulfilment(
             offer.order().is_some() || offer.price_plan().is_some() || with_accept_step.contains(&offer.id);
         if can_be_accepted && !has_follow_up && !cx.is_advice_limit_reached() {
             let message = format!("offer {} can be accepted, but acceptance triggers nothing", offer.id);
-            let fix = "add order: ID, or a step on_accept to the journey that offers it; kind: info has nothing to accept";
+            let fix = "choose the order that fulfils it, or a journey step that follows its acceptance; if there is nothing to accept, set its kind to info";
             cx.advise(raw.id.at, message, fix);
         }
     }

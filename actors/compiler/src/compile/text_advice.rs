@@ -177,7 +177,7 @@ impl TextLinter<'_> {
             placeholders.filter(|name| self.may_be_missing(name, cx)).collect();
         for name in possibly_missing {
             let message = format!("{label}: it is not sent where {name} is not known");
-            cx.advise(content.at, message, format!("add a default: {{{{ {name} | 'words' }}}}"));
+            cx.advise(content.at, message, format!("add a fallback: {{{{ {name} | default: 'words' }}}}"));
         }
         if send_channels.iter().any(|channel| channel.sms.is_some()) {
             self.lint_sms_length(content, label, cx);

@@ -29,6 +29,9 @@ sections! {
         cost: Option<Located<f64>>,
         #[serde(default, skip_serializing_if = "Option::is_none")]
         accepted_by: Option<AcceptedBy>,
+        /// Since `ClusterVersion::V2`.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        campaign_only: Option<Located<bool>>,
     }
     /// `accepted_by` of an offer
     AcceptedBy {
@@ -91,6 +94,7 @@ pub(super) fn extras(fields: &mut Fields<'_>) -> Option<Box<Extras>> {
         order: fields.text("order"),
         cost: fields.number("cost"),
         accepted_by: accepted_by(fields),
+        campaign_only: fields.flag("campaign_only"),
     };
     (fields.found_count() > found_before).then(|| Box::new(extras))
 }

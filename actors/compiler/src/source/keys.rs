@@ -84,6 +84,8 @@ keys! {
         "family_max": Int => 3;
         /// How many people besides its author must approve the next playbook.
         "approvals": Int, min(0), max(5) => 0;
+        /// How many people besides its authors must [approve a campaign](../../how-to/run-a-campaign.md#require-approval).
+        "campaign_approvals": Int, min(0), max(5), since(ClusterVersion::V2) => 0;
         /// Has no effect.
         "test_release": Int, since(ClusterVersion::TEST);
         /// Exploration: the share of decisions that try an offer other than the best one. Default: 10 %.
@@ -452,6 +454,8 @@ keys! {
         "price_plan": Text;
         /// Only customers whose journey offers it get the offer.
         "journey_only": Flag => false;
+        /// Only campaigns that name the offer send it.
+        "campaign_only": Flag, since(ClusterVersion::V2) => false;
         /// Its entry in `use_cases`.
         "use_case": Text;
         /// The response window, 90 days at most: `14d`, or `{default: 14d, app: 24h}`. Default: 14 days for outbound messages, 24 hours

@@ -61,7 +61,7 @@ pub enum RecipientChange {
 
 impl Customer {
     /// Checks the customer's address against the blocklists. Returns `None` if the channel has no `to`.
-    pub(super) fn check_address(&self, channel: &Name, turn: Turn<'_>) -> Option<AddressCheck> {
+    pub(crate) fn check_address(&self, channel: &Name, turn: Turn<'_>) -> Option<AddressCheck> {
         turn.active.playbook.address_source(channel)?;
         Some(match (self.address(channel, &turn.active.playbook, turn.now), turn.addresses) {
             (None, _) => AddressCheck::Missing,

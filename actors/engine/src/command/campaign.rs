@@ -9,17 +9,19 @@ use crate::customer::Customer;
 use crate::customer::contact_history::Unit;
 use crate::customer::outbox::DeferredRequest;
 use crate::decision::holds::CODE;
+use crate::decision::localiser::Localiser;
 use crate::decision::main_reason::main_reason;
+use crate::decision::offer_checks::DecisionContext;
 use crate::decision::reference::best_priority;
 use crate::decision::totals::TakenUnit;
-use crate::decision::{Decision, DecisionEffects};
+use crate::decision::{Decision, DecisionEffects, DecisionEnv};
 use crate::rendering::links::parts_sent;
 use learning::active::PlaybookState;
 use playbook::base::command_error::CommandError;
 use playbook::base::decision_request::{DecisionRequest, Delivery, RunParams};
 use playbook::base::hold::{Hold, HoldAttributes};
 use playbook::base::timestamp::Timestamp;
-use playbook::base::value::Name;
+use playbook::base::value::{Name, Value};
 use playbook::base::word::InternedStr;
 use playbook::contact_rules::OnQuiet;
 
@@ -41,24 +43,26 @@ pub struct Forecast {
     pub parts: u32,
 }
 
+/// The message that a run would send to a customer.
+#[derive(Clone, Debug)]
+pub struct ExpectedMessage {
+    pub channel: Name,
+    pub content: Value,
+    /// The language of the translation; `None` for the original text.
+    pub language: Option<Name>,
+    pub parts: u32,
+    /// Whether it waits for the end of quiet hours, or for the customer's best hour.
+    pub is_deferred: bool,
+}
+
 impl Customer {
     /// Evaluates a run's request without recording a decision. Ignores blocklists and quotas.
     pub fn forecast(&self, request: &DecisionRequest, active: &PlaybookState, now: Timestamp) -> Forecast {
-        let decide = |request: &DecisionRequest, now| {
-            let turn = Turn { active, now, before: &[], units_left: &[], addresses: None };
-            let mut env = self.decision_env(turn);
-            (self.decide_across_channels(request, turn, &mut env).1, env)
-        };
-        let mut request = request.clone();
-        let (mut effects, mut env) = decide(&request, now);
-        if let Some(until) = deferred_until(&effects) {
-            request.delivery = Delivery::OutboxNow;
-            (effects, env) = decide(&request, until);
-        }
-        let decision = &effects.decision;
+        let turn = Turn { active, now, before: &[], units_left: &[], addresses: None };
+        let (request, decision, env) = &self.decide_when_due(request, turn);
         let playbook = &*active.playbook;
-        let best = self
-            .find_in_channels(&request, playbook, &|request| best_priority(self, playbook, request, &env));
+        let best =
+            self.find_in_channels(request, playbook, &|request| best_priority(self, playbook, request, env));
         let priority =
             best.map(|(_, priority)| priority).or(decision.items.first().map(|item| item.priority));
         Forecast {
@@ -69,6 +73,58 @@ impl Customer {
                 active,
             ),
         }
+    }
+
+    /// Renders the message for a run's request without recording a decision. Ignores quotas.
+    ///
+    /// # Errors
+    /// The code of the reason why the customer gets nothing.
+    pub fn expected_message(
+        &self,
+        request: &DecisionRequest,
+        turn: Turn<'_>,
+    ) -> Result<ExpectedMessage, String> {
+        let (request, decision, env) = self.decide_when_due(request, turn);
+        let item = decision
+            .items
+            .first()
+            .ok_or_else(|| main_reason(&decision.withheld, decision.basis).to_owned())?;
+        let playbook = &*turn.active.playbook;
+        let request = DecisionRequest { channel: Name::clone(&decision.channel), ..request };
+        let cx = DecisionContext::new(self, playbook, &request, &env);
+        let language = playbook.offer(&item.offer).and_then(|offer| {
+            Localiser::new(&cx.inputs, cx.revision)
+                .content(&offer.content, offer.variants(), &request.channel)?
+                .1
+        });
+        let link_chars = request.run.as_ref().map_or(0, |params| params.link_chars);
+        Ok(ExpectedMessage {
+            channel: Name::clone(&decision.channel),
+            content: item.content.clone(),
+            language: language.map(Name::from),
+            parts: message_parts(&decision, link_chars, turn.active),
+            is_deferred: env.now > turn.now,
+        })
+    }
+
+    /// Decides a request now, or when its deferral ends. Also returns the request and the environment of that decision.
+    fn decide_when_due(
+        &self,
+        request: &DecisionRequest,
+        turn: Turn<'_>,
+    ) -> (DecisionRequest, Decision, DecisionEnv) {
+        let decide = |request: &DecisionRequest, now| {
+            let turn = Turn { now, ..turn };
+            let mut env = self.decision_env(turn);
+            (self.decide_across_channels(request, turn, &mut env).1, env)
+        };
+        let mut request = request.clone();
+        let (mut effects, mut env) = decide(&request, turn.now);
+        if let Some(until) = deferred_until(&effects) {
+            request.delivery = Delivery::OutboxNow;
+            (effects, env) = decide(&request, until);
+        }
+        (request, effects.decision, env)
     }
 
     /// Charges a decision to the run's budgets, and returns the updated run parameters and the units taken. A deferred request is charged

@@ -61,11 +61,12 @@ impl Customer {
         turn: Turn<'_>,
     ) -> Option<(InternedStr, String)> {
         let playbook = &*turn.active.playbook;
-        if playbook.offer(subject).is_none() {
+        let Some(offer) = playbook.offer(subject) else {
             return self.step_withholding_reason(subject, request, turn);
-        }
+        };
         let offer_filter = Some(OfferFilter::Offers([Name::clone(subject)].into_iter().collect()));
-        let request = DecisionRequest { offer_filter, ..request.clone() };
+        let run = offer.is_campaign_only().then(Box::default);
+        let request = DecisionRequest { offer_filter, run, ..request.clone() };
         let env =
             DecisionEnv { address: self.check_address(&request.channel, turn), ..self.decision_env(turn) };
         let decision = decide(self, playbook, &request, &env).decision;

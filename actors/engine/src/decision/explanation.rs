@@ -388,6 +388,9 @@ fn describe_extras_exclusion(
         |ids: &[Name], ix: u16| ids.get(usize::from(ix)).map_or_else(String::new, |id| id.to_string());
     match reason {
         ExclusionReason::NotInJourney => mismatch("a journey offers it".into(), "none does now".into()),
+        ExclusionReason::NotInCampaign => {
+            mismatch("a campaign that names it".into(), "another request".into())
+        }
         ExclusionReason::NotRolledOut => match &extras.use_case {
             Some(use_case) => mismatch(
                 format!("in the rollout of use case {}", use_case.id),

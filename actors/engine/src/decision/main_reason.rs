@@ -4,14 +4,14 @@
 
 use crate::decision::blocklists::AddressExclusion;
 use crate::decision::explanation::DecisionStage;
-use crate::decision::reason::ExclusionReason;
+use crate::decision::reason::{ExclusionReason, NO_TEXT};
 use crate::decision::{Basis, Withheld};
 use playbook::base::timestamp::Timestamp;
 use playbook::layers::Layer;
 use std::collections::HashMap;
 use std::sync::LazyLock;
 
-/// The rules need tags, but the customer has not consented to profiling.
+/// The rules or the text need tags, but the customer has not consented to profiling.
 pub const PROFILING: &str = "profiling";
 /// No offer matches the request.
 pub const NO_OFFER: &str = "no_offer";
@@ -75,15 +75,16 @@ pub fn main_reason(withheld: &[Withheld], basis: Basis) -> &str {
         let stages = REASONS.iter().map(|reason| reason.code());
         stages.map(|(stage, code)| (code, stage)).collect()
     });
-    let requested =
-        withheld.iter().filter(|exclusion| *exclusion.code != *ExclusionReason::NotRequested.code().1);
+    let unrequested =
+        [ExclusionReason::NotRequested, ExclusionReason::NotInCampaign].map(|reason| reason.code().1);
+    let requested = withheld.iter().filter(|exclusion| !unrequested.contains(&&*exclusion.code));
     let stage = |exclusion: &Withheld| STAGES.get(&*exclusion.code).copied().unwrap_or(DecisionStage::Top);
     match requested
         .max_by_key(|exclusion| (stage(exclusion), exclusion.offers))
         .map(|exclusion| &*exclusion.code)
     {
         None => NO_OFFER,
-        Some("missing_tag") if basis == Basis::ContextOnly => PROFILING,
+        Some("missing_tag" | NO_TEXT) if basis == Basis::ContextOnly => PROFILING,
         Some(code) => code,
     }
 }
@@ -109,6 +110,7 @@ mod tests {
         check(&[("consent", 9), ("cap", 1), ("not_asked_for", 90)], Basis::Full, "cap");
         check(&[("not_eligible", 2), ("missing_tag", 3)], Basis::Full, "missing_tag");
         check(&[("missing_tag", 3)], Basis::ContextOnly, PROFILING);
+        check(&[(NO_TEXT, 1), ("not_in_campaign", 9)], Basis::ContextOnly, PROFILING);
         check(&[("holdout", 1), ("cap", 8)], Basis::Full, "holdout");
         check(&[("reserve_price", 1), ("cap", 8)], Basis::Full, "reserve_price");
     }

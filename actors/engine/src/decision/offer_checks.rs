@@ -28,7 +28,7 @@ use learning::PriorTable;
 use learning::offer_model::CustomerFeatures;
 use learning::uplift::{EffectModel, Rules};
 use playbook::arms::{AssignedArm, find_global_holdout, is_in_holdout};
-use playbook::base::decision_request::{DecisionRequest, Direction};
+use playbook::base::decision_request::{DecisionRequest, Direction, OfferFilter};
 use playbook::base::hold::{Hold, HoldAttributes, HoldScope, Holds};
 use playbook::base::limits::CONTACT_TTL_MS;
 use playbook::base::sort::SharedSort;
@@ -366,11 +366,16 @@ impl<'a> DecisionContext<'a> {
     /// Checks that the request includes the offer. Depends on the offer's id and use case, which the index does not group offers by.
     pub fn passes_request_filter(&self, offer: &Offer) -> Result<(), ExclusionReason> {
         let use_case = offer.use_case().map(|use_case| &use_case.id);
-        if self.inputs.request.offer_filter.as_ref().is_none_or(|filter| filter.includes(&offer.id, use_case))
-        {
-            Ok(())
+        let request = self.inputs.request;
+        if request.offer_filter.as_ref().is_some_and(|filter| !filter.includes(&offer.id, use_case)) {
+            return Err(ExclusionReason::NotRequested);
+        }
+        let is_named_by_run =
+            request.run.is_some() && matches!(request.offer_filter, Some(OfferFilter::Offers(_)));
+        if offer.is_campaign_only() && !is_named_by_run {
+            Err(ExclusionReason::NotInCampaign)
         } else {
-            Err(ExclusionReason::NotRequested)
+            Ok(())
         }
     }
 

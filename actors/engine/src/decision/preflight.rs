@@ -432,6 +432,8 @@ fn untestable_reason(offer: &Offer, now: Timestamp) -> Option<&'static str> {
         Some("it is the option to send nothing")
     } else if extras.is_some_and(|extras| extras.journey_only) {
         Some("only journeys offer it, to customers at one of their steps")
+    } else if offer.is_campaign_only() {
+        Some("only campaigns that name it send it")
     } else if extras
         .and_then(|extras| extras.use_case.as_ref())
         .is_some_and(|use_case| use_case.stage != RolloutStage::Scale)

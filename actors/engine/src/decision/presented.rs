@@ -12,6 +12,7 @@ use crate::decision::localiser::Localiser;
 use crate::decision::offer_checks::DecisionContext;
 use crate::decision::propensity::PropensityModel;
 use crate::decision::protection::is_service;
+use crate::decision::reason::ExclusionReason;
 use crate::decision::result::Item;
 use crate::decision::totals::is_quota;
 use crate::decision::{Revision, relations};
@@ -92,7 +93,7 @@ fn is_still_eligible<'a>(cx: &DecisionContext<'a>, offer: &'a Offer) -> bool {
     let passes = |layer: Layer| layer.rule(offer).is_none_or(|rule| rule.holds(&inputs) == Some(true));
     !is_draft
         && cx.passes_request_and_dates(offer).is_ok()
-        && cx.passes_request_filter(offer).is_ok()
+        && cx.passes_request_filter(offer) != Err(ExclusionReason::NotRequested)
         && cx.has_consent(offer)
         && passes(Layer::Eligible)
         && passes(Layer::Applicable)
@@ -107,7 +108,8 @@ fn has_full_cap(cx: &DecisionContext<'_>, offer: &Offer, holds_unit: bool) -> bo
 
 /// Whether the offer may be resent, which is subject to the same checks as any contact.
 fn may_be_sent(cx: &DecisionContext<'_>, offer: &Offer) -> bool {
-    cx.sending_pause_for(offer).is_none()
+    cx.passes_request_filter(offer).is_ok()
+        && cx.sending_pause_for(offer).is_none()
         && cx.address_exclusion(offer).is_none()
         && cx.exclusive_campaign(offer).is_none()
         && (cx.off_limits.is_none() || is_service(&offer.purpose))

@@ -24,6 +24,8 @@ pub enum ExclusionReason {
     NoLongerValid,
     /// The offer is for journeys only, and none of the customer's journeys offers it now.
     NotInJourney,
+    /// The offer is for campaigns only, and the request is not from a run that names it.
+    NotInCampaign,
     /// The rollout of the offer's use case does not include the customer yet.
     NotRolledOut,
     /// The request is for other offers.
@@ -143,6 +145,7 @@ impl ExclusionReason {
             ExclusionReason::NotYetValid => (DecisionStage::Validity, "not_yet_valid"),
             ExclusionReason::NoLongerValid => (DecisionStage::Validity, "no_longer_valid"),
             ExclusionReason::NotInJourney => (DecisionStage::Validity, "not_in_journey"),
+            ExclusionReason::NotInCampaign => (DecisionStage::Validity, "not_in_campaign"),
             ExclusionReason::NotRolledOut => (DecisionStage::Validity, "not_rolled_out"),
             ExclusionReason::NotRequested => (DecisionStage::Validity, "not_asked_for"),
             ExclusionReason::NoTrigger => (DecisionStage::Validity, "no_trigger"),

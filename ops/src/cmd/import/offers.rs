@@ -142,7 +142,7 @@ fn draft_offer(id: &str, offer: &Value, use_case: &str, kpi: &str) -> DraftOffer
         push_field("content", format!("{{{}: {{text: {}}}}}", quoted(channel), quoted(message)));
         if let Some(placeholder) = foreign_placeholder(message) {
             draft.to_do.push(format!(
-                "write {placeholder} as a placeholder, such as {{{{ t.first_name | 'there' }}}}"
+                "write {placeholder} as a placeholder, such as {{{{ t.first_name | default: 'there' }}}}"
             ));
         }
     }

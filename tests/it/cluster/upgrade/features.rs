@@ -82,6 +82,23 @@ journeys:
     },
     Feature {
         since: ClusterVersion::V2,
+        keyword: "campaign_only",
+        request: |client| {
+            publish_item(
+                client,
+                "offers",
+                "own-message",
+                &json!({"campaign_only": true, "value": {"clv": 1}}),
+            )
+        },
+    },
+    Feature {
+        since: ClusterVersion::V2,
+        keyword: "campaign_approvals",
+        request: |client| publish_file(client, "four-eyes.yaml", "campaign_approvals: 0"),
+    },
+    Feature {
+        since: ClusterVersion::V2,
         keyword: "digits",
         request: |client| publish_text(client, "{{ t.age | digits }}"),
     },
