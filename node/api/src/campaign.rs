@@ -483,7 +483,7 @@ pub struct CampaignTrouble {
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct CampaignWarning {
     /// Advice: `no_control_group`, `faster_than_gateway`. Problems: `cannot_send`, `offer_unavailable`, `cap_collision`, `price_increase`,
-    /// `skips_customers`.
+    /// `skips_customers`, `needs_approval`.
     pub code: EnumStr,
     /// The warning, with advice.
     pub text: String,

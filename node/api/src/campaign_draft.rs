@@ -3,6 +3,7 @@
 use crate::campaign::CampaignBody;
 use crate::playbook_edit::Rejection;
 use crate::time::Time;
+use playbook::Name;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
@@ -22,6 +23,23 @@ pub struct CampaignDraft {
     pub submitted: bool,
     /// Why a publisher sent it back, until it is submitted again.
     pub rejection: Option<Rejection>,
+    /// The authenticated users who have changed or submitted it. None of them can approve it.
+    #[serde(default)]
+    pub authors: Vec<Name>,
+    /// The users who have approved it with its current settings, texts and audience.
+    #[serde(default)]
+    pub approved_by: Vec<Name>,
+    /// How many more people have to approve it, under the playbook's `campaign_approvals`.
+    #[serde(default)]
+    pub approvals_missing: usize,
+}
+
+/// Options for approving a campaign draft.
+#[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct ApprovalQuery {
+    /// The `version` of the launch check that the approver has reviewed. The call is refused if the campaign has changed since.
+    pub version: Option<String>,
 }
 
 /// All campaign drafts.
@@ -29,4 +47,9 @@ pub struct CampaignDraft {
 pub struct CampaignDrafts {
     /// The most recently updated first.
     pub drafts: Vec<CampaignDraft>,
+}
+
+/// The id of the playbook draft that holds a campaign draft's unpublished message. An approval of the campaign covers its texts.
+pub fn message_draft_id(campaign_draft: &str) -> String {
+    format!("campaign-{campaign_draft}")
 }

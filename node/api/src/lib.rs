@@ -87,6 +87,7 @@ pub mod impact;
 pub mod uses;
 pub mod campaign;
 pub mod campaign_draft;
+pub mod campaign_check;
 pub mod schema;
 pub mod node_status;
 pub mod cluster;

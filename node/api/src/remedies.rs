@@ -163,13 +163,15 @@ pub const OPERATION: Remedies = &[
     ),
     (
         "not_approved",
-        "Have somebody else run `rapport playbook approve ID`, then activate it again. What was active before needs no approval.",
+        "Have somebody else run `rapport playbook approve ID`, then activate it again. What was active before needs no approval. \
+         For a campaign, submit a draft and have somebody else run `rapport campaign approve ID`.",
     ),
     (
         "draft_conflict",
         "Read the draft again. Remove its conflicting items, or cancel its schedule, as `detail` says.",
     ),
     ("own_playbook", "Ask somebody else with the right `publish`."),
+    ("own_campaign", "Ask somebody with the right `publish` who has not edited or submitted the campaign."),
     ("needs_token", "Send a token, so that the approver is identified."),
     ("files_not_kept", "Send the files of the playbook again."),
     ("unknown_job", "Name a scan that `rapport job list` shows. Scans are kept for 7 days after their end."),

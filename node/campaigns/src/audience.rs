@@ -13,6 +13,7 @@ use learning::active::PlaybookState;
 use node_api::campaign::audience_rule;
 use node_web::scan::compile_segment;
 use playbook::base::customer_id::CustomerId;
+use playbook::base::decision_request::OfferFilter;
 use playbook::offer::Offer;
 use playbook::{Playbook, Rule, Timestamp};
 use std::sync::Arc;
@@ -128,8 +129,8 @@ pub fn validate_spec(spec: &RunSpec, playbook: &Playbook) -> Result<Option<Arc<R
 /// The offers that a run chooses from.
 pub fn offers_of<'a>(spec: &'a RunSpec, playbook: &'a Playbook) -> impl Iterator<Item = &'a Offer> {
     playbook.offers.iter().filter(|offer| {
-        spec.offer_filter
-            .as_ref()
-            .is_none_or(|filter| filter.includes(&offer.id, offer.use_case().map(|use_case| &use_case.id)))
+        let use_case = offer.use_case().map(|use_case| &use_case.id);
+        (!offer.is_campaign_only() || matches!(spec.offer_filter, Some(OfferFilter::Offers(_))))
+            && spec.offer_filter.as_ref().is_none_or(|filter| filter.includes(&offer.id, use_case))
     })
 }

@@ -87,6 +87,8 @@ impl Dependent for CampaignRun {
             Err(reason) => return vec![self.user().breakage("cannot_send", reason)],
         };
         let mut problems = Vec::new();
+        let unapproved = crate::approval::check_content(self, playbook).err();
+        problems.extend(unapproved.map(|text| self.user().breakage("needs_approval", text)));
         let skipping = crate::notice::skipped_customers_warning(&self.spec, &offers, playbook);
         problems.extend(skipping.map(|text| self.user().breakage("skips_customers", text)));
         let price = part_cost(playbook, &self.spec.channel);

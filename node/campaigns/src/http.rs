@@ -1,5 +1,6 @@
 //! Routes that start, show, pause, resume and end campaign runs.
 
+use crate::approval::Clearance;
 use crate::budget::MoneyBudget;
 use crate::listing;
 use crate::registry::{INDEX_LEN_MAX, RunError};
@@ -56,7 +57,7 @@ const RATE_MAX: u32 = 100_000;
 /// # Errors
 /// Request and store errors; 403 `forbidden` for a rule over a private and an identifying tag; 422 `bad_segment`,
 /// `unknown_channel`, `unknown_purpose`, `no_adapter`, `unknown_offer`, `unknown_use_case`, `unknown_audience`, `unknown_journey`
-/// for what the active playbook lacks; 409 `run_taken`, `too_many_runs`, and `run_over` or `run_under_way` for an edit that could
+/// for what the active playbook lacks; 409 `run_taken`, `too_many_runs`, `not_approved`, and `run_over` or `run_under_way` for an edit that could
 /// not take effect.
 pub async fn start(
     request: HttpRequest,
@@ -83,10 +84,18 @@ pub async fn start(
     run.title = body.title;
     run.private_tags = Some(private_tags(segment.as_ref(), &active.playbook));
     run.cursor = cursor;
+    let clearance = if query.dry_run {
+        Clearance::NotNeeded
+    } else {
+        Box::pin(Clearance::for_request(&core, &run, &active)).await?
+    };
+    run.approved_content = clearance.approved_content();
     let started = if query.dry_run {
         run.settings.check().map(|()| run)?
     } else if query.replace && !query.create_only {
-        rounds::update_run(&core, &run.run, &|existing: &mut CampaignRun| existing.replace(&run)).await?
+        let replace =
+            |existing: &mut CampaignRun| clearance.edit(existing, &|existing| existing.replace(&run));
+        rounds::update_run(&core, &run.run, &replace).await?
     } else {
         let spent = if settings.budget.is_some() { spent_parts(&core, &run.run).await? } else { 0 };
         let edit = |existing: &mut CampaignRun| {
@@ -99,10 +108,12 @@ pub async fn start(
             }
             existing.edit(&settings, spent, now, &active.playbook.tenant.zone)
         };
+        let edit = |existing: &mut CampaignRun| clearance.edit(existing, &edit);
         let started = registry(&core).create_or_edit(run.clone(), &edit).await?;
         rounds::announce(&core, &started).await?;
         started
     };
+    clearance.consume(&core).await?;
     let warnings = warnings(&started, has_control_group, &active.playbook);
     let mut response = to_response(&core, &active, &mask, started).await?;
     response.warnings.splice(..0, warnings);
@@ -383,7 +394,11 @@ pub(crate) fn parse_settings(body: &CampaignBody, playbook: &Playbook) -> Result
     })
 }
 
-fn warnings(run: &CampaignRun, has_control_group: bool, playbook: &Playbook) -> Vec<CampaignWarning> {
+pub(crate) fn warnings(
+    run: &CampaignRun,
+    has_control_group: bool,
+    playbook: &Playbook,
+) -> Vec<CampaignWarning> {
     let mut warnings = Vec::new();
     if !has_control_group && run.settings.control_buckets.is_none() {
         let text = "it has no control group, so its effect can't be measured; set control_share (--control)";
@@ -527,6 +542,7 @@ impl From<RunError> for Problem {
                 Problem::conflict("run_under_way", text)
             }
             RunError::Invalid(_) => Problem::bad_request("bad_campaign", text),
+            RunError::NotApproved(_) => Problem::conflict("not_approved", text),
             RunError::TooMany => Problem::conflict("too_many_runs", text),
             RunError::Store(error) => error.into(),
         }

@@ -199,6 +199,7 @@ impl<'a> Worker<'a> {
     async fn read(&self, part: &mut ScanPart, rows: usize) -> JobResult<Option<PartPage<Selection>>> {
         let active = self.core.node.require_playbook()?;
         let rule = validate_spec(&self.run().spec, &active.playbook)?;
+        crate::approval::check_content(&self.run(), &active.playbook)?;
         self.record_private_tags(private_tags(rule.as_deref(), &active.playbook)).await?;
         part.restrict_to_lists(lists::required_by(rule.as_deref()));
         let selector = self.selector(active, rule);

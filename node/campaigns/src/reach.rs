@@ -55,20 +55,20 @@ struct ScanParams {
 }
 
 /// A validated request and its evaluation context.
-struct DryRun {
+pub struct DryRun {
     segment: Option<Rule>,
-    request: DecisionRequest,
-    entry: Option<RunEntry>,
-    active: PlaybookState,
+    pub request: DecisionRequest,
+    pub entry: Option<RunEntry>,
+    pub active: PlaybookState,
     links: Arc<MessageLinks>,
-    now: Timestamp,
+    pub now: Timestamp,
 }
 
 #[derive(Clone, Copy)]
-struct Roundings {
-    segment: Rounding,
+pub struct Roundings {
+    pub segment: Rounding,
     /// Rounded whenever the segment is.
-    offers: Rounding,
+    pub offers: Rounding,
 }
 
 /// `POST /v1/reach`
@@ -175,7 +175,7 @@ impl DryRun {
         DryRun::new(core, ask, active)
     }
 
-    fn new(core: &Core, definition: CampaignTargeting, active: PlaybookState) -> Result<DryRun, Problem> {
+    pub fn new(core: &Core, definition: CampaignTargeting, active: PlaybookState) -> Result<DryRun, Problem> {
         let CampaignTargeting { segment, request, journey, .. } = validate_definition(definition, &active)?;
         let segment = segment.map(|text| read_stored_segment(&text, &active)).transpose()?;
         let links = Arc::clone(&core.state::<Gateway>().links);
@@ -187,16 +187,33 @@ impl DryRun {
         Ok(DryRun { segment, request, entry, active, links, now })
     }
 
-    /// Returns `None` outside the segment, and an empty reach if the segment may not read this customer's tags.
-    fn evaluate(&self, customer: &mut Customer) -> Option<Reach> {
+    /// Refreshes the customer. Returns `None` if the segment may not read this customer's tags.
+    pub fn contains(&self, customer: &mut Customer) -> Option<bool> {
         let channel = &self.request.channel;
         let playbook = &self.active.playbook;
-        let now = self.now;
-        customer.refresh(playbook, now);
-        let mut reach = Reach::default();
+        customer.refresh(playbook, self.now);
         let segment =
             CampaignSegment { rule: self.segment.as_ref(), channel, is_notice: self.request.is_notice() };
-        match segment.contains(customer, playbook, now) {
+        segment.contains(customer, playbook, self.now)
+    }
+
+    pub fn request_for(&self, customer: &CustomerId) -> DecisionRequest {
+        let mut request = self.request.clone();
+        request.run.get_or_insert_default().link_chars = self.links.link_chars(customer);
+        request
+    }
+
+    /// Whether there is an address for the links in messages.
+    pub fn has_links(&self) -> bool {
+        let anybody = CustomerId::new("anybody").expect("a valid id");
+        self.request_for(&anybody).run.is_some_and(|params| params.link_chars > 0)
+    }
+
+    /// Returns `None` outside the segment, and an empty reach if the segment may not read this customer's tags.
+    fn evaluate(&self, customer: &mut Customer) -> Option<Reach> {
+        let now = self.now;
+        let mut reach = Reach::default();
+        match self.contains(customer) {
             None => return Some(reach),
             Some(false) => return None,
             Some(true) => {}
@@ -208,14 +225,12 @@ impl DryRun {
             reach.excluded.extend(exclusion_reason.map(|code| (code.to_owned(), 1)));
             return Some(Reach { customers: 1, could_get, would_get: enters, gets_now: enters, ..reach });
         }
-        let mut request = self.request.clone();
-        request.run.get_or_insert_default().link_chars = self.links.link_chars(customer.customer_id());
-        reach.count(customer, &request, &self.active, now);
+        reach.count(customer, &self.request_for(customer.customer_id()), &self.active, now);
         Some(reach)
     }
 
     /// The tags that decide which members of the segment are reached.
-    fn tags_read(&self) -> Vec<TagNumber> {
+    pub fn tags_read(&self) -> Vec<TagNumber> {
         if let Some(journey) =
             self.entry.as_ref().and_then(|entry| self.active.playbook.journeys.get(&entry.journey))
         {
@@ -232,7 +247,7 @@ impl DryRun {
         offers.flat_map(reads_tags).collect()
     }
 
-    fn roundings(
+    pub fn roundings(
         &self,
         request: &HttpRequest,
         mask: &TagMask,

@@ -34,6 +34,10 @@ pub enum RunError {
     /// The settings can no longer be replaced as a whole.
     #[error("run {0} has started; only its budget, end, speed and sending times can still change")]
     Started(String),
+    #[error(
+        "run {0} needs approval with these settings, texts and audience; submit it as a draft, and have another publisher approve that"
+    )]
+    NotApproved(String),
     /// The settings contradict each other.
     #[error("{0}")]
     Invalid(&'static str),

@@ -1,6 +1,6 @@
 //! The routes of this crate.
 
-use crate::{drafts, explain, http, reach};
+use crate::{check, drafts, explain, http, reach};
 use node_web::route;
 use node_web::routes::Route;
 
@@ -39,12 +39,18 @@ pub(crate) const ROUTES: &[Route] = &[
     route!(Post, "/v1/campaign-drafts/{id}/submit", "submitCampaignDraft", Draft, drafts::submit)
         .summary("Submit a campaign draft for approval.")
         .errors(&[400, 404, 503]),
+    route!(Post, "/v1/campaign-drafts/{id}/approve", "approveCampaignDraft", Publish, drafts::approve)
+        .summary("Approve somebody else's campaign draft, with its current texts and audience. POST /v1/campaigns then launches it.")
+        .errors(&[400, 404, 409, 422, 503]),
     route!(Post, "/v1/campaign-drafts/{id}/reject", "rejectCampaignDraft", Publish, drafts::reject)
         .summary("Send a campaign draft back to its author.")
         .errors(&[400, 404, 413, 503]),
     route!(Get, "/v1/customers/{id}/campaigns/{run}", "explainCampaign", SeeCustomer, explain::explain)
         .summary("Explain what a campaign run did with a customer, or why it left the customer out.")
         .errors(&[400, 404, 422, 429, 503]),
+    route!(Post, "/v1/campaign-checks", "checkCampaign", Count, check::check)
+        .summary("Check a campaign before its launch: render its message for a sample, and find faults of configuration.")
+        .errors(&[400, 404, 409, 413, 422, 503]),
     route!(Post, "/v1/reach", "countReach", Count, reach::page)
         .summary(
             "Preview a campaign's reach: who is eligible, who would be contacted, and why the others are \

@@ -304,6 +304,9 @@ pub struct CampaignRun {
     /// How often a higher budget has resumed the run.
     #[serde(default)]
     pub reopened_count: u32,
+    /// A digest of the texts and audience rules that were approved for it. Since `ClusterVersion::V2`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub approved_content: Option<String>,
 }
 
 /// A run's next action.
@@ -352,6 +355,7 @@ impl CampaignRun {
             spent_budget: None,
             unread: None,
             reopened_count: 0,
+            approved_content: None,
         }
     }
 

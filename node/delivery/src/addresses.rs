@@ -26,7 +26,9 @@ use actors::serving::options::Clock;
 use async_trait::async_trait;
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
+use engine::command::addresses::AddressLookups;
 use engine::command::journal::{BlocklistEntries, JournalRecord};
+use engine::customer::Customer;
 use engine::decision::blocklists::BlocklistStatus;
 use futures_util::future::try_join_all;
 use lists::{ListState, ListStateStore};
@@ -36,11 +38,12 @@ use node_runtime::store::secret_key::{self, SecretKey};
 use node_web::customer::load_customer;
 use node_web::error::Problem;
 use node_web::{Core, journal};
-use playbook::Playbook;
 use playbook::address_forms::{comparison_key, equivalent_forms};
 use playbook::addresses::SUPPRESSION;
 use playbook::base::customer_id::CustomerId;
+use playbook::{Playbook, Timestamp};
 use serde_json::{Value as Json, json};
+use std::collections::BTreeSet;
 use std::fmt;
 use std::sync::Arc;
 use storage::{Row, RowRange, RowVersions, Store, StoreError};
@@ -100,6 +103,23 @@ impl Addresses {
 
     pub fn from_core(core: &Core) -> &Addresses {
         core.state::<Arc<Addresses>>()
+    }
+
+    /// Looks up a customer's address on every channel, for a decision outside a turn.
+    pub async fn look_up_all(
+        &self,
+        customer: &Customer,
+        playbook: &Playbook,
+        now: Timestamp,
+    ) -> AddressLookups {
+        let addresses =
+            playbook.channels.keys().filter_map(|channel| customer.address(channel, playbook, now));
+        let mut lookups = AddressLookups::default();
+        for address in BTreeSet::from_iter(addresses.map(|address| address.raw)) {
+            let record = self.look_up(&address, playbook).await;
+            lookups.insert(address, record.ok().map(|record| record.blocklist_status));
+        }
+        lookups
     }
 
     /// Adds addresses to a list, and removes others. An address in both stays on the list.

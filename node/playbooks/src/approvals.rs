@@ -7,6 +7,7 @@ use super::catalogue_versions::authored_id;
 use super::{PlaybookError, Playbooks};
 use node_api::playbook_edit::Rejection;
 use node_runtime::store::kv::Document;
+use node_web::access::token::LoadedToken;
 use playbook::{Name, Timestamp};
 use serde::{Deserialize, Serialize};
 use std::collections::{HashMap, HashSet};
@@ -27,8 +28,12 @@ pub struct Person {
 }
 
 impl Person {
+    pub fn from_token(token: &LoadedToken) -> Person {
+        Person { name: token.stored.name.clone(), token: token.stored.id.clone() }
+    }
+
     /// A person keeps their identity across tokens.
-    fn is_same_person(&self, other: &Person) -> bool {
+    pub fn is_same_person(&self, other: &Person) -> bool {
         self.token == other.token || self.name == other.name
     }
 }
@@ -77,6 +82,13 @@ pub struct Approvals {
     submissions: HashMap<String, Submission>,
 }
 
+/// The approvals that the playbook requires, not counting the author.
+#[derive(Clone, Copy, Debug, Default)]
+struct Required {
+    playbooks: usize,
+    campaigns: usize,
+}
+
 impl Approvals {
     /// Approvals still missing; zero for a playbook that was active before.
     pub fn missing(&self, id: &str) -> usize {
@@ -116,7 +128,7 @@ impl Playbooks {
         let submissions: Vec<Submission> = Document::new(&*self.store, KEY).get_or_default().await?;
         Ok(Approvals {
             needed: match active_id {
-                Some(active_id) => self.approvals_needed(active_id, activations).await?,
+                Some(active_id) => self.approvals_needed(active_id, activations).await?.playbooks,
                 None => 0,
             },
             previously_active,
@@ -125,6 +137,11 @@ impl Playbooks {
                 .map(|submission| (submission.id.clone(), submission))
                 .collect(),
         })
+    }
+
+    /// The approvals that a campaign needs under the active playbook.
+    pub async fn campaign_approvals(&self, active_id: &str) -> Result<usize, PlaybookError> {
+        Ok(self.approvals_needed(authored_id(active_id), &self.store.activations().await?).await?.campaigns)
     }
 
     /// Records that a playbook was submitted. Its first author stays its author.
@@ -198,17 +215,19 @@ impl Playbooks {
         &self,
         active_id: &str,
         activations: &[Activation],
-    ) -> Result<usize, PlaybookError> {
+    ) -> Result<Required, PlaybookError> {
         let mut ids: Vec<&str> =
             activations.iter().map(|activation| activation.playbook_id.as_str()).collect();
         if ids.last() != Some(&active_id) {
             ids.push(active_id);
         }
-        let mut needed = 0;
+        let mut needed = Required::default();
         let mut seen = HashSet::new();
         while let Some(id) = ids.pop() {
             if seen.insert(id) {
-                needed = needed.max(self.approvals_required_by(id).await?);
+                let Required { playbooks, campaigns } = self.approvals_required_by(id).await?;
+                needed.playbooks = needed.playbooks.max(playbooks);
+                needed.campaigns = needed.campaigns.max(campaigns);
             }
             if !ids.contains(&id) {
                 break;
@@ -218,12 +237,16 @@ impl Playbooks {
     }
 
     /// The requirement also holds on a node that can't compile the playbook.
-    async fn approvals_required_by(&self, id: &str) -> Result<usize, PlaybookError> {
+    async fn approvals_required_by(&self, id: &str) -> Result<Required, PlaybookError> {
         if let Some(playbook) = self.by_id_if_readable(id).await? {
-            return Ok(playbook.approvals);
+            return Ok(Required { playbooks: playbook.approvals, campaigns: playbook.campaign_approvals });
         }
-        let count = self.with_source(id, |source| source.approvals.map_or(0, |count| count.value)).await?;
-        usize::try_from(count).map_err(|error| PlaybookError::Unreadable(format!("approvals: {error}")))
+        let counts = self.with_source(id, |source| [source.approvals, source.campaign_approvals]).await?;
+        let [playbooks, campaigns] = counts.map(|count| {
+            usize::try_from(count.map_or(0, |count| count.value))
+                .map_err(|error| PlaybookError::Unreadable(format!("approvals: {error}")))
+        });
+        Ok(Required { playbooks: playbooks?, campaigns: campaigns? })
     }
 
     /// `change` returns whether it modified the submission, and may be called several times.

@@ -16,7 +16,7 @@ mod text_limit;
 mod activation;
 mod schedule;
 mod succession;
-mod approvals;
+pub mod approvals;
 mod archive;
 mod phases;
 mod model_warnings;

@@ -34,7 +34,7 @@ pub struct Draft {
     pub version: String,
     /// At most one edit per item.
     pub edits: Vec<ItemEdit>,
-    pub(crate) authors: Vec<Person>,
+    pub authors: Vec<Person>,
     pub(crate) updated_at: Timestamp,
     pub(crate) is_submitted: bool,
 }

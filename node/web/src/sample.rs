@@ -12,7 +12,7 @@ use storage::ScanCursor;
 use tokio::time::Instant;
 
 /// The default sampling time.
-const SAMPLE_TIME: Duration = Duration::from_millis(600);
+pub const SAMPLE_TIME: Duration = Duration::from_millis(600);
 /// A sample continues if it can cover all customers within this time, so that a small customer base gets exact figures.
 const FULL_COUNT_MAX: Duration = Duration::from_secs(3);
 /// The number of customers read between two checks of the time.

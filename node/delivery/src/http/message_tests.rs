@@ -9,7 +9,6 @@ use crate::gateway::Gateway;
 use crate::gateway::links::NO_LINKS_URL;
 use actix_web::http::StatusCode;
 use actix_web::{HttpRequest, web};
-use actors::serving::address_book::AddressBook;
 use actors::serving::error::TurnError;
 use engine::command::addresses::AddressLookups;
 use engine::command::outcome::Turn;
@@ -86,7 +85,9 @@ pub async fn preview(
         test_recipients::require_customer(&core, &caller, customer).await?;
         audit_customer(&request, customer.as_str());
         renderer.load(&core, customer).await?;
-        renderer.look_up_addresses(&core).await;
+        renderer.addresses = Addresses::from_core(&core)
+            .look_up_all(&renderer.customer, &renderer.active.playbook, renderer.now)
+            .await;
     }
     let link_chars = core.state::<Gateway>().links.link_chars(renderer.customer.customer_id());
     let render =
@@ -299,16 +300,6 @@ impl MessageRenderer {
             .find(|link| link.alias == *requested)
             .and_then(|link| link.pointer.line.clone());
         Ok(origin)
-    }
-
-    async fn look_up_addresses(&mut self, core: &Core) {
-        let playbook = &self.active.playbook;
-        let addresses =
-            playbook.channels.keys().filter_map(|channel| self.customer.address(channel, playbook, self.now));
-        for address in BTreeSet::from_iter(addresses.map(|address| address.raw)) {
-            let record = Addresses::from_core(core).look_up(&address, playbook).await;
-            self.addresses.insert(address, record.ok().map(|record| record.blocklist_status));
-        }
     }
 
     fn turn(&self) -> Turn<'_> {

@@ -3,6 +3,7 @@
 use actix_web::web;
 use node_api::limits::{self, NAME_BYTES_MAX};
 use node_api::message_test::{TestRecipient, TestRecipients};
+use node_playbooks::Playbooks;
 use node_runtime::store::partial;
 use node_web::access::caller::Caller;
 use node_web::access::rights::Right;
@@ -110,14 +111,19 @@ pub(super) async fn destination(
         _ if playbook.is_sms(channel) && !is_bare_number(input) => normalize(&playbook, input)?,
         _ => input.to_owned(),
     };
-    if !caller.has_right(Right::Publish) {
+    // A test could otherwise deliver a text that nobody has approved to anybody.
+    let needs_approval = core.state::<Playbooks>().campaign_approvals(&playbook.id).await? > 0;
+    if needs_approval || !caller.has_right(Right::Publish) {
         let is_listed = load(core)
             .await?
             .recipients
             .values()
             .any(|recipient| recipient.to == to || recipient.to == input);
         if !is_listed || playbook.adapter(channel).is_none() {
-            let detail = "this role sends tests only to test recipients, through published channels; an admin adds recipients in Settings";
+            let who = if needs_approval { "campaigns need approval, so everybody" } else { "this role" };
+            let detail = format!(
+                "{who} sends tests only to test recipients, through published channels; an admin adds recipients in Settings"
+            );
             return Err(Problem::forbidden("forbidden", detail));
         }
     }

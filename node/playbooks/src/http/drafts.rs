@@ -1,9 +1,7 @@
 //! Named drafts over HTTP.
 
-use super::playbooks::{
-    active_id, after_activation, approvals, audit_new_addresses, future_activation_time, person,
-};
-use crate::approvals::Approvals;
+use super::playbooks::{active_id, after_activation, approvals, audit_new_addresses, future_activation_time};
+use crate::approvals::{Approvals, Person};
 use crate::breaks::{Candidate, report_breakages};
 use crate::catalogue_versions::authored_id;
 use crate::edits::{check_sections, load_files, locate_problem, rebase};
@@ -216,7 +214,7 @@ async fn rebuild(
     };
     audit_new_addresses(request, core, &accepted.playbook);
     let previous_version = std::mem::replace(&mut draft.version, accepted.playbook.id.to_string());
-    if let Some(author) = caller.token().map(|token| person(token)) {
+    if let Some(author) = caller.token().map(|token| Person::from_token(token)) {
         draft.authors.retain(|other| other.name != author.name);
         draft.authors.push(author);
     }

@@ -23,7 +23,6 @@ use node_api::time::Time;
 use node_api::uses::Breakage;
 use node_web::access::caller::Caller;
 use node_web::access::rights::Right;
-use node_web::access::token::LoadedToken;
 use node_web::admission::{audit_change, audit_dry_run, audit_subject, audit_summary, require};
 use node_web::error::Problem;
 use node_web::reply::{self, ApiResult};
@@ -101,7 +100,7 @@ pub async fn store(
     let mut response = playbook_response(&accepted, true, false);
     info!(playbook = %id, "stored a playbook");
     response.breaks = report_breakages(core, Candidate::Stored(id)).await;
-    let by = caller.token().map(|token| person(token));
+    let by = caller.token().map(|token| Person::from_token(token));
     let at = Some((core.clock)());
     let submission =
         Submission { id: id.to_string(), by, at, summary: upload.summary, base_id, ..Submission::default() };
@@ -280,7 +279,7 @@ pub async fn approve(
         return Err(Problem::conflict("needs_token", detail));
     };
     audit_version_summary(&request, &core, &id).await?;
-    core.state::<Playbooks>().approve(&id, &person(token)).await?;
+    core.state::<Playbooks>().approve(&id, &Person::from_token(token)).await?;
     list(core).await
 }
 
@@ -310,10 +309,6 @@ pub async fn reject(
 
 pub(crate) fn active_id(core: &Core) -> Option<String> {
     core.node.playbook().map(|active| authored_id(&active.playbook.id).to_owned())
-}
-
-pub(super) fn person(token: &LoadedToken) -> Person {
-    Person { name: token.stored.name.clone(), token: token.stored.id.clone() }
 }
 
 fn approval_entry(approval: &Approval) -> ApprovalEntry {

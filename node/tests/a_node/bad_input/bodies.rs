@@ -522,6 +522,7 @@ pub fn all(client: &RawClient) -> Vec<Body> {
         ),
         object("showPlaybookImpact", "POST", "/v1/playbooks/impact".into(), json!({"files": [file]}), &[]),
         object("beginCampaign", "POST", "/v1/campaigns".into(), campaign(), OF_A_CAMPAIGN),
+        object("checkCampaign", "POST", "/v1/campaign-checks".into(), campaign(), OF_A_CAMPAIGN),
         object("saveCampaignDraft", "PUT", "/v1/campaign-drafts/d".into(), campaign(), OF_A_CAMPAIGN),
         object(
             "rejectCampaignDraft",

@@ -1,0 +1,246 @@
+//! The launch check: decides and renders a campaign's message for a sample of its audience, as the run would, and records nothing.
+//!
+//! For the faults of configuration that it reports, see [`faults`].
+
+mod faults;
+
+use crate::approval::{to_run, version};
+use crate::audience::Member;
+use crate::reach::{DryRun, Roundings};
+use crate::run::CampaignRun;
+use actix_web::{HttpRequest, web};
+use engine::command::addresses::AddressLookups;
+use engine::command::campaign::ExpectedMessage;
+use engine::command::outcome::Turn;
+use engine::customer::Customer;
+use engine::decision::reach::has_control_group;
+use engine::rendering::plain_text::with_plain_text;
+use futures_util::{StreamExt, stream};
+use learning::active::PlaybookState;
+use node_api::campaign::{CampaignBody, CampaignTargeting};
+use node_api::campaign_check::{
+    ExampleMessage, LaunchCheck, LaunchCheckQuery, LaunchFinding, ORIGINAL_LANGUAGE,
+};
+use node_api::limits::{NAME_BYTES_MAX, check_optional_name};
+use node_api::scan::ScanPage;
+use node_api::value::to_json;
+use node_delivery::addresses::Addresses;
+use node_playbooks::edits::try_edits;
+use node_playbooks::{Playbooks, as_if_active, draft_hidden_tag_usage};
+use node_web::Core;
+use node_web::access::caller::Caller;
+use node_web::access::rights::Right;
+use node_web::admission::{audit_dry_run, audit_subject, require};
+use node_web::error::Problem;
+use node_web::masks::TagMask;
+use node_web::reply::{self, ApiResult};
+use node_web::request::Body;
+use node_web::sample::{SAMPLE_TIME, should_continue};
+use node_web::scan::{compile_active_segment, fold_page};
+use playbook::addresses::AddressSource;
+use playbook::{Name, Playbook, TagNumber, Timestamp};
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use storage::ScanCursor;
+use tokio::time::Instant;
+
+/// Customers read between two checks of the time.
+const PAGE_ROWS: usize = 200;
+/// Customers whose addresses are looked up at the same time.
+const LOOKUPS_MAX: usize = 32;
+/// Bounds the response, since an example may be a whole designed e-mail.
+const EXAMPLES_MAX: usize = 6;
+
+/// The results of the sample so far.
+#[derive(Default)]
+struct Tally {
+    check: LaunchCheck,
+    /// The pseudonyms of the customers in `check.examples`.
+    pseudonyms: Vec<String>,
+    /// By channel, the recipients whose id the gateway would get as their address, although it is none.
+    misaddressed: BTreeMap<Name, u64>,
+}
+
+/// `POST /v1/campaign-checks`
+///
+/// # Errors
+/// Those of starting the campaign, and 404 `unknown_draft`.
+pub async fn check(
+    request: HttpRequest,
+    core: web::Data<Core>,
+    query: web::Query<LaunchCheckQuery>,
+    caller: Caller,
+    body: Body<CampaignBody>,
+) -> ApiResult<LaunchCheck> {
+    audit_dry_run(&request);
+    let body = body.read(&core).await?;
+    check_optional_name("draft", query.draft.as_deref(), NAME_BYTES_MAX)?;
+    let mask = TagMask::from_request(&request, &core);
+    let active = match &query.draft {
+        Some(id) => {
+            require(&caller, Right::Draft)?;
+            Box::pin(with_draft(&core, &mask, id)).await?
+        }
+        None => core.node.require_playbook()?,
+    };
+    let run = to_run(&body, &active, (core.clock)())?;
+    run.settings.check()?;
+    let targeting = CampaignTargeting { request: run.request(&Member::default()), ..body.targeting()? };
+    if let Some(segment) = &targeting.segment {
+        compile_active_segment(segment, &active)?;
+    }
+    let dry_run = Arc::new(DryRun::new(&core, targeting, active)?);
+    let roundings = dry_run.roundings(&request, &mask, None)?;
+    let Tally { mut check, pseudonyms, misaddressed } = Box::pin(sample(&core, &dry_run, roundings)).await?;
+    let playbook = &dry_run.active.playbook;
+    let recipients = check.recipients;
+    let is_hidden = |number: TagNumber| playbook.tags.get(&number).is_some_and(|tag| mask.hides(tag));
+    let may_see_customers = caller.has_right(Right::Look) || caller.has_right(Right::SeeCustomer);
+    if !may_see_customers || roundings.offers.is_rounded() || dry_run.tags_read().into_iter().any(is_hidden) {
+        check.examples.clear();
+    } else if !pseudonyms.is_empty() {
+        audit_subject(&request, format!("messages of {}", pseudonyms.join(", ")));
+    }
+    for example in &mut check.examples {
+        if matches!(playbook.address_source(&example.channel), Some(AddressSource::Tag(tag)) if is_hidden(tag))
+        {
+            example.to = None;
+        }
+    }
+    round(&mut check, roundings);
+    check.findings = faults::in_messages(&run.spec, playbook, dry_run.has_links());
+    if !check.rounded {
+        check.findings.extend(
+            misaddressed.iter().map(|(channel, count)| faults::misaddressed(channel, *count, recipients)),
+        );
+    }
+    check.findings.extend(faults::in_reach(&check));
+    check.findings.extend(run_findings(&run, &dry_run).await);
+    check.findings.sort_by_key(|finding| !finding.blocks);
+    check.version = version(&body, &run.spec, playbook);
+    Ok(reply::json(&check))
+}
+
+/// The active playbook with the edits of a playbook draft.
+async fn with_draft(core: &Core, mask: &TagMask, id: &str) -> Result<PlaybookState, Problem> {
+    let draft = core.state::<Playbooks>().draft(id).await?;
+    let edited = try_edits(core, &draft.edits).await?;
+    mask.check_draft(&draft_hidden_tag_usage(core, mask, &edited).await?)?;
+    Ok(PlaybookState { holds: core.node.require_playbook()?.holds, ..as_if_active(core, edited.playbook) })
+}
+
+async fn sample(core: &Core, dry_run: &Arc<DryRun>, roundings: Roundings) -> Result<Tally, Problem> {
+    let started = Instant::now();
+    let mut tally = Tally::default();
+    let mut after: Option<ScanCursor> = None;
+    loop {
+        let selector = Arc::clone(dry_run);
+        let select =
+            move |(members, unreadable): &mut (Vec<Customer>, u64), mut customer: Customer| match selector
+                .contains(&mut customer)
+            {
+                Some(true) => members.push(customer),
+                Some(false) => {}
+                None => *unreadable += 1,
+            };
+        let page = roundings.offers.page(ScanPage::full_range(after, PAGE_ROWS));
+        let ((members, without_consent), scanned, next) =
+            fold_page(core, page, (Vec::new(), 0), select).await?;
+        tally.check.scanned += scanned as u64;
+        tally.check.without_consent += without_consent;
+        let playbook = &dry_run.active.playbook;
+        let look_up = |customer| Addresses::from_core(core).look_up_all(customer, playbook, dry_run.now);
+        let lookups: Vec<AddressLookups> =
+            stream::iter(members.iter().map(look_up)).buffered(LOOKUPS_MAX).collect().await;
+        let evaluator = Arc::clone(dry_run);
+        let evaluate = move || {
+            for (mut customer, addresses) in members.into_iter().zip(&lookups) {
+                tally.add(&mut customer, addresses, &evaluator);
+            }
+            tally
+        };
+        tally = core.blocking_pool.run(evaluate).await?;
+        after = next.map(ScanCursor::from);
+        tally.check.share = after.as_ref().map_or(Some(1.0), ScanCursor::progress);
+        if after.is_none() || !should_continue(started.elapsed(), SAMPLE_TIME, tally.check.share) {
+            return Ok(tally);
+        }
+    }
+}
+
+impl Tally {
+    fn add(&mut self, customer: &mut Customer, addresses: &AddressLookups, dry_run: &DryRun) {
+        let DryRun { active, now, entry, .. } = dry_run;
+        let turn = Turn { active, now: *now, before: &[], units_left: &[], addresses: Some(addresses) };
+        let outcome = match entry {
+            Some(entry) => {
+                customer.entry_refusal_code(entry, active, *now).map_or(Ok(None), |code| Err(code.to_owned()))
+            }
+            None => customer.expected_message(&dry_run.request_for(customer.customer_id()), turn).map(Some),
+        };
+        self.check.customers += 1;
+        self.check.recipients += u64::from(outcome.is_ok());
+        match outcome {
+            Ok(Some(message)) => self.add_message(customer, message, &active.playbook, *now),
+            Ok(None) => {}
+            Err(code) => *self.check.excluded.entry(code).or_default() += 1,
+        }
+    }
+
+    fn add_message(
+        &mut self,
+        customer: &Customer,
+        message: ExpectedMessage,
+        playbook: &Playbook,
+        now: Timestamp,
+    ) {
+        let ExpectedMessage { channel, content, language, parts, is_deferred } = message;
+        let check = &mut self.check;
+        check.deferred += u64::from(is_deferred);
+        check.parts += u64::from(parts);
+        *check.languages.entry(language.as_deref().unwrap_or(ORIGINAL_LANGUAGE).to_owned()).or_default() += 1;
+        if faults::is_misaddressed(customer.id(), &channel, playbook) {
+            *self.misaddressed.entry(channel.clone()).or_default() += 1;
+        }
+        let is_new =
+            !check.examples.iter().any(|example| example.channel == channel && example.language == language);
+        if is_new && check.examples.len() < EXAMPLES_MAX {
+            let address = customer.address(&channel, playbook, now);
+            let to = Some(address.map_or_else(|| customer.id().to_owned(), |address| address.for_gateway()));
+            check.examples.push(ExampleMessage {
+                channel,
+                language,
+                to,
+                content: to_json(&with_plain_text(content)),
+            });
+            self.pseudonyms.push(customer.customer_id().pseudonym());
+        }
+    }
+}
+
+fn round(check: &mut LaunchCheck, roundings: Roundings) {
+    check.rounded = roundings.offers.is_rounded();
+    check.customers = roundings.segment.apply(check.customers);
+    let totals = [&mut check.recipients, &mut check.deferred, &mut check.parts];
+    for count in totals.into_iter().chain(check.languages.values_mut()).chain(check.excluded.values_mut()) {
+        *count = roundings.offers.apply(*count);
+    }
+    check.languages.retain(|_, count| *count > 0);
+    check.excluded.retain(|_, count| *count > 0);
+}
+
+/// The warnings that starting the run would return.
+async fn run_findings(run: &CampaignRun, dry_run: &DryRun) -> Vec<LaunchFinding> {
+    let playbook = &dry_run.active.playbook;
+    let advice =
+        crate::http::warnings(run, has_control_group(&dry_run.request, playbook, dry_run.now), playbook);
+    let problems = crate::dependencies::warnings(run, playbook, dry_run.now).await;
+    let findings = problems.into_iter().chain(advice).map(|warning| LaunchFinding {
+        blocks: warning.code == "cannot_send",
+        code: warning.code,
+        text: warning.text,
+        offer: None,
+        channel: None,
+    });
+    findings.collect()
+}

@@ -1,0 +1,133 @@
+//! The faults of configuration that keep a campaign from reaching its customers as intended.
+//!
+//! Those of messages are found in their templates, so that an empty audience hides none.
+
+use crate::messages::{Message, messages};
+use crate::run::RunSpec;
+use node_api::campaign_check::{LaunchCheck, LaunchFinding};
+use playbook::addresses::AddressKind;
+use playbook::channels::Destination;
+use playbook::fields::LINK_PLACEHOLDERS;
+use playbook::lawful::needs_consent;
+use playbook::placeholder::placeholders;
+use playbook::text_message::collect_texts;
+use playbook::{Name, Playbook, Value};
+
+/// Maximum messages checked, since a run may choose from a whole catalogue.
+const MESSAGES_MAX: usize = 100;
+/// Maximum messages reported for lacking an unsubscribe link.
+const WITHOUT_LINK_MAX: usize = 5;
+
+pub fn in_messages(spec: &RunSpec, playbook: &Playbook, has_links_url: bool) -> Vec<LaunchFinding> {
+    let mut findings: Vec<LaunchFinding> = Vec::new();
+    for message in messages(spec, playbook).take(MESSAGES_MAX) {
+        for finding in
+            message.channels.iter().flat_map(|channel| in_message(&message, channel, playbook, has_links_url))
+        {
+            // One change of the settings fixes the other faults for all messages.
+            let count_max = if finding.code == "no_unsubscribe_link" { WITHOUT_LINK_MAX } else { 1 };
+            if findings.iter().filter(|other| other.code == finding.code).count() < count_max {
+                findings.push(finding);
+            }
+        }
+    }
+    findings
+}
+
+/// Whether the gateway would get this id as the address, and could not deliver to it. Other kinds of gateways may resolve ids themselves.
+pub fn is_misaddressed(id: &str, channel: &str, playbook: &Playbook) -> bool {
+    let country = playbook.phone_country();
+    match destination(channel, playbook).filter(|_| playbook.address_source(channel).is_none()) {
+        Some(Destination::Smtp(_)) => AddressKind::Email.normalize(id, country).is_none(),
+        Some(Destination::Smpp(_)) => {
+            let prefix = if id.starts_with(['+', '0']) { "" } else { "+" };
+            AddressKind::Phone.normalize(&format!("{prefix}{id}"), country).is_none()
+        }
+        _ => false,
+    }
+}
+
+/// A few odd ids are a fault of the data, and only warn.
+pub fn misaddressed(channel: &Name, count: u64, recipients: u64) -> LaunchFinding {
+    let text = format!(
+        "channel {channel} sends to the customer's id, which is no valid address for {count} of {recipients} sampled recipients; \
+         choose the recipient's address in the channel's settings (to)"
+    );
+    LaunchFinding {
+        channel: Some(channel.clone()),
+        ..finding("id_is_no_address", text, count * 2 >= recipients)
+    }
+}
+
+/// Warns of a sample without recipients. Rounded counts can't show that.
+pub fn in_reach(check: &LaunchCheck) -> Option<LaunchFinding> {
+    let scope = if check.share == Some(1.0) { "" } else { " in the sample" };
+    match (check.customers, check.recipients) {
+        _ if check.rounded => None,
+        (0, _) => {
+            Some(finding("empty_audience", format!("no customer{scope} is in the audience now"), false))
+        }
+        (_, 0) => Some(finding("no_recipients", format!("nobody{scope} would get a message now"), false)),
+        _ => None,
+    }
+}
+
+fn in_message(
+    message: &Message<'_>,
+    channel: &Name,
+    playbook: &Playbook,
+    has_links_url: bool,
+) -> Vec<LaunchFinding> {
+    let name = message.offer.map_or(&message.key, |offer| &offer.title);
+    let contents = Vec::from_iter(message.texts.iter().filter_map(|text| text.for_channel(channel)));
+    let has_field = |field: &str| contents.iter().any(|content| content.at(field).is_some());
+    let is_smtp = matches!(destination(channel, playbook), Some(Destination::Smtp(_)));
+    let is_mail = is_smtp || channel.contains("mail") || has_field("subject");
+    let is_marketing_mail = is_mail && needs_consent(message.purpose);
+    let with_link = contents.iter().filter(|content| has_link(content)).count();
+    // Without content for the channel, the offer's title is sent.
+    let has_original = message.texts.first().is_some_and(|text| text.for_channel(channel).is_some());
+    let mut findings = Vec::new();
+    if !has_links_url && (with_link > 0 || is_marketing_mail) {
+        let text = format!(
+            "“{name}” needs an unsubscribe link, but there is no address for links; set one (links_url)"
+        );
+        findings.push(finding("no_links_url", text, true));
+    }
+    if is_marketing_mail && (with_link < contents.len() || !has_original) {
+        let text = format!(
+            "the marketing e-mail “{name}” has no unsubscribe link; add {{{{ unsubscribe_url }}}} in every language, or use a layout"
+        );
+        // A gateway that applies its own templates gets the link beside the content.
+        findings.push(finding("no_unsubscribe_link", text, is_smtp || has_field("html")));
+    }
+    let is_translated =
+        message.texts.iter().any(|text| text.language.is_some() && text.for_channel(channel).is_some());
+    if is_translated && playbook.languages.tag.is_none() {
+        let text = format!(
+            "“{name}” has translations, but nobody would get them; choose the attribute that holds the language (languages.tag)"
+        );
+        findings.push(finding("no_language_tag", text, true));
+    }
+    let locate = |finding| LaunchFinding {
+        offer: Some(message.key.clone()),
+        channel: Some(channel.clone()),
+        ..finding
+    };
+    findings.into_iter().map(locate).collect()
+}
+
+/// Mail clients show the HTML, so a link in the plain text alone does not count.
+fn has_link(content: &Value) -> bool {
+    let mut texts = Vec::new();
+    collect_texts(content.at("html").unwrap_or(content), &mut texts);
+    texts.into_iter().flat_map(placeholders).any(|placeholder| LINK_PLACEHOLDERS.contains(&placeholder.name))
+}
+
+fn destination<'a>(channel: &str, playbook: &'a Playbook) -> Option<&'a Destination> {
+    playbook.adapter(channel)?.destination.as_ref()
+}
+
+fn finding(code: &'static str, text: String, blocks: bool) -> LaunchFinding {
+    LaunchFinding { code: code.into(), text, blocks, offer: None, channel: None }
+}
