@@ -310,6 +310,7 @@ mod tests {
         );
         check("campaign run --run r --channel sms --offer a --use-case b", false);
         check("campaign run --channel sms", false);
+        check("campaign approve r --dry-run", true);
         check("campaign list --json", true);
         check("campaign show r --json", true);
         check("campaign pause r", true);

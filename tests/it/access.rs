@@ -273,6 +273,29 @@ fn a_partner_proposes_its_own_offers_and_sees_nobody() {
 }
 
 #[test]
+fn a_refused_campaign_is_submitted_and_runs_once_somebody_else_has_approved_it() {
+    let (home, file) = with_auth(&Home::new());
+    let dir = variant(home.path(), "strict", &[("family_max: 3", "campaign_approvals: 1")]);
+    let node = home.with_playbook(dir).start();
+    let admin = fs::read_to_string(&file).unwrap().trim().to_owned();
+    let [ann, bob] = ["ann", "bob"].map(|name| create_named_token(name, &admin, &node, "publisher"));
+    let campaign = |token: &str, args: &str| {
+        let args = format!("campaign {args} --server {}", node.server());
+        rapport_with(token, &Vec::from_iter(args.split(' ')))
+    };
+    let run = "run --run spring --channel sms --budget 7 --detach";
+    let dry_run = campaign(&ann, &format!("{run} --dry-run")).assert_success().stdout;
+    assert!(dry_run.contains("warning: no customer is in the audience"), "{dry_run}");
+    let refused = campaign(&ann, run);
+    assert!(refused.exit_code == 1 && refused.stderr.contains("campaign approve spring"), "{refused:?}");
+    assert_eq!(campaign(&ann, "approve spring").exit_code, 1);
+    assert!(campaign(&bob, "approve spring --dry-run").assert_success().stdout.contains("budget: 7"));
+    assert_eq!(campaign(&ann, run).exit_code, 1);
+    campaign(&bob, "approve spring").assert_success();
+    campaign(&ann, run).assert_success();
+}
+
+#[test]
 fn active_playbook_can_require_a_second_approver() {
     let (home, file) = with_auth(&Home::new());
     let node = home.start();

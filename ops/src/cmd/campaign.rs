@@ -3,7 +3,9 @@
 //! Reading order: the flags (here), starting and following (`follow`), audience size (`reach`), and output (`run_text`).
 
 mod follow;
+mod approval;
 mod reach;
+mod launch_check;
 mod run_text;
 
 use crate::client::TypedResponse;
@@ -22,6 +24,8 @@ pub enum CampaignCommand {
     /// Start a run for all customers or a segment, and show its progress
     #[command(after_help = CAMPAIGN_HELP)]
     Run(Box<CampaignRunArgs>),
+    /// Approve a campaign that somebody else submitted, if the playbook has `campaign_approvals`
+    Approve(approval::ApproveArgs),
     /// List runs, the newest first
     List {
         /// The number of runs, up to 200
@@ -122,7 +126,7 @@ pub struct CampaignRunArgs {
     /// Run only on these days, such as mon,tue,wed
     #[arg(long, value_name = "DAYS", value_delimiter = ',')]
     pub days: Vec<String>,
-    /// Preview the reach and the reasons for exclusion; nothing is decided or sent
+    /// Preview the reach, the messages and any faults of configuration; nothing is decided or sent
     #[arg(long)]
     pub dry_run: bool,
     /// Start without confirmation, even if there is no control group to measure the effect
@@ -208,6 +212,7 @@ pub fn run(command: &CampaignCommand) -> Result<(), Failure> {
     match command {
         CampaignCommand::Run(args) if args.dry_run => reach::run(args),
         CampaignCommand::Run(args) => follow::run(args),
+        CampaignCommand::Approve(args) => approval::approve(args),
         CampaignCommand::List { limit, cursor, call } => {
             list(call, &CampaignsQuery { limit: *limit, cursor: cursor.clone() })
         }

@@ -4,7 +4,7 @@
 //! which the CLI drove the run, the node resumes after its last page.
 
 use super::run_text::{describe_unprofiled, headline, schedule};
-use super::{CampaignRunArgs, run_path};
+use super::{CampaignRunArgs, approval, run_path};
 use crate::client::{CallError, Client, raw_items};
 use crate::cmd::segment_scan::{self, RejectedCustomers};
 use crate::error::Failure;
@@ -134,7 +134,13 @@ pub fn run(args: &CampaignRunArgs) -> Result<(), Failure> {
         if is_new {
             check_warnings(&client, args)?;
         }
-        let started = client.post::<CampaignAnswer>("/v1/campaigns", &args.campaign_body(after))?;
+        let body = args.campaign_body(after);
+        let started = match client.post::<CampaignAnswer>("/v1/campaigns", &body) {
+            Err(CallError::Refused(problem)) if problem.code == "not_approved" => {
+                return Err(approval::submit(&client, &body)?);
+            }
+            started => started?,
+        };
         let schedule = schedule(&started);
         if args.detach {
             started.print(

@@ -1,7 +1,7 @@
-//! `rapport campaign run --dry-run`: estimates the reach from a sample, then has all nodes count it.
+//! `rapport campaign run --dry-run`: estimates the reach from a sample, has all nodes count it, and runs the launch check.
 
-use super::CampaignRunArgs;
 use super::run_text::{describe_unprofiled, reasons};
+use super::{CampaignRunArgs, launch_check};
 use crate::client::{Client, pages};
 use crate::clock::Stopwatch;
 use crate::cmd::segment_scan::run_count;
@@ -23,7 +23,12 @@ const EXAMPLES_MAX: usize = 10;
 /// Counts the reach and prints it.
 pub fn run(args: &CampaignRunArgs) -> Result<(), Failure> {
     let (client, format) = args.call.client_and_format();
-    let reach = count(&client.with_reconnects()?, args)?;
+    let client = client.with_reconnects()?;
+    let reach = count(&client, args)?;
+    // Only the count decides the exit code. An older node has no launch check.
+    let check = launch_check::run(&client, &args.campaign_body(None), None)
+        .inspect_err(|error| print_status(&format!("warning: the launch check failed: {error}")))
+        .ok();
     match format {
         OutputFormat::Json => {
             let counts = json!({
@@ -32,9 +37,14 @@ pub fn run(args: &CampaignRunArgs) -> Result<(), Failure> {
             });
             let mut reach = json!(reach);
             reach.as_object_mut().into_iter().for_each(|fields| fields.retain(|_, field| !field.is_null()));
-            print_json(&json!({ "run": args.run, "dry_run": true, "counts": counts, "reach": reach }));
+            print_json(
+                &json!({ "run": args.run, "dry_run": true, "counts": counts, "reach": reach, "check": check }),
+            );
         }
-        OutputFormat::Text => print(&describe(&reach, args.journey.as_deref())),
+        OutputFormat::Text => {
+            print(&describe(&reach, args.journey.as_deref()));
+            check.iter().for_each(|check| print(&launch_check::describe(check)));
+        }
     }
     Ok(())
 }

@@ -1,0 +1,53 @@
+//! Requests a campaign's launch check, and formats it as text.
+
+use super::run_text::reasons;
+use crate::client::{CallError, Client};
+use crate::output::{Show, format_count};
+use node_api::campaign::CampaignBody;
+use node_api::campaign_check::{LaunchCheck, LaunchCheckQuery};
+use node_api::url::with_query;
+
+/// Keeps a designed e-mail from filling the terminal.
+const TEXT_CHARS_MAX: usize = 500;
+
+/// `draft` is a playbook draft to apply first.
+pub fn run(
+    client: &Client,
+    campaign: &CampaignBody,
+    draft: Option<String>,
+) -> Result<LaunchCheck, CallError> {
+    let path = with_query("/v1/campaign-checks", &LaunchCheckQuery { draft });
+    Ok(client.post::<LaunchCheck>(&path, campaign)?.into_inner())
+}
+
+pub fn describe(check: &LaunchCheck) -> String {
+    let mut lines = vec![format!(
+        "launch check of {} customers in the segment: {} would be reached, {} of them later",
+        format_count(check.customers),
+        format_count(check.recipients),
+        format_count(check.deferred)
+    )];
+    let languages = check
+        .languages
+        .iter()
+        .map(|(language, count)| format!("{} {}", format_count(*count), language.show()));
+    lines.extend(
+        languages.reduce(|all, next| format!("{all}; {next}")).map(|all| format!("  languages: {all}")),
+    );
+    lines.extend(reasons(&check.excluded).map(|summary| format!("  nothing: {summary}")));
+    for example in &check.examples {
+        let texts =
+            ["subject", "title", "text", "body"].into_iter().filter_map(|key| example.content[key].as_str());
+        let text = Vec::from_iter(texts.chain(example.content.as_str())).join(" | ");
+        let text: String = text.chars().take(TEXT_CHARS_MAX).collect();
+        lines.push(format!("  {} to {}: {}", example.channel.show(), example.to.show(), text.show()));
+    }
+    for finding in &check.findings {
+        lines.push(format!(
+            "  {}: {}",
+            if finding.blocks { "fault" } else { "warning" },
+            finding.text.show()
+        ));
+    }
+    lines.join("\n")
+}
