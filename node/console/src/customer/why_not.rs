@@ -78,7 +78,10 @@ fn render_candidate(
     candidate: &CandidateAnswer,
     preview: &ExplanationAnswer,
 ) -> Markup {
-    let lacks_profiling = candidate.code == "missing_tag" && preview.decision.basis == "context_only";
+    let text_needs_tag = candidate.code == "no_text"
+        && candidate.actual.as_ref().is_some_and(|actual| actual.starts_with("t."));
+    let lacks_profiling =
+        (candidate.code == "missing_tag" || text_needs_tag) && preview.decision.basis == "context_only";
     html! {
         div role="status" {
             p { strong { bdi { (candidate.title) } } ": " (reason(if lacks_profiling { "profiling" } else { &candidate.code })) "." }

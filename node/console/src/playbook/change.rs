@@ -3,13 +3,13 @@
 //!
 //! The review page keeps no state. Its buttons post the page's own form again, with another value in the field `do`.
 
-use super::{drafts, impact, review, versions, working_draft};
+use super::{advice, drafts, impact, review, versions, working_draft};
 use crate::api_client::ApiError;
 use crate::form::Form;
 use crate::formatting::capitalize;
 use crate::layout::{MenuItem, redirect_to};
 use crate::page_context::PageContext;
-use crate::ui::{self, Header, Tone};
+use crate::ui::{self, Header};
 use crate::used_by;
 use actix_web::HttpResponse;
 use actix_web::http::Method;
@@ -41,7 +41,7 @@ pub(crate) struct Change {
 }
 
 /// A change that its author has to correct.
-pub(crate) struct Rejected(pub(super) ApiError);
+pub(crate) struct Rejected(pub(crate) ApiError);
 
 impl Rejected {
     pub(crate) fn error(&self) -> &ApiError {
@@ -60,7 +60,7 @@ impl Rejected {
     }
 
     /// Records each error at its field. Fields are named by their path in `item`, such as `offers.data-m`.
-    pub(super) fn report(&self, form: &Form, item: &str) {
+    pub(crate) fn report(&self, form: &Form, item: &str) {
         for error in self.errors() {
             let path = error.path.as_deref().and_then(|path| path.strip_prefix(item)?.strip_prefix('.'));
             let mut fields = form.pairs().iter().map(|(name, _)| name.as_str());
@@ -241,8 +241,6 @@ fn review_page(
     let choices =
         [("", "A new draft")].into_iter().chain(open_drafts.iter().map(|draft| (&*draft.id, &*draft.name)));
     let may_publish = context.may(Right::Publish) && checked.playbook.approvals_missing == 0;
-    let item_warnings = checked.playbook.warnings.iter().filter(|warning| warning.path.is_some());
-    let item_warnings = Vec::from_iter(item_warnings.map(describe));
     let is_stale_text = |path: &String| !path.starts_with("value.") && !path.starts_with("texts.");
     let can_fix =
         form.has("price") && checked.items.iter().flat_map(|item| &item.old_price_in).any(is_stale_text);
@@ -262,11 +260,7 @@ fn review_page(
                     }
                 }
             }))
-            @if !item_warnings.is_empty() {
-                (ui::notice(Tone::Info, html! {
-                    strong { "Worth a look" } ul { @for warning in &item_warnings { li { (warning) } } }
-                }))
-            }
+            (advice::warnings(&checked.playbook.warnings))
             (review::changes(context, &checked.items))
             @if let Some(estimate) = &checked.impact { (impact::section(context, estimate)) }
             (review::patch(&checked.patch))

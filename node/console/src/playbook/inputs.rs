@@ -313,6 +313,6 @@ pub(super) const LANGUAGES: [(&str, &str); 14] = [
     ("uk", "Ukrainian"),
 ];
 
-pub(super) fn language_name(code: &str) -> &str {
+pub(crate) fn language_name(code: &str) -> &str {
     LANGUAGES.iter().find(|(candidate, _)| *candidate == code).map_or(code, |(_, name)| name)
 }

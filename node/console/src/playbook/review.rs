@@ -4,7 +4,7 @@ use super::inputs::{self, label};
 use super::journeys::duration;
 use super::setting::{Setting, view};
 use crate::form::Form;
-use crate::formatting::{capitalize, channel, humanize, percent};
+use crate::formatting::{capitalize, channel, humanize, percent, pluralize};
 use crate::page_context::PageContext;
 use crate::rules;
 use crate::table::{Cell, Table};
@@ -17,6 +17,9 @@ use std::collections::BTreeSet;
 
 /// A longer patch is not shown inline, but can be downloaded.
 const PATCH_BYTES_MAX: usize = 100_000;
+/// A longer value is collapsed.
+const VALUE_CHARS_MAX: usize = 800;
+const VALUE_LINES_MAX: usize = 15;
 /// Fields that are listed first, in this order.
 const FIELD_ORDER: [&str; 7] = ["title", "price", "valid", "rules", "channels", "content", "variants"];
 
@@ -95,9 +98,10 @@ fn price(item: Option<&Json>) -> f64 {
     item.and_then(|item| item["price"].as_f64()).unwrap_or_default()
 }
 
-/// Renders the price warnings. `fix` appears below the list of texts that still contain an old price.
+/// Renders the warnings about caps and prices. `fix` appears below the list of texts that still contain an old price.
 pub(super) fn warnings(context: &PageContext, items: &[ItemChange], fix: impl maud::Render) -> Markup {
     html! {
+        @if let Some(playbook) = context.formatter.playbook() { (super::advice::stricter_caps(playbook, items)) }
         @for change in items {
             @let [old, new] = [&change.before, &change.after].map(|item| price(item.as_ref()));
             @if change.is_large_price_change {
@@ -224,9 +228,22 @@ fn table(context: &PageContext, index: usize, section: &str, id: &str, before_af
         .empty(ui::empty("Default settings", "", ""))
         .column("Field", |(label, _)| Cell::text(label));
     for (title, side) in sides {
-        table = table.column(title, move |(_, values)| Cell::text(&values[*side]));
+        table = table.column(title, move |(_, values)| value_cell(&values[*side]));
     }
     html! { div.change-review { (table.render(context)) } (super::device::changed_mails(context, before_after[0], before_after[1])) }
+}
+
+/// Collapses a long value, such as a pasted e-mail.
+fn value_cell(value: &str) -> Cell {
+    let length = value.chars().count();
+    if length <= VALUE_CHARS_MAX && value.lines().count() <= VALUE_LINES_MAX {
+        return Cell::text(value);
+    }
+    let summary = format!("Show {}", pluralize(length as u64, "character"));
+    Cell::markup(
+        value,
+        html! { details { summary { (summary) } pre.long tabindex="0" dir="auto" { (value) } } },
+    )
 }
 
 /// Collects the scalars, and lists of them, that differ.
