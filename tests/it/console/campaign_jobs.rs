@@ -124,6 +124,32 @@ fn a_marketer_finishes_a_draft_later_tests_and_submits_it_and_a_publisher_approv
 
 #[test]
 #[ignore = "needs browser, --long"]
+fn a_message_is_written_in_the_wizard_and_launched_once_its_fault_is_fixed() {
+    let (_node, _client, gateway, browser) = site();
+    browser.press("New campaign");
+    browser.fill("Name", "<i>News</i>");
+    browser.press("Next");
+    browser.check_page("campaign-content");
+    browser.press("Write a message");
+    browser.fill("SMS text", "News at {{ t.age }}. Stop: {{ unsubscribe_url }}");
+    browser.see("per message");
+    browser.check_page("campaign-message");
+    (0..3).for_each(|_| browser.press("Next"));
+    browser.see("Set the address for links");
+    assert!(!browser.text().contains("Launch now"));
+    browser.check_page("campaign-blocked");
+    browser.press("Edit the message");
+    browser.fill("SMS text", "News at {{ t.age }}");
+    (0..2).for_each(|_| browser.press("Next"));
+    browser.choose("Control group of this campaign", "None");
+    browser.press("Next");
+    browser.press("Launch now");
+    until("the messages arrive", || (gateway.received().len() == 12).then_some(()));
+    assert!(gateway.received().iter().any(|message| message.body["content"]["text"] == "News at 30"));
+}
+
+#[test]
+#[ignore = "needs browser, --long"]
 fn a_publisher_moves_a_campaign_and_raises_a_running_and_a_spent_budget() {
     let (_node, client, gateway, browser) = site();
     let later = json!({"run": "later", "start": "2100-01-01T10:00", "every": "3d", "budget": 70, "control_share": 0.025});

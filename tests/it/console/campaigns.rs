@@ -56,9 +56,11 @@ fn a_campaign_is_scheduled_with_a_budget_launched_as_reviewed_paused_and_resumed
     browser.choose("Control group of this campaign", "20 %");
     browser.screenshot("campaign-control");
     browser.press("Next");
-    for words in
-        ["Age is more than 30", "Friday, 1 January 2100, 10:00", "Ten GB for you", "about 16", "EUR 0.80"]
-    {
+    let draft = client.get("/v1/campaign-drafts").ok()["drafts"][0]["campaign"].take();
+    let recipients = client.json("POST", "/v1/campaign-checks", &draft).ok()["recipients"].as_u64().unwrap();
+    assert!((10..20).contains(&recipients), "20 customers, less the control group: {recipients}");
+    let cost = format!("EUR 0.{}", recipients * 5);
+    for words in ["Age is more than 30", "Friday, 1 January 2100, 10:00", "Ten GB for you", &cost] {
         browser.see(words);
     }
     browser.fill("Send test to", "+491701234567");

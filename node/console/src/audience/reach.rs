@@ -40,6 +40,22 @@ pub struct Sample {
 }
 
 impl Sample {
+    pub async fn new(
+        context: &PageContext,
+        totals: ReachPage,
+        coverage: SampleCoverage,
+        audience: Option<&str>,
+        segment: Option<&str>,
+    ) -> Result<Sample, ApiError> {
+        let list_size = match audience.filter(|_| segment.is_none() && !coverage.is_complete()) {
+            Some(id) => {
+                size_of_list(context, id).await?.filter(|list| !list.counting).and_then(|list| list.size)
+            }
+            None => None,
+        };
+        Ok(Sample { totals, list_size, coverage, rule: audience_rule(audience, segment) })
+    }
+
     /// Whether every customer was evaluated.
     pub fn is_complete(&self) -> bool {
         self.coverage.is_complete()
@@ -71,7 +87,7 @@ impl Sample {
         self.coverage.share.filter(|share| *share > 0.0).map(|share| share.max(min_share))
     }
 
-    fn format_count(&self, observed: u64) -> String {
+    pub fn format_count(&self, observed: u64) -> String {
         match self.share() {
             _ if self.is_complete() => format_count(observed),
             Some(share) => format!("about {}", format_count(extrapolate(observed, share))),
@@ -104,19 +120,7 @@ pub async fn estimate(context: &PageContext, request: &ReachBody) -> Result<Samp
         Ok((page.walked, page.next_cursor))
     })
     .await?;
-    let list_size =
-        match request.audience.as_deref().filter(|_| request.segment.is_none() && !coverage.is_complete()) {
-            Some(id) => {
-                size_of_list(context, id).await?.filter(|list| !list.counting).and_then(|list| list.size)
-            }
-            None => None,
-        };
-    Ok(Sample {
-        totals,
-        list_size,
-        coverage,
-        rule: audience_rule(request.audience.as_deref(), request.segment.as_deref()),
-    })
+    Sample::new(context, totals, coverage, request.audience.as_deref(), request.segment.as_deref()).await
 }
 
 /// `None` for an audience that is defined by a rule.
@@ -161,7 +165,7 @@ pub async fn section(context: &PageContext, request: &ReachBody) -> Markup {
 
 /// Renders the matching and reachable counts, and the reasons for exclusion.
 pub fn panel(context: &PageContext, sample: &Sample) -> Markup {
-    let Sample { totals, coverage, rule, list_size } = sample;
+    let Sample { totals, coverage, list_size, .. } = sample;
     let figure = |label: &str, observed: u64, total: u64, base_label: &str, remark: Option<String>| {
         let share = (total > 0)
             .then(|| format!("{} of {base_label}", percent(Share { count: observed, total }.rate())));
@@ -172,6 +176,21 @@ pub fn panel(context: &PageContext, sample: &Sample) -> Markup {
     let in_quiet_hours = totals.out.get(QUIET_HOURS).copied().unwrap_or(0);
     let remark =
         (in_quiet_hours > 0).then(|| format!("{} after quiet hours", sample.format_count(in_quiet_hours)));
+    html! {
+        div.reach {
+            div.figures {
+                @if list_size.is_some() { (ui::figure("Customers on the list", sample.format_audience_size(), "")) }
+                @else { (figure("Matching customers", totals.customers, coverage.scanned, "all", None)) }
+                (figure("Reachable", totals.gets_now + in_quiet_hours, totals.customers, "those matching", remark))
+            }
+            (exclusions(context, sample))
+        }
+    }
+}
+
+/// Renders the reasons for exclusion, and describes the sample.
+pub fn exclusions(context: &PageContext, sample: &Sample) -> Markup {
+    let Sample { totals, coverage, rule, .. } = sample;
     let mut reasons: Vec<(&String, &u64)> =
         totals.out.iter().filter(|(code, _)| *code != QUIET_HOURS).collect();
     reasons.sort_by_key(|(_, count)| std::cmp::Reverse(**count));
@@ -180,35 +199,28 @@ pub fn panel(context: &PageContext, sample: &Sample) -> Markup {
     };
     let reasons: Vec<_> = reasons.into_iter().map(bar).collect();
     html! {
-        div.reach {
-            div.figures {
-                @if list_size.is_some() { (ui::figure("Customers on the list", sample.format_audience_size(), "")) }
-                @else { (figure("Matching customers", totals.customers, coverage.scanned, "all", None)) }
-                (figure("Reachable", totals.gets_now + in_quiet_hours, totals.customers, "those matching", remark))
+        @if !reasons.is_empty() { div { p { strong { "Why the others get no message" } } (ui::bars(&reasons)) } }
+        p.quiet.small {
+            @if sample.is_complete() { "From the whole base of " (pluralize(coverage.scanned, "customer")) "." }
+            @else { "From a sample of " (pluralize(coverage.scanned, "customer")) ", with 95 % confidence intervals." }
+            @if totals.out.contains_key(QUIET_HOURS) { " Control groups are left out only when quiet hours end." }
+            @if totals.rounded { " The counts depend on a private attribute, so they are rounded, and small ones show as 0." }
+            @if totals.not_looked_at > 0 {
+                " " (percent(totals.not_looked_at as f64 / coverage.scanned as f64))
+                " have not consented to profiling and can't match."
             }
-            @if !reasons.is_empty() { div { p { strong { "Why the others get no message" } } (ui::bars(&reasons)) } }
-            p.quiet.small {
-                @if sample.is_complete() { "From the whole base of " (pluralize(coverage.scanned, "customer")) "." }
-                @else { "From a sample of " (pluralize(coverage.scanned, "customer")) ", with 95 % confidence intervals." }
-                @if in_quiet_hours > 0 { " Control groups are left out only when quiet hours end." }
-                @if totals.rounded { " The counts depend on a private attribute, so they are rounded, and small ones show as 0." }
-                @if totals.not_looked_at > 0 {
-                    " " (percent(totals.not_looked_at as f64 / coverage.scanned as f64))
-                    " have not consented to profiling and can't match."
-                }
-            }
-            @if let Some(rule) = rule.as_ref().filter(|_| !sample.is_complete()) {
-                div data-count { a.button.small href={ (CONSOLE_PREFIX) "/audiences/count?rule=" (encode(rule)) } { "Count exactly" } }
-            }
-            @if totals.examples.iter().any(|example| !example.tags.is_empty()) {
-                details {
-                    summary.quiet.small { "Examples, by pseudonym" }
-                    ul.plain.small {
-                        @for example in &totals.examples {
-                            li {
-                                code { (example.pseudonym) }
-                                @for (tag, value) in &example.tags { " · " bdi { (context.formatter.tag(tag)) } ": " (context.formatter.value(value)) }
-                            }
+        }
+        @if let Some(rule) = rule.as_ref().filter(|_| !sample.is_complete()) {
+            div data-count { a.button.small href={ (CONSOLE_PREFIX) "/audiences/count?rule=" (encode(rule)) } { "Count exactly" } }
+        }
+        @if totals.examples.iter().any(|example| !example.tags.is_empty()) {
+            details {
+                summary.quiet.small { "Examples, by pseudonym" }
+                ul.plain.small {
+                    @for example in &totals.examples {
+                        li {
+                            code { (example.pseudonym) }
+                            @for (tag, value) in &example.tags { " · " bdi { (context.formatter.tag(tag)) } ": " (context.formatter.value(value)) }
                         }
                     }
                 }

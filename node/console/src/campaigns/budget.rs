@@ -1,6 +1,6 @@
 //! A campaign's budget: its fields, and the page that changes it after the start.
 
-use super::{load, path, plan, title};
+use super::{drafts, load, path, plan, title};
 use crate::api_client::ApiError;
 use crate::form::Form;
 use crate::formatting::{format_number, pluralize};
@@ -8,6 +8,7 @@ use crate::layout::MenuItem;
 use crate::page_context::PageContext;
 use crate::playbook::active_playbook;
 use crate::ui::{self, Header};
+use actix_web::http::Method;
 use actix_web::{HttpResponse, web};
 use maud::{Markup, html};
 use node_api::campaign::{CampaignAnswer, CampaignBody, part_cost};
@@ -100,6 +101,21 @@ pub(super) async fn change(
     if form.is_valid() {
         match context.api.post::<CampaignAnswer>("/v1/campaigns", &body).await {
             Ok(_) => return Ok(context.redirect_with_notice(&path(&id), "The budget is saved.")),
+            Err(error) if error.problem.code == "not_approved" => {
+                let CampaignBody { budget, budget_amount, .. } = body;
+                let draft = drafts::api_path(&id);
+                context
+                    .api
+                    .send(
+                        Method::PUT,
+                        &draft,
+                        &CampaignBody { budget, budget_amount, ..plan::to_change(&run) },
+                    )
+                    .await?;
+                context.api.send(Method::POST, &format!("{draft}/submit"), &()).await?;
+                let notice = "The new budget is submitted. It takes effect when somebody else approves it.";
+                return Ok(context.redirect_with_notice(&path(&id), notice));
+            }
             Err(error) if run.resumable && error.problem.code == "run_over" => {
                 form.fail("", "Enter more than the budget that is spent.");
             }

@@ -1,7 +1,7 @@
 //! The list of campaign drafts, and their URLs.
 
 use super::wizard::REVIEW;
-use super::{LIST, NEW, plan};
+use super::{LIST, NEW, composer, plan};
 use crate::api_client::ApiError;
 use crate::layout::MenuItem;
 use crate::page_context::PageContext;
@@ -33,6 +33,9 @@ pub fn title(draft: &CampaignDraft) -> &str {
 
 pub fn status(draft: &CampaignDraft) -> (&'static str, Tone) {
     match (draft.submitted, &draft.rejection) {
+        (true, _) if draft.approvals_missing == 0 && !draft.approved_by.is_empty() => {
+            ("Approved", Tone::Good)
+        }
         (true, _) => ("Waiting for approval", Tone::Info),
         (_, Some(_)) => ("Rejected", Tone::Bad),
         _ => ("Draft", Tone::Neutral),
@@ -69,6 +72,12 @@ pub(super) async fn discard(context: PageContext, payload: web::Payload) -> Resu
         let step = Confirm::danger("Discard this draft?", body, "Discard draft", LIST);
         return Ok(context.confirm(&form, MenuItem::Campaigns, &step));
     }
-    context.api.send(Method::DELETE, &api_path(form.text("draft")), &()).await?;
+    delete(&context, form.text("draft")).await?;
     Ok(context.redirect_with_notice(LIST, "The draft is discarded."))
+}
+
+/// Deletes a draft and its unpublished message.
+pub(super) async fn delete(context: &PageContext, id: &str) -> Result<(), ApiError> {
+    composer::discard(context, id).await?;
+    context.api.send(Method::DELETE, &api_path(id), &()).await
 }

@@ -99,10 +99,27 @@ impl Plan {
             form.fail("channel", "Choose a channel.");
         } else if form.is_valid() && channel_id != PREFERRED && !offers(body, playbook).any(supports_channel)
         {
+            let subject = if body.offers.is_some() { "This offer is not" } else { "No offer is" };
             form.fail(
                 "channel",
-                format!("This offer is not made for {}. Choose another channel.", channel(channel_id)),
+                format!(
+                    "{subject} made for {}. Choose another channel, or write a message.",
+                    channel(channel_id)
+                ),
             );
+        }
+    }
+
+    /// Reads the content step for a campaign that gets its own message. Keeps such a message if one is chosen.
+    pub fn read_channel(&mut self, form: &Form, playbook: &Playbook) {
+        let body = &mut self.body;
+        let chosen = playbook.offer(form.text("offer")).filter(|offer| offer.is_campaign_only());
+        (body.offers, body.purpose) =
+            chosen.map(|offer| (vec![offer.id.clone()], offer.purpose.clone())).unzip();
+        (body.use_case, body.journey, body.notice) = (None, None, form.has("notice"));
+        body.channel = Some(form.text("channel").into());
+        if !channels(playbook).contains(&form.text("channel")) {
+            form.fail("channel", "Choose a channel.");
         }
     }
 
@@ -208,9 +225,35 @@ fn named_offers<'a>(body: &'a CampaignBody, playbook: &'a Playbook) -> impl Iter
 fn offers<'a>(body: &'a CampaignBody, playbook: &'a Playbook) -> impl Iterator<Item = &'a Offer> {
     let is_unrestricted = body.offers.is_none() && body.use_case.is_none();
     let purpose = body.purpose.as_deref();
-    let candidates =
-        playbook.offers.iter().take_while(move |_| is_unrestricted).chain(named_offers(body, playbook));
+    let any =
+        playbook.offers.iter().take_while(move |_| is_unrestricted).filter(|offer| !offer.is_campaign_only());
+    let candidates = any.chain(named_offers(body, playbook));
     candidates.filter(move |offer| *offer.purpose == *purpose.unwrap_or("marketing"))
+}
+
+/// The campaign's only offer, if that is a message for campaigns only.
+pub fn own_message<'a>(body: &CampaignBody, playbook: &'a Playbook) -> Option<&'a Offer> {
+    let [id] = body.offers.as_deref()? else { return None };
+    playbook.offer(id).filter(|offer| offer.is_campaign_only())
+}
+
+/// Whether a run's audience, offers and start can no longer change.
+pub fn has_started(run: &CampaignAnswer) -> bool {
+    run.state == "ended" || run.job.is_some() || run.round > 1 || run.counts.walked > 0
+}
+
+/// The request that leaves this run as it is.
+pub fn to_change(run: &CampaignAnswer) -> CampaignBody {
+    let body = to_body(run);
+    CampaignBody { start: body.start.filter(|_| !has_started(run)), ..body }
+}
+
+/// Whether two requests differ only in what the schedule step sets.
+pub fn differs_only_in_schedule(before: CampaignBody, after: &CampaignBody) -> bool {
+    let CampaignBody { start, end, every, hours, days, rate, budget, budget_amount, best_first, .. } =
+        after.clone();
+    *after
+        == CampaignBody { start, end, every, hours, days, rate, budget, budget_amount, best_first, ..before }
 }
 
 /// The request that would create this run.

@@ -1,221 +1,225 @@
-//! The review of a campaign, where it is submitted, rejected or launched.
+//! The review of a campaign: its settings, its message and the results of its launch check.
 //!
-//! The launch form has no visible fields, and carries a digest of what the review showed. If that has changed since, such as a text or
-//! an audience's rule, the review is shown again instead.
+//! The [launch](super::launch) form has no visible fields, and carries a digest of what the review showed. If that has changed since, such
+//! as a text or an audience's rule, the review is shown again instead.
 
+use super::launch::{self, Reviewed};
 use super::plan::{self, Plan};
-use super::wizard::{REVIEW, Wizard};
-use super::{LIST, budget, drafts, path};
+use super::wizard::{MESSAGE, REVIEW, Wizard};
+use super::{budget, composer, drafts};
 use crate::api_client::ApiError;
 use crate::audience::reach::{self, Sample};
 use crate::form::Form;
-use crate::formatting::{capitalize, format_count};
+use crate::formatting::{capitalize, channel, format_count};
 use crate::layout::error_notice;
 use crate::page_context::PageContext;
-use crate::playbook::message;
+use crate::playbook::device::{self, RemoteImages};
+use crate::playbook::inputs::language_name;
+use crate::playbook::{journey_path, message, offer_path};
+use crate::sample::SampleCoverage;
 use crate::ui::{self, Tone};
 use actix_web::HttpResponse;
-use actix_web::http::Method;
 use maud::{Markup, html};
-use node_api::campaign::{CampaignAnswer, CampaignQuery, ReachBody};
-use node_api::message_test::{MessagePreview, MessagePreviewAnswer};
-use node_api::proposal::RefusalBody;
-use node_api::url::with_query;
-use node_web::access::rights::Right;
+use node_api::campaign::{CampaignBody, ReachPage};
+use node_api::campaign_check::{LaunchCheck, LaunchCheckQuery, LaunchFinding, ORIGINAL_LANGUAGE};
+use node_api::message_test::MessagePreview;
+use node_api::url::{encode, with_query};
+use node_web::page_session::CONSOLE_PREFIX;
 use node_web::personal_rows::digest;
-use playbook::Playbook;
-use playbook::audiences::Audience;
 use playbook::channels::PREFERRED;
+use playbook::{Name, Playbook};
 use serde_json::json;
 
 pub(super) async fn respond(wizard: &Wizard<'_>, form: &Form) -> Result<HttpResponse, ApiError> {
     let context = wizard.context;
-    let playbook = wizard.playbook;
-    let plan = &wizard.plan;
-    let body = &plan.body;
-    let summary = ui::properties(&plan::settings(context, body));
-    let channel = body.channel.clone().filter(|channel_id| **channel_id != *PREFERRED);
-    let preview = |offer| MessagePreview { offer, channel: channel.clone(), ..MessagePreview::default() };
-    let mut texts: Vec<MessagePreviewAnswer> = Vec::new();
-    for offer in body.offers.iter().flatten() {
-        texts.push(context.api.post("/v1/message-previews", &preview(offer.clone())).await?);
-    }
-    let audience = match body.audience.as_ref().and_then(|id| playbook.audiences.get(id)) {
-        Some(Audience::Rule { public_text, .. }) => &**public_text,
-        _ => "",
+    let body = &wizard.plan.body;
+    let own_message = wizard.unpublished_message();
+    let query = LaunchCheckQuery { draft: own_message.map(|draft| draft.id.clone()) };
+    let check = context.api.post::<LaunchCheck>(&with_query("/v1/campaign-checks", &query), body).await;
+    let mixed_draft = own_message.filter(|draft| !composer::is_only_message(context, draft));
+    let summary = summary(wizard, body);
+    let version = check.as_ref().map(|check| check.version.clone()).unwrap_or_default();
+    let reviewed = Reviewed {
+        digest: digest(&json!([version, summary.0, own_message.map(|draft| &draft.edits)]).to_string()),
+        version,
+        is_blocked: mixed_draft.is_some() || !check.as_ref().is_ok_and(|check| !check.is_blocked()),
     };
-    let review_digest = digest(&json!([body, summary.0, texts, audience]).to_string());
-    match Box::pin(handle_action(wizard, form, &review_digest)).await {
+    match Box::pin(launch::handle_action(wizard, form, &reviewed)).await {
         Ok(Some(response)) => return Ok(response),
         Ok(None) => {}
         Err(error) => form.add_api_error(&error, &[("reason", "reason")]),
     }
-    let reach_request = ReachBody {
-        segment: body.segment.clone(),
-        audience: body.audience.clone(),
-        channel: body.channel.clone().unwrap_or_else(|| PREFERRED.into()),
-        purpose: body.purpose.clone(),
-        offers: body.offers.clone(),
-        use_case: body.use_case.clone(),
-        journey: body.journey.clone(),
-        notice: body.notice,
-        ..ReachBody::default()
+    let checked = match check {
+        Ok(check) => Ok((to_sample(context, body, &check).await?, check)),
+        Err(error) => Err(error),
     };
-    let sample = reach::estimate(context, &reach_request).await;
-    let messages = match body.offers.as_ref().and_then(|ids| ids.first()) {
-        Some(offer) => message::panel(context, Some(form), preview(offer.clone())).await,
-        None => {
-            html! { p.quiet { "The text differs by customer. Preview and test it on the page of each offer." } }
-        }
-    };
-    let warnings = warnings(context, plan).await;
-    let action = drafts::step_path(&wizard.id, REVIEW);
-    let current = wizard.runs.iter().find(|run| plan.is_change && run.run == body.run);
+    let messages = Box::pin(messages(wizard, form)).await?;
     let page = html! {
-        (warnings)
-        @match &sample {
-            Ok(sample) => (forecast(context, playbook, plan, sample, &texts)),
-            Err(error) => (error_notice("The reach", error)),
+        @if wizard.plan.is_change { (ui::notice(Tone::Info, "These changes take effect only when they are confirmed below.")) }
+        @if let Some(draft) = mixed_draft {
+            (ui::notice(Tone::Bad, html! {
+                "The draft of its message also changes things that are not shown here. "
+                a href={ (CONSOLE_PREFIX) "/drafts/id/" (encode(&draft.id)) } { "Review and publish that draft first" }
+            }))
+        }
+        @match &checked {
+            Ok((sample, check)) => {
+                @for entry in &check.findings { (finding(wizard, entry)) }
+                (forecast(context, wizard.playbook, &wizard.plan, sample))
+            }
+            Err(error) if error.status.is_client_error() => {
+                (ui::notice(Tone::Bad, format!("It can't be launched like this: {}.", error.detail())))
+            }
+            Err(error) => (error_notice("The launch check", error)),
         }
         div.halves.review {
             div {
                 (ui::card("Summary", &summary))
-                @if let Some(run) = current { (ui::card("Settings until now", ui::properties(&plan::settings(context, &plan::to_body(run))))) }
-                @if let (Ok(sample), None) = (&sample, &body.journey) { (ui::card("Reach", reach::panel(context, sample))) }
+                @if let Some(run) = wizard.current_run() { (ui::card("Settings until now", self::summary(wizard, &plan::to_body(run)))) }
+                @if let Ok((sample, check)) = &checked { (ui::card("Launch check", recipients(context, wizard.playbook, sample, check))) }
             }
-            form method="post" action=(action) {
-                (context.form_fields())
-                (ui::card("Message", html! { (messages) @for other in texts.iter().skip(1) { (message::render_previews(context, other)) } }))
-            }
+            form method="post" action=(drafts::step_path(&wizard.id, REVIEW)) { (context.form_fields()) (messages) }
         }
-        (buttons(wizard, form, &review_digest))
+        (launch::buttons(wizard, form, &reviewed))
     };
     Ok(wizard.page(form, &page))
 }
 
-fn buttons(wizard: &Wizard<'_>, form: &Form, review_digest: &str) -> Markup {
-    let context = wizard.context;
-    let action = drafts::step_path(&wizard.id, REVIEW);
-    let is_submitted = wizard.draft.as_ref().is_some_and(|draft| draft.submitted);
-    let launch = match (is_submitted, wizard.plan.body.start.is_some()) {
-        (true, true) => "Approve and schedule",
-        (true, false) => "Approve and launch",
-        (false, true) => "Schedule campaign",
-        (false, false) => "Launch now",
-    };
-    let may_launch = context.may(Right::Publish);
-    html! {
-        div.actions {
-            (ui::link_button(&drafts::step_path(&wizard.id, REVIEW - 1), "Back", ""))
-            @if may_launch { (context.button(&action, launch, "primary", &[("do", "launch"), ("reviewed", review_digest)])) }
-            @if !is_submitted {
-                (context.button(&action, "Submit for approval", if may_launch { "" } else { "primary" }, &[("do", "submit")]))
-            }
-        }
-        @if is_submitted && may_launch {
-            form.with-button.narrow method="post" action=(action) {
-                (context.form_fields())
-                (form.field("reason", "Reason for rejecting").required().text())
-                button.danger name="do" value="reject" { "Reject" }
-            }
-        }
-    }
+fn summary(wizard: &Wizard<'_>, body: &CampaignBody) -> Markup {
+    let mut rows = plan::settings(wizard.context, body);
+    rows.retain(|(label, _)| *label != "Start" || !wizard.has_started());
+    ui::properties(&rows)
 }
 
-/// Performs the action of the pressed button. Returns `None` if the review should be shown.
-async fn handle_action(
-    wizard: &Wizard<'_>,
-    form: &Form,
-    review_digest: &str,
-) -> Result<Option<HttpResponse>, ApiError> {
+/// The card with the texts of the campaign's offers, and the controls for testing the first.
+async fn messages(wizard: &Wizard<'_>, form: &Form) -> Result<Markup, ApiError> {
     let context = wizard.context;
-    let plan = &wizard.plan;
-    let draft = drafts::api_path(&wizard.id);
-    Ok(match form.text("do") {
-        "launch" if form.text("reviewed") != review_digest => {
-            form.fail(
-                "",
-                "Nothing was launched: the campaign has changed since you reviewed it. Review it again.",
+    let body = &wizard.plan.body;
+    let preview = |offer: &Name| MessagePreview {
+        offer: offer.clone(),
+        channel: body.channel.clone().filter(|channel_id| **channel_id != *PREFERRED),
+        edits: wizard.unpublished_message().map(|draft| draft.edits.clone()).unwrap_or_default(),
+        ..MessagePreview::default()
+    };
+    let Some([first, others @ ..]) = body.offers.as_deref() else {
+        let note = html! { p.quiet { "The text differs by customer. Preview and test it on the page of each offer." } };
+        return Ok(ui::card("Message", note));
+    };
+    let mut previews = vec![message::panel(context, Some(form), preview(first)).await];
+    for offer in others {
+        previews.push(message::render_previews(
+            context,
+            &context.api.post("/v1/message-previews", &preview(offer)).await?,
+        ));
+    }
+    let edit = html! {
+        @if let Some(path) = composer_path(wizard) { a href=(path) { "Edit the message" } }
+    };
+    Ok(ui::card_with("Message", edit, html! { @for preview in previews { (preview) } }))
+}
+
+fn composer_path(wizard: &Wizard<'_>) -> Option<String> {
+    let is_editable =
+        plan::own_message(&wizard.plan.body, wizard.playbook).is_some() && !wizard.has_started();
+    is_editable.then(|| drafts::step_path(&wizard.id, MESSAGE))
+}
+
+/// Where the console has a page for the fix, a link replaces the API's advice.
+fn finding(wizard: &Wizard<'_>, finding: &LaunchFinding) -> Markup {
+    let general = || format!("{CONSOLE_PREFIX}/settings/general");
+    let editor = |key: &str| match key.split_once('/').filter(|_| wizard.playbook.offer(key).is_none()) {
+        Some((journey, _)) => format!("{}/edit", journey_path(journey)),
+        None => format!("{}/edit", offer_path(key)),
+    };
+    let fix = match (&*finding.code, &finding.offer, &finding.channel) {
+        ("no_control_group", ..) => {
+            return ui::notice(
+                Tone::Warn,
+                "Without a control group, the campaign's effect can't be measured.",
             );
-            None
         }
-        "launch" => {
-            post_campaign(
-                context,
-                plan,
-                CampaignQuery { dry_run: false, create_only: !plan.is_change, replace: plan.is_change },
-            )
-            .await?;
-            let message = match context.api.send(Method::DELETE, &draft, &()).await {
-                Err(_) => {
-                    "The campaign is launched, but its draft could not be removed. Discard it in the list."
-                }
-                Ok(()) if plan.body.start.is_some() => "The campaign is scheduled.",
-                Ok(()) => "The campaign is launched.",
-            };
-            Some(context.redirect_with_notice(&path(&plan.body.run), message))
+        ("no_links_url", ..) => Some(("Set the address for links", general())),
+        ("no_language_tag", ..) => Some(("Choose the language attribute", general())),
+        ("no_unsubscribe_link", Some(key), _) => {
+            Some(("Add the link to the message", composer_path(wizard).unwrap_or_else(|| editor(key))))
         }
-        "submit" => {
-            wizard.save().await?;
-            context.api.send(Method::POST, &format!("{draft}/submit"), &()).await?;
-            Some(
-                context.redirect_with_notice(
-                    LIST,
-                    "The campaign is submitted. A publisher finds it under Drafts.",
-                ),
-            )
-        }
-        "reject" => {
-            let body = RefusalBody { reason: form.text("reason").into() };
-            context.api.send(Method::POST, &format!("{draft}/reject"), &body).await?;
-            Some(context.redirect_with_notice(LIST, "The campaign is sent back to its author."))
-        }
+        ("id_is_no_address", _, Some(id)) => Some((
+            "Choose the recipient's address",
+            format!("{CONSOLE_PREFIX}/settings/edit/channels/{}", encode(id)),
+        )),
         _ => None,
-    })
+    };
+    let problem = finding
+        .text
+        .rsplit_once("; ")
+        .filter(|_| fix.is_some())
+        .map_or(&*finding.text, |(problem, _)| problem);
+    let text =
+        html! { (capitalize(problem)) ". " @if let Some((label, path)) = fix { a href=(path) { (label) } } };
+    ui::notice(if finding.blocks { Tone::Bad } else { Tone::Warn }, text)
 }
 
-async fn post_campaign(
+async fn to_sample(
     context: &PageContext,
-    plan: &Plan,
-    query: CampaignQuery,
-) -> Result<CampaignAnswer, ApiError> {
-    context.api.post(&with_query("/v1/campaigns", &query), &plan.body).await
+    body: &CampaignBody,
+    check: &LaunchCheck,
+) -> Result<Sample, ApiError> {
+    let totals = ReachPage {
+        not_looked_at: check.without_consent,
+        customers: check.customers,
+        gets_now: check.recipients,
+        parts: check.parts,
+        out: check.excluded.clone(),
+        rounded: check.rounded,
+        ..ReachPage::default()
+    };
+    let coverage = SampleCoverage { scanned: check.scanned, share: check.share };
+    Sample::new(context, totals, coverage, body.audience.as_deref(), body.segment.as_deref()).await
 }
 
-async fn warnings(context: &PageContext, plan: &Plan) -> Markup {
-    if !context.may(Right::Publish) {
-        return html! {};
-    }
-    let warnings = match post_campaign(
-        context,
-        plan,
-        CampaignQuery { dry_run: true, create_only: true, replace: false },
-    )
-    .await
-    {
-        Ok(checked) => checked.warnings,
-        Err(error) => {
-            return ui::notice(Tone::Bad, format!("It can't be launched like this: {}.", error.detail()));
+/// Who would get which text at which address, and why the others would get nothing.
+fn recipients(context: &PageContext, playbook: &Playbook, sample: &Sample, check: &LaunchCheck) -> Markup {
+    let label = |language: Option<&str>| match language.filter(|code| *code != ORIGINAL_LANGUAGE) {
+        Some(code) => language_name(code).to_owned(),
+        None => {
+            let default = playbook.languages.default.as_deref();
+            default.map_or_else(
+                || "Original text".to_owned(),
+                |code| format!("{} (original)", language_name(code)),
+            )
         }
     };
+    let bar = |(language, count): (&String, &u64)| {
+        (label(Some(language)), *count as f64, sample.format_count(*count))
+    };
+    let languages = Vec::from_iter(check.languages.iter().map(bar));
     html! {
-        @for warning in warnings {
-            @if warning.code != "no_control_group" { (ui::notice(Tone::Warn, capitalize(&warning.text) + ".")) }
-            @else {
-                (ui::notice(Tone::Warn, "Without a control group, the campaign's effect can't be measured."))
+        div.launch-check {
+            @if !languages.is_empty() { div { p { strong { "Who gets which text" } } (ui::bars(&languages)) } }
+            @if check.deferred > 0 {
+                p { "Of these, " (sample.format_count(check.deferred)) " would get it after quiet hours, or at their best hour." }
             }
+            @if !check.examples.is_empty() {
+                div {
+                    p { strong { "Messages of sampled customers" } }
+                    @for example in &check.examples {
+                        details {
+                            summary {
+                                (label(example.language.as_deref())) ", by " (channel(&example.channel))
+                                @if let Some(to) = &example.to { " to " bdi { (to) } }
+                            }
+                            (device::show(context, &example.channel, &example.content, RemoteImages::Blocked))
+                        }
+                    }
+                }
+            }
+            (reach::exclusions(context, sample))
         }
     }
 }
 
 /// Messages, parts and cost of one round, if it ran now.
-fn forecast(
-    context: &PageContext,
-    playbook: &Playbook,
-    plan: &Plan,
-    sample: &Sample,
-    texts: &[MessagePreviewAnswer],
-) -> Markup {
+fn forecast(context: &PageContext, playbook: &Playbook, plan: &Plan, sample: &Sample) -> Markup {
     let totals = &sample.totals;
     let body = &plan.body;
     let note = sample
@@ -225,24 +229,14 @@ fn forecast(
     if !sample.can_extrapolate() {
         return html! { div.figures { (audience) } };
     }
-    // Quiet hours only defer a message. The sample does not count the message parts of deferred messages, so assume the longest text.
-    let deferred = totals.out.get("quiet_hours").copied().unwrap_or(0);
-    let longest = texts
-        .iter()
-        .flat_map(|text| &text.messages)
-        .filter(|message| message.is_sent)
-        .map(|message| message.parts)
-        .max();
-    let parts = totals.parts.max(totals.gets_now) + deferred * u64::from(longest.unwrap_or(1));
-    let treated = |observed: u64| sample.scaled(observed) as f64 * (1.0 - body.control_share.unwrap_or(0.0));
     let price = budget::price(playbook, body);
     let affordable_parts =
         body.budget_amount.zip(price).map_or(f64::INFINITY, |(amount, price)| amount / price);
-    let needed = treated(parts);
+    let needed = sample.scaled(totals.parts.max(totals.gets_now)) as f64;
     let budget = body.budget.map_or(affordable_parts, |parts| parts as f64);
     let billed_parts = needed.min(budget);
-    let messages = treated(totals.gets_now + deferred) * billed_parts / needed.max(1.0);
-    let prefix = if sample.is_complete() && body.control_share.is_none() { "" } else { "about " };
+    let messages = sample.scaled(totals.gets_now) as f64 * billed_parts / needed.max(1.0);
+    let prefix = if sample.is_complete() { "" } else { "about " };
     let count = |count: f64| format!("{prefix}{}", format_count(count.round() as u64));
     let power = super::power::note(messages, body.control_share);
     if body.journey.is_some() {
@@ -250,18 +244,14 @@ fn forecast(
     }
     let cost = price.map(|cost| format!("{prefix}{}", context.formatter.money(cost * billed_parts)));
     let period = if body.every.is_some() { "for each round, as of now" } else { "as of now" };
+    let sends_sms = budget::unit(Some(playbook), body.channel.as_deref()) == budget::PARTS;
     html! {
         div.figures {
             (audience)
             (ui::figure("Messages", count(messages), if needed > budget { "limited by the budget" } else { period }))
-            @if budget::unit(Some(playbook), body.channel.as_deref()) == budget::PARTS {
-                (ui::figure("Message parts", count(billed_parts), "as the network charges them"))
-            }
+            @if sends_sms { (ui::figure("Message parts", count(billed_parts), "as the network charges them")) }
             (ui::figure("Cost", cost.as_deref().unwrap_or("–"), if cost.is_some() { period } else { "the channel has no price" }))
         }
         (power)
-        @if totals.gets_now + deferred == 0 {
-            (ui::notice(Tone::Warn, "Nobody would get a message now. The reasons are listed under Reach."))
-        }
     }
 }

@@ -2,6 +2,7 @@
 
 use super::budget;
 use super::plan::{self, Plan};
+use super::wizard::Wizard;
 use crate::audience;
 use crate::form::Form;
 use crate::formatting::{capitalize, channel, format_number, humanize};
@@ -44,13 +45,19 @@ pub(super) async fn audience_step(context: &PageContext, form: &Form, rule: &Rul
     ui::card("Who is it for?", fields)
 }
 
-pub(super) fn content_step(context: &PageContext, form: &Form, playbook: &Playbook) -> Markup {
+pub(super) fn content_step(wizard: &Wizard<'_>, form: &Form) -> Markup {
+    let context = wizard.context;
+    let playbook = wizard.playbook;
     let channels = plan::channels(playbook);
     let now = (context.core.clock)();
     let can_be_sent = |offer: &&Offer| {
         let has_channel = offer.channels.is_empty()
             || offer.channels.iter().any(|channel_id| channels.contains(&&**channel_id));
-        has_channel && offer.kind != OfferKind::Nothing && offer.valid.to().is_none_or(|end| end > now)
+        let is_other_message = offer.is_campaign_only()
+            && *offer.id != *form.text("offer")
+            && wizard.is_sent_by_another_run(&offer.id);
+        let is_valid = offer.valid.to().is_none_or(|end| end > now);
+        has_channel && is_valid && offer.kind != OfferKind::Nothing && !is_other_message
     };
     let offers = playbook.offers.iter().filter(can_be_sent).take(DROPDOWN_OPTIONS_MAX + 1);
     let mut offers: Vec<_> = offers.map(|offer| (offer.id.to_string(), offer.title.to_string())).collect();
@@ -65,11 +72,18 @@ pub(super) fn content_step(context: &PageContext, form: &Form, playbook: &Playbo
         options("None", form.text("journey"), playbook.journeys.iter().map(|journey| to_option(&journey.id)));
     let offer = form.field("offer", "Offer");
     let chosen = form.all("offer");
+    let has_message = wizard.message.is_some() || plan::own_message(&wizard.plan.body, playbook).is_some();
     let fields = html! {
+        (form.field("channel", "Channel").radios(channels.iter().map(|id| (id, capitalize(&channel(id))))))
         @if chosen.len() > 1 { (offer.checkboxes(chosen.iter().map(|id| (id, context.formatter.offer(id))))) }
         @else if offers.len() > DROPDOWN_OPTIONS_MAX { (offer.hint("Its name or ID. Leave it empty for each customer's best offer.").text()) }
         @else { (offer.select(options("Best offer for each customer", form.text("offer"), offers.into_iter()))) }
-        (form.field("channel", "Channel").radios(channels.iter().map(|id| (id, capitalize(&channel(id))))))
+        div.with-button {
+            @if has_message { button name="go" value="write" { "Edit the message" } } @else {
+                button name="go" value="write" { "Write a message" }
+                span.hint { "It needs no offer, and only this campaign sends it." }
+            }
+        }
         (form.field("notice", "Service or regulatory notice: also reach customers without consent to profiling").checkbox())
         details open[form.has("use_case") || form.has("journey")] {
             summary { "Instead of an offer" }

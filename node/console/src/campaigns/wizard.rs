@@ -1,7 +1,7 @@
 //! The campaign wizard. Each step saves its fields into the draft whose id is in the URL.
 
 use super::plan::{self, Plan};
-use super::{LIST, NEW, all_runs, drafts, load, review, steps, title};
+use super::{LIST, NEW, all_runs, composer, drafts, launch, load, review, steps, title};
 use crate::api_client::ApiError;
 use crate::form::Form;
 use crate::layout::{MenuItem, redirect_to};
@@ -13,16 +13,20 @@ use actix_web::{HttpResponse, web};
 use maud::{Markup, html};
 use node_api::campaign::{CampaignAnswer, CampaignBody};
 use node_api::campaign_draft::CampaignDraft;
+use node_api::draft::DraftAnswer;
 use node_api::url::encode;
 use node_web::access::rights::Right;
 use node_web::access::token::new_secret;
 use node_web::error::Problem;
 use node_web::personal_rows::digest;
-use playbook::Playbook;
 use playbook::channels::PREFERRED;
+use playbook::{Name, Playbook};
 
+pub(super) const CONTENT: usize = 1;
 pub(super) const SCHEDULE: usize = 2;
 pub(super) const REVIEW: usize = 4;
+/// The page for writing a message, which is an optional part of the step [`CONTENT`].
+pub(super) const MESSAGE: usize = 5;
 const STEPS: [&str; REVIEW + 1] =
     ["Audience", "Offer and channel", "Schedule and budget", "Control group", "Review"];
 /// The default size of a campaign's own control group.
@@ -35,13 +39,15 @@ pub(super) struct Wizard<'a> {
     pub id: String,
     /// `None` until a step is saved.
     pub draft: Option<CampaignDraft>,
+    /// The playbook draft with the message that was written for it.
+    pub message: Option<DraftAnswer>,
     pub plan: Plan,
     pub runs: Vec<CampaignAnswer>,
     step: usize,
 }
 
 /// `GET /console/campaigns/new?draft=ID&step=N`. A draft starts as the run `ID`, as a duplicate of the run `from`, or with only an `audience`.
-pub(super) async fn open(context: PageContext) -> Result<HttpResponse, ApiError> {
+pub(super) async fn open(mut context: PageContext) -> Result<HttpResponse, ApiError> {
     context.require(Right::Draft)?;
     if !context.query().has("draft") {
         // With the id in the address, the browser's Back button returns to this draft instead of starting another.
@@ -50,17 +56,22 @@ pub(super) async fn open(context: PageContext) -> Result<HttpResponse, ApiError>
             format!("{NEW}?draft={id}&{}", context.request.query_string()).trim_end_matches('&'),
         ));
     }
-    let mut wizard = Box::pin(Wizard::load(&context)).await?;
-    Box::pin(wizard.show(&Form::default())).await
+    let message = composer::load(&mut context).await?;
+    let mut wizard = Box::pin(Wizard::load(&context, message)).await?;
+    Box::pin(wizard.show(Form::default())).await
 }
 
 /// `POST /console/campaigns/new`
-pub(super) async fn submit(context: PageContext, payload: web::Payload) -> Result<HttpResponse, ApiError> {
+pub(super) async fn submit(
+    mut context: PageContext,
+    payload: web::Payload,
+) -> Result<HttpResponse, ApiError> {
     context.require(Right::Draft)?;
     let form = context.read_form(payload).await?;
-    let mut wizard = Box::pin(Wizard::load(&context)).await?;
-    if wizard.step == REVIEW || wizard.is_draft_closed() {
-        Box::pin(wizard.show(&form)).await
+    let message = composer::load(&mut context).await?;
+    let mut wizard = Box::pin(Wizard::load(&context, message)).await?;
+    if wizard.step >= REVIEW || wizard.is_draft_closed() {
+        Box::pin(wizard.show(form)).await
     } else {
         Ok(Box::pin(wizard.save_step(form)).await)
     }
@@ -81,7 +92,7 @@ impl<'a> Wizard<'a> {
             @if let Some(rejection) = self.draft.as_ref().and_then(|draft| draft.rejection.as_ref()) {
                 (ui::notice(Tone::Warn, html! { "Rejected by " bdi { (rejection.who) } ": " bdi { (rejection.reason) } }))
             }
-            (ui::stepper(&STEPS, self.step))
+            (ui::stepper(&STEPS, if self.step == MESSAGE { CONTENT } else { self.step }))
             (form.errors())
             (body)
         };
@@ -92,7 +103,61 @@ impl<'a> Wizard<'a> {
         self.context.api.send(Method::PUT, &drafts::api_path(&self.id), &self.plan.body).await
     }
 
-    async fn load(context: &'a PageContext) -> Result<Self, ApiError> {
+    /// The run that the draft changes.
+    pub fn current_run(&self) -> Option<&CampaignAnswer> {
+        self.runs.iter().find(|run| self.plan.is_change && run.run == self.plan.body.run)
+    }
+
+    /// Whether the draft changes a run that has started. Such a change has only a review.
+    pub fn has_started(&self) -> bool {
+        self.current_run().is_some_and(plan::has_started)
+    }
+
+    /// The draft of the message, unless the campaign has been given other offers since.
+    pub fn unpublished_message(&self) -> Option<&DraftAnswer> {
+        let is_sent = |id: &str| self.plan.body.offers.iter().flatten().any(|offer| **offer == *id);
+        self.message.as_ref().filter(|draft| draft.edits.iter().any(|edit| is_sent(&edit.id)))
+    }
+
+    pub fn is_sent_by_another_run(&self, offer: &Name) -> bool {
+        let mut others = self.runs.iter().filter(|run| !self.plan.is_change || run.run != self.plan.body.run);
+        others.any(|run| run.offers.iter().flatten().any(|id| id == offer))
+    }
+
+    /// Goes to step `next` after a save, unless "Save and close" was pressed. That applies a new schedule of an existing run if the user may
+    /// do so alone, and takes its other changes to the review, so that none is mistaken as being in effect.
+    pub async fn leave(&self, form: &Form, next: usize) -> Result<HttpResponse, ApiError> {
+        let may_apply = self.context.may(Right::Publish) && !self.needs_approval() && self.step == SCHEDULE;
+        Ok(match self.current_run() {
+            _ if form.text("go") != "close" => redirect_to(&drafts::step_path(&self.id, next)),
+            None => self.context.redirect_with_notice(LIST, "The draft is saved."),
+            Some(run)
+                if may_apply
+                    && self.message.is_none()
+                    && plan::differs_only_in_schedule(plan::to_body(run), &self.plan.body) =>
+            {
+                Box::pin(launch::launch(self)).await?
+            }
+            Some(_) => redirect_to(&drafts::step_path(&self.id, REVIEW)),
+        })
+    }
+
+    /// The hidden fields of a step's form, and the button that Enter presses.
+    pub fn form_start(&self) -> Markup {
+        html! { button hidden name="go" value="next" {} (self.context.form_fields()) }
+    }
+
+    pub fn step_buttons(&self) -> Markup {
+        html! {
+            div.actions {
+                @if self.step > 0 { button name="go" value="back" { "Back" } }
+                button.primary name="go" value="next" { "Next" }
+                button name="go" value="close" { "Save and close" }
+            }
+        }
+    }
+
+    async fn load(context: &'a PageContext, message: Option<DraftAnswer>) -> Result<Self, ApiError> {
         let missing = || Problem::conflict("no_playbook", "publish a playbook with an offer first");
         let playbook = context.formatter.playbook().ok_or_else(missing)?;
         let query = context.query();
@@ -102,7 +167,7 @@ impl<'a> Wizard<'a> {
         let run = runs.iter().find(|run| run.run == id);
         let body = match (&draft, run) {
             (Some(draft), _) => draft.campaign.clone(),
-            (_, Some(run)) => plan::to_body(run),
+            (_, Some(run)) => plan::to_change(run),
             _ if query.has("from") => {
                 let original = load(context, query.text("from")).await?;
                 let title = Some(format!("{} (copy)", title(&original)));
@@ -122,8 +187,14 @@ impl<'a> Wizard<'a> {
             }
         };
         let plan = Plan { is_change: run.is_some_and(|run| run.run == body.run), body };
-        let step = query.text("step").parse().unwrap_or(0).min(REVIEW);
-        Ok(Wizard { context, playbook, id, draft, plan, runs, step })
+        let has_started = plan.is_change && run.is_some_and(plan::has_started);
+        let step = if has_started { REVIEW } else { query.text("step").parse().unwrap_or(0).min(MESSAGE) };
+        Ok(Wizard { context, playbook, id, draft, message, plan, runs, step })
+    }
+
+    fn needs_approval(&self) -> bool {
+        let has_approvals = |draft: &CampaignDraft| draft.approvals_missing + draft.approved_by.len() > 0;
+        self.playbook.campaign_approvals > 0 || self.draft.as_ref().is_some_and(has_approvals)
     }
 
     fn is_draft_closed(&self) -> bool {
@@ -131,7 +202,7 @@ impl<'a> Wizard<'a> {
     }
 
     /// Shows the requested step, or an earlier one that has become invalid because time has passed or the playbook has changed.
-    async fn show(&mut self, submitted: &Form) -> Result<HttpResponse, ApiError> {
+    async fn show(&mut self, submitted: Form) -> Result<HttpResponse, ApiError> {
         if self.is_draft_closed() {
             let list = ui::link_button(LIST, "Go to campaigns", "primary");
             let notice =
@@ -142,13 +213,23 @@ impl<'a> Wizard<'a> {
                 &html! { (Header::new("New campaign")) (notice) },
             ));
         }
-        let form = plan::to_form(&self.plan.body, self.playbook);
-        let requested = self.step;
-        self.step = (0..requested).find(|step| !self.read(*step, &form)).unwrap_or(requested);
-        if self.step == REVIEW {
-            return review::respond(self, submitted).await;
+        if self.step == MESSAGE {
+            return Box::pin(composer::respond(self, submitted)).await;
         }
-        Ok(self.step_page(&form).await)
+        let stored = self.plan.body.clone();
+        let form = plan::to_form(&stored, self.playbook);
+        let requested = self.step;
+        if !self.has_started() {
+            self.step = (0..requested).find(|step| !self.read(*step, &form)).unwrap_or(requested);
+        }
+        if self.step != REVIEW {
+            return Ok(self.step_page(&form).await);
+        }
+        // Approvals are for the stored settings, which reading the steps may have normalised.
+        if self.needs_approval() {
+            self.plan.body = stored;
+        }
+        Box::pin(review::respond(self, &submitted)).await
     }
 
     async fn save_step(&mut self, mut form: Form) -> HttpResponse {
@@ -160,11 +241,18 @@ impl<'a> Wizard<'a> {
             }
         }
         if self.read(self.step, &form) {
-            match (self.save().await, form.text("go")) {
-                (Err(error), _) => form.add_api_error(&error, &[]),
-                (_, "close") => return self.context.redirect_with_notice(LIST, "The draft is saved."),
-                (_, "back") => return redirect_to(&drafts::step_path(&self.id, self.step.saturating_sub(1))),
-                _ => return redirect_to(&drafts::step_path(&self.id, self.step + 1)),
+            let next = match form.text("go") {
+                "back" => self.step.saturating_sub(1),
+                "write" => MESSAGE,
+                _ => self.step + 1,
+            };
+            let saved = async {
+                self.save().await?;
+                self.leave(&form, next).await
+            };
+            match saved.await {
+                Ok(response) => return response,
+                Err(error) => form.add_api_error(&error, &[]),
             }
         }
         self.step_page(&form).await
@@ -174,7 +262,8 @@ impl<'a> Wizard<'a> {
     fn read(&mut self, step: usize, form: &Form) -> bool {
         match step {
             0 => self.plan.read_audience(form, self.playbook, &self.runs),
-            1 => self.plan.read_content(form, self.playbook),
+            CONTENT if form.text("go") == "write" => self.plan.read_channel(form, self.playbook),
+            CONTENT => self.plan.read_content(form, self.playbook),
             SCHEDULE => self.plan.read_schedule(form, self.playbook, (self.context.core.clock)()),
             _ => self.plan.read_control(form, self.playbook),
         }
@@ -186,7 +275,7 @@ impl<'a> Wizard<'a> {
         let playbook = self.playbook;
         let fields = match self.step {
             0 => steps::audience_step(context, form, &RuleField::from_form(context, "rule", form)).await,
-            1 => steps::content_step(context, form, playbook),
+            CONTENT => steps::content_step(self, form),
             SCHEDULE => steps::schedule_step(form, playbook, &self.plan),
             _ => steps::control_step(context, form, playbook, &self.plan),
         };
@@ -196,17 +285,7 @@ impl<'a> Wizard<'a> {
             encode(context.query().text("from"))
         );
         let body = html! {
-            form.narrow method="post" action=(action) {
-                // The button that Enter presses.
-                button hidden name="go" value="next" {}
-                (context.form_fields())
-                (fields)
-                div.actions {
-                    @if self.step > 0 { button name="go" value="back" { "Back" } }
-                    button.primary name="go" value="next" { "Next" }
-                    button name="go" value="close" { "Save and close" }
-                }
-            }
+            form.narrow method="post" action=(action) { (self.form_start()) (fields) (self.step_buttons()) }
         };
         self.page(form, &body)
     }

@@ -69,7 +69,7 @@ pub(crate) async fn panel(context: &PageContext, form: Option<&Form>, mut reques
                 }
             }
             div.with-button data-transient {
-                @if context.may(Right::Publish) {
+                @if test_recipients::may_send_anywhere(context) {
                     (form.field("test_to", "Send test to").placeholder("Number or address").text())
                 }
                 button name="do" value="test" formnovalidate { "Send test message" }

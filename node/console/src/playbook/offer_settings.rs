@@ -37,6 +37,7 @@ const GROUPS: [(&str, &str, &[Setting]); 7] = [
         ("use_case", "Use case", "The offer goes live with it."),
         ("campaign", "Calendar entry", "Its ID in the campaign calendar."),
         ("journey_only", "Only in journeys", ""),
+        ("campaign_only", "Only in campaigns that name it", ""),
         ("audience_min", "Smallest audience", "It can't be published if fewer customers are eligible."),
     ]),
     ("Place and moment", "Only near a place, or soon after something happened", &[
@@ -108,7 +109,7 @@ pub(super) fn input(playbook: &Playbook, item: &Json, name: &str, hint: &str) ->
         (["value", _] | [_, "sum" | "at_least"], _) => Kind::Formula,
         (["answer_within", ..] | [_, "lives" | "within"], _) => Kind::Duration,
         (["requires" | "follows" | "excludes" | "components"], _) | (_, Json::Array(_)) => Kind::List,
-        (["journey_only"], _) | (_, Json::Bool(_)) => Kind::Flag,
+        (["journey_only" | "campaign_only"], _) | (_, Json::Bool(_)) => Kind::Flag,
         (["partner_pays" | "lever" | "volume" | "audience_min"] | [_, "lat" | "lon" | "within_m"], _)
         | (_, Json::Number(_)) => Kind::Number,
         _ => Kind::Text,

@@ -52,11 +52,17 @@ pub async fn picker(context: &PageContext, form: &Form) -> (Markup, Form) {
     let field = html! {
         @if !recipients.is_empty() {
             div data-transient { (form.field("test_recipient", "Test recipient").select(options)) }
-        } @else if !context.may(Right::Publish) {
+        } @else if !may_send_anywhere(context) {
             p.note { "To send tests, ask an administrator to add " a href=(PATH) { "test recipients" } "." }
         }
     };
     (field, filled)
+}
+
+/// Whether the user's tests may go to other addresses than those of test recipients.
+pub fn may_send_anywhere(context: &PageContext) -> bool {
+    context.may(Right::Publish)
+        && context.formatter.playbook().is_none_or(|playbook| playbook.campaign_approvals == 0)
 }
 
 async fn show(context: PageContext) -> Result<HttpResponse, ApiError> {
@@ -98,7 +104,7 @@ async fn page(context: &PageContext, form: &Form) -> Result<HttpResponse, ApiErr
     }
     let hint = "Optional. This customer's attributes fill the texts, so every marketer can read them.";
     let body = html! {
-        (Header::new("Test recipients").back("Settings", "/console/settings").description("Marketers can send test messages only to these people."))
+        (Header::new("Test recipients").back("Settings", "/console/settings").description("Marketers can send test messages only to these people. If campaigns need approval, that holds for everybody."))
         (table.render(context))
         @if context.may(Right::Access) {
             form.card.narrow method="post" action=(PATH) {
