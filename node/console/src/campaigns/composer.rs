@@ -37,10 +37,8 @@ const PURPOSES: [&str; 3] = ["marketing", "service", "regulatory"];
 
 /// Loads the message of the campaign draft in the page's query, and adds it to the page's playbook.
 pub(super) async fn load(context: &mut PageContext) -> Result<Option<DraftAnswer>, ApiError> {
-    let draft: DraftAnswer = match context.api.get(&api_path(context.query().text("draft"))).await {
-        Err(error) if error.status.is_client_error() => return Ok(None),
-        draft => draft?,
-    };
+    let query = context.query();
+    let Some(draft) = fetch(context, query.text("draft")).await? else { return Ok(None) };
     // A message that no longer compiles can still be opened and corrected.
     if let Ok(edited) = Box::pin(try_edits(&context.core, &draft.edits)).await {
         context.formatter = Formatter::new((context.core.clock)().ms(), Some(edited.playbook));
@@ -55,9 +53,16 @@ pub(super) fn api_path(campaign_draft: &str) -> String {
 
 /// Deletes a campaign draft's message, if it has one.
 pub(super) async fn discard(context: &PageContext, campaign_draft: &str) -> Result<(), ApiError> {
-    match context.api.send(Method::DELETE, &api_path(campaign_draft), &()).await {
-        Err(error) if error.status.is_client_error() => Ok(()),
-        result => result,
+    if fetch(context, campaign_draft).await?.is_some() {
+        context.api.send(Method::DELETE, &api_path(campaign_draft), &()).await?;
+    }
+    Ok(())
+}
+
+async fn fetch(context: &PageContext, campaign_draft: &str) -> Result<Option<DraftAnswer>, ApiError> {
+    match context.api.get::<DraftAnswer>(&api_path(campaign_draft)).await {
+        Err(error) if error.status.is_client_error() => Ok(None),
+        result => result.map(Some),
     }
 }
 

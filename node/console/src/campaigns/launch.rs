@@ -151,7 +151,7 @@ pub(super) async fn handle_action(
         "submit" => {
             wizard.save().await?;
             context.api.send(Method::POST, &format!("{draft}/submit"), &()).await?;
-            (LIST.to_owned(), "The campaign is submitted. A publisher finds it under Approvals.")
+            (LIST.to_owned(), "The campaign is submitted. A publisher finds it under Drafts.")
         }
         "reject" => {
             let body = RefusalBody { reason: form.text("reason").into() };

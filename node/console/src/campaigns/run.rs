@@ -1,6 +1,6 @@
 //! A campaign run's page and its actions.
 
-use super::wizard::SCHEDULE;
+use super::wizard::{REVIEW, SCHEDULE};
 use super::{COMPARE, LIST, NEW, drafts, load, path, plan, status, texts, title, waiting_messages};
 use crate::api_client::ApiError;
 use crate::deliveries;
@@ -28,7 +28,8 @@ const LEGACY: &str = "Legacy counts: this campaign began before messages recorde
 /// `GET /console/campaigns/id/{run}`
 pub(super) async fn show(context: PageContext, id: web::Path<String>) -> Result<HttpResponse, ApiError> {
     let run = load(&context, &id).await?;
-    let open_drafts = if is_editable(&run) { drafts::load(&context).await? } else { Vec::new() };
+    let open_drafts =
+        if run.state != "ended" || run.resumable { drafts::load(&context).await? } else { Vec::new() };
     let (mut totals, lift) = join(
         recent::run_figures(&context, std::slice::from_ref(&run)),
         uplift::card(&context, "campaign", &id),
@@ -61,6 +62,9 @@ pub(super) async fn show(context: PageContext, id: web::Path<String>) -> Result<
                 .actions(actions(&context, &run)))
             @for warning in &run.warnings {
                 (ui::notice(if run.cannot_send() { Tone::Bad } else { Tone::Warn }, capitalize(&warning.text) + "."))
+                @if warning.code == "needs_approval" && context.may(Right::Draft) {
+                    p { (ui::link_button(&drafts::step_path(&run.run, REVIEW), "Review it again", "")) }
+                }
             }
             @if let Some(failure) = run.trouble.as_ref().filter(|_| !run.cannot_send()) {
                 (ui::notice(Tone::Bad, html! { "Failing since " (context.formatter.timestamp(failure.since)) ": " (failure.why) }))
@@ -134,15 +138,11 @@ fn button(context: &PageContext, run: &CampaignAnswer, verb: &str, label: &str, 
     html! { @if context.may(Right::Publish) { (context.button(&path(&run.run), label, class, &[("do", verb)])) } }
 }
 
-fn is_editable(run: &CampaignAnswer) -> bool {
-    run.state != "ended" && run.job.is_none() && run.round == 1 && run.counts.walked == 0
-}
-
 fn actions(context: &PageContext, run: &CampaignAnswer) -> Markup {
     let is_open = run.state != "ended";
     let may_have_unsent = run.counts.deferred > 0 || run.waiting > 0;
     html! {
-        @if is_editable(run) && context.may(Right::Draft) {
+        @if !plan::has_started(run) && context.may(Right::Draft) {
             (ui::link_button(&drafts::step_path(&run.run, 0), "Edit", ""))
             (ui::link_button(&drafts::step_path(&run.run, SCHEDULE), "Reschedule", ""))
         } @else if context.may(Right::Publish) && run.journey.is_none() && (is_open || run.resumable) {
