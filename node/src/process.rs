@@ -280,9 +280,7 @@ fn node_state(
     let store = Arc::clone(store);
     let clock = Arc::clone(clock);
     let region_ownership = ownership.clone();
-    let link_prefix_chars = states.get::<Gateway>().links.prefix_chars();
     let start_region: StartRegion = Box::new(move |playbook| {
-        playbook.set_link_prefix_chars(link_prefix_chars);
         Region::start(
             region.clone(),
             Arc::clone(&store),

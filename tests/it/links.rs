@@ -251,12 +251,12 @@ channels: {{sms: {{kind: webhook, url: "{0}"}}, email: {{kind: webhook, url: "{0
     browser.open(link.expect("a journey's message has the link too"));
     assert_eq!(rows(), "Newsletter, E-Mail: yes, SMS: yes, Marketing, E-Mail: yes, SMS: yes");
     browser.check_page("preferences");
-    browser.press("Stop");
+    browser.press("Unsubscribe");
     browser.see("Your choice is saved");
     assert_eq!(rows(), "Newsletter, E-Mail: no, SMS: yes, Marketing, E-Mail: yes, SMS: yes");
     browser.press("Allow");
     assert_eq!(rows(), "Newsletter, E-Mail: yes, SMS: yes, Marketing, E-Mail: yes, SMS: yes");
-    browser.press("Stop all");
+    browser.press("Unsubscribe from all");
     assert_eq!(rows(), "Newsletter, E-Mail: no, SMS: no, Marketing, E-Mail: no, SMS: no");
     browser.check_page("preferences-stopped");
     let decision =

@@ -528,6 +528,11 @@ fn tenant_default() -> Tenant {
         currency: "EUR".into(),
         zone_tag: None,
         bill_day_tag: None,
+        name: None,
+        country: None,
+        phone_tag: None,
+        email_tag: None,
+        links_url: None,
     }
 }
 

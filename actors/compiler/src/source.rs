@@ -208,6 +208,21 @@ sections! {
         /// Since `ClusterVersion::V2`.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         import_zone: Option<Text>,
+        /// Since `ClusterVersion::V2`.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        name: Option<Text>,
+        /// Since `ClusterVersion::V2`.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        country: Option<Text>,
+        /// Since `ClusterVersion::V2`.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        phone_tag: Option<Text>,
+        /// Since `ClusterVersion::V2`.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        email_tag: Option<Text>,
+        /// Since `ClusterVersion::V2`.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        links_url: Option<Text>,
     }
     /// One of `tags`
     Tag {
@@ -292,7 +307,12 @@ sections! {
     /// One of `texts`; its content is keyed by channel, like an offer's
     SharedText { id: Text, content: BTreeMap<String, Located<Value>>, }
     /// One of `layouts`
-    Layout { id: Text, html: Option<Text>, logo: Option<Text>, footer: Option<Text>, }
+    Layout {
+        id: Text, html: Option<Text>, logo: Option<Text>, footer: Option<Text>,
+        /// Since `ClusterVersion::V2`.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        color: Option<Text>,
+    }
     /// One of `use_cases`
     UseCase { id: Text, stage: Text, share: Option<Located<f64>>,
         /// Omitted from the canonical form when empty, to keep playbook ids stable.

@@ -38,8 +38,6 @@ pub struct PlaybookState {
     pub holds: Arc<Holds>,
     /// Maximum contacts stored per customer: [`CONTACTS_MAX`], or fewer to test the limit.
     pub contacts_max: usize,
-    /// The length of this node's short links before their token; 0: links are not shortened.
-    pub link_prefix_chars: u16,
     /// Set only in a served turn. Without it, deferred messages are not spread.
     pub send_slots: Option<Arc<SendSlots>>,
 }
@@ -61,7 +59,6 @@ impl PlaybookState {
             phases: Arc::default(),
             holds: Arc::default(),
             contacts_max: CONTACTS_MAX,
-            link_prefix_chars: 0,
             send_slots: None,
         }
     }
@@ -171,11 +168,7 @@ impl ActivePlaybook {
             None => next.select_tier(),
         };
         let mut active = self.write();
-        *active = PlaybookState {
-            holds: Arc::clone(&active.holds),
-            link_prefix_chars: active.link_prefix_chars,
-            ..next
-        };
+        *active = PlaybookState { holds: Arc::clone(&active.holds), ..next };
     }
 
     /// Adds a definition that was loaded while `playbook_id` was active. After a switch it may be outdated, and is dropped.
@@ -184,11 +177,6 @@ impl ActivePlaybook {
         if *active.playbook.id == *playbook_id && !active.definitions.contains(&definition) {
             active.definitions.insert([definition]);
         }
-    }
-
-    /// Sets [`PlaybookState::link_prefix_chars`], for later playbooks too. Call it before the first turn.
-    pub fn set_link_prefix_chars(&self, chars: u16) {
-        self.write().link_prefix_chars = chars;
     }
 
     /// Replaces the sending pauses, from the next turn on.

@@ -78,13 +78,15 @@ impl Playbook {
         self.channels.get(channel)?.to
     }
 
-    /// The country of customers' numbers without a calling code: that of `aliases`, or else of the first blocklist with one.
+    /// The country of customers' numbers without a calling code: that of `aliases`, of the first blocklist with one, or of the tenant.
     pub fn phone_country(&self) -> Option<&str> {
         let alias_country = self.aliases.iter().find_map(|kind| match kind {
             AliasKind::Phone { country } => Some(&**country),
             AliasKind::Email => None,
         });
-        alias_country.or_else(|| self.blocklists.iter().find_map(|list| list.country.as_deref()))
+        alias_country
+            .or_else(|| self.blocklists.iter().find_map(|list| list.country.as_deref()))
+            .or(self.tenant.country.as_deref())
     }
 
     /// Returns an address's normal form and kind. Other addresses, such as push tokens, are only trimmed.

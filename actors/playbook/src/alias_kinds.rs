@@ -73,6 +73,12 @@ pub fn is_country(code: &str) -> bool {
     phonelib::country_by_code(code).is_some_and(|country| country.code == code)
 }
 
+/// The code and English name of each supported country. A country with several calling codes is repeated.
+pub fn countries() -> impl Iterator<Item = (&'static str, &'static str)> {
+    let countries = phonelib::countries().iter().filter(|country| country.code.len() == 2);
+    countries.map(|country| (country.code, country.name))
+}
+
 /// Lower-cases the entire address: no provider assigns `Ann@` and `ann@` to different people.
 pub(crate) fn normalize_email(id: &str) -> Option<String> {
     let address = without_scheme(id, &["mailto:", "email:"]).unwrap_or(id).trim();

@@ -235,6 +235,16 @@ pub struct Tenant {
     pub zone_tag: Option<TagNumber>,
     /// The tag that holds the day of the month on which a customer's billing month begins.
     pub bill_day_tag: Option<TagNumber>,
+    /// The company's name.
+    pub name: Option<Name>,
+    /// An ISO 3166 code; see [`Playbook::phone_country`].
+    pub country: Option<Name>,
+    /// The id of the tag with the phone number, which prefills forms.
+    pub phone_tag: Option<Name>,
+    /// The id of the tag with the e-mail address, which prefills forms.
+    pub email_tag: Option<Name>,
+    /// See [`Playbook::links_url`].
+    pub links_url: Option<Name>,
 }
 
 #[derive(Debug)]

@@ -26,6 +26,7 @@ pub fn reason(code: &str) -> String {
         "no_longer_valid" => "no longer valid",
         "consent" => "no consent",
         "no_address" => "no address on this channel",
+        "no_links_url" => "no address for unsubscribe links is set",
         "blocklisted" => "the address is on a blocklist",
         "blocklist_stale" => "a blocklist is out of date",
         "blocklist_unavailable" => "the blocklists could not be read",

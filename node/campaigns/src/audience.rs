@@ -52,7 +52,6 @@ pub struct Selector {
     pub rule: Option<Arc<Rule>>,
     /// The active playbook without holds. A run waits for holds to be released, so they must not lower any customer's priority.
     pub active: PlaybookState,
-    pub link_prefix_chars: u16,
     pub now: Timestamp,
 }
 
@@ -81,7 +80,7 @@ impl Selector {
             return None;
         }
         let member = Member {
-            link_chars: link_chars(self.link_prefix_chars, ids[0].as_str()),
+            link_chars: link_chars(playbook.links_url(), ids[0].as_str()),
             ids,
             was_evaluated,
             is_marginal: false,

@@ -108,7 +108,7 @@ pub async fn check(
         }
     }
     round(&mut check, roundings);
-    check.findings = faults::in_messages(&run.spec, playbook, dry_run.has_links());
+    check.findings = faults::in_messages(&run.spec, playbook);
     if !check.rounded {
         check.findings.extend(
             misaddressed.iter().map(|(channel, count)| faults::misaddressed(channel, *count, recipients)),

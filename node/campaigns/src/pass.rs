@@ -14,6 +14,7 @@ use super::run::{BUSY_MS, CampaignRun, RunCounts, RunEnd, RunFailure, RunState, 
 use actors::serving::rate_limiter::RateLimiter;
 use engine::command::campaign::{CHANNEL_BUSY, OVER_BUDGET};
 use engine::decision::holds;
+use engine::rendering::links::NO_LINKS_URL;
 use futures_util::future::LocalBoxFuture;
 use futures_util::{StreamExt, TryStreamExt, stream};
 use learning::active::PlaybookState;
@@ -222,15 +223,8 @@ impl<'a> Worker<'a> {
     }
 
     fn selector(&self, active: PlaybookState, rule: Option<Arc<playbook::Rule>>) -> Selector {
-        let link_prefix_chars = self.core.state::<Gateway>().links.prefix_chars();
         let now = (self.core.clock)();
-        Selector {
-            run: self.run(),
-            rule,
-            active: PlaybookState { holds: Arc::default(), ..active },
-            link_prefix_chars,
-            now,
-        }
+        Selector { run: self.run(), rule, active: PlaybookState { holds: Arc::default(), ..active }, now }
     }
 
     /// Whether deduplication may have expired for the next page, and the scan counters that carry this over to later pages.
@@ -301,7 +295,7 @@ impl<'a> Worker<'a> {
                     // Reset the backoff, or the channel's queue would drain and leave it idle.
                     CHANNEL_BUSY => pause = RETRY_AFTER.0,
                     "outbox_full" if started.elapsed() < OUTBOX_TIMEOUT => {}
-                    "no_adapter" | "unknown_channel" | "unknown_journey" => {
+                    NO_LINKS_URL | "no_adapter" | "unknown_channel" | "unknown_journey" => {
                         return Err(refusal.detail.into());
                     }
                     _ => return Ok(Some(EvaluationOutcome::Refused(refusal))),

@@ -7,11 +7,11 @@ use engine::customer::Customer;
 use engine::decision::reach::Reach;
 use engine::decision::script::external_value;
 use engine::decision::segment::CampaignSegment;
+use engine::rendering::links::link_chars;
 use learning::active::PlaybookState;
 use node_api::campaign::{CampaignTargeting, ReachBody, ReachCountAnswer, ReachPage, SegmentExample};
 use node_api::job::ScanState;
 use node_api::value::to_json;
-use node_delivery::gateway::{Gateway, MessageLinks};
 use node_runtime::jobs::JobResult;
 use node_web::error::Problem;
 use node_web::masks::counts::{Rounding, reads_tags};
@@ -60,7 +60,6 @@ pub struct DryRun {
     pub request: DecisionRequest,
     pub entry: Option<RunEntry>,
     pub active: PlaybookState,
-    links: Arc<MessageLinks>,
     pub now: Timestamp,
 }
 
@@ -178,13 +177,12 @@ impl DryRun {
     pub fn new(core: &Core, definition: CampaignTargeting, active: PlaybookState) -> Result<DryRun, Problem> {
         let CampaignTargeting { segment, request, journey, .. } = validate_definition(definition, &active)?;
         let segment = segment.map(|text| read_stored_segment(&text, &active)).transpose()?;
-        let links = Arc::clone(&core.state::<Gateway>().links);
         let now = (core.clock)();
         let entry = journey.zip(request.run.as_ref()).map(|(journey, params)| {
             let run = Some(RunRound { run: params.run.clone(), round: 1 });
             RunEntry { journey, since: now, run, control_buckets: params.control_buckets }
         });
-        Ok(DryRun { segment, request, entry, active, links, now })
+        Ok(DryRun { segment, request, entry, active, now })
     }
 
     /// Refreshes the customer. Returns `None` if the segment may not read this customer's tags.
@@ -199,14 +197,9 @@ impl DryRun {
 
     pub fn request_for(&self, customer: &CustomerId) -> DecisionRequest {
         let mut request = self.request.clone();
-        request.run.get_or_insert_default().link_chars = self.links.link_chars(customer);
+        request.run.get_or_insert_default().link_chars =
+            link_chars(self.active.playbook.links_url(), customer.as_str());
         request
-    }
-
-    /// Whether there is an address for the links in messages.
-    pub fn has_links(&self) -> bool {
-        let anybody = CustomerId::new("anybody").expect("a valid id");
-        self.request_for(&anybody).run.is_some_and(|params| params.link_chars > 0)
     }
 
     /// Returns `None` outside the segment, and an empty reach if the segment may not read this customer's tags.

@@ -81,7 +81,6 @@ impl SimulatedRun {
             run: Arc::new(self.run.clone()),
             rule: self.rule.clone(),
             active: PlaybookState { holds: Arc::default(), ..active.clone() },
-            link_prefix_chars: active.link_prefix_chars,
             now,
         };
         let mut histogram = ScanCounters::new();

@@ -60,7 +60,9 @@ pub async fn sign_links(
         return Ok(());
     }
     let contact_id = decision.items[0].contact_id.clone().unwrap_or_default();
-    if let Some(url) = core.state::<Gateway>().links.preferences_url(customer, &contact_id).await? {
+    let playbook = core.node.require_playbook()?.playbook;
+    if let Some(url) = core.state::<Gateway>().links.preferences_url(&playbook, customer, &contact_id).await?
+    {
         for item in &mut Arc::make_mut(decision).items {
             item.content = with_signed_link(&item.content, &url);
         }

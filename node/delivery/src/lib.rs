@@ -23,7 +23,7 @@ use std::sync::Arc;
 pub const FEATURE: Feature = Feature {
     routes: http::ROUTES,
     pages: http::links::configure,
-    public_prefix: Some(gateway::links::PATH),
+    public_prefix: Some(engine::rendering::links::PATH),
     init: |setup| {
         setup.states.insert(Gateway::new(setup));
         setup.states.insert(gateway::bounce_surge::BounceCounts::new((setup.clock)()));

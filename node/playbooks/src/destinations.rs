@@ -17,7 +17,6 @@ use std::sync::Arc;
 pub(crate) struct DestinationPolicy {
     allowlist: Allowlist,
     playbook_dir: Option<PathBuf>,
-    has_links_url: bool,
 }
 
 impl DestinationPolicy {
@@ -25,7 +24,6 @@ impl DestinationPolicy {
         DestinationPolicy {
             allowlist: node_web::allowlist(options),
             playbook_dir: options.playbook_dir.clone(),
-            has_links_url: options.links_url.is_some(),
         }
     }
 
@@ -91,7 +89,7 @@ impl DestinationPolicy {
 impl Playbooks {
     /// Warns of unsubscribe links that this node can't sign.
     pub(crate) fn check_links(&self, next: &Playbook, files: &PlaybookFiles) -> Option<Diagnostic> {
-        self.policy.as_ref().filter(|policy| next.has_unsubscribe_links && !policy.has_links_url)?;
+        self.policy.as_ref().filter(|_| next.has_unsubscribe_links && next.links_url().is_none())?;
         let (file, line) = crate::find_line(files, "unsubscribe_url");
         let message = "messages with an unsubscribe link are not sent".to_owned();
         Some(Diagnostic {
@@ -99,7 +97,7 @@ impl Playbooks {
             file,
             line,
             message,
-            fix: "set the node option links_url".to_owned(),
+            fix: "set tenant.links_url, or the node option links_url".to_owned(),
             tag: None,
         })
     }

@@ -24,8 +24,18 @@ const ITEM_CHANGES_MAX: usize = 100;
 const LOCATED_DIAGNOSTICS_MAX: usize = 20;
 
 /// Sections without ids that are edited as one item, whose id is the section's name. That item has a list under `entries`.
-const WHOLE_SECTIONS: [&str; 7] =
-    ["kpi", "learning", "context_weights", "channels", "quiet_hours", "suppress", REPLIES];
+const WHOLE_SECTIONS: [&str; 10] = [
+    "kpi",
+    "learning",
+    "context_weights",
+    "channels",
+    "quiet_hours",
+    "suppress",
+    "tenant",
+    "languages",
+    "aliases",
+    REPLIES,
+];
 /// A map whose item has it under `entries` too, because `id` is the code of a language.
 const REPLIES: &str = "replies";
 /// Sections whose item combines the entries of all files. An edit moves them all into the first file.
@@ -126,7 +136,8 @@ pub(crate) fn conflicts(edits: &[ItemEdit], base: &PlaybookFiles, active: &Playb
     conflicting.map(|edit| format!("{}/{}", edit.section, edit.id)).collect()
 }
 
-pub(crate) fn apply_all(mut files: PlaybookFiles, edits: &[ItemEdit]) -> Result<PlaybookFiles, Problem> {
+/// Applies edits to files, without compiling them.
+pub fn apply_all(mut files: PlaybookFiles, edits: &[ItemEdit]) -> Result<PlaybookFiles, Problem> {
     edits.iter().try_for_each(|edit| apply(&mut files, edit))?;
     Ok(files)
 }
@@ -149,7 +160,7 @@ pub(crate) async fn load_files(core: &Core, id: &str) -> Result<PlaybookFiles, P
 }
 
 /// Returns the index of an item's file, and the item.
-pub(crate) fn find_item(files: &PlaybookFiles, section: &str, id: &str) -> Option<(usize, Json)> {
+pub fn find_item(files: &PlaybookFiles, section: &str, id: &str) -> Option<(usize, Json)> {
     let mut fragments = find_fragments(files, section, id);
     let (index, mut item) = fragments.next()?;
     if MULTI_FILE_SECTIONS.contains(&section) {

@@ -1,4 +1,4 @@
-//! Applies the options `endpoints` and `staging` to every playbook that a node compiles. Its id and its stored form stay the same.
+//! Applies the options `endpoints`, `links_url` and `staging` to every playbook that a node compiles. Its id and its stored form stay the same.
 //!
 //! In staging, an address without an override becomes [`NO_HOST`] or [`NO_PATH`]. Senders, connection tests, sources and erasure never
 //! see production's addresses, so none of them checks for staging. Hubs are not in the playbook: see `node_facts::hubs`.
@@ -15,10 +15,11 @@ use std::sync::Arc;
 
 pub use check::warnings;
 
-/// The `endpoints` and `staging` options. The default changes nothing.
+/// The `endpoints`, `links_url` and `staging` options. The default changes nothing.
 #[derive(Default)]
 pub(crate) struct Overrides {
     pub endpoints: Endpoints,
+    pub links_url: Option<Name>,
     pub is_staging: bool,
 }
 
@@ -56,6 +57,8 @@ impl Overrides {
             source_override.redirect(&mut folder.destination);
             folder.node = source_override.endpoint.node.or(folder.node.take());
         }
+        let authored_url = playbook.tenant.links_url.take().filter(|_| !self.is_staging);
+        playbook.tenant.links_url = self.links_url.clone().or(authored_url);
         Arc::new(playbook)
     }
 }

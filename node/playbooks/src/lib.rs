@@ -76,8 +76,11 @@ pub const FEATURE: Feature = Feature {
     routes: http::ROUTES,
     init: |setup| {
         endpoints::check::validate(setup.options)?;
-        let overrides =
-            Overrides { endpoints: setup.options.endpoints.clone(), is_staging: setup.options.staging };
+        let overrides = Overrides {
+            endpoints: setup.options.endpoints.clone(),
+            links_url: setup.options.links_url.as_deref().map(Into::into),
+            is_staging: setup.options.staging,
+        };
         let policy = Some(Arc::new(DestinationPolicy::from_options(setup.options)));
         let inputs_days = setup.options.decision_inputs_days;
         setup.states.insert(Playbooks {

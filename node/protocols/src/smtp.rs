@@ -157,7 +157,12 @@ impl SmtpChannel {
         if password.is_some() && self.smtp.tls == SmtpTls::None {
             warn!(channel, "the relay's password is sent unencrypted; set tls to starttls or implicit");
         }
-        if self.core.options.links_url.as_deref().is_some_and(|url| url.starts_with("http:")) {
+        let active = self.core.node.playbook();
+        if active
+            .as_ref()
+            .and_then(|active| active.playbook.links_url())
+            .is_some_and(|url| url.starts_with("http:"))
+        {
             warn!(channel, "one-click unsubscribe needs HTTPS (RFC 8058); set links_url to an https address");
         }
     }

@@ -1,7 +1,7 @@
 //! Compiles `experiments`. Arm shares must sum to 1, and referenced offers must exist.
 
 use super::context::{CompileContext, optional};
-use super::mails::{MailContext, apply_layout};
+use super::mails::{MailContext, SmtpChannels, apply_layout};
 use super::offers::{check_templates, contents, placeholder_scope};
 use super::policy::ScopeResolver;
 use super::shared_texts::SharedTexts;
@@ -306,8 +306,16 @@ fn arm_content(
         let located =
             channels.iter().map(|(key, value)| (key.to_string(), Located { value: value.clone(), at: *at }));
         let mut by_channel = arm_scope.texts.expand_contents(&located.collect(), &label, cx);
+        let smtp = SmtpChannels::new(cx.source, offer.map_or(&[], |offer| offer.channels.as_slice()));
+        if let Some(offer) = offer {
+            smtp.add_mails(&mut by_channel, &BTreeMap::new(), offer.title.as_ref());
+        }
+        let smtp_keys = smtp.keys_sent(&by_channel, &BTreeMap::new());
         for (key, content) in &mut by_channel {
-            apply_layout(content, MailContext { purpose: &purpose, language }, &label, cx);
+            // A step's default content goes only to the step's channel.
+            let is_smtp =
+                smtp_keys.contains(key) && (offer.is_some() || key != playbook::contents::ANY_CHANNEL);
+            apply_layout(content, MailContext { purpose: &purpose, language, is_smtp }, &label, cx);
             if super::texts::content_key(key, cx).is_none() {
                 cx.channel(key, *at, &label);
             }

@@ -6,7 +6,7 @@ mod step_graph;
 use super::context::{CompileContext, optional};
 use super::extras::use_case;
 use super::languages::check_language;
-use super::mails::{MailContext, apply_layout};
+use super::mails::{MailContext, SmtpChannels, apply_layout};
 use super::orders::{self, OrderCatalogue};
 use super::shared_texts::SharedTexts;
 use super::text_advice::{Channels, lint_journey_texts};
@@ -604,11 +604,12 @@ impl JourneyCompiler<'_, '_> {
             JourneyPlaceholders { purpose: &purpose, events: &self.events, has_orders: self.has_orders };
         let placeholders = PlaceholderScope::Journey(available);
         let dependencies = self.scope.dependencies;
+        let is_smtp = !SmtpChannels::new(cx.source, std::slice::from_ref(&message.channel)).is_empty();
         let mut compile = |raw: &Located<Value>, language: Option<&Text>| {
             language.into_iter().for_each(|language| check_language(language, cx));
             let mut content =
                 dependencies.texts.expand_message(raw, channel.as_deref(), label, cx).into_owned();
-            apply_layout(&mut content, MailContext { purpose: &purpose, language }, label, cx);
+            apply_layout(&mut content, MailContext { purpose: &purpose, language, is_smtp }, label, cx);
             check_texts(&content.value, content.at, label, placeholders, cx);
             let packed = Contents::new([(ANY_CHANNEL, &content.value)]);
             cx.large_contents.extend(packed.large());

@@ -11,6 +11,7 @@ use std::collections::{BTreeMap, BTreeSet};
 /// Compiles the localisation settings.
 pub fn languages(source: &Source, cx: &mut CompileContext<'_>) -> Languages {
     let translated = translated_languages(source);
+    warn_of_unused_translations(source, cx);
     let Some(raw) = &source.languages else { return Languages { translated, ..Languages::default() } };
     let name = |text: &Option<Text>| text.as_ref().map(|text| Name::from(text.value.as_str()));
     let phrases = raw.words.iter().map(|(language, phrases)| {
@@ -77,6 +78,27 @@ pub fn check_language(language: &Text, cx: &mut CompileContext<'_>) {
             message,
             "write a code such as de or pt-BR, or set its formats in languages.words",
         );
+    }
+}
+
+/// Without `languages.tag` only a request's context selects a translation, and campaigns and journeys have none.
+fn warn_of_unused_translations(source: &Source, cx: &mut CompileContext<'_>) {
+    let has_tag = source.languages.as_ref().is_some_and(|languages| languages.tag.is_some());
+    if has_tag || source.channels.values().all(|channel| channel.kind.value == "inbound") {
+        return;
+    }
+    let offers = source.offers.iter().filter_map(|offer| {
+        let language =
+            offer.extras.as_ref()?.variants.iter().find_map(|variant| variant.language.as_ref())?;
+        Some(("offer", &offer.id, language))
+    });
+    let journeys = source.journeys.iter().filter_map(|journey| {
+        let translation = journey.path.iter().find_map(|step| step.message.as_ref()?.variants.first())?;
+        Some(("journey", &journey.id, &translation.language))
+    });
+    for (noun, id, language) in offers.chain(journeys) {
+        let message = format!("{noun} {} has translations, but no tag holds a customer's language", id.value);
+        cx.advise(language.at, message, "set languages.tag, in the console under Settings, General");
     }
 }
 

@@ -2,9 +2,15 @@
 //!
 //! Stored messages refer to the result by its hash, so the HTML for existing input must never change. Add a new layout instead.
 
+mod rich_text;
+mod smtp_channels;
+
+pub use smtp_channels::SmtpChannels;
+
 use super::context::CompileContext;
 use crate::source::{Layout, Located, Offer, Source, Text};
 use playbook::Value;
+use playbook::base::version::ClusterVersion;
 use playbook::conditions::{Syntax, Token, tokens};
 use playbook::escaping::escape_html;
 use playbook::fields::LINK_PLACEHOLDERS;
@@ -17,6 +23,8 @@ use std::borrow::Cow;
 
 /// The layout that needs no declaration.
 const BUILTIN: &str = "builtin";
+/// The colour of buttons in a layout without `color`.
+const COLOR_DEFAULT: [u8; 3] = [0x1d, 0x4e, 0xd8];
 /// Bounds the output of a layout that repeats its slots. The limit for new texts is lower.
 const HTML_BYTES_MAX: usize = 1 << 20;
 /// Fields that only the layout reads.
@@ -30,6 +38,8 @@ pub struct MailContext<'a> {
     pub purpose: &'a str,
     /// `None` means the playbook's default language.
     pub language: Option<&'a Text>,
+    /// Whether an SMTP channel sends the content, which makes it an e-mail whatever its fields.
+    pub is_smtp: bool,
 }
 
 pub fn check_layouts(source: &Source, cx: &mut CompileContext<'_>) {
@@ -41,27 +51,53 @@ pub fn check_layouts(source: &Source, cx: &mut CompileContext<'_>) {
             let message = format!("layout {} has no place for the content", layout.id.value);
             cx.error(html.at, message, "add {{ content }} to its html");
         }
+        if let Some(color) = layout.color.as_ref().filter(|color| parse_color(&color.value).is_none()) {
+            let message = format!("layout {}: {} is not a color", layout.id.value, color.value);
+            cx.error(color.at, message, "write one such as #00aa55");
+        }
+    }
+    for (name, channel) in &source.channels {
+        if let Some(id) = channel.server.get("layout")
+            && id.value != BUILTIN
+            && source.layouts.iter().all(|layout| layout.id.value != id.value)
+        {
+            let message = format!("channel {name}: unknown layout {}", id.value);
+            cx.error(id.at, message, "name one of layouts, or write layout: builtin");
+        }
     }
 }
 
 /// Applies layouts to the offer's e-mails.
 pub fn apply_offer_layouts<'a>(offer: &'a Offer, cx: &mut CompileContext<'_>) -> Cow<'a, Offer> {
+    let smtp = SmtpChannels::for_offer(cx.source, offer);
     let variants = offer.extras.iter().flat_map(|extras| &extras.variants);
     let mut contents = offer.content.values().chain(variants.flat_map(|variant| variant.content.values()));
-    if !contents.any(|content| is_mail(&content.value)) {
+    if smtp.is_empty() && !contents.any(|content| is_mail(&content.value)) {
         return Cow::Borrowed(offer);
     }
     let purpose = cx.purpose_of(offer);
-    let mut offer = offer.clone();
-    let variants = offer.extras.iter_mut().flat_map(|extras| &mut extras.variants);
-    let translated = variants.map(|variant| (variant.language.as_ref(), &mut variant.content));
-    for (language, contents) in translated.chain([(None, &mut offer.content)]) {
+    let id = &offer.id.value;
+    if let Some(channel) = smtp.without_content(&offer.content)
+        && offer.title.is_some()
+        && offer.kind.as_ref().is_none_or(|kind| kind.value != "nothing")
+        && needs_consent(&purpose)
+    {
+        let message = format!("offer {id}: {channel} sends only its title, with no unsubscribe link");
+        cx.advise(offer.id.at, message, "write an e-mail for it, or list the offer's channels");
+    }
+    let mut output = offer.clone();
+    let variants = output.extras.iter_mut().flat_map(|extras| &mut extras.variants);
+    let translated =
+        variants.map(|variant| (variant.language.as_ref(), variant.title.as_ref(), &mut variant.content));
+    for (language, title, contents) in translated.chain([(None, None, &mut output.content)]) {
+        smtp.add_mails(contents, &offer.content, title.or(offer.title.as_ref()));
+        let smtp_keys = smtp.keys_sent(contents, &offer.content);
         for (key, content) in contents {
-            let label = format!("offer {}, content of {key}", offer.id.value);
-            apply_layout(content, MailContext { purpose: &purpose, language }, &label, cx);
+            let mail_context = MailContext { purpose: &purpose, language, is_smtp: smtp_keys.contains(key) };
+            apply_layout(content, mail_context, &format!("offer {id}, content of {key}"), cx);
         }
     }
-    Cow::Owned(offer)
+    Cow::Owned(output)
 }
 
 /// Applies the layout if the content is an e-mail, and warns if it is marketing without an unsubscribe link.
@@ -71,18 +107,42 @@ pub fn apply_layout(
     label: &str,
     cx: &mut CompileContext<'_>,
 ) {
-    if !is_mail(&content.value) {
+    let has_subject = is_mail(&content.value);
+    if has_subject {
+        replace_with_layout(content, mail_context, label, cx);
+    }
+    let html = content.value.at("html");
+    if !needs_consent(mail_context.purpose) || !(mail_context.is_smtp || has_subject && html.is_some()) {
         return;
     }
+    let mut texts = Vec::new();
+    collect_texts(html.unwrap_or(&content.value), &mut texts);
+    if !texts.into_iter().flat_map(placeholders).any(|slot| LINK_PLACEHOLDERS.contains(&slot.name)) {
+        let message = format!("{label}: this marketing e-mail has no unsubscribe link");
+        cx.advise(content.at, message, "add {{ unsubscribe_url }}, or a subject and a layout");
+    }
+}
+
+fn replace_with_layout(
+    content: &mut Located<Value>,
+    mail_context: MailContext<'_>,
+    label: &str,
+    cx: &mut CompileContext<'_>,
+) {
     let source = cx.source;
     let has_smtp = source.channels.values().any(|channel| channel.kind.value == "smtp");
     let id = content.value.at("layout").and_then(Value::as_text);
     let layout = source.layouts.iter().find(|layout| Some(layout.id.value.as_str()) == id);
     if layout.is_some() || id == Some(BUILTIN) {
+        if let Some(Value::List(blocks)) = content.value.at("blocks")
+            && blocks.iter().any(|block| block.at(rich_text::KEY).is_some())
+        {
+            cx.require_version(content.at, "the block rich_text", ClusterVersion::V2);
+        }
         let language = mail_context.language.or_else(|| source.languages.as_ref()?.default.as_ref());
         match with_layout(&content.value, layout, MailContext { language, ..mail_context }) {
             Ok(mail) => content.value = mail,
-            Err((message, fix)) => return cx.error(content.at, format!("{label}: {message}"), fix),
+            Err((message, fix)) => cx.error(content.at, format!("{label}: {message}"), fix),
         }
     } else if (id.is_some() || content.value.at("blocks").is_some())
         && (has_smtp || !source.layouts.is_empty())
@@ -96,22 +156,11 @@ pub fn apply_layout(
             "name one of layouts, or write layout: builtin",
         );
     }
-    let html = content.value.at("html");
-    let mut texts = Vec::new();
-    collect_texts(html.unwrap_or(&content.value), &mut texts);
-    let has_link = texts
-        .into_iter()
-        .flat_map(placeholders)
-        .any(|placeholder| LINK_PLACEHOLDERS.contains(&placeholder.name));
-    if needs_consent(mail_context.purpose) && !has_link && (has_smtp || html.is_some()) {
-        let message = format!("{label}: this marketing e-mail has no unsubscribe link");
-        cx.advise(content.at, message, "add {{ unsubscribe_url }}, or use a layout that has it");
-    }
 }
 
 /// Applies the built-in layout to a marketing e-mail. Returns `None` if the e-mail is invalid.
 pub fn with_builtin_layout(mail: &Value) -> Option<Value> {
-    with_layout(mail, None, MailContext { purpose: "marketing", language: None }).ok()
+    with_layout(mail, None, MailContext { purpose: "marketing", language: None, is_smtp: false }).ok()
 }
 
 fn is_mail(content: &Value) -> bool {
@@ -129,12 +178,15 @@ fn with_layout(
     let Value::Map(fields) = mail else { return Ok(mail.clone()) };
     let field = |name: &str| fields.get(name).and_then(Value::as_text);
     let subject = field("subject").ok_or(("the e-mail has no subject".to_owned(), "add subject"))?;
+    let color = layout.and_then(|layout| parse_color(&layout.color.as_ref()?.value)).unwrap_or(COLOR_DEFAULT);
     let body: String = match (fields.get("blocks"), field("html"), field("text").or(field("body"))) {
-        (Some(Value::List(blocks)), None, _) => {
-            blocks.iter().enumerate().map(block_html).collect::<Result<_, _>>()?
-        }
+        (Some(Value::List(blocks)), None, _) => blocks
+            .iter()
+            .enumerate()
+            .map(|(index, block)| block_html(index, block, color))
+            .collect::<Result<_, _>>()?,
         (None, Some(html), _) => html.to_owned(),
-        (None, None, Some(text)) => paragraph(text),
+        (None, None, Some(text)) => paragraph(&escape_lines(text)),
         _ => return Err(("the e-mail needs one body".into(), "give either a list of blocks or html")),
     };
     let logo = field("logo").or_else(|| Some(layout?.logo.as_ref()?.value.as_str()));
@@ -180,7 +232,7 @@ fn with_layout(
 }
 
 /// Styles are inline and the button is a table, because many mail clients support nothing else.
-fn block_html((index, block): (usize, &Value)) -> Result<String, MailError> {
+fn block_html(index: usize, block: &Value, color: [u8; 3]) -> Result<String, MailError> {
     let mut keys: Vec<&str> = match block {
         Value::Map(fields) if fields.values().all(|value| value.as_text().is_some()) => {
             fields.iter().map(|(key, _)| key).collect()
@@ -194,30 +246,46 @@ fn block_html((index, block): (usize, &Value)) -> Result<String, MailError> {
     let image = format!(
         r#"<img src="{image}" alt="{alt}" width="536" border="0" style="display:block;width:100%;height:auto">"#
     );
+    let background = hex::encode(color);
+    let foreground = if is_light(color) { "000000" } else { "ffffff" };
     Ok(match keys[..] {
         ["heading"] => {
             format!("<h1 style=\"margin:0 0 16px;font-size:24px;line-height:30px\">{heading}</h1>\n")
         }
-        ["text"] => paragraph(text("text")),
+        ["text"] => paragraph(&escape_lines(text("text"))),
+        [rich_text::KEY] => paragraph(&rich_text::to_html(&escape_lines(text(rich_text::KEY)))),
         ["image"] | ["alt", "image"] => format!("<p style=\"margin:0 0 16px\">{image}</p>\n"),
         ["image", "link"] | ["alt", "image", "link"] => {
             format!("<p style=\"margin:0 0 16px\"><a href=\"{link}\">{image}</a></p>\n")
         }
         ["button", "link"] => format!(
             "<table role=\"presentation\" cellpadding=\"0\" cellspacing=\"0\" border=\"0\" style=\"margin:0 0 16px\"><tr>\
-             <td bgcolor=\"#1d4ed8\" style=\"border-radius:6px;mso-padding-alt:12px 24px\"><a href=\"{link}\" \
-             style=\"display:inline-block;padding:12px 24px;font:bold 16px/24px Helvetica,Arial,sans-serif;color:#ffffff;\
+             <td bgcolor=\"#{background}\" style=\"border-radius:6px;mso-padding-alt:12px 24px\"><a href=\"{link}\" \
+             style=\"display:inline-block;padding:12px 24px;font:bold 16px/24px Helvetica,Arial,sans-serif;color:#{foreground};\
              text-decoration:none\">{button}</a></td></tr></table>\n"
         ),
         _ => {
-            let fix = "write {heading: TEXT}, {text: TEXT}, {image: URL, alt: TEXT, link: URL} or {button: TEXT, link: URL}";
+            let fix = "write {heading: TEXT}, {text: TEXT}, {rich_text: TEXT}, {image: URL, alt: TEXT, link: URL} or {button: TEXT, link: URL}";
             return Err((format!("block {} is not valid", index + 1), fix));
         }
     })
 }
 
-fn paragraph(text: &str) -> String {
-    format!("<p style=\"margin:0 0 16px\">{}</p>\n", escape_lines(text))
+fn paragraph(html: &str) -> String {
+    format!("<p style=\"margin:0 0 16px\">{html}</p>\n")
+}
+
+/// Parses `#rgb` or `#rrggbb`.
+fn parse_color(text: &str) -> Option<[u8; 3]> {
+    let digits = text.strip_prefix('#')?;
+    let repeat = if digits.len() == 3 { 2 } else { 1 };
+    let digits: Vec<u8> = digits.bytes().flat_map(|digit| std::iter::repeat_n(digit, repeat)).collect();
+    hex::decode(digits).ok()?.try_into().ok()
+}
+
+/// Whether text on this colour must be dark. The weights are those of luma in ITU-R BT.601.
+fn is_light([red, green, blue]: [u8; 3]) -> bool {
+    299 * u32::from(red) + 587 * u32::from(green) + 114 * u32::from(blue) >= 150_000
 }
 
 fn escape(template: &str) -> String {

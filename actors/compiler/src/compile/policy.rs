@@ -12,6 +12,7 @@ use crate::source::{
 };
 use crate::text::nearest;
 use jiff::tz::TimeZone;
+use playbook::alias_kinds::is_country;
 use playbook::arms::BUCKETS;
 use playbook::base::limits::{RESPONSE_RETENTION_MS, RESPONSES_MAX};
 use playbook::base::nearest::suggest;
@@ -27,6 +28,7 @@ use playbook::experiments::{Explore, Holdout};
 use playbook::extras::GeoCircle;
 use playbook::fences::{Fence, Fences, LAT_MAX, RADIUS_M_MAX};
 use playbook::fields::OFFER_FIELDS;
+use playbook::mail::is_links_url;
 use playbook::offer::{ContextWeight, OfferScope};
 use playbook::outcomes::ResultRules;
 use playbook::use_cases::{PILOT_SHARE, PILOT_SHARE_MAX, RolloutStage, UseCase};
@@ -89,7 +91,34 @@ pub fn tenant(source: &Source, cx: &mut CompileContext<'_>) -> Tenant {
         }
         tenant.bill_day_tag = Some(tag.number);
     }
-    tenant
+    if let Some(country) = raw.country.as_ref().filter(|country| !is_country(&country.value)) {
+        let message = format!("tenant: country {} is not known", country.value);
+        cx.error(country.at, message, "give its two capital letters (ISO 3166), such as DE");
+    }
+    let is_plain = |url: &str| url.bytes().all(|byte| byte.is_ascii_graphic() && byte != b'\'');
+    if let Some(url) = raw.links_url.as_ref().filter(|url| !is_links_url(&url.value) || !is_plain(&url.value))
+    {
+        let message = format!("tenant: links_url {} is not an address that customers can open", url.value);
+        cx.error(url.at, message, "write it as https://go.example");
+    }
+    for id in raw.phone_tag.iter().chain(&raw.email_tag) {
+        if cx.tag(id, "tenant").is_some_and(|tag| !matches!(tag.kind, TagKind::Text | TagKind::Int)) {
+            cx.error(
+                id.at,
+                format!("tenant: tag {} can't hold an address", id.value),
+                "name a tag of type string",
+            );
+        }
+    }
+    let to_name = |text: &Option<Text>| text.as_ref().map(|text| text.value.as_str().into());
+    Tenant {
+        name: to_name(&raw.name),
+        country: to_name(&raw.country),
+        phone_tag: to_name(&raw.phone_tag),
+        email_tag: to_name(&raw.email_tag),
+        links_url: to_name(&raw.links_url),
+        ..tenant
+    }
 }
 
 /// Compiles the geofences.

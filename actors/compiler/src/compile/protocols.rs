@@ -34,7 +34,7 @@ const SMPP_KEYS: [&str; 19] = [
     "part_receipts",
     "permanent_statuses",
 ];
-const SMTP_KEYS: [&str; 3] = ["from", "reply_to", "return_path"];
+const SMTP_KEYS: [&str; 4] = ["from", "reply_to", "return_path", "layout"];
 /// Maximum binds per account, above what any SMSC allows.
 const BINDS_MAX: u32 = 64;
 /// SMSCs close a bind after a minute or more of silence.

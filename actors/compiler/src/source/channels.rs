@@ -54,7 +54,8 @@ fn server(fields: &mut Fields<'_>) -> BTreeMap<String, Text> {
         ["host", "keep_alive", "validity", "receipt_ids", "alphabet", "from", "reply_to", "return_path"];
     let mut settings = text_keys.map(|key| (key, fields.text(key))).to_vec();
     settings.extend(
-        ["failover_host", "bind", "concatenation", "part_receipts"].map(|key| (key, fields.text(key))),
+        ["failover_host", "bind", "concatenation", "part_receipts", "layout"]
+            .map(|key| (key, fields.text(key))),
     );
     let statuses = fields.texts("permanent_statuses").into_iter();
     let joined =

@@ -28,7 +28,7 @@ macro_rules! keys {
 keys! {
     /// A file of a playbook. A playbook is a directory of such files; sections that are lists may be spread over files.
     PLAYBOOK {
-        /// Time zone, currency, and the tags that hold a customer's own zone and billing day.
+        /// The company, its time zone and currency, and the tags with a special meaning.
         "tenant": Object(&TENANT);
         /// The KPI that decisions optimise.
         "kpi": Object(&KPI);
@@ -127,6 +127,10 @@ keys! {
     }
 
     TENANT {
+        /// The company's name, for the unsubscribe page.
+        "name": Text, since(ClusterVersion::V2);
+        /// The ISO 3166 country of national phone numbers, where neither `aliases` nor a blocklist gives one.
+        "country": Text, since(ClusterVersion::V2);
         /// The default IANA time zone, such as `Europe/Berlin`.
         "zone": Text => "UTC";
         /// The zone of imported dates and times without an offset, unless their mapping names one. In edition 2 it defaults to `zone`.
@@ -137,6 +141,12 @@ keys! {
         "zone_tag": Text, title("tag");
         /// An `int` tag with the first day of the customer's billing month, otherwise the 1st.
         "bill_day_tag": Text, title("tag");
+        /// The tag with the phone number. It only prefills the console's forms; a channel reads its own `to`.
+        "phone_tag": Text, title("tag"), since(ClusterVersion::V2);
+        /// The same for the e-mail address.
+        "email_tag": Text, title("tag"), since(ClusterVersion::V2);
+        /// The public URL of short links and unsubscribe links. The node option takes precedence, and staging uses only that.
+        "links_url": Text, since(ClusterVersion::V2);
     }
 
     KPI {
@@ -573,6 +583,8 @@ keys! {
         "logo": Text;
         /// Plain text, such as the sender's postal address.
         "footer": Text;
+        /// The colour of buttons, such as `"#0a5"`.
+        "color": Text, since(ClusterVersion::V2);
     }
 
     /// A price plan.
@@ -1224,6 +1236,8 @@ keys! {
         "reply_to": Text;
         /// With `smtp`: the envelope sender, which gets delivery reports. Default: the address of `from`.
         "return_path": Text;
+        /// With `smtp`: the layout for offers that have only a `default` content. Its `title` becomes the subject.
+        "layout": Text, since(ClusterVersion::V2);
     }
 
     HTTP_AUTH {

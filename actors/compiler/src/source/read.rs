@@ -211,6 +211,11 @@ fn tenant(node: &Node, diagnostics: &RefCell<DiagnosticSink>) -> Option<Tenant> 
         currency: fields.text("currency"),
         zone_tag: fields.text("zone_tag"),
         bill_day_tag: fields.text("bill_day_tag"),
+        name: fields.text("name"),
+        country: fields.text("country"),
+        phone_tag: fields.text("phone_tag"),
+        email_tag: fields.text("email_tag"),
+        links_url: fields.text("links_url"),
     };
     fields.close();
     Some(tenant)
@@ -363,7 +368,8 @@ fn layout(fields: &mut Fields<'_>) -> Option<super::Layout> {
     let html = fields.text("html");
     let logo = fields.text("logo");
     let footer = fields.text("footer");
-    Some(super::Layout { id: id?, html, logo, footer })
+    let color = fields.text("color");
+    Some(super::Layout { id: id?, html, logo, footer, color })
 }
 
 fn shared_text(fields: &mut Fields<'_>) -> Option<SharedText> {

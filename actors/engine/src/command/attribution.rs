@@ -69,7 +69,7 @@ impl Customer {
 
     /// The cost of sending this content from the outbox, with its short links.
     pub(super) fn charge_for(&self, contact: &Contact, content: &Value, turn: Turn<'_>) -> Charge {
-        let link_chars = link_chars(turn.active.link_prefix_chars, self.id());
+        let link_chars = link_chars(turn.active.playbook.links_url(), self.id());
         let parts = parts_sent(&contact.channel, content, &contact.offer, link_chars, turn.active);
         Charge::new(parts, &contact.channel, &turn.active.playbook)
     }

@@ -15,7 +15,7 @@ use crate::decision::offer_checks::DecisionContext;
 use crate::decision::reference::best_priority;
 use crate::decision::totals::TakenUnit;
 use crate::decision::{Decision, DecisionEffects, DecisionEnv};
-use crate::rendering::links::parts_sent;
+use crate::rendering::links::{NO_LINKS_URL, NO_LINKS_URL_DETAIL, lacks_links_url, parts_sent};
 use learning::active::PlaybookState;
 use playbook::base::command_error::CommandError;
 use playbook::base::decision_request::{DecisionRequest, Delivery, RunParams};
@@ -41,6 +41,8 @@ pub struct Forecast {
     pub priority: Result<f64, String>,
     /// The number of message parts; 0 if nothing would be sent.
     pub parts: u32,
+    /// Whether the message could not be sent for want of a `links_url`.
+    pub lacks_links_url: bool,
 }
 
 /// The message that a run would send to a customer.
@@ -72,6 +74,7 @@ impl Customer {
                 request.run.as_ref().map_or(0, |params| params.link_chars),
                 active,
             ),
+            lacks_links_url: is_unsendable(decision, active),
         }
     }
 
@@ -131,7 +134,8 @@ impl Customer {
     /// its forecast now, and any excess later.
     ///
     /// # Errors
-    /// [`OVER_BUDGET`]; `held` for a first request that a hold would leave without a message, so that the run repeats it.
+    /// [`OVER_BUDGET`]; `held` for a first request that a hold would leave without a message, and [`NO_LINKS_URL`]. The run repeats
+    /// both.
     pub(super) fn charge_run(
         &self,
         request: &DecisionRequest,
@@ -144,12 +148,22 @@ impl Customer {
         {
             return Err(CommandError { code: CODE, detail: hold.description() });
         }
-        let parts = match deferred_until(effects) {
+        let (parts, lacks_links_url) = match deferred_until(effects) {
             Some(_) if params.parts_charged == 0 => {
-                self.forecast(request, turn.active, turn.now).parts.max(1)
+                let forecast = self.forecast(request, turn.active, turn.now);
+                (forecast.parts.max(1), forecast.lacks_links_url)
             }
-            _ => message_parts(&effects.decision, params.link_chars, turn.active),
+            _ => (
+                message_parts(&effects.decision, params.link_chars, turn.active),
+                is_unsendable(&effects.decision, turn.active),
+            ),
         };
+        if lacks_links_url {
+            return Err(CommandError {
+                code: NO_LINKS_URL,
+                detail: format!("the message is not sent: {NO_LINKS_URL_DETAIL}"),
+            });
+        }
         let parts_due = parts.saturating_sub(params.parts_charged);
         let mut units = Vec::new();
         for (total, limit) in &params.budgets {
@@ -212,6 +226,12 @@ fn deferred_until(effects: &DecisionEffects) -> Option<Timestamp> {
         .quiet_hold
         .filter(|quiet_hold| quiet_hold.on_hit == OnQuiet::Defer && effects.decision.items.is_empty());
     quiet_hold.map(|quiet_hold| quiet_hold.until)
+}
+
+fn is_unsendable(decision: &Decision, active: &PlaybookState) -> bool {
+    let playbook = &active.playbook;
+    playbook.has_unsubscribe_links
+        && decision.items.first().is_some_and(|item| lacks_links_url(&item.content, playbook))
 }
 
 fn message_parts(decision: &Decision, link_chars: u16, active: &PlaybookState) -> u32 {

@@ -8,6 +8,7 @@ use crate::customer::Customer;
 use crate::customer::contact_history::Contact;
 use crate::customer::outbox::{DeliveryState, OutboundContent, UnsentMessage};
 use crate::decision::blocklists::{BLOCKLISTED, NO_ADDRESS};
+use crate::rendering::links::{NO_LINKS_URL, NO_LINKS_URL_DETAIL, lacks_links_url};
 use playbook::base::decision_request::DecisionRequest;
 use playbook::base::limits::SEND_ERROR_BYTES_MAX;
 use playbook::base::response::ResponseKind;
@@ -80,8 +81,13 @@ impl Customer {
             }
             DispatchResult::Refused { reason } => {
                 message.state = not_sent_state;
-                let detail = format!("the gateway refused it: {}", truncate_error(reason));
-                self.end_message(&report.contact_id, "failed", detail, turn, outcome);
+                // Such a message is refused before it reaches the gateway.
+                let (code, detail) = if lacks_links_url(&message.content, &turn.active.playbook) {
+                    (NO_LINKS_URL, NO_LINKS_URL_DETAIL.to_owned())
+                } else {
+                    ("failed", format!("the gateway refused it: {}", truncate_error(reason)))
+                };
+                self.end_message(&report.contact_id, code, detail, turn, outcome);
             }
         }
     }
@@ -101,7 +107,9 @@ impl Customer {
             return;
         };
         let fallback_channels = match code {
-            "failed" | "expired" | "no_adapter" | NO_ADDRESS | BLOCKLISTED if !message.is_doubtful() => {
+            "failed" | "expired" | "no_adapter" | NO_LINKS_URL | NO_ADDRESS | BLOCKLISTED
+                if !message.is_doubtful() =>
+            {
                 message.fallback_channels.clone()
             }
             _ => Vec::new(),
@@ -110,7 +118,7 @@ impl Customer {
         if !unsent.doubtful {
             let kind = match code {
                 "expired" => ResponseKind::Expired,
-                "failed" => ResponseKind::Failed,
+                "failed" | NO_LINKS_URL => ResponseKind::Failed,
                 _ => ResponseKind::Cancelled,
             };
             self.record_contact_status(contact_id, kind, turn.now, turn, outcome);

@@ -9,11 +9,18 @@ use crate::rendering::large_content::expand;
 use authored::AuthoredUrls;
 use find::{links_in, visit_link_fields};
 use learning::active::PlaybookState;
+use playbook::Playbook;
 use playbook::base::value::{Name, Value};
-use playbook::text_message::{collect_texts, count_parts};
+use playbook::text_message::{TextMessageLength, collect_texts, count_parts};
 use std::borrow::Cow;
 use std::collections::{BTreeSet, HashMap};
 
+/// The path prefix of links, after the playbook's `links_url`.
+pub const PATH: &str = "/l/";
+/// The reason code of a message with an unsubscribe link, if there is no `links_url`.
+pub const NO_LINKS_URL: &str = "no_links_url";
+/// The human-readable detail for [`NO_LINKS_URL`].
+pub const NO_LINKS_URL_DETAIL: &str = "its unsubscribe link needs an address for links; set tenant.links_url (Settings, General) or the node option links_url";
 /// The dummy URL that `{{ unsubscribe_url }}` renders as. It is replaced at dispatch, so previews and logs never contain a working link.
 pub const UNSIGNED_LINK: &str = "https://example.invalid/unsubscribe";
 /// The dummy URL, percent-encoded as a parameter of another URL.
@@ -71,23 +78,28 @@ pub fn has_unsigned_link(content: &Value) -> bool {
     texts.iter().any(|text| text.contains(UNSIGNED_LINK) || text.contains(ENCODED_LINK))
 }
 
+/// Whether a content, or the one that it refers to, has an unsubscribe link that can't be signed.
+pub fn lacks_links_url(content: &Value, playbook: &Playbook) -> bool {
+    playbook.links_url().is_none()
+        && expand(content, playbook).is_some_and(|content| has_unsigned_link(&content))
+}
+
 /// The content with `url` in place of [`UNSIGNED_LINK`].
 pub fn with_signed_link(content: &Value, url: &str) -> Value {
     let encoded = url.replace(':', "%3A").replace('/', "%2F");
     content.map_strings("", &mut |_, text| text.replace(UNSIGNED_LINK, url).replace(ENCODED_LINK, &encoded))
 }
 
-/// The length of a short link for this customer: the prefix plus a base64 token. Returns 0 without a prefix, which disables short links.
-pub fn link_chars(prefix_chars: u16, customer: &str) -> u16 {
+/// The length of a short link for this customer: the prefix plus a base64 token. Returns 0 without a URL, which disables short links.
+pub fn link_chars(links_url: Option<&str>, customer: &str) -> u16 {
     /// The token's header, target, contact and signature.
     const FIXED_BYTES: usize = 1 + 4 + 8 + 8;
-    if prefix_chars == 0 {
-        return 0;
-    }
+    let Some(links_url) = links_url else { return 0 };
+    let prefix_chars = TextMessageLength::from_text(links_url).characters + PATH.len();
     let digits = customer.strip_prefix('+').unwrap_or(customer);
     let is_number = !digits.is_empty() && digits.bytes().all(|byte| byte.is_ascii_digit());
     let id_bytes = if is_number { digits.len().div_ceil(2) } else { customer.len() };
-    prefix_chars.saturating_add(((FIXED_BYTES + id_bytes) * 4).div_ceil(3) as u16)
+    u16::try_from(prefix_chars + ((FIXED_BYTES + id_bytes) * 4).div_ceil(3)).unwrap_or(u16::MAX)
 }
 
 /// The number of billable parts of an offer's content as sent. `link_chars` is the length of a short link, or 0 if they are disabled.

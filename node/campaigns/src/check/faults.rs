@@ -18,12 +18,10 @@ const MESSAGES_MAX: usize = 100;
 /// Maximum messages reported for lacking an unsubscribe link.
 const WITHOUT_LINK_MAX: usize = 5;
 
-pub fn in_messages(spec: &RunSpec, playbook: &Playbook, has_links_url: bool) -> Vec<LaunchFinding> {
+pub fn in_messages(spec: &RunSpec, playbook: &Playbook) -> Vec<LaunchFinding> {
     let mut findings: Vec<LaunchFinding> = Vec::new();
     for message in messages(spec, playbook).take(MESSAGES_MAX) {
-        for finding in
-            message.channels.iter().flat_map(|channel| in_message(&message, channel, playbook, has_links_url))
-        {
+        for finding in message.channels.iter().flat_map(|channel| in_message(&message, channel, playbook)) {
             // One change of the settings fixes the other faults for all messages.
             let count_max = if finding.code == "no_unsubscribe_link" { WITHOUT_LINK_MAX } else { 1 };
             if findings.iter().filter(|other| other.code == finding.code).count() < count_max {
@@ -72,12 +70,7 @@ pub fn in_reach(check: &LaunchCheck) -> Option<LaunchFinding> {
     }
 }
 
-fn in_message(
-    message: &Message<'_>,
-    channel: &Name,
-    playbook: &Playbook,
-    has_links_url: bool,
-) -> Vec<LaunchFinding> {
+fn in_message(message: &Message<'_>, channel: &Name, playbook: &Playbook) -> Vec<LaunchFinding> {
     let name = message.offer.map_or(&message.key, |offer| &offer.title);
     let contents = Vec::from_iter(message.texts.iter().filter_map(|text| text.for_channel(channel)));
     let has_field = |field: &str| contents.iter().any(|content| content.at(field).is_some());
@@ -88,7 +81,7 @@ fn in_message(
     // Without content for the channel, the offer's title is sent.
     let has_original = message.texts.first().is_some_and(|text| text.for_channel(channel).is_some());
     let mut findings = Vec::new();
-    if !has_links_url && (with_link > 0 || is_marketing_mail) {
+    if playbook.links_url().is_none() && (with_link > 0 || is_marketing_mail) {
         let text = format!(
             "“{name}” needs an unsubscribe link, but there is no address for links; set one (links_url)"
         );

@@ -11,7 +11,7 @@ use crate::addresses::{Addresses, SuppressionCause};
 use crate::content::expand_content;
 use crate::gateway::breaker::Breaker;
 use crate::gateway::holds::recovery_hold;
-use crate::gateway::links::{NO_LINKS_URL, RewrittenLinks};
+use crate::gateway::links::RewrittenLinks;
 use crate::kinds::{ChannelKind, ChannelKindRegistry, Outgoing, SendOutcome};
 use crate::metrics;
 use crate::vouchers::CodeRequest;
@@ -26,7 +26,7 @@ use engine::command::{Command, Reply};
 use engine::customer::orders::Order;
 use engine::decision::blocklists::BLOCKLISTED;
 use engine::decision::holds::order_hold_attributes;
-use engine::rendering::links::{has_unsigned_link, with_signed_link};
+use engine::rendering::links::{NO_LINKS_URL_DETAIL, has_unsigned_link, with_signed_link};
 use engine::rendering::plain_text::with_plain_text;
 use node_api::order::OrderResult;
 use node_outbound::transport::Transport;
@@ -396,9 +396,10 @@ impl QueueWorker {
         let RewrittenLinks { content, unsubscribe_url } = links.rewrite(&message, active.as_ref()).await;
         let mut content = content.unwrap_or_else(|| std::mem::take(&mut message.content));
         if has_unsigned_link(&content) {
-            match links.preferences_url(&message.customer, &message.contact_id).await {
+            let Some(active) = &active else { return SendOutcome::not_sent("no playbook is active") };
+            match links.preferences_url(&active.playbook, &message.customer, &message.contact_id).await {
                 Ok(Some(url)) => content = with_signed_link(&content, &url),
-                Ok(None) => return SendOutcome::refused(NO_LINKS_URL),
+                Ok(None) => return SendOutcome::refused(NO_LINKS_URL_DETAIL),
                 Err(error) => {
                     return SendOutcome::not_sent(format!(
                         "its unsubscribe link could not be signed: {error}"

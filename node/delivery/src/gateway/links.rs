@@ -7,13 +7,12 @@ pub mod targets;
 pub mod token;
 
 use engine::command::send_and_retry::OutboundMessage;
-use engine::rendering::links::{ShortenedUrls, with_links};
+use engine::rendering::links::{PATH, ShortenedUrls, with_links};
 use learning::active::PlaybookState;
 use node_runtime::options::NodeOptions;
 use node_runtime::store::secret_key::{self, SecretKey};
-use playbook::Value;
 use playbook::base::customer_id::CustomerId;
-use playbook::text_message::TextMessageLength;
+use playbook::{Playbook, Value};
 use std::collections::HashMap;
 use std::sync::Arc;
 use storage::{Store, StoreError};
@@ -21,16 +20,9 @@ use targets::LinkTargets;
 use token::{LinkPurpose, SignedLink};
 use tracing::warn;
 
-/// The path prefix of links, after the base URL.
-pub const PATH: &str = "/l/";
-/// Why a message with `{{ unsubscribe_url }}` can't be sent.
-pub const NO_LINKS_URL: &str = "its unsubscribe link needs the node option links_url";
-
 /// Creates and verifies the links in messages.
 pub struct MessageLinks {
     store: Arc<dyn Store>,
-    /// The public base URL of the nodes. With `None`, links are not rewritten.
-    base: Option<String>,
     key: SecretKey,
     pub(crate) targets: LinkTargets,
 }
@@ -46,14 +38,14 @@ pub struct RewrittenLinks {
 
 impl MessageLinks {
     pub fn new(store: Arc<dyn Store>, options: &NodeOptions) -> Self {
-        let base = options.links_url.as_ref().map(|base| base.trim_end_matches('/').to_owned());
         let targets = LinkTargets::new(Arc::clone(&store), options.contact_rows_days);
-        MessageLinks { store, base, key: SecretKey::new(secret_key::LINKS), targets }
+        MessageLinks { store, key: SecretKey::new(secret_key::LINKS), targets }
     }
 
     /// Rewrites the links of a message. If the store fails, the message is sent unchanged, because a delay is worse than uncounted clicks.
     pub async fn rewrite(&self, message: &OutboundMessage, active: Option<&PlaybookState>) -> RewrittenLinks {
-        let (Some(base), Some(hold_attributes)) = (&self.base, &message.hold_attributes) else {
+        let base = active.and_then(|active| active.playbook.links_url());
+        let (Some(base), Some(hold_attributes)) = (base, &message.hold_attributes) else {
             return RewrittenLinks::default();
         };
         self.try_rewrite(base, message, active, hold_attributes.needs_consent).await.unwrap_or_else(|error| {
@@ -65,25 +57,14 @@ impl MessageLinks {
     /// The page on which a customer unsubscribes; `None` without `links_url`.
     pub async fn preferences_url(
         &self,
+        playbook: &Playbook,
         customer: &CustomerId,
         contact_id: &str,
     ) -> Result<Option<String>, StoreError> {
-        let Some(base) = &self.base else { return Ok(None) };
+        let Some(base) = playbook.links_url() else { return Ok(None) };
         let contact = token::contact_number(contact_id).unwrap_or(0);
         let link = SignedLink { customer: customer.clone(), contact, purpose: LinkPurpose::Preferences };
         Ok(Some(format!("{base}{PATH}{}", link.sign(self.key.get(&*self.store).await?))))
-    }
-
-    /// The length of this customer's short links in SMS characters, or 0 if links are not rewritten.
-    pub fn link_chars(&self, customer: &CustomerId) -> u16 {
-        engine::rendering::links::link_chars(self.prefix_chars(), customer.as_str())
-    }
-
-    /// The length of a short link without its token.
-    pub fn prefix_chars(&self) -> u16 {
-        let Some(base) = &self.base else { return 0 };
-        let length = TextMessageLength::from_text(&format!("{base}{PATH}")).characters;
-        u16::try_from(length).unwrap_or(u16::MAX)
     }
 
     async fn try_rewrite(

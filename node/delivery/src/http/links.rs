@@ -8,7 +8,6 @@ mod translations;
 mod scanners;
 
 use crate::gateway::Gateway;
-use crate::gateway::links::PATH;
 use crate::gateway::links::token::{LinkPurpose, SignedLink};
 use actix_web::http::header::{
     ACCEPT_LANGUAGE, CACHE_CONTROL, CONTENT_SECURITY_POLICY, CONTENT_TYPE, LOCATION, REFERRER_POLICY,
@@ -18,6 +17,7 @@ use engine::command::Command;
 use engine::command::respond::Response;
 use engine::command::unsubscribes::in_reply_to;
 use engine::command::view::CustomerView;
+use engine::rendering::links::PATH;
 use node_runtime::routing::Priority;
 use node_web::customer::{load_view, record_consents};
 use node_web::error::Problem;
@@ -201,9 +201,9 @@ async fn show(
     let texts = PageTexts::for_languages(customer_language.into_iter().chain(accept_language));
     let contact = view.contacts.iter().find(|contact| link.belongs_to(&contact.contact_id));
     let page = match origin.revision() {
-        0 => page::for_erased_customer(texts),
+        0 => page::for_erased_customer(texts, &playbook),
         _ => Preferences::new(&view, contact.map(|contact| &contact.purpose), &playbook, (core.clock)())
-            .page(texts, is_saved),
+            .page(texts, &playbook, is_saved),
     };
     Ok(HttpResponse::Ok()
         .insert_header((CONTENT_TYPE, "text/html; charset=utf-8"))

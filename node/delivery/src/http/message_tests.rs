@@ -6,7 +6,6 @@
 use super::test_recipients;
 use crate::addresses::Addresses;
 use crate::gateway::Gateway;
-use crate::gateway::links::NO_LINKS_URL;
 use actix_web::http::StatusCode;
 use actix_web::{HttpRequest, web};
 use actors::serving::error::TurnError;
@@ -15,7 +14,9 @@ use engine::command::outcome::Turn;
 use engine::command::sample::MessageSample;
 use engine::command::send_and_retry::OutboundMessage;
 use engine::customer::Customer;
-use engine::rendering::links::{has_unsigned_link, parts_sent, with_signed_link};
+use engine::rendering::links::{
+    NO_LINKS_URL, NO_LINKS_URL_DETAIL, has_unsigned_link, link_chars, parts_sent, with_signed_link,
+};
 use engine::rendering::plain_text::with_plain_text;
 use learning::active::PlaybookState;
 use node_api::message_test::{
@@ -89,7 +90,7 @@ pub async fn preview(
             .look_up_all(&renderer.customer, &renderer.active.playbook, renderer.now)
             .await;
     }
-    let link_chars = core.state::<Gateway>().links.link_chars(renderer.customer.customer_id());
+    let link_chars = link_chars(renderer.active.playbook.links_url(), renderer.customer.id());
     let render =
         move || render_previews(&renderer, &params, link_chars).map(|response| serde_json::to_vec(&response));
     Ok(reply::json_bytes(core.blocking_pool.run(render).await??))
@@ -127,12 +128,12 @@ fn render_previews(
             renderer.render(&params.offer, params.arm.as_deref(), &request)?;
         let has_link = has_unsigned_link(content.at("html").unwrap_or(&content));
         let unsigned_link_reason =
-            (has_link && link_chars == 0).then(|| ("no_links_url", NO_LINKS_URL.to_owned()));
+            (has_link && link_chars == 0).then(|| (NO_LINKS_URL, NO_LINKS_URL_DETAIL.to_owned()));
         if unsigned_link_reason.is_some() {
-            warnings.insert(format!("The message is not sent: {NO_LINKS_URL}."));
+            warnings.insert(format!("The message is not sent: {NO_LINKS_URL_DETAIL}."));
         } else if !has_link
             && request.delivery.uses_outbox()
-            && content.at("subject").is_some()
+            && (playbook.is_smtp(channel) || content.at("subject").is_some())
             && needs_consent(offer.purpose)
         {
             warnings.insert(
@@ -198,7 +199,11 @@ pub async fn send(
     let is_to_customer =
         customer_address.is_some_and(|stored| stored.normalized == playbook.normalize_address(&test.to).0);
     let recipient = if is_to_customer { renderer.customer.customer_id() } else { &address };
-    let link = core.state::<Gateway>().links.preferences_url(recipient, "").await?;
+    let link = core
+        .state::<Gateway>()
+        .links
+        .preferences_url(&core.node.require_playbook()?.playbook, recipient, "")
+        .await?;
     let now = renderer.now;
     let number = TEST_SEQUENCE.fetch_add(1, Ordering::Relaxed);
     let contact_id = format!("test-{}-{:x}-{number:x}", core.options.node_id, now.ms());

@@ -5,6 +5,7 @@ use playbook::Dictionary;
 
 /// Every kind of address. Each contains `real`.
 const PLAYBOOK: &str = r#"
+tenant: {links_url: "https://real.example/"}
 tags: [{id: to, type: string}]
 events: [{type: recharge}]
 offers: [{id: a}]
@@ -38,8 +39,12 @@ fn apply(text: &str) -> (Arc<Playbook>, Vec<String>) {
     let files = [("all.yaml".to_owned(), PLAYBOOK.to_owned())];
     check::validate(&options).unwrap();
     let compiled = compiler::compile::compile(&files, &Dictionary::default()).unwrap();
-    let playbook = Overrides { endpoints: options.endpoints.clone(), is_staging: options.staging }
-        .apply(compiled.playbook);
+    let playbook = Overrides {
+        endpoints: options.endpoints.clone(),
+        links_url: options.links_url.as_deref().map(Into::into),
+        is_staging: options.staging,
+    }
+    .apply(compiled.playbook);
     let warnings = warnings(&options, &playbook);
     (playbook, warnings)
 }
@@ -63,6 +68,13 @@ fn no_address_of_production_is_left_in_a_staging_playbook() {
                 .any(|warning| warning.contains("channel api") && warning.contains("its token_url"))
         );
     }
+}
+
+#[test]
+fn the_option_links_url_takes_precedence_and_staging_uses_only_that() {
+    assert_eq!(apply("").0.links_url(), Some("https://real.example"));
+    assert_eq!(apply("links_url: https://go.example").0.links_url(), Some("https://go.example"));
+    assert_eq!(apply("staging: true").0.links_url(), None);
 }
 
 #[test]

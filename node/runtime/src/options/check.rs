@@ -133,13 +133,7 @@ impl NodeOptions {
 
     /// A malformed URL would send customers broken links.
     fn check_links_url(&self) -> Result<(), NodeError> {
-        let is_address = |url: &String| {
-            let rest = url.strip_prefix("https://").or_else(|| url.strip_prefix("http://"));
-            rest.is_some_and(|rest| {
-                !rest.is_empty() && !rest.contains(|ch: char| ch.is_whitespace() || "?#\"<>".contains(ch))
-            })
-        };
-        match self.links_url.as_ref().filter(|url| !is_address(url)) {
+        match self.links_url.as_ref().filter(|url| !playbook::mail::is_links_url(url)) {
             Some(url) => Err(NodeError::Options(format!(
                 "links_url: {url} is not an address that customers can open; write it as https://go.example"
             ))),

@@ -32,7 +32,12 @@ pub struct TestArgs {
 pub fn run(args: &TestArgs) -> Result<(), Failure> {
     let directory = files::read_all(&args.dir)?;
     let invalid = |diagnostics| report_invalid(diagnostics, args);
-    let playbook = Arc::new(compile(&directory.files, &Dictionary::default()).map_err(invalid)?.playbook);
+    let mut playbook = compile(&directory.files, &Dictionary::default()).map_err(invalid)?.playbook;
+    if playbook.has_unsubscribe_links {
+        // Campaigns need an address for these links, which a node's option may supply.
+        playbook.tenant.links_url.get_or_insert_with(|| "https://go.example".into());
+    }
+    let playbook = Arc::new(playbook);
     let mut scenarios = read_scenarios(&directory.scenarios, &playbook).map_err(invalid)?;
     if scenarios.is_empty() {
         return Err(Failure::Usage(format!(

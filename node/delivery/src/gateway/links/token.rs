@@ -134,9 +134,9 @@ mod tests {
     fn a_turn_predicts_the_length_of_a_link() {
         for id in ["a", "ann", "+", "7", "+4915112345678", "491511234567", "jürgen@example.org"] {
             let customer = CustomerId::new(id).expect("an id");
-            let predicted = engine::rendering::links::link_chars(1, customer.as_str());
+            let predicted = engine::rendering::links::link_chars(Some("x"), customer.as_str());
             let link = SignedLink { customer, contact: 7, purpose: LinkPurpose::Click { target_number: 1 } };
-            assert_eq!(usize::from(predicted), 1 + link.sign(b"key").len(), "{id}");
+            assert_eq!(usize::from(predicted), "x/l/".len() + link.sign(b"key").len(), "{id}");
         }
     }
 

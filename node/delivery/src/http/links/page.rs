@@ -6,11 +6,11 @@ use engine::customer::consent::Consents;
 use maud::{DOCTYPE, Markup, html};
 use playbook::base::consent::{ANY_CHANNEL, MARKETING};
 use playbook::lawful::needs_consent;
-use playbook::{Name, Playbook, Timestamp};
+use playbook::{Destination, Name, Playbook, Timestamp};
 use std::iter::once;
 
 const STYLE: &str = "body{font:1.1rem/1.5 system-ui,sans-serif;max-width:34rem;margin:2rem auto;padding:0 1rem;color:#1b2330;background:#fff}\
-h1{font-size:1.5rem}h2{font-size:1.15rem;text-transform:capitalize}li{display:flex;align-items:center;gap:1rem;padding:.6rem 0;border-top:1px solid #ccd3dd}ul{list-style:none;padding:0}\
+header{font-weight:700;padding-bottom:.7rem;border-bottom:1px solid #ccd3dd}h1{font-size:1.5rem}h2{font-size:1.15rem;text-transform:capitalize}li{display:flex;align-items:center;gap:1rem;padding:.6rem 0;border-top:1px solid #ccd3dd}ul{list-style:none;padding:0}\
 li span{flex:1}button{font:inherit;padding:.5rem 1rem;border:1px solid #1450ae;border-radius:.4rem;background:#fff;color:#1450ae;cursor:pointer}\
 button:focus-visible{outline:3px solid #1450ae;outline-offset:2px}p.saved{background:#e2f4e9;color:#0d5c2c;padding:.7rem 1rem;border-radius:.4rem}\
 @media(prefers-color-scheme:dark){body{background:#12161d;color:#e6eaf0}button{background:#12161d;color:#9cc2ff;border-color:#9cc2ff}}";
@@ -63,7 +63,7 @@ impl Preferences {
         }
     }
 
-    pub fn page(&self, texts: &PageTexts, is_saved: bool) -> Markup {
+    pub fn page(&self, texts: &PageTexts, playbook: &Playbook, is_saved: bool) -> Markup {
         let main = html! {
             @if is_saved { p.saved role="status" { (texts.saved) } }
             p { (texts.intro) }
@@ -83,16 +83,17 @@ impl Preferences {
             }
             p { small { (texts.service) } }
         };
-        frame(texts, &main)
+        frame(texts, playbook, &main)
     }
 }
 
 /// The page for a customer who was erased.
-pub fn for_erased_customer(texts: &PageTexts) -> Markup {
-    frame(texts, &html! { p { (texts.unknown) } })
+pub fn for_erased_customer(texts: &PageTexts, playbook: &Playbook) -> Markup {
+    frame(texts, playbook, &html! { p { (texts.unknown) } })
 }
 
-fn frame(texts: &PageTexts, main: &Markup) -> Markup {
+fn frame(texts: &PageTexts, playbook: &Playbook, main: &Markup) -> Markup {
+    let company = company_name(playbook);
     html! {
         (DOCTYPE)
         html lang=(texts.language) {
@@ -100,12 +101,22 @@ fn frame(texts: &PageTexts, main: &Markup) -> Markup {
                 meta charset="utf-8";
                 meta name="viewport" content="width=device-width, initial-scale=1";
                 meta name="robots" content="noindex";
-                title { (texts.title) }
+                title { (texts.title) @if let Some(name) = company { " · " (name) } }
                 style { (maud::PreEscaped(STYLE)) }
             }
-            body { main { h1 { (texts.title) } (main) } }
+            body { @if let Some(name) = company { header { bdi { (name) } } } main { h1 { (texts.title) } (main) } }
         }
     }
+}
+
+/// The tenant's name, or else the name under which it sends e-mail.
+fn company_name(playbook: &Playbook) -> Option<&str> {
+    playbook.tenant.name.as_deref().or_else(|| {
+        playbook.adapters().find_map(|(_, adapter)| match &adapter.destination {
+            Some(Destination::Smtp(smtp)) if !smtp.from.name.is_empty() => Some(&*smtp.from.name),
+            _ => None,
+        })
+    })
 }
 
 fn consent_button(purpose: Option<&Name>, channel: &str, grants: bool, label: &str) -> Markup {

@@ -37,27 +37,27 @@ macro_rules! translations {
 }
 
 translations! {
-    "en": "What we may write to you about", "Offers and news may reach you by:", "yes", "no", "Stop", "Allow", "Stop all offers and news",
+    "en": "Unsubscribe from offers and news", "Offers and news may reach you by:", "yes", "no", "Unsubscribe", "Allow", "Unsubscribe from all",
         "Your choice is saved.", "We still write when something about your contract or your bill needs you.",
         "We no longer hold any data for this link, so there is nothing to change.";
-    "de": "Was wir Ihnen schreiben dürfen", "Angebote und Neuigkeiten dürfen Sie erreichen per:", "ja", "nein", "Beenden", "Erlauben",
-        "Alle Angebote und Neuigkeiten beenden", "Ihre Wahl ist gespeichert.",
+    "de": "Von Angeboten und Neuigkeiten abmelden", "Angebote und Neuigkeiten dürfen Sie erreichen per:", "ja", "nein", "Abmelden", "Erlauben",
+        "Von allem abmelden", "Ihre Wahl ist gespeichert.",
         "Zu Ihrem Vertrag und Ihrer Rechnung schreiben wir weiterhin, wenn es nötig ist.",
         "Zu diesem Link speichern wir keine Daten mehr. Sie müssen nichts ändern.";
-    "fr": "Ce que nous pouvons vous écrire", "Les offres et nouvelles peuvent vous parvenir par :", "oui", "non", "Arrêter", "Autoriser",
-        "Arrêter toutes les offres et nouvelles", "Votre choix est enregistré.",
+    "fr": "Se désabonner des offres et nouvelles", "Les offres et nouvelles peuvent vous parvenir par :", "oui", "non", "Se désabonner", "Autoriser",
+        "Se désabonner de tout", "Votre choix est enregistré.",
         "Nous continuons d’écrire quand votre contrat ou votre facture le demande.",
         "Nous ne conservons plus de données pour ce lien. Il n’y a rien à modifier.";
-    "es": "Sobre qué podemos escribirle", "Las ofertas y novedades pueden llegarle por:", "sí", "no", "Detener", "Permitir",
-        "Detener todas las ofertas y novedades", "Su elección está guardada.",
+    "es": "Darse de baja de ofertas y novedades", "Las ofertas y novedades pueden llegarle por:", "sí", "no", "Darse de baja", "Permitir",
+        "Darse de baja de todo", "Su elección está guardada.",
         "Seguiremos escribiendo cuando su contrato o su factura lo necesite.",
         "Ya no conservamos datos para este enlace. No hay nada que cambiar.";
-    "it": "Di che cosa possiamo scriverle", "Offerte e novità possono raggiungerla tramite:", "sì", "no", "Interrompi", "Consenti",
-        "Interrompi tutte le offerte e novità", "La sua scelta è salvata.",
+    "it": "Annulla l’iscrizione a offerte e novità", "Offerte e novità possono raggiungerla tramite:", "sì", "no", "Annulla l’iscrizione", "Consenti",
+        "Annulla tutte le iscrizioni", "La sua scelta è salvata.",
         "Continuiamo a scrivere quando il contratto o la fattura lo richiede.",
         "Non conserviamo più dati per questo link. Non c’è nulla da modificare.";
-    "tr": "Size ne yazabiliriz", "Teklifler ve haberler size şu yollarla ulaşabilir:", "evet", "hayır", "Durdur", "İzin ver",
-        "Tüm teklif ve haberleri durdur", "Seçiminiz kaydedildi.",
+    "tr": "Teklif ve haber aboneliğinden çıkın", "Teklifler ve haberler size şu yollarla ulaşabilir:", "evet", "hayır", "Abonelikten çık", "İzin ver",
+        "Tüm aboneliklerden çık", "Seçiminiz kaydedildi.",
         "Sözleşmeniz veya faturanız gerektirdiğinde yazmaya devam ederiz.",
         "Bu bağlantı için artık veri saklamıyoruz. Değiştirilecek bir şey yok.";
 }
