@@ -179,12 +179,12 @@ async fn apply(
     Ok(Some(page(context, form, &body)))
 }
 
-/// The addresses in one column as a table of aliases, without the rows that are listed as rejected.
+/// The addresses in some columns as a table of aliases, without the rows that are listed as rejected.
 async fn alias_table(
     context: &PageContext,
     upload: &Upload,
     form: &Form,
-    (id_column, alias_column): (usize, usize),
+    (id_column, alias_columns): (usize, Vec<usize>),
     imported: &ImportAnswer,
 ) -> Option<String> {
     let upload = upload.clone();
@@ -196,9 +196,8 @@ async fn alias_table(
         while let Some(record) = records.next_record()? {
             let TableRecord::Cells { cells, .. } = record else { continue };
             let id = bare_id(cells.get(id_column));
-            if let Some(alias) =
-                normalized(&playbook, cells.get(alias_column)).filter(|_| !rejected.contains(id))
-            {
+            let columns = alias_columns.iter().filter(|_| !rejected.contains(id));
+            for alias in columns.filter_map(|column| normalized(&playbook, cells.get(*column))) {
                 table += &format!("{},{}\n", quoted(id, ','), quoted(&alias, ','));
             }
         }

@@ -65,9 +65,7 @@ fn an_agent_finds_a_caller_and_records_responses_an_opt_out_and_data_requests() 
     browser.see("No customer found");
     browser.screenshot("customer-not-found");
     search("0170 1234567");
-    for words in
-        [name, "Smart M", "EUR 29.90", "1 Mar 2100", "Open complaints", "Fifty channels", "0 of 9 used"]
-    {
+    for words in [name, "Smart M", "EUR 29.90", "1 Mar 2100", "Open complaints", "Fifty channels"] {
         browser.see(words);
     }
     browser.check_page("customer");
@@ -76,6 +74,7 @@ fn an_agent_finds_a_caller_and_records_responses_an_opt_out_and_data_requests() 
     browser.press("Explain");
     browser.see("Required: Age is at least 65. Age is 40");
 
+    assert!(!browser.text().contains("0 of 9 used"));
     browser.press_in("Best offer", "Decline");
     browser.press("Record rejection");
     browser.see("Choose a reason");

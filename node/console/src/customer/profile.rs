@@ -9,10 +9,16 @@ use node_api::time::Time;
 use playbook::Timestamp;
 use std::collections::BTreeMap;
 
+const PLAN_TAGS: [&str; 3] = ["plan", "tariff", "contract"];
+const SPEND_TAGS: [&str; 5] =
+    ["monthly_charges", "monthly_spend", "last_bill_amount", "topup_eur_30d", "arpu"];
+const END_TAGS: [&str; 3] = ["contract_end_at", "contract_end", "contract_end_date"];
+const COMPLAINT_TAGS: [&str; 1] = ["open_complaints"];
 /// The heading for tags without a group.
 const UNGROUPED: &str = "everything else";
 
-/// The key figures for an agent. Each comes from the first of a few conventional tags that the customer has.
+/// The key figures for an agent. Each comes from the first of a few conventional tags that the customer has, and is left out if the
+/// playbook declares none of them.
 pub(super) fn summary(context: &PageContext, customer: &CustomerAnswer) -> Markup {
     let formatter = &context.formatter;
     let tag = |ids: &[&'static str]| {
@@ -29,30 +35,34 @@ pub(super) fn summary(context: &PageContext, customer: &CustomerAnswer) -> Marku
     let plan = text(&["plan", "tariff"]).or(owned).map(|id| capitalize(&formatter.offer(id)));
     let contract = text(&["contract"]).map(|kind| capitalize(&humanize(kind)));
     let plan_note = contract.clone().filter(|_| plan.is_some()).unwrap_or_default();
-    let spend = tag(&["monthly_charges", "last_bill_amount", "topup_eur_30d", "arpu"]);
+    let spend = tag(&SPEND_TAGS);
     let spend = spend
         .and_then(|(id, value)| Some((formatter.money(value.as_f64()?), capitalize(&formatter.tag(id)))));
-    let end = text(&["contract_end_at"]).and_then(Timestamp::parse).map(|at| {
+    let end = text(&END_TAGS).map(|text| {
+        let Some(at) = Timestamp::parse(text) else { return (text.to_owned(), String::new()) };
         let day =
             at.to_jiff().to_zoned(formatter.now().time_zone().clone()).strftime("%-d %b %Y").to_string();
         (day, capitalize(&formatter.relative_time(Time(at))))
     });
-    let complaints = tag(&["open_complaints"]).and_then(|(_, value)| value.as_u64());
+    let declared = |ids: &[&str]| ids.iter().find_map(|id| formatter.playbook()?.tag(id));
+    // A counter has no value until its first event.
+    let is_counter = declared(&COMPLAINT_TAGS).is_some_and(|tag| tag.is_accumulated || tag.derived.is_some());
+    let complaints = tag(&COMPLAINT_TAGS).and_then(|(_, value)| value.as_f64()).or(is_counter.then_some(0.0));
     let topic = text(&["complaint_topic"])
         .map_or_else(|| "Unresolved".to_owned(), |topic| capitalize(&humanize(topic)));
-    let figure = |label: &str, content: Option<(String, String)>| {
-        let (value, note) = content.unwrap_or_else(|| ("–".to_owned(), "Not known".to_owned()));
-        ui::figure(label, value, note)
+    let figure = |label: &str, ids: &[&str], content: Option<(String, String)>| match content {
+        Some((value, note)) => ui::figure(label, value, note),
+        None if declared(ids).is_some() => ui::figure(label, "–", "Not known"),
+        None => html! {},
     };
     html! {
         div.figures.caller {
-            (figure("Plan", plan.or(contract).map(|plan| (plan, plan_note))))
-            (figure("Monthly spend", spend))
-            (figure("Contract end", end))
-            @match complaints {
-                Some(count @ 1..) => (ui::figure("Open complaints", count, ui::change(&topic, Tone::Bad))),
-                _ => (ui::figure("Open complaints", "None", "")),
-            }
+            (figure("Plan", &PLAN_TAGS, plan.or(contract).map(|plan| (plan, plan_note))))
+            (figure("Monthly spend", &SPEND_TAGS, spend))
+            (figure("Contract end", &END_TAGS, end))
+            @if let Some(count) = complaints.filter(|count| *count > 0.0) {
+                (ui::figure("Open complaints", count, ui::change(&topic, Tone::Bad)))
+            } @else { (figure("Open complaints", &COMPLAINT_TAGS, complaints.map(|_| ("None".to_owned(), String::new())))) }
         }
     }
 }

@@ -104,7 +104,7 @@ fn describe_suppression(formatter: &Formatter, suppression: &RefusalAnswer) -> S
     }
 }
 
-/// How much of each frequency cap is used.
+/// The frequency caps that the customer has begun to use.
 pub(super) fn caps(formatter: &Formatter, customer: &CustomerAnswer) -> Markup {
     let row = |cap: &CapAnswer| {
         let name = capitalize(&humanize(&cap.id));
@@ -119,11 +119,8 @@ pub(super) fn caps(formatter: &Formatter, customer: &CustomerAnswer) -> Markup {
             }
         }
     };
-    let body = html! {
-        @if customer.caps.is_empty() { p.quiet { "No cap applies to this customer." } }
-        ul.plain { @for cap in &customer.caps { (row(cap)) } }
-    };
-    ui::card("Frequency caps", body)
+    let used = Vec::from_iter(customer.caps.iter().filter(|cap| cap.used > 0));
+    html! { @if !used.is_empty() { (ui::card("Frequency caps", html! { ul.plain { @for cap in &used { (row(cap)) } } })) } }
 }
 
 /// Describes a cap's window, such as ` in 30 days`.

@@ -10,6 +10,8 @@ use node_api::playbook_edit::ItemEdit;
 use node_tables::column_plan::TableSchema;
 use node_tables::fields::{FieldKind, RowKind, name_key};
 use node_web::access::rights::Right;
+use playbook::Playbook;
+use playbook::addresses::AddressKind;
 use serde_json::{Map, Value as Json, json};
 
 const CUSTOMER: &str = "customer";
@@ -23,12 +25,17 @@ const NEW_ATTRIBUTES: [(&str, &str, FieldKind); 5] = [
     ("+time", "New attribute: date", FieldKind::Time),
 ];
 
+/// Common names of the columns with a phone number, an e-mail address and a language, as [`name_key`] writes them.
+const PHONE_COLUMNS: [&str; 6] = ["phone", "phonenumber", "telephone", "mobile", "mobilenumber", "msisdn"];
+const EMAIL_COLUMNS: [&str; 4] = ["email", "emailaddress", "mail", "mailaddress"];
+const LANGUAGE_COLUMNS: [&str; 4] = ["language", "preferredlanguage", "lang", "locale"];
+
 /// The user's choices.
 pub(super) struct Columns {
     /// The mapping as JSON, for the API.
     pub(super) mapping: String,
-    /// The positions of the id's column, and of a column of aliases.
-    pub(super) aliases: Option<(usize, usize)>,
+    /// The positions of the id's column, and of the columns of aliases.
+    pub(super) aliases: Option<(usize, Vec<usize>)>,
     pub(super) created: Vec<NewAttribute>,
 }
 
@@ -39,19 +46,44 @@ pub(super) struct NewAttribute {
     pub(super) edit: ItemEdit,
 }
 
-/// Preselects each column's target from its name. Unrecognised columns are left to the user.
+/// Preselects each column's target from its name, or from the attributes of the General page. Other columns are left to the user.
 pub(super) fn prefill(context: &PageContext, upload: &Upload, subject: &TableSchema, form: &mut Form) {
-    let has_id = upload.columns().iter().any(|name| subject.field(name) == Some(CUSTOMER));
+    let playbook = context.formatter.playbook().filter(|_| subject.kind == RowKind::Tags);
+    let mut taken = Vec::from_iter(upload.columns().iter().filter_map(|name| subject.field(name)));
+    let has_id = taken.contains(&CUSTOMER);
     for (index, name) in mappable(upload) {
-        let target = subject.field(name).or((index == 0 && !has_id).then_some(CUSTOMER));
+        let mut target = subject.field(name).or((index == 0 && !has_id).then_some(CUSTOMER));
+        if let Some(playbook) = playbook.filter(|_| target != Some(CUSTOMER)) {
+            let address_kind = address_kind(playbook, upload, index);
+            let general_tag = match address_kind {
+                Some(AddressKind::Phone) => playbook.tenant.phone_tag.as_ref(),
+                Some(AddressKind::Email) => playbook.tenant.email_tag.as_ref(),
+                None if LANGUAGE_COLUMNS.contains(&name_key(name).as_str()) => {
+                    playbook.languages.tag.and_then(|number| playbook.tags.get(&number)).map(|tag| &tag.id)
+                }
+                None => None,
+            };
+            target = target.or(general_tag.and_then(|id| subject.field(id)).filter(|id| !taken.contains(id)));
+            taken.extend(target);
+            let address_tags = [&playbook.tenant.phone_tag, &playbook.tenant.email_tag];
+            if address_kind.is_some()
+                || target.is_some() && address_tags.iter().any(|id| id.as_deref() == target)
+            {
+                form.add("alias", index);
+            }
+        }
         form.set(&field(index), target.unwrap_or_default());
-        let is_address =
-            |cell: &String| cell.contains(['+', '@']) && super::normalize_address(context, cell).is_some();
-        if target != Some(CUSTOMER)
-            && !form.has("alias")
-            && upload.first_rows[0].get(index).is_some_and(is_address)
-        {
-            form.set("alias", index);
+    }
+}
+
+/// Recognises a column of addresses by its name or its first rows. Bare digits may be any number.
+fn address_kind(playbook: &Playbook, upload: &Upload, index: usize) -> Option<AddressKind> {
+    match name_key(&upload.columns()[index]).as_str() {
+        key if PHONE_COLUMNS.contains(&key) => Some(AddressKind::Phone),
+        key if EMAIL_COLUMNS.contains(&key) => Some(AddressKind::Email),
+        _ => {
+            let cells = upload.first_rows.iter().filter_map(|row| row.get(index));
+            cells.filter(|cell| cell.contains(['+', '@'])).find_map(|cell| playbook.normalize_address(cell).1)
         }
     }
 }
@@ -98,8 +130,11 @@ pub(super) fn read(upload: &Upload, subject: &TableSchema, form: &Form) -> Colum
         None if rules.is_empty() => {}
         None => form.fail("", "Choose the column with the customer ID."),
     }
-    let alias = form.text("alias").parse().ok().filter(|index| *index < upload.columns().len());
-    Columns { mapping: mapping.to_string(), aliases: customer.zip(alias), created }
+    let ticked = form.all("alias");
+    let is_alias = |index: &usize| Some(*index) != customer && ticked.contains(&index.to_string().as_str());
+    let aliases = Some(Vec::from_iter(mappable(upload).map(|(index, _)| index).filter(is_alias)))
+        .filter(|columns| !columns.is_empty());
+    Columns { mapping: mapping.to_string(), aliases: customer.zip(aliases), created }
 }
 
 pub(super) fn fields(context: &PageContext, upload: &Upload, subject: &TableSchema, form: &Form) -> Markup {
@@ -129,10 +164,10 @@ pub(super) fn fields(context: &PageContext, upload: &Upload, subject: &TableSche
         div.fields {
             (form.field("decimal", "Number format").select([("", "Detect"), (".", "1,234.56"), (",", "1.234,56")]))
             (form.field("dates", "Date format").select([("", "Detect"), ("DD/MM/YYYY", "Day first"), ("MM/DD/YYYY", "Month first")]))
-            @if is_tags {
-                (form.field("alias", "Also find customers by").hint("Its phone numbers or e-mail addresses become further IDs.")
-                    .select([(String::new(), "No other column")].into_iter().chain(aliases)))
-            }
+        }
+        @if is_tags {
+            (form.field("alias", "Also find customers by").hint("Phone numbers and e-mail addresses in these columns become further IDs.")
+                .checkboxes(aliases))
         }
     };
     html! { (ui::card("What each column is", columns)) (ui::card("Options", options)) }
