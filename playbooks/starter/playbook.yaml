@@ -1,6 +1,12 @@
 # A small playbook to start from: three example offers and a cautious contact policy.
-# The console publishes it on an empty node, with your time zone and currency.
-tenant: {zone: UTC, currency: EUR}
+# The console publishes it on an empty node, with your company's details.
+edition: 2
+tenant: {zone: UTC, currency: EUR, phone_tag: phone, email_tag: email}
+languages: {default: en, tag: language}
+
+# The frame of e-mails, with an unsubscribe link. Give it to an SMTP channel as `layout: brand`.
+layouts:
+  - {id: brand}
 
 # Offers are ranked by the probability of an acceptance times their value under this KPI.
 kpi: {active: clv}
@@ -11,6 +17,8 @@ tags:
   - {id: age, type: int, range: [0, 130]}
   - {id: usage_mb_30d, type: number, text: data used in 30 days (MB)}
   - {id: phone, type: string, text: phone number, learn: false}
+  - {id: email, type: string, text: e-mail address, learn: false}
+  - {id: language, type: string}
 
 events:
   - {type: purchase, data: {amount: number}}

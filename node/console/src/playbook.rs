@@ -27,6 +27,8 @@ pub(crate) mod partner;
 mod proposal;
 mod findings;
 
+pub(crate) use setting::general;
+
 use crate::api_client::ApiError;
 use crate::page_context::PageContext;
 use actix_web::web;
@@ -55,9 +57,11 @@ pub fn configure(pages: &mut web::ServiceConfig) {
         .route("/offers/id/{id}/withdraw", web::post().to(partner::withdraw))
         .route("/settings/versions", web::get().to(versions::list))
         .route(
-            "/settings/{list:attributes|events|outcomes|orders|partners|layouts|channels}",
+            "/settings/{list:attributes|events|outcomes|orders|partners|layouts|channels|pauses|replies}",
             web::get().to(setting::lists::show),
         )
+        .route("/settings/general", web::get().to(general::show))
+        .route("/settings/general", web::post().to(general::save))
         .route("/settings/contact-policy", web::get().to(limits::show));
     for path in ["/settings/new/{section}", "/settings/edit/{section}/{id}"] {
         pages

@@ -16,8 +16,11 @@ use playbook::Playbook;
 
 /// Path below `/settings`, title and description.
 const SECTIONS: &[(&str, &str, &str)] = &[
+    ("general", "General", "Your company, region and links, and the attributes with addresses and language."),
     ("strategy", "Strategy", "The KPI, the learning objective and levers. See what a change would do first."),
     ("contact-policy", "Contact policy", "Frequency caps, quiet hours and suppression after a rejection."),
+    ("pauses", "Sales pauses", "Conditions that suspend selling, such as an open complaint."),
+    ("replies", "Reply keywords", "Words with which customers accept, decline or opt out."),
     ("attributes", "Attributes", "What is known about each customer."),
     ("events", "Events", "What your systems report, and what it changes."),
     ("outcomes", "Outcomes", "What reports count as a success or a loss."),
@@ -65,7 +68,7 @@ async fn show(context: PageContext) -> Result<HttpResponse, ApiError> {
 fn required_right(section: &str) -> Right {
     match section {
         "tokens" => Right::Access,
-        "test-recipients" => Right::Draft,
+        "general" | "test-recipients" => Right::Draft,
         _ => Right::SeePlaybooks,
     }
 }
@@ -77,5 +80,5 @@ fn general(playbook: &Playbook) -> Markup {
         ("Offers are ranked by the KPI", html! { code { (playbook.kpi) } }),
         ("Approvals needed to publish", html! { (playbook.approvals) }),
     ];
-    ui::card("General", ui::properties(&properties))
+    ui::card("At a glance", ui::properties(&properties))
 }

@@ -291,7 +291,9 @@ impl Grid<'_> {
                             }
                         }
                     }
-                    a.button.quiet.small.download href=[view.link("csv", &self.id)] download { "Download CSV" }
+                    @if !path.starts_with("/console/settings/") {
+                        a.button.quiet.small.download href=[view.link("csv", &self.id)] download { "Download CSV" }
+                    }
                 }
             }
         }

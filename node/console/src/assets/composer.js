@@ -66,6 +66,19 @@ function insertPlaceholder(text) {
   dialog.showModal();
 }
 
+/** Puts markup around the selected words of a paragraph. @param {HTMLInputElement | undefined} text @param {string} start @param {string} end */
+function markUp(text, start, end) {
+  if (!text) return;
+  const [from, to] = [text.selectionStart ?? 0, text.selectionEnd ?? 0];
+  const words = text.value.slice(from, to) || "text";
+  text.setRangeText(start + words + end, from, to, "end");
+  // A link's address is typed next.
+  const caret = from + start.length + words.length + end.length - 1;
+  if (start === "[") text.setSelectionRange(caret, caret);
+  else text.setSelectionRange(from + start.length, from + start.length + words.length);
+  text.focus();
+}
+
 /** Starts a translation from the original's texts and blocks. @param {HTMLElement} composer */
 function copyOriginal(composer) {
   if (all(composer, TEXTS).some((text) => text.value) && !confirm("Replace this translation with the original?")) return;
@@ -93,6 +106,7 @@ function enhance(composer) {
   composer.addEventListener("click", (event) => {
     const button = /** @type {HTMLElement} */ (event.target);
     const block = button.closest(".block");
+    const paragraph = [...focused, ...all(composer, "textarea")].find((one) => one.isConnected && one.matches(".block textarea"));
     switch (button.dataset.action) {
       case "placeholder":
         return insertPlaceholder([...focused, ...all(composer, "textarea"), ...all(composer, TEXTS)].filter((one) => one.offsetParent)[0]);
@@ -104,6 +118,8 @@ function enhance(composer) {
       case "up": block?.after(block.previousElementSibling ?? ""); break;
       case "down": block?.before(block.nextElementSibling ?? ""); break;
       case "remove": block?.remove(); break;
+      case "bold": markUp(paragraph, "**", "**"); break;
+      case "link": markUp(paragraph, "[", "](https://)"); break;
       case "copy": copyOriginal(composer); break;
       default: return;
     }

@@ -7,6 +7,7 @@ pub(crate) mod languages;
 pub(crate) mod placeholders;
 
 use super::device::Medium;
+use super::general::company_layout;
 use super::inputs::{self, Input, Kind};
 use crate::form::Form;
 use crate::formatting::{capitalize, humanize};
@@ -18,6 +19,8 @@ use serde_json::Value as Json;
 const FORMATS: [(&str, &str); 3] = [("blocks", "Blocks"), ("html", "Pasted HTML"), ("plain", "Plain text")];
 /// The keys of a mail that choose and fill its layout.
 const LAYOUT_KEYS: [&str; 4] = ["layout", "logo", "footer", "unsubscribe_label"];
+/// Those that a new translation or variant takes from its original.
+const INHERITED_KEYS: [&str; 3] = ["layout", "logo", "footer"];
 const BUILT_IN_LAYOUT: &str = "builtin";
 
 /// Identifies the message that a composer edits.
@@ -40,6 +43,9 @@ pub(crate) struct Composer {
     language: String,
     medium: Medium,
     before: Json,
+    original: Json,
+    /// For blocks, which need a layout.
+    default_layout: String,
     inputs: Vec<Input>,
     /// A mail's entry of [`FORMATS`] before the form's changes.
     format: Option<&'static str>,
@@ -56,8 +62,19 @@ impl Composer {
         let format = (medium == Medium::Mail && !template.is_string()).then(|| format_of(template));
         let channel = slot.channel.to_owned();
         let before = slot.content.clone();
-        let composer =
-            Composer { name: slot.name, channel, language: slot.language, medium, before, inputs, format };
+        let original = slot.original.clone();
+        let default_layout = company_layout(playbook).unwrap_or(BUILT_IN_LAYOUT).to_owned();
+        let composer = Composer {
+            name: slot.name,
+            channel,
+            language: slot.language,
+            medium,
+            before,
+            original,
+            default_layout,
+            inputs,
+            format,
+        };
         if let Some(format) = format.filter(|_| !form.has(&composer.format_field())) {
             form.set(&composer.format_field(), format);
             blocks::prefill(&composer.name, &composer.before["blocks"], form);
@@ -67,6 +84,11 @@ impl Composer {
 
     /// The message with the form's changes; null if it is empty.
     pub(crate) fn content(&self, form: &Form) -> Json {
+        self.content_like(form, &self.original)
+    }
+
+    /// Like [`Self::content`], for an original that the same form may have changed.
+    fn content_like(&self, form: &Form, original: &Json) -> Json {
         let mut content = self.before.clone();
         let format = form.text(&self.format_field());
         for input in &self.inputs {
@@ -77,9 +99,19 @@ impl Composer {
             }
         }
         if self.format.is_some() {
-            let blocks = if format == "blocks" { blocks::read(&self.name, form) } else { Json::Null };
+            let blocks = if format == "blocks" {
+                blocks::read(&self.name, form, &self.before["blocks"])
+            } else {
+                Json::Null
+            };
+            if self.before.is_null() && (!blocks.is_null() || has_text(&content["html"])) {
+                for key in INHERITED_KEYS {
+                    let value = content.get(key).unwrap_or(&original[key]).clone();
+                    inputs::set(&mut content, &[key], value);
+                }
+            }
             if !blocks.is_null() && content["layout"].is_null() {
-                inputs::set(&mut content, &["layout"], BUILT_IN_LAYOUT.into());
+                inputs::set(&mut content, &["layout"], self.default_layout.as_str().into());
             }
             inputs::set(&mut content, &["blocks"], blocks);
         }
@@ -121,6 +153,12 @@ impl Composer {
                 }
                 div.tools.js-only {
                     button.small type="button" data-action="placeholder" { "Insert placeholder" }
+                    @if is_mail {
+                        span data-formats="blocks" {
+                            button.small type="button" data-action="bold" { "Bold" } " "
+                            button.small type="button" data-action="link" { "Insert link" }
+                        }
+                    }
                     @if !self.language.is_empty() { button.small type="button" data-action="copy" { "Copy the original" } }
                 }
             }
@@ -198,7 +236,11 @@ fn input(playbook: &Playbook, slot: &Slot<'_>, key: Option<&str>) -> Input {
         "layout" => {
             let custom = playbook.layouts.iter().map(|id| (id.to_string(), capitalize(&humanize(id))));
             let choices = custom.chain([(BUILT_IN_LAYOUT.to_owned(), "Built-in".to_owned())]).collect();
-            (field, "Not set: the built-in one for blocks, and none for HTML.", Kind::Choice(choices))
+            (
+                field,
+                "Not set: the original's in a new translation, your company's for blocks, and none for HTML.",
+                Kind::Choice(choices),
+            )
         }
         _ => (field, "", Kind::Lines),
     };

@@ -201,7 +201,10 @@ pub(super) fn label(item: &Json, path: &[&str]) -> String {
         [prefix @ .., "blocks", index, key] => {
             let block_label = label(item, &[prefix, &["block"]].concat());
             let number = label(item, &[*index]);
-            return format!("{block_label} {number}: {}", if *key == "alt" { "description" } else { *key });
+            return format!(
+                "{block_label} {number}: {}",
+                if *key == "alt" { "description" } else { key.trim_start_matches("rich_") }
+            );
         }
         ["affinity", index, key] => {
             return format!(
@@ -295,24 +298,9 @@ pub(super) fn variant_name(variant: &Json) -> String {
     Vec::from_iter(parts).join(", ")
 }
 
-/// Languages that the editor proposes. Others are set in the playbook's files, and shown by their code.
-pub(super) const LANGUAGES: [(&str, &str); 14] = [
-    ("ar", "Arabic"),
-    ("zh", "Chinese"),
-    ("nl", "Dutch"),
-    ("en", "English"),
-    ("fr", "French"),
-    ("de", "German"),
-    ("hi", "Hindi"),
-    ("it", "Italian"),
-    ("pl", "Polish"),
-    ("pt", "Portuguese"),
-    ("ru", "Russian"),
-    ("es", "Spanish"),
-    ("tr", "Turkish"),
-    ("uk", "Ukrainian"),
-];
-
+/// A language without a known name is shown by its code.
 pub(crate) fn language_name(code: &str) -> &str {
-    LANGUAGES.iter().find(|(candidate, _)| *candidate == code).map_or(code, |(_, name)| name)
+    super::composer::languages::names()
+        .find(|(candidate, _)| *candidate == code)
+        .map_or(code, |(_, name)| name)
 }

@@ -37,7 +37,7 @@ pub(super) fn noun(section: &str) -> String {
 /// An item with its noun: `frequency cap: SMS week`.
 pub(super) fn subject(section: &str, id: &str, item: &Json) -> String {
     match section {
-        "quiet_hours" | "suppress" | "replies" => noun(section),
+        "quiet_hours" | "suppress" | "tenant" | "languages" | "aliases" => noun(section),
         _ => format!("{}: {}", noun(section), name(section, id, item)),
     }
 }
@@ -48,6 +48,7 @@ fn name(section: &str, id: &str, item: &Json) -> String {
         ("context_weights", _) => "weights and group levers".to_owned(),
         ("channels", _) => capitalize(&channel(id)),
         ("events", _) => id.to_owned(),
+        ("replies", _) => inputs::language_name(id).to_owned(),
         (_, title) => title.map_or_else(|| capitalize(&humanize(id)), str::to_owned),
     }
 }
@@ -159,6 +160,14 @@ fn split_entries(change: &ItemChange) -> Vec<(&str, [&Json; 2])> {
             );
             let channels = ids.into_iter().map(|id| (id, before_after.map(|side| &side[id])));
             channels.filter(|(id, [old, new])| *id != "id" && old != new).collect()
+        }
+        "replies" => {
+            let languages = before_after.map(|side| &side["entries"]);
+            let codes = BTreeSet::from_iter(
+                languages.into_iter().flat_map(view::pairs).map(|(code, _)| code.as_str()),
+            );
+            let entries = codes.into_iter().map(|code| (code, languages.map(|side| &side[code])));
+            entries.filter(|(_, [old, new])| old != new).collect()
         }
         "quiet_hours" | "suppress" => {
             let [mut old, mut new] = before_after.map(|side| Vec::from_iter(view::entries(&side["entries"])));

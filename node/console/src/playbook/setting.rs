@@ -6,7 +6,9 @@ mod forms;
 pub(super) mod view;
 pub(super) mod editor;
 pub(super) mod lists;
+pub(crate) mod general;
 
+use super::composer::languages;
 use super::inputs::Kind;
 use super::journeys::duration;
 use crate::formatting::{capitalize, channel, humanize, percent};
@@ -14,6 +16,7 @@ use crate::page_context::PageContext;
 use crate::rules;
 use forms::{CHANNEL_KINDS, SETTINGS};
 use node_api::value::plain_text;
+use playbook::alias_kinds::countries;
 use playbook::{Playbook, Tag, TagKind};
 use serde_json::Value as Json;
 use std::collections::BTreeSet;
@@ -70,6 +73,11 @@ enum Options {
     Metrics,
     Subjects,
     Addresses,
+    /// The ids of attributes that hold a text or a choice.
+    TextAttributes,
+    Layouts,
+    Countries,
+    Languages,
 }
 
 impl Setting {
@@ -163,9 +171,12 @@ impl Options {
                 ("line", "Each line"),
                 ("offer_total", "All customers together"),
             ],
-            Options::Addresses => {
-                &[("", "The customer's ID"), ("phone", "Their phone alias"), ("email", "Their e-mail alias")]
-            }
+            Options::Addresses => &[
+                (view::CUSTOMER_ID, "The customer's ID"),
+                ("phone", "Their phone alias"),
+                ("email", "Their e-mail alias"),
+            ],
+            Options::Layouts => &[("builtin", "Built-in")],
             _ => &[],
         };
         let to_option = |id: &str| (capitalize(&humanize(id)), id.to_owned());
@@ -207,6 +218,18 @@ impl Options {
             }
             Options::Subjects => text_attributes("Customers with the same"),
             Options::Addresses => text_attributes("The attribute"),
+            Options::TextAttributes => {
+                let tags =
+                    playbook.tags.values().filter(|tag| matches!(tag.kind, TagKind::Text | TagKind::Enum));
+                tags.map(|tag| (capitalize(&tag.text), tag.id.to_string())).collect()
+            }
+            Options::Layouts => playbook.layouts.iter().map(|id| to_option(id)).collect(),
+            Options::Countries => {
+                countries().map(|(code, name)| (name.to_owned(), code.to_owned())).collect()
+            }
+            Options::Languages => {
+                languages::names().map(|(code, name)| (name.to_owned(), code.to_owned())).collect()
+            }
         };
         let declared = by_label.into_iter().filter(|(_, id)| !id.is_empty()).map(|(label, id)| (id, label));
         fixed.iter().map(|(id, label)| ((*id).to_owned(), (*label).to_owned())).chain(declared).collect()

@@ -30,7 +30,8 @@ pub(crate) async fn load(request: &ServiceRequest) -> Option<()> {
     let may_draft = request.extensions().get::<Caller>()?.has_right(Right::Draft);
     let core = request.app_data::<web::Data<Core>>().filter(|_| may_draft && !path.contains("/assets/"))?;
     let draft = core.state::<Playbooks>().draft(&id).await.ok()?;
-    let is_editor = path.split('/').any(|segment| ["new", "edit", "rules", "strategy"].contains(&segment));
+    let is_editor =
+        path.split('/').any(|segment| ["new", "edit", "rules", "strategy", "general"].contains(&segment));
     // Campaigns always run on the published playbook.
     if is_editor && !path.contains("/campaigns") {
         let playbook = core.state::<Playbooks>().with_catalogue(&draft.version).await.ok()?;

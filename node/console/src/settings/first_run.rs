@@ -35,7 +35,7 @@ const STEPS: [Step; 4] = [
     Step {
         path: "playbook",
         title: "Start with a playbook",
-        description: "The playbook holds your offers, customer attributes and contact policy.",
+        description: "It holds your company's details, offers, customer attributes and contact policy.",
         rights: &[Right::Publish],
     },
     Step {

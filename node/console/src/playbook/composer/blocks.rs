@@ -9,6 +9,9 @@ use serde_json::{Value as Json, json};
 const KINDS: [&str; 4] = ["image", "heading", "text", "button"];
 const FIELDS: [&str; 4] = ["kind", "value", "alt", "link"];
 
+/// The key of a paragraph with bold text or links. In the form it is a `text`.
+const RICH_TEXT: &str = "rich_text";
+
 /// The values of [`FIELDS`].
 type Block<'a> = [&'a str; 4];
 
@@ -17,16 +20,27 @@ pub(super) fn prefill(name: &str, blocks: &Json, form: &mut Form) {
     for block in blocks.as_array().map_or(&starter[..], Vec::as_slice) {
         let kind = KINDS.into_iter().find(|kind| !block[*kind].is_null()).unwrap_or("text");
         let text = |key: &str| block[key].as_str().unwrap_or_default();
-        for (field, value) in FIELDS.into_iter().zip([kind, text(kind), text("alt"), text("link")]) {
+        let value = block[RICH_TEXT].as_str().unwrap_or_else(|| text(kind));
+        for (field, value) in FIELDS.into_iter().zip([kind, value, text("alt"), text("link")]) {
             form.add(&format!("{name}-{field}"), value);
         }
     }
 }
 
-/// The blocks that are filled in; null if there is none.
-pub(super) fn read(name: &str, form: &Form) -> Json {
+/// The blocks that are filled in; null if there is none. A paragraph that is plain text in `before` stays so until it is changed.
+pub(super) fn read(name: &str, form: &Form, before: &Json) -> Json {
+    let was_plain = |value: &str| {
+        let text = value.replace("\r\n", "\n");
+        before
+            .as_array()
+            .into_iter()
+            .flatten()
+            .any(|block| block["text"].as_str().map(str::trim) == Some(text.as_str()))
+    };
     let filled = from_form(name, form).into_iter().filter(|[_, value, ..]| !value.is_empty());
     let blocks = Vec::from_iter(filled.map(|[kind, value, alt, link]| {
+        let has_markup = kind == "text" && (value.contains("**") || value.contains("]("));
+        let kind = if has_markup && !was_plain(value) { RICH_TEXT } else { kind };
         let fields =
             [(kind, value), ("alt", alt), ("link", link)].into_iter().filter(|(_, text)| !text.is_empty());
         Json::from_iter(fields.map(|(key, text)| (key, text.replace("\r\n", "\n"))))

@@ -2,7 +2,9 @@
 
 use super::{Composer, Slot};
 use crate::form::Form;
-use crate::playbook::inputs::{self, LANGUAGES, placement_label, variant_name};
+use crate::playbook::general;
+use crate::playbook::inputs::{self, placement_label, variant_name};
+use crate::ui::{self, Tone};
 use maud::{Markup, html};
 use playbook::Playbook;
 use serde_json::{Value as Json, json};
@@ -19,8 +21,12 @@ pub(crate) enum Location<'a> {
     Single(&'a str),
 }
 
-/// The composers of the original and of each translation, with their paths in the owner.
-pub(crate) struct TranslatedMessage(Vec<(Vec<String>, Composer)>);
+pub(crate) struct TranslatedMessage {
+    /// The composers of the original and of each translation, with their paths in the owner.
+    composers: Vec<(Vec<String>, Composer)>,
+    /// Whether the playbook says which attribute holds a customer's language.
+    has_language_tag: bool,
+}
 
 impl TranslatedMessage {
     pub(crate) fn new(
@@ -54,16 +60,21 @@ impl TranslatedMessage {
                 variant_name(variant),
             ));
         }
-        TranslatedMessage(composers)
+        TranslatedMessage { composers, has_language_tag: playbook.languages.tag.is_some() }
     }
 
     pub(crate) fn original(&self) -> &Composer {
-        &self.0[0].1
+        &self.composers[0].1
     }
 
     pub(crate) fn apply(&self, form: &Form, owner: &mut Json) {
-        for (path, composer) in &self.0 {
-            inputs::set(owner, &Vec::from_iter(path.iter().map(String::as_str)), composer.content(form));
+        let original = self.original().content(form);
+        for (path, composer) in &self.composers {
+            inputs::set(
+                owner,
+                &Vec::from_iter(path.iter().map(String::as_str)),
+                composer.content_like(form, &original),
+            );
         }
     }
 
@@ -71,7 +82,13 @@ impl TranslatedMessage {
     pub(crate) fn show(&self, form: &Form) -> Markup {
         html! {
             div.texts {
-                @for (_, composer) in &self.0 {
+                @if self.composers.len() > 1 && !self.has_language_tag {
+                    (ui::notice(Tone::Warn, html! {
+                        "Everybody gets the first text until you choose the attribute with the language under "
+                        a href=(general::PATH) target="_blank" { "Settings, General" } "."
+                    }))
+                }
+                @for (_, composer) in &self.composers {
                     @if composer.format.is_some() && !composer.language.is_empty() {
                         details.translation open[!form.is_valid() || form.text("do") == "language"] {
                             summary { (composer.language) " translation" } (composer.show(form))
@@ -81,6 +98,11 @@ impl TranslatedMessage {
             }
         }
     }
+}
+
+/// The code and English name of each language that has built-in formats, and of common regional variants.
+pub(crate) fn names() -> impl Iterator<Item = (&'static str, &'static str)> {
+    include_str!("language_names.txt").lines().filter_map(|line| line.split_once('='))
 }
 
 pub(crate) fn variants(owner: &Json) -> &[Json] {
@@ -121,7 +143,7 @@ pub(crate) fn remove_empty(owner: &mut Json) {
 
 /// The fields that [`add`] reads.
 pub(crate) fn chooser(owner: &Json, form: &Form) -> Markup {
-    let absent = LANGUAGES.into_iter().filter(|(code, _)| position(owner, code).is_none());
+    let absent = names().filter(|(code, _)| position(owner, code).is_none());
     html! {
         div.with-button {
             @for language in form.all("languages") { input type="hidden" name="languages" value=(language); }

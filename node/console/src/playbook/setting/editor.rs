@@ -1,6 +1,7 @@
 //! Creates, changes or removes one setting, and tests a channel's connection.
 
-use super::forms::{CHANNEL_KINDS, MORE, SENDING};
+use super::forms::{CHANNEL_KINDS, GENERAL, MORE, SENDING};
+use super::general::company_layout;
 use super::{Control, Setting, numbered, view};
 use crate::api_client::ApiError;
 use crate::form::{self, Form};
@@ -8,6 +9,7 @@ use crate::formatting::capitalize;
 use crate::layout::MenuItem;
 use crate::page_context::PageContext;
 use crate::playbook::change::{self, Change};
+use crate::playbook::composer::languages;
 use crate::playbook::edit::{apply_rule, rule_field};
 use crate::playbook::inputs::{self, Input, Kind};
 use crate::playbook::{active_playbook, review, working_draft};
@@ -22,6 +24,7 @@ use node_api::url::encode;
 use node_web::access::rights::Right;
 use node_web::error::Problem;
 use node_web::page_session::CONSOLE_PREFIX;
+use playbook::Playbook;
 use serde::Deserialize;
 use serde_json::{Value as Json, json};
 
@@ -73,7 +76,8 @@ struct Editor<'a> {
     item: Json,
     view: Json,
     cards: Vec<(String, Vec<Input>)>,
-    segment_rule: Option<RuleField>,
+    /// The rule in the builder, with its key.
+    segment_rule: Option<(String, RuleField)>,
 }
 
 impl<'a> Editor<'a> {
@@ -82,9 +86,10 @@ impl<'a> Editor<'a> {
         let missing = || Problem::not_found("not_found", "the playbook has no such setting");
         let section = target.section.as_str();
         let id = target.id.as_deref();
-        let setting = Setting::from_section(section).ok_or_else(missing)?;
+        let setting =
+            Setting::from_section(section).filter(|setting| setting.list != GENERAL).ok_or_else(missing)?;
         let section_item = match section {
-            "channels" | "quiet_hours" | "suppress" => {
+            "channels" | "replies" | "quiet_hours" | "suppress" => {
                 match change::item(context, Some(form), section, section).await {
                     Err(error) if error.problem.code == "not_found" => json!({}),
                     result => result?,
@@ -104,6 +109,13 @@ impl<'a> Editor<'a> {
                 let shared = SENDING.1.iter().filter(|_| kind != "inbound");
                 view = shared.filter_map(|field| Some((field.0, view.get(field.0)?.clone()))).collect();
                 view["kind"] = kind.into();
+                let playbook = active_playbook(context)?;
+                if let Some(name) = prefill_channel(playbook, &item, &mut view)
+                    && form.raw("name").is_none()
+                    && section_item.get(name.to_lowercase().replace('-', "")).is_none()
+                {
+                    form.set("name", name);
+                }
             }
             ("events", _) => {
                 view["updates"] = view::entries(&view["updates"]).cloned().chain([json!({})]).collect();
@@ -148,7 +160,8 @@ impl<'a> Editor<'a> {
                     let kind = control.kind(playbook, inputs::value_at(view, &path));
                     match control {
                         Control::Customers => {
-                            self.segment_rule = Some(rule_field(self.context, &path, form, view));
+                            self.segment_rule =
+                                Some((key.clone(), rule_field(self.context, &path, form, view)));
                         }
                         _ => card.push(input(&path, numbered(label, row + 1), hint, kind)),
                     }
@@ -172,7 +185,7 @@ impl<'a> Editor<'a> {
         let id = form::unique_slug(form.text("name"), |_| false).replace("e-mail", "email");
         match (self.id, self.setting.section) {
             (Some(id), _) => id.to_owned(),
-            (_, "events") => form.text("name").to_owned(),
+            (_, "events" | "replies") => form.text("name").to_owned(),
             (_, "tags") => id.replace('-', "_"),
             _ => id,
         }
@@ -198,8 +211,8 @@ impl<'a> Editor<'a> {
             }
             input.apply(form, &mut view);
         }
-        if let Some(rule) = &self.segment_rule {
-            apply_rule(rule, &["segment"], form, &mut view);
+        if let Some((key, rule)) = &self.segment_rule {
+            apply_rule(rule, &[key.as_str()], form, &mut view);
         }
         view::to_item(self.setting.section, &view, &self.item)
     }
@@ -219,6 +232,13 @@ impl<'a> Editor<'a> {
                     form.fail("name", "This name is taken.");
                 }
                 inputs::set(&mut section_item, &[id.as_str()], item.into());
+                ItemEdit::replace(section, section, section_item)
+            }
+            _ if section == "replies" => {
+                if self.id.is_none() && section_item["entries"].get(&id).is_some() {
+                    form.fail("name", "This language has keywords already. Edit those.");
+                }
+                inputs::set(&mut section_item, &["entries", id.as_str()], item.into());
                 ItemEdit::replace(section, section, section_item)
             }
             _ if !self.is_named() => {
@@ -294,11 +314,13 @@ impl<'a> Editor<'a> {
                 (context.form_fields()) (change::base_field(context, Some(form))) (form.errors()) (result)
                 @for (_, field) in CARRIED_PARAMS { input type="hidden" name=(field) value=(form.text(field)); }
                 @if !kind.is_empty() { (channel_kind_tabs(form, kind)) }
-                @if self.id.is_none() && self.is_named() {
+                @if self.id.is_none() && *section == "replies" {
+                    (ui::card("", form.field("name", "Language").required().select([("", "Choose…")].into_iter().chain(languages::names()))))
+                } @else if self.id.is_none() && self.is_named() {
                     (ui::card("", form.field("name", "Name").hint(name_hint).required().text()))
                 }
                 @for (title, inputs) in &self.cards { (card(form, title, inputs)) }
-                @if let Some(rule) = &self.segment_rule { (ui::card("", rule.show(context, "Customers"))) }
+                @if let Some((_, rule)) = &self.segment_rule { (ui::card("", rule.show(context, "Customers"))) }
                 @if kind == "inbound" { p.quiet { "It requests offers through the API, and sends no messages." } }
                 @else if !matches!(kind, "" | "file") { (self.secret_card(form)) }
                 div.actions {
@@ -322,6 +344,22 @@ impl<'a> Editor<'a> {
         };
         ui::card("Password", text)
     }
+}
+
+/// Gives a channel that has become SMPP or SMTP the address and layout of the General page. Returns the usual name of such a channel.
+fn prefill_channel(playbook: &Playbook, before: &Json, view: &mut Json) -> Option<&'static str> {
+    let (name, tag, alias) = match view["kind"].as_str()? {
+        "smpp" => ("SMS", &playbook.tenant.phone_tag, "phone"),
+        "smtp" => ("E-mail", &playbook.tenant.email_tag, "email"),
+        _ => return None,
+    };
+    if before["to"].is_null() || before["kind"] == "smpp" || before["kind"] == "smtp" {
+        view["to"] = tag.as_ref().map_or_else(|| alias.to_owned(), |id| format!("t.{id}")).into();
+    }
+    if view["kind"] == "smtp" {
+        view["layout"] = company_layout(playbook).unwrap_or("builtin").into();
+    }
+    Some(name)
 }
 
 fn channel_kind_tabs(form: &Form, current: &str) -> Markup {

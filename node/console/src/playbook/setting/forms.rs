@@ -10,9 +10,58 @@ use super::{Field, Group, Setting};
 /// The title of the collapsed group.
 pub(super) const MORE: &str = "More settings";
 pub(super) const POLICY: (&str, &str) = ("Contact policy", "settings/contact-policy");
+/// The page of the settings that have no editor of their own.
+pub(super) const GENERAL: (&str, &str) = ("General", "settings/general");
 
 #[rustfmt::skip]
 pub(super) const SETTINGS: &[Setting] = &[
+    Setting {
+        section: "tenant", noun: "general settings", list: GENERAL, required: &[], template: "",
+        groups: &[("", &[
+            ("name", "Company name", Text, "Customers see it when they unsubscribe."),
+            ("country", "Country", Optional(Options::Countries), "Of phone numbers without a country code."),
+            ("zone", "Time zone", Text, "Such as Europe/Berlin. Quiet hours and reports use it."),
+            ("currency", "Currency", Text, "Of all prices, such as EUR."),
+            ("links_url", "Address for links", Text,
+                "Such as `https://go.example`, whose path `/l/` leads to Rapport. Without it no clicks are counted, and no message with an \
+                 unsubscribe link is sent."),
+            ("phone_tag", "Phone number is in", Optional(Options::TextAttributes), "New channels and uploads start with it."),
+            ("email_tag", "E-mail address is in", Optional(Options::TextAttributes), "Existing channels keep their own."),
+        ])],
+    },
+    Setting {
+        section: "languages", noun: "language settings", list: GENERAL, required: &[], template: "",
+        groups: &[("", &[
+            ("default", "Language of your texts", Optional(Options::Languages), "Customers without a translation get these."),
+            ("tag", "Language is in", Optional(Options::TextAttributes),
+                "As a code, such as de or pt-BR. Marketing reads it only with consent to profiling."),
+        ])],
+    },
+    Setting {
+        section: "aliases", noun: "customer ID settings", list: GENERAL, required: &[], template: "",
+        groups: &[("", &[
+            ("kinds", "Your systems also identify customers by", MultiSelect(Fixed(&[("phone", "Phone number"), ("email", "E-mail address")])),
+                "Different spellings of these then mean the same customer."),
+            ("country", "Country", Optional(Options::Countries), ""),
+        ])],
+    },
+    Setting {
+        section: "pauses", noun: "sales pause", list: ("Sales pauses", "settings/pauses"), required: &[], template: "{}",
+        groups: &[("What is suspended", &[
+            ("purposes", "Purposes", MultiSelect(Options::Purposes), "None ticked: all but service and regulatory messages."),
+            ("when", "Customers", Customers, ""),
+        ])],
+    },
+    Setting {
+        section: "replies", noun: "reply keywords", list: ("Reply keywords", "settings/replies"), required: &[], template: "{}",
+        groups: &[("Keywords, separated by commas", &[
+            ("yes", "Accept the offer", List, "Such as YES, OK."),
+            ("no", "Decline the offer", List, ""),
+            ("stop", "Opt out", List, "STOP and other common words always work."),
+            ("start", "Opt in again", List, ""),
+            ("refused", "Answer if an acceptance is refused", Lines, "Empty: no answer."),
+        ])],
+    },
     Setting {
         section: "caps", noun: "frequency cap", list: POLICY, required: &["limit"],
         template: r#"{"match": "c.purpose == 'marketing'", "limit": 2, "window": {"rolling": "7d"}}"#,
@@ -209,8 +258,9 @@ pub(super) const SETTINGS: &[Setting] = &[
     Setting {
         section: "layouts", noun: "layout", list: ("E-mail layouts", "settings/layouts"), required: &[], template: "{}",
         groups: &[("Frame", &[
-            ("logo", "Logo URL", Text, ""),
-            ("footer", "Footer", Lines, "Your company and its address."),
+            ("logo", "Logo URL", Text, "An image, shown 40 pixels high above each e-mail."),
+            ("color", "Colour", Text, "Of buttons in e-mails, such as `#00aa55`."),
+            ("footer", "Footer with postal address", Lines, "Your company's name and address, below each e-mail."),
             ("html", "HTML", Lines, "With `{{ content }}`, `{{ logo }}`, `{{ footer }}` and `{{ unsubscribe_link }}`. Empty: the built-in frame."),
         ])],
     },
@@ -231,7 +281,7 @@ pub(super) const CHANNEL_KINDS: &[(&str, &str, &[Group])] = &[
             ("port", "Port", Number, "Empty: 2775, or 3550 with TLS."),
             ("tls", "TLS", Select(NO_YES), ""),
             ("system_id", "System ID", Text, "The account's name."),
-            ("sender", "Sender", Text, "A name of up to 11 characters, or a number."),
+            ("sender", "Sender", Text, "A number, or a name of up to 11 characters. Customers can't reply STOP to a name."),
         ]),
         SENDING,
         (MORE, &[
@@ -249,6 +299,7 @@ pub(super) const CHANNEL_KINDS: &[(&str, &str, &[Group])] = &[
             ("tls", "Encryption", Select(Fixed(&[("starttls", "STARTTLS"), ("implicit", "TLS"), ("none", "None")])), ""),
             ("from", "Sender", Text, "Such as `Telco <news@telco.example>`."),
             ("user", "User", Text, "Empty: the sender's address."),
+            ("layout", "Layout for plain offers", Optional(Options::Layouts), "Offers without an e-mail of their own get it, with its unsubscribe link."),
         ]),
         SENDING,
         (MORE, &[("reply_to", "Replies go to", Text, ""), ("return_path", "Bounces go to", Text, "")]),

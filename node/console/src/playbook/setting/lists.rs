@@ -1,11 +1,14 @@
-//! The lists of attributes, events, outcomes, partners and channels.
+//! The list of each kind of setting.
 
 use super::forms::{SETTINGS, TYPES};
+use super::view;
 use crate::api_client::ApiError;
 use crate::formatting::{capitalize, channel, format_duration, humanize, pluralize};
 use crate::layout::MenuItem;
 use crate::page_context::PageContext;
-use crate::playbook::{active_playbook, edit};
+use crate::playbook::inputs::language_name;
+use crate::playbook::{active_playbook, change, edit};
+use crate::rules;
 use crate::settings::tokens;
 use crate::table::{Cell, Table};
 use crate::ui::{self, Header};
@@ -14,13 +17,15 @@ use actix_web::{HttpResponse, web};
 use maud::{Markup, html};
 use node_api::url::encode;
 use node_api::uses::{UsedSection, UsesAnswer};
+use node_api::value::plain_text;
 use node_outbound::allowlist::address;
 use node_web::access::rights::Right;
 use node_web::page_session::CONSOLE_PREFIX;
 use playbook::Playbook;
 use playbook::contact_rules::CapWindow;
+use serde_json::Value as Json;
 
-/// `GET /console/settings/{attributes|events|outcomes|orders|partners|layouts|channels}`
+/// `GET /console/settings/{attributes|events|outcomes|orders|partners|layouts|channels|pauses|replies}`
 pub(crate) async fn show(context: PageContext, list: web::Path<String>) -> Result<HttpResponse, ApiError> {
     let playbook = active_playbook(&context)?;
     let setting = SETTINGS
@@ -34,6 +39,8 @@ pub(crate) async fn show(context: PageContext, list: web::Path<String>) -> Resul
         "orders" => orders(&context, playbook),
         "partners" => partners(&context, playbook),
         "layouts" => layouts(&context, playbook),
+        "pauses" => pauses(&context, playbook),
+        "replies" => replies(&context).await?,
         _ => channels(&context, playbook, &used_by::load(&context, UsedSection::Channels, None).await?),
     };
     let header = Header::new(setting.list.0).back("Settings", &format!("{CONSOLE_PREFIX}/settings"));
@@ -135,6 +142,42 @@ fn layouts(context: &PageContext, playbook: &Playbook) -> Markup {
         .actions(|id| edit::link(context, "layouts", id))
         .empty(ui::empty("No layouts", "E-mails use the built-in one, without your logo.", ""))
         .render(context)
+}
+
+fn pauses(context: &PageContext, playbook: &Playbook) -> Markup {
+    Table::new("pauses", &playbook.pauses)
+        .column("Pause", |pause| Cell::text(capitalize(&humanize(&pause.id))))
+        .column("Lasts while", |pause| Cell::text(rules::sentence(context, pause.when.public_text())))
+        .actions(|pause| edit::link(context, "pauses", &pause.id))
+        .empty(ui::empty(
+            "No sales pauses",
+            "A pause suspends offers while a condition holds, such as an open complaint.",
+            "",
+        ))
+        .render(context)
+}
+
+async fn replies(context: &PageContext) -> Result<Markup, ApiError> {
+    let item = match change::item(context, None, "replies", "replies").await {
+        Err(error) if error.problem.code == "not_found" => Json::Null,
+        result => result?,
+    };
+    let languages = Vec::from_iter(view::pairs(&item["entries"]));
+    let mut table =
+        Table::new("replies", &languages).column("Language", |(code, _)| Cell::text(language_name(code)));
+    for (title, key) in [("Accept", "yes"), ("Decline", "no"), ("Opt out", "stop"), ("Opt in", "start")] {
+        table = table.column(title, move |(_, keywords)| {
+            Cell::text(Vec::from_iter(view::entries(&keywords[key]).map(plain_text)).join(", "))
+        });
+    }
+    Ok(table
+        .actions(|(code, _)| edit::link(context, "replies", code))
+        .empty(ui::empty(
+            "No keywords of your own",
+            "STOP and other common words for opting out always work.",
+            "",
+        ))
+        .render(context))
 }
 
 fn channels(context: &PageContext, playbook: &Playbook, uses: &UsesAnswer) -> Markup {

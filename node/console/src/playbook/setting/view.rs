@@ -10,6 +10,9 @@ use serde_json::{Value as Json, json};
 /// The contact fields that have a form control, and whether each allows several values.
 const FACETS: [(&str, bool); 4] = [("channel", true), ("purpose", true), ("offer", false), ("family", false)];
 
+/// In the view of a channel, stands for an absent `to`, so that forms and reviews show it.
+pub(super) const CUSTOMER_ID: &str = "customer";
+
 pub(crate) fn from_item(section: &str, item: &Json) -> Json {
     let mut view = item.clone();
     let mut put = |key: &str, value: Json| set(&mut view, &[key], value);
@@ -50,7 +53,20 @@ pub(crate) fn from_item(section: &str, item: &Json) -> Json {
         "orders" => put("data", to_lines(&item["data"])),
         "channels" => {
             put("headers", to_lines(&item["headers"]));
-            put("to", item["to"].get("alias").unwrap_or(&item["to"]).clone());
+            let lacks_address = item["to"].is_null() && item["kind"] != "inbound";
+            put(
+                "to",
+                if lacks_address {
+                    CUSTOMER_ID.into()
+                } else {
+                    item["to"].get("alias").unwrap_or(&item["to"]).clone()
+                },
+            );
+        }
+        "aliases" => {
+            put("kinds", list(entries(&item["entries"]).map(|alias| alias["kind"].clone())));
+            put("country", entries(&item["entries"]).find_map(|alias| alias.get("country")).cloned().into());
+            put("entries", Json::Null);
         }
         _ => {}
     }
@@ -109,9 +125,20 @@ pub(super) fn to_item(section: &str, view: &Json, before: &Json) -> Json {
         "orders" => put("data", parse_lines(text("data"))),
         "channels" => {
             put("headers", parse_lines(text("headers")));
-            if matches!(text("to"), "phone" | "email") {
-                put("to", json!({"alias": view["to"]}));
+            match text("to") {
+                "phone" | "email" => put("to", json!({"alias": view["to"]})),
+                CUSTOMER_ID => put("to", Json::Null),
+                _ => {}
             }
+        }
+        "aliases" => {
+            let alias = |kind: &Json| match view.get("country").filter(|_| kind == "phone") {
+                Some(country) => json!({"kind": kind, "country": country}),
+                None => json!({"kind": kind}),
+            };
+            put("entries", entries(&view["kinds"]).map(alias).collect());
+            put("kinds", Json::Null);
+            put("country", Json::Null);
         }
         _ => {}
     }
@@ -233,6 +260,7 @@ mod tests {
             "caps": {"match": "c.purpose=='marketing'", "subject": {"tag": "t.home"}, "window": {"rolling": "7d"}},
             "quiet_hours": {"match": true, "local": ["21:00-08:00", "12:00-13:00"]},
             "holdouts": {"share": 0.1},
+            "aliases": {"entries": [{"kind": "email"}, {"kind": "phone", "country": "DE"}]},
             "tags": {"type": "int", "range": [0, 130]},
             "events": {"data": {"mb": "number", "fee": "number?", "at": "time"}, "updates": updates},
             "channels": {"to": {"alias": "phone"}, "from": "a@b.example", "headers": {"a": "b: c", "d": "e"}},
