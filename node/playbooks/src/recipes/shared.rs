@@ -64,10 +64,13 @@ pub(super) fn merge(
 fn collect_references(key: &str, value: &Json, references: &mut References) {
     match value {
         Json::Object(tags) if key == "set_tag" => {
-            references.extend(tags.keys().map(|id| ("tags", id.clone())))
+            references.extend(tags.keys().map(|id| ("tags", id.clone())));
         }
         Json::Object(fields) => {
-            fields.iter().for_each(|(key, value)| collect_references(key, value, references))
+            if key == "content" {
+                references.extend(fields.keys().map(|id| ("channels", id.clone())));
+            }
+            fields.iter().for_each(|(key, value)| collect_references(key, value, references));
         }
         Json::Array(items) => items.iter().for_each(|item| collect_references(key, item, references)),
         Json::String(text) => {
