@@ -9,6 +9,7 @@ use playbook::addresses::AddressKind;
 use playbook::channels::Destination;
 use playbook::fields::LINK_PLACEHOLDERS;
 use playbook::lawful::needs_consent;
+use playbook::phone::parse_msisdn;
 use playbook::placeholder::placeholders;
 use playbook::text_message::collect_texts;
 use playbook::{Name, Playbook, Value};
@@ -37,10 +38,14 @@ pub fn is_misaddressed(id: &str, channel: &str, playbook: &Playbook) -> bool {
     let country = playbook.phone_country();
     match destination(channel, playbook).filter(|_| playbook.address_source(channel).is_none()) {
         Some(Destination::Smtp(_)) => AddressKind::Email.normalize(id, country).is_none(),
-        Some(Destination::Smpp(_)) => {
-            let prefix = if id.starts_with(['+', '0']) { "" } else { "+" };
-            AddressKind::Phone.normalize(&format!("{prefix}{id}"), country).is_none()
+        Some(Destination::Smpp(_)) if id.starts_with('+') => {
+            AddressKind::Phone.normalize(id, country).is_none()
         }
+        // Most customer numbers can be read as a phone number, but few as a mobile one.
+        Some(Destination::Smpp(_)) if id.starts_with('0') => {
+            AddressKind::Phone.normalize(id, country).is_none_or(|number| parse_msisdn(&number).is_none())
+        }
+        Some(Destination::Smpp(_)) => parse_msisdn(&format!("+{id}")).is_none(),
         _ => false,
     }
 }

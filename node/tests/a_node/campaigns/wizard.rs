@@ -32,13 +32,17 @@ fn a_message_is_published_at_launch_and_only_its_campaign_sends_it() {
     team.press("ann", review.has("Neues").has("Edit the message"), &[("do", "launch")]);
     assert_eq!(team.received(4)[..2], ["+491705550100 Neues", "+491705550101 News"]);
     assert_eq!(open_drafts(&team), json!([[], []]));
+    team.add_customer("late", &json!({"name": "Kim"}), &["marketing", "profiling"]);
     let decision =
-        team.ok("ann", "POST", "/v1/customers/4100200301/decisions", &json!({"channel": "sms", "limit": 5}));
+        team.ok("ann", "POST", "/v1/customers/late/decisions", &json!({"channel": "sms", "limit": 5}));
     assert_eq!(
         json!([decision["items"][0]["offer"], decision["items"][1]]),
         json!(["sale", null]),
         "{decision}"
     );
+    let best = team.ok("ann", "POST", "/v1/campaign-checks", &json!({"run": "best", "channel": "sms"}));
+    let examples = best["examples"].to_string();
+    assert!(examples.contains("Hello Kim") && !examples.contains("News"), "nobody gets it again: {best}");
 
     // A duplicate starts from the message, and leaves the original's as it is.
     let page = team.open("ann", "/console/campaigns/new?from=spring-news");
