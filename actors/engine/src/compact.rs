@@ -1,4 +1,4 @@
-//! Lossless coding of texts and numbers against a prediction, for the decision log and for decision facts.
+//! Lossless coding of texts and numbers against a prediction, for the decision log, decision facts and packed sections.
 //!
 //! Writer and reader derive the same prediction from earlier data. A good prediction saves bytes; a bad one costs nothing.
 
@@ -111,7 +111,12 @@ impl<'a> Input<'a> {
         Unreadable::new(self.format_name, "it is damaged or of a newer version")
     }
 
-    fn take(&mut self, count: usize) -> Result<&'a [u8], Unreadable> {
+    /// The bytes that are not read yet.
+    pub fn rest(&self) -> &'a [u8] {
+        self.rest
+    }
+
+    pub fn take(&mut self, count: usize) -> Result<&'a [u8], Unreadable> {
         let (taken, rest) = self.rest.split_at_checked(count).ok_or_else(|| self.corrupt_error())?;
         self.rest = rest;
         Ok(taken)
@@ -121,7 +126,7 @@ impl<'a> Input<'a> {
         Ok(self.take(1)?[0])
     }
 
-    fn unsigned(&mut self) -> Result<u64, Unreadable> {
+    pub fn unsigned(&mut self) -> Result<u64, Unreadable> {
         take_unsigned(&mut self.rest).ok_or_else(|| self.corrupt_error())
     }
 

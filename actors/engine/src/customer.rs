@@ -38,6 +38,7 @@ pub(crate) mod merges;
 pub(crate) mod union;
 pub mod section;
 pub(crate) mod packed;
+mod packed_msgpack;
 pub(crate) mod log_chain;
 mod widened_tags;
 pub mod snapshot;
@@ -159,6 +160,20 @@ impl Customer {
     pub(crate) fn refresh_under(&mut self, revision: Revision, playbook: &Playbook, now: Timestamp) {
         self.widen_tags(playbook, revision);
         self.sweep_once_a_day(playbook, now);
+        self.refresh_consents_and_tags(playbook, now);
+    }
+
+    /// Like [`Customer::refresh`], for a scan that only evaluates rules or looks up recent ids. Other expired data stays in place, so
+    /// that its sections are not decoded.
+    pub fn refresh_tags(&mut self, playbook: &Playbook, now: Timestamp) {
+        self.widen_tags(playbook, Revision::active());
+        if self.swept_on != now.ms().div_euclid(DAY_MS) {
+            self.recent.remove_expired(now);
+        }
+        self.refresh_consents_and_tags(playbook, now);
+    }
+
+    fn refresh_consents_and_tags(&mut self, playbook: &Playbook, now: Timestamp) {
         let implied = self.consents.missing_implied_opt_outs(&playbook.vocabulary);
         if !implied.is_empty() {
             self.consents.absorb(implied.iter());
@@ -232,6 +247,7 @@ impl Customer {
         self.recent.remove_expired(now);
         self.refusals.remove_expired(now);
         self.contacts.remove_expired(contact_retention_ms(playbook), now);
+        self.remove_unneeded_impressions(playbook, now);
         self.recommendations.remove_expired(now);
         let local_now = self.local_now(playbook, now);
         let declared =

@@ -1,7 +1,9 @@
 //! Until an upgrade is finalised, the hand-written encodings produce the bytes of the previous release.
 
+use crate::aged::{Checked, encoded, impression_playbook, show};
 use crate::fixture::{Subject, map, request};
 use crate::golden_sample::with_history;
+use crate::sample_playbook::telco_without_exploring;
 use engine::command::Command;
 use engine::customer::alias::ALIAS_VERSION;
 use engine::customer::contact_history::ContactHistory;
@@ -11,14 +13,16 @@ use engine::customer::section::SectionFormat;
 use engine::customer::trace::{Trace, TraceEvent, row_with_steps};
 use learning::delta::encode_delta;
 use learning::{InteractionTable, OutcomeChange, OutcomeCounts, Outcomes};
-use playbook::Timestamp;
 use playbook::base::decision_request::{DecisionRequest, Direction};
 use playbook::base::msgpack;
 use playbook::base::origin::Origin;
 use playbook::base::response::ResponseBy;
+use playbook::base::timestamp::HOUR_MS;
 use playbook::base::value::Value;
 use playbook::base::version::ClusterVersion;
+use playbook::{Playbook, Timestamp};
 use std::fs;
+use std::sync::Arc;
 use storage::decision_chain::ChainLink;
 
 const GOLDEN: &str = "../tests/data/formats/bytes.txt";
@@ -40,6 +44,8 @@ fn bytes_change_only_behind_a_cluster_version() {
         assert!(report.contains("ok. 1 passed"), "{report}");
         return;
     }
+    // The sample playbook uses keys that the released version refuses.
+    let telco = telco_without_exploring();
     RELEASED.activate();
     let lines =
         Vec::from_iter(samples().iter().map(|(name, bytes)| format!("{name}: {}", bytes.escape_ascii())));
@@ -51,6 +57,28 @@ fn bytes_change_only_behind_a_cluster_version() {
         assert_eq!(found, expected, "see CONTRIBUTING.md#change-a-format");
     }
     assert_eq!(lines.len(), golden.lines().count());
+    check_old_customers_are_packed_only_after_the_upgrade(telco);
+}
+
+/// The samples are too small to be packed. This finalises the upgrade, in the middle of a chain of logged decisions.
+fn check_old_customers_are_packed_only_after_the_upgrade(telco: Arc<Playbook>) {
+    let mut ann = Checked::new(telco, 0x5eed_01d5);
+    let mut bob = Subject::consenting(impression_playbook("1d"));
+    let mut play = |rounds| {
+        ann.play_sample(rounds);
+        show(&mut bob, 12, HOUR_MS);
+        let customer = ann.subject.customer();
+        let is_stored =
+            |plain: &[u8]| ann.subject.snapshot.windows(plain.len()).any(|stored| stored == plain);
+        let memberships = encoded(&*customer.experiments);
+        assert!(memberships.len() > 1024, "only {} bytes", memberships.len());
+        // MessagePack of the kind `s`, a sum.
+        let has_plain_windows = encoded(&*customer.derivations).windows(3).any(|bytes| bytes == b"\x81\xa1s");
+        (is_stored(&memberships), has_plain_windows, encoded(&*bob.customer().contacts)[0])
+    };
+    assert_eq!(play(32), (true, true, 1));
+    ClusterVersion::V2.activate();
+    assert_eq!(play(12), (false, false, 3));
 }
 
 fn samples() -> Vec<(&'static str, Vec<u8>)> {

@@ -44,6 +44,7 @@
 mod fixture;
 mod golden_sample;
 mod formats;
+mod aged;
 mod handoff;
 mod billing;
 mod catalogue;

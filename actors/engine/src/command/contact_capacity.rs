@@ -1,7 +1,8 @@
 //! Bounds the number of contacts in a customer's state.
 //!
 //! A contact is needed while an active cap may count it, a response may arrive, or an offer or journey depends on it. At
-//! capacity, unneeded contacts are evicted; their rows stay in the store. If all are needed, the new one is refused.
+//! capacity, unneeded contacts are evicted; their rows stay in the store. If all are needed, the new one is refused. Impressions are far more
+//! numerous than messages, so unneeded ones are dropped every day.
 
 use crate::command::outcome::Turn;
 use crate::customer::contact_history::ContactEntry;
@@ -12,9 +13,12 @@ use crate::decision::contact_policy::counts_against;
 use crate::decision::totals::is_quota;
 use learning::active::PlaybookState;
 use playbook::Playbook;
+use playbook::base::decision_request::Direction;
 use playbook::base::limits::{CONTACT_RESPONSE_PERIOD_MS, ITEMS_MAX};
 use playbook::base::timestamp::{DAY_MS, Timestamp};
+use playbook::base::version::ClusterVersion;
 use playbook::contact_rules::{CalendarUnit, CapWindow};
+use std::collections::BTreeSet;
 
 impl Customer {
     /// Whether there is capacity for the most contacts that one decision can create.
@@ -38,6 +42,31 @@ impl Customer {
             self.contacts.retain(|contact| retention.is_needed(contact));
         }
     }
+
+    /// Drops the impressions of each decision once none of them is needed. They go together, because the first marks the top recommendation.
+    pub(crate) fn remove_unneeded_impressions(&mut self, playbook: &Playbook, now: Timestamp) {
+        if !ClusterVersion::V2.is_active() {
+            return;
+        }
+        let is_old_impression = |contact: &ContactEntry<'_>| {
+            contact.subject.direction == Direction::Inbound
+                && now.since_ms(contact.progress.span().1) > window_retention_ms(response_period_ms(contact))
+        };
+        if !self.contacts.entries().any(|contact| is_old_impression(&contact)) {
+            return;
+        }
+        // A top recommendation refers to outbound contacts only.
+        let retention = ContactRetention { playbook, recommendations: &[], journeys: &self.journeys, now };
+        let is_needed = |contact: &ContactEntry<'_>| {
+            !is_old_impression(contact)
+                || retention.is_needed(contact)
+                || self.targets.0.iter().any(|target| contact.has_decision_id(&target.decision_id))
+                || self.plans.presenting_decisions().any(|decision_id| contact.has_decision_id(decision_id))
+        };
+        let needed_times: BTreeSet<Timestamp> =
+            self.contacts.entries().filter(is_needed).map(|contact| contact.progress.reserved_at).collect();
+        self.contacts.retain(|contact| needed_times.contains(&contact.progress.reserved_at));
+    }
 }
 
 /// The state that determines which contacts are still needed.
@@ -53,7 +82,7 @@ impl ContactRetention<'_> {
         let age_ms = self.now.since_ms(contact.progress.span().1);
         let offer = &contact.subject.offer;
         let off_limits = self.playbook.off_limits.as_ref();
-        age_ms <= contact.subject.response_window_ms.unwrap_or(0).max(CONTACT_RESPONSE_PERIOD_MS)
+        age_ms <= response_period_ms(contact)
             || contact.progress.is_accepted()
             || off_limits
                 .is_some_and(|rule| age_ms <= window_retention_ms(rule.duration_ms.max(rule.engaged_for_ms)))
@@ -65,6 +94,11 @@ impl ContactRetention<'_> {
                     && counts_against(cap, contact, &self.playbook.vocabulary)
             })
     }
+}
+
+/// How long a response to the contact may arrive.
+fn response_period_ms(contact: &ContactEntry<'_>) -> i64 {
+    contact.subject.response_window_ms.unwrap_or(0).max(CONTACT_RESPONSE_PERIOD_MS)
 }
 
 /// The maximum length of a cap's window.

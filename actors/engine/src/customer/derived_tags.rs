@@ -17,6 +17,8 @@ pub(crate) mod reorder_buffer;
 pub(crate) mod ledger;
 pub(crate) mod dwell;
 mod union;
+mod packed;
+pub(crate) mod delta;
 
 use crate::customer::packed::SectionReader;
 use crate::customer::section::{Section, SectionBytes, SectionFormat};
@@ -132,8 +134,12 @@ impl Derivations {
         if !is_compatible {
             self.states.insert(tag, DerivationState::new(derived, at, current, local_now));
         }
-        let Some(state) = self.states.get_mut(tag) else { return false };
-        state.record(derived, input, at, local_now)
+        let state = if self.states.get(tag).is_some_and(|state| state.needs_rebucketing(derived)) {
+            self.states.get_mut(tag)
+        } else {
+            self.states.get_mut_for_event(tag, at)
+        };
+        state.is_some_and(|state| state.record(derived, input, at, local_now))
     }
 
     /// Resets the tag to `amount` as of `at`. Older inputs no longer count.
@@ -290,8 +296,8 @@ impl Derivations {
         declared: impl Fn(TagNumber) -> Option<Option<&'a Derived>>,
         local_now: &LocalNow,
     ) {
-        self.tombstones.remove_expired(local_now.now);
-        self.states.retain(|tag, state| match declared(tag) {
+        Section::update(&mut self.tombstones, |tombstones| tombstones.remove_expired(local_now.now));
+        self.states.expire(|tag, state| match declared(tag) {
             None => true,
             Some(derived) => derived.is_some_and(|derived| {
                 state.remove_expired(derived, local_now);
@@ -356,6 +362,12 @@ impl DerivationState {
                 | (DerivationState::Ledger(_), Derived::Ledger)
                 | (DerivationState::Dwell(_), Derived::Dwell { .. })
         )
+    }
+
+    /// Whether the window's length has changed, so that the next event rewrites all buckets.
+    fn needs_rebucketing(&self, derived: &Derived) -> bool {
+        let (Derived::Window { window_ms, .. } | Derived::Mean { window_ms }) = derived else { return false };
+        self.windows().iter().any(|window| !window.is_bucketed_for(*window_ms))
     }
 
     fn record(&mut self, derived: &Derived, input: TagInput, at: Timestamp, local_now: &LocalNow) -> bool {

@@ -3,6 +3,7 @@
 //! It is saved atomically with the rows that it describes. For their format, see `crate::decision::log`.
 
 use crate::customer::Customer;
+use crate::customer::derived_tags::delta::DirtyDerivations;
 use crate::customer::section::Section;
 use crate::customer::tags::delta::DirtyTags;
 use playbook::base::timestamp::DAY_MS;
@@ -25,11 +26,15 @@ pub struct LogChain {
     /// The hash of each part of the last frame, 8 bytes each.
     #[serde(rename = "parts")]
     pub(crate) part_hashes: ByteBuf,
-    /// For each item of the last frame: the hash of its offer, terms and text, and its propensity, 8 bytes each.
+    /// For each item of the last frame: the hash of its offer, terms and text, its propensity, and in newer frames the hash of its
+    /// reasons, 8 bytes each.
     #[serde(rename = "items")]
     pub(crate) item_hashes: ByteBuf,
     /// The tags written since the last frame.
     pub(crate) tags: DirtyTags,
+    /// Since `ClusterVersion::V2`: the derived tags written since the last frame; `None`: anything may differ.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) derivations: Option<DirtyDerivations>,
 }
 
 impl Customer {

@@ -266,6 +266,11 @@ impl Plans {
         self.presented.push(offered);
     }
 
+    /// The decisions whose plans may still be accepted.
+    pub(crate) fn presenting_decisions(&self) -> impl Iterator<Item = &str> {
+        self.presented.iter().flat_map(OfferedPlan::presentations).map(|(decision_id, _)| decision_id)
+    }
+
     /// Evicts excess presented plans: the oldest that is not in use, or else the oldest.
     pub(crate) fn evict_surplus(&mut self, is_in_use: impl Fn(&OfferedPlan) -> bool) {
         while self.presented.len() > PRESENTED_MAX {

@@ -2,6 +2,7 @@
 //!
 //! The cost of a turn thus depends on what it touches, not on the customer's size. For the layout, see [`super::snapshot`].
 
+use super::packed_msgpack::unpack_if_packed;
 use playbook::base::msgpack;
 use playbook::base::unreadable::Unreadable;
 use serde::de::DeserializeOwned;
@@ -36,7 +37,8 @@ pub fn read_with_extension<T: DeserializeOwned, A: DeserializeOwned + Default>(
     section: &SectionBytes,
     [base_name, extension_name]: [&'static str; 2],
 ) -> Result<(T, A), Unreadable> {
-    let mut input = msgpack::Reader::new(section);
+    let plain = unpack_if_packed(section)?;
+    let mut input = msgpack::Reader::new(&plain);
     let base = input.read().map_err(|error| Unreadable::new(base_name, error))?;
     let extension = if input.is_at_end() {
         A::default()
@@ -52,7 +54,8 @@ impl<T: Serialize + DeserializeOwned + Default + PartialEq> SectionFormat for T 
     }
 
     fn decode_section(section: &SectionBytes) -> Result<Self, Unreadable> {
-        msgpack::from_slice(section).map_err(|error| Unreadable::new("customer snapshot", error))
+        let plain = unpack_if_packed(section)?;
+        msgpack::from_slice(&plain).map_err(|error| Unreadable::new("customer snapshot", error))
     }
 }
 
@@ -70,6 +73,11 @@ impl SectionBytes {
             "a section lies inside its snapshot"
         );
         SectionBytes { snapshot: Arc::clone(snapshot), range }
+    }
+
+    /// A copy of bytes that are not part of a snapshot.
+    pub(super) fn copied_from(bytes: &[u8]) -> Self {
+        SectionBytes::new(&bytes.into(), 0..bytes.len())
     }
 
     /// A subrange.
@@ -122,9 +130,27 @@ impl<T: SectionFormat> Section<T> {
         this.value.get_mut().expect("just decoded")
     }
 
+    /// Applies `change`, and marks the section dirty only if its value differs afterwards.
+    pub(super) fn update<R>(this: &mut Self, change: impl FnOnce(&mut T) -> R) -> R
+    where
+        T: Clone,
+    {
+        let mut value = T::clone(this);
+        let result = change(&mut value);
+        if **this != value {
+            *this = value.into();
+        }
+        result
+    }
+
     /// Whether nothing was changed since it was read.
     pub fn is_untouched(this: &Self) -> bool {
         this.stored.is_some()
+    }
+
+    /// The encoded bytes; `None` if the section is new or dirty.
+    pub(super) fn stored(this: &Self) -> Option<&[u8]> {
+        this.stored.as_deref()
     }
 
     /// The encoded size, without decoding; 0 if the section is new or dirty.

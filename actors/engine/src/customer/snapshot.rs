@@ -9,6 +9,8 @@
 //! regenerate the golden file; a test fails with instructions until both are done. Write either only when its
 //! [`ClusterVersion`] is active.
 //!
+//! Large lists are [packed](super::packed_msgpack).
+//!
 //! External bytes become a [`Snapshot`] only if the checksum matches and every section decodes, so lazy decoding cannot fail. A
 //! newer version or an unknown section is rejected by name: a program that merely carried it along could act against its
 //! contents.
@@ -19,6 +21,7 @@ mod version_1;
 use crate::customer::Customer;
 use crate::customer::alias::{ALIAS_VERSION, Alias};
 use crate::customer::journey::ChangedTags;
+use crate::customer::packed_msgpack::pack_if_large;
 use crate::customer::section::{Section, SectionBytes};
 use playbook::base::arithmetic::Arithmetic;
 use playbook::base::customer_id::CustomerId;
@@ -62,6 +65,9 @@ macro_rules! sections {
             [$({
                 let start = out.len();
                 Section::write(&customer.$field, out);
+                if PACKED.contains(&$number) && !Section::is_untouched(&customer.$field) {
+                    pack_if_large(out, start);
+                }
                 ($number, out.len() - start)
             }),+]
         }
@@ -98,6 +104,9 @@ sections! {
     // Since `ClusterVersion::TEST`.
     255 => test_release,
 }
+
+/// The MessagePack sections that grow with a customer's age: refusals, plans and report memberships.
+const PACKED: [u8; 3] = [5, 17, 26];
 
 const FORMAT_NAME: &str = "customer snapshot";
 const CHECKSUM_BYTES: usize = 8;
@@ -216,6 +225,15 @@ impl Customer {
     pub fn decode(id: &CustomerId, bytes: &[u8]) -> Result<Customer, Unreadable> {
         decode(id, &bytes.into())
     }
+
+    /// Like [`Customer::decode`], for a scan: verifies the checksum, and decodes a section only when it is read. Reading one panics if it
+    /// was already invalid when it was written.
+    ///
+    /// # Errors
+    /// [`Unreadable`] if the bytes are corrupt or from a newer version.
+    pub fn decode_lazily(id: &CustomerId, bytes: &Arc<[u8]>) -> Result<Customer, Unreadable> {
+        if bytes.first() == Some(&VERSION) { open_verified(id, bytes) } else { decode(id, bytes) }
+    }
 }
 
 fn decode(id: &CustomerId, bytes: &Arc<[u8]>) -> Result<Customer, Unreadable> {
@@ -223,12 +241,8 @@ fn decode(id: &CustomerId, bytes: &Arc<[u8]>) -> Result<Customer, Unreadable> {
         None => Err(Unreadable::new(FORMAT_NAME, "it is empty")),
         Some(1) => version_1::decode(id, &bytes[1..]),
         Some(&VERSION) => {
-            check_checksum(bytes)?;
-            let customer = with_sections(id, &SectionRanges::read(bytes)?);
+            let customer = open_verified(id, bytes)?;
             check_sections(&customer)?;
-            if *customer.test_release && !ClusterVersion::TEST.is_supported() {
-                return Err(newer_section(255));
-            }
             Ok(customer)
         }
         Some(version) => Err(Unreadable::new(
@@ -236,6 +250,16 @@ fn decode(id: &CustomerId, bytes: &Arc<[u8]>) -> Result<Customer, Unreadable> {
             format!("version {version} is newer than {VERSION}; upgrade this node"),
         )),
     }
+}
+
+/// Verifies the checksum and the table of a snapshot of the current version. Decodes nothing.
+fn open_verified(id: &CustomerId, bytes: &Arc<[u8]>) -> Result<Customer, Unreadable> {
+    check_checksum(bytes)?;
+    let customer = with_sections(id, &SectionRanges::read(bytes)?);
+    if Section::stored_bytes(&customer.test_release) > 0 && !ClusterVersion::TEST.is_supported() {
+        return Err(newer_section(255));
+    }
+    Ok(customer)
 }
 
 fn in_section(section: &str, error: &Unreadable) -> Unreadable {

@@ -2,6 +2,7 @@
 
 mod frames;
 mod items;
+mod withheld;
 
 pub use crate::customer::log_chain::CHAIN_SPAN_MS;
 pub use frames::Frame;

@@ -7,7 +7,7 @@ mod read;
 #[cfg(test)]
 mod tests;
 
-pub use read::{ReadError, Reader};
+pub use read::{ReadError, Reader, Token};
 
 use serde::{Deserialize, Serialize};
 

@@ -6,6 +6,7 @@
 use super::Contact;
 use super::packed_contacts::{ContactEntry, PackedContacts};
 use super::summary::ContactSummary;
+use crate::customer::packed_msgpack::{pack_if_large, unpack_if_packed};
 use crate::customer::section::{SectionBytes, SectionFormat};
 use playbook::base::decision_request::Direction;
 use playbook::base::msgpack;
@@ -13,13 +14,16 @@ use playbook::base::sort::SharedSort;
 use playbook::base::timestamp::Timestamp;
 use playbook::base::unreadable::Unreadable;
 use playbook::base::value::Name;
+use playbook::base::version::ClusterVersion;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::sync::OnceLock;
 
-/// Packing starts above this many contacts. Few customers have more.
-const UNPACKED_MAX: usize = 128;
+/// Packing starts above this many contacts.
+const UNPACKED_MAX: usize = 32;
+/// The same before `ClusterVersion::V2`.
+const UNPACKED_MAX_V1: usize = 128;
 /// Maximum unpacked contacts once some are packed. Above it, all but the [`NEWEST`] are packed.
 const UNPACKED_TAIL_MAX: usize = 16;
 const NEWEST: usize = 4;
@@ -206,11 +210,17 @@ impl ContactHistory {
 
     fn write(&self, out: &mut Vec<u8>) {
         if self.older.is_empty() {
-            return write_plain(out, &PlainContacts { contacts: &self.newer });
+            let start = out.len();
+            write_plain(out, &PlainContacts { contacts: &self.newer });
+            pack_if_large(out, start);
+        } else if ClusterVersion::V2.is_active() {
+            out.push(DELTAS_MARKER);
+            self.older.write_deltas(&self.newer, out);
+        } else {
+            out.push(PACKED_MARKER);
+            self.older.write(out);
+            write_plain(out, &self.newer);
         }
-        out.push(PACKED_MARKER);
-        self.older.write(out);
-        write_plain(out, &self.newer);
     }
 }
 
@@ -243,6 +253,8 @@ impl From<PlainContacts<Vec<Contact>>> for ContactHistory {
 const PACKED_MARKER: u8 = 1;
 /// The first byte of a summary.
 const SUMMARY_MARKER: u8 = 2;
+/// Since `ClusterVersion::V2`, in place of [`PACKED_MARKER`].
+const DELTAS_MARKER: u8 = 3;
 
 const FORMAT_NAME: &str = "contacts";
 
@@ -252,7 +264,8 @@ impl SectionFormat for ContactHistory {
             out.push(SUMMARY_MARKER);
             return write_plain(out, summary);
         }
-        let newer_max = if self.older.is_empty() { UNPACKED_MAX } else { UNPACKED_TAIL_MAX };
+        let unpacked_max = if ClusterVersion::V2.is_active() { UNPACKED_MAX } else { UNPACKED_MAX_V1 };
+        let newer_max = if self.older.is_empty() { unpacked_max } else { UNPACKED_TAIL_MAX };
         if self.newer.len() <= newer_max {
             return self.write(out);
         }
@@ -270,11 +283,16 @@ impl SectionFormat for ContactHistory {
                 let newer = msgpack::from_slice(&newer).map_err(unreadable)?;
                 Ok(ContactHistory { older, newer, ..ContactHistory::default() })
             }
+            Some(&DELTAS_MARKER) => {
+                let (older, newer) = PackedContacts::read_deltas(&section[1..], FORMAT_NAME)?;
+                Ok(ContactHistory { older, newer, ..ContactHistory::default() })
+            }
             Some(&SUMMARY_MARKER) => {
                 msgpack::from_slice(&rest()).map(ContactHistory::from_summary).map_err(unreadable)
             }
             _ => {
-                msgpack::from_slice::<PlainContacts<_>>(section).map(ContactHistory::from).map_err(unreadable)
+                let plain = unpack_if_packed(section)?;
+                msgpack::from_slice::<PlainContacts<_>>(&plain).map(ContactHistory::from).map_err(unreadable)
             }
         }
     }

@@ -1,7 +1,9 @@
 //! Older contacts, dictionary-encoded in records of 44 bytes.
 //!
 //! Contacts of one offer and channel differ only in ids, times and receipts. A record holds these and the index of its kind.
-//! Format: kind count, length-prefixed kinds, record count, records (oldest first).
+//! Format: kind count, length-prefixed kinds, record count, records (oldest first). For the format of later versions, see [`deltas`].
+
+mod deltas;
 
 use super::{Contact, ContactProgress, ReceivedReceipts};
 use crate::customer::packed::SectionReader;

@@ -1,55 +1,120 @@
 //! A map by tag whose values are decoded lazily. Untouched values are written back verbatim.
 
 use crate::customer::packed::SectionReader;
-use crate::customer::section::{Section, SectionFormat};
+use crate::customer::section::{Section, SectionBytes, SectionFormat};
 use playbook::TagNumber;
+use playbook::base::timestamp::Timestamp;
 use playbook::base::unreadable::Unreadable;
 use playbook::base::varint::put_unsigned;
+use playbook::base::version::ClusterVersion;
 use serde::{Serialize, Serializer};
+use std::fmt;
 
 /// Sorted by tag.
-#[derive(Clone, Debug, PartialEq)]
-pub(super) struct ByTag<T: SectionFormat> {
-    entries: Vec<(TagNumber, Section<T>)>,
+#[derive(Clone)]
+pub(super) struct ByTag<T: PackedFormat> {
+    entries: Vec<(TagNumber, Section<Stored<T>>)>,
+    /// See [`ByTag::events_from`]. Not stored.
+    events_from: Option<Timestamp>,
 }
 
-impl<T: SectionFormat> Default for ByTag<T> {
+/// A second, shorter encoding for some values. Since `ClusterVersion::V2`.
+pub(super) trait PackedFormat: SectionFormat + Clone {
+    /// Returns `false`, and writes nothing, if the value has no packed form.
+    fn write_packed(&self, out: &mut Vec<u8>) -> bool;
+
+    /// Returns `None` if the bytes are in the other encoding.
+    fn read_packed(bytes: &[u8]) -> Result<Option<Self>, Unreadable>;
+}
+
+/// A value that is packed if the cluster can read that.
+#[derive(Clone, Default, PartialEq)]
+struct Stored<T>(T);
+
+impl<T: PackedFormat> SectionFormat for Stored<T> {
+    fn encode_section(&self, out: &mut Vec<u8>) {
+        if !(ClusterVersion::V2.is_active() && self.0.write_packed(out)) {
+            self.0.encode_section(out);
+        }
+    }
+
+    fn decode_section(section: &SectionBytes) -> Result<Self, Unreadable> {
+        T::read_packed(section)?.map_or_else(|| T::decode_section(section), Ok).map(Stored)
+    }
+}
+
+impl<T: PackedFormat> PartialEq for ByTag<T> {
+    fn eq(&self, other: &Self) -> bool {
+        self.entries == other.entries
+    }
+}
+
+impl<T: PackedFormat> Default for ByTag<T> {
     fn default() -> Self {
-        ByTag { entries: Vec::new() }
+        ByTag { entries: Vec::new(), events_from: None }
+    }
+}
+
+impl<T: PackedFormat + fmt::Debug> fmt::Debug for ByTag<T> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_map().entries(self.iter()).finish()
     }
 }
 
 /// As a map, for the export.
-impl<T: SectionFormat + Serialize> Serialize for ByTag<T> {
+impl<T: PackedFormat + Serialize> Serialize for ByTag<T> {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         serializer.collect_map(self.iter())
     }
 }
 
-impl<T: SectionFormat> ByTag<T> {
+impl<T: PackedFormat> ByTag<T> {
     pub fn get(&self, tag: TagNumber) -> Option<&T> {
-        self.search(tag).ok().map(|ix| &*self.entries[ix].1)
+        self.search(tag).ok().map(|ix| &self.entries[ix].1.0)
     }
 
     pub fn get_mut(&mut self, tag: TagNumber) -> Option<&mut T> {
-        self.search(tag).ok().map(|ix| &mut *self.entries[ix].1)
+        let ix = self.search(tag).ok()?;
+        self.events_from = None;
+        Some(&mut self.entries[ix].1.0)
+    }
+
+    /// Like [`ByTag::get_mut`], only to record an event of this time.
+    pub fn get_mut_for_event(&mut self, tag: TagNumber, at: Timestamp) -> Option<&mut T> {
+        let ix = self.search(tag).ok()?;
+        self.events_from = self.events_from.map(|from| from.min(at));
+        Some(&mut self.entries[ix].1.0)
     }
 
     pub fn insert(&mut self, tag: TagNumber, value: T) {
+        self.events_from = None;
         match self.search(tag) {
-            Ok(ix) => self.entries[ix].1 = value.into(),
-            Err(ix) => self.entries.insert(ix, (tag, value.into())),
+            Ok(ix) => self.entries[ix].1 = Stored(value).into(),
+            Err(ix) => self.entries.insert(ix, (tag, Stored(value).into())),
         }
+    }
+
+    /// The encoded value, unless it was changed.
+    pub fn stored(&self, tag: TagNumber) -> Option<&[u8]> {
+        Section::stored(&self.entries[self.search(tag).ok()?].1)
+    }
+
+    /// Inserts a value as [`ByTag::stored`] returned it.
+    pub fn insert_stored(&mut self, tag: TagNumber, bytes: &[u8]) -> Result<(), Unreadable> {
+        let Stored(value) = Stored::decode_section(&SectionBytes::copied_from(bytes))?;
+        self.insert(tag, value);
+        Ok(())
     }
 
     pub fn remove(&mut self, tag: TagNumber) {
         if let Ok(ix) = self.search(tag) {
+            self.events_from = None;
             self.entries.remove(ix);
         }
     }
 
     pub fn iter(&self) -> impl Iterator<Item = (TagNumber, &T)> {
-        self.entries.iter().map(|(tag, value)| (*tag, &**value))
+        self.entries.iter().map(|(tag, value)| (*tag, &value.0))
     }
 
     /// The keys, without decoding the values.
@@ -57,8 +122,24 @@ impl<T: SectionFormat> ByTag<T> {
         self.entries.iter().map(|(tag, _)| *tag)
     }
 
-    pub fn retain(&mut self, mut predicate: impl FnMut(TagNumber, &mut T) -> bool) {
-        self.entries.retain_mut(|(tag, value)| predicate(*tag, value));
+    /// The tags whose values were written since they were read.
+    pub fn written_tags(&self) -> impl Iterator<Item = TagNumber> {
+        self.entries.iter().filter(|(_, value)| !Section::is_untouched(value)).map(|(tag, _)| *tag)
+    }
+
+    /// The time of the earliest event that was recorded since the map was read, or [`Timestamp::MAX`]. `None` if anything but events and
+    /// expiry has changed it.
+    pub fn events_from(&self) -> Option<Timestamp> {
+        self.events_from
+    }
+
+    /// Lets `expire` drop the oldest parts of each value, and removes those for which it returns `false`.
+    pub fn expire(&mut self, mut expire: impl FnMut(TagNumber, &mut T) -> bool) {
+        let count = self.entries.len();
+        self.entries.retain_mut(|(tag, value)| Section::update(value, |value| expire(*tag, &mut value.0)));
+        if self.entries.len() < count {
+            self.events_from = None;
+        }
     }
 
     /// Writes the count, each tag and length, then the values.
@@ -87,7 +168,8 @@ impl<T: SectionFormat> ByTag<T> {
             table.push((TagNumber(tag), input.count(1)?));
         }
         let read_entry = |(tag, length)| Ok((tag, Section::from_stored(input.take_slice(length)?)));
-        Ok(ByTag { entries: table.into_iter().map(read_entry).collect::<Result<_, _>>()? })
+        let entries = table.into_iter().map(read_entry).collect::<Result<_, _>>()?;
+        Ok(ByTag { entries, events_from: Some(Timestamp::MAX) })
     }
 
     /// Decodes and validates all values.

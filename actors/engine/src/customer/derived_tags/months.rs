@@ -1,9 +1,12 @@
 //! Sums per billing month. A tag reads one month, or the mean of several complete months.
 
 use super::calendar::Calendar;
+use super::packed::{put_buckets, take_buckets};
+use crate::compact::{Input, put_count, put_signed};
 use playbook::MonthSelector;
 use playbook::base::arithmetic::Arithmetic;
 use playbook::base::timestamp::Timestamp;
+use playbook::base::unreadable::Unreadable;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
@@ -158,6 +161,28 @@ impl Months {
         let month = calendar.month(at);
         self.first = self.first.max(month);
         self.sums.retain(|(other, _)| *other >= month);
+    }
+
+    pub(super) fn write(&self, out: &mut Vec<u8>) {
+        put_signed(out, self.first);
+        put_signed(out, self.newest.ms());
+        put_buckets(out, &self.sums, self.first);
+        put_count(out, self.imported.len());
+        for (month, at) in &self.imported {
+            put_signed(out, *month);
+            put_signed(out, at.ms());
+        }
+    }
+
+    pub(super) fn read(input: &mut Input<'_>) -> Result<Self, Unreadable> {
+        let first = input.signed()?;
+        let newest = Timestamp::from_ms(input.signed()?);
+        let sums = take_buckets(input, first)?;
+        let mut imported = BTreeMap::new();
+        for _ in 0..input.count()? {
+            imported.insert(input.signed()?, Timestamp::from_ms(input.signed()?));
+        }
+        Ok(Months { first, sums, newest, imported })
     }
 }
 

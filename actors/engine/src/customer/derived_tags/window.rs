@@ -3,9 +3,12 @@
 //! A window has 30 buckets. Events expire with their bucket, so the effective length is up to a thirtieth shorter. Events may
 //! arrive in any order.
 
+use super::packed::{put_buckets, take_buckets};
+use crate::compact::{Input, put_count, put_signed};
 use playbook::WindowFold;
 use playbook::base::arithmetic::Arithmetic;
 use playbook::base::timestamp::Timestamp;
+use playbook::base::unreadable::Unreadable;
 use serde::{Deserialize, Serialize};
 
 /// Above this many buckets, about two windows' worth, recording also drops expired ones.
@@ -58,7 +61,7 @@ impl SlidingWindow {
     }
 
     fn rebucket(&mut self, window_ms: i64, fold: WindowFold) {
-        if self.bucket_ms != bucket_ms(window_ms) {
+        if !self.is_bucketed_for(window_ms) {
             let old = std::mem::replace(self, SlidingWindow::new(window_ms, self.newest));
             self.put_all(&old, fold);
         }
@@ -106,6 +109,60 @@ impl SlidingWindow {
     pub fn discard_before(&mut self, at: Timestamp) {
         let first = at.ms().div_euclid(self.bucket_ms);
         self.buckets.retain(|(bucket, _)| *bucket >= first);
+    }
+
+    /// Whether the buckets have the length that this window needs.
+    pub fn is_bucketed_for(&self, window_ms: i64) -> bool {
+        self.bucket_ms == bucket_ms(window_ms)
+    }
+
+    pub(super) fn write(&self, out: &mut Vec<u8>) {
+        put_signed(out, self.bucket_ms);
+        put_signed(out, self.newest.ms());
+        put_buckets(out, &self.buckets, self.bucket_of(self.newest));
+    }
+
+    pub(super) fn read(input: &mut Input<'_>) -> Result<Self, Unreadable> {
+        let bucket_ms = input.signed()?;
+        let newest = Timestamp::from_ms(input.signed()?);
+        let window = SlidingWindow { bucket_ms, buckets: Vec::new(), newest };
+        Ok(SlidingWindow { buckets: take_buckets(input, window.bucket_of(newest))?, ..window })
+    }
+
+    /// Writes the buckets from the one that contains `from`, and the number of earlier ones. `predicted` should be close to the newest event.
+    pub(super) fn write_changes(&self, out: &mut Vec<u8>, from: Timestamp, predicted: Timestamp) {
+        let first = self.bucket_of(from);
+        let unchanged = self.buckets.partition_point(|(bucket, _)| *bucket < first);
+        put_signed(out, self.newest.since_ms(predicted));
+        put_count(out, unchanged);
+        if let Some((oldest, _)) = self.buckets[..unchanged].first() {
+            put_signed(out, oldest.wrapping_sub(self.bucket_of(self.newest)));
+        }
+        put_buckets(out, &self.buckets[unchanged..], self.bucket_of(self.newest));
+    }
+
+    /// Applies what [`SlidingWindow::write_changes`] wrote of a later state of this window.
+    pub(super) fn apply_changes(
+        &mut self,
+        input: &mut Input<'_>,
+        predicted: Timestamp,
+    ) -> Result<(), Unreadable> {
+        self.newest = Timestamp::from_ms(predicted.ms().wrapping_add(input.signed()?));
+        let unchanged = input.index()?;
+        if unchanged > 0 {
+            let oldest = input.signed()?.wrapping_add(self.bucket_of(self.newest));
+            self.buckets.retain(|(bucket, _)| *bucket >= oldest);
+        }
+        if unchanged > self.buckets.len() {
+            return Err(input.corrupt_error());
+        }
+        self.buckets.truncate(unchanged);
+        self.buckets.extend(take_buckets(input, self.bucket_of(self.newest))?);
+        Ok(())
+    }
+
+    fn bucket_of(&self, at: Timestamp) -> i64 {
+        at.ms().div_euclid(self.bucket_ms.max(1))
     }
 
     fn put(&mut self, number: f64, at: Timestamp, fold: WindowFold) {
@@ -168,6 +225,23 @@ impl Mean {
     pub fn discard_before(&mut self, at: Timestamp) {
         self.sum.discard_before(at);
         self.count.discard_before(at);
+    }
+
+    pub(super) fn windows(&self) -> [&SlidingWindow; 2] {
+        [&self.sum, &self.count]
+    }
+
+    pub(super) fn windows_mut(&mut self) -> [&mut SlidingWindow; 2] {
+        [&mut self.sum, &mut self.count]
+    }
+
+    pub(super) fn write(&self, out: &mut Vec<u8>) {
+        self.sum.write(out);
+        self.count.write(out);
+    }
+
+    pub(super) fn read(input: &mut Input<'_>) -> Result<Self, Unreadable> {
+        Ok(Mean { sum: SlidingWindow::read(input)?, count: SlidingWindow::read(input)? })
     }
 }
 

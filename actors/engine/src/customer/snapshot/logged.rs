@@ -10,6 +10,8 @@ use playbook::base::unreadable::Unreadable;
 
 /// The number of the section `tags`.
 pub const TAGS: u8 = NUMBERS[0];
+/// The number of the section `derivations`.
+pub const DERIVATIONS: u8 = NUMBERS[1];
 /// The pseudo section number for a whole snapshot without sections: an empty one, or version 1.
 const UNDIVIDED: u8 = 0;
 

@@ -130,7 +130,7 @@ fn open(bytes: &[u8]) -> Result<TagVector, Unreadable> {
     if bytes.is_empty() {
         Ok(TagVector::default())
     } else {
-        TagVector::decode_section(&SectionBytes::new(&bytes.into(), 0..bytes.len()))
+        TagVector::decode_section(&SectionBytes::copied_from(bytes))
     }
 }
 

@@ -3,21 +3,23 @@
 //!
 //! A frame has the decision's time, id and expiry, its parts and its items (`super::items`). Its inputs follow, the customer's sections
 //! and tags, which the store may expire earlier. A part is a byte string, or a reference to the same string in the frame before,
-//! which the writer recognises by a 64-bit hash.
+//! which the writer recognises by a 64-bit hash. Tags and derived tags are deltas from those of the frame before.
 
-use super::LoggedDecision;
-use super::items::{put_items, take_items};
+use super::items::{ItemLayout, put_items, take_items};
+use super::{LoggedDecision, withheld};
 use crate::compact::{Input, put_bytes, put_count, put_signed, put_text};
 use crate::customer::Customer;
+use crate::customer::derived_tags::delta::{self as derivations, DirtyDerivations};
 use crate::customer::log_chain::{CHAIN_SPAN_MS, LogChain};
 use crate::customer::section::Section;
-use crate::customer::snapshot::logged::{TAGS, join_sections, split_sections};
+use crate::customer::snapshot::logged::{DERIVATIONS, TAGS, join_sections, split_sections};
 use crate::customer::tags::delta::{DirtyTags, apply_deltas};
 use crate::decision::{Decision, Item};
 use playbook::base::decision_request::DecisionRequest;
 use playbook::base::msgpack;
 use playbook::base::timestamp::Timestamp;
 use playbook::base::unreadable::Unreadable;
+use playbook::base::version::ClusterVersion;
 use std::sync::Arc;
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 
@@ -31,8 +33,13 @@ const FORMAT_NAME: &str = "logged decision";
 
 /// Marks a frame whose inputs follow its items. Earlier releases, which wrote the inputs first, have the section count at this position.
 const INPUTS_LAST: usize = 127;
+/// Since `ClusterVersion::V2`: the same, with [`ItemLayout::SeparateReasons`].
+const SEPARATE_REASONS: usize = 126;
 /// The first byte of the inputs. The store replaces expired ones with a zero byte.
 const HAS_INPUTS: u8 = 1;
+
+/// Since `ClusterVersion::V2`: the pseudo section number of a delta that replaces the section `derivations`.
+const DERIVATIONS_DELTA: u8 = 254;
 
 const NO_TAGS: u8 = 0;
 const WHOLE_TAGS: u8 = 1;
@@ -57,16 +64,29 @@ impl Customer {
     /// Encodes the decisions of a turn, and records which tags the turn wrote. Every turn that is saved must end with this.
     pub fn log_decisions(&mut self, decisions: &[LoggedDecision]) -> Vec<Frame> {
         let has_written = !Section::is_untouched(&self.tags);
+        let has_derived = !Section::is_untouched(&self.derivations);
         if decisions.is_empty() {
             if has_written && self.log_chain.frames > 0 && !self.log_chain.tags.covers(&self.tags) {
                 self.log_chain.tags.add_writes(&self.tags);
+            }
+            if has_derived
+                && self.log_chain.derivations.as_ref().is_some_and(|dirty| !dirty.covers(&self.derivations))
+            {
+                let dirty = self.log_chain.derivations.take();
+                self.log_chain.derivations = dirty.and_then(|dirty| dirty.with_writes(&self.derivations));
             }
             return Vec::new();
         }
         let chain = &mut *self.log_chain;
         let tags = has_written.then(|| &*self.tags);
         // A decision may have seen the tags before or after any write of this turn.
-        let add_writes = |chain: &mut LogChain| tags.into_iter().for_each(|tags| chain.tags.add_writes(tags));
+        let add_writes = |chain: &mut LogChain| {
+            tags.into_iter().for_each(|tags| chain.tags.add_writes(tags));
+            if has_derived {
+                chain.derivations =
+                    chain.derivations.take().and_then(|dirty| dirty.with_writes(&self.derivations));
+            }
+        };
         add_writes(chain);
         let serials = self.decision_count.saturating_sub(decisions.len() as u64)..;
         let log = |(logged, serial)| {
@@ -109,19 +129,31 @@ fn append(chain: &mut LogChain, logged: &LoggedDecision, serial: u64) -> Frame {
     put_part(&mut out, decision.playbook.as_bytes(), seed);
     put_part(&mut out, logged.evidence.as_deref().unwrap_or("").as_bytes(), seed);
     put_part(&mut out, &msgpack::to_vec(&decision.lineage), seed);
-    put_part(&mut out, &msgpack::to_vec(&(&decision.withheld, &logged.request.request_id)), seed);
-    put_count(&mut out, INPUTS_LAST);
-    chain.item_hashes = put_items(&mut out, &decision.items, &chain.item_hashes, seed).into();
+    put_part(&mut out, &withheld::encode(&decision.withheld, logged.request.request_id.as_deref()), seed);
+    let (marker, layout) = if ClusterVersion::V2.is_active() {
+        (SEPARATE_REASONS, ItemLayout::SeparateReasons)
+    } else {
+        (INPUTS_LAST, ItemLayout::WholeItems)
+    };
+    put_count(&mut out, marker);
+    chain.item_hashes = put_items(&mut out, &decision.items, &chain.item_hashes, seed, layout).into();
 
     let inputs_at = out.len();
     out.push(HAS_INPUTS);
     let mut sections = split_sections(&logged.snapshot);
     let tags = sections.iter().position(|(number, _)| *number == TAGS).map(|ix| sections.remove(ix).1);
     put_count(&mut out, sections.len());
+    let dirty_derivations = chain.derivations.take();
     for (number, section) in sections {
-        out.push(number);
+        let is_derivations = number == DERIVATIONS;
+        let delta =
+            dirty_derivations.as_ref().filter(|_| is_derivations).and_then(|dirty| dirty.delta(section));
+        out.push(if delta.is_some() { DERIVATIONS_DELTA } else { number });
         // Use a different seed, so that a part of the result never refers to the inputs.
-        put_part(&mut out, section, !seed);
+        put_part(&mut out, delta.as_deref().unwrap_or(section), !seed);
+        if is_derivations && ClusterVersion::V2.is_active() {
+            chain.derivations = Some(DirtyDerivations::none());
+        }
     }
 
     match tags {
@@ -189,6 +221,8 @@ struct DecodedFrame {
     section_numbers: Vec<u8>,
     tags: Vec<u8>,
     tag_deltas: Vec<Vec<u8>>,
+    derivations: Vec<u8>,
+    derivation_deltas: Vec<Vec<u8>>,
     items: Vec<Item>,
     inputs_expired: bool,
 }
@@ -213,13 +247,17 @@ pub(super) fn decode(frames: &[u8]) -> Result<LoggedDecision, Unreadable> {
     decision.playbook = name(playbook)?;
     decision.items = last.items;
     decision.lineage = msgpack::from_slice(lineage).map_err(unreadable)?;
-    (decision.withheld, logged.request.request_id) = msgpack::from_slice(varying).map_err(unreadable)?;
+    (decision.withheld, logged.request.request_id) = withheld::decode(varying)?;
     logged.evidence = logged.evidence.map(|_| name(evidence)).transpose()?;
     if last.inputs_expired {
         return Ok(LoggedDecision { inputs_expired: true, ..logged });
     }
     let tags = apply_deltas(&last.tags, &last.tag_deltas)?;
-    let others = last.section_numbers.iter().copied().zip(sections.iter().map(Vec::as_slice));
+    let derivations = derivations::apply_deltas(&last.derivations, &last.derivation_deltas)?;
+    let others = last.section_numbers.iter().zip(sections).map(|(number, section)| match *number {
+        DERIVATIONS_DELTA => (DERIVATIONS, &derivations[..]),
+        number => (number, &section[..]),
+    });
     logged.snapshot = join_sections(&others.chain([(TAGS, &tags[..])]).collect::<Vec<_>>())?;
     Ok(logged)
 }
@@ -239,9 +277,11 @@ impl DecodedFrame {
             self.parts.push(take_part(input)?);
         }
         let mut sections = input.index()?;
-        let are_inputs_last = sections == INPUTS_LAST;
+        let are_inputs_last = [INPUTS_LAST, SEPARATE_REASONS].contains(&sections);
+        let layout =
+            if sections == SEPARATE_REASONS { ItemLayout::SeparateReasons } else { ItemLayout::WholeItems };
         if are_inputs_last {
-            self.items = take_items(input, &self.items)?;
+            self.items = take_items(input, &self.items, layout)?;
             if input.byte()? != HAS_INPUTS {
                 self.inputs_expired = true;
                 return Ok(());
@@ -250,8 +290,15 @@ impl DecodedFrame {
         }
         self.section_numbers.clear();
         for _ in 0..sections {
-            self.section_numbers.push(input.byte()?);
-            self.parts.push(take_part(input)?);
+            let number = input.byte()?;
+            let part = take_part(input)?;
+            match number {
+                DERIVATIONS => (self.derivations, self.derivation_deltas) = (part.clone(), Vec::new()),
+                DERIVATIONS_DELTA => self.derivation_deltas.push(part.clone()),
+                _ => {}
+            }
+            self.section_numbers.push(number);
+            self.parts.push(part);
         }
         match input.byte()? {
             NO_TAGS => (self.tags, self.tag_deltas) = (Vec::new(), Vec::new()),
@@ -260,7 +307,7 @@ impl DecodedFrame {
             _ => return Err(input.corrupt_error()),
         }
         if !are_inputs_last {
-            self.items = take_items(input, &self.items)?;
+            self.items = take_items(input, &self.items, layout)?;
         }
         Ok(())
     }

@@ -1,6 +1,6 @@
 //! Lossless encoding of a frame's items: one flag byte per item, then the fields that the flags do not determine.
 //!
-//! An item whose offer, terms, texts and reasons appear in the previous frame is stored as a reference. Any other is delta-encoded against
+//! An item whose offer, terms and texts appear in the previous frame is stored as a reference. Any other is delta-encoded against
 //! its neighbour, which usually shares part of its price, wording and reasons.
 
 use crate::compact::{Input, Trend, finite, put_bytes, put_count, put_number, put_text};
@@ -23,28 +23,41 @@ const NEW_REASON: usize = 0;
 const NEW_REASON_WITHOUT_TAG: usize = 1;
 const REASON_REFERENCE_BASE: usize = 2;
 
+/// How much of an item must be unchanged for a reference to it.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum ItemLayout {
+    WholeItems,
+    /// Since `ClusterVersion::V2`: all but its reasons, which quote tags and so change most often. After the flags, one bit for each item
+    /// marks the references that new reasons follow.
+    SeparateReasons,
+}
+
 /// Writes the items. Returns their fingerprints, to be passed as `previous` to the next call.
-pub(super) fn put_items(out: &mut Vec<u8>, items: &[Item], previous: &[u8], seed: u64) -> Vec<u8> {
-    let previous = previous.as_chunks::<8>().0.as_chunks::<2>().0;
-    let mut fingerprints = Vec::with_capacity(items.len() * 16);
+pub(super) fn put_items(
+    out: &mut Vec<u8>,
+    items: &[Item],
+    previous: &[u8],
+    seed: u64,
+    layout: ItemLayout,
+) -> Vec<u8> {
+    let words = if layout == ItemLayout::WholeItems { 2 } else { 3 };
+    let previous = previous.as_chunks::<8>().0.chunks_exact(words).take(SLOT.into());
+    let mut fingerprints = Vec::with_capacity(items.len() * words * 8);
     let mut scratch = Vec::with_capacity(512);
     let mut all_flags = Vec::with_capacity(items.len());
+    let mut new_reasons = vec![0; items.len().div_ceil(8)];
     let mut trend = Trend::default();
     for (position, item) in items.iter().enumerate() {
-        scratch.clear();
-        put_common_fields(&mut scratch, item);
-        msgpack::write(
-            &mut scratch,
-            &(&item.offer, item.value, item.stored_content(), &item.script, &item.reasons),
-        );
-        let hash = xxh3_64_with_seed(&scratch, seed).to_le_bytes();
-        let propensity = item.propensity.to_le_bytes();
-        fingerprints.extend_from_slice([hash, propensity].as_flattened());
-        let slot = previous.iter().take(SLOT.into()).position(|[previous_hash, _]| *previous_hash == hash);
+        let fingerprint = &fingerprint(item, seed, layout, &mut scratch)[..words];
+        fingerprints.extend_from_slice(fingerprint.as_flattened());
+        let same_item = previous.clone().enumerate().find(|(_, other)| other[0] == fingerprint[0]);
+        if same_item.is_some_and(|(_, other)| other.get(2) != fingerprint.get(2)) {
+            new_reasons[position / 8] |= 1 << (position % 8);
+        }
         let flag = |flag: u8, is_set: bool| if is_set { flag } else { 0 };
         all_flags.push(
-            slot.map_or(0, |slot| slot as u8 + 1)
-                | flag(SAME_PROPENSITY, slot.is_some_and(|slot| previous[slot][1] == propensity))
+            same_item.map_or(0, |(slot, _)| slot as u8 + 1)
+                | flag(SAME_PROPENSITY, same_item.is_some_and(|(_, other)| other[1] == fingerprint[1]))
                 | flag(
                     PROBABILITY_AS_PREDICTED,
                     item.shown_probability.to_bits() == trend.predicted().to_bits(),
@@ -56,16 +69,25 @@ pub(super) fn put_items(out: &mut Vec<u8>, items: &[Item], previous: &[u8], seed
     }
     put_count(out, items.len());
     out.extend_from_slice(&all_flags);
+    if layout == ItemLayout::SeparateReasons {
+        out.extend_from_slice(&new_reasons);
+    }
 
-    let flagged = || items.iter().zip(all_flags.iter().copied());
-    let repeated = || flagged().filter(|(_, flags)| flags & SLOT != 0).map(|(item, _)| item);
-    let mut reasons: Vec<&ReasonText> = repeated().flat_map(|item| &item.reasons).collect();
+    let flagged = || items.iter().zip(all_flags.iter().copied()).enumerate();
+    let repeated = || {
+        flagged().filter(|(_, (_, flags))| flags & SLOT != 0).map(|(position, (item, _))| (position, item))
+    };
+    let unchanged = repeated().filter(|(position, _)| !is_set(&new_reasons, *position));
+    let mut reasons: Vec<&ReasonText> = unchanged.flat_map(|(_, item)| &item.reasons).collect();
     let blank = blank();
     let mut trend = Trend::default();
-    let mut neighbour = repeated().next().unwrap_or(&blank);
-    for (item, flags) in flagged() {
+    let mut neighbour = repeated().next().map_or(&blank, |(_, item)| item);
+    for (position, (item, flags)) in flagged() {
         if flags & SLOT == 0 {
             put_new(out, item, neighbour, &mut reasons);
+        } else if is_set(&new_reasons, position) {
+            put_count(out, item.reasons.len());
+            put_reasons(out, item, &mut reasons);
         }
         if flags & SAME_PROPENSITY == 0 {
             put_number(out, item.propensity, 0.0);
@@ -85,8 +107,38 @@ pub(super) fn put_items(out: &mut Vec<u8>, items: &[Item], previous: &[u8], seed
     fingerprints
 }
 
+/// The hash of what a reference stands for, the propensity, and the hash of the reasons if they are separate. The first differs between the
+/// layouts, so a fingerprint of the other one never matches.
+fn fingerprint(item: &Item, seed: u64, layout: ItemLayout, scratch: &mut Vec<u8>) -> [[u8; 8]; 3] {
+    let propensity = item.propensity.to_le_bytes();
+    let hash = |bytes: &[u8]| xxh3_64_with_seed(bytes, seed).to_le_bytes();
+    scratch.clear();
+    put_common_fields(scratch, item);
+    if layout == ItemLayout::WholeItems {
+        msgpack::write(
+            scratch,
+            &(&item.offer, item.value, item.stored_content(), &item.script, &item.reasons),
+        );
+        return [hash(scratch), propensity, [0; 8]];
+    }
+    let prefix = script_prefix(item);
+    let script = prefix.unwrap_or(&item.script);
+    msgpack::write(scratch, &(&item.offer, item.value, item.stored_content(), script, prefix.is_some()));
+    let reasons_at = scratch.len();
+    msgpack::write(scratch, &item.reasons);
+    [hash(&scratch[..reasons_at]), propensity, hash(&scratch[reasons_at..])]
+}
+
+fn is_set(bits: &[u8], position: usize) -> bool {
+    bits.get(position / 8).is_some_and(|byte| byte >> (position % 8) & 1 == 1)
+}
+
 /// Reads what [`put_items`] wrote, given the items of the frame before.
-pub(super) fn take_items(input: &mut Input<'_>, previous: &[Item]) -> Result<Vec<Item>, Unreadable> {
+pub(super) fn take_items(
+    input: &mut Input<'_>,
+    previous: &[Item],
+    layout: ItemLayout,
+) -> Result<Vec<Item>, Unreadable> {
     let mut flagged = Vec::new();
     for _ in 0..input.count()? {
         let flags = input.byte()?;
@@ -97,13 +149,26 @@ pub(super) fn take_items(input: &mut Input<'_>, previous: &[Item]) -> Result<Vec
         ));
     }
     let repeated = || flagged.iter().filter_map(|(item, _)| *item);
-    let mut reasons: Vec<ReasonText> = repeated().flat_map(|item| item.reasons.iter().cloned()).collect();
+    let new_reasons =
+        input.take(if layout == ItemLayout::WholeItems { 0 } else { flagged.len().div_ceil(8) })?;
+    let unchanged = flagged.iter().enumerate().filter(|(position, _)| !is_set(new_reasons, *position));
+    let mut reasons: Vec<ReasonText> =
+        unchanged.filter_map(|(_, (item, _))| *item).flat_map(|item| item.reasons.iter().cloned()).collect();
     let blank = blank();
     let mut trend = Trend::default();
     let mut items = Vec::<Item>::new();
     for &(referenced, flags) in &flagged {
         let neighbour = items.last().or_else(|| repeated().next()).unwrap_or(&blank);
         let mut item = match referenced {
+            Some(referenced) if is_set(new_reasons, items.len()) => {
+                let count = input.count()?;
+                let item_reasons = take_reasons(input, count, &mut reasons)?;
+                let script = script_prefix(referenced).map_or_else(
+                    || referenced.script.clone(),
+                    |prefix| script_with_reasons(prefix, &item_reasons),
+                );
+                Item { script, reasons: item_reasons, ..referenced.clone() }
+            }
             Some(referenced) => referenced.clone(),
             None => take_new(input, neighbour, &mut reasons)?,
         };
@@ -144,6 +209,11 @@ fn put_new<'a>(out: &mut Vec<u8>, item: &'a Item, neighbour: &Item, reasons: &mu
         ),
     }
     put_text(out, prefix.unwrap_or(&item.script), &predicted_prefix(&item.offer, neighbour));
+    put_reasons(out, item, reasons);
+}
+
+/// `reasons` holds those that the frame has so far.
+fn put_reasons<'a>(out: &mut Vec<u8>, item: &'a Item, reasons: &mut Vec<&'a ReasonText>) {
     for reason in &item.reasons {
         match (
             reasons.iter().position(|existing| existing.text == reason.text && existing.tag == reason.tag),
@@ -184,23 +254,9 @@ fn take_new(
             .map_err(unreadable)?,
     };
     let mut script = input.text(&predicted_prefix(&offer, neighbour))?;
-    let mut item_reasons = Vec::new();
-    for _ in 0..header >> 2 {
-        let position = match input.index()? {
-            code @ (NEW_REASON | NEW_REASON_WITHOUT_TAG) => {
-                let tag = (code == NEW_REASON).then(|| input.text("").map(Name::from)).transpose()?;
-                let text = input.text(&predicted_reason(tag.as_ref()))?;
-                reasons.push(ReasonText { text, tag, contribution: 0.0 });
-                reasons.len() - 1
-            }
-            code => code - REASON_REFERENCE_BASE,
-        };
-        let reason = reasons.get(position).ok_or_else(|| input.corrupt_error())?;
-        item_reasons.push(ReasonText { contribution: input.number(0.0)?, ..reason.clone() });
-    }
+    let item_reasons = take_reasons(input, header >> 2, reasons)?;
     if header & 2 != 0 {
-        script += &item_reasons.iter().map(|reason| &*reason.text).collect::<Vec<_>>().join("; ");
-        script.push('.');
+        script = script_with_reasons(&script, &item_reasons);
     }
     let rank = 0;
     let propensity = 0.0;
@@ -228,6 +284,33 @@ fn take_new(
         plan,
         effect,
     })
+}
+
+fn take_reasons(
+    input: &mut Input<'_>,
+    count: usize,
+    reasons: &mut Vec<ReasonText>,
+) -> Result<Vec<ReasonText>, Unreadable> {
+    let mut item_reasons = Vec::new();
+    for _ in 0..count {
+        let position = match input.index()? {
+            code @ (NEW_REASON | NEW_REASON_WITHOUT_TAG) => {
+                let tag = (code == NEW_REASON).then(|| input.text("").map(Name::from)).transpose()?;
+                let text = input.text(&predicted_reason(tag.as_ref()))?;
+                reasons.push(ReasonText { text, tag, contribution: 0.0 });
+                reasons.len() - 1
+            }
+            code => code - REASON_REFERENCE_BASE,
+        };
+        let reason = reasons.get(position).ok_or_else(|| input.corrupt_error())?;
+        item_reasons.push(ReasonText { contribution: input.number(0.0)?, ..reason.clone() });
+    }
+    Ok(item_reasons)
+}
+
+/// The inverse of [`script_prefix`].
+fn script_with_reasons(prefix: &str, reasons: &[ReasonText]) -> String {
+    format!("{prefix}{}.", Vec::from_iter(reasons.iter().map(|reason| &*reason.text)).join("; "))
 }
 
 /// The fields that neighbours tend to share.

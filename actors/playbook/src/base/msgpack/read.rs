@@ -38,7 +38,8 @@ pub struct Reader<'de> {
 }
 
 /// A scalar, or the header of an array or map.
-enum Token<'de> {
+#[derive(Clone, Copy, Debug)]
+pub enum Token<'de> {
     Nil,
     Bool(bool),
     Unsigned(u64),
@@ -73,7 +74,16 @@ impl<'de> Reader<'de> {
         self.rest.is_empty()
     }
 
-    fn token(&mut self) -> Result<Token<'de>> {
+    /// The bytes that are not read yet.
+    pub fn rest(&self) -> &'de [u8] {
+        self.rest
+    }
+
+    /// Reads the next token.
+    ///
+    /// # Errors
+    /// The input is truncated or corrupt.
+    pub fn token(&mut self) -> Result<Token<'de>> {
         let [marker] = self.array()?;
         Ok(match marker {
             0x00..=0x7f => Token::Unsigned(marker.into()),

@@ -172,25 +172,10 @@ proptest! {
 }
 
 #[test]
-fn a_few_contacts_are_written_as_release_0_1_0_reads_them() {
-    let check = |count: usize, first_byte: u8| {
-        let mut history = ContactHistory::default();
-        (0..count).for_each(|number| history.add(contact(number, 0, Direction::Outbound)));
-        let mut bytes = Vec::new();
-        history.encode_section(&mut bytes);
-        assert_eq!(bytes[0], first_byte, "{count}");
-    };
-    let list_of_one_field = 0x91;
-    check(1, list_of_one_field);
-    check(UNPACKED_MAX, list_of_one_field);
-    check(UNPACKED_MAX + 1, PACKED_MARKER);
-}
-
-#[test]
-fn a_packed_contact_takes_44_bytes() {
+fn a_packed_contact_takes_less_than_40_bytes() {
     let mut history = ContactHistory::default();
     (0..3_000).for_each(|number| history.add(contact(4 + number % 2 + number * 10, 0, Direction::Outbound)));
     let mut bytes = Vec::new();
     history.encode_section(&mut bytes);
-    assert!(bytes.len() < 3_000 * 44 + 3_000, "{}", bytes.len());
+    assert!(bytes.len() < 3_000 * 40, "{}", bytes.len());
 }
