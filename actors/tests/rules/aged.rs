@@ -66,6 +66,7 @@ impl Checked {
         assert_eq!(read.contacts, customer.contacts);
         assert_eq!(read.refusals, customer.refusals);
         assert_eq!(read.plans, customer.plans);
+        assert_eq!(read.billing, customer.billing);
         assert_eq!(read.experiments, customer.experiments);
         outcome.reply
     }
@@ -265,6 +266,18 @@ fn a_decision_logs_only_the_buckets_that_changed() {
     ann.decide("app", Direction::Inbound);
     assert!(ann.input_bytes * 2 < whole_bytes, "{} of {whole_bytes} bytes", ann.input_bytes);
     ann.assert_last_decision_replays();
+}
+
+#[test]
+fn a_list_is_not_logged_again_after_a_decision_in_another_channel() {
+    let mut ann = Checked::new(telco_without_exploring(), 7);
+    let mut logged_bytes = |channel: &str| {
+        let before = ann.chain.len();
+        ann.decide(channel, Direction::Inbound);
+        ann.chain.len() - before - ann.input_bytes
+    };
+    let [first, _, _, again] = ["app", "desk", "ivr", "app"].map(&mut logged_bytes);
+    assert!(again * 3 < first * 2, "{again} of {first} bytes");
 }
 
 /// Thirteen offers under a cap on impressions with this window.

@@ -60,7 +60,7 @@ fn bytes_change_only_behind_a_cluster_version() {
     check_old_customers_are_packed_only_after_the_upgrade(telco);
 }
 
-/// The samples are too small to be packed. This finalises the upgrade, in the middle of a chain of logged decisions.
+/// The samples are too small to be packed. This finalises the upgrade.
 fn check_old_customers_are_packed_only_after_the_upgrade(telco: Arc<Playbook>) {
     let mut ann = Checked::new(telco, 0x5eed_01d5);
     let mut bob = Subject::consenting(impression_playbook("1d"));

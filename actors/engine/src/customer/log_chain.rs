@@ -26,8 +26,7 @@ pub struct LogChain {
     /// The hash of each part of the last frame, 8 bytes each.
     #[serde(rename = "parts")]
     pub(crate) part_hashes: ByteBuf,
-    /// For each item of the last frame: the hash of its offer, terms and text, its propensity, and in newer frames the hash of its
-    /// reasons, 8 bytes each.
+    /// The fingerprints of the items that the next frame can refer to.
     #[serde(rename = "items")]
     pub(crate) item_hashes: ByteBuf,
     /// The tags written since the last frame.

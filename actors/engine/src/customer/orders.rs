@@ -6,6 +6,7 @@
 
 use crate::customer::billing::Billing;
 use crate::customer::journey::JourneyInstance;
+use crate::customer::packed_msgpack::unpack_if_packed;
 use crate::customer::sales::{OrderAccount, SalesLedger};
 use crate::customer::section::{SectionBytes, SectionFormat};
 use playbook::base::msgpack;
@@ -268,7 +269,8 @@ impl SectionFormat for BillingWithOrders {
     }
 
     fn decode_section(section: &SectionBytes) -> Result<Self, Unreadable> {
-        let mut input = msgpack::Reader::new(section);
+        let plain = unpack_if_packed(section)?;
+        let mut input = msgpack::Reader::new(&plain);
         let billing = input.read().map_err(|error| Unreadable::new("billing", error))?;
         let mut decoded = BillingWithOrders { billing, ..BillingWithOrders::default() };
         if !input.is_at_end() {

@@ -105,8 +105,8 @@ sections! {
     255 => test_release,
 }
 
-/// The MessagePack sections that grow with a customer's age: refusals, plans and report memberships.
-const PACKED: [u8; 3] = [5, 17, 26];
+/// The MessagePack sections that grow with a customer's age: refusals, plans, orders and report memberships.
+const PACKED: [u8; 4] = [5, 17, 25, 26];
 
 const FORMAT_NAME: &str = "customer snapshot";
 const CHECKSUM_BYTES: usize = 8;

@@ -104,7 +104,13 @@ fn append(chain: &mut LogChain, logged: &LoggedDecision, serial: u64) -> Frame {
     let mut out = Vec::with_capacity(1024);
     // Timestamps never decrease within a chain, so the store can find its frames with a range query.
     let is_in_span = (chain.last_ms..=chain.first_ms + CHAIN_SPAN_MS).contains(&at_ms);
-    if !(is_in_span && (1..CHAIN_FRAMES_MAX).contains(&chain.frames)) {
+    let (marker, layout) = if ClusterVersion::V2.is_active() {
+        (SEPARATE_REASONS, ItemLayout::SeparateReasons)
+    } else {
+        (INPUTS_LAST, ItemLayout::WholeItems)
+    };
+    let has_layout = ItemLayout::of_fingerprints(&chain.item_hashes) == layout;
+    if !(is_in_span && has_layout && (1..CHAIN_FRAMES_MAX).contains(&chain.frames)) {
         *chain = LogChain { first_ms: at_ms, serial, tags: DirtyTags::all(), ..LogChain::default() };
         out.push(CHAIN_VERSION);
     }
@@ -130,11 +136,6 @@ fn append(chain: &mut LogChain, logged: &LoggedDecision, serial: u64) -> Frame {
     put_part(&mut out, logged.evidence.as_deref().unwrap_or("").as_bytes(), seed);
     put_part(&mut out, &msgpack::to_vec(&decision.lineage), seed);
     put_part(&mut out, &withheld::encode(&decision.withheld, logged.request.request_id.as_deref()), seed);
-    let (marker, layout) = if ClusterVersion::V2.is_active() {
-        (SEPARATE_REASONS, ItemLayout::SeparateReasons)
-    } else {
-        (INPUTS_LAST, ItemLayout::WholeItems)
-    };
     put_count(&mut out, marker);
     chain.item_hashes = put_items(&mut out, &decision.items, &chain.item_hashes, seed, layout).into();
 
@@ -224,6 +225,7 @@ struct DecodedFrame {
     derivations: Vec<u8>,
     derivation_deltas: Vec<Vec<u8>>,
     items: Vec<Item>,
+    older_items: Vec<Item>,
     inputs_expired: bool,
 }
 
@@ -281,7 +283,7 @@ impl DecodedFrame {
         let layout =
             if sections == SEPARATE_REASONS { ItemLayout::SeparateReasons } else { ItemLayout::WholeItems };
         if are_inputs_last {
-            self.items = take_items(input, &self.items, layout)?;
+            self.items = take_items(input, &self.items, &mut self.older_items, layout)?;
             if input.byte()? != HAS_INPUTS {
                 self.inputs_expired = true;
                 return Ok(());
@@ -307,7 +309,7 @@ impl DecodedFrame {
             _ => return Err(input.corrupt_error()),
         }
         if !are_inputs_last {
-            self.items = take_items(input, &self.items, layout)?;
+            self.items = take_items(input, &self.items, &mut self.older_items, layout)?;
         }
         Ok(())
     }

@@ -23,16 +23,34 @@ const NEW_REASON: usize = 0;
 const NEW_REASON_WITHOUT_TAG: usize = 1;
 const REASON_REFERENCE_BASE: usize = 2;
 
-/// How much of an item must be unchanged for a reference to it.
+/// Items kept from before the previous frame: the lists of two other channels.
+const OLDER_MAX: usize = 26;
+
+/// What a frame can refer to.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum ItemLayout {
+    /// Unchanged items of the previous frame.
     WholeItems,
-    /// Since `ClusterVersion::V2`: all but its reasons, which quote tags and so change most often. After the flags, one bit for each item
-    /// marks the references that new reasons follow.
+    /// Since `ClusterVersion::V2`: also items whose reasons differ, which quote tags and so change most often. After the flags, one bit for
+    /// each item marks the references that new reasons follow.
+    ///
+    /// A frame that repeats no item, as in another channel, moves the previous ones to a list of older items. An item without a slot starts
+    /// with its position there, plus one, or with 0.
     SeparateReasons,
 }
 
-/// Writes the items. Returns their fingerprints, to be passed as `previous` to the next call.
+impl ItemLayout {
+    /// The layout in which [`put_items`] returned these fingerprints. Only the newer one has a byte before them, the number of items.
+    pub(super) fn of_fingerprints(fingerprints: &[u8]) -> Self {
+        if fingerprints.len().is_multiple_of(8) {
+            ItemLayout::WholeItems
+        } else {
+            ItemLayout::SeparateReasons
+        }
+    }
+}
+
+/// Writes the items. Returns their fingerprints, to be passed as `previous` to the next call with this layout.
 pub(super) fn put_items(
     out: &mut Vec<u8>,
     items: &[Item],
@@ -40,16 +58,28 @@ pub(super) fn put_items(
     seed: u64,
     layout: ItemLayout,
 ) -> Vec<u8> {
-    let words = if layout == ItemLayout::WholeItems { 2 } else { 3 };
-    let previous = previous.as_chunks::<8>().0.chunks_exact(words).take(SLOT.into());
-    let mut fingerprints = Vec::with_capacity(items.len() * words * 8);
+    let is_separate = layout == ItemLayout::SeparateReasons;
+    let words = if is_separate { 3 } else { 2 };
+    let (previous, older) = match previous {
+        [count, hashes @ ..] if is_separate => {
+            hashes.as_chunks::<8>().0.split_at_checked(usize::from(*count) * words).unwrap_or_default()
+        }
+        _ => (previous.as_chunks::<8>().0, &[][..]),
+    };
+    let previous = previous.chunks_exact(words).take(SLOT.into());
+    let mut fingerprints = Vec::with_capacity(1 + (items.len() * words + OLDER_MAX) * 8);
+    fingerprints.extend(is_separate.then_some(items.len().min(SLOT.into()) as u8));
+    let mut older_positions = Vec::with_capacity(items.len());
     let mut scratch = Vec::with_capacity(512);
     let mut all_flags = Vec::with_capacity(items.len());
     let mut new_reasons = vec![0; items.len().div_ceil(8)];
     let mut trend = Trend::default();
     for (position, item) in items.iter().enumerate() {
         let fingerprint = &fingerprint(item, seed, layout, &mut scratch)[..words];
-        fingerprints.extend_from_slice(fingerprint.as_flattened());
+        if !is_separate || position < usize::from(SLOT) {
+            fingerprints.extend_from_slice(fingerprint.as_flattened());
+        }
+        older_positions.push(older.iter().position(|hash| *hash == fingerprint[0]));
         let same_item = previous.clone().enumerate().find(|(_, other)| other[0] == fingerprint[0]);
         if same_item.is_some_and(|(_, other)| other.get(2) != fingerprint.get(2)) {
             new_reasons[position / 8] |= 1 << (position % 8);
@@ -69,8 +99,11 @@ pub(super) fn put_items(
     }
     put_count(out, items.len());
     out.extend_from_slice(&all_flags);
-    if layout == ItemLayout::SeparateReasons {
+    if is_separate {
         out.extend_from_slice(&new_reasons);
+        let is_other_list = all_flags.iter().all(|flags| flags & SLOT == 0);
+        let moved = previous.filter(|_| is_other_list).map(|fingerprint| &fingerprint[0]);
+        fingerprints.extend(moved.chain(older).take(OLDER_MAX).flatten());
     }
 
     let flagged = || items.iter().zip(all_flags.iter().copied()).enumerate();
@@ -83,9 +116,14 @@ pub(super) fn put_items(
     let mut trend = Trend::default();
     let mut neighbour = repeated().next().map_or(&blank, |(_, item)| item);
     for (position, (item, flags)) in flagged() {
-        if flags & SLOT == 0 {
+        let is_repeated = flags & SLOT != 0;
+        let older_position = older_positions[position].filter(|_| !is_repeated);
+        if is_separate && !is_repeated {
+            put_count(out, older_position.map_or(0, |position| position + 1));
+        }
+        if !is_repeated && older_position.is_none() {
             put_new(out, item, neighbour, &mut reasons);
-        } else if is_set(&new_reasons, position) {
+        } else if !is_repeated || is_set(&new_reasons, position) {
             put_count(out, item.reasons.len());
             put_reasons(out, item, &mut reasons);
         }
@@ -107,8 +145,7 @@ pub(super) fn put_items(
     fingerprints
 }
 
-/// The hash of what a reference stands for, the propensity, and the hash of the reasons if they are separate. The first differs between the
-/// layouts, so a fingerprint of the other one never matches.
+/// The hash of what a reference stands for, the propensity, and the hash of the reasons if they are separate.
 fn fingerprint(item: &Item, seed: u64, layout: ItemLayout, scratch: &mut Vec<u8>) -> [[u8; 8]; 3] {
     let propensity = item.propensity.to_le_bytes();
     let hash = |bytes: &[u8]| xxh3_64_with_seed(bytes, seed).to_le_bytes();
@@ -133,10 +170,11 @@ fn is_set(bits: &[u8], position: usize) -> bool {
     bits.get(position / 8).is_some_and(|byte| byte >> (position % 8) & 1 == 1)
 }
 
-/// Reads what [`put_items`] wrote, given the items of the frame before.
+/// Reads what [`put_items`] wrote, given the items of the frame before. Updates the `older` items.
 pub(super) fn take_items(
     input: &mut Input<'_>,
     previous: &[Item],
+    older: &mut Vec<Item>,
     layout: ItemLayout,
 ) -> Result<Vec<Item>, Unreadable> {
     let mut flagged = Vec::new();
@@ -161,16 +199,17 @@ pub(super) fn take_items(
         let neighbour = items.last().or_else(|| repeated().next()).unwrap_or(&blank);
         let mut item = match referenced {
             Some(referenced) if is_set(new_reasons, items.len()) => {
-                let count = input.count()?;
-                let item_reasons = take_reasons(input, count, &mut reasons)?;
-                let script = script_prefix(referenced).map_or_else(
-                    || referenced.script.clone(),
-                    |prefix| script_with_reasons(prefix, &item_reasons),
-                );
-                Item { script, reasons: item_reasons, ..referenced.clone() }
+                take_with_new_reasons(input, referenced, &mut reasons)?
             }
             Some(referenced) => referenced.clone(),
-            None => take_new(input, neighbour, &mut reasons)?,
+            None if layout == ItemLayout::WholeItems => take_new(input, neighbour, &mut reasons)?,
+            None => match input.index()?.checked_sub(1) {
+                Some(position) => {
+                    let referenced = older.get(position).ok_or_else(|| input.corrupt_error())?;
+                    take_with_new_reasons(input, referenced, &mut reasons)?
+                }
+                None => take_new(input, neighbour, &mut reasons)?,
+            },
         };
         let mut number =
             |flag: u8, predicted| if flags & flag == 0 { input.number(predicted) } else { Ok(predicted) };
@@ -182,6 +221,10 @@ pub(super) fn take_items(
         item.rank = if flags & RANK_IS_POSITION == 0 { input.index()? } else { items.len() + 1 };
         trend.record(item.shown_probability);
         items.push(item);
+    }
+    if layout == ItemLayout::SeparateReasons && repeated().next().is_none() {
+        older.splice(..0, previous.iter().take(SLOT.into()).cloned());
+        older.truncate(OLDER_MAX);
     }
     Ok(items)
 }
@@ -284,6 +327,18 @@ fn take_new(
         plan,
         effect,
     })
+}
+
+fn take_with_new_reasons(
+    input: &mut Input<'_>,
+    referenced: &Item,
+    reasons: &mut Vec<ReasonText>,
+) -> Result<Item, Unreadable> {
+    let count = input.count()?;
+    let item_reasons = take_reasons(input, count, reasons)?;
+    let script = script_prefix(referenced)
+        .map_or_else(|| referenced.script.clone(), |prefix| script_with_reasons(prefix, &item_reasons));
+    Ok(Item { script, reasons: item_reasons, ..referenced.clone() })
 }
 
 fn take_reasons(
