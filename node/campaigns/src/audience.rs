@@ -61,7 +61,7 @@ impl Selector {
         let run = &self.run;
         let playbook = &self.active.playbook;
         let now = self.now;
-        customer.refresh(playbook, now);
+        customer.refresh_tags(playbook, now);
         let ids: Vec<CustomerId> = customer.ids().collect();
         let was_evaluated_as = |id: &CustomerId| {
             customer.recent.decision_for(IdHash::request(&run.request_id(id.as_str()))).is_some()
@@ -85,7 +85,10 @@ impl Selector {
             was_evaluated,
             is_marginal: false,
         };
-        let forecast = || customer.forecast(&run.request(&member), &self.active, now);
+        let mut forecast = || {
+            customer.refresh(playbook, now);
+            customer.forecast(&run.request(&member), &self.active, now)
+        };
         let pass = run.pass.unwrap_or_default();
         Some(match pass.cutoff.filter(|_| !was_evaluated) {
             None if pass.is_ranking => Selection::Ranked(forecast()),

@@ -117,7 +117,7 @@ impl Segment {
     /// True for a member, false for a customer whose tags the rule may not read, `None` for any other.
     pub fn evaluate(&self, customer: &mut Customer) -> Option<bool> {
         let Segment { rule: Some(rule), playbook, channel, now } = self else { return Some(true) };
-        customer.refresh(playbook, *now);
+        customer.refresh_tags(playbook, *now);
         let segment = CampaignSegment { rule: Some(rule), channel, is_notice: false };
         segment.contains(customer, playbook, *now).map_or(Some(false), |is_member| is_member.then_some(true))
     }

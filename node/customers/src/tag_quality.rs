@@ -26,7 +26,7 @@ pub async fn tag_quality(
     let now = (core.clock)();
     let playbook = Arc::clone(&active.playbook);
     let scan = scan_page(&core, query.page()?, move |mut customer: Customer| {
-        customer.refresh(&playbook, now);
+        customer.refresh_tags(&playbook, now);
         Some(customer.tag_quality(&playbook, now))
     });
     let (customers, scanned, next_cursor) = scan.await?;
