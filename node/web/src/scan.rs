@@ -29,6 +29,7 @@ use playbook::base::version::ClusterVersion;
 use playbook::rules::parse::check_version;
 use playbook::{Playbook, Rule};
 use slices::{Slice, SliceReader};
+use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 use std::sync::Arc;
 use storage::{ScanCursor, StoredCustomer};
 
@@ -55,7 +56,7 @@ async fn map_page<T: Send + 'static>(
     let map_slice = |slice: Slice| {
         let map = Arc::clone(&map);
         slice.process(core, move |rows| {
-            Vec::from_iter(rows.iter().filter_map(|(id, stored)| decode_customer(id, stored)).map(&*map))
+            Vec::from_iter(rows.iter().filter_map(|(id, stored)| visit_customer(id, stored, &*map)))
         })
     };
     let results: Vec<Option<T>> =
@@ -78,9 +79,8 @@ pub async fn fold_page<S: Send + 'static>(
     visit: impl Fn(&mut S, Customer) + Send + 'static,
 ) -> Result<(S, usize, Option<String>), Problem> {
     let decode_and_visit = move |(state, count): &mut (S, usize), id: &str, stored: &StoredCustomer| {
-        if let Some(customer) = decode_customer(id, stored) {
+        if visit_customer(id, stored, |customer| visit(state, customer)).is_some() {
             *count += 1;
-            visit(state, customer);
         }
     };
     let ((state, count), next) = fold_rows(core, scan, (state, 0), decode_and_visit).await?;
@@ -105,6 +105,20 @@ pub async fn fold_rows<S: Send + 'static>(
         (state, visit) = visited.await?;
     }
     Ok((state, reader.into_cursor()))
+}
+
+/// Like [`decode_customer`], but decodes only the sections that `visit` reads.
+fn visit_customer<T>(id: &str, stored: &StoredCustomer, visit: impl FnOnce(Customer) -> T) -> Option<T> {
+    if stored.snapshot.is_empty() {
+        return decode_customer(id, stored).map(visit);
+    }
+    let customer = Customer::decode_lazily(&CustomerId::new(id)?, &stored.snapshot).ok()?;
+    match catch_unwind(AssertUnwindSafe(|| visit(customer))) {
+        Ok(result) => Some(result),
+        // A section that was invalid when it was written must not stop the scan.
+        Err(_) if decode_customer(id, stored).is_none() => None,
+        Err(panic) => resume_unwind(panic),
+    }
 }
 
 /// Decodes a stored customer. Returns `None` for an alias, whose customer has its own row, and for an unreadable customer, which a
