@@ -31,8 +31,8 @@ const OLDER_MAX: usize = 26;
 pub(super) enum ItemLayout {
     /// Unchanged items of the previous frame.
     WholeItems,
-    /// Since `ClusterVersion::V2`: also items whose reasons differ, which quote tags and so change most often. After the flags, one bit for
-    /// each item marks the references that new reasons follow.
+    /// Since `ClusterVersion::V2`: also items with other reasons, which quote tags, or another contact id. After the flags, one bit for
+    /// each item marks the references that these follow.
     ///
     /// A frame that repeats no item, as in another channel, moves the previous ones to a list of older items. An item without a slot starts
     /// with its position there, plus one, or with 0.
@@ -107,14 +107,15 @@ pub(super) fn put_items(
     }
 
     let flagged = || items.iter().zip(all_flags.iter().copied()).enumerate();
-    let repeated = || {
-        flagged().filter(|(_, (_, flags))| flags & SLOT != 0).map(|(position, (item, _))| (position, item))
+    let unchanged = || {
+        let repeated =
+            flagged().filter(|(position, (_, flags))| flags & SLOT != 0 && !is_set(&new_reasons, *position));
+        repeated.map(|(_, (item, _))| item)
     };
-    let unchanged = repeated().filter(|(position, _)| !is_set(&new_reasons, *position));
-    let mut reasons: Vec<&ReasonText> = unchanged.flat_map(|(_, item)| &item.reasons).collect();
+    let mut reasons: Vec<&ReasonText> = unchanged().flat_map(|item| &item.reasons).collect();
     let blank = blank();
     let mut trend = Trend::default();
-    let mut neighbour = repeated().next().map_or(&blank, |(_, item)| item);
+    let mut neighbour = unchanged().next().unwrap_or(&blank);
     for (position, (item, flags)) in flagged() {
         let is_repeated = flags & SLOT != 0;
         let older_position = older_positions[position].filter(|_| !is_repeated);
@@ -124,7 +125,8 @@ pub(super) fn put_items(
         if !is_repeated && older_position.is_none() {
             put_new(out, item, neighbour, &mut reasons);
         } else if !is_repeated || is_set(&new_reasons, position) {
-            put_count(out, item.reasons.len());
+            put_count(out, item.reasons.len() << 1 | usize::from(item.contact_id.is_some()));
+            item.contact_id.iter().for_each(|id| put_text(out, id, "c-"));
             put_reasons(out, item, &mut reasons);
         }
         if flags & SAME_PROPENSITY == 0 {
@@ -145,24 +147,25 @@ pub(super) fn put_items(
     fingerprints
 }
 
-/// The hash of what a reference stands for, the propensity, and the hash of the reasons if they are separate.
+/// The hash of what a reference stands for, the propensity, and the hash of the reasons and contact id if they are separate.
 fn fingerprint(item: &Item, seed: u64, layout: ItemLayout, scratch: &mut Vec<u8>) -> [[u8; 8]; 3] {
     let propensity = item.propensity.to_le_bytes();
     let hash = |bytes: &[u8]| xxh3_64_with_seed(bytes, seed).to_le_bytes();
     scratch.clear();
-    put_common_fields(scratch, item);
     if layout == ItemLayout::WholeItems {
+        put_common_fields(scratch, item, item.contact_id.as_deref());
         msgpack::write(
             scratch,
             &(&item.offer, item.value, item.stored_content(), &item.script, &item.reasons),
         );
         return [hash(scratch), propensity, [0; 8]];
     }
+    put_common_fields(scratch, item, None);
     let prefix = script_prefix(item);
     let script = prefix.unwrap_or(&item.script);
     msgpack::write(scratch, &(&item.offer, item.value, item.stored_content(), script, prefix.is_some()));
     let reasons_at = scratch.len();
-    msgpack::write(scratch, &item.reasons);
+    msgpack::write(scratch, &(&item.reasons, &item.contact_id));
     [hash(&scratch[..reasons_at]), propensity, hash(&scratch[reasons_at..])]
 }
 
@@ -186,17 +189,18 @@ pub(super) fn take_items(
             flags,
         ));
     }
-    let repeated = || flagged.iter().filter_map(|(item, _)| *item);
     let new_reasons =
         input.take(if layout == ItemLayout::WholeItems { 0 } else { flagged.len().div_ceil(8) })?;
-    let unchanged = flagged.iter().enumerate().filter(|(position, _)| !is_set(new_reasons, *position));
-    let mut reasons: Vec<ReasonText> =
-        unchanged.filter_map(|(_, (item, _))| *item).flat_map(|item| item.reasons.iter().cloned()).collect();
+    let unchanged = || {
+        let candidates = flagged.iter().enumerate().filter(|(position, _)| !is_set(new_reasons, *position));
+        candidates.filter_map(|(_, (item, _))| *item)
+    };
+    let mut reasons: Vec<ReasonText> = unchanged().flat_map(|item| item.reasons.iter().cloned()).collect();
     let blank = blank();
     let mut trend = Trend::default();
     let mut items = Vec::<Item>::new();
     for &(referenced, flags) in &flagged {
-        let neighbour = items.last().or_else(|| repeated().next()).unwrap_or(&blank);
+        let neighbour = items.last().or_else(|| unchanged().next()).unwrap_or(&blank);
         let mut item = match referenced {
             Some(referenced) if is_set(new_reasons, items.len()) => {
                 take_with_new_reasons(input, referenced, &mut reasons)?
@@ -222,7 +226,7 @@ pub(super) fn take_items(
         trend.record(item.shown_probability);
         items.push(item);
     }
-    if layout == ItemLayout::SeparateReasons && repeated().next().is_none() {
+    if layout == ItemLayout::SeparateReasons && flagged.iter().all(|(item, _)| item.is_none()) {
         older.splice(..0, previous.iter().take(SLOT.into()).cloned());
         older.truncate(OLDER_MAX);
     }
@@ -334,11 +338,12 @@ fn take_with_new_reasons(
     referenced: &Item,
     reasons: &mut Vec<ReasonText>,
 ) -> Result<Item, Unreadable> {
-    let count = input.count()?;
-    let item_reasons = take_reasons(input, count, reasons)?;
+    let header = input.index()?;
+    let contact_id = (header & 1 != 0).then(|| input.text("c-")).transpose()?;
+    let item_reasons = take_reasons(input, header >> 1, reasons)?;
     let script = script_prefix(referenced)
         .map_or_else(|| referenced.script.clone(), |prefix| script_with_reasons(prefix, &item_reasons));
-    Ok(Item { script, reasons: item_reasons, ..referenced.clone() })
+    Ok(Item { contact_id, script, reasons: item_reasons, ..referenced.clone() })
 }
 
 fn take_reasons(
@@ -369,8 +374,8 @@ fn script_with_reasons(prefix: &str, reasons: &[ReasonText]) -> String {
 }
 
 /// The fields that neighbours tend to share.
-fn put_common_fields(out: &mut Vec<u8>, item: &Item) {
-    let Item { kind, action, contact_id, context_weight, lever, price, partner_pays, plan, .. } = item;
+fn put_common_fields(out: &mut Vec<u8>, item: &Item, contact_id: Option<&str>) {
+    let Item { kind, action, context_weight, lever, price, partner_pays, plan, .. } = item;
     msgpack::write(out, &(kind, action, contact_id, context_weight, lever, price, partner_pays, plan));
     if let Some(effect) = &item.effect {
         msgpack::write(out, effect);
@@ -379,7 +384,7 @@ fn put_common_fields(out: &mut Vec<u8>, item: &Item) {
 
 fn common_fields(item: &Item) -> Vec<u8> {
     let mut out = Vec::with_capacity(64);
-    put_common_fields(&mut out, item);
+    put_common_fields(&mut out, item, item.contact_id.as_deref());
     out
 }
 
