@@ -20,18 +20,24 @@ storage::declare_metrics! {
 /// How often the scan checkpoints of an active run are read. Each read covers up to 1,024 rows.
 const READ_INTERVAL_MS: i64 = 30_000;
 
-/// The values of each monitored run, by metric.
+/// The values of each monitored run.
 #[derive(Default)]
-pub(crate) struct RunGauges(Mutex<BTreeMap<String, [(&'static str, f64); 3]>>);
+pub(crate) struct RunGauges(Mutex<BTreeMap<String, RunValues>>);
+
+struct RunValues {
+    progress: f64,
+    stalled_ms: i64,
+    is_failing: bool,
+}
 
 /// The series of the runs that this node monitors, in the text format of Prometheus.
 pub fn render(core: &Core) -> String {
     telemetry::render_transient(&|| {
         describe();
         for (run, values) in &*core.state::<RunGauges>().0.lock() {
-            for (name, value) in values {
-                gauge!(*name, "run" => run.clone()).set(*value);
-            }
+            gauge!(PROGRESS, "run" => run.clone()).set(values.progress);
+            gauge!(STALLED, "run" => run.clone()).set(values.stalled_ms as f64 / 1_000.0);
+            gauge!(FAILING, "run" => run.clone()).set(f64::from(u8::from(values.is_failing)));
         }
     })
 }
@@ -85,11 +91,8 @@ impl<'a> RunMonitor<'a> {
             }
             Some(_) => return,
         }
-        let values = [
-            (PROGRESS, self.progress),
-            (STALLED, now.since_ms(self.progressed_at).max(0) as f64 / 1_000.0),
-            (FAILING, f64::from(u8::from(self.is_failing))),
-        ];
+        let stalled_ms = now.since_ms(self.progressed_at).max(0);
+        let values = RunValues { progress: self.progress, stalled_ms, is_failing: self.is_failing };
         core.state::<RunGauges>().0.lock().insert(self.run.clone(), values);
     }
 }
