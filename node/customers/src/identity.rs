@@ -109,6 +109,12 @@ async fn release_alias_rows(core: &Core, ids: [CustomerId; 2]) -> Result<(), Pro
     for hook in core.routes.features().iter().filter_map(|feature| feature.transfer_rows) {
         hook(core, &ids).await?;
     }
+    // If this completes an interrupted call, the next owner may already exist, and be on lists.
+    let key = storage::CustomerKey { hash: ids[0].hash64(), id: ids[0].to_arc() };
+    if core.store.load_read_only(&key).await?.is_some() {
+        let kept_prefix = actors::serving::shard::list_index::PARTITION_PREFIX;
+        return Ok(personal_rows::erase_except(core, &ids[0], kept_prefix).await?);
+    }
     Ok(personal_rows::erase(core, &ids[..1]).await?)
 }
 

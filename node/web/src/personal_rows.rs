@@ -127,20 +127,32 @@ pub async fn erase(core: &Core, ids: &[CustomerId]) -> Result<(), StoreError> {
         let partition = customer_partition(id.as_str());
         let rows = read_prefix(core, &partition, "", usize::MAX).await?;
         let Some(newest) = rows.iter().map(|row| row.version).max() else { return Ok(()) };
-        let deletion = |reference: &Row| {
-            let (partition, key) = target_of(reference)?;
-            let partition = partition.to_owned();
-            let key = key.to_owned();
-            let version = reference.version + 1;
-            Some(Row { partition, key, version, value: Vec::new(), expires_at_ms: None })
-        };
-        let deletions: Vec<Row> = rows.iter().filter_map(deletion).collect();
-        if !deletions.is_empty() {
-            core.store.write_rows(deletions, (core.clock)().ms()).await?;
-        }
+        delete_targets(core, &rows).await?;
         core.store.delete_partition(&partition, next_version(core, newest)).await
     };
     try_join_all(ids.iter().map(erase_one)).await.map(drop)
+}
+
+/// Like [`erase`], but keeps the shared rows in partitions with this prefix.
+pub async fn erase_except(core: &Core, id: &CustomerId, kept_prefix: &str) -> Result<(), StoreError> {
+    let mut rows = read_prefix(core, &customer_partition(id.as_str()), "", usize::MAX).await?;
+    rows.retain(|row| target_of(row).is_none_or(|(partition, _)| !partition.starts_with(kept_prefix)));
+    delete_targets(core, &rows).await?;
+    let deletion = |row: Row| Row { version: row.version + 1, value: Vec::new(), expires_at_ms: None, ..row };
+    core.store.write_rows(rows.into_iter().map(deletion).collect(), (core.clock)().ms()).await
+}
+
+/// Deletes the shared rows that the references among these rows point to.
+async fn delete_targets(core: &Core, rows: &[Row]) -> Result<(), StoreError> {
+    let deletion = |reference: &Row| {
+        let (partition, key) = target_of(reference)?;
+        let partition = partition.to_owned();
+        let key = key.to_owned();
+        let version = reference.version + 1;
+        Some(Row { partition, key, version, value: Vec::new(), expires_at_ms: None })
+    };
+    let deletions: Vec<Row> = rows.iter().filter_map(deletion).collect();
+    if deletions.is_empty() { Ok(()) } else { core.store.write_rows(deletions, (core.clock)().ms()).await }
 }
 
 /// Hashes personal data for use in a key or partition name, since those survive deletion in tombstones.

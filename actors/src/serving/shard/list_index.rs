@@ -22,6 +22,8 @@ use playbook::{Dictionary, TagNumber};
 use storage::row_store::reference_key;
 use storage::{CustomerKey, Row, RowRange, Store, StoreError, customer_partition};
 
+/// Since `ClusterVersion::V2`.
+pub const PARTITION_PREFIX: &str = "list/";
 /// How long the row of a former member remains. A campaign that has evaluated the customer may read its page again for this long.
 pub const FORMER_MEMBER_MS: i64 = 2 * DAY_MS;
 
@@ -32,7 +34,7 @@ pub fn bucket(token: i64) -> u8 {
 
 /// Since `ClusterVersion::V2`.
 pub fn partition(list: TagNumber, bucket: u8) -> String {
-    format!("list/{}/{bucket}", list.0)
+    format!("{PARTITION_PREFIX}{}/{bucket}", list.0)
 }
 
 /// The start of the keys with this token. Keys sort like their tokens. Since `ClusterVersion::V2`.

@@ -223,6 +223,29 @@ fn nobody_joins_a_list_without_being_indexed() {
 }
 
 #[test]
+fn the_next_owner_of_an_alias_stays_on_a_list_when_its_removal_is_completed_late() {
+    let (site, cluster, client) = start_site();
+    let send = |method: &str| client.send(method, "/v1/customers/c1/aliases/card", &[], b"");
+    ok(&send("PUT"));
+    let mut is_alias_erased = false;
+    site.store.set_fault_policy(move |call| {
+        is_alias_erased |= call.operation == Operation::Erase;
+        if is_alias_erased && call.operation == Operation::Save {
+            Fault::FailBefore(StoreError::Unavailable("a test".into()))
+        } else {
+            Fault::Pass
+        }
+    });
+    assert_eq!(send("DELETE").status, 503);
+    site.store.heal();
+    create(&client, "card");
+    post(&client, "audiences/vip", &json!({"add": ["card"]}));
+    assert_eq!(send("DELETE").ok()["applied"], true);
+    assert_eq!(members(&client), ["card"]);
+    cluster.stop().unwrap();
+}
+
+#[test]
 fn after_a_restore_all_customers_are_read_until_the_index_is_backfilled() {
     let (site, mut cluster, client) = start_site();
     post(&client, "audiences/vip", &json!({"add": ["c1", "c2", "c3"]}));
