@@ -130,8 +130,7 @@ async fn request_decision_within(
     request: DecisionRequest,
     timeout: Duration,
 ) -> Result<DecisionReply, Problem> {
-    let is_care = is_same_name(&request.channel, CARE_CHANNEL);
-    let priority = if is_care { Priority::Care } else { Priority::Decision };
+    let priority = decision_priority(&request);
     let normalised = normalised_names(core, &request);
     let is_sent_by_caller = request.direction == Direction::Outbound && !request.delivery.uses_outbox();
     let response =
@@ -151,6 +150,10 @@ async fn request_decision_within(
         sign_links(core, &customer, &mut decision).await?;
     }
     Ok(DecisionReply { decision, normalised_names: normalised, customer, origin, is_repeated })
+}
+
+pub(crate) fn decision_priority(request: &DecisionRequest) -> Priority {
+    if is_same_name(&request.channel, CARE_CHANNEL) { Priority::Care } else { Priority::Decision }
 }
 
 /// Loads a decision from the log, with the customer id for which it was made.
@@ -179,7 +182,10 @@ pub async fn record_response(
     response.decision_id.as_deref().map_or(Ok(()), check_stored_decision_id)?;
     let ids = (response.contact_id.as_deref(), response.decision_id.as_deref());
     check_report(core, caller, customer, ids.0, ids.1).await?;
-    let send = |response| core.router.call(customer, Command::Respond(response), Priority::Event);
+    // A person who records a response is talking to the customer.
+    let is_person = caller.token().and_then(|token| token.role.as_ref()).is_some_and(|role| role.is_human());
+    let priority = if is_person { Priority::Care } else { Priority::Event };
+    let send = |response| core.router.call(customer, Command::Respond(response), priority);
     let mut call_response = send(response.clone()).await?;
     if let Reply::DecisionNotRemembered { customer_ids } = call_response.reply {
         let decision_id = response.decision_id.as_deref().unwrap_or_default();

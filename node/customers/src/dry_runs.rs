@@ -3,7 +3,7 @@
 //! With the active playbook, a dry run is a turn of the customer ([`engine::command::dry_run`]). A draft exists only on this node,
 //! so it is evaluated here on the last saved snapshot.
 
-use crate::decisions::{normalised_names, with_titles};
+use crate::decisions::{decision_priority, normalised_names, with_titles};
 use crate::history::explain_logged;
 use actix_web::{HttpRequest, web};
 use actors::serving::error::TurnError;
@@ -21,7 +21,6 @@ use node_playbooks::PlaybookFiles;
 use node_playbooks::Playbooks;
 use node_playbooks::draft_hidden_tag_usage;
 use node_runtime::call_error::CallError;
-use node_runtime::routing::Priority;
 use node_web::Core;
 use node_web::access::caller::Caller;
 use node_web::access::rights::Right;
@@ -102,8 +101,8 @@ pub async fn dry_run_in_turn(
     customer: &CustomerId,
     request: DecisionRequest,
 ) -> Result<(ReplyOrigin, CustomerId, LoggedDecision), Problem> {
-    let command = Command::DryRun(Box::new(request));
-    let response = core.router.call(customer, command, Priority::Decision).await?;
+    let priority = decision_priority(&request);
+    let response = core.router.call(customer, Command::DryRun(Box::new(request)), priority).await?;
     let origin = (&response).into();
     Ok((origin, response.customer, into_preview(response.reply)?))
 }
