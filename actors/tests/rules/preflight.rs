@@ -57,6 +57,31 @@ fn offer_that_fits_nobody_in_a_sample_may_fit_others() {
 }
 
 #[test]
+fn an_offer_that_awaits_a_new_attribute_may_be_published() {
+    let mut subject = Subject::consenting(playbook_of(
+        "
+tags: [{id: age, type: int}, {id: score, type: int}]
+price_plans: [{id: sized, unit: GB, volume: {formula: t.score, step: 1}, price: {formula: c.volume}, lasts: 30d}]
+offers:
+  - {id: new, value: {clv: 1}, rules: {eligible: \"t.age > 18 && t.score > 5\"}}
+  - {id: sized, value: {clv: 1}, price_plan: sized}
+  - {id: wrong, value: {clv: 1}, rules: {eligible: \"t.age > 200\", applicable: \"t.score > 5\"}}
+",
+    ));
+    let mut preflight = Preflight::new(subject.active.clone());
+    subject.tag("age", Value::Int(30));
+    (0..100).for_each(|_| preflight.count_rules(&subject.customer(), subject.now));
+    let report = preflight.report(Extent::All);
+    assert_eq!(findings_with(&report, FindingSeverity::Warn), [("no_data", "new"), ("no_data", "sized")]);
+    assert_eq!(findings_with(&report, FindingSeverity::Fail), [("unreachable", "wrong")]);
+
+    subject.tag("score", Value::Int(1));
+    preflight.count_rules(&subject.customer(), subject.now);
+    let report = preflight.report(Extent::All);
+    assert!(findings_with(&report, FindingSeverity::Fail).contains(&("unreachable", "new")), "{report:?}");
+}
+
+#[test]
 fn a_score_that_is_not_a_number_is_counted_and_reported() {
     let report = run_preflight(200, Extent::Sample);
     let by_zero = report.offers.iter().find(|(offer, _)| &**offer == "by-zero").expect("counted").1;

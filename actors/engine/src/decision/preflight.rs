@@ -19,7 +19,7 @@ use playbook::base::value::Name;
 use playbook::layers::Layer;
 use playbook::offer::{Offer, OfferKind};
 use playbook::use_cases::RolloutStage;
-use playbook::{Playbook, Rule};
+use playbook::{Formula, Playbook, Rule, TagNumber};
 use std::collections::BTreeSet;
 
 /// The fewest customers for which it is significant that a rule matches all or none of them.
@@ -33,6 +33,8 @@ pub struct Preflight {
     counts: Vec<OfferCount>,
     /// The indices of the offers whose rules the last counted customer passed.
     eligible_offers: Vec<usize>,
+    /// The tags that offers read, and for which no counted customer has a value.
+    empty_tags: BTreeSet<TagNumber>,
     calendar_overlaps: CalendarOverlaps,
     coverage: Coverage,
     limits: PreflightLimits,
@@ -100,7 +102,7 @@ pub struct Report {
 pub struct Finding {
     pub severity: FindingSeverity,
     /// `unreachable`, `audience_below_min`, `no_decision`, `wide_rule`, `never_shown`, `not_finite`, `needs_moment`,
-    /// `no_customers`, `reach_below_min`, `too_many_starved`.
+    /// `no_customers`, `no_data`, `reach_below_min`, `too_many_starved`.
     pub code: &'static str,
     pub offer: Option<Name>,
     /// A description of the problem and how to fix it.
@@ -133,7 +135,13 @@ impl Preflight {
         let channels = channels(&active.playbook);
         let counts = vec![OfferCount::default(); active.playbook.offers.len()];
         let calendar_overlaps = CalendarOverlaps::new(&active.playbook);
+        let mut empty_tags = BTreeSet::new();
+        for offer in &active.playbook.offers {
+            empty_tags.extend(LAYERS.iter().filter_map(|layer| layer.rule(offer)).flat_map(Rule::reads_tags));
+            empty_tags.extend(sizing_tags(offer));
+        }
         Preflight {
+            empty_tags,
             active: PlaybookState::new(std::sync::Arc::clone(&active.playbook), active.learning_since),
             coverage: Coverage::new(active, &channels),
             channels,
@@ -165,6 +173,7 @@ impl Preflight {
         let request = inbound_request(self.channels.first().cloned().unwrap_or_else(|| "app".into()));
         let inputs =
             DecisionInputs { customer, playbook, request: &request, basis: Basis::Full, now, offer: None };
+        self.empty_tags.retain(|tag| customer.fresh_tag(*tag, playbook, now).is_none());
         self.eligible_offers.clear();
         for (ix, (offer, count)) in playbook.offers.iter().zip(&mut self.counts).enumerate() {
             let inputs = inputs.with_offer(offer);
@@ -348,6 +357,10 @@ impl Preflight {
                 let text = "no customer passes its rules, which depend on the request context; test it with \
                     a decision request";
                 add_finding(FindingSeverity::Note, "needs_moment", Some(offer), text.into());
+            } else if let Some(tag) = self.awaited_tag(offer, count) {
+                let text =
+                    format!("nobody can get it yet: no customer has a value for t.{tag}; import or send it");
+                add_finding(FindingSeverity::Warn, "no_data", Some(offer), text);
             } else {
                 let text = self.unreachable_reason(offer, count) + &caveat;
                 add_finding(audience_severity, "unreachable", Some(offer), text);
@@ -392,6 +405,17 @@ impl Preflight {
         }
     }
 
+    /// An empty tag that explains why nobody is eligible. A new tag is always empty, because it must be published before it is imported.
+    fn awaited_tag(&self, offer: &Offer, count: &OfferCount) -> Option<&Name> {
+        let is_empty = |tag: &TagNumber| self.empty_tags.contains(tag);
+        let unmatched = LAYERS.iter().zip(count.rule_matches).filter(|(_, matched)| *matched == 0);
+        let awaited_by_rules: Vec<TagNumber> = unmatched
+            .map(|(layer, _)| layer.rule(offer)?.reads_tags().find(is_empty))
+            .collect::<Option<_>>()?;
+        let tag = awaited_by_rules.into_iter().chain(sizing_tags(offer)).find(is_empty)?;
+        self.active.playbook.tags.get(&tag).map(|tag| &tag.id)
+    }
+
     /// Names the first rule that no customer passes, or reports that the rules exclude everyone in combination.
     fn unreachable_reason(&self, offer: &Offer, count: &OfferCount) -> String {
         let unmatched = LAYERS.iter().zip(count.rule_matches).find(|(_, matched)| *matched == 0);
@@ -415,6 +439,15 @@ fn check_extras(offer: &Offer, inputs: &DecisionInputs<'_>) -> Result<(), Exclus
         relations::check(&extras.relations, inputs)?;
         extras::check(Layer::Suitable, extras, inputs)
     })
+}
+
+/// The tags that the offer's price plan and usage fit read.
+fn sizing_tags(offer: &Offer) -> impl Iterator<Item = TagNumber> {
+    let extras = offer.extras.as_deref();
+    let plan = extras.and_then(|extras| extras.price_plan.as_deref());
+    let usage = extras.and_then(|extras| extras.volume_fit.as_ref()).map(|fit| &fit.usage);
+    let plan_formulas = plan.into_iter().flat_map(|plan| [&plan.volume.formula, &plan.price.formula]);
+    plan_formulas.chain(usage).flat_map(Formula::reads_tags)
 }
 
 fn layer_name(layer: Layer) -> &'static str {
