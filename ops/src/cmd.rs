@@ -3,6 +3,7 @@
 //! This file lists the subcommands and their groups in `rapport --help`.
 
 pub mod demo;
+mod init;
 pub mod node;
 pub mod playbook;
 mod recipe;
@@ -42,7 +43,7 @@ use remote::Remote;
 
 /// The sections of `rapport --help`, which group commands by the kind of user.
 const GROUPS: [(&str, &[&str]); 5] = [
-    ("Getting started", &["demo"]),
+    ("Getting started", &["demo", "init"]),
     ("Marketers", &["playbook", "recipe", "campaign", "journey", "customer", "voucher", "partner", "report"]),
     ("Data scientists", &["learning", "experiment", "backtest", "tags"]),
     ("Integrators", &["import", "export", "feed", "hub", "plan"]),
@@ -69,6 +70,8 @@ pub struct Cli {
 pub enum Command {
     /// Start a node and its console with 90 days of simulated customers and campaigns
     Demo(demo::DemoArgs),
+    /// Write a first playbook, optionally with the attributes of a table of customers
+    Init(init::InitArgs),
     /// Run a node until Ctrl-C or SIGTERM, or manage the nodes of a cluster
     Node(Box<node::NodeArgs>),
     /// Validate, compare and activate playbooks
@@ -173,6 +176,7 @@ fn grouped_command() -> clap::Command {
 pub fn run(cli: Cli) -> Result<(), Failure> {
     match cli.command {
         Command::Demo(args) => demo::run(&args),
+        Command::Init(args) => init::run(&args),
         Command::Node(args) => node::run(*args),
         Command::Playbook(command) => playbook::run(command),
         Command::Recipe(command) => recipe::run(&command),

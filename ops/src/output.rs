@@ -212,6 +212,12 @@ pub fn format_count(count: u64) -> String {
     text
 }
 
+/// An argument of a command that the user is meant to copy into a shell.
+pub fn shell_quote(arg: &str) -> String {
+    let is_plain = |c: char| c.is_ascii_alphanumeric() || "@%+:,./-_".contains(c);
+    if arg.chars().all(is_plain) { arg.to_owned() } else { format!("'{}'", arg.replace('\'', r"'\''")) }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

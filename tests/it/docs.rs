@@ -1,6 +1,6 @@
 //! Every Markdown file names only what exists: pages, headings, images and source files.
 
-mod commands;
+pub mod commands;
 mod agent;
 
 use std::collections::BTreeSet;

@@ -58,6 +58,7 @@ mod recipes;
 mod scenarios;
 mod cli;
 mod demo;
+mod init;
 mod lints;
 mod links;
 mod recovery;

@@ -10,6 +10,7 @@ use actix_web::web::Query;
 use bytes::Bytes;
 pub use field::Field;
 use maud::{Markup, html};
+pub use node_tables::ids::unique_slug;
 use std::cell::RefCell;
 
 /// The field that carries the browser's anti-forgery token.
@@ -19,8 +20,6 @@ pub const IDEMPOTENCY_FIELD: &str = "once";
 /// The field that the confirmation step adds.
 pub const CONFIRMED_FIELD: &str = "confirmed";
 const REQUIRED: &str = "This field is required.";
-/// Leaves room for a numeric suffix within the 64-byte limit of a run's name.
-const ID_BYTES_MAX: usize = 54;
 
 /// Submitted or default values, with validation errors.
 #[derive(Clone, Debug, Default)]
@@ -208,51 +207,9 @@ impl Form {
     }
 }
 
-/// Derives an unused id from a name: `Friday weekend push` becomes `friday-weekend-push`.
-pub fn unique_slug(name: &str, is_taken: impl Fn(&str) -> bool) -> String {
-    const TRANSLITERATIONS: [(&str, &str); 14] = [
-        ("äæ", "ae"),
-        ("öøœ", "oe"),
-        ("ü", "ue"),
-        ("ß", "ss"),
-        ("áàâãåą", "a"),
-        ("çćč", "c"),
-        ("éèêëę", "e"),
-        ("íìîïı", "i"),
-        ("ł", "l"),
-        ("ñń", "n"),
-        ("óòôõ", "o"),
-        ("śšş", "s"),
-        ("úùû", "u"),
-        ("źżž", "z"),
-    ];
-    let ascii = TRANSLITERATIONS.iter().fold(name.to_lowercase(), |name, (letters, replacement)| {
-        name.replace(|ch: char| letters.contains(ch), replacement)
-    });
-    let words = ascii.split(|ch: char| !ch.is_ascii_alphanumeric()).filter(|word| !word.is_empty());
-    let mut stem = words.collect::<Vec<_>>().join("-");
-    stem.truncate(ID_BYTES_MAX);
-    let stem = if stem.is_empty() { "item" } else { stem.trim_end_matches('-') };
-    let numbered = (2..100_000).map(|number| format!("{stem}-{number}"));
-    std::iter::once(stem.to_owned())
-        .chain(numbered)
-        .find(|id| !is_taken(id))
-        .unwrap_or_else(|| stem.to_owned())
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn any_name_yields_an_unused_id() {
-        let check = |name: &str, expected: &str| assert_eq!(unique_slug(name, |id| id == "taken"), expected);
-        check("Friday weekend push", "friday-weekend-push");
-        check(" Grüße: 10 GB! ", "gruesse-10-gb");
-        check("Taken", "taken-2");
-        check("عرض", "item");
-        check(&"a ".repeat(100), ["a"; 27].join("-").as_str());
-    }
 
     #[test]
     fn a_field_keeps_its_value_and_shows_its_error() {

@@ -1,4 +1,4 @@
-//! Reads a playbook from a directory of YAML and JSON files. Every file is either read or reported as ignored.
+//! Reads a playbook from a directory of YAML and JSON files. Every file but an import's mapping is read or reported as ignored.
 
 use super::compiling::run_blocking;
 use crate::PlaybookFiles;
@@ -89,7 +89,7 @@ fn collect_files(root: &Path, subdir: &Path, directory: &mut Directory) -> Resul
             let file = (name.display().to_string(), text);
             if is_scenario_file(&file) {
                 directory.scenarios.push(file);
-            } else {
+            } else if !is_mapping_file(&file) {
                 directory.files.push(file);
             }
         } else {
@@ -110,6 +110,11 @@ fn is_scenario_file(file: &(String, String)) -> bool {
     }
     let nodes = read_all(std::slice::from_ref(file), &mut DiagnosticSink::lenient());
     nodes.first().map_or(name.contains(".test."), Node::is_scenario_file)
+}
+
+/// The mapping of an import may be kept with the playbook. Its key `customer` is no section, so no valid playbook file is skipped.
+fn is_mapping_file((name, text): &(String, String)) -> bool {
+    name.ends_with(".mapping.yaml") && text.lines().any(|line| line.starts_with("customer:"))
 }
 
 /// Office programs begin their lock files with `~$`.

@@ -26,6 +26,8 @@ pub mod table;
 pub mod sample;
 pub mod folder;
 pub mod list;
+pub mod ids;
+pub mod column_types;
 
 /// An error that prevents reading a whole file.
 #[derive(Debug, thiserror::Error)]

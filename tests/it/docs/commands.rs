@@ -18,6 +18,24 @@ fn the_readme_runs_as_written() {
 }
 
 #[test]
+fn the_recipe_in_the_readme_passes_its_test() {
+    let dir = tempfile::tempdir().expect("a directory");
+    let run = |script: &str| {
+        let output = shell(dir.path(), script).output().expect("bash runs");
+        assert!(output.status.success(), "{script}: {output:?}");
+    };
+    run("rapport init . && rapport recipe add abandoned-cart .");
+    let readme = fs::read_to_string(root().join("README.md")).expect("the README");
+    let blocks =
+        Vec::from_iter(readme.split("```yaml\n").skip(1).filter_map(|rest| rest.split("```").next()));
+    assert_eq!(blocks.len(), 2);
+    for (name, text) in ["abandoned-cart.yaml", "abandoned-cart.test.yaml"].into_iter().zip(blocks) {
+        fs::write(dir.path().join("recipes").join(name), text).expect("written");
+    }
+    run("rapport playbook test . abandoned-cart");
+}
+
+#[test]
 #[ignore = "needs curl, jq"]
 fn every_tutorial_runs_as_written() {
     for page in fs::read_dir(root().join("docs/tutorials")).expect("the tutorials") {
@@ -32,7 +50,7 @@ fn the_guide_to_modelling_customers_runs_as_written() {
 }
 
 /// A command that serves until the page ends.
-struct Server(Child);
+pub struct Server(Child);
 
 impl Drop for Server {
     fn drop(&mut self) {
@@ -55,7 +73,7 @@ fn run_page(page: &str) {
         let is_run = |line: &&str| !line.starts_with("cargo install") && !line.starts_with("./tests/run");
         let script = Vec::from_iter(script.lines().filter(is_run)).join("\n");
         if script.starts_with("rapport node ") || script.starts_with("rapport demo ") {
-            _server = Some(serve(dir.path(), &script, &address));
+            _server = Some(serve(&binary::path(), dir.path(), &script, &address));
             continue;
         }
         let expected = blocks.get(at + 1).filter(|block| block.0.starts_with("json"));
@@ -82,6 +100,11 @@ fn run_page(page: &str) {
 
 /// Any failure ends the script, an HTTP error included.
 pub fn shell(dir: &Path, script: &str) -> Command {
+    shell_with(&binary::path(), dir, script)
+}
+
+/// Like [`shell`], with this program as `rapport`.
+pub fn shell_with(program: &Path, dir: &Path, script: &str) -> Command {
     let prelude =
         r#"rapport() { "$PROGRAM" "$@"; }; curl() { command curl --fail --noproxy '*' --max-time 60 "$@"; }"#;
     let mut command = Command::new("bash");
@@ -90,16 +113,20 @@ pub fn shell(dir: &Path, script: &str) -> Command {
         command.env_remove(name);
     }
     // The demo keeps its data in a temporary directory, and is killed before it can remove that.
-    command.env("PROGRAM", binary::path()).env("TMPDIR", dir).current_dir(dir).stdin(Stdio::null());
+    command.env("PROGRAM", program).env("TMPDIR", dir).current_dir(dir).stdin(Stdio::null());
     command
 }
 
-fn serve(dir: &Path, line: &str, address: &str) -> Server {
+/// Starts a `rapport node` or `rapport demo` command line, and waits until it is ready.
+pub fn serve(program: &Path, dir: &Path, line: &str, address: &str) -> Server {
     let log = dir.join("log");
     let client = Client::new(&format!("http://{address}"));
     let file = File::create(&log).expect("a log");
-    let mut command =
-        shell(dir, &format!("{} --http {address}", line.replacen("rapport", r#"exec "$PROGRAM""#, 1)));
+    let mut command = shell_with(
+        program,
+        dir,
+        &format!("{} --http {address}", line.replacen("rapport", r#"exec "$PROGRAM""#, 1)),
+    );
     let mut server =
         Server(command.stdout(file.try_clone().expect("a log")).stderr(file).spawn().expect("bash runs"));
     let deadline = Deadline::after_s(240);

@@ -1,6 +1,6 @@
 //! The form that maps the columns of an uploaded table, and its conversion to an import mapping.
 
-use crate::form::{Form, unique_slug};
+use crate::form::Form;
 use crate::formatting::{capitalize, humanize};
 use crate::page_context::PageContext;
 use crate::ui;
@@ -9,6 +9,7 @@ use maud::{Markup, html};
 use node_api::playbook_edit::ItemEdit;
 use node_tables::column_plan::TableSchema;
 use node_tables::fields::{FieldKind, RowKind, name_key};
+use node_tables::ids::attribute_id;
 use node_web::access::rights::Right;
 use playbook::Playbook;
 use playbook::addresses::AddressKind;
@@ -180,13 +181,6 @@ fn mappable(upload: &Upload) -> impl Iterator<Item = (usize, &String)> {
 
 fn field(index: usize) -> String {
     format!("column-{index}")
-}
-
-/// An attribute's id starts with a letter, and has no dashes.
-fn attribute_id(column: &str, is_taken: impl Fn(&str) -> bool) -> String {
-    let starts_with_digit = unique_slug(column, |_| false).starts_with(|first: char| first.is_ascii_digit());
-    let prefix = if starts_with_digit { "attribute " } else { "" };
-    unique_slug(&format!("{prefix}{column}"), is_taken).replace('-', "_")
 }
 
 #[cfg(test)]

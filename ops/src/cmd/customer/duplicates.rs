@@ -8,7 +8,7 @@ use crate::client::{Client, pages};
 use crate::cmd::flags::CallArgs;
 use crate::cmd::segment_scan::spinner;
 use crate::error::Failure;
-use crate::output::{OutputFormat, print, print_status};
+use crate::output::{OutputFormat, print, print_status, shell_quote};
 use node_api::scan::{CustomerSpellings, EngagedQuery, SpellingsPage};
 use playbook::base::customer_id::CustomerId;
 use serde_json::json;
@@ -127,11 +127,6 @@ fn merge_commands(address: &str, customers: &[&str], server: &str) -> String {
         );
     }
     lines
-}
-
-fn shell_quote(arg: &str) -> String {
-    let is_plain = |c: char| c.is_ascii_alphanumeric() || "@%+:,./-_".contains(c);
-    if arg.chars().all(is_plain) { arg.to_owned() } else { format!("'{}'", arg.replace('\'', r"'\''")) }
 }
 
 #[cfg(test)]

@@ -1,0 +1,39 @@
+edition: 2
+# Quiet hours, caps and reports follow this time zone.
+tenant: {zone: Europe/Berlin, currency: EUR}
+# Offers are ranked by the probability of an acceptance times their `value` under this name: customer lifetime value.
+kpi: {active: clv}
+
+# Customer attributes. Rules read them as t.ID.
+tags:
+ATTRIBUTES
+
+# Messages and orders go to files in the node's data directory until you connect your gateways and systems.
+channels:
+  app: {kind: inbound}
+  sms: {kind: file, path: sms.ndjson, to: t.phone}
+  email: {kind: file, path: email.ndjson, to: t.email}
+  charging: {kind: file, path: charging.ndjson}
+
+offers:
+  # To target it, add a rule such as `rules: {eligible: "has(t.phone)"}`.
+  - id: weekend-pass
+    title: Weekend pass
+    price: 2.99
+    value: {clv: 3}
+    order: add-weekend-pass
+    channels: [app]
+    content:
+      app: {title: Unlimited weekend, text: "Unlimited data from Friday to Sunday, for {{ price | money }}."}
+
+orders:
+  - {id: add-weekend-pass, to: charging, done_when: taken, data: {price: c.price}}
+
+caps:
+  - {id: marketing-week, match: "c.purpose == 'marketing'", limit: 2, window: {rolling: 7d}}
+
+quiet_hours:
+  - {match: "c.purpose == 'marketing'", local: ["21:00-08:00"]}
+
+suppress:
+  - {on: rejected, scope: offer, then: 90d}

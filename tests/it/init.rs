@@ -1,0 +1,121 @@
+//! `rapport init`: the commands that it prints lead from an ordinary export to a first decision.
+
+use crate::docs::commands::{serve, shell_with};
+use crate::harness::node::free_port;
+use crate::harness::{Client, binary, rapport};
+use serde_json::{Value as Json, json};
+use std::fs;
+use std::path::Path;
+
+/// Exported by pandas, with flags as numbers, a blank amount, and a `balance` that is not the recipes' amount.
+const ENGLISH: &[u8] = b"customer_id,partner,tenure,extra_lines,contract,balance,total_charges,null
+e-1,1.0,12,No phone service,Month-to-month,low,240.5,a
+e-2,0.0,0,Yes,Two year,high, ,b
+";
+/// Windows-1252, with semicolons, decimal commas and dates with dots.
+const GERMAN: &[u8] =
+    b"Vorname;Kundennummer;Rufnummer;E-Mail;Geburtsdatum;PLZ;Grundgeb\xfchr (\x80);5G;Notiz: \"intern\"\r
+J\xfcrgen;K-1;+491705550100;j@example.com;24.12.1980;01067;1.029,90;ja;x\r
+Anna;K-2;+491705550101;a@example.com;03.02.1991;10115;9,99;nein;\r
+";
+
+#[test]
+fn the_printed_commands_lead_from_an_english_export_to_an_offer() {
+    let expected = json!({
+        "partner": true, "tenure": 12, "extra_lines": "No phone service", "contract": "Month-to-month",
+        "balance_2": "low", "total_charges": 240.5, "null": "a",
+    });
+    follow_printed_commands(ENGLISH, "shop", "e-1", &expected);
+}
+
+#[test]
+fn the_printed_commands_lead_from_a_german_export_to_an_offer() {
+    let expected = json!({
+        "first_name": "Jürgen", "phone": "+491705550100", "email": "j@example.com", "born_on": "1980-12-23T23:00:00Z",
+        "plz": "01067", "grundgebuehr": 1029.9, "attribute_5g": true, "notiz_intern": "x",
+    });
+    follow_printed_commands(GERMAN, ".", "K-1", &expected);
+}
+
+#[test]
+fn a_new_playbook_accepts_every_recipe() {
+    let home = tempfile::tempdir().unwrap();
+    let table = home.path().join("customers.csv");
+    fs::write(&table, GERMAN).unwrap();
+    let dir = home.path().join("playbook");
+    let dir = dir.to_str().unwrap();
+    rapport(&["init", dir, "--from", table.to_str().unwrap()]).assert_success();
+    assert_eq!(
+        rapport(&["playbook", "validate", dir, "--json"]).assert_success().json()["findings"],
+        json!([])
+    );
+    let listed = rapport(&["recipe", "list", "--json"]).assert_success().json();
+    let recipes = listed["recipes"].as_array().unwrap();
+    assert!(recipes.len() >= 20, "{listed}");
+    for recipe in recipes {
+        rapport(&["recipe", "add", recipe["name"].as_str().unwrap(), dir]).assert_success();
+    }
+    rapport(&["playbook", "test", dir, "weekend pass"]).assert_success();
+}
+
+#[test]
+fn nothing_is_written_for_an_unusable_table_or_over_a_playbook() {
+    let home = tempfile::tempdir().unwrap();
+    let [table, dir] =
+        ["table.csv", "playbook"].map(|name| home.path().join(name).to_str().unwrap().to_owned());
+    for (text, expected) in [
+        ("", "table.csv"),
+        ("customer\nc-1\n", "expected a table"),
+        ("{\"customer\": \"c-1\", \"set\": {}}\n", "expected a table"),
+        ("c-1,34\nc-2,52\n", "begins with a data row"),
+        ("customer,age,age\nc-1,1,2\n", "two columns are called age"),
+        ("customer,age\n", "no row has a customer's id"),
+    ] {
+        fs::write(&table, text).unwrap();
+        let output = rapport(&["init", &dir, "--from", &table]);
+        assert!(output.exit_code == 2 && output.stderr.contains(expected), "{text}: {output:?}");
+        assert!(!Path::new(&dir).exists());
+    }
+    fs::write(&table, "customer,paid_on\nc-1,03/02/2026\n").unwrap();
+    let ambiguous = rapport(&["init", &dir, "--from", &table]).assert_success();
+    assert!(ambiguous.stderr.contains("dates: DD/MM/YYYY"), "{ambiguous:?}");
+    let playbook = || fs::read(Path::new(&dir).join("playbook.yaml")).unwrap();
+    let before = playbook();
+    assert_eq!(rapport(&["init", &dir]).exit_code, 2);
+    assert_eq!(playbook(), before);
+}
+
+/// Runs the commands as a shell would, with a copy of the program outside the checkout.
+fn follow_printed_commands(table: &[u8], dir: &str, customer: &str, expected_tags: &Json) {
+    let [installed, home] = [(); 2].map(|()| tempfile::tempdir().unwrap());
+    let program = installed.path().join("rapport");
+    fs::hard_link(binary::path(), &program)
+        .or_else(|_| fs::copy(binary::path(), &program).map(drop))
+        .unwrap();
+    fs::write(home.path().join("Ann's export.csv"), table).unwrap();
+    let address = format!("127.0.0.1:{}", free_port());
+    let run = |script: &str| {
+        let mut shell = shell_with(&program, home.path(), script);
+        let output = shell.env("RAPPORT_SERVER", format!("http://{address}")).output().unwrap();
+        assert!(output.status.success(), "{script}: {output:?}");
+        String::from_utf8(output.stdout).unwrap()
+    };
+    let printed = run(&format!("rapport init {dir} --from \"Ann's export.csv\""));
+    let mut _node = None;
+    let mut last_output = String::new();
+    for command in printed.lines().filter_map(|line| line.strip_prefix("    ")) {
+        if command.starts_with("rapport node ") {
+            _node = Some(serve(&program, home.path(), command, &address));
+        } else {
+            last_output = run(command);
+        }
+    }
+    assert!(last_output.contains("weekend-pass"), "{last_output}");
+
+    let client = Client::new(&format!("http://{address}"));
+    let view = client.view(customer);
+    let tags = view["tags"].as_object().unwrap().iter();
+    assert_eq!(&Json::from_iter(tags.map(|(id, tag)| (id.clone(), tag["value"].clone()))), expected_tags);
+    let decision = client.decide(customer, &json!({"channel": "app"})).ok();
+    assert_eq!((&decision["items"], &decision["withheld"][0]["code"]), (&json!([]), &json!("consent")));
+}
