@@ -2,7 +2,7 @@
 
 use crate::harness::node::free_port;
 use crate::harness::wait::Deadline;
-use crate::harness::{Client, command, rapport};
+use crate::harness::{Client, command};
 use serde_json::{Value as Json, json};
 use std::collections::BTreeSet;
 use std::fs::{self, File};
@@ -14,6 +14,7 @@ fn three_days_of_the_demo_are_counted_exactly_and_survive_a_restart() {
     let home = tempfile::tempdir().unwrap();
     let demo = Demo::start(home.path(), &["--customers", "200", "--days", "3"], Deadline::after_s(280));
     check_counts(&demo, 200);
+    check_operations(&demo);
     check_reports(&demo.client);
     let client = &demo.client;
     let days = client.get("/v1/kpis").ok()["items"].take();
@@ -22,7 +23,7 @@ fn three_days_of_the_demo_are_counted_exactly_and_survive_a_restart() {
 
     let runs = client.get("/v1/campaigns").ok()["campaigns"].take();
     let count = |state: &str| runs.as_array().unwrap().iter().filter(|run| run["state"] == state).count();
-    assert_eq!((count("ended"), count("waiting")), (9, 3), "{runs}");
+    assert_eq!((count("ended"), count("waiting")), (7, 3), "{runs}");
     let total = client.get("/v1/kpis").ok()["total"].take();
     assert!(["sent", "opened", "accepted"].iter().all(|it| total[it].as_u64() > Some(0)), "{total}");
     assert_eq!(client.get("/v1/drafts").ok()["drafts"][0]["state"], "submitted");
@@ -36,6 +37,7 @@ fn three_days_of_the_demo_are_counted_exactly_and_survive_a_restart() {
 
     // The node's clock has reached the present.
     let decision = client.decide("c-000023", &json!({"channel": "app", "look": true})).ok();
+    assert!(decision["items"][0]["reasons"].to_string().contains("you"), "no personal reason: {decision}");
     let at = decision["at"].as_str().unwrap();
     let started = fs::metadata(home.path()).unwrap().modified().unwrap();
     let started_ms = started.duration_since(std::time::UNIX_EPOCH).unwrap().as_millis() as i64;
@@ -50,10 +52,18 @@ fn three_days_of_the_demo_are_counted_exactly_and_survive_a_restart() {
 #[test]
 #[ignore = "needs --long"]
 fn the_whole_demo_measures_the_true_effect() {
+    for seed in ["7", "8", "9"] {
+        check_whole_demo(seed);
+    }
+}
+
+fn check_whole_demo(seed: &str) {
     let home = tempfile::tempdir().unwrap();
-    let demo = Demo::start(home.path(), &[], Deadline::after_s(3_600));
+    let demo = Demo::start(home.path(), &["--seed", seed], Deadline::after_s(3_600));
     check_counts(&demo, 3_000);
+    check_operations(&demo);
     check_reports(&demo.client);
+    assert!(!demo.output.contains("reached nobody"), "{}", demo.output);
     for figure in ["Customers who bought", "Customers who left", "Net incremental value"] {
         let line = demo.output.lines().find(|line| line.contains(figure)).expect(figure);
         let numbers: Vec<f64> = line.split_whitespace().filter_map(|word| word.parse().ok()).collect();
@@ -61,19 +71,28 @@ fn the_whole_demo_measures_the_true_effect() {
         // The whole width of a 95 % interval is four standard errors, so chance alone fails this less than once in 10,000 runs.
         assert!((measured - truth).abs() <= high - low, "{line}");
     }
-    let report = |id: &str| demo.client.get(&format!("/v1/reports/experiment/{id}")).ok()["groups"].take();
-    let verdicts = |id: &str, pointer: &str| -> Vec<Json> {
-        let groups = report(id);
-        let verdicts = groups.as_array().unwrap().iter().filter_map(|group| group.pointer(pointer));
-        verdicts.filter(|verdict| !verdict.is_null()).cloned().collect()
-    };
-    assert_eq!(verdicts("universal", "/net_value/per_customer/verdict"), ["better"]);
-    assert_eq!(verdicts("call-to-action", "/responses/accepted/verdict"), ["better"]);
-    assert_eq!(report("insurance-first").as_array().unwrap().len(), 2);
+    let report = |path: &str| demo.client.get(&format!("/v1/reports/{path}")).ok()["groups"].take();
+    let net_value = "/net_value/per_customer/verdict";
+    for (path, pointer, expected) in [
+        ("experiment/universal", net_value, "better"),
+        ("campaign/unlimited-for-heavy-users", net_value, "better"),
+        ("campaign/earbuds-for-loyal-customers", net_value, "worse"),
+        ("experiment/call-to-action", "/responses/accepted/verdict", "better"),
+    ] {
+        let groups = report(path);
+        let verdicts = groups.as_array().unwrap().iter().filter_map(|group| group.pointer(pointer)?.as_str());
+        assert_eq!(Vec::from_iter(verdicts), [expected], "{path} with seed {seed}: {groups}");
+    }
+    assert_eq!(report("experiment/insurance-first").as_array().unwrap().len(), 2);
+}
 
-    // Every offer of the sample playbook has customers who may get it.
-    let sample = concat!(env!("CARGO_MANIFEST_DIR"), "/../playbooks/telco");
-    rapport(&["playbook", "preflight", sample, "--server", demo.client.server()]).assert_success();
+/// Only the orders that the simulation declines fail, and nothing needs attention.
+fn check_operations(demo: &Demo) {
+    let line = demo.output.lines().find(|line| line.starts_with("It placed")).expect(&demo.output);
+    let numbers = line.split(' ').filter_map(|word| word.replace([',', '.'], "").parse::<u64>().ok());
+    let [placed, failed, declined] = Vec::from_iter(numbers)[..] else { panic!("{line}") };
+    assert!(placed > 0 && failed == declined, "{line}");
+    assert_eq!(demo.client.get("/v1/attention").ok()["items"], json!([]));
 }
 
 /// Both groups of the universal holdout together have every customer, purchase and cancellation of the simulation.

@@ -26,7 +26,6 @@ use node::{BackgroundNode, Environment, NodeOptions, TestClock};
 use std::net::IpAddr;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
-use std::time::Duration;
 use world::World;
 
 const BANNER: &str = "Demo: all customers and results are simulated.";
@@ -89,9 +88,14 @@ pub fn run(args: &DemoArgs) -> Result<(), Failure> {
         if is_new {
             let customers = format_count(args.customers.into());
             print_status(&format_args!("Simulating {} days of {customers} customers...", args.days));
-            let catch_up = |timeout: Duration| node.catch_up(timeout);
-            let history = History { world: &world, client: &client, clock: &simulated, catch_up: &catch_up };
-            print(&report::summary(&client, &world, &history.play(&interrupt)?)?);
+            let history = History {
+                world: &world,
+                client: &client,
+                clock: &simulated,
+                node: &node,
+                interrupt: &interrupt,
+            };
+            print(&report::summary(&client, &world, &history.play()?)?);
         } else {
             print_status(&format_args!(
                 "{} already holds data, which is served as it is. For a new history, name an empty directory.",

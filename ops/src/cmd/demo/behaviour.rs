@@ -1,10 +1,10 @@
 //! The simulation's hidden state: a customer's preferences, and its behaviour without marketing.
 //!
-//! Every customer buys and leaves on its own, in the control group too. Marketing has two effects: an accepted offer with a price is
-//! an additional purchase, and an accepted retention offer prevents churn. Each customer records its outcomes with and without
-//! these effects, so their difference is the true effect that the node's reports estimate.
+//! Every customer buys and leaves on their own, in the control group too. Marketing has two effects: a fulfilled order with a price,
+//! like a recovered cart, is an additional purchase, and a fulfilled retention offer prevents churn. Each customer records their
+//! outcomes with and without these effects, so the difference is the true effect that the node's reports estimate.
 
-use super::events::Event;
+use super::events::{self, Event};
 use super::subscribers::{Persona, Subscriber};
 use super::world::{Stream, World};
 use crate::rng::Rng;
@@ -13,25 +13,27 @@ use playbook::offer::{Offer, OfferKind};
 use serde_json::json;
 
 /// The `worth` of the outcomes in `playbook.yaml`: of a purchase per euro of its amount, and of churn.
-const PURCHASE_WORTH: f64 = 4.0;
+const PURCHASE_WORTH: f64 = 1.0 / 3.0;
 const CHURN_WORTH: f64 = -200.0;
 /// The daily probability of a purchase without marketing.
 const PURCHASE_PROBABILITY: f64 = 0.003;
 /// The daily probability of churn at a churn risk of 1.
 const CHURN_PROBABILITY: f64 = 0.005;
-/// The days between a request to port the number and the end of the contract.
+/// The days between a customer's notice and the end of the contract.
 const NOTICE_DAYS: u32 = 6;
-/// Number of monthly instalments for a device.
-const INSTALMENTS: f64 = 24.0;
 
-/// Products that customers buy without marketing, with their monthly prices.
-const PRODUCTS: [(&str, f64); 6] = [
-    ("data-5g-option", 2.99),
-    ("family-card", 9.9),
-    ("ins-key", 1.99),
-    ("tv-box", 3.71),
-    ("data-l", 24.9),
-    ("phone-pixel-10a", 20.79),
+/// A product, its category, and its revenue in the first year.
+type Product<'a> = (&'a str, &'a str, f64);
+
+const ACCESSORY: Product<'static> = ("accessory", "accessory", 29.0);
+/// What customers buy without marketing.
+const PRODUCTS: [Product<'static>; 6] = [
+    ACCESSORY,
+    ("photo-backup", "protection", 35.88),
+    ("watch-sim", "family", 59.88),
+    ("world-calls", "travel", 83.88),
+    ("music", "entertainment", 107.88),
+    ("phone-everyday", "phone", 144.0),
 ];
 
 /// A simulated customer.
@@ -46,6 +48,8 @@ pub struct Customer {
     openness: f64,
     /// The day on which the contract ends without marketing, mostly far beyond the simulation.
     leaves_on: u32,
+    /// Whether the customer leaves by moving the number to another operator, rather than by cancelling.
+    ports_out: bool,
     has_given_notice: bool,
     is_retained: bool,
 }
@@ -82,97 +86,138 @@ impl Customer {
         let mut rng = world.rng(number, 0, Stream::Preferences);
         let hazard = CHURN_PROBABILITY * subscriber.churn_risk.powi(2);
         Customer {
-            subscriber,
             actual: Outcomes::default(),
             untreated: Outcomes::default(),
             openness: rng.between(0.4, 1.6),
-            leaves_on: (-(1.0 - rng.unit()).ln() / hazard) as u32,
+            leaves_on: subscriber.joins_on.saturating_add((-(1.0 - rng.unit()).ln() / hazard) as u32),
+            ports_out: subscriber.persona == Persona::Prepaid || rng.random_bool(0.5),
             has_given_notice: false,
             is_retained: false,
+            subscriber,
         }
     }
 
-    /// Simulates a day's organic purchases and churn. Call it once for each day, in order.
+    /// Simulates a day's organic purchases and churn. Call it once for each day since the customer joined, in order.
     pub fn act(&mut self, world: &World, day: u32) -> Vec<Event> {
         let mut events = Vec::new();
-        if day == self.leaves_on.saturating_sub(NOTICE_DAYS) && !self.is_retained {
+        if day == self.notice_day() && !self.is_retained {
             self.has_given_notice = true;
-            events.push(("telco.portout.requested", json!({"to_operator": "Nachbarfunk"})));
+            events.push((
+                if self.ports_out { "port_out.requested" } else { "cancellation.requested" },
+                json!({}),
+            ));
         }
         if day == self.leaves_on {
             self.untreated.leave();
             if !self.is_retained {
                 self.actual.leave();
-                events.push(("telco.contract.ended", json!({})));
+                events.extend(self.ports_out.then(|| ("port_out.completed", json!({}))));
+                events.push(("contract.ended", json!({})));
             }
         }
         let mut rng = world.rng(self.subscriber.number, day, Stream::Purchase);
-        if !self.actual.has_left && rng.random_bool(PURCHASE_PROBABILITY) {
-            let (product, amount) = rng.pick(&PRODUCTS);
-            self.untreated.buy(amount);
-            events.push(self.buy(product, amount));
+        if rng.random_bool(PURCHASE_PROBABILITY) {
+            let product = rng.pick(&PRODUCTS);
+            self.untreated.buy(product.2);
+            events.extend(self.buy(product));
         }
         events
+    }
+
+    /// Whether the customer calls the help desk on this day, to confirm a cancellation.
+    pub fn calls_to_cancel(&self, day: u32) -> bool {
+        self.has_given_notice && !self.ports_out && day == self.notice_day() + 1
     }
 
     /// The response to an offer that the customer has seen.
     pub fn respond(&self, offer: &Offer, channel: &str, text: &str, rng: &mut Rng) -> ResponseWord {
         let persuasion = match channel {
             "desk" => 1.6,
-            // The true effect behind the first experiment.
-            "sms" if text.contains("YES") => 2.5,
+            // The true effect behind the first experiment: few customers make a detour through the app.
+            "sms" if !text.contains("YES") && offer.accepted_by().is_none() => 0.15,
             _ => 1.0,
         };
         let interest = self.interest(offer) * self.openness * persuasion;
-        let can_reject = matches!(offer.kind, OfferKind::Offer | OfferKind::Retention);
         if rng.random_bool(interest) {
             ResponseWord::Accepted
-        } else if rng.random_bool(0.04 + interest) {
+        } else if channel == "desk" {
+            ResponseWord::Rejected
+        } else if channel != "sms" && rng.random_bool(0.04 + interest) {
             ResponseWord::Clicked
-        } else if can_reject && rng.random_bool(if channel == "desk" { 0.7 } else { 0.1 }) {
+        } else if rng.random_bool(0.05) {
             ResponseWord::Rejected
         } else {
             ResponseWord::Ignored
         }
     }
 
-    /// Applies an acceptance, and returns the event that it causes.
-    pub fn accept(&mut self, offer: &Offer) -> Option<Event> {
+    /// Applies a fulfilled order for an offer, and returns the events that it causes.
+    pub fn receive(&mut self, world: &World, day: u32, offer: &Offer, price: Option<f64>) -> Vec<Event> {
+        let mut events = Vec::new();
+        if self.actual.has_left || offer.accepted_by().is_some() {
+            return events;
+        }
         if offer.kind == OfferKind::Retention {
             self.is_retained = true;
-            return std::mem::take(&mut self.has_given_notice)
-                .then(|| ("telco.portout.withdrawn", json!({})));
+            if std::mem::take(&mut self.has_given_notice) && self.ports_out {
+                events.push(("port_out.cancelled", json!({})));
+            }
+            if &*offer.id == "renewal" {
+                events.push(("contract.renewed", json!({"ends_at": world.time(day + 730, 0).to_string()})));
+            }
+        } else if let Some(price) = price.or(offer.price) {
+            let payments =
+                if &*offer.family == "bundle" || offer.price_plan().is_some() { 1.0 } else { 12.0 };
+            let category = if &*offer.family == "phone" { "phone" } else { &*offer.group };
+            events.extend(self.buy((&*offer.id, category, (price * payments * 100.0).round() / 100.0)));
+            events.extend((&*offer.id == "weekly-bundle").then(|| events::bundle(world.bundle_end(day))));
         }
-        let price = offer.price.filter(|price| *price > 0.0)?;
-        let amount = if &*offer.group == "devices" { (price / INSTALMENTS).ceil() } else { price };
-        Some(self.buy(&offer.id, amount))
+        events
     }
 
-    /// The customer's true probability of accepting an offer in the app. It differs from the playbook's priors, so the models have
-    /// something to learn.
+    /// The customer has read the reminder of a cart, which some of them then buy.
+    pub fn reconsider_cart(&mut self, rng: &mut Rng) -> Vec<Event> {
+        if rng.random_bool(0.3 * self.openness) { self.buy(ACCESSORY) } else { Vec::new() }
+    }
+
+    fn notice_day(&self) -> u32 {
+        self.leaves_on.saturating_sub(NOTICE_DAYS).max(self.subscriber.joins_on)
+    }
+
+    /// The customer's true probability of accepting an offer. It differs from the playbook's priors, so the models have something to
+    /// learn.
     fn interest(&self, offer: &Offer) -> f64 {
         let favourites: &[&str] = match self.subscriber.persona {
-            Persona::Streamer => &["home-internet", "data-boost", "tv"],
-            Persona::Family => &["family-plan", "tv", "home-extras"],
-            Persona::Traveller => &["roaming-option", "roaming-pass", "insurance"],
-            Persona::Senior => &["voice-plan", "insurance", "home-extras"],
-            Persona::Prepaid => &["prepaid-pack", "data-boost"],
-            Persona::Professional => &["home-internet", "voice-plan", "insurance"],
+            Persona::Streamer => &["data-plan", "streaming", "gaming"],
+            Persona::Family => &["extra-line", "tv", "backup"],
+            Persona::Traveller => &["roaming", "voice", "insurance"],
+            Persona::Senior => &["security", "voice"],
+            Persona::Prepaid => &["prepaid-pack", "postpaid-plan"],
+            Persona::Professional => &["data-plan", "watch", "insurance"],
         };
-        match (offer.kind, &*offer.group) {
-            (OfferKind::Retention, _) if self.has_given_notice => 0.5,
-            (OfferKind::Retention, _) => 0.06 * self.subscriber.churn_risk,
-            (OfferKind::Offer, _) if favourites.contains(&&*offer.family) => 0.25,
-            (OfferKind::Offer, "promotion") => 0.08,
-            (OfferKind::Offer, "devices") => 0.003,
-            (OfferKind::Offer, _) => 0.01,
-            _ => 0.0,
+        match (offer.kind, &*offer.id) {
+            _ if self.actual.has_left => 0.0,
+            // A present is popular, and changes nothing.
+            (_, "loyalty-earbuds") => 0.6,
+            (_, "unlimited-data" | "bonus-data") => 0.45,
+            (_, "accessories-coupon" | "larger-plan" | "phone-insurance") => 0.3,
+            _ if &*offer.family == "bundle" || offer.accepted_by().is_some() => 0.3,
+            (OfferKind::Retention, _) if self.has_given_notice => 0.35,
+            (OfferKind::Retention, _) => 0.4 * self.subscriber.churn_risk,
+            _ if favourites.contains(&&*offer.family) => 0.25,
+            _ if offer.price_plan().is_some() => 0.05,
+            _ if offer.price.is_some_and(|price| price > 10.0) => 0.005,
+            _ => 0.02,
         }
     }
 
-    fn buy(&mut self, product: &str, amount: f64) -> Event {
+    fn buy(&mut self, (product, category, amount): Product<'_>) -> Vec<Event> {
+        if self.actual.has_left {
+            return Vec::new();
+        }
         self.actual.buy(amount);
-        ("telco.purchase.completed", json!({"offer": product, "amount": amount}))
+        let purchase = json!({"product": product, "category": category, "amount": amount});
+        vec![("purchase.completed", purchase), ("product.activated", json!({"product": product}))]
     }
 }
 
@@ -186,8 +231,10 @@ mod tests {
         let simulate_all = |accepted: &[&str]| -> Vec<Customer> {
             let simulate = |number| {
                 let mut customer = Customer::new(&world, number);
-                accepted.iter().for_each(|id| drop(customer.accept(world.playbook.offer(id).unwrap())));
-                (0..world.days).for_each(|day| drop(customer.act(&world, day)));
+                for id in accepted {
+                    customer.receive(&world, 0, world.playbook.offer(id).unwrap(), None);
+                }
+                (customer.subscriber.joins_on..world.days).for_each(|day| drop(customer.act(&world, day)));
                 customer
             };
             (0..world.customers).map(simulate).collect()
@@ -196,7 +243,7 @@ mod tests {
         assert!(control.iter().all(|customer| customer.actual == customer.untreated));
         assert!(control.iter().any(|customer| customer.actual.has_left));
         assert!(control.iter().any(|customer| customer.actual.purchases > 0));
-        for (treated, control) in simulate_all(&["data-m", "term-12-saver"]).iter().zip(&control) {
+        for (treated, control) in simulate_all(&["plan-m", "loyalty-discount"]).iter().zip(&control) {
             assert_eq!(treated.untreated, control.actual);
             assert!(treated.actual.purchases > control.actual.purchases && !treated.actual.has_left);
         }

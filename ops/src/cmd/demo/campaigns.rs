@@ -9,16 +9,14 @@ pub fn starting_on(world: &World, day: u32) -> Vec<CampaignBody> {
     let budget = Some(u64::from(world.customers / 12));
     // The first field is the start day, as a percentage of the simulated period.
     let runs = [
-        (4, request("Travel Plus launch", "sms", Some("travellers"), Some("travel-plus"))),
-        (10, CampaignBody { every, ..request("Newsletter under 30", "email", Some("young"), None) }),
+        (8, request("Travel Plus launch", "sms", Some("travellers"), Some("travel-plus"))),
+        (12, CampaignBody { every, ..request("Newsletter under 30", "email", Some("young"), None) }),
         (16, request("Family TV launch", "email", Some("families"), Some("family-tv"))),
         (25, request("Bonus data launch", "sms", None, Some("bonus-data"))),
-        (40, request("Prepaid bonus data", "sms", Some("prepaid"), Some("bonus-data"))),
-        (52, request("Contract renewal", "sms", Some("at-risk"), Some("term-12-saver"))),
-        (70, request("Best offer for travellers", "push", Some("travellers"), None)),
-        (77, CampaignBody { budget, ..request("Prepaid packs", "sms", Some("prepaid"), None) }),
-        (84, request("Family TV by text", "sms", Some("families"), Some("family-tv"))),
-        (95, request("VIP upgrade", "sms", Some("vip"), None)),
+        (40, request("Loyalty discount", "sms", Some("at-risk"), Some("loyalty-discount"))),
+        (60, request("Earbuds for loyal customers", "sms", Some("loyal"), Some("loyalty-earbuds"))),
+        (75, request("Unlimited for heavy users", "sms", Some("heavy-users"), Some("unlimited-data"))),
+        (88, CampaignBody { budget, ..request("Best offer for prepaid", "push", Some("prepaid"), None) }),
     ];
     runs.into_iter().filter(|(percent, _)| world.day_at(*percent) == day).map(|(_, run)| run).collect()
 }
@@ -38,7 +36,8 @@ fn request(title: &str, channel: &str, audience: Option<&str>, offer: Option<&st
         channel: Some(channel.into()),
         audience: audience.map(Into::into),
         offers: offer.map(|offer| vec![offer.into()]),
-        control_share: Some(0.2),
+        // An audience of a few hundred needs a large control group.
+        control_share: Some(0.4),
         rate: Some(10_000),
         ..CampaignBody::default()
     }

@@ -1,13 +1,12 @@
-//! The events of a customer's daily life, which marketing does not affect: usage, bills, trips, complaints and browsing.
+//! The events of a customer's daily life, which marketing does not affect: usage, top-ups, bills, trips and complaints.
 //!
 //! Purchases and churn are in [`super::behaviour`].
 
 use super::subscribers::{Persona, Subscriber};
 use super::world::{Stream, World};
 use crate::rng::Rng;
-use playbook::base::timestamp::DAY_MS;
+use playbook::base::timestamp::Timestamp;
 use serde_json::{Value, json};
-use std::iter::repeat_n;
 
 /// An event's type and data.
 pub type Event = (&'static str, Value);
@@ -15,123 +14,123 @@ pub type Event = (&'static str, Value);
 /// The days that a complaint stays open, and that a trip lasts.
 const COMPLAINT_DAYS: u32 = 4;
 const TRIP_DAYS: u32 = 6;
-
-const COUNTRIES: [(&str, &str); 6] =
-    [("ES", "eu"), ("IT", "eu"), ("CH", "europe"), ("US", "north_america"), ("AE", "gulf"), ("TH", "asia")];
-
-/// A week's use of data. Usage is reported weekly, which keeps the simulation short.
-pub fn data_usage(subscriber: &Subscriber, rng: &mut Rng) -> Event {
-    let mb = (subscriber.month_mb * 7.0 / 30.0 * rng.between(0.7, 1.3)).round();
-    ("telco.usage.data", json!({"mb": mb, "roaming": false}))
-}
+/// Destinations, with the prices of a minute and a megabyte.
+const COUNTRIES: [(&str, f64, f64); 4] =
+    [("Switzerland", 0.49, 0.05), ("Turkey", 0.99, 0.1), ("Canada", 1.49, 0.2), ("Thailand", 1.99, 0.25)];
+/// The latitude and longitude of the shop in the recipe `nearby-coupon`.
+const SHOP: [f64; 2] = [52.5219, 13.4132];
 
 /// The events of a day.
 pub fn on_day(world: &World, subscriber: &Subscriber, day: u32) -> Vec<Event> {
     let rng = &mut world.rng(subscriber.number, day, Stream::Usage);
-    let mut events = periodic(world, subscriber, day, rng);
-    events.extend(occasional(subscriber, rng));
-    // To find what ends today, repeat the random draw of the day on which it started.
-    let started = |days_ago: u32, stream: Stream, probability: f64| {
-        let mut rng = world.rng(subscriber.number, day.checked_sub(days_ago)?, stream);
-        rng.random_bool(probability).then_some(rng)
-    };
-    let complaint = |days_ago: u32| {
-        let opened_on = day.checked_sub(days_ago).filter(|day| world.complains(subscriber.number, *day))?;
-        Some(world.rng(subscriber.number, opened_on, Stream::Complaint))
-    };
-    // Some customers open two complaints at once, which does not change the share of customers who complain.
-    let complaint_count = if subscriber.number.is_multiple_of(10) { 2 } else { 1 };
-    if let Some(mut rng) = complaint(0) {
-        let topic = rng.pick(&["network", "bill", "contract"]);
-        events.extend(repeat_n(("telco.complaint.opened", json!({"topic": topic})), complaint_count));
-    }
-    if let Some(mut rng) = complaint(COMPLAINT_DAYS) {
-        events.extend(repeat_n(
-            ("telco.complaint.closed", json!({"solved": rng.random_bool(0.7)})),
-            complaint_count,
-        ));
-    }
-    let trip_probability = if subscriber.persona == Persona::Traveller { 0.012 } else { 0.0005 };
-    if let Some(mut rng) = started(TRIP_DAYS, Stream::Trip, trip_probability) {
-        events.push(("telco.roaming.ended", json!({"country": rng.pick(&COUNTRIES).0})));
-    }
-    if let Some(mut rng) = started(0, Stream::Trip, trip_probability) {
-        let (country, zone) = rng.pick(&COUNTRIES);
-        events.push(("telco.roaming.started", json!({"country": country, "zone": zone})));
-        events.push(("telco.usage.data", json!({"mb": rng.int_between(50, 2_500), "roaming": true})));
-    }
-    events
-}
-
-fn periodic(world: &World, subscriber: &Subscriber, day: u32, rng: &mut Rng) -> Vec<Event> {
-    let cycle = day + subscriber.number;
-    let amount = subscriber.charges * if subscriber.number.is_multiple_of(23) { 1.5 } else { 1.0 };
-    let mut events = Vec::from_iter(cycle.is_multiple_of(7).then(|| data_usage(subscriber, rng)));
-    match (cycle % 30, subscriber.persona) {
-        (0 | 15, Persona::Prepaid) => {
-            let amount = rng.pick(&[5, 10, 15, 20]);
-            let balance = amount + rng.pick_weighted(&[(2, 75), (-4, 15), (55, 10)]);
-            events.push(("telco.topup.completed", json!({"amount": amount, "balance": balance})));
-        }
-        (0, _) => {
-            let due_at = world.active_hours(day)[0].plus_ms(10 * DAY_MS).to_string();
-            events.push(("telco.bill.issued", json!({"amount": amount, "due_at": due_at})));
-        }
-        (5, kind) if kind != Persona::Prepaid => {
-            let result = if rng.random_bool(0.97) { "telco.bill.paid" } else { "telco.payment.failed" };
-            events.push((result, json!({"amount": amount})));
-        }
-        (10, kind) => {
-            let minutes = if matches!(kind, Persona::Senior | Persona::Professional) { 320.0 } else { 90.0 };
-            let minutes = (minutes * rng.between(0.3, 1.2)).round();
-            events.push(("telco.usage.voice", json!({"minutes": minutes, "abroad": rng.random_bool(0.08)})));
-            let category = match kind {
-                Persona::Streamer => rng.pick(&["video", "video", "music", "gaming"]),
-                _ => rng.pick(&["social", "video", "music", "tethering"]),
-            };
-            let mb = (subscriber.month_mb * rng.between(0.2, 0.6)).round();
-            events.push(("telco.usage.app", json!({"category": category, "mb": mb})));
-        }
-        _ => {}
-    }
-    events
-}
-
-fn occasional(subscriber: &Subscriber, rng: &mut Rng) -> Vec<Event> {
     let mut events = Vec::new();
-    if rng.random_bool(0.03) {
-        let page = rng.pick(&["plans", "plans", "devices", "roaming", "insurance", "home", "cancel"]);
-        events.push(("telco.app.opened", json!({})));
-        events.push(("telco.app.page_viewed", json!({"page": page, "seconds": rng.int_between(5, 120)})));
+    if subscriber.is_new() && day == subscriber.joins_on {
+        events.push(("customer.activated", json!({})));
     }
-    if rng.random_bool(0.004) {
-        let cell = json!({"cell": format!("cell-{}", rng.int_between(1, 400))});
-        events.extend((0..rng.int_between(1, 4)).map(|_| ("telco.network.call_dropped", cell.clone())));
-        events.push(("telco.network.signal_measured", json!({"dbm": -f64::from(rng.int_between(85, 115))})));
+    if subscriber.is_new() && day == subscriber.joins_on + 1 && rng.random_bool(0.5) {
+        events.push(("app.signed_in", json!({})));
+    }
+    // Usage is reported every ten days, which keeps the simulation short.
+    if (day + subscriber.number).is_multiple_of(10) {
+        let mb = (subscriber.month_mb / 3.0 * rng.between(0.7, 1.3)).round();
+        events.push(("data.used", json!({"mb": mb})));
+    }
+    if subscriber.persona == Persona::Prepaid {
+        events.extend(prepaid(world, subscriber, day, rng));
+    } else {
+        events.extend(late_payment(world, subscriber, day));
+    }
+    events.extend(complaints(world, subscriber, day));
+    events.extend(trips(world, subscriber, day));
+    events.extend(occasional(day, rng));
+    events
+}
+
+/// A top-up with an id that is unique for its customer.
+pub fn top_up(id: &str, amount: f64) -> [Event; 2] {
+    [
+        ("topup.completed", json!({"topup": id, "amount": amount})),
+        ("balance.changed", json!({"balance": amount})),
+    ]
+}
+
+/// The start of a prepaid bundle.
+pub fn bundle(ends_at: Timestamp) -> Event {
+    ("bundle.activated", json!({"ends_at": ends_at.to_string()}))
+}
+
+fn prepaid(world: &World, subscriber: &Subscriber, day: u32, rng: &mut Rng) -> Vec<Event> {
+    let mut events = Vec::new();
+    if day >= subscriber.dormant_from {
+        return events;
+    }
+    if subscriber.days_since_top_up(day) == 0 {
+        events.extend(top_up(&format!("t-{day}"), subscriber.top_up_amount));
+    } else if subscriber.days_since_top_up(day + 2) == 0 && rng.random_bool(0.25) {
+        events.push(("balance.changed", json!({"balance": rng.pick(&[0.15, 0.4, 0.85])})));
+    }
+    if subscriber.number.is_multiple_of(3) && (day + subscriber.number).is_multiple_of(28) {
+        events.push(bundle(world.bundle_end(day)));
+    }
+    events
+}
+
+fn late_payment(world: &World, subscriber: &Subscriber, day: u32) -> Option<Event> {
+    let days_overdue = (day + subscriber.number) % 30;
+    let due_on = day.checked_sub(days_overdue).filter(|due_on| *due_on >= subscriber.joins_on)?;
+    let mut rng = world.rng(subscriber.number, due_on, Stream::Bill);
+    let paid_after = rng.random_bool(0.03).then(|| rng.pick_weighted(&[(2, 60), (6, 25), (12, 15)]))?;
+    let bill = format!("B-{}", 100_000 + subscriber.number * 13 + due_on / 30);
+    if days_overdue == 0 {
+        return Some(("bill.overdue", json!({"bill": bill, "amount": subscriber.charges})));
+    }
+    (days_overdue == paid_after).then(|| ("bill.paid", json!({"bill": bill, "still_overdue": 0})))
+}
+
+fn complaints(world: &World, subscriber: &Subscriber, day: u32) -> Vec<Event> {
+    let complained =
+        |days_ago: u32| day.checked_sub(days_ago).is_some_and(|day| world.complains(subscriber.number, day));
+    let mut events = Vec::from_iter(complained(COMPLAINT_DAYS).then(|| ("complaint.closed", json!({}))));
+    if complained(0) {
+        let topic =
+            world.rng(subscriber.number, day, Stream::Complaint).pick(&["network", "bill", "contract"]);
+        events.push(("complaint.opened", json!({"topic": topic})));
+    }
+    events
+}
+
+fn trips(world: &World, subscriber: &Subscriber, day: u32) -> Vec<Event> {
+    // To find the trip that ends today, repeat the random draw of the day on which it started.
+    let started = |days_ago: u32| {
+        let mut rng = world.rng(subscriber.number, day.checked_sub(days_ago)?, Stream::Trip);
+        rng.random_bool(f64::from(subscriber.trips_per_year) / 730.0).then(|| rng.pick(&COUNTRIES))
+    };
+    let mut events = Vec::from_iter(started(TRIP_DAYS).map(|_| ("roaming.ended", json!({}))));
+    if let Some((country, minute, mb)) = started(0) {
+        let trip = format!("trip-{day}");
+        let data = json!({"trip": trip, "country": country, "price_per_minute": minute, "price_per_mb": mb});
+        events.push(("roaming.started", data));
+    }
+    events
+}
+
+fn occasional(day: u32, rng: &mut Rng) -> Vec<Event> {
+    let mut events = Vec::new();
+    if rng.random_bool(0.001) {
+        let call = |number| ("call.dropped", json!({"call": format!("call-{day}-{number}")}));
+        events.extend((0..rng.pick(&[1, 1, 2])).map(call));
     }
     if rng.random_bool(0.002) {
         let score = rng.pick_weighted(&[(10, 25), (9, 25), (8, 20), (6, 12), (3, 12), (0, 6)]);
-        events.push(("telco.nps.answered", json!({"score": score})));
+        events.push(("survey.answered", json!({"score": score})));
     }
     if rng.random_bool(0.001) {
-        let (brand, model) = rng.pick(&[("apple", "iPhone 16"), ("samsung", "Galaxy S25")]);
-        events.push(("telco.device.changed", json!({"brand": brand, "model": model, "supports_5g": true})));
+        let product = rng.pick(&["wireless charger", "phone case", "Bluetooth speaker"]);
+        events.push(("cart.updated", json!({"cart": format!("cart-{day}"), "product": product})));
     }
-    if rng.random_bool(0.002) {
-        events.push(("telco.usage.allowance_reached", json!({"percent": rng.pick(&[80, 100])})));
-    }
-    if rng.random_bool(0.002) {
-        events.push(("telco.basket.left", json!({"offer": rng.pick(&["data-m", "data-l", "unlimited"])})));
-    }
-    if rng.random_bool(0.0005) {
-        events.push(("telco.network.outage_ended", json!({"minutes": rng.int_between(30, 300)})));
-    }
-    if rng.random_bool(0.0005) {
-        events.push(("telco.shop.visited", json!({"shop": "Central Station"})));
-    }
-    let is_sports_fan = subscriber.persona == Persona::Streamer && subscriber.number.is_multiple_of(11);
-    if is_sports_fan && rng.random_bool(0.33) {
-        events.push(("telco.content.clip_watched", json!({"topic": "sports"})));
+    if rng.random_bool(0.001) {
+        // Two positions, minutes apart, show that the customer stays there.
+        events.extend(std::iter::repeat_n(("location.seen", json!({"lat": SHOP[0], "lon": SHOP[1]})), 2));
     }
     events
 }

@@ -1,9 +1,11 @@
 //! Simulates the days in order, advancing the node's clock with them.
+//!
+//! The clock moves only while the node has nothing in flight. Otherwise an attempt would be too old by the time it leaves the queue.
 
 use super::behaviour::Customer;
-use super::gateway::Gateway;
+use super::gateway::{Gateway, Inbox};
 use super::player::Player;
-use super::world::World;
+use super::world::{ROUND_MS, World};
 use super::{campaigns, playbook};
 use crate::client::Client;
 use crate::clock::Stopwatch;
@@ -11,8 +13,10 @@ use crate::error::Failure;
 use crate::interrupt::Interrupt;
 use crate::output::progress_bar;
 use ::playbook::Timestamp;
-use node::TestClock;
+use ::playbook::base::timestamp::DAY_MS;
+use node::{BackgroundNode, TestClock};
 use node_api::campaign::{CampaignAnswer, CampaignsAnswer};
+use node_api::job::{JobsAnswer, ScanAnswer, ScanState};
 use serde::Serialize;
 use serde::de::IgnoredAny;
 use serde_json::json;
@@ -21,14 +25,14 @@ use std::thread;
 use std::time::Duration;
 
 /// Every call waits for a flush of the store, and concurrent calls share one.
-const CONNECTIONS: usize = 40;
+const CONNECTIONS: usize = 24;
 /// The customers whose events are sent in one request.
-const BATCH_SIZE: usize = 100;
-const POLL_INTERVAL: Duration = Duration::from_millis(25);
+const BATCH_SIZE: usize = 200;
+const POLL_INTERVAL: Duration = Duration::from_millis(100);
 /// The experiment that runs only in the last days of the history.
 const SECOND_TEST: &str = "insurance-first";
-/// Customers with at least this monthly charge (EUR) are added to the audience `vip`.
-const VIP_CHARGES: f64 = 90.0;
+/// The period that "Needs attention" covers. Its few orders are all fulfilled, because one in a handful would count as an outage.
+const ATTENTION_MS: i64 = 8 * DAY_MS;
 
 /// A simulation and the node that it drives.
 pub struct History<'a> {
@@ -36,38 +40,45 @@ pub struct History<'a> {
     pub client: &'a Client,
     /// The node uses this clock or the system's, whichever is earlier.
     pub clock: &'a TestClock,
-    /// Waits until the node's jobs have caught up.
-    pub catch_up: &'a (dyn Fn(Duration) -> Result<(), String> + Sync),
+    pub node: &'a BackgroundNode,
+    pub interrupt: &'a Interrupt,
+}
+
+/// What really happened, for comparison with the node's reports.
+pub struct GroundTruth {
+    pub customers: Vec<Customer>,
+    pub declined_orders: u64,
 }
 
 type Work<'a> = dyn Fn(&mut Player<'_>, &mut [Customer]) -> Result<(), Failure> + Sync + 'a;
 
 impl History<'_> {
     /// Plays all days, and leaves the node on the system's clock.
-    pub fn play(&self, interrupt: &Interrupt) -> Result<Vec<Customer>, Failure> {
+    pub fn play(&self) -> Result<GroundTruth, Failure> {
         let History { world, client, .. } = *self;
-        let mut gateway = Gateway::start()
+        let mut gateway = Gateway::start(world.end.plus_ms(-ATTENTION_MS))
             .map_err(|error| Failure::Failed(format!("can't start the simulated gateway: {error}")))?;
         let mut customers: Vec<_> = (0..world.customers).map(|number| Customer::new(world, number)).collect();
         let progress = progress_bar(u64::from(world.days), "days");
         playbook::publish(client, world, Some(gateway.address))?;
+        playbook::add_voucher_codes(client, world)?;
         // Publishing it later instead would start a preflight, which costs as much as a month of visits.
         self.post("/v1/holds", &json!({"scope": "experiment", "id": SECOND_TEST, "reason": "starts later"}))?;
-        self.for_each_batch(&mut customers, 0, &|player, batch| {
-            interrupt.check()?;
-            player.register(batch)?;
-            let vips = batch
-                .iter()
-                .map(|customer| &customer.subscriber)
-                .filter(|subscriber| subscriber.charges >= VIP_CHARGES);
-            let ids: Vec<&str> = vips.map(|subscriber| subscriber.id.as_str()).collect();
-            if ids.is_empty() { Ok(()) } else { self.post("/v1/audiences/vip", &json!({"add": ids})) }
-        })?;
-        for day in (0..=world.days).take_while(|day| world.active_hours(*day)[0] < world.end) {
-            self.play_day(day, &mut customers, &mut gateway, interrupt)?;
+        for day in 0..=world.days {
+            for (round, start) in world.rounds(day).enumerate() {
+                if round == 0 {
+                    self.prepare_day(day, &mut customers)?;
+                }
+                self.play_round(day, round, start, &mut customers, &mut gateway)?;
+            }
+            // The learner runs on real time. Waiting makes it train at least once per simulated week, however fast the machine is.
+            if day % 7 == 6 {
+                self.wait_for_jobs()?;
+            }
             progress.set_position(day.into());
         }
-        self.advance_to(Timestamp::MAX);
+        self.advance_to(Timestamp::MAX)?;
+        self.wait_for_deliveries()?;
         // The second pass is for the jobs that read what the first has counted.
         self.wait_for_jobs()?;
         self.wait_for_jobs()?;
@@ -75,48 +86,61 @@ impl History<'_> {
         playbook::submit_price_change(client)?;
         campaigns::planned(world).iter().try_for_each(|run| self.post("/v1/campaigns", run))?;
         progress.finish_and_clear();
-        Ok(customers)
+        Ok(GroundTruth { customers, declined_orders: gateway.declined })
     }
 
-    fn play_day(
-        &self,
-        day: u32,
-        customers: &mut [Customer],
-        gateway: &mut Gateway,
-        interrupt: &Interrupt,
-    ) -> Result<(), Failure> {
-        let [morning, evening] = self.world.active_hours(day);
-        self.advance_to(morning);
+    /// Makes the imports of the night before a day.
+    fn prepare_day(&self, day: u32, customers: &mut [Customer]) -> Result<(), Failure> {
         if day == self.world.day_at(88) {
             self.client.delete::<IgnoredAny>(&format!("/v1/holds/experiment:{SECOND_TEST}"))?;
         }
-        if day.is_multiple_of(30) {
-            self.for_each_batch(customers, day, &|player, batch| player.import_scores(batch))?;
-        }
-        campaigns::starting_on(self.world, day).iter().try_for_each(|run| self.post("/v1/campaigns", run))?;
-        self.wait_for_campaigns(morning, interrupt)?;
-        let inboxes = gateway.take_inboxes();
-        let now = self.clock.clock();
-        let step = Duration::from_millis(evening.since_ms(morning) as u64) / self.world.customers;
+        let has_price_rise = day == self.world.day_at(45);
         self.for_each_batch(customers, day, &|player, batch| {
-            interrupt.check()?;
+            player.register(batch)?;
+            player.import_tags(batch)?;
+            if has_price_rise { player.import_price_rise(batch) } else { Ok(()) }
+        })
+    }
+
+    /// The node sends what has become due, and then the customers read it and act.
+    fn play_round(
+        &self,
+        day: u32,
+        round: usize,
+        start: Timestamp,
+        customers: &mut [Customer],
+        gateway: &mut Gateway,
+    ) -> Result<(), Failure> {
+        let previous = self.now();
+        self.advance_to(start)?;
+        self.wait_for_daily_entries(day, previous)?;
+        if round == 0 {
+            campaigns::starting_on(self.world, day)
+                .iter()
+                .try_for_each(|run| self.post("/v1/campaigns", run))?;
+            self.wait_for_campaigns()?;
+        }
+        self.advance_to(start.plus_ms(ROUND_MS))?;
+        let inboxes = gateway.take_inboxes();
+        let empty = Inbox::default();
+        self.for_each_batch(customers, day, &|player, batch| {
             batch.iter_mut().try_for_each(|customer| {
-                self.clock.advance(step);
-                let inbox = inboxes.get(&customer.subscriber.id).map_or(&[][..], Vec::as_slice);
-                player.play(customer, inbox, now())
+                let inbox = inboxes.get(&customer.subscriber.id).unwrap_or(&empty);
+                player.play(customer, round, inbox)
             })
-        })?;
-        // The learner runs on real time. Waiting makes it train at least once per simulated week, however fast the machine is.
-        if day % 7 == 6 { self.wait_for_jobs() } else { Ok(()) }
+        })
     }
 
     fn for_each_batch(&self, customers: &mut [Customer], day: u32, work: &Work<'_>) -> Result<(), Failure> {
         let batch_size = BATCH_SIZE.min(customers.len().div_ceil(CONNECTIONS));
         let batches = Mutex::new(customers.chunks_mut(batch_size));
         let next = || batches.lock().ok()?.next();
+        let History { world, client, interrupt, .. } = *self;
+        let now = self.now();
         let worker = || -> Result<(), Failure> {
             while let Some(batch) = next() {
-                let mut player = Player::new(self.world, self.client, day);
+                interrupt.check()?;
+                let mut player = Player::new(world, client, day, now);
                 work(&mut player, batch)?;
                 player.finish()?;
             }
@@ -130,26 +154,60 @@ impl History<'_> {
         })
     }
 
-    /// Waits until every round that is due has been evaluated and sent.
-    fn wait_for_campaigns(&self, now: Timestamp, interrupt: &Interrupt) -> Result<(), Failure> {
-        let is_busy = |run: &&CampaignAnswer| {
+    /// Waits for the scans of the journeys whose daily time has passed since `previous`.
+    fn wait_for_daily_entries(&self, day: u32, previous: Timestamp) -> Result<(), Failure> {
+        let now = self.now();
+        let times = self.world.playbook.journeys.daily_minutes().into_iter();
+        let due = times
+            .map(|minute| self.world.time(day, minute))
+            .filter(|at| previous < *at && *at <= now)
+            .count();
+        if due == 0 {
+            return Ok(());
+        }
+        let has_ended = |scan: &&ScanAnswer| {
+            scan.kind == "daily_entry"
+                && scan.started_at.0 >= now
+                && !matches!(scan.state, ScanState::Running)
+        };
+        self.wait_until("the daily entries of journeys", &|| {
+            Ok(self.client.get::<JobsAnswer>("/v1/jobs")?.scans.iter().flatten().filter(has_ended).count()
+                >= due)
+        })
+    }
+
+    /// Waits until every campaign round that is due has been evaluated and sent.
+    fn wait_for_campaigns(&self) -> Result<(), Failure> {
+        let now = self.now();
+        let is_busy = |run: &CampaignAnswer| {
             let is_due = run.next_start.as_ref().is_some_and(|start| start.0 <= now);
             run.state == "running" || run.job.is_some() || run.waiting > 0 || is_due
         };
+        self.wait_until("the campaigns", &|| {
+            Ok(!self.client.get::<CampaignsAnswer>("/v1/campaigns")?.campaigns.iter().any(is_busy))
+        })
+    }
+
+    fn wait_until(&self, subject: &str, is_done: &dyn Fn() -> Result<bool, Failure>) -> Result<(), Failure> {
         let stopwatch = Stopwatch::start();
-        loop {
-            let runs = self.client.get::<CampaignsAnswer>("/v1/campaigns")?;
-            let Some(run) = runs.campaigns.iter().find(is_busy) else { return Ok(()) };
+        while !is_done()? {
             if stopwatch.elapsed() > self.timeout() {
-                return Err(Failure::Failed(format!("the campaign {} did not finish: {run:?}", run.run)));
+                return Err(Failure::Failed(format!("{subject} did not finish on {}", self.now())));
             }
-            interrupt.check()?;
+            self.interrupt.check()?;
             thread::sleep(POLL_INTERVAL);
         }
+        Ok(())
+    }
+
+    /// Fires the timers that are due, and waits until every message and order has its result.
+    fn wait_for_deliveries(&self) -> Result<(), Failure> {
+        self.node.send_due(self.timeout()).map(drop).map_err(Failure::Failed)
     }
 
     fn wait_for_jobs(&self) -> Result<(), Failure> {
-        (self.catch_up)(self.timeout())
+        self.node
+            .catch_up(self.timeout())
             .map_err(|jobs| Failure::Failed(format!("the node's background jobs did not finish: {jobs}")))
     }
 
@@ -158,9 +216,15 @@ impl History<'_> {
         Duration::from_secs(120) + Duration::from_millis(100) * self.world.customers
     }
 
-    fn advance_to(&self, at: Timestamp) {
-        let ms = at.since_ms(self.clock.clock()());
-        self.clock.advance(Duration::from_millis(ms.try_into().unwrap_or(0)));
+    fn now(&self) -> Timestamp {
+        self.clock.clock()()
+    }
+
+    /// Moves the clock once nothing is in flight.
+    fn advance_to(&self, at: Timestamp) -> Result<(), Failure> {
+        self.wait_for_deliveries()?;
+        self.clock.advance(Duration::from_millis(at.since_ms(self.now()).try_into().unwrap_or(0)));
+        Ok(())
     }
 
     fn post(&self, path: &str, body: &impl Serialize) -> Result<(), Failure> {

@@ -1,152 +1,108 @@
-# The demo adds this file to the sample playbook. Its channels, holdouts, outcomes, explore and learning replace those of the sample.
+# The demo's tenant, data, policy and measurement. Its programmes are the recipes, and its other offers are in offers.yaml.
+edition: 2
+tenant: {zone: Europe/Berlin, currency: EUR}
+kpi: {active: clv}
 
 aliases:
   - {kind: phone, country: DE}
   - {kind: email}
 
+languages:
+  tag: language
+  words:
+    de: {why_this: "Warum:", told_before: "Schon angeboten:", "yes": ja, "no": nein}
+
 # Nothing leaves this machine: messages and orders are appended to files in the data directory.
 channels:
-  sms: {kind: file, path: "sent-sms.ndjson", to: {alias: phone}, cost: 0.04}
+  sms: {kind: file, path: "sent-sms.ndjson", to: t.phone, cost: 0.04}
   email: {kind: file, path: "sent-email.ndjson", to: {alias: email}, cost: 0.002}
   push: {kind: file, path: "sent-push.ndjson"}
+  calls: {kind: file, path: "sent-calls.ndjson", to: t.phone, cost: 2.5}
   crm: {kind: file, path: "sent-crm.ndjson"}
   charging: {kind: file, path: "sent-charging.ndjson"}
   shop: {kind: file, path: "sent-shop.ndjson"}
-  partners: {kind: file, path: "sent-partners.ndjson"}
   app: {kind: inbound}
   web: {kind: inbound}
   desk: {kind: inbound}
-  ivr: {kind: inbound}
+
+tags:
+  - {id: age, type: int, range: [0, 130]}
+  - {id: language, type: string}
+  - {id: city, type: string}
+  - {id: contract, type: enum, values: [prepaid, postpaid], reason: "your line is {{ value }}"}
+  - {id: tenure_months, type: int, text: months as a customer, reason: "you have been with us for {{ value }} months"}
+  - {id: monthly_charges, type: number, money: true, reason: "you spend {{ value }} EUR a month"}
+  - {id: data_gb, type: int, text: typical monthly data (GB), reason: "you use about {{ value }} GB a month"}
+  - {id: household_size, type: int, text: people in the household, reason: "there are {{ value }} of you at home"}
+  - {id: trips_per_year, type: int, text: trips abroad per year, reason: "you travel abroad {{ value }} times a year"}
+  - {id: phone_age_months, type: int, text: age of the phone (months), reason: "your phone is {{ value }} months old"}
+  - {id: top_app_category, type: enum, values: [video, music, games, news], text: most used apps, reason: "you mostly use your data for {{ value }}"}
+  - {id: fibre_available, type: bool, text: fibre at the address}
+  - {id: churn_risk, type: number, private: true, max_age: 45d}
+  - {id: open_complaints, type: int}
+  - {id: has_left, type: bool, text: contract has ended}
+
+events:
+  - {type: product.activated, data: {product: string}, updates: [{own: data.product}]}
+  - {type: complaint.opened, data: {topic: string}, updates: [{tag: open_complaints, add: 1}]}
+  - {type: complaint.closed, updates: [{tag: open_complaints, take: 1}]}
+  - {type: survey.answered, data: {score: int}}
+  - {type: contract.ended, updates: [{tag: has_left, set: "true"}]}
+
+orders:
+  - {id: add-subscription, to: crm, done_when: taken, data: {product: c.offer, price: c.price}}
+  - {id: ship-article, to: shop, done_when: taken, data: {article: c.offer, price: c.price}}
+
+caps:
+  - {id: marketing-week, match: "c.purpose == 'marketing'", limit: 3, window: {rolling: 7d}}
+
+quiet_hours:
+  - {match: "c.purpose == 'marketing'", local: ["21:00-08:00"]}
+
+suppress:
+  - {on: rejected, scope: offer, then: 90d}
+  - {on: accepted, scope: family, match: "c.group in ['plans', 'devices', 'loyalty']", then: 365d}
+
+pauses:
+  - {id: open-complaint, when: "t.open_complaints > 0"}
+  - {id: former-customer, when: t.has_left}
 
 # A few thousand customers need a large control group. With millions, 2 % are enough.
 holdouts:
   - {id: universal, share: 0.2, salt: u-2026}
 
 outcomes:
-  # The amount is a monthly price. Its worth is the margin of one year: a third of twelve payments.
-  - {id: purchase, on: telco.purchase.completed, amount: data.amount, worth: data.amount * 4}
-  - {id: churn, on: telco.contract.ended, better: less, worth: "-200"}
-  - {id: complaint, on: telco.complaint.opened, better: less}
-  - {id: nps, on: telco.nps.answered, amount: data.score, score: nps, within: 90d}
+  # The amount is the revenue of the first year, of which a third is margin.
+  - {id: purchase, on: purchase.completed, amount: data.amount, worth: data.amount / 3}
+  - {id: top-up, on: topup.completed, amount: data.amount, within: 7d}
+  - {id: churn, on: contract.ended, better: less, worth: "-200"}
+  - {id: complaint, on: complaint.opened, better: less}
+  - {id: nps, on: survey.answered, amount: data.score, score: nps, within: 90d}
 
 # A new tenant explores much at first, and trusts its priors little.
 explore: {start: 0.6, steady: 0.1, ramp: 60d}
 learning: {enabled: true, strength: 30}
 
 audiences:
-  - {id: young, title: "Under 30", match: "t.age < 30"}
-  - {id: families, title: "Families", match: "t.household_size >= 3"}
-  - {id: travellers, title: "Frequent travellers", match: "t.roaming_trips_365d >= 2"}
-  - {id: prepaid, title: "Prepaid", match: "t.contract == 'prepaid'"}
-  - {id: at-risk, title: "At risk of churn", match: "t.churn_risk >= 0.55"}
-  - {id: vip, title: "VIP customers", list: true}
+  - {id: young, title: Under 30, match: "t.age < 30"}
+  - {id: families, title: Families, match: "t.household_size >= 3"}
+  - {id: travellers, title: Frequent travellers, match: "t.trips_per_year >= 3"}
+  - {id: heavy-users, title: Heavy data users, match: "t.contract == 'postpaid' && t.data_gb >= 12"}
+  - {id: loyal, title: Customers for three years, match: "t.tenure_months >= 36"}
+  - {id: prepaid, title: Prepaid, match: "t.contract == 'prepaid'"}
+  - {id: at-risk, title: At risk of churn, match: "t.churn_risk >= 0.55"}
 
 segments:
   - {id: young, match: "in_audience('young')"}
   - {id: families, match: "in_audience('families')"}
   - {id: travellers, match: "in_audience('travellers')"}
   - {id: prepaid, match: "in_audience('prepaid')"}
-  - {id: at-risk, match: "in_audience('at-risk')"}
-  - {id: vip, match: "in_audience('vip')"}
   - {id: first-two-years, match: "t.tenure_months < 24"}
   - {id: long-standing, match: "t.tenure_months >= 24"}
 
 # The demo works offline, so the console serves its images. Real messages need full URLs.
 layouts:
   - {id: brand, logo: /console/assets/demo-logo.svg, footer: "Demo Mobile, 1 Example Street, Berlin"}
-
-offers:
-  - id: bonus-data
-    title: "Bonus data, 5 GB"
-    family: data-boost
-    group: promotion
-    price: 4.99
-    order: add-data
-    value: {clv: "20", cash_flow: "60", gross_adds: "0"}
-    prior: {default: 0.05}
-    rules: {applicable: "!owns('bonus-data')"}
-    channels: [sms]
-    content:
-      sms: {text: "5 GB of bonus data is now available for {{ price | money }} a month. You can find it in the app."}
-    variants:
-      - language: de
-        title: "Bonusdaten, 5 GB"
-        content:
-          sms: {text: "5 GB Bonusdaten gibt es jetzt für {{ price | money }} im Monat. Sie finden das Angebot in der App."}
-
-  - id: family-tv
-    title: "Family TV"
-    family: tv
-    group: promotion
-    price: 12.99
-    order: add-product
-    value: {clv: "52", cash_flow: "156", gross_adds: "0"}
-    prior: {default: 0.04}
-    rules: {eligible: "in_audience('families')", applicable: "!owns('family-tv')"}
-    channels: [email, sms, app]
-    content:
-      email:
-        layout: brand
-        subject: "TV for the whole family"
-        preheader: "Four screens, one price"
-        blocks:
-          - {image: /console/assets/demo-tv.svg, alt: "A film on three screens"}
-          - {heading: "Film night, in every room"}
-          - {text: "Hi {{ t.first_name | default: 'there' }}, watch films, series and children's TV on four devices, for {{ price | money }} a month."}
-          - {button: "Start watching", link: "https://mobile.example/tv"}
-      sms: {text: "Family TV: films, series and children's TV on four devices, for {{ price | money }} a month. Book it in the app."}
-      app:
-        title: "Family TV"
-        body: "Films, series and children's TV on four devices, for {{ price | money }} a month."
-        image: /console/assets/demo-tv.svg
-        button: "Add to my plan"
-    variants:
-      - language: de
-        title: "Familien-TV"
-        content:
-          email:
-            layout: brand
-            subject: "Fernsehen für die ganze Familie"
-            preheader: "Vier Bildschirme, ein Preis"
-            blocks:
-              - {image: /console/assets/demo-tv.svg, alt: "Ein Film auf drei Bildschirmen"}
-              - {heading: "Filmabend in jedem Zimmer"}
-              - {text: "Hallo {{ t.first_name | default: 'zusammen' }}, Filme, Serien und Kinder-TV gibt es jetzt auf vier Geräten, für {{ price | money }} im Monat."}
-              - {button: "Jetzt ansehen", link: "https://mobile.example/tv"}
-          sms: {text: "Familien-TV: Filme, Serien und Kinder-TV auf vier Geräten, für {{ price | money }} im Monat. In der App buchen."}
-          app:
-            title: "Familien-TV"
-            body: "Filme, Serien und Kinder-TV auf vier Geräten, für {{ price | money }} im Monat."
-            image: /console/assets/demo-tv.svg
-            button: "Jetzt buchen"
-
-  - id: travel-plus
-    title: "Travel Plus"
-    family: roaming-option
-    group: promotion
-    price: 9.99
-    order: add-product
-    value: {clv: "40", cash_flow: "120", gross_adds: "0"}
-    prior: {default: 0.04}
-    rules: {eligible: "in_audience('travellers')", applicable: "!owns('travel-plus')"}
-    channels: [sms, app]
-    content:
-      sms: {text: "Travel Plus: 10 GB in 90 countries for {{ price | money }} a month. Book it in the app."}
-      app:
-        title: "Travel Plus"
-        body: "10 GB in 90 countries for {{ price | money }} a month."
-        image: /console/assets/demo-travel.svg
-        button: "Add to my plan"
-    variants:
-      - language: de
-        title: "Reise Plus"
-        content:
-          sms: {text: "Reise Plus: 10 GB in 90 Ländern für {{ price | money }} im Monat. In der App buchen."}
-          app:
-            title: "Reise Plus"
-            body: "10 GB in 90 Ländern für {{ price | money }} im Monat."
-            image: /console/assets/demo-travel.svg
-            button: "Jetzt buchen"
 
 experiments:
   - id: call-to-action
@@ -160,7 +116,7 @@ experiments:
     until: FIRST_TEST_ENDS
     arms:
       - {id: find-it-in-the-app, share: 0.5}
-      - {id: reply-yes, share: 0.5, content: {bonus-data: {sms: {text: "Get 5 GB of bonus data for {{ price | money }} a month. Reply YES and it is yours."}}}}
+      - {id: reply-yes, share: 0.5, content: {bonus-data: {sms: {text: "Get 5 GB of bonus data every month, for {{ price | money }} a month. Reply YES and it is yours."}}}}
   - id: insurance-first
     salt: ins-1
     share: 0.5
@@ -170,4 +126,4 @@ experiments:
     until: SECOND_TEST_ENDS
     arms:
       - {id: current-ranking, share: 0.5}
-      - {id: insurance-boosted, share: 0.5, levers: [{group: protect, lever: 50}]}
+      - {id: insurance-boosted, share: 0.5, levers: [{group: protection, lever: 50}]}

@@ -2,33 +2,38 @@
 
 use super::behaviour::Customer;
 use super::events::{self, Event};
-use super::gateway::Message;
-use super::subscribers::Subscriber;
-use super::world::{Stream, World};
+use super::gateway::{Inbox, Message};
+use super::subscribers::{Persona, Subscriber};
+use super::world::World;
 use crate::client::Client;
 use crate::error::Failure;
 use crate::rng::Rng;
 use node_api::response::{ResponseReport, ResponseWord};
-use node_api::url::{customer_path, encode};
-use playbook::base::timestamp::{DAY_MS, Timestamp};
+use node_api::url::customer_path;
+use playbook::base::timestamp::{DAY_MS, MINUTE_MS, Timestamp};
 use serde::Deserialize;
 use serde::de::IgnoredAny;
 use serde_json::{Value, json};
 
 /// The daily probability that a customer uses an inbound channel.
-const VISIT_PROBABILITY: f64 = 0.06;
+const VISIT_PROBABILITY: f64 = 0.04;
 /// The channel and placement of a visit, with their weights.
-const VISITS: [((&str, &str), u32); 4] =
-    [(("app", "home_banner"), 60), (("web", "plans"), 20), (("desk", "call"), 15), (("ivr", "menu"), 5)];
+const VISITS: [((&str, &str), u32); 3] = [(("app", "home_banner"), 65), (("web", "plans"), 20), (CALL, 15)];
+const CALL: (&str, &str) = ("desk", "call");
 /// The probabilities that a message fails, and that a customer who reads a marketing text without interest replies STOP.
 const FAILURE_PROBABILITY: f64 = 0.02;
-const STOP_PROBABILITY: f64 = 0.025;
+const STOP_PROBABILITY: f64 = 0.01;
+/// The time between a customer's events in one round.
+const EVENT_INTERVAL_MS: i64 = 4 * MINUTE_MS;
+/// Enough for the highest target of the recipe `recharge-and-get` (EUR).
+const PROMPTED_TOP_UP: f64 = 30.0;
 
-/// Makes the calls of one batch of customers on one day.
+/// Makes the calls of one batch of customers at one time.
 pub struct Player<'a> {
     world: &'a World,
     client: &'a Client,
     day: u32,
+    now: Timestamp,
     /// Events that are sent together at the end.
     events: Vec<Value>,
 }
@@ -45,68 +50,87 @@ struct Item {
 }
 
 #[derive(Deserialize)]
-struct Receipt {
-    applied: bool,
-}
-
-#[derive(Deserialize)]
 struct Import {
     rejected: Vec<Value>,
 }
 
 impl<'a> Player<'a> {
-    pub fn new(world: &'a World, client: &'a Client, day: u32) -> Self {
-        Player { world, client, day, events: Vec::new() }
+    pub fn new(world: &'a World, client: &'a Client, day: u32, now: Timestamp) -> Self {
+        Player { world, client, day, now, events: Vec::new() }
     }
 
-    /// Creates the customers, with their addresses, their plan and four weeks of usage.
+    /// Creates the customers who join today, with their addresses, and their plan or last top-up.
     pub fn register(&mut self, batch: &[Customer]) -> Result<(), Failure> {
-        let world = self.world;
+        let (world, day) = (self.world, self.day);
         let subscribers = batch.iter().map(|customer| &customer.subscriber);
+        let joining = subscribers.filter(move |subscriber| subscriber.joins_on == day);
         self.import(
             "/v1/imports/consents",
-            subscribers.clone().flat_map(|subscriber| subscriber.consents(world)),
+            joining.clone().flat_map(|subscriber| subscriber.consents(world)),
         )?;
-        self.import("/v1/imports/tags", subscribers.clone().map(|subscriber| subscriber.tag_line(world)))?;
-        for subscriber in subscribers {
-            for address in subscriber.addresses() {
-                let path = customer_path(&subscriber.id, &format!("/aliases/{}", encode(&address)));
-                self.client.put::<IgnoredAny>(&path, &json!({}))?;
+        self.import("/v1/imports/tags", joining.clone().map(|subscriber| subscriber.tag_line(world)))?;
+        let aliases = |subscriber: &Subscriber| {
+            subscriber.addresses().map(|alias| json!({"customer": subscriber.id, "alias": alias}))
+        };
+        self.import("/v1/imports/aliases", joining.clone().flat_map(aliases))?;
+        for subscriber in joining {
+            if let Some((plan, _)) = subscriber.plan() {
+                self.record(subscriber, self.now, ("product.activated", json!({"product": plan})));
             }
-            if let Some(plan) = subscriber.plan() {
-                let product = json!({"offer": plan, "status": "active"});
-                self.record(subscriber, world.start(), ("tmf637.product", product));
-            }
-            let mut rng = world.rng(subscriber.number, 0, Stream::Usage);
-            for week in (1..=4).rev() {
-                let days_ago = 7 * week - (7 - subscriber.number % 7) % 7;
-                let at = world.start().plus_ms(-i64::from(days_ago) * DAY_MS);
-                self.record(subscriber, at, events::data_usage(subscriber, &mut rng));
+            if subscriber.persona == Persona::Prepaid && !subscriber.is_new() {
+                let at = self.now.plus_ms(-i64::from(subscriber.days_since_top_up(0) + 2) * DAY_MS);
+                events::top_up("t-earlier", subscriber.top_up_amount)
+                    .into_iter()
+                    .for_each(|event| self.record(subscriber, at, event));
             }
         }
         Ok(())
     }
 
-    /// Imports the scores that would otherwise expire.
-    pub fn import_scores(&self, batch: &[Customer]) -> Result<(), Failure> {
-        let lines = batch.iter().map(|customer| customer.subscriber.score_line(self.world, self.day));
-        self.import("/v1/imports/tags", lines)
+    /// Imports earlier usage, and once a month the scores that would otherwise expire.
+    pub fn import_tags(&self, batch: &[Customer]) -> Result<(), Failure> {
+        let subscribers = batch.iter().map(|customer| &customer.subscriber);
+        let usage = subscribers.clone().filter_map(|subscriber| subscriber.usage_line(self.world, self.day));
+        let scored =
+            subscribers.filter(|subscriber| self.day.is_multiple_of(30) && subscriber.joins_on < self.day);
+        self.import("/v1/imports/tags", usage.chain(scored.map(Subscriber::score_line)))
     }
 
-    /// Plays a customer's day at the time `at`.
-    pub fn play(&mut self, customer: &mut Customer, inbox: &[Message], at: Timestamp) -> Result<(), Failure> {
-        let mut events = customer.act(self.world, self.day);
-        if !customer.actual.has_left {
-            events.extend(events::on_day(self.world, &customer.subscriber, self.day));
-            let mut rng = self.world.rng(customer.subscriber.number, self.day, Stream::Responses);
-            if rng.random_bool(VISIT_PROBABILITY) {
-                events.extend(self.visit(customer, &mut rng)?);
-            }
-            for message in inbox {
-                events.extend(self.read_message(customer, message, &mut rng)?);
+    /// Imports the new prices, and then the list of the customers who must be told.
+    pub fn import_price_rise(&self, batch: &[Customer]) -> Result<(), Failure> {
+        let line = |customer: &Customer| customer.subscriber.price_rise_line(self.world, self.day);
+        let lines =
+            Vec::from_iter(batch.iter().filter(|customer| !customer.actual.has_left).filter_map(line));
+        let ids = Vec::from_iter(lines.iter().map(|line| line["customer"].clone()));
+        self.import("/v1/imports/tags", lines.into_iter())?;
+        if !ids.is_empty() {
+            self.client.post::<IgnoredAny>("/v1/audiences/price-rise", &json!({"add": ids}))?;
+        }
+        Ok(())
+    }
+
+    /// Plays one round of a customer's day.
+    pub fn play(&mut self, customer: &mut Customer, round: usize, inbox: &Inbox) -> Result<(), Failure> {
+        let (world, day) = (self.world, self.day);
+        let rng = &mut world.response_rng(customer.subscriber.number, day, round);
+        let mut events = Vec::new();
+        for order in &inbox.orders {
+            // A journey's later orders, such as a call-back, also name the offer that was accepted.
+            let offer = order.offer.as_deref().and_then(|id| world.playbook.offer(id));
+            if let Some(offer) = offer.filter(|offer| offer.order().is_some_and(|id| **id == *order.order)) {
+                events.extend(customer.receive(world, day, offer, order.data["price"].as_f64()));
             }
         }
-        events.into_iter().for_each(|event| self.record(&customer.subscriber, at, event));
+        for message in &inbox.messages {
+            events.extend(self.read_message(customer, message, rng)?);
+        }
+        if round == World::active_round(customer.subscriber.number) && day >= customer.subscriber.joins_on {
+            events.extend(customer.act(world, day));
+            if !customer.actual.has_left {
+                self.use_phone(customer, rng)?;
+            }
+        }
+        events.into_iter().for_each(|event| self.record(&customer.subscriber, self.now, event));
         Ok(())
     }
 
@@ -116,11 +140,32 @@ impl<'a> Player<'a> {
         self.import("/v1/events", events.into_iter())
     }
 
-    fn visit(&self, customer: &mut Customer, rng: &mut Rng) -> Result<Option<Event>, Failure> {
-        let (channel, placement) = rng.pick_weighted(&VISITS);
-        // Banners are for marketing. A caller may get a service action instead.
-        let purpose = matches!(channel, "app" | "web").then_some("marketing");
-        let request = json!({"channel": channel, "placement": placement, "purpose": purpose, "limit": 1});
+    fn use_phone(&mut self, customer: &Customer, rng: &mut Rng) -> Result<(), Failure> {
+        let events = events::on_day(self.world, &customer.subscriber, self.day);
+        let mut at = self.now.plus_ms(-EVENT_INTERVAL_MS * events.len() as i64);
+        for event in events {
+            self.record(&customer.subscriber, at, event);
+            at = at.plus_ms(EVENT_INTERVAL_MS);
+        }
+        if customer.calls_to_cancel(self.day) {
+            // After a rejection, the agent asks for a better offer.
+            if self.visit(customer, CALL, rng)? == Some(ResponseWord::Rejected) {
+                self.visit(customer, CALL, rng)?;
+            }
+        } else if rng.random_bool(VISIT_PROBABILITY) {
+            self.visit(customer, rng.pick_weighted(&VISITS), rng)?;
+        }
+        Ok(())
+    }
+
+    /// Returns the response to the best offer, if there is one.
+    fn visit(
+        &self,
+        customer: &Customer,
+        (channel, placement): (&str, &str),
+        rng: &mut Rng,
+    ) -> Result<Option<ResponseWord>, Failure> {
+        let request = json!({"channel": channel, "placement": placement, "limit": 1});
         let path = customer_path(&customer.subscriber.id, "/decisions");
         let decision = self.client.post::<Decision>(&path, &request)?;
         let Some(offer) = decision.items.first().and_then(|item| self.world.playbook.offer(&item.offer))
@@ -133,8 +178,8 @@ impl<'a> Player<'a> {
         if channel == "desk" && response == ResponseWord::Rejected {
             report.reason = Some(rng.pick(&["too expensive", "no need", "bad timing"]).to_owned());
         }
-        let is_accepted = self.report(customer, &report)? && response == ResponseWord::Accepted;
-        Ok(if is_accepted { customer.accept(offer) } else { None })
+        self.client.post::<IgnoredAny>(&customer_path(&customer.subscriber.id, "/responses"), &report)?;
+        Ok(Some(response))
     }
 
     /// Reports only the last status of a message, which implies the earlier ones.
@@ -143,36 +188,45 @@ impl<'a> Player<'a> {
         customer: &mut Customer,
         message: &Message,
         rng: &mut Rng,
-    ) -> Result<Option<Event>, Failure> {
+    ) -> Result<Vec<Event>, Failure> {
         let offer = self.world.playbook.offer(&message.offer);
         let channel = message.channel.as_str();
-        let response = if rng.random_bool(FAILURE_PROBABILITY) {
+        let text = message.content["text"].as_str().unwrap_or_default();
+        let mut response = if rng.random_bool(FAILURE_PROBABILITY) {
             ResponseWord::Failed
-        } else if !rng.random_bool(if channel == "sms" { 0.7 } else { 0.4 }) {
-            ResponseWord::Delivered
-        } else {
-            let text = message.content["text"].as_str().unwrap_or_default();
+        } else if rng.random_bool(if channel == "sms" { 0.8 } else { 0.45 }) {
             let response = offer.map(|offer| customer.respond(offer, channel, text, rng));
             response.filter(|response| *response != ResponseWord::Ignored).unwrap_or(ResponseWord::Seen)
+        } else {
+            ResponseWord::Delivered
         };
+        let mut events = Vec::new();
+        let mut reply = None;
+        match (response, offer) {
+            (ResponseWord::Accepted, Some(offer)) if offer.accepted_by().is_some() => {
+                response = ResponseWord::Seen;
+                events.extend(events::top_up(&message.contact_id, PROMPTED_TOP_UP));
+            }
+            (ResponseWord::Seen, Some(_)) if channel == "sms" && rng.random_bool(STOP_PROBABILITY) => {
+                reply = Some("STOP")
+            }
+            (ResponseWord::Seen, None) if message.offer == "abandoned-cart" => {
+                events = customer.reconsider_cart(rng)
+            }
+            (ResponseWord::Seen, None) if text.contains("recommend us") => {
+                reply = Some(rng.pick(&["10", "9", "8", "4"]))
+            }
+            _ => {}
+        }
         let id = Some(message.contact_id.clone());
         let report =
             ResponseReport { contact_id: id.clone(), response_id: id, ..ResponseReport::new(response) };
-        let is_accepted = self.report(customer, &report)? && response == ResponseWord::Accepted;
-        let is_annoyed = channel == "sms" && offer.is_some() && response == ResponseWord::Seen;
-        if is_annoyed && rng.random_bool(STOP_PROBABILITY) {
-            let reply = json!({"reply_id": message.contact_id, "channel": channel, "text": "STOP"});
+        self.client.post::<IgnoredAny>(&customer_path(&message.customer, "/responses"), &report)?;
+        if let Some(text) = reply {
+            let reply = json!({"reply_id": message.contact_id, "channel": channel, "text": text});
             self.client.post::<IgnoredAny>(&customer_path(&message.customer, "/replies"), &reply)?;
         }
-        Ok(offer.filter(|_| is_accepted).and_then(|offer| customer.accept(offer)))
-    }
-
-    /// Reports a response, and returns whether the node applied it. Late and repeated responses are not applied.
-    fn report(&self, customer: &Customer, report: &ResponseReport) -> Result<bool, Failure> {
-        Ok(self
-            .client
-            .post::<Receipt>(&customer_path(&customer.subscriber.id, "/responses"), report)?
-            .applied)
+        Ok(events)
     }
 
     fn record(&mut self, subscriber: &Subscriber, at: Timestamp, (kind, data): Event) {

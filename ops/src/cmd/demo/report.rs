@@ -1,24 +1,28 @@
-//! The demo's output: the measured and the true lift, and the console's address.
+//! The demo's output: what was sent and ordered, the measured and the true lift, and the console's address.
 
-use super::behaviour::{Customer, Outcomes};
+use super::behaviour::Outcomes;
+use super::history::GroundTruth;
 use super::world::World;
 use crate::client::Client;
 use crate::error::Failure;
 use crate::output::{Table, format_count};
-use node_api::report::ResultsAnswer;
+use node_api::attention::AttentionAnswer;
+use node_api::report::{KpisAnswer, ResultsAnswer};
 use std::path::Path;
 
 /// Compares the node's report on the universal holdout with the simulation's ground truth.
-pub fn summary(client: &Client, world: &World, customers: &[Customer]) -> Result<String, Failure> {
+pub fn summary(client: &Client, world: &World, truth: &GroundTruth) -> Result<String, Failure> {
+    let customers = &truth.customers;
     let report = client.get::<ResultsAnswer>("/v1/reports/experiment/universal")?;
     let purchases = customers.iter().map(|customer| u64::from(customer.actual.purchases)).sum();
     let cancellations = customers.iter().filter(|customer| customer.actual.has_left).count() as u64;
     let totals = format!(
-        "Simulated {} customers from {} until now, with {} purchases and {} cancellations.",
+        "Simulated {} customers from {} until now, with {} purchases and {} cancellations.\n{}",
         format_count(world.customers.into()),
         world.date(0),
         format_count(purchases),
         format_count(cancellations),
+        operations(client, world, truth.declined_orders)?,
     );
     let treated = report.groups.iter().find(|group| Some(&group.id) != report.against.as_ref());
     let Some(treated) = treated else { return Ok(totals) };
@@ -66,6 +70,38 @@ pub fn summary(client: &Client, world: &World, customers: &[Customer]) -> Result
          Rapport measured this against a control group. The true effect is known only because the customers are simulated.",
         table.indented(2)
     ))
+}
+
+/// The messages and orders, with everything that went wrong.
+fn operations(client: &Client, world: &World, declined_orders: u64) -> Result<String, Failure> {
+    let kpis = client.get::<KpisAnswer>(&format!("/v1/kpis?by=origin&from={}", world.date(0)))?;
+    let has_reached_customers = |journey: &str| {
+        let origin = format!("journey:{journey}/");
+        kpis.items.iter().any(|step| step.id.starts_with(&origin) && step.sent + step.offered > 0)
+    };
+    let journeys = Vec::from_iter(world.playbook.journeys.iter().map(|journey| &*journey.id));
+    let (active, idle): (Vec<&str>, Vec<&str>) = journeys.iter().partition(|id| has_reached_customers(id));
+    let mut lines = vec![
+        format!(
+            "Rapport sent {} messages, and {} of its {} journeys reached customers.",
+            format_count(kpis.total.sent),
+            active.len(),
+            journeys.len()
+        ),
+        format!(
+            "It placed {} orders, of which {} failed; the simulated CRM declined {}.",
+            format_count(kpis.total.orders),
+            kpis.total.failed_orders,
+            declined_orders
+        ),
+    ];
+    if !idle.is_empty() {
+        lines.push(format!("Journeys that reached nobody yet: {}.", idle.join(", ")));
+    }
+    for item in &client.get::<AttentionAnswer>("/v1/attention")?.items {
+        lines.push(format!("Needs attention: {}: {}.", item.subject(), item.problem(format_count)));
+    }
+    Ok(lines.join("\n"))
 }
 
 /// The last lines of the output.

@@ -3,9 +3,16 @@
 //! All of it is a function of the seed and the customer's number.
 
 use super::world::{Stream, World};
-use crate::rng::Rng;
 use playbook::base::timestamp::{DAY_MS, Timestamp};
-use serde_json::{Map, Value, json};
+use serde_json::{Value, json};
+
+/// The README sends its readers to this customer, whose page should show personal offers with any seed.
+const README_CUSTOMER: u32 = 23;
+/// The days over which earlier usage is imported.
+const USAGE_IMPORT_DAYS: u32 = 60;
+/// The data allowances of the postpaid plans (MB).
+const PLANS: [(&str, f64); 4] =
+    [("plan-s", 8_000.0), ("plan-m", 20_000.0), ("plan-l", 40_000.0), ("plan-xl", 80_000.0)];
 
 /// A type of customer, which determines both the tags and the hidden preferences.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -40,6 +47,14 @@ pub struct Subscriber {
     pub charges: f64,
     /// The score from 0 to 1 that the operator knows. The real risk grows with it.
     pub churn_risk: f64,
+    /// The day on which the line is activated; 0 for an existing customer.
+    pub joins_on: u32,
+    pub trips_per_year: u32,
+    /// The usual top-up of a prepaid customer (EUR).
+    pub top_up_amount: f64,
+    /// The day from which a prepaid customer no longer tops up.
+    pub dormant_from: u32,
+    top_up_interval_days: u32,
     tenure: u32,
     monthly_term: bool,
     marketing: MarketingConsent,
@@ -83,7 +98,8 @@ impl Subscriber {
     /// Generates subscriber `number` from the world's seed.
     pub fn new(world: &World, number: u32) -> Self {
         let mut rng = world.rng(number, 0, Stream::Profile);
-        let persona = rng.pick_weighted(&PERSONAS);
+        let is_typical = number != README_CUSTOMER;
+        let persona = if is_typical { rng.pick_weighted(&PERSONAS) } else { Persona::Family };
         let (age, month_mb, charges) = match persona {
             Persona::Streamer => {
                 (rng.int_between(18, 34), rng.between(12_000.0, 60_000.0), rng.between(25.0, 60.0))
@@ -106,6 +122,8 @@ impl Subscriber {
         };
         let monthly_term = rng.random_bool(0.45);
         let risk = rng.between(0.02, 0.5) + if monthly_term { 0.25 } else { 0.0 };
+        let joins_on =
+            if is_typical && rng.random_bool(0.05) { rng.int_between(0, world.days - 1) } else { 0 };
         Subscriber {
             number,
             id: World::customer_id(number),
@@ -113,11 +131,20 @@ impl Subscriber {
             persona,
             month_mb: month_mb.round(),
             charges: (charges * 10.0).round() / 10.0,
-            tenure: rng.int_between(0, 96),
-            churn_risk: (risk * 100.0).round() / 100.0,
+            joins_on,
+            trips_per_year: if persona == Persona::Traveller {
+                rng.int_between(3, 10)
+            } else {
+                rng.pick(&[0, 0, 1])
+            },
+            top_up_amount: rng.pick(&[5.0, 10.0, 15.0, 20.0]),
+            dormant_from: rng.int_between(0, 400),
+            top_up_interval_days: rng.pick(&[9, 13, 13, 24]),
+            tenure: if joins_on > 0 { 0 } else { rng.int_between(1, 96) },
+            churn_risk: if is_typical { (risk * 100.0).round() / 100.0 } else { 0.02 },
             monthly_term,
-            marketing: rng.pick_weighted(&MARKETING),
-            profiling: rng.random_bool(0.9),
+            marketing: if is_typical { rng.pick_weighted(&MARKETING) } else { MarketingConsent::AllChannels },
+            profiling: !is_typical || rng.random_bool(0.9),
             age,
         }
     }
@@ -127,170 +154,87 @@ impl Subscriber {
         [format!("+49161{}", 1_000_000 + self.number), format!("{}@example.com", self.id)]
     }
 
-    /// The postpaid plan that the customer owns at the start. Many have outgrown it, and some seniors pay for too much.
-    pub fn plan(&self) -> Option<&'static str> {
-        let plans = [(45_000.0, "data-xl"), (27_000.0, "data-l"), (16_000.0, "data-m"), (0.0, "data-s")];
-        let (_, plan) = plans.into_iter().find(|(from_mb, _)| self.month_mb >= *from_mb)?;
-        let is_oversized = self.persona == Persona::Senior && self.charges >= 55.0;
-        (self.persona != Persona::Prepaid).then_some(if is_oversized { "data-m" } else { plan })
+    /// Whether the line is activated during the simulation.
+    pub fn is_new(&self) -> bool {
+        self.joins_on > 0
+    }
+
+    /// The days since a prepaid customer's last regular top-up.
+    pub fn days_since_top_up(&self, day: u32) -> u32 {
+        (day + self.number) % self.top_up_interval_days
+    }
+
+    /// The postpaid plan at the start, and its data allowance. Some customers have outgrown it.
+    pub fn plan(&self) -> Option<(&'static str, f64)> {
+        let headroom = 0.7 + f64::from(self.number % 11) * 0.14;
+        let plan = PLANS.into_iter().find(|(_, allowance)| *allowance >= self.month_mb * headroom);
+        (self.persona != Persona::Prepaid).then(|| plan.unwrap_or(PLANS[3]))
     }
 
     /// The line of the first import of tags.
     pub fn tag_line(&self, world: &World) -> Value {
-        let mut rng = world.rng(self.number, 0, Stream::Tags);
-        let mut tags = self.personal_tags(&mut rng);
-        tags.extend(self.contract_tags(world, &mut rng));
-        tags.extend(self.device_tags(&mut rng));
-        tags.extend(self.history_tags(world, &mut rng));
-        self.line(tags)
-    }
-
-    /// The line of the monthly import of tags that expire.
-    pub fn score_line(&self, world: &World, day: u32) -> Value {
-        let mut rng = world.rng(self.number, 0, Stream::Scores);
-        self.line(vec![
-            ("churn_risk", self.churn_risk.into()),
-            ("clv", (self.charges * rng.between(12.0, 40.0)).round().into()),
-            ("price_sensitivity", ((rng.between(0.1, 0.9) * 100.0).round() / 100.0).into()),
-            ("device_age_months", (rng.int_between(1, 54) + day / 30).into()),
-        ])
-    }
-
-    fn line(&self, tags: Vec<(&'static str, Value)>) -> Value {
-        let set: Map<String, Value> = tags.into_iter().map(|(tag, value)| (tag.to_owned(), value)).collect();
-        json!({"customer": self.id, "source": "crm", "set": set})
-    }
-
-    fn personal_tags(&self, rng: &mut Rng) -> Vec<(&'static str, Value)> {
-        let family = self.persona == Persona::Family;
-        vec![
-            ("first_name", self.name.into()),
-            ("age", self.age.into()),
-            ("senior", (self.age >= 65).into()),
-            ("student", (self.age < 27 && rng.random_bool(0.3)).into()),
-            ("partner", (family && rng.random_bool(0.8) || rng.random_bool(0.3)).into()),
-            ("dependents", (family || rng.random_bool(0.1)).into()),
-            ("household_size", if family { rng.int_between(3, 5) } else { rng.int_between(1, 2) }.into()),
-            ("language", rng.pick_weighted(&[("de", 40), ("en", 60)]).into()),
-            (
-                "preferred_channel",
-                rng.pick_weighted(&[("app", 40), ("sms", 25), ("email", 20), ("push", 15)]).into(),
-            ),
-            ("home_city", rng.pick(&["Berlin", "Hamburg", "Köln", "Leipzig", "München", "Essen"]).into()),
-            ("fiber_available", rng.random_bool(0.4).into()),
-            ("coverage_5g_home", rng.random_bool(0.7).into()),
-        ]
-    }
-
-    fn contract_tags(&self, world: &World, rng: &mut Rng) -> Vec<(&'static str, Value)> {
-        let mut tags = vec![
-            ("contract", if self.persona == Persona::Prepaid { "prepaid" } else { "postpaid" }.into()),
-            ("tenure_months", self.tenure.into()),
-            ("monthly_charges", self.charges.into()),
-            ("total_charges", (self.charges * f64::from(self.tenure)).round().into()),
-            ("phone_service", true.into()),
-            ("phone_lines", if rng.random_bool(0.4) { "several" } else { "one" }.into()),
-            ("mobile_lines", if self.persona == Persona::Family { rng.int_between(2, 4) } else { 1 }.into()),
-            ("credit_class", rng.pick_weighted(&[("a", 50), ("b", 30), ("c", 15), ("d", 5)]).into()),
-        ];
-        if self.persona == Persona::Prepaid {
-            return tags;
-        }
-        let term = if self.monthly_term { "monthly" } else { rng.pick(&["one_year", "two_year"]) };
-        let payment_methods = [
-            ("direct_debit", 50),
-            ("bank_transfer", 15),
-            ("credit_card", 15),
-            ("paypal", 10),
-            ("electronic_check", 10),
-        ];
-        let internet = match self.persona {
-            Persona::Family => "fiber",
-            _ => rng.pick_weighted(&[("none", 50), ("dsl", 35), ("fiber", 15)]),
+        let rng = &mut world.rng(self.number, 0, Stream::Tags);
+        let is_prepaid = self.persona == Persona::Prepaid;
+        let born_on = world.date(0).plus(-((self.age * 365 + self.age / 4 + rng.int_between(1, 364)) as i32));
+        let categories: &[&str] = match self.persona {
+            Persona::Streamer => &["video", "video", "music", "games"],
+            Persona::Senior | Persona::Professional => &["news", "news", "video"],
+            _ => &["video", "music", "games", "news"],
         };
-        tags.extend([
-            ("contract_term", term.into()),
-            ("payment_method", rng.pick_weighted(&payment_methods).into()),
-            ("paperless_billing", rng.random_bool(0.7).into()),
-            ("data_allowance_mb", (self.month_mb * rng.between(1.2, 2.1)).round().into()),
-            ("internet_service", internet.into()),
-            ("streaming_tv", (internet != "none" && rng.random_bool(0.5)).into()),
-            ("streaming_movies", (internet != "none" && rng.random_bool(0.5)).into()),
-            ("tech_support", rng.random_bool(0.3).into()),
-            ("online_security", rng.random_bool(0.3).into()),
-        ]);
-        if !self.monthly_term {
-            let ends_at = world.end.plus_ms(i64::from(rng.int_between(10, 600)) * DAY_MS);
-            tags.push(("contract_end_at", ends_at.to_string().into()));
+        let is_german = self.number != README_CUSTOMER && rng.random_bool(0.2);
+        let mut tags = json!({
+            "first_name": self.name,
+            "phone": self.addresses()[0],
+            "age": self.age,
+            "born_on": format!("{born_on}T00:00:00Z"),
+            "language": if is_german { "de" } else { "en" },
+            "city": rng.pick(&["Berlin", "Hamburg", "Köln", "Leipzig", "München", "Essen"]),
+            "household_size": if self.persona == Persona::Family { rng.int_between(3, 5) } else { rng.int_between(1, 2) },
+            "fibre_available": rng.random_bool(0.4),
+            "contract": if is_prepaid { "prepaid" } else { "postpaid" },
+            "tenure_months": self.tenure,
+            "monthly_charges": self.charges,
+            "data_gb": (self.month_mb / 1_000.0).ceil() as u32,
+            "trips_per_year": self.trips_per_year,
+            "phone_age_months": rng.int_between(1, 48),
+            "top_app_category": rng.pick(categories),
+            "churn_risk": self.churn_risk,
+        });
+        if let Some((_, allowance)) = self.plan() {
+            tags["data_allowance_mb"] = allowance.into();
         }
-        tags
+        if !is_prepaid && !self.monthly_term {
+            let days_left = if self.is_new() { self.joins_on + 730 } else { rng.int_between(20, 730) };
+            tags["contract_ends_at"] = format!("{}T00:00:00Z", world.date(days_left)).into();
+        }
+        self.line(&tags)
     }
 
-    fn device_tags(&self, rng: &mut Rng) -> Vec<(&'static str, Value)> {
-        let (brand, model, os) = rng.pick_weighted(&[
-            (("samsung", "Galaxy S22", "android"), 35),
-            (("apple", "iPhone 13", "ios"), 35),
-            (("google", "Pixel 7", "android"), 10),
-            (("xiaomi", "12T", "android"), 12),
-            (("nokia", "2660", "other"), if self.persona == Persona::Senior { 40 } else { 1 }),
-        ]);
-        vec![
-            ("device_brand", brand.into()),
-            ("device_model", model.into()),
-            ("device_os", os.into()),
-            ("device_5g", (os != "other").into()),
-        ]
+    /// The line with three months of earlier usage, if it is imported on this day. A gradual import spreads the personal plans over time.
+    pub fn usage_line(&self, world: &World, day: u32) -> Option<Value> {
+        (!self.is_new() && day == 1 + self.number % USAGE_IMPORT_DAYS).then(|| {
+            let mut rng = world.rng(self.number, day, Stream::Tags);
+            let month = |month: u32| {
+                (format!("usage_mb_month_{month}"), (self.month_mb * rng.between(0.85, 1.15)).round())
+            };
+            self.line(&(1..=3).map(month).collect())
+        })
     }
 
-    /// Tags that describe the months before the demo. Windowed counts expire, so [`super::events`] has to renew them.
-    fn history_tags(&self, world: &World, rng: &mut Rng) -> Vec<(&'static str, Value)> {
-        let days_ago = |days: u32| Value::from(days_before(world, days).to_string());
-        let mut month = || (self.month_mb * rng.between(0.7, 1.2)).round();
-        let mut tags = vec![
-            ("usage_mb_month_1", month().into()),
-            ("usage_mb_month_2", month().into()),
-            ("usage_mb_month_3", month().into()),
-        ];
-        match self.persona {
-            Persona::Prepaid => tags.push(("balance", rng.pick(&[0.5, 4.0, 12.0, 25.0, 65.0]).into())),
-            Persona::Traveller => {
-                let zones = ["eu", "europe", "north_america", "gulf", "asia", "world"];
-                tags.extend([
-                    ("roaming_trips_365d", rng.int_between(2, 12).into()),
-                    ("stay_days", rng.pick(&[1, 6, 15]).into()),
-                    ("roaming_zone", rng.pick(&zones).into()),
-                    ("roaming_mb_30d", rng.int_between(200, 4_000).into()),
-                ]);
-            }
-            Persona::Streamer => tags.push(("sports_clips_30d", rng.int_between(0, 30).into())),
-            _ => {}
-        }
-        if self.persona != Persona::Prepaid {
-            tags.push(("online_backup", rng.random_bool(0.3).into()));
-            tags.push(("device_protection", rng.random_bool(0.3).into()));
-            tags.push(("phone_service", (!rng.random_bool(0.1)).into()));
-        }
-        let rare = [
-            (0.05, vec![("complaints_90d", rng.int_between(1, 4).into())]),
-            (0.10, vec![("dropped_calls_30d", rng.int_between(1, 12).into())]),
-            (0.05, vec![("outage_min_30d", rng.int_between(30, 300).into())]),
-            (0.20, vec![("shop_visits_90d", rng.int_between(1, 3).into())]),
-            (0.05, vec![("basket_offer", "data-l".into()), ("basket_left_at", days_ago(4))]),
-            (
-                0.05,
-                vec![
-                    ("bill_open", true.into()),
-                    ("bill_due_at", days_ago(7)),
-                    ("last_bill_amount", self.charges.into()),
-                ],
-            ),
-        ];
-        tags.extend(
-            rare.into_iter()
-                .filter(|(share, _)| rng.random_bool(*share))
-                .flat_map(|(_, rare_tags)| rare_tags),
-        );
-        tags
+    /// The line of the monthly import of scores, which expire.
+    pub fn score_line(&self) -> Value {
+        self.line(&json!({"churn_risk": self.churn_risk}))
+    }
+
+    /// The line that announces a higher price, which some long-standing customers of the smallest plan get.
+    pub fn price_rise_line(&self, world: &World, day: u32) -> Option<Value> {
+        let from = format!("{}T00:00:00Z", world.date(day + 42));
+        (self.plan() == Some(PLANS[0]) && self.tenure >= 60)
+            .then(|| self.line(&json!({"new_price": self.charges + 2.0, "new_price_from": from})))
+    }
+
+    fn line(&self, tags: &Value) -> Value {
+        json!({"customer": self.id, "source": "crm", "set": tags})
     }
 
     /// The lines of an import of consents. There are none for a customer who was never asked.
@@ -321,6 +265,9 @@ impl Subscriber {
             record("profiling", "any", "granted", consent_age_days);
         } else if rng.random_bool(0.5) {
             record("profiling", "any", "denied", consent_age_days);
+        }
+        if self.profiling && rng.random_bool(0.4) {
+            record("location", "any", "granted", consent_age_days);
         }
         records
     }

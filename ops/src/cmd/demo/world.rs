@@ -4,10 +4,12 @@ use crate::rng::Rng;
 use playbook::Playbook;
 use playbook::arms::find_global_holdout;
 use playbook::base::day::Day;
-use playbook::base::timestamp::Timestamp;
+use playbook::base::timestamp::{MINUTE_MS, Timestamp};
 
-/// Customers are active between these local times, which avoids the playbook's quiet hours.
-const ACTIVE_HOURS: [&str; 2] = ["09:00", "20:00"];
+/// The clock stands still while anything is in flight, so a day is played in rounds. They begin at these minutes after midnight.
+const ROUND_MINUTES: [u16; 4] = [10 * 60, 13 * 60, 16 * 60, 19 * 60];
+/// The time from the beginning of a round, when the node sends what is due, until customers act.
+pub const ROUND_MS: i64 = 20 * MINUTE_MS;
 
 /// One simulation. Its days are numbered from 0, and day `days` is today.
 pub struct World {
@@ -30,10 +32,10 @@ pub struct World {
 pub enum Stream {
     Profile,
     Tags,
-    Scores,
     Consents,
     Preferences,
     Usage,
+    Bill,
     Complaint,
     Trip,
     Purchase,
@@ -70,7 +72,7 @@ impl World {
 
     /// When the simulation begins.
     pub fn start(&self) -> Timestamp {
-        self.active_hours(0)[0]
+        self.time(0, 0)
     }
 
     /// The date of a day, which may be in the future.
@@ -83,17 +85,36 @@ impl World {
         self.days * percent / 100
     }
 
-    /// When a day's activity begins and ends, but no later than `end`.
-    pub fn active_hours(&self, day: u32) -> [Timestamp; 2] {
-        ACTIVE_HOURS.map(|time| {
-            let at = Timestamp::parse_in(&format!("{}T{time}", self.date(day)), &self.playbook.tenant.zone);
-            at.map_or(self.end, |at| at.min(self.end))
-        })
+    /// The beginnings of a day's rounds, as far as they are in the past.
+    pub fn rounds(&self, day: u32) -> impl Iterator<Item = Timestamp> {
+        let starts = ROUND_MINUTES.map(|minute| self.time(day, minute));
+        starts.into_iter().filter(|start| start.plus_ms(ROUND_MS) <= self.end)
+    }
+
+    /// The round in which a customer uses their phone. Nobody does in the last, so that every message is read on its day.
+    pub fn active_round(customer: u32) -> usize {
+        customer as usize % (ROUND_MINUTES.len() - 1)
+    }
+
+    /// The end of a week's bundle that starts on this day.
+    pub fn bundle_end(&self, day: u32) -> Timestamp {
+        self.time(day + 7, ROUND_MINUTES[3])
+    }
+
+    /// A local time of a day.
+    pub fn time(&self, day: u32, minute: u16) -> Timestamp {
+        let local = format!("{}T{:02}:{:02}", self.date(day), minute / 60, minute % 60);
+        Timestamp::parse_in(&local, &self.playbook.tenant.zone).unwrap_or(self.end)
     }
 
     /// The random number generator for a customer and day. Constant attributes use day 0.
     pub fn rng(&self, customer: u32, day: u32, stream: Stream) -> Rng {
         Rng::new(self.seed, u64::from(customer) << 32 | u64::from(day) << 8 | stream as u64)
+    }
+
+    /// The random number generator for a customer's responses in one round.
+    pub fn response_rng(&self, customer: u32, day: u32, round: usize) -> Rng {
+        self.rng(customer, day * ROUND_MINUTES.len() as u32 + round as u32, Stream::Responses)
     }
 }
 
@@ -131,10 +152,10 @@ mod tests {
     fn days_follow_the_local_calendar_and_stop_at_the_present() {
         let at = |text: &str| Timestamp::parse(text).unwrap();
         let mut world = World { end: at("2026-03-30T10:30:00Z"), days: 2, ..World::example(7) };
-        assert_eq!(world.active_hours(0), [at("2026-03-28T08:00:00Z"), at("2026-03-28T19:00:00Z")]);
-        assert_eq!(world.active_hours(1), [at("2026-03-29T07:00:00Z"), at("2026-03-29T18:00:00Z")]);
-        assert_eq!(world.active_hours(2), [at("2026-03-30T07:00:00Z"), world.end]);
+        assert_eq!(world.rounds(0).next(), Some(at("2026-03-28T09:00:00Z")));
+        assert_eq!(world.rounds(1).last(), Some(at("2026-03-29T17:00:00Z")));
+        assert_eq!(Vec::from_iter(world.rounds(2)), [at("2026-03-30T08:00:00Z")]);
         world.end = at("2026-03-29T22:30:00Z");
-        assert_eq!(world.active_hours(2), [world.end; 2], "today has not begun");
+        assert_eq!(world.rounds(2).count(), 0, "today has not begun");
     }
 }
