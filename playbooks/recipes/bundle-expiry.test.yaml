@@ -34,4 +34,5 @@ scenarios:
       - {at: 1h, pause: all}
       - {at: 1d4h, resume: all}
     until: 3d
-    expect: []
+    expect:
+      - {at: 1d3h, withheld: too_late}

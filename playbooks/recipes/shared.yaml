@@ -88,4 +88,4 @@ orders:
 
 texts:
   - id: order-failed
-    sms: "Sorry, something went wrong and we could not complete this for you. We are happy to help: https://example.com/help"
+    sms: "Sorry, something went wrong and we could not complete this for you. Please get in touch, and we will put it right."

@@ -151,6 +151,7 @@ offers: [{id: news, kind: info, title: News, value: {clv: 1}}]
     assert!(text.contains("set: event.time") && text.contains("charging:"), "{text}");
     assert!(!text.contains("topups_90d") && !text.contains("crm"), "{text}");
     assert!(directory.add("low-balance").assert_success().stderr.contains("To sell it repeatedly"));
+    assert!(directory.add("welcome").assert_success().stderr.contains("Replace these links"));
 
     directory.replace("recipes/win-back.yaml", "gb: 5", "gb: 6");
     assert_eq!(directory.add("win-back").exit_code, 1);

@@ -15,13 +15,14 @@ use playbook::base::nearest::suggest;
 use playbook::replies::REPLY_EVENT;
 use playbook::{Diagnostic, Dictionary, Severity};
 use serde_json::{Value as Json, json};
+use std::path::Path;
 
 /// The declarations that recipes share.
 pub const SHARED: &str = include_str!("../../../playbooks/recipes/shared.yaml");
 /// The tenant and contact policy that the scenarios assume.
 const TENANT: &str = include_str!("../../../playbooks/recipes/tenant.yaml");
 /// The sub-directory of a playbook that holds its recipes.
-const DIRECTORY: &str = "recipes/";
+const DIRECTORY: &str = "recipes";
 /// The KPI in which recipes state their offers' values.
 const KPI: &str = "clv";
 /// The family of offers that customers accept repeatedly.
@@ -136,7 +137,7 @@ impl Recipe {
 
     /// The name and text of its scenario file in a playbook's directory.
     pub fn scenario_file(&self) -> (String, String) {
-        (format!("{DIRECTORY}{}.test.yaml", self.name), self.scenarios.to_owned())
+        (format!("{DIRECTORY}/{}.test.yaml", self.name), self.scenarios.to_owned())
     }
 
     /// Merges the recipe into a playbook's files, and returns what it has changed. Adding it again changes nothing.
@@ -147,7 +148,7 @@ impl Recipe {
         let plan = self.plan(files)?;
         let mut merged = apply_declarations(files.clone(), &plan.declarations)?;
         if !plan.items.is_empty() {
-            let name = format!("{DIRECTORY}{}.yaml", self.name);
+            let name = format!("{DIRECTORY}/{}.yaml", self.name);
             if files.iter().any(|(existing, _)| *existing == name) {
                 return Err(RecipeError::Conflict(format!(
                     "{name} exists and differs from the recipe; remove it to start again"
@@ -179,6 +180,10 @@ impl Recipe {
         use_active_kpi(&mut document, files);
         let mut plan =
             Plan { warnings: Vec::from_iter(suppression_warning(&document, files)), ..Plan::default() };
+        if self.text.contains("example.com") {
+            plan.warnings
+                .push("Its texts link to `example.com`. Replace these links with your own.".to_owned());
+        }
         shared::merge(&declarations, self.text, files, &mut plan)?;
         for (section, items) in document.as_object().into_iter().flatten() {
             let missing = missing_items(section, items, files)?;
@@ -255,8 +260,9 @@ fn apply_declarations(files: PlaybookFiles, edits: &[ItemEdit]) -> Result<Playbo
         let edits = Vec::from_iter(edits.iter().filter(|edit| edit.action == action).cloned());
         apply_all(files, &edits).map_err(|problem| RecipeError::Conflict(problem.to_document().detail))
     };
-    let (recipes, others): (PlaybookFiles, PlaybookFiles) =
-        apply(files, EditAction::Replace)?.into_iter().partition(|(name, _)| name.starts_with(DIRECTORY));
+    let (recipes, others): (PlaybookFiles, PlaybookFiles) = apply(files, EditAction::Replace)?
+        .into_iter()
+        .partition(|(name, _)| Path::new(name).starts_with(DIRECTORY));
     Ok([apply(others, EditAction::Create)?, recipes].concat())
 }
 

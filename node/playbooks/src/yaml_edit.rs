@@ -389,7 +389,7 @@ fn parse_plain_scalar(text: &str) -> Json {
 fn sorted_fields(fields: &Map<String, Json>) -> Vec<(&str, &Json)> {
     let mut fields: Vec<(&str, &Json)> = fields.iter().map(|(key, value)| (key.as_str(), value)).collect();
     fields.sort_by_key(|(key, value)| {
-        (!matches!(*key, "id" | "language"), *key != "title", !is_scalar(value), !fits_line(value))
+        (!matches!(*key, "id" | "language" | "tag"), *key != "title", !is_scalar(value), !fits_line(value))
     });
     fields
 }

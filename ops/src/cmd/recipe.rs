@@ -65,7 +65,7 @@ fn add(name: &str, dir: &Path) -> Result<(), Failure> {
     print_status(&format_args!("\nNeeds: {}", recipe.needs()));
     plan.warnings.iter().for_each(|warning| print_status(warning));
     print_status(&format_args!(
-        "\nAdjust its amounts, texts and links, then run:\n\n    rapport playbook test {} {name}",
+        "\nAdjust its amounts and texts, then run:\n\n    rapport playbook test {} {name}",
         dir.display()
     ));
     Ok(())

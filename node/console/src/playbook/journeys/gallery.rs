@@ -145,7 +145,7 @@ async fn form_page(
     let body = html! {
         (header(recipe))
         div.columns {
-            form method="post" action=(context.request.path()) novalidate {
+            form.recipe method="post" action=(context.request.path()) novalidate {
                 (context.form_fields()) (change::base_field(context, Some(form))) (form.errors())
                 @for (edit, inputs) in plan.items.iter().zip(inputs).filter(|(_, inputs)| !inputs.is_empty()) {
                     @let title = format!("{}: {}", capitalize(&review::noun(&edit.section)), capitalize(&humanize(&edit.id)));
