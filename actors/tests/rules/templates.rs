@@ -296,6 +296,94 @@ fn invalid_templates_and_mails_are_reported() {
         "unknown layout brnd",
     );
     check(source("{text: a}", "") + "layouts: [{id: brand, html: a}]", "no place for the content");
+    check(source("{text: a}", "") + "layouts: [{id: brand, color: '#0a5;'}]", "is not a color");
+    check(by_smtp("{email: {title: T, text: a}}", ""), "no unsubscribe link");
+    check(by_smtp("{default: {title: T, text: a}}", ""), "no unsubscribe link");
+    check(by_smtp("{}", ""), "sends only its title");
+    check(by_smtp("{}", ", layout: brnd"), "unknown layout brnd");
+    let translated = source("{text: a}", ", variants: [{language: de, title: B}]");
+    check(translated.replace("languages: {tag: language}", ""), "no tag holds a customer's language");
+    for (key, expected) in [
+        ("country: Germany", "country Germany is not known"),
+        ("links_url: go.example", "not an address"),
+        ("phone_tag: end", "can't hold an address"),
+    ] {
+        check(source("{text: a}", "").replace("zone_tag: zone", key), expected);
+    }
+}
+
+/// An offer with these contents, and an SMTP channel with these further keys.
+fn by_smtp(contents: &str, channel_keys: &str) -> String {
+    let channel = format!("kind: smtp, host: relay.example, from: a@b.example{channel_keys}");
+    source("CONTENT", "")
+        .replace("{email: CONTENT}", contents)
+        .replace("kind: file, path: email.ndjson", &channel)
+}
+
+#[test]
+fn a_channels_layout_frames_default_contents_in_each_language() {
+    let contents = "{default: {title: Hello, text: a < b}}, variants: [{language: de, title: Hallo, content: {default: {text: c}}}]";
+    let framed = by_smtp(contents, ", layout: brand") + "layouts: [{id: brand, footer: Telco Ltd}]";
+    assert_eq!(
+        compile(&[("p.yaml".to_owned(), framed.clone())], &Dictionary::default()).unwrap().warnings,
+        []
+    );
+    for (language, subject, body, label) in
+        [("en", "Hello", "a &lt; b", "Unsubscribe"), ("de", "Hallo", ">c<", "Abmelden")]
+    {
+        let field = |name: &str| sent(customer(&framed, &[("language", language)]), name);
+        assert_eq!(field("subject"), subject);
+        assert!(
+            [body, label, "Telco Ltd"].iter().all(|part| field("html").contains(part)),
+            "{}",
+            field("html")
+        );
+    }
+    assert_eq!(
+        sent(customer(&by_smtp(contents, ""), &[]), "html"),
+        "",
+        "a channel without a layout sends what it did"
+    );
+}
+
+#[test]
+fn blocks_have_bold_text_links_and_the_layouts_color() {
+    let html = |block: &str, layout_keys: &str| {
+        let source = source(&format!("{{layout: brand, subject: S, blocks: [{block}]}}"), "");
+        sent(
+            customer(
+                &format!("{source}layouts: [{{id: brand{layout_keys}}}]"),
+                &[("name", "**[a](https://b.example)**")],
+            ),
+            "html",
+        )
+    };
+    for (text, expected) in [
+        ("a **b** <c> **d", "a <strong>b</strong> &lt;c&gt; **d"),
+        (
+            "[1] [**go**](https://a.example/?b&c).",
+            r#"[1] <a href="https://a.example/?b&amp;c"><strong>go</strong></a>."#,
+        ),
+        ("[out]({{ unsubscribe_url }})", r#"<a href="https://example.invalid/unsubscribe">out</a>"#),
+        ("[a](javascript:b) [c](https://d e) [f](", "[a](javascript:b) [c](https://d e) [f]("),
+        ("**{{ t.name | default: '**' }}**", "<strong>**[a](https://b.example)**</strong>"),
+    ] {
+        let html = html(&format!("{{rich_text: {text:?}}}"), "");
+        assert!(html.contains(&format!(">{expected}</p>")), "{text}: {html}");
+    }
+    assert!(html("{text: '**a**'}", "").contains(">**a**</p>"));
+    for (keys, background, label) in [
+        ("", "1d4ed8", "ffffff"),
+        (", color: '#0a5'", "00aa55", "ffffff"),
+        (", color: '#FFDD00'", "ffdd00", "000000"),
+    ] {
+        let html = html("{button: Go, link: 'https://a.example'}", keys);
+        assert!(
+            html.contains(&format!("bgcolor=\"#{background}\" style=\"border"))
+                && html.contains(&format!("color:#{label};")),
+            "{html}"
+        );
+    }
 }
 
 #[test]

@@ -16,7 +16,7 @@ use playbook::Playbook;
 
 /// Path below `/settings`, title and description.
 const SECTIONS: &[(&str, &str, &str)] = &[
-    ("general", "General", "Your company, region and links, and the attributes with addresses and language."),
+    ("general", "General", "Your company, region and links, and where addresses and language are stored."),
     ("strategy", "Strategy", "The KPI, the learning objective and levers. See what a change would do first."),
     ("contact-policy", "Contact policy", "Frequency caps, quiet hours and suppression after a rejection."),
     ("pauses", "Sales pauses", "Conditions that suspend selling, such as an open complaint."),

@@ -130,6 +130,36 @@ fn mail_is_sent_in_full_with_an_unsubscribe_link() {
 }
 
 #[test]
+fn without_an_address_for_links_a_campaign_waits_and_spends_nothing() {
+    let dir = tempfile::tempdir().unwrap();
+    let (node, client) = start(dir.path(), |_| {});
+    publish(&client, PLAYBOOK);
+    add_customer(&client, "ann", &json!({"name": "Ann"}), &["marketing", "profiling"]);
+    post(
+        &client,
+        "/v1/customers/ann/decisions",
+        &json!({"channel": "email", "direction": "outbound", "deliver": true}),
+    );
+    let code = poll(|| client.get("/v1/customers/ann").json().pointer("/outbox/unsent/0/code").cloned());
+    assert_eq!(code, "no_links_url");
+
+    post(
+        &client,
+        "/v1/campaigns",
+        &json!({"run": "news", "channel": "email", "offers": ["news"], "budget": 1}),
+    );
+    let run = || client.get("/v1/campaigns/news").json();
+    let waiting = poll(|| Some(run()).filter(|run| run["trouble"].to_string().contains("links_url")));
+    assert_eq!([&waiting["counts"]["asked"], &waiting["counts"]["parts"]], [0, 0]);
+
+    let edit =
+        json!({"section": "tenant", "id": "tenant", "action": "replace", "item": {"links_url": LINKS_URL}});
+    post(&client, "/v1/playbooks/edits", &json!({"edits": [edit], "activate": true}));
+    assert!(sent_to(dir.path(), "ann")["unsubscribe_url"].as_str().unwrap().starts_with(LINKS_URL));
+    node.stop().unwrap();
+}
+
+#[test]
 fn a_preview_gives_the_reason_why_a_message_is_not_sent() {
     let dir = tempfile::tempdir().unwrap();
     let (node, client) = start_with_links(dir.path());

@@ -85,12 +85,14 @@ fn a_mail_is_composed_in_two_languages_tested_and_unsubscribed_from() {
     browser.fill("Button link", "https://telco.example/tv");
     browser.press("Add text");
     browser.fill("Paragraph", "Cancel at any time.");
+    browser.run("document.activeElement.setSelectionRange(10, 18)");
+    browser.press("Bold");
     browser.press("Layout, logo and footer");
     browser.choose("E-mail layout", "Brand");
     browser.see_in_preview("Hi there");
     browser.press("Review");
     browser.navigate("back");
-    assert_eq!(browser.value("Paragraph"), "Cancel at any time.");
+    assert_eq!(browser.value("Paragraph"), "Cancel at **any time**.");
 
     browser.choose("Another language", "German");
     browser.press("Add language");
@@ -113,7 +115,7 @@ fn a_mail_is_composed_in_two_languages_tested_and_unsubscribed_from() {
     browser.press("Publish");
     let blocks = json!([
         {"image": image}, {"heading": "Hi {{ t.first_name | default: 'there' }}"}, {"text": "Films & series on <four> devices."},
-        {"button": "Start watching", "link": "https://telco.example/tv"}, {"text": "Cancel at any time."},
+        {"button": "Start watching", "link": "https://telco.example/tv"}, {"rich_text": "Cancel at **any time**."},
     ]);
     assert_eq!(item(client, "offers/family-tv")["content"]["email"]["blocks"], blocks);
     let [test] = &site.relay.mails()[..] else { panic!("{:?}", site.relay.mails()) };

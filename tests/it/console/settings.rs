@@ -1,4 +1,4 @@
-//! Settings are made in forms: the contact policy, channels, partners and tokens, and all that a first campaign needs.
+//! Settings are made in forms: the contact policy, channels, partners, tokens and the General page.
 
 use super::agent::start;
 use super::browser::Browser;
@@ -210,95 +210,94 @@ fn a_review_names_variants_and_steps_as_their_forms_do() {
 }
 
 #[test]
-#[ignore = "needs browser, pip3, --long"]
-fn an_empty_node_leads_to_the_result_of_a_mail_campaign() {
-    let home = Home::new().without_playbook();
-    let node = home.spawn().until_listening();
-    let relay = Relay::start("none", home.path());
-    node.until_not_ready(&["no playbook"]);
-    let client = node.client();
-    let browser = Browser::start(node.server());
+#[ignore = "needs browser, --long"]
+fn an_event_changes_an_attribute_that_pauses_sales() {
+    let (_node, client, _gateway) = start(PLAYBOOK);
+    let browser = Browser::start(client.server());
     browser.open("/");
-    browser.press("Start with a playbook");
-    // Where it is noon, so that quiet hours never apply. The signs of these zones are inverted.
-    let hour: i64 = client.get("/healthz").header("date")[17..19].parse().unwrap();
-    browser.fill("Time zone", &format!("Etc/GMT{:+}", hour - 12));
-    browser.press("Publish the starter playbook");
-
-    for (name, kind) in [("Mail", "Text"), ("Top-ups", "Number")] {
-        open_new(&browser, "Attributes", "attribute");
-        browser.fill("Name", name);
-        browser.choose("Type", kind);
-        publish(&browser, &[&format!("New attribute: {name}")]);
-    }
+    open_new(&browser, "Attributes", "attribute");
+    browser.fill("Name", "Debt");
+    browser.choose("Type", "Number");
+    publish(&browser, &["New attribute: Debt"]);
     open_new(&browser, "Events", "event");
-    browser.fill("Name", "topped.up");
+    browser.fill("Name", "billed");
     browser.fill("Numbers", "amount");
-    browser.choose("Attribute 1", "Top-ups");
+    browser.choose("Attribute 1", "Debt");
     browser.choose("Change 1", "Add the value");
     browser.fill("Value 1", "data.amount");
     publish(&browser, &["Change 1 Add the value"]);
     open_new(&browser, "Outcomes", "outcome");
-    browser.fill("Name", "Recharge");
-    browser.choose("Event", "topped.up");
+    browser.fill("Name", "Bill");
+    browser.choose("Event", "billed");
     browser.fill("Worth", "5");
-    publish(&browser, &["New outcome: Recharge"]);
+    publish(&browser, &["New outcome: Bill"]);
+    open_new(&browser, "Sales pauses", "sales pause");
+    browser.fill("Name", "In debt");
+    browser.choose("Attribute 1", "Debt");
+    browser.choose("Operator 1", "is more than");
+    browser.fill("Value 1", "5");
+    browser.check_page("settings-pause");
+    publish(&browser, &["New sales pause: In debt", "Debt is more than 5"]);
+    assert!(!browser.text().contains("Download CSV"));
+    browser.check_page("settings-pauses");
 
-    for (kind, header, row) in [
-        ("Attributes", "customer,mail", "c-#,c-#@home.example"),
-        ("Consents", "customer,purpose,channel,state,at", "c-#,marketing,any,granted,2020-01-31"),
-    ] {
-        let rows = Vec::from_iter((1..=50).map(|n: u32| row.replace('#', &n.to_string())));
-        let file = home.path().join(format!("{kind}.csv"));
-        std::fs::write(&file, format!("{header}\n{}\n", rows.join("\n"))).unwrap();
-        browser.go("Customers");
-        browser.press("Upload customers");
-        browser.choose("The file contains", kind);
-        browser.upload("CSV file", &file);
-        browser.press("Upload");
-        browser.press("Import");
-        browser.see("50 rows applied");
-    }
-    connect_relay(&browser, &relay);
-    open_new(&browser, "Contact policy", "frequency cap");
-    browser.fill("Name", "Mail week");
-    browser.fill("At most", "1");
-    browser.choose("Channels", "E-mail");
-    publish(&browser, &[]);
-    browser.press_in("21:00 to 8:00", "Edit");
-    browser.fill("From", "20:00");
-    publish(&browser, &["From 21:00 20:00"]);
+    client.grant("ann");
+    let withheld = |id: &str| {
+        let event = json!({"specversion": "1.0", "id": id, "source": "shop", "type": "billed", "subject": "ann", "data": {"amount": 4}});
+        client.send_event(&event);
+        client.decide("ann", &json!({"channel": "app"})).ok()["withheld"][0]["code"].clone()
+    };
+    assert_eq!([withheld("1"), withheld("2")], [Json::Null, json!("paused")]);
+}
 
-    browser.go("Campaigns");
-    browser.press("New campaign");
-    browser.fill("Name", "Weekend");
-    browser.press("Next");
-    browser.choose("Offer", "Weekend pass");
-    browser.choose("Channel", "E-mail");
-    browser.press("Next");
-    browser.press("Next");
-    browser.choose("Control group of this campaign", "20 %");
-    browser.press("Next");
-    browser.press("Launch now");
-    browser.see("Completed");
-    let counts = client.get("/v1/campaigns/weekend").ok()["counts"].take();
-    let sent = 50 - counts["reasons"]["holdout"].as_u64().unwrap() as usize;
-    let mails = until("the mails", || Some(relay.mails()).filter(|mails| mails.len() == sent));
-    assert_eq!(mails[0]["headers"]["subject"], "Weekend pass");
-    let customer = mails[0]["envelope"][1].as_str().unwrap().replace("@home.example", "");
-    let again = client.decide(&customer, &json!({"channel": "email", "direction": "outbound"})).ok();
-    assert_eq!(again["items"], json!([]), "the cap holds");
+#[test]
+#[ignore = "needs browser"]
+fn general_settings_and_reply_keywords_are_changed_in_forms() {
+    let playbook =
+        format!("{PLAYBOOK}aliases: [{{kind: phone, country: DE}}]\nreplies: {{id: {{yes: [YA]}}}}\n");
+    let (_node, client, _gateway) = start(&playbook);
+    let browser = Browser::start(client.server());
+    browser.open("/console/settings");
+    browser.check_page("settings");
+    browser.press("General");
+    assert_eq!(browser.value("Country"), "DE");
+    browser.press("Review");
+    browser.see("Nothing has been changed yet");
+    browser.fill("Company name", "<b>Telco</b>");
+    browser.fill("Colour", "green");
+    browser.choose("Country", "Austria");
+    browser.choose("Phone number is in", "Phone");
+    browser.choose("Language of your texts", "Swahili");
+    browser.press("Review");
+    assert!(browser.error_at("Colour").contains("#00aa55"));
+    browser.fill("Colour", "#0a5");
+    browser.press("Review");
+    browser.see("Country Germany Austria");
+    browser.check_page("settings-general-review");
+    browser.press("Publish");
+    browser.check_page("settings-general");
+    assert_eq!(
+        item(&client, "tenant/tenant"),
+        json!({"id": "tenant", "zone": "UTC", "currency": "EUR", "name": "<b>Telco</b>", "country": "AT", "phone_tag": "phone"})
+    );
+    assert_eq!(item(&client, "aliases/aliases")["entries"], json!([{"kind": "phone", "country": "AT"}]));
+    assert_eq!(item(&client, "languages/languages")["default"], "sw");
+    assert_eq!(item(&client, "layouts/brand")["color"], "#0a5");
 
-    let event = json!({"specversion": "1.0", "id": "1", "source": "shop", "type": "topped.up", "subject": customer, "data": {"amount": 9}});
-    client.send_event(&event);
-    assert_eq!(client.value(&customer, "top_ups").as_f64(), Some(9.0));
-    let page = browser.current_path();
-    until("the outcome's worth in the result", || {
-        browser.open(&page);
-        browser.text().contains("EUR\u{a0}5.00").then_some(())
-    });
-    browser.see(&format!("Sent {sent}"));
-    browser.check_page("settings-first-result");
+    open_new(&browser, "Reply keywords", "reply keywords");
+    browser.choose("Language", "Norwegian");
+    browser.fill("Decline the offer", "nei, no, 0");
+    browser.check_page("settings-keywords");
+    publish(&browser, &["New reply keywords: Norwegian"]);
+    browser.check_page("settings-replies");
+    assert_eq!(
+        item(&client, "replies/replies")["entries"],
+        json!({"id": {"yes": ["YA"]}, "no": {"no": ["nei", "no", "0"]}})
+    );
+    browser.press_in("Indonesian", "Edit");
+    browser.press("Remove");
+    browser.press("Publish");
+    assert_eq!(item(&client, "replies/replies")["entries"], json!({"no": {"no": ["nei", "no", "0"]}}));
 }
 
 #[test]

@@ -27,7 +27,6 @@ const FIELD_ORDER: [&str; 7] = ["title", "price", "valid", "rules", "channels", 
 pub(super) fn noun(section: &str) -> String {
     match section {
         "segments" => "report segment".to_owned(),
-        "replies" => "reply keywords".to_owned(),
         "kpi" | "learning" | "context_weights" => "strategy".to_owned(),
         _ => Setting::from_section(section)
             .map_or_else(|| humanize(section.trim_end_matches('s')), |setting| setting.noun.to_owned()),

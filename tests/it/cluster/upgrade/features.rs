@@ -31,6 +31,20 @@ const FEATURES: &[Feature] = &[
     },
     Feature {
         since: ClusterVersion::V2,
+        keyword: "color",
+        request: |client| publish_item(client, "layouts", "green", &json!({"color": "#0a5"})),
+    },
+    Feature {
+        since: ClusterVersion::V2,
+        keyword: "rich_text",
+        request: |client| {
+            let mail = json!({"layout": "builtin", "subject": "S", "blocks": [{"rich_text": "**Hi**"}]});
+            let offer = json!({"value": {"clv": 1}, "rules": {"eligible": "t.age > 200"}, "channels": ["desk"], "content": {"desk": mail}});
+            publish_item(client, "offers", "bold", &offer)
+        },
+    },
+    Feature {
+        since: ClusterVersion::V2,
         keyword: "round",
         request: |client| publish_item(client, "audiences", "whole", &json!({"match": "round(t.age) > 1"})),
     },
