@@ -79,7 +79,9 @@ pub(super) fn products_and_orders(context: &PageContext, customer: &CustomerAnsw
                 @for product in products { li { bdi { (context.formatter.offer(product)) } } }
                 @for order in orders {
                     li {
-                        (capitalize(&humanize(&order.order))) " for " bdi { (context.formatter.offer(order.offer.as_deref().unwrap_or_default())) } ": " strong { (order_state(&order.state)) }
+                        (capitalize(&humanize(&order.order)))
+                        @if let Some(offer) = order.offer.as_deref() { " for " bdi { (context.formatter.offer(offer)) } }
+                        ": " strong { (order_state(&order.state)) }
                         @if let Some(code) = &order.code { ", code " code { (code) } }
                         @if let Some(reason) = &order.reason { ", " bdi { (reason) } }
                         span.quiet { " · " (context.formatter.timestamp(order.ordered_at)) }
