@@ -63,7 +63,9 @@ fn check_whole_demo(seed: &str) {
     check_counts(&demo, 3_000);
     check_operations(&demo);
     check_reports(&demo.client);
-    assert!(!demo.output.contains("reached nobody"), "{}", demo.output);
+    for gap in ["reached nobody", "declined 0."] {
+        assert!(!demo.output.contains(gap), "{}", demo.output);
+    }
     for figure in ["Customers who bought", "Customers who left", "Net incremental value"] {
         let line = demo.output.lines().find(|line| line.contains(figure)).expect(figure);
         let numbers: Vec<f64> = line.split_whitespace().filter_map(|word| word.parse().ok()).collect();
