@@ -186,6 +186,7 @@ fn a_funnel_has_the_reported_stages_and_each_unsubscribe_counts_once_for_its_mes
     };
     withdraw("c7", "marketing");
     withdraw("c8", "profiling");
+    tenant.post("/v1/customers/c4/replies", &json!({"reply_id": "1", "channel": "sms", "text": "STOP"}));
     tenant.clock.advance(Duration::from_secs(8 * 86_400));
     withdraw("c9", "marketing");
     tenant.catch_up();
@@ -196,12 +197,12 @@ fn a_funnel_has_the_reported_stages_and_each_unsubscribe_counts_once_for_its_mes
     );
     assert_eq!(
         tiles(&tenant, "campaigns/id/second"),
-        "Sent 10, Clicked 0, Bought 0, Unsubscribed 1, Cost EUR 0.50"
+        "Sent 10, Clicked 0, Bought 0, Unsubscribed 2, Cost EUR 0.50"
     );
     for page in ["offers/id/sale", "home", "reports"] {
         assert_eq!(
             tiles(&tenant, page),
-            "Sent 20, Clicked 4, Bought 2, Unsubscribed 3, Cost EUR 1.00",
+            "Sent 20, Clicked 4, Bought 2, Unsubscribed 4, Cost EUR 1.00",
             "{page}"
         );
     }

@@ -88,6 +88,14 @@ journeys:
     },
     Feature {
         since: ClusterVersion::V2,
+        keyword: "journey",
+        request: |client| {
+            let holdout = json!({"share": 0, "salt": "j", "match": "c.journey != ''"});
+            publish_item(client, "holdouts", "journeys", &holdout)
+        },
+    },
+    Feature {
+        since: ClusterVersion::V2,
         keyword: "notice",
         request: |client| {
             let run = json!({"run": "terms", "channel": "sms", "purpose": "regulatory", "notice": true});
