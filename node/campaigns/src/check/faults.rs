@@ -36,7 +36,8 @@ pub fn in_messages(spec: &RunSpec, playbook: &Playbook) -> Vec<LaunchFinding> {
 /// Whether the gateway would get this id as the address, and could not deliver to it. Other kinds of gateways may resolve ids themselves.
 pub fn is_misaddressed(id: &str, channel: &str, playbook: &Playbook) -> bool {
     let country = playbook.phone_country();
-    match destination(channel, playbook).filter(|_| playbook.address_source(channel).is_none()) {
+    let destination = playbook.adapter(channel).and_then(|adapter| adapter.destination.as_ref());
+    match destination.filter(|_| playbook.address_source(channel).is_none()) {
         Some(Destination::Smtp(_)) => AddressKind::Email.normalize(id, country).is_none(),
         Some(Destination::Smpp(_)) if id.starts_with('+') => {
             AddressKind::Phone.normalize(id, country).is_none()
@@ -79,7 +80,7 @@ fn in_message(message: &Message<'_>, channel: &Name, playbook: &Playbook) -> Vec
     let name = message.offer.map_or(&message.key, |offer| &offer.title);
     let contents = Vec::from_iter(message.texts.iter().filter_map(|text| text.for_channel(channel)));
     let has_field = |field: &str| contents.iter().any(|content| content.at(field).is_some());
-    let is_smtp = matches!(destination(channel, playbook), Some(Destination::Smtp(_)));
+    let is_smtp = playbook.is_smtp(channel);
     let is_mail = is_smtp || channel.contains("mail") || has_field("subject");
     let is_marketing_mail = is_mail && needs_consent(message.purpose);
     let with_link = contents.iter().filter(|content| has_link(content)).count();
@@ -88,7 +89,7 @@ fn in_message(message: &Message<'_>, channel: &Name, playbook: &Playbook) -> Vec
     let mut findings = Vec::new();
     if playbook.links_url().is_none() && (with_link > 0 || is_marketing_mail) {
         let text = format!(
-            "“{name}” needs an unsubscribe link, but there is no address for links; set one (links_url)"
+            "“{name}” needs an unsubscribe link, but there is no address for links; set one (tenant.links_url)"
         );
         findings.push(finding("no_links_url", text, true));
     }
@@ -120,10 +121,6 @@ fn has_link(content: &Value) -> bool {
     let mut texts = Vec::new();
     collect_texts(content.at("html").unwrap_or(content), &mut texts);
     texts.into_iter().flat_map(placeholders).any(|placeholder| LINK_PLACEHOLDERS.contains(&placeholder.name))
-}
-
-fn destination<'a>(channel: &str, playbook: &'a Playbook) -> Option<&'a Destination> {
-    playbook.adapter(channel)?.destination.as_ref()
 }
 
 fn finding(code: &'static str, text: String, blocks: bool) -> LaunchFinding {

@@ -15,7 +15,7 @@ use crate::layout::error_notice;
 use crate::page_context::PageContext;
 use crate::playbook::device::{self, RemoteImages};
 use crate::playbook::inputs::language_name;
-use crate::playbook::{journey_path, message, offer_path};
+use crate::playbook::{general, journey_path, message, offer_path};
 use crate::sample::SampleCoverage;
 use crate::ui::{self, Tone};
 use actix_web::HttpResponse;
@@ -42,7 +42,7 @@ pub(super) async fn respond(wizard: &Wizard<'_>, form: &Form) -> Result<HttpResp
     let reviewed = Reviewed {
         digest: digest(&json!([version, summary.0, own_message.map(|draft| &draft.edits)]).to_string()),
         version,
-        is_blocked: mixed_draft.is_some() || !check.as_ref().is_ok_and(|check| !check.is_blocked()),
+        is_blocked: mixed_draft.is_some() || check.as_ref().map_or(true, LaunchCheck::is_blocked),
     };
     match Box::pin(launch::handle_action(wizard, form, &reviewed)).await {
         Ok(Some(response)) => return Ok(response),
@@ -126,7 +126,6 @@ fn composer_path(wizard: &Wizard<'_>) -> Option<String> {
 
 /// Where the console has a page for the fix, a link replaces the API's advice.
 fn finding(wizard: &Wizard<'_>, finding: &LaunchFinding) -> Markup {
-    let general = || format!("{CONSOLE_PREFIX}/settings/general");
     let editor = |key: &str| match key.split_once('/').filter(|_| wizard.playbook.offer(key).is_none()) {
         Some((journey, _)) => format!("{}/edit", journey_path(journey)),
         None => format!("{}/edit", offer_path(key)),
@@ -138,8 +137,8 @@ fn finding(wizard: &Wizard<'_>, finding: &LaunchFinding) -> Markup {
                 "Without a control group, the campaign's effect can't be measured.",
             );
         }
-        ("no_links_url", ..) => Some(("Set the address for links", general())),
-        ("no_language_tag", ..) => Some(("Choose the language attribute", general())),
+        ("no_links_url", ..) => Some(("Set the address for links", general::PATH.to_owned())),
+        ("no_language_tag", ..) => Some(("Choose the language attribute", general::PATH.to_owned())),
         ("no_unsubscribe_link", Some(key), _) => {
             Some(("Add the link to the message", composer_path(wizard).unwrap_or_else(|| editor(key))))
         }
