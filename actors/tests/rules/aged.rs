@@ -271,12 +271,12 @@ fn a_decision_logs_only_the_buckets_that_changed() {
 #[test]
 fn a_list_is_not_logged_again_after_a_decision_in_another_channel() {
     let mut ann = Checked::new(telco_without_exploring(), 7);
-    let mut logged_bytes = |channel: &str| {
+    let logged_bytes = |channel: &str| {
         let before = ann.chain.len();
         ann.decide(channel, Direction::Inbound);
         ann.chain.len() - before - ann.input_bytes
     };
-    let [first, _, _, again] = ["app", "desk", "ivr", "app"].map(&mut logged_bytes);
+    let [first, _, _, again] = ["app", "desk", "ivr", "app"].map(logged_bytes);
     assert!(again * 3 < first * 2, "{again} of {first} bytes");
 }
 

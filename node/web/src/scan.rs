@@ -157,3 +157,30 @@ pub fn compile_segment(text: &str, playbook: &Playbook) -> Result<Rule, String> 
         problems.join(". ")
     })
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use engine::customer::snapshot::Snapshot;
+    use storage::Fence;
+
+    fn stored(customer: &Customer) -> StoredCustomer {
+        StoredCustomer { fence: Fence(1), revision: 1, snapshot: customer.encode().into() }
+    }
+
+    #[test]
+    fn a_customer_is_skipped_only_if_the_scan_reads_its_invalid_section() {
+        // One byte of invalid products. Encoding copies the section and computes the checksum.
+        let invalid = Snapshot::unchecked([&[2, 1, 6, 1, 0xff][..], &[0; 8]].concat());
+        let stored = stored(&invalid.open(&CustomerId::new("ann").unwrap()));
+        assert_eq!(visit_customer("ann", &stored, |customer| customer.id().len()), Some(3));
+        assert_eq!(visit_customer("ann", &stored, |customer| customer.owns("pass")), None);
+    }
+
+    #[test]
+    #[should_panic(expected = "a fault of the scan")]
+    fn other_panics_are_not_hidden() {
+        let stored = stored(&Customer::new(&CustomerId::new("ann").unwrap()));
+        visit_customer::<()>("ann", &stored, |_| panic!("a fault of the scan"));
+    }
+}

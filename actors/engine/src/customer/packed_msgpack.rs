@@ -320,11 +320,11 @@ mod tests {
             any::<bool>().prop_map(Value::Bool),
             prop_oneof![any::<i64>(), -40_000..70_000_i64, 1_790_000_000_000..1_790_000_000_003_i64]
                 .prop_map(Value::Int),
-            prop_oneof![any::<u64>().prop_map(f64::from_bits), (0..9).prop_map(|n| f64::from(n) / 10.0)]
+            prop_oneof![any::<u64>().prop_map(f64::from_bits), (0..9_i32).prop_map(|n| f64::from(n) / 10.0)]
                 .prop_map(Value::Number),
             "[ab]{0,3}|[cdä]-[0-9a-fA]{0,34}".prop_map(Value::Text),
         ];
-        scalars.prop_recursive(3, 200, 40, |value| {
+        scalars.prop_recursive(2, 2_000, 40, |value| {
             prop_oneof![
                 prop::collection::vec(value.clone(), 0..40).prop_map(Value::List),
                 (value.clone(), 0..40_usize).prop_map(|(value, count)| Value::List(vec![value; count])),

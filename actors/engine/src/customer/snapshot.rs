@@ -9,7 +9,7 @@
 //! regenerate the golden file; a test fails with instructions until both are done. Write either only when its
 //! [`ClusterVersion`] is active.
 //!
-//! Large lists are [packed](super::packed_msgpack).
+//! Large lists are packed (`super::packed_msgpack`).
 //!
 //! External bytes become a [`Snapshot`] only if the checksum matches and every section decodes, so lazy decoding cannot fail. A
 //! newer version or an unknown section is rejected by name: a program that merely carried it along could act against its

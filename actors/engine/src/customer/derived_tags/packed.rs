@@ -111,7 +111,7 @@ mod tests {
                     prop_oneof![any::<i64>(), 0..4_i64],
                     prop_oneof![
                         any::<u64>().prop_map(f64::from_bits),
-                        (-99..99_999).prop_map(|digits| f64::from(digits) / 1000.0),
+                        (-99..99_999_i32).prop_map(|digits| f64::from(digits) / 1000.0),
                         any::<u64>().prop_map(|bits| (bits >> (bits % 64)) as f64),
                         Just(-0.0),
                     ],
