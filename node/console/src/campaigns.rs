@@ -75,11 +75,16 @@ async fn list(context: PageContext) -> Result<HttpResponse, ApiError> {
     };
     let empty =
         ui::empty("No campaigns yet", "A campaign sends an offer to an audience, once or on a schedule.", "");
-    let table = Table::new("campaigns", &runs)
+    let mut table = Table::new("campaigns", &runs)
         .column("Campaign", name)
         .status("Status", |run| status(&context, run))
-        .column("Start", |run| Cell::time(&context.formatter, run.next_start.unwrap_or(run.round_at)))
-        .column("Evaluated", |run| figures(run).map_or_else(Cell::none, |_| Cell::count(run.counts.asked)));
+        .column("Start", |run| Cell::time(&context.formatter, run.next_start.unwrap_or(run.round_at)));
+    // The page has no room for this column.
+    if context.query().has("csv") {
+        table = table.column("Evaluated", |run| {
+            figures(run).map_or_else(Cell::none, |_| Cell::count(run.counts.asked))
+        });
+    }
     let table = counted::columns(table, &context, figures)
         .column("Acceptance", |run| Cell::percent(figures(run).and_then(|figures| figures.rate)));
     let table = uplift::column(table, &context, &uplifts, |run| &run.run)

@@ -108,7 +108,7 @@ fn progress(context: &PageContext, run: &CampaignAnswer) -> Markup {
                 (ui::progress("Progress", done, 1.0))
                 @if run.ranking { "Ranking customers" } @else { (percent(done)) " of customers checked" }
             }
-        } @else if let Some(at) = run.next_start {
+        } @else if let Some(at) = run.next_start.filter(|_| run.state != "paused" && run.held_by.is_none()) {
             @if run.round > 1 { (pluralize(u64::from(run.round - 1), "round")) " so far. The next starts " } @else { "Starts " }
             (context.formatter.relative_time(at)) "."
         } @else if !is_open && done > 0.0 && done < 1.0 {

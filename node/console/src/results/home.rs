@@ -228,7 +228,7 @@ fn tiles(context: &PageContext, overview: &OverviewAnswer) -> Markup {
             (tile("Clicked", |totals| totals.clicked, ""))
             (tile("Bought", |totals| totals.accepted, "Accepted offers"))
             (tile("Unsubscribed", |totals| totals.unsubscribed, &(pluralize(current.opt_outs, "opt-out") + " in all")))
-            (ui::figure("Cost", money(context, cost), cost_note))
+            (ui::figure("Cost", context.formatter.money(cost), cost_note))
         }
     }
 }
