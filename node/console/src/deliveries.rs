@@ -65,14 +65,21 @@ pub fn steps_table(context: &PageContext, result: &Result<JourneyMessages, ApiEr
         let counts = messages.unsent_reasons().into_iter();
         Vec::from_iter(counts.map(|(reason, count)| format!("{} {reason}", format_count(count)))).join(" · ")
     };
-    let messages = Table::new("messages", steps)
+    let mut table = Table::new("messages", steps)
         .title("Messages by step")
         .column("Step", |step| Cell::text(capitalize(&humanize(&step.step))).note(reasons(&step.messages)))
         .column("Withheld", |step| Cell::count(step.messages.withheld.values().sum()))
         .column("Waiting", |step| Cell::count(step.messages.waiting))
         .column("Not sent", |step| Cell::count(step.messages.not_sent.values().sum()))
-        .column("Sent", |step| Cell::count(step.messages.sent))
-        .column("Delivered", |step| Cell::count(step.messages.delivered))
+        .column("Sent", |step| Cell::count(step.messages.sent));
+    // Without receipts, only the messages that got a response would count as delivered.
+    if steps.iter().any(|step| step.messages.delivered > step.messages.opened) {
+        table = table.column("Delivered", |step| Cell::count(step.messages.delivered));
+    }
+    let messages = table
+        .optional_count("Clicked", |step| step.messages.clicked)
+        .optional_count("Bought", |step| step.messages.accepted)
+        .optional_count("Unsubscribed", |step| step.messages.unsubscribed)
         .render(context);
     if missed.is_empty() {
         return messages;

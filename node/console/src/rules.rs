@@ -148,7 +148,7 @@ impl RuleField {
         html! {
             div.rule data-rule=(self.name) {
                 (view::builder(context, self, legend))
-                div.rule-summary data-fragment_name=(fragment_name) aria-live="polite" { (summary) }
+                div.rule-summary data-part=(fragment_name) aria-live="polite" { (summary) }
             }
         }
     }

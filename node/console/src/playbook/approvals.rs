@@ -63,7 +63,7 @@ pub(super) async fn list(context: PageContext) -> Result<HttpResponse, ApiError>
     ));
     let mut in_progress =
         table("drafts", &others).title("In progress").search("Search drafts").empty(ui::empty(
-            "Nothing is in progress",
+            if waiting.is_empty() { "No drafts" } else { "Nothing else is in progress" },
             "Start a campaign, or edit an offer, a journey or an audience and choose “Save as draft”.",
             "",
         ));

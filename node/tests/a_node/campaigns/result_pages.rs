@@ -232,6 +232,8 @@ fn a_campaign_waits_through_quiet_hours_and_keeps_the_text_that_it_sent() {
     let tenant = Tenant::start(1, NIGHT, "audiences: [{id: all, match: t.score > 0}]\n");
     tenant.populate([1.0; 5]);
     check(&visible(&tenant, "audiences/id/all/reach"), &["Reachable 5", "5 after quiet hours"], &[]);
+    // The rule builder's script loads the reach by this attribute.
+    check(&html(&tenant, "audiences/new"), &[r#"data-part="reach""#], &[]);
     tenant.begin("night", &json!({}));
     tenant.ended("night");
     // The label is right before the totals have caught up, and after.
