@@ -271,7 +271,7 @@ async fn a_paused_run_is_checked_and_resumed_at_its_rate() {
         stops_orders: false,
     };
     night.bench.playbook.set_holds(Arc::new(Holds::new(vec![hold])));
-    night.fire_timers(morning(), async { sleep(Duration::from_secs(2)).await }).await;
+    night.fire_timers(morning(), sleep(Duration::from_secs(2))).await;
     // Jitter alone would put all checks within 75 seconds.
     let checks = night.timers_by_second().await;
     assert!(
@@ -280,7 +280,7 @@ async fn a_paused_run_is_checked_and_resumed_at_its_rate() {
     );
     assert_eq!((checks.values().sum::<usize>(), night.dispatched().len()), (DEFERRED, 0));
     night.bench.playbook.set_holds(Arc::default());
-    night.fire_timers(morning().plus_ms(400_000), async { sleep(Duration::from_secs(2)).await }).await;
+    night.fire_timers(morning().plus_ms(400_000), sleep(Duration::from_secs(2))).await;
     assert!((90..=101).contains(&night.dispatched().len()), "{}", night.dispatched().len());
 }
 
