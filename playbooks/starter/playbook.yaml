@@ -34,7 +34,7 @@ offers:
     prior: {default: 0.05}
     rules: {applicable: "t.usage_mb_30d >= 10000"}
     content:
-      default: {title: 10 GB extra, text: "Running low on data? Get 10 GB extra for {{ price }} a month."}
+      default: {title: 10 GB extra, text: "Running low on data? Get 10 GB extra for {{ price | money }} a month."}
   - id: monthly-plan
     title: Monthly plan
     price: 14.9
@@ -42,7 +42,7 @@ offers:
     prior: {default: 0.02}
     rules: {eligible: "t.age >= 18", applicable: "t.contract == 'prepaid'"}
     content:
-      default: {title: No more top-ups, text: "Switch to a monthly plan for {{ price }} and keep your number."}
+      default: {title: No more top-ups, text: "Switch to a monthly plan for {{ price | money }} and keep your number."}
   # It has no rule, so it also reaches customers who have not consented to profiling.
   - id: weekend-pass
     title: Weekend pass
@@ -50,7 +50,7 @@ offers:
     value: {clv: "5"}
     prior: {default: 0.05}
     content:
-      default: {title: Weekend pass, text: "Unlimited data from Friday to Sunday for {{ price }}."}
+      default: {title: Weekend pass, text: "Unlimited data from Friday to Sunday for {{ price | money }}."}
 
 # The console's customer page uses the help desk channel.
 channels:

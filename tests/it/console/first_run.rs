@@ -301,6 +301,7 @@ fn try_a_test_customer(client: &Client, browser: &Browser, relay: &Relay) {
         relay.mails().into_iter().find(|mail| mail["envelope"][1] == "ann@home.example")
     });
     assert_eq!(mail["headers"]["subject"], "Weekend pass");
+    assert!(html(&mail).contains("CHF 2.90"), "{mail}");
     check_is_branded(client, &mail, "Unsubscribe");
 
     browser.fill("Customer ID", "nobody");

@@ -26,7 +26,7 @@ pub(super) const SETTINGS: &[Setting] = &[
                 "Such as `https://go.example`, whose path `/l/` leads to Rapport. Without it no clicks are counted, and no message with an \
                  unsubscribe link is sent."),
             ("phone_tag", "Phone number is in", Optional(Options::TextAttributes), "New channels and uploads start with it."),
-            ("email_tag", "E-mail address is in", Optional(Options::TextAttributes), "Existing channels keep their own."),
+            ("email_tag", "E-mail address is in", Optional(Options::TextAttributes), "New channels and uploads start with it."),
         ])],
     },
     Setting {

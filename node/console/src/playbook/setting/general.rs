@@ -25,7 +25,7 @@ const SECTIONS: [&str; 4] = ["tenant", "languages", "aliases", "layouts"];
 const BRAND: &str = "brand";
 
 const CARDS: [(&str, &[&str]); 4] = [
-    ("Company", &["tenant.name", "layouts.color", "layouts.footer", "layouts.logo"]),
+    ("Company", &["tenant.name", "layouts.color", "layouts.logo", "layouts.footer"]),
     ("Region", &["tenant.country", "tenant.zone", "tenant.currency", "languages.default"]),
     ("Links in messages", &["tenant.links_url"]),
     ("Customer attributes", &["tenant.phone_tag", "tenant.email_tag", "languages.tag", "aliases.kinds"]),

@@ -79,7 +79,7 @@ fn page(context: &PageContext, general: &General, form: &Form) -> HttpResponse {
                     li { "Attributes for addresses, language, contract, age and data usage" }
                     li { "At most two marketing messages a week, and none at night" }
                 }
-                p { "Nothing is sent until you add a channel and launch a campaign. Settings, General changes your answers later." }
+                p { "Nothing is sent until you add a channel and launch a campaign. You can change all of this later under Settings." }
                 div.actions { button.primary { "Publish the starter playbook" } }
             }
         }
