@@ -122,8 +122,12 @@ fn a_campaign_only_offer_needs_a_run_that_names_it() {
             &PLAYBOOK.replace("id: best,", "id: best, campaign_only: true,"),
         ));
         ann.tag("age", Value::Int(50));
-        let decision = ann.decide_with(request);
-        assert_eq!(decision.items.first().map(|item| &*item.offer), expected, "{decision:?}");
+        let offer = match ann.apply(&Command::Decide(Box::new(request))).reply {
+            Reply::Decision(decision) => decision.items.first().map(|item| item.offer.clone()),
+            Reply::RunDecision { decision, .. } => decision.items.first().map(|item| item.offer.clone()),
+            other => panic!("{other:?}"),
+        };
+        assert_eq!(offer.as_deref(), expected);
     };
     let in_run = |request: DecisionRequest| DecisionRequest { run: Some(Box::default()), ..request };
     check(in_run(request_for(&["best"])), Some("best"));
