@@ -322,7 +322,7 @@ fn by_smtp(contents: &str, channel_keys: &str) -> String {
 
 #[test]
 fn a_channels_layout_frames_default_contents_in_each_language() {
-    let contents = "{default: {title: Hello, text: a < b}}, variants: [{language: de, title: Hallo, content: {default: {text: c}}}]";
+    let contents = "{default: {title: Hello, text: a < b}}, kind: info, variants: [{language: de, title: Hallo, content: {default: {text: c}}}]";
     let framed = by_smtp(contents, ", layout: brand") + "layouts: [{id: brand, footer: Telco Ltd}]";
     assert_eq!(
         compile(&[("p.yaml".to_owned(), framed.clone())], &Dictionary::default()).unwrap().warnings,

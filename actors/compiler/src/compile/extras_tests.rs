@@ -280,7 +280,7 @@ fn invalid_smpp_and_smtp_keys_are_reported() {
         (smtp.replace('@', " at "), "channel sms: from is"),
         ("kind: file, path: sms, host: smsc".to_owned(), "channel sms of kind file has no host"),
     ];
-    let offer = offers(&["id: a, content: {sms: {text: A}, mail: {text: A}}"]);
+    let offer = offers(&["id: a, content: {sms: {text: A}, mail: {text: '{{ unsubscribe_url }}'}}"]);
     for (keys, expected) in cases {
         let diagnostics = diagnostics_for(&format!("{offer}channels: {{sms: {{{keys}}}}}")).join("\n");
         assert!(
