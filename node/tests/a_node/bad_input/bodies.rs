@@ -42,7 +42,7 @@ journeys:
 "#;
 
 /// Fields that stand in the place of others.
-pub const NEVER_SENT: &[&str] = &["data_base64"];
+pub const NEVER_SENT: &[&str] = &["data_base64", "playbook"];
 
 const OF_A_CAMPAIGN: &[&str] = &[
     "control_share",
