@@ -131,9 +131,6 @@ pub struct Source {
     pub segments: Vec<Segment>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub approvals: Option<Located<i64>>,
-    /// Since `ClusterVersion::V2`.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub campaign_approvals: Option<Located<i64>>,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub models: Vec<Model>,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
@@ -148,6 +145,9 @@ pub struct Source {
     /// Since `ClusterVersion::V2`. `None` for edition 1, whose ids predate the key.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub edition: Option<Located<i64>>,
+    /// Since `ClusterVersion::V2`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub campaign_approvals: Option<Located<i64>>,
     /// Since `ClusterVersion::TEST`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub test_release: Option<Located<i64>>,

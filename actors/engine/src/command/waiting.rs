@@ -44,7 +44,7 @@ playbook::string_enum! {
         Held = CODE,
         /// A blocklist is stale, or could not be read.
         Blocklist = "blocklist",
-        /// The run's deferred messages leave at its rate.
+        /// The run's deferred messages leave at its rate. Since `ClusterVersion::V2`.
         RunRate = "run_rate",
     }
 }
@@ -216,6 +216,8 @@ impl Customer {
     ) -> PendingDispatch {
         let zone = self.zone(playbook, now);
         let is_quiet = playbook.quiet_hours.iter().any(|hours| quiet_until(hours, now, &zone).is_some());
+        // A request has a rate only once `ClusterVersion::V2` is active.
+        let has_run_rate = deferred.request.run.as_ref().is_some_and(|params| params.per_second > 0);
         PendingDispatch {
             contact_id: None,
             channel: Name::clone(&deferred.request.channel),
@@ -234,9 +236,7 @@ impl Customer {
                 _ if deferred.awaits_blocklist => WaitReason::Blocklist,
                 true => WaitReason::QuietHours,
                 false if deferred.message.is_some() => WaitReason::QuietHours,
-                false if playbook.best_hour.is_none() && deferred.request.run.is_some() => {
-                    WaitReason::RunRate
-                }
+                false if playbook.best_hour.is_none() && has_run_rate => WaitReason::RunRate,
                 false => WaitReason::BestHour,
             },
             attempts: 0,
