@@ -30,7 +30,7 @@ pub mod targets;
 pub mod outbox;
 pub mod journey;
 pub mod fact;
-mod schedule;
+pub mod schedule;
 pub mod dedupe;
 pub(crate) mod identity;
 pub mod alias;

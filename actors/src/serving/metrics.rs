@@ -6,9 +6,9 @@
 use crate::serving::error::TurnError;
 use crate::serving::shard::definitions::LoadResult;
 use engine::command::Command;
-use engine::command::timer::TimerClass;
 use engine::customer::orders::Order;
 use engine::customer::plans::LedgerEntry;
+use engine::customer::schedule::TimerClass;
 use engine::decision::Decision;
 use learning::definitions::DefinitionKey;
 use metrics::{Counter, Histogram};

@@ -61,12 +61,15 @@ pub enum RecipientChange {
 
 impl Customer {
     /// Checks the customer's address against the blocklists. Returns `None` if the channel has no `to`.
-    pub(crate) fn check_address(&self, channel: &Name, turn: Turn<'_>) -> Option<AddressCheck> {
-        turn.active.playbook.address_source(channel)?;
-        Some(match (self.address(channel, &turn.active.playbook, turn.now), turn.addresses) {
-            (None, _) => AddressCheck::Missing,
-            (Some(address), Some(lookups)) => self.apply_resubscription(lookups.get(address.raw), channel),
-            (Some(_), None) => AddressCheck::Found(BlocklistStatus::default()),
+    pub(super) fn check_address(&self, channel: &Name, turn: Turn<'_>) -> Option<AddressCheck> {
+        let playbook = &turn.active.playbook;
+        let Some(lookups) = turn.addresses else {
+            return AddressCheck::without_lookup(self, channel, playbook, turn.now);
+        };
+        playbook.address_source(channel)?;
+        Some(match self.address(channel, playbook, turn.now) {
+            None => AddressCheck::Missing,
+            Some(address) => self.apply_resubscription(lookups.get(address.raw), channel),
         })
     }
 

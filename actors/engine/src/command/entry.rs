@@ -4,10 +4,11 @@
 //! distinguishes it from a snapshot. For a customer's list of aliases, see `crate::customer::identity`.
 
 use crate::command::outcome::{Outcome, Turn};
-use crate::command::timer::{Timer, TimerChanges, TimerClass};
+use crate::command::timer::TimerChanges;
 use crate::command::{Command, Reply};
 use crate::customer::Customer;
 use crate::customer::alias::{ALIAS_VERSION, Alias, Merged};
+use crate::customer::schedule::{Timer, TimerClass};
 use crate::customer::snapshot::Snapshot;
 use playbook::base::customer_id::CustomerId;
 use playbook::base::identity::{

@@ -6,23 +6,8 @@
 use crate::command::Reply;
 use crate::command::outcome::{Outcome, Turn};
 use crate::customer::Customer;
+use crate::customer::schedule::{Timer, TimerClass};
 use playbook::base::timestamp::Timestamp;
-
-/// A customer's row in the due index.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Timer {
-    pub at: Timestamp,
-    pub class: TimerClass,
-}
-
-/// Timers of each class are stored and queued apart, so that a backlog of one does not delay the other.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum TimerClass {
-    /// Service messages and journeys, orders and billing.
-    Service,
-    /// Marketing and campaign runs.
-    Bulk,
-}
 
 /// How a turn moves its customer's row in the due index.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]

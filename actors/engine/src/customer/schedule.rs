@@ -1,6 +1,5 @@
 //! Computes a customer's next timer from the sections that schedule work.
 
-use crate::command::timer::{Timer, TimerClass};
 use crate::customer::Customer;
 use crate::customer::journey::{JourneyInstance, Journeys};
 use crate::customer::orders::BillingWithOrders;
@@ -15,6 +14,22 @@ use playbook::base::version::ClusterVersion;
 
 /// A timer is a bulk timer only if no service work is due this soon after it, because that work waits until the timer has fired.
 const BULK_LAG_MS_MAX: i64 = DAY_MS;
+
+/// A customer's row in the due index.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Timer {
+    pub at: Timestamp,
+    pub class: TimerClass,
+}
+
+/// Timers of each class are stored and queued apart, so that a backlog of one does not delay the other.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum TimerClass {
+    /// Service messages and journeys, orders and billing.
+    Service,
+    /// Marketing and campaign runs.
+    Bulk,
+}
 
 /// The sections that schedule work, as of the start of a turn. Decoded lazily.
 pub(crate) struct ScheduledWork {

@@ -2,6 +2,7 @@
 //!
 //! The lookup is an input of the turn ([`crate::command::addresses`]), and is logged with the decision.
 
+use crate::customer::Customer;
 use playbook::Playbook;
 use playbook::addresses::SUPPRESSION;
 use playbook::base::timestamp::{MINUTE_MS, Timestamp};
@@ -57,6 +58,18 @@ pub enum AddressExclusion {
 }
 
 impl AddressCheck {
+    /// Checks only that the customer has an address, for a simulation. Returns `None` if the channel has no `to`.
+    pub(crate) fn without_lookup(
+        customer: &Customer,
+        channel: &Name,
+        playbook: &Playbook,
+        now: Timestamp,
+    ) -> Option<Self> {
+        playbook.address_source(channel)?;
+        let address = customer.address(channel, playbook, now);
+        Some(address.map_or(AddressCheck::Missing, |_| AddressCheck::Found(BlocklistStatus::default())))
+    }
+
     /// Returns the reason, if any, why a message with this purpose cannot be sent to the address.
     pub fn exclusion(&self, channel: &Name, purpose: &str, playbook: &Playbook) -> Option<AddressExclusion> {
         let lists =

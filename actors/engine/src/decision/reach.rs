@@ -3,9 +3,9 @@
 //!
 //! Shared by campaigns and preflights. It records no decision and takes no slot. For audience membership, see [`super::segment`].
 
-use crate::command::outcome::Turn;
 use crate::customer::Customer;
 use crate::decision::arbitration::value;
+use crate::decision::blocklists::AddressCheck;
 use crate::decision::contact_policy::{is_capped, protective_rule_applies};
 use crate::decision::context::DecisionInputs;
 use crate::decision::holdout::MarketingAction;
@@ -74,12 +74,13 @@ impl Reach {
         } else {
             vec![Name::clone(&request.channel)]
         };
-        let turn = Turn { active, now, before: &[], units_left: &[], addresses: None };
         let mut reach = OfferReach::default();
         let mut exclusion = None;
         for channel in channels.into_iter().filter(|channel| playbook.adapter(channel).is_some()) {
-            let env =
-                DecisionEnv { address: customer.check_address(&channel, turn), ..simulated_env(active, now) };
+            let env = DecisionEnv {
+                address: AddressCheck::without_lookup(customer, &channel, playbook, now),
+                ..simulated_env(active, now)
+            };
             let channel_request = DecisionRequest { channel, request_id: None, ..request.clone() };
             let evaluator = ReachEvaluator::new(customer, playbook, &channel_request, &env);
             let mut withheld = WithheldCounts::default();
