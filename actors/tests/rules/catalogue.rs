@@ -171,7 +171,7 @@ fn extras(rng: &mut SeededRng, n: u64, text: &mut String) {
         5 => text.push_str(", place: {lat: 52.5, lon: 13.4, within_m: 2000}"),
         6 => write!(text, ", trigger: {{at: t.d0, lives: {}}}", rng.pick(&["5d", "60d"])).expect("text"),
         7..=9 => text.push_str(", price_plan: own"),
-        10 => text.push_str(if n % 4 == 0 { ", campaign_only: true" } else { ", use_case: wave" }),
+        10 => text.push_str(if n.is_multiple_of(4) { ", campaign_only: true" } else { ", use_case: wave" }),
         _ => text.push_str(rng.pick(&[", volume: 4", ", hours: [{days: [tue], local: [\"10:00-18:00\"]}]"])),
     }
 }

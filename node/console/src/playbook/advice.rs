@@ -69,7 +69,7 @@ fn overrides(cap: &Cap, item: &Json) -> bool {
     let is_per_customer =
         cap.subject == CapSubject::Customer && matches!(item["subject"].as_str(), None | Some("customer"));
     let counts_alike = item["counts"].is_null() || item["counts"] == "reserved";
-    let covers = conditions(&cap.matches.public_text())
+    let covers = conditions(cap.matches.public_text())
         .is_subset(&conditions(item["match"].as_str().unwrap_or("true")));
     let length_ms = match cap.window {
         CapWindow::Calendar(unit) => calendar_ms(unit.as_str()),

@@ -65,7 +65,7 @@ fn review(client: &Client, format: OutputFormat, id: &str) -> Result<(), Failure
     match format {
         OutputFormat::Json => print_json(&json!({"draft": draft, "check": check})),
         OutputFormat::Text => {
-            print(&format!("{}\n{}", describe(&draft.campaign), launch_check::describe(&check)))
+            print(&format!("{}\n{}", describe(&draft.campaign), launch_check::describe(&check)));
         }
     }
     Ok(())

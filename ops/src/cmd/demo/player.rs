@@ -208,13 +208,13 @@ impl<'a> Player<'a> {
                 events.extend(events::top_up(&message.contact_id, PROMPTED_TOP_UP));
             }
             (ResponseWord::Seen, Some(_)) if channel == "sms" && rng.random_bool(STOP_PROBABILITY) => {
-                reply = Some("STOP")
+                reply = Some("STOP");
             }
             (ResponseWord::Seen, None) if message.offer == "abandoned-cart" => {
-                events = customer.reconsider_cart(rng)
+                events = customer.reconsider_cart(rng);
             }
             (ResponseWord::Seen, None) if text.contains("recommend us") => {
-                reply = Some(rng.pick(&["10", "9", "8", "4"]))
+                reply = Some(rng.pick(&["10", "9", "8", "4"]));
             }
             _ => {}
         }
