@@ -37,7 +37,7 @@ struct Approvals {
 }
 
 impl Approvals {
-    fn of_campaign(wizard: &Wizard<'_>) -> Approvals {
+    fn for_campaign(wizard: &Wizard<'_>) -> Approvals {
         let Some(draft) = &wizard.draft else {
             return Approvals { missing: wizard.playbook.campaign_approvals, can_give: false };
         };
@@ -49,7 +49,7 @@ impl Approvals {
         )
     }
 
-    fn of_message(wizard: &Wizard<'_>) -> Approvals {
+    fn for_message(wizard: &Wizard<'_>) -> Approvals {
         wizard.unpublished_message().map_or_else(Approvals::default, |draft| {
             Approvals::new(wizard, draft.approvals_missing, draft.authors.iter().chain(&draft.approved_by))
         })
@@ -76,7 +76,7 @@ impl Approvals {
 pub(super) fn buttons(wizard: &Wizard<'_>, form: &Form, reviewed: &Reviewed) -> Markup {
     let context = wizard.context;
     let action = drafts::step_path(&wizard.id, REVIEW);
-    let [campaign, message] = [Approvals::of_campaign(wizard), Approvals::of_message(wizard)];
+    let [campaign, message] = [Approvals::for_campaign(wizard), Approvals::for_message(wizard)];
     let missing = campaign.missing_from_others().max(message.missing_from_others());
     let can_approve = campaign.can_give || message.can_give;
     let is_submitted = wizard.draft.as_ref().is_some_and(|draft| draft.submitted);
@@ -187,10 +187,10 @@ pub(super) async fn launch(wizard: &Wizard<'_>) -> Result<HttpResponse, ApiError
 /// Gives the approvals that the user can give.
 async fn approve(wizard: &Wizard<'_>, reviewed: &Reviewed) -> Result<(), ApiError> {
     let api = &wizard.context.api;
-    if let Some(message) = wizard.unpublished_message().filter(|_| Approvals::of_message(wizard).can_give) {
+    if let Some(message) = wizard.unpublished_message().filter(|_| Approvals::for_message(wizard).can_give) {
         api.send(Method::POST, &format!("/v1/playbooks/{}/approve", message.version), &()).await?;
     }
-    if Approvals::of_campaign(wizard).can_give {
+    if Approvals::for_campaign(wizard).can_give {
         let query = ApprovalQuery { version: Some(reviewed.version.clone()) };
         api.send(
             Method::POST,

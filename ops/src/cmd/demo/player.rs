@@ -61,7 +61,8 @@ impl<'a> Player<'a> {
 
     /// Creates the customers who join today, with their addresses, and their plan or last top-up.
     pub fn register(&mut self, batch: &[Customer]) -> Result<(), Failure> {
-        let (world, day) = (self.world, self.day);
+        let world = self.world;
+        let day = self.day;
         let subscribers = batch.iter().map(|customer| &customer.subscriber);
         let joining = subscribers.filter(move |subscriber| subscriber.joins_on == day);
         self.import(
@@ -96,7 +97,7 @@ impl<'a> Player<'a> {
         self.import("/v1/imports/tags", usage.chain(scored.map(Subscriber::score_line)))
     }
 
-    /// Imports the new prices, and then the list of the customers who must be told.
+    /// Imports the new prices, and then the list of the customers who must be notified.
     pub fn import_price_rise(&self, batch: &[Customer]) -> Result<(), Failure> {
         let line = |customer: &Customer| customer.subscriber.price_rise_line(self.world, self.day);
         let lines =
@@ -111,7 +112,8 @@ impl<'a> Player<'a> {
 
     /// Plays one round of a customer's day.
     pub fn play(&mut self, customer: &mut Customer, round: usize, inbox: &Inbox) -> Result<(), Failure> {
-        let (world, day) = (self.world, self.day);
+        let world = self.world;
+        let day = self.day;
         let rng = &mut world.response_rng(customer.subscriber.number, day, round);
         let mut events = Vec::new();
         for order in &inbox.orders {

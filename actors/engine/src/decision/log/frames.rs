@@ -109,7 +109,7 @@ fn append(chain: &mut LogChain, logged: &LoggedDecision, serial: u64) -> Frame {
     } else {
         (INPUTS_LAST, ItemLayout::WholeItems)
     };
-    let has_layout = ItemLayout::of_fingerprints(&chain.item_hashes) == layout;
+    let has_layout = ItemLayout::from_fingerprints(&chain.item_hashes) == layout;
     if !(is_in_span && has_layout && (1..CHAIN_FRAMES_MAX).contains(&chain.frames)) {
         *chain = LogChain { first_ms: at_ms, serial, tags: DirtyTags::all(), ..LogChain::default() };
         out.push(CHAIN_VERSION);

@@ -41,7 +41,7 @@ pub(super) enum ItemLayout {
 
 impl ItemLayout {
     /// The layout in which [`put_items`] returned these fingerprints. Only the newer one has a byte before them, the number of items.
-    pub(super) fn of_fingerprints(fingerprints: &[u8]) -> Self {
+    pub(super) fn from_fingerprints(fingerprints: &[u8]) -> Self {
         if fingerprints.len().is_multiple_of(8) {
             ItemLayout::WholeItems
         } else {

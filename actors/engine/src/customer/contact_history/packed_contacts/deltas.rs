@@ -33,14 +33,15 @@ impl PackedContacts {
     pub fn write_deltas(&self, newer: &[Contact], out: &mut Vec<u8>) {
         put_count(out, self.len());
         let mut previous = &[0; RECORD_BYTES];
-        let mut decision = DecisionId::of(previous);
+        let mut decision = DecisionId::from_record(previous);
         let mut rank = 0;
         for record in &self.records {
             let is_new_decision = record[DECISION_ID] != previous[DECISION_ID];
             put_count(out, kind(record) << 1 | usize::from(is_new_decision));
             if is_new_decision {
                 out.extend_from_slice(&record[DECISION_ID]);
-                (decision, rank) = (DecisionId::of(record), 0);
+                decision = DecisionId::from_record(record);
+                rank = 0;
             }
             let mut ranks = (rank..rank + RANK_MAX).map(|before| before % RANK_MAX + 1);
             rank = ranks.find(|rank| decision.contact_id(*rank) == record[ID]).unwrap_or(0);
@@ -71,13 +72,13 @@ impl PackedContacts {
         let count = input.count()?;
         let mut records = Vec::with_capacity(count);
         let mut record = [0; RECORD_BYTES];
-        let mut decision = DecisionId::of(&record);
+        let mut decision = DecisionId::from_record(&record);
         for _ in 0..count {
             let kind = input.index()?;
             write_uint(&mut record[KIND], (kind >> 1) as i64).ok_or_else(|| input.corrupt_error())?;
             if kind & HAS_DECISION_ID != 0 {
                 record[DECISION_ID].copy_from_slice(input.take(DECISION_ID.len())?);
-                decision = DecisionId::of(&record);
+                decision = DecisionId::from_record(&record);
             }
             let head = input.byte()?;
             match head & RANK_MAX {
@@ -108,7 +109,7 @@ impl PackedContacts {
 struct DecisionId([u8; 34]);
 
 impl DecisionId {
-    fn of(record: &Record) -> Self {
+    fn from_record(record: &Record) -> Self {
         let mut text = [b'-'; 34];
         text[0] = b'd';
         hex::encode_to_slice(&record[DECISION_ID], &mut text[2..]).expect("two digits per byte");
