@@ -118,11 +118,11 @@ fn status(context: &PageContext, journey: &Journey) -> (&'static str, Tone) {
 }
 
 fn trigger(journey: &Journey) -> String {
-    journey
-        .entry
-        .on
-        .as_ref()
-        .map_or_else(|| "When an attribute changes".to_owned(), |event| format!("On the event {event}"))
+    match (&journey.entry.on, journey.entry.daily_minute) {
+        (Some(event), _) => format!("On the event {event}"),
+        (None, Some(minute)) => format!("Checked daily at {:02}:{:02}", minute / 60, minute % 60),
+        (None, None) => "When an attribute changes".to_owned(),
+    }
 }
 
 /// `GET /console/journeys/id/{id}`
