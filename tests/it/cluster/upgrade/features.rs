@@ -36,7 +36,7 @@ const FEATURES: &[Feature] = &[
     },
     Feature {
         since: ClusterVersion::V2,
-        keyword: "rich_text",
+        keyword: "block",
         request: |client| {
             let mail = json!({"layout": "builtin", "subject": "S", "blocks": [{"rich_text": "**Hi**"}]});
             let offer = json!({"value": {"clv": 1}, "rules": {"eligible": "t.age > 200"}, "channels": ["desk"], "content": {"desk": mail}});
