@@ -151,12 +151,18 @@ fn every_sample_journey_is_drawn_without_overlaps_and_saved_unchanged() {
 
 #[test]
 #[ignore = "needs browser, --long"]
-fn a_template_gets_a_branch_and_loses_a_step_without_script() {
+fn a_new_journey_gets_a_branch_and_loses_a_step_without_script() {
     let sample = Sample::start();
     let browser = Browser::start(sample.client.server());
     browser.block_scripts();
     browser.open("/console/journeys/new");
-    browser.press("Recharge");
+    browser.press("Blank journey");
+    browser.fill("Journey name", "Adults");
+    browser.choose("Entry event", "telco.app.first_use");
+    browser.press("Add a step after Entry");
+    browser.press("Goal");
+    browser.press("Add a step after Entry");
+    browser.press("Offer");
     browser.press("Add a step after Entry");
     browser.press("Branch");
     browser.choose("Attribute 1", "Age");
@@ -170,9 +176,10 @@ fn a_template_gets_a_branch_and_loses_a_step_without_script() {
     browser.press("Remove step");
     browser.press("Review");
     browser.press("Publish");
-    let steps = item(&sample, "recharge")["steps"].take();
-    assert_eq!(steps[0]["branch"], json!([{"when": "t.age < 18", "then": "end"}, {"then": "low-balance"}]));
-    assert_eq!((&steps[2]["else"], &steps[3]["id"]), (&json!("recharged"), &json!("recharged")));
+    let steps = item(&sample, "adults")["steps"].take();
+    assert_eq!(steps.as_array().map(Vec::len), Some(2), "{steps}");
+    assert_eq!(steps[0]["branch"], json!([{"when": "t.age < 18", "then": "end"}, {"then": steps[1]["id"]}]));
+    assert!(steps[1]["goal"].is_string(), "{steps}");
 }
 
 #[test]
