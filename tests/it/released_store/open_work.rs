@@ -146,7 +146,7 @@ impl OpenWork {
                 assert!(self.messages(&customer).is_empty());
             } else {
                 assert_eq!(self.wait_for_text(&customer), "Sale");
-                assert_eq!(replay_all(client, &customer), 1, "{customer}");
+                assert_eq!(replay_all(client, &customer), 1, "{customer}: {:?}", client.decisions(&customer));
             }
             client.get(&format!("/v1/customers/{customer}/export")).ok();
         }
