@@ -1,6 +1,6 @@
 //! The review of a campaign: its settings, its message and the results of its launch check.
 //!
-//! The [launch](super::launch) form has no visible fields, and carries a digest of what the review showed. If that has changed since, such
+//! The [launch] form has no visible fields, and carries a digest of what the review showed. If that has changed since, such
 //! as a text or an audience's rule, the review is shown again instead.
 
 use super::launch::{self, Reviewed};
