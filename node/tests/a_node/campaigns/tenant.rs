@@ -2,6 +2,7 @@
 
 use crate::opt_outs::site::{GatewayState, LINKS, ok, start_gateway, until};
 use crate::{Json, RawClient, json};
+use cluster::placement::policy::Policy;
 use node::harness::TestCluster;
 use node::{BackgroundNode, Environment, NodeOptions, TestClock};
 use node_runtime::peer::in_process::InProcessNetwork;
@@ -61,11 +62,11 @@ impl Tenant {
         let is_alone = node_count == 1;
         let mut tenant = Tenant { nodes: Vec::new(), clock, store, network, gateway, is_alone, dir };
         (0..node_count).for_each(|_| tenant.add_node());
+        let band = Policy::default().band(SHARDS as usize, node_count);
         for (number, node) in tenant.nodes.iter().enumerate() {
             let is_ready = || {
                 node.client.get("/readyz").status == 200
-                    && (SHARDS / node_count as u64..=SHARDS.div_ceil(node_count as u64))
-                        .contains(&tenant.owned(number))
+                    && (band.low..=band.high).contains(&(tenant.owned(number) as usize))
             };
             until("all nodes are ready and have their shards", || is_ready().then_some(()));
         }
