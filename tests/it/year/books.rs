@@ -38,8 +38,8 @@ pub struct Books {
     pub stopped: BTreeSet<String>,
     pub bounced: BTreeSet<String>,
     pub register: BTreeSet<String>,
-    /// By customer: the HTML of the latest mail with a layout, until its link is used.
-    pub mails: BTreeMap<usize, String>,
+    /// By customer: the hour and HTML of the latest mail with a layout, until its link is used.
+    pub mails: BTreeMap<usize, (u64, String)>,
     pub paused_channels: BTreeSet<&'static str>,
 }
 

@@ -5,11 +5,14 @@ use super::site::{LINKS_URL, cents, count, items, text};
 use super::world::{DAY, World, time};
 use super::{charging, control_groups, gateway, predictions, service};
 use serde_json::{Value as Json, json};
+use std::ops::Range;
 use tests::rng::Rng;
 
 pub const COHORTS: u64 = 6;
 /// The journey has ended by then, and may be entered again.
 const JOURNEY_HOURS: u64 = 12 * DAY;
+/// A mail leaves its customer's state at one of these ages, depending on its last response.
+const MAIL_EXPIRY_HOURS: Range<u64> = 100 * DAY..115 * DAY;
 
 /// Pairs of customers form a household. Some share a phone, and some have none. The shop knows them as `card-N`.
 pub fn register(world: &mut World, how_many: usize) {
@@ -198,17 +201,23 @@ pub fn withdraw_consent(world: &mut World) {
     world.books.people[number].has_opted_out = true;
 }
 
-/// Some readers of a mail use the link in its layout, perhaps weeks and many publications later.
+/// Some readers of a mail use the link in its layout, perhaps months and many publications later.
 pub fn unsubscribe(world: &mut World) {
-    let readers = world.books.customers(|_| true).into_iter();
-    let mails = Vec::from_iter(readers.filter_map(|number| world.books.mails.remove_entry(&number)).take(3));
-    for (number, html) in mails {
+    let has_usable_mail = |number: &usize| {
+        let mail = world.books.mails.get(number);
+        mail.is_some_and(|(hour, _)| !MAIL_EXPIRY_HOURS.contains(&(world.hour - hour)))
+    };
+    let readers = Vec::from_iter(world.books.customers(|_| true).into_iter().filter(has_usable_mail).take(3));
+    for number in readers {
+        let (hour, html) = world.books.mails.remove(&number).unwrap();
         world.log(format_args!("customer {number} unsubscribes"));
         let link = html.split_once(LINKS_URL).and_then(|(_, rest)| rest.split('"').next()).expect(&html);
         let headers = [("content-type", "application/x-www-form-urlencoded")];
         let reply = world.site.client().send("POST", link, &headers, b"List-Unsubscribe=One-Click");
         world.discrepancies.require(reply.status == 200, format_args!("{link}: {reply}"));
         world.books.stop(&format!("c{number}@mail.example"));
+        // The link of an expired mail opts out of all channels.
+        world.books.people[number].has_opted_out |= world.hour - hour >= MAIL_EXPIRY_HOURS.end;
     }
 }
 

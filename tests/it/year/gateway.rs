@@ -71,7 +71,8 @@ pub fn collect(world: &mut World) {
             _ => {
                 check(world, &message);
                 if message.origin == "journey:renewal/tips" {
-                    world.books.mails.insert(message.person, text(&body["content"]["html"]).to_owned());
+                    let html = text(&body["content"]["html"]).to_owned();
+                    world.books.mails.insert(message.person, (message.hour, html));
                 }
                 if message.is_marketing {
                     world.books.credit(message.person, message.hour, -message.figures().cents);

@@ -125,3 +125,22 @@ fn a_profile_with_an_end_date_permits_until_then() {
     site.clock.advance(HOUR);
     assert_eq!(site.withheld_reason("ann", "sms").as_deref(), Some("consent"));
 }
+
+#[test]
+fn one_click_opts_out_of_the_messages_channel_and_of_all_once_the_message_has_expired() {
+    let site = OptOutFixture::start("marketing", "");
+    for (customer, number, days, expected) in [
+        ("ann", "+491700000001", 100, json!([["marketing", "sms"]])),
+        ("bob", "+491700000002", 102, json!([["marketing", "any"], ["telesales", "any"]])),
+    ] {
+        site.add(customer, number);
+        let message = site.send(customer, "sms");
+        site.clock.advance(HOUR * 24 * days);
+        site.unsubscribe(&message, "https://webmail.example", "List-Unsubscribe=One-Click");
+        let view = site.view(customer);
+        let consents = view["consents"].as_array().unwrap().iter();
+        let withdrawn = consents.filter(|record| record["state"] == "withdrawn");
+        let scopes = withdrawn.map(|record| json!([record["purpose"], record["channel"]]));
+        assert_eq!(Json::from_iter(scopes), expected);
+    }
+}
