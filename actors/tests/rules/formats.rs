@@ -26,8 +26,8 @@ use std::sync::Arc;
 use storage::decision_chain::ChainLink;
 
 const GOLDEN: &str = "../tests/data/formats/bytes.txt";
-/// The version of the golden file.
-const RELEASED: ClusterVersion = ClusterVersion::V1;
+/// The last release's version. The golden file has its samples, and those of the version before, which it writes until finalised.
+const RELEASED: ClusterVersion = ClusterVersion::V2;
 /// Set in the child process that runs the test.
 const CHILD_VARIABLE: &str = "RAPPORT_TEST_FORMATS_CHILD";
 
@@ -44,11 +44,11 @@ fn bytes_change_only_behind_a_cluster_version() {
         assert!(report.contains("ok. 1 passed"), "{report}");
         return;
     }
-    // The sample playbook uses keys that the released version refuses.
+    // The sample playbook uses keys that version 1 refuses.
     let telco = telco_without_exploring();
-    RELEASED.activate();
-    let lines =
-        Vec::from_iter(samples().iter().map(|(name, bytes)| format!("{name}: {}", bytes.escape_ascii())));
+    let mut lines = sample_lines(ClusterVersion::V1);
+    check_old_customers_are_packed_only_after_the_upgrade(telco);
+    lines.extend(sample_lines(RELEASED));
     if std::env::var_os("RAPPORT_WRITE_FORMATS").is_some() {
         fs::write(GOLDEN, lines.join("\n") + "\n").unwrap();
     }
@@ -57,7 +57,13 @@ fn bytes_change_only_behind_a_cluster_version() {
         assert_eq!(found, expected, "see CONTRIBUTING.md#change-a-format");
     }
     assert_eq!(lines.len(), golden.lines().count());
-    check_old_customers_are_packed_only_after_the_upgrade(telco);
+}
+
+/// Activates the version.
+fn sample_lines(version: ClusterVersion) -> Vec<String> {
+    version.activate();
+    let line = |(name, bytes): (_, Vec<u8>)| format!("V{} {name}: {}", version.0, bytes.escape_ascii());
+    samples().into_iter().map(line).collect()
 }
 
 /// The samples are too small to be packed. This finalises the upgrade.
