@@ -1,8 +1,7 @@
 //! Snapshots of every version ever written stay fully readable.
 //!
-//! A golden file is frozen when its version is released, because it represents deployed data; that of version 1 is. Version 2 is
-//! not released yet. When adding a section to it, populate it in `golden_sample.rs`, check it in `check_newer_sections`, and
-//! regenerate the file:
+//! The golden file of version 1 is frozen. Releases add sections to version 2, and `tests/data/released` has what each of them wrote.
+//! To add a section, populate it in `golden_sample.rs`, check it in `check_newer_sections`, and regenerate the file:
 //! `cargo test -p actors --test rules -- --ignored write_the_golden`.
 
 use crate::fixture::{Subject, at, id, map};
@@ -20,7 +19,7 @@ use proptest::prelude::*;
 use std::path::PathBuf;
 
 /// The version whose golden file may still be regenerated.
-const UNRELEASED: u8 = 2;
+const EXTENSIBLE: u8 = 2;
 
 fn golden(version: u8) -> PathBuf {
     PathBuf::from(env!("CARGO_MANIFEST_DIR")).join(format!("tests/golden/customer-v{version}.bin"))
@@ -152,6 +151,17 @@ fn snapshots_of_every_version_are_readable() {
 }
 
 #[test]
+fn packed_snapshots_of_0_3_0_have_the_state_of_their_plain_form() {
+    for name in ["sample-playbook", "impressions"] {
+        let path = |form| format!("../tests/data/released/old-customers-0.3.0/{name}.{form}.bin");
+        let [plain, packed] = ["plain", "packed"].map(|form| std::fs::read(path(form)).expect("a snapshot"));
+        assert!(packed.len() < plain.len(), "{name}");
+        let decode = |snapshot| Customer::decode(&id("ann"), snapshot).expect("readable");
+        assert_eq!(decode(&packed), decode(&plain), "{name}");
+    }
+}
+
+#[test]
 fn current_format_round_trips() {
     check_newer_sections(&with_history().snapshot);
     check_past(with_history().snapshot);
@@ -262,6 +272,6 @@ fn sealed(mut snapshot: Vec<u8>) -> Vec<u8> {
 #[ignore = "writes the golden file of a version that is not released yet"]
 fn write_the_golden_file_of_this_version() {
     let file = golden(VERSION);
-    assert!(VERSION == UNRELEASED || !file.exists(), "{} stays as it is", file.display());
+    assert!(VERSION == EXTENSIBLE || !file.exists(), "{} stays as it is", file.display());
     std::fs::write(file, with_history().snapshot).expect("written");
 }

@@ -50,16 +50,31 @@ fn the_demo_keyspace_of_ea32d1e1_opens_whole_and_replays() {
 
 #[test]
 fn the_demo_store_of_0_2_0_opens_whole_and_replays() {
-    let dir = demo_dir("0.2.0");
-    let home = check_embedded(&dir);
-    assert_playbook_ids_unchanged(home.start().client());
-    check_hold_and_token(&home, &dir);
+    check_embedded_with_playbook_ids("0.2.0");
 }
 
 #[test]
 #[ignore = "needs cql, --long"]
 fn the_demo_keyspace_of_0_2_0_opens_whole_and_replays() {
     check_keyspace("0.2.0");
+}
+
+#[test]
+fn the_demo_store_of_0_3_0_opens_whole_and_replays() {
+    check_embedded_with_playbook_ids("0.3.0");
+}
+
+#[test]
+#[ignore = "needs cql, --long"]
+fn the_demo_keyspace_of_0_3_0_opens_whole_and_replays() {
+    check_keyspace("0.3.0");
+}
+
+fn check_embedded_with_playbook_ids(release: &str) {
+    let dir = demo_dir(release);
+    let home = check_embedded(&dir);
+    assert_playbook_ids_unchanged(home.start().client());
+    check_hold_and_token(&home, &dir);
 }
 
 fn check_keyspace(release: &str) {

@@ -21,14 +21,33 @@ const CATCH_UP_MAX: Duration = Duration::from_secs(120);
 
 #[test]
 fn open_work_in_the_store_of_0_2_0_continues() {
-    let dir = released().join("open-work-0.2.0");
-    check(&dir, "embedded", &embedded(&dir), NodeOptions::default());
+    check_embedded("0.2.0");
 }
 
 #[test]
 #[ignore = "needs cql, --long"]
 fn open_work_in_the_keyspace_of_0_2_0_continues() {
-    let dir = released().join("open-work-0.2.0");
+    check_keyspace("0.2.0");
+}
+
+#[test]
+fn open_work_in_the_store_of_0_3_0_continues() {
+    check_embedded("0.3.0");
+}
+
+#[test]
+#[ignore = "needs cql, --long"]
+fn open_work_in_the_keyspace_of_0_3_0_continues() {
+    check_keyspace("0.3.0");
+}
+
+fn check_embedded(release: &str) {
+    let dir = released().join(format!("open-work-{release}"));
+    check(&dir, "embedded", &embedded(&dir), NodeOptions::default());
+}
+
+fn check_keyspace(release: &str) {
+    let dir = released().join(format!("open-work-{release}"));
     let (scylla, keyspace) = load(&text(&dir, STATEMENTS));
     let options = NodeOptions {
         store: StoreKind::Scylla,
