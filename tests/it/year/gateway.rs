@@ -6,6 +6,7 @@ use super::world::World;
 use super::{campaigns, charging, customers, predictions};
 use crate::harness::Gateway;
 use serde_json::Value as Json;
+use std::collections::BTreeSet;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, mpsc};
 use tests::rng::Rng;
@@ -22,6 +23,8 @@ pub struct Carrier {
     throttled_percent: Arc<AtomicU64>,
     /// The hour at which the throttling last changed.
     changed_at: Option<u64>,
+    /// The channels that have sent nothing since they were throttled, so that their next attempt may be a circuit breaker's probe.
+    half_open: BTreeSet<String>,
     attempts: mpsc::Receiver<(Json, u16)>,
 }
 
@@ -42,7 +45,7 @@ impl Carrier {
             let _ = record.send((body.clone(), status));
             status
         });
-        Carrier { server, throttled_percent, changed_at: None, attempts }
+        Carrier { server, throttled_percent, changed_at: None, half_open: BTreeSet::new(), attempts }
     }
 
     /// A circuit breaker may stay open until the clock next moves.
@@ -61,6 +64,7 @@ pub fn collect(world: &mut World) {
     world.site.cluster.settle().unwrap();
     for (body, status) in Vec::from_iter(world.carrier.attempts.try_iter()) {
         let message = read(world, &body);
+        track_breaker(world, &message.channel, status);
         if status != THROTTLED {
             let is_triggered = world.predictions.record_attempt(&message, status != REFUSED);
             world.discrepancies.require(is_triggered, format_args!("sent without a trigger: {message:?}"));
@@ -90,6 +94,18 @@ pub fn collect(world: &mut World) {
     }
     charging::collect(world);
     predictions::revise(world);
+}
+
+/// A failed probe opens the breaker again. Each probe then costs the other messages a stop of the clock, so they may expire.
+fn track_breaker(world: &mut World, channel: &str, status: u16) {
+    let half_open = &mut world.carrier.half_open;
+    match status {
+        THROTTLED => _ = half_open.insert(channel.to_owned()),
+        RESPONSE_LOST if half_open.contains(channel) => {
+            world.predictions.waive_if(|message| message.channel == channel && message.hour <= world.hour);
+        }
+        _ => _ = half_open.remove(channel),
+    }
 }
 
 /// The customer of a message or an order.

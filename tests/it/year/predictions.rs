@@ -5,6 +5,7 @@
 
 use super::books::{MONTHLY_SAMPLES, Message, Status, WEEKLY_CAP};
 use super::campaigns;
+use super::customers::path;
 use super::world::{DAY, World};
 use std::collections::BTreeMap;
 
@@ -65,7 +66,11 @@ impl Predictions {
 
     /// The customer's outstanding messages may have been cancelled.
     pub fn waive(&mut self, person: usize) {
-        for trigger in self.triggers.iter_mut().filter(|trigger| trigger.message.person == person) {
+        self.waive_if(|message| message.person == person);
+    }
+
+    pub fn waive_if(&mut self, is_waived: impl Fn(&Message) -> bool) {
+        for trigger in self.triggers.iter_mut().filter(|trigger| is_waived(&trigger.message)) {
             if !trigger.is_attempted {
                 trigger.verdict = trigger.verdict.max(Verdict::Either);
             }
@@ -113,11 +118,14 @@ pub fn revise(world: &mut World) {
 
 /// Reports the messages that are overdue.
 pub fn close_day(world: &mut World) {
-    let World { predictions: Predictions { triggers, closed }, discrepancies, hour, .. } = world;
+    let World { predictions: Predictions { triggers, closed }, discrepancies, hour, site, .. } = world;
     triggers.retain(|Trigger { message, verdict, is_attempted, .. }| {
         let is_overdue =
             *verdict == Verdict::MustSend && !is_attempted && message.hour + DEADLINE_HOURS <= *hour;
         discrepancies.require(!is_overdue, format_args!("never sent by {}: {message:?}", message.origin));
+        if is_overdue {
+            println!("the customer: {}", site.client().get(&path(message.person, "")));
+        }
         let is_closed = is_overdue || message.hour + RETENTION_HOURS < *hour;
         *closed.entry(*verdict).or_default() += u64::from(is_closed);
         !is_closed
