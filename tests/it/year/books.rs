@@ -8,6 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 /// The limits and prices of `playbook.yaml`.
 pub const WEEKLY_CAP: usize = 2;
+pub const CONTROL_GROUP: &str = "the universal control group";
 pub const MONTHLY_SAMPLES: usize = 60;
 pub const SUPPRESSION_HOURS: u64 = 10 * DAY;
 const SMS_PART_CENTS: u64 = 4;
@@ -249,7 +250,7 @@ impl Books {
                 ("a rejection", new.hour < person.suppressed_until),
                 ("a STOP or an unsubscribe", self.stopped.contains(&new.to)),
                 ("the register", self.register.contains(&new.to)),
-                ("the universal control group", self.programme.holds_out(new.person)),
+                (CONTROL_GROUP, self.programme.holds_out(new.person)),
                 ("the weekly cap", new.channel != "app" && this_week.count() >= WEEKLY_CAP),
             ]);
         }

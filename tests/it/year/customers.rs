@@ -1,6 +1,8 @@
 //! What customers do: sign up, respond, buy, opt out, turn out to be duplicates, and leave.
 
-use super::books::{ACCEPTANCE_CENTS, Message, PURCHASE_CENTS, Person, SUPPRESSION_HOURS, Source, Status};
+use super::books::{
+    ACCEPTANCE_CENTS, CONTROL_GROUP, Message, PURCHASE_CENTS, Person, SUPPRESSION_HOURS, Source, Status,
+};
 use super::site::{LINKS_URL, cents, count, items, text};
 use super::world::{DAY, World, time};
 use super::{charging, control_groups, gateway, predictions, service};
@@ -145,7 +147,15 @@ pub fn visit_app(world: &mut World) {
 pub fn open_app(world: &mut World, number: usize) -> Json {
     let decision = world.site.post(&path(number, "/decisions"), &json!({"channel": "app"}));
     let impression = Message::new(number, "inbound", "app", text(&decision["items"][0]["offer"]), world.hour);
-    let expected = if world.books.barriers(&impression).is_empty() { 2 } else { 0 };
+    let is_open_offer = |sent: &Message| {
+        sent.person == number && sent.offer == impression.offer && world.hour < sent.hour + sent.window_hours
+    };
+    let expected = match world.books.barriers(&impression)[..] {
+        [] => 2,
+        // An offer that was sent before the customer entered the group still stands.
+        [CONTROL_GROUP] => usize::from(world.books.messages.iter().any(is_open_offer)),
+        _ => 0,
+    };
     let shown = items(&decision["items"]).len();
     world.discrepancies.compare(format_args!("offers in the app: {decision}"), &shown, &expected);
     world.books.app_impressions.extend((shown > 0).then_some(impression));
