@@ -6,9 +6,11 @@ use super::control_groups::Programme;
 use super::world::{DAY, month};
 use std::collections::{BTreeMap, BTreeSet};
 
+/// One of [`Books::barriers`].
+pub const CONTROL_GROUP: &str = "the universal control group";
+
 /// The limits and prices of `playbook.yaml`.
 pub const WEEKLY_CAP: usize = 2;
-pub const CONTROL_GROUP: &str = "the universal control group";
 pub const MONTHLY_SAMPLES: usize = 60;
 pub const SUPPRESSION_HOURS: u64 = 10 * DAY;
 const SMS_PART_CENTS: u64 = 4;
