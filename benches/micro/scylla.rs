@@ -62,7 +62,7 @@ enum TargetTable {
 enum TurnKind {
     /// Only the snapshot, as after an event.
     State,
-    /// Also the rows of a decision and its contact: four statements in one request.
+    /// Also the rows of a decision and its contact. The store writes the decision first, so it needs two round trips.
     Decision,
 }
 
@@ -109,13 +109,13 @@ impl Bench {
         let (store, session, [insert, insert_row, update]) = runtime.block_on(async {
             migrate(&options, 1).await.expect("migrated");
             let session = SessionBuilder::new().known_node(server).build().await.expect("connected");
-            let table = format!("{}.plain", options.keyspace);
+            let table = format!("{}.driver_cells", options.keyspace);
             let create = format!(
                 "CREATE TABLE IF NOT EXISTS {table} (id text PRIMARY KEY, body blob) \
                  WITH compaction = {{'class': 'LeveledCompactionStrategy'}}"
             );
             session.query_unpaged(create, ()).await.expect("a table");
-            let rows = format!("{}.plain_rows", options.keyspace);
+            let rows = format!("{}.driver_rows", options.keyspace);
             let create = format!(
                 "CREATE TABLE IF NOT EXISTS {rows} (id text, key text, body blob, PRIMARY KEY ((id), key)) \
                  WITH compaction = {{'class': 'LeveledCompactionStrategy'}}"
