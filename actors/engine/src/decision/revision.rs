@@ -17,6 +17,8 @@ impl Revision {
     /// the values that were stored while it was an `int`.
     /// Exploration below `kind: nothing` samples only marketing offers, and so gets its full share.
     pub const R2: Revision = Revision(2);
+    /// Release 0.4. It decides like `R2`.
+    pub const R3: Revision = Revision(3);
 
     /// The revision of new decisions. Decision logic reads [`super::DecisionEnv::revision`] instead.
     #[inline]
@@ -32,6 +34,12 @@ impl Revision {
     /// The newest revision that all nodes of a cluster at this version implement.
     #[inline]
     pub fn for_version(version: ClusterVersion) -> Revision {
-        if version >= ClusterVersion::V2 { Revision::R2 } else { Revision::R1 }
+        if version >= ClusterVersion::V3 {
+            Revision::R3
+        } else if version >= ClusterVersion::V2 {
+            Revision::R2
+        } else {
+            Revision::R1
+        }
     }
 }

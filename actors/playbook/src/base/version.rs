@@ -21,8 +21,10 @@ impl ClusterVersion {
     pub const V1: ClusterVersion = ClusterVersion(1);
     /// The formats of release 0.3.
     pub const V2: ClusterVersion = ClusterVersion(2);
+    /// The formats of release 0.4.
+    pub const V3: ClusterVersion = ClusterVersion(3);
     /// The formats of this release.
-    pub const LATEST: ClusterVersion = ClusterVersion::V2;
+    pub const LATEST: ClusterVersion = ClusterVersion::V3;
     /// A made-up next release for the upgrade drill. It adds a column, a snapshot section, a peer message, and to playbooks a
     /// key, a value, a function, a filter and an edition.
     pub const TEST: ClusterVersion = ClusterVersion(ClusterVersion::LATEST.0 + 1);
