@@ -110,7 +110,7 @@ impl Node {
             Some(store) => NodeStore::Provided(Arc::clone(store)),
             None => NodeStore::open(&options, &wait).await?,
         };
-        let store = node_store.as_dyn();
+        let store = node_runtime::store::tracked::track_writes(node_store.as_dyn());
         let clock = Arc::clone(&environment.clock);
         let mut states = States::default();
         let finalized =
@@ -147,7 +147,14 @@ impl Node {
             (node_store.claim(&options, &environment.uptime, clock().ms()).await?, None)
         };
         retention::set_cutoffs(&*store, &options, clock()).await?;
-        let node = Arc::new(node_state(&options, &ownership, &store, &clock, environment.uptime, &states));
+        let node = Arc::new(node_state(
+            &options,
+            &ownership,
+            &node_store.as_dyn(),
+            &clock,
+            environment.uptime,
+            &states,
+        ));
         let is_loopback = address.ip().is_loopback();
         let (core, audit_writer) =
             Core::new(CoreDependencies { options, node, store, clock, jobs, routes, states, is_loopback })?;

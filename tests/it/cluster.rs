@@ -28,5 +28,6 @@ mod staging;
 mod consumers;
 mod campaigns;
 mod upgrade;
+mod upgrade_opt_outs;
 
 pub use fleet::{DEADLINE_MS, Fleet};

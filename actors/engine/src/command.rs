@@ -10,6 +10,7 @@ pub mod tag_row;
 mod month_import;
 pub mod audiences;
 mod consents;
+pub mod undated;
 pub mod unsubscribes;
 pub(crate) mod decide;
 pub mod campaign;
@@ -93,6 +94,7 @@ use playbook::base::decision_request::DecisionRequest;
 use playbook::base::identity::{IdentityRedirect, IdentityReply, IdentityStep};
 use playbook::base::timestamp::Timestamp;
 use playbook::base::value::Name;
+use playbook::base::version::ClusterVersion;
 pub use playbook::base::word::InternedStr;
 use std::sync::Arc;
 
@@ -174,7 +176,12 @@ impl Command {
     /// timestamps or its place in a protocol.
     pub fn is_idempotent(&self) -> bool {
         match self {
-            Command::Events(_) | Command::PutConsents(_) | Command::Identity(_) => true,
+            Command::Events(_) | Command::Identity(_) => true,
+            // An owner of release 0.3 would record an undated opt-out again.
+            Command::PutConsents(records) => {
+                ClusterVersion::V3.is_active()
+                    || records.iter().all(|record| undated::retry_id(record).is_none())
+            }
             Command::Decide(request) => request.request_id.is_some(),
             Command::Respond(response) => response.response_id.is_some(),
             Command::PatchTags(patch) => patch.as_of.is_some(),
@@ -213,6 +220,20 @@ impl Command {
             Command::Erase => false,
         }
     }
+
+    /// Whether the command changes nothing that a caller can see, whatever its reply.
+    pub fn is_read_only(&self) -> bool {
+        match self {
+            Command::DryRun(_) | Command::Clearance(_) | Command::View | Command::Export | Command::Plans => {
+                true
+            }
+            Command::Identity(step) => matches!(
+                **step,
+                IdentityStep::CheckExists | IdentityStep::FindMerge { .. } | IdentityStep::FindRetirement(_)
+            ),
+            _ => false,
+        }
+    }
 }
 
 /// The reply to a command.
@@ -249,7 +270,7 @@ pub enum Reply {
         prevailing_opt_outs: Vec<ConsentRecord>,
         /// False for an opt-out of a customer who was not known before ([`Customer::is_known`]).
         matched: bool,
-        /// Whether a record has no effect, because an opposite one takes precedence. Since `ClusterVersion::V2`.
+        /// Whether an opposite record takes precedence over one of these, on at least one channel. Since `ClusterVersion::V2`.
         #[serde(default, skip_serializing_if = "std::ops::Not::not")]
         is_superseded: bool,
     },

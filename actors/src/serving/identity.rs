@@ -46,6 +46,11 @@ pub trait EntryRouter {
 
     /// Runs one turn.
     fn run_turn(&self, request: EntryRequest) -> impl Future<Output = Result<CallResponse, Self::Error>>;
+
+    /// The error that ends a call between two turns. The earlier turns may have been applied.
+    fn to_error(&self, error: TurnError) -> Self::Error {
+        error.into()
+    }
 }
 
 /// Resolves an id and runs a command on its customer. [`Command::Erase`] goes through [`erase()`].
@@ -81,7 +86,8 @@ pub async fn call<E: EntryRouter>(
             _ => return Ok(response),
         }
     }
-    Err(TurnError::Unavailable("the customer's identity is being changed concurrently".to_owned()).into())
+    let detail = "the customer's identity is being changed concurrently".to_owned();
+    Err(router.to_error(TurnError::Unavailable(detail)))
 }
 
 /// Defaults a decision request's line to the line of the alias used.

@@ -6,7 +6,7 @@ use ::playbook::base::decision_request::Direction;
 use ::playbook::base::timestamp::{DAY_MS, HOUR_MS};
 use ::playbook::base::value::Value;
 use ::playbook::lawful::DefaultBases;
-use engine::command::{Command, Reply};
+use engine::command::{Command, Reply, undated};
 use engine::decision::Basis;
 use proptest::prelude::*;
 
@@ -30,6 +30,28 @@ fn a_withdrawal_counts_at_the_very_next_decision() {
     assert_eq!(ann.top_offer("sms"), "bill-help");
     let by_app = ann.decide("app", Direction::Inbound);
     assert!(by_app.items.iter().any(|item| &*item.offer == "coupon"), "the other channels are not meant");
+}
+
+#[test]
+fn a_retry_of_an_undated_opt_out_does_not_end_a_later_grant_but_a_new_one_does() {
+    let withdrawal = |request| {
+        Command::PutConsents(vec![ConsentRecord::withdrawal(
+            "marketing",
+            "sms",
+            "crm",
+            undated::marker(request),
+        )])
+    };
+    let mut ann = Subject::consenting(playbook());
+    ann.apply(&withdrawal(1));
+    ann.wait(HOUR_MS);
+    ann.consent("marketing", "sms", ConsentState::Granted);
+
+    let is_permitted = |ann: &Subject| {
+        ann.customer().consents.permits("marketing", "sms", &DefaultBases::default(), ann.now)
+    };
+    assert!(!ann.apply(&withdrawal(1)).changed && is_permitted(&ann));
+    assert!(ann.apply(&withdrawal(2)).changed && !is_permitted(&ann));
 }
 
 proptest! {

@@ -5,6 +5,7 @@ use crate::limits::{FieldError, NAME_BYTES_MAX, NOTE_BYTES_MAX, SOURCE_BYTES_MAX
 use crate::normalisation::UnderstoodWord;
 use crate::time::Time;
 use playbook::base::consent::{ConsentRecord, ConsentState};
+use playbook::base::limits::FUTURE_MAX_MS;
 use playbook::{Name, Timestamp};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -32,7 +33,8 @@ pub struct ConsentBody {
     /// Version of the text the customer saw.
     #[schemars(length(max = 512))]
     pub text_version: Option<String>,
-    /// When the customer made the choice; default: now. A grant without `at` undoes no withdrawal.
+    /// When the customer made the choice; default: now. Without it, an opt-out ends every grant that is recorded, and a grant undoes no
+    /// withdrawal.
     pub at: Option<Time>,
     /// The expiry time.
     pub expires_at: Option<Time>,
@@ -65,6 +67,17 @@ impl ConsentBody {
         for (field, text) in [("basis", &self.basis), ("text_version", &self.text_version)] {
             limits::check_text(field, text.as_deref().unwrap_or_default(), NOTE_BYTES_MAX)?;
         }
+
+        let is_plausible = |at: Timestamp| at > ConsentRecord::undated() && at.since_ms(now) <= FUTURE_MAX_MS;
+        let at = match (self.at, self.state) {
+            (Some(Time(at)), ConsentWord::Denied | ConsentWord::Withdrawn) if !is_plausible(at) => {
+                ConsentRecord::undated()
+            }
+            (Some(Time(at)), _) => at,
+            (None, ConsentWord::Unknown) => now,
+            (None, _) => ConsentRecord::undated(),
+        };
+
         Ok(ConsentRecord {
             purpose: self.purpose,
             channel: self.channel,
@@ -77,11 +90,7 @@ impl ConsentBody {
             basis: self.basis,
             source: self.source,
             text_version: self.text_version,
-            at: match (self.at, self.state) {
-                (Some(at), _) => at.0,
-                (None, ConsentWord::Granted) => ConsentRecord::undated(),
-                (None, _) => now,
-            },
+            at,
             expires_at: self.expires_at.map(|at| at.0),
             zone_shift_ms: 0,
         })
@@ -158,6 +167,10 @@ pub struct PutConsentsAnswer {
     /// Each opt-out that stays in effect because the matching grant had no `at`.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub not_undone: Vec<StandingNoAnswer>,
+    /// True if a record of the request is not in effect, on at least one channel, because an opposite one has a later time. To opt out
+    /// regardless, omit `at`.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub superseded: bool,
 }
 
 /// An opt-out that a grant without a time does not undo.

@@ -19,7 +19,7 @@ pub struct ImportQuery {
     pub mapping: Option<String>,
     /// The source, for table rows that have none.
     pub source: Option<String>,
-    /// The observation time, for table rows that have none; default: the time of arrival.
+    /// The observation time, for table rows that have none; default: the time of arrival. Without it, such opt-outs end every grant.
     pub as_of: Option<Time>,
 }
 
@@ -173,7 +173,7 @@ pub struct ImportAnswer {
     /// The hold that remains because some consents could not be recorded. Repeating the import releases it.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub hold: Option<String>,
-    /// Applied or unchanged lines with a value or a consent that has no effect, because the stored one is newer. Since `ClusterVersion::V2`.
+    /// Applied or unchanged lines with a value or a consent that is not in effect, because a stored one is newer. Since `ClusterVersion::V2`.
     #[serde(default, skip_serializing_if = "is_zero")]
     pub older_than_stored: u64,
     /// Applied lines whose grant is in effect. Since `ClusterVersion::V2`.

@@ -20,7 +20,7 @@ pub struct ProblemAnswer {
     pub status: u16,
     /// The error message, with advice.
     pub detail: String,
-    /// A machine-readable code from a fixed list.
+    /// A machine-readable code from a fixed list. A 429 or 503 has `maybe_applied` once any step of the request may have been applied.
     #[schemars(with = "ErrorCode")]
     pub code: String,
     /// For an invalid playbook: all diagnostics.

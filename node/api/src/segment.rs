@@ -133,6 +133,9 @@ pub struct SegmentAnswer {
     pub passed_over: u64,
     /// The first 100 calls that were dropped in whole or in part. A `web` token sees only errors that do not depend on the customer.
     pub rejected: Vec<RejectedCall>,
+    /// True if a consent of a call with an opt-out is not in effect, because an opposite one has a later time. Never for a `web` token.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub superseded: bool,
 }
 
 /// A rejected call.

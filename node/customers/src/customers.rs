@@ -104,7 +104,7 @@ pub async fn put_consents(
     let normalised_names = active
         .map(|active| UnderstoodWord::in_consents(&records, &active.playbook.vocabulary))
         .unwrap_or_default();
-    let RecordedConsents { origin, recorded, prevailing_opt_outs, matched } =
+    let RecordedConsents { origin, recorded, prevailing_opt_outs, matched, is_superseded } =
         record_consents(&core, &customer, records, Priority::Event).await?;
     let remaining_opt_outs = prevailing_opt_outs.iter().map(StandingNoAnswer::from_record).collect();
     Ok(reply::customer_json(
@@ -114,6 +114,7 @@ pub async fn put_consents(
             matched: has_opt_out.then_some(matched),
             understood: normalised_names,
             not_undone: remaining_opt_outs,
+            superseded: is_superseded,
         },
     ))
 }

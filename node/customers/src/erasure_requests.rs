@@ -144,13 +144,13 @@ pub async fn apply(core: &Core, change: &ErasureRequestChange) -> Result<(), Pro
 /// Withdraws consent for every messaging purpose, unless an earlier request did so and nothing has been granted since.
 async fn stop_marketing(core: &Core, view: &CustomerView) -> Result<(), Problem> {
     let playbook = core.node.require_playbook()?.playbook;
-    let now = (core.clock)();
+    let at = ConsentRecord::undated();
     let mut withdrawals = Vec::new();
     for purpose in &playbook.vocabulary.messaging_purposes {
-        let withdrawal = ConsentRecord::withdrawal(purpose, ANY_CHANNEL, SOURCE, now);
+        let withdrawal = ConsentRecord::withdrawal(purpose, ANY_CHANNEL, SOURCE, at);
         let history = view.consent_history.iter().rev();
         let mut since_last_grant = history.take_while(|record| record.state != ConsentState::Granted);
-        if !since_last_grant.any(|record| ConsentRecord { at: now, ..record.clone() } == withdrawal) {
+        if !since_last_grant.any(|record| ConsentRecord { at, ..record.clone() } == withdrawal) {
             withdrawals.push(withdrawal);
         }
     }

@@ -6,13 +6,14 @@
 
 use crate::decisions::{DecisionReply, normalised_names, request_decision, with_titles};
 use crate::metrics;
-use actix_web::http::StatusCode;
 use actix_web::{rt, web};
+use actors::serving::error::TurnError;
 use engine::command::Command;
 use engine::command::dry_run::DRY_RUN_ID_PREFIX;
 use engine::command::respond::Response;
 use engine::decision::fallback::FALLBACK_ID_PREFIX;
 use node_api::decision::DecisionAnswer;
+use node_runtime::call_error::CallError;
 use node_runtime::routing::{Priority, TRACEPARENT};
 use node_web::Core;
 use node_web::error::Problem;
@@ -56,7 +57,7 @@ pub async fn decide_or_fall_back(
             Ok(Ok(Err(problem))) if !problem.is_transient() => return Err(problem),
             Ok(Ok(Err(problem))) => problem,
             Ok(Err(_)) => return Err(Problem::internal("internal", "the decision ended without a result")),
-            Err(_) => Problem::new(StatusCode::SERVICE_UNAVAILABLE, "deadline_passed", "no decision in time"),
+            Err(_) => CallError::from(TurnError::MaybeApplied("no decision in time".to_owned())).into(),
         };
     let fallback = core.node.decide_without_turn(customer, &request, deadline).await;
     let Some(fallback) = fallback else { return Err(problem) };

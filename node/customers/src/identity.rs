@@ -96,7 +96,7 @@ pub async fn unlink_alias(
         if unlinked.applied {
             let cleanup =
                 Box::pin(release_alias_rows(core, [id.clone(), unlinked.response.customer.clone()])).await;
-            cleanup.map_err(|problem| TurnError::Unavailable(problem.to_string()))?;
+            cleanup.map_err(|problem| TurnError::MaybeApplied(problem.to_string()))?;
         }
         let applied =
             unlinked.applied || is_address_retired || combined.is_some_and(|combined| combined.applied);
@@ -112,7 +112,7 @@ async fn release_alias_rows(core: &Core, ids: [CustomerId; 2]) -> Result<(), Pro
     }
     // If this completes an interrupted call, the next owner may already exist, and be on lists.
     let key = storage::CustomerKey { hash: ids[0].hash64(), id: ids[0].to_arc() };
-    if core.store.load_read_only(&key).await?.is_some() {
+    if core.store.load(&key).await?.is_some() {
         let kept_prefix = actors::serving::shard::list_index::PARTITION_PREFIX;
         return Ok(personal_rows::erase_except(core, &ids[0], kept_prefix).await?);
     }

@@ -115,7 +115,7 @@ pub(crate) async fn record_address_response(
                     purpose,
                     channel,
                     "complaint",
-                    response.at.unwrap_or_else(&*core.clock),
+                    response.at.unwrap_or_else(ConsentRecord::undated),
                 )
             };
             let records = playbook.vocabulary.messaging_purposes.iter().map(withdrawal).collect();

@@ -19,7 +19,7 @@ use std::sync::Arc;
 pub async fn reassign(core: &Core, alias: &CustomerId) -> Result<(), CallError> {
     let Some(address) = address_for(core, alias) else { return Ok(()) };
     let result = Box::pin(Addresses::from_core(core).reassign(&core.router, &address)).await;
-    result.map_err(|problem| unavailable(&problem))
+    result.map_err(|problem| interrupted(&problem))
 }
 
 /// Ends an alias as the customer's address. Call it before unlinking the alias, through which a retry may have to find the customer.
@@ -39,7 +39,7 @@ pub(crate) async fn retire(
     {
         let ids = ids_of(&view.customer, &view);
         let result = Addresses::from_core(core).retire(&core.router, &address, &ids, at).await;
-        result.map_err(|problem| unavailable(&problem))?;
+        result.map_err(|problem| interrupted(&problem))?;
     }
     Ok(reply == Reply::Identity(IdentityReply::Done))
 }
@@ -86,6 +86,7 @@ fn address_for(core: &Core, alias: &CustomerId) -> Option<String> {
     Some(active.playbook.address_key(alias.as_str()))
 }
 
-fn unavailable(problem: &Problem) -> CallError {
-    TurnError::Unavailable(problem.to_string()).into()
+/// The error of a step that follows a change of the alias.
+fn interrupted(problem: &Problem) -> CallError {
+    TurnError::MaybeApplied(problem.to_string()).into()
 }

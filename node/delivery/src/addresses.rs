@@ -12,6 +12,8 @@
 //! A load writes to the side, `a` or `b`, that is not active, and one write of the record `blocklists` makes it active. Entries of
 //! earlier loads have lower versions and no longer count, so nothing has to be deleted.
 //!
+//! Versions are times, but no clock decides their order: a change is above the entries that it replaces, and a load above all changes.
+//!
 //! New entries go to the partition of the address's [`comparison_key`]. Older ones may be under any of its [`Playbook::stored_forms`], so
 //! look-ups and removals cover all of them.
 
@@ -56,6 +58,11 @@ const LISTED: &str = "listed";
 const REMOVED: &str = "removed";
 /// The number of addresses in one journal fact, which makes about 12 KB.
 const ADDRESSES_PER_FACT: usize = 500;
+
+/// Concurrent reads of the entries that a change replaces.
+const READS_IN_FLIGHT_MAX: usize = 64;
+/// The version of an entry is a time in microseconds.
+const VERSIONS_PER_MS: i64 = 1_000;
 
 /// The name of a partition, and its entries.
 type Partition = (String, Vec<AddressEntry>);
@@ -122,7 +129,7 @@ impl Addresses {
         lookups
     }
 
-    /// Adds addresses to a list, and removes others. An address in both stays on the list.
+    /// Adds addresses to a list, and removes others. An address in both stays on the list. Returns the highest version written.
     pub(crate) async fn change(
         &self,
         router: &Router,
@@ -130,17 +137,38 @@ impl Addresses {
         state: &ListState,
         add: &[String],
         remove: &[String],
-    ) -> Result<(), Problem> {
-        let latest_load = state.loading.unwrap_or(state.active);
+    ) -> Result<i64, Problem> {
         let secret = self.key.get(&*self.store).await?;
-        let add: Vec<String> = add.iter().map(|address| comparison_key(address)).collect();
-        let remove: Vec<String> = remove.iter().flat_map(|address| stored_forms(router, address)).collect();
-        let removed = (remove, REMOVED, self.next_version(latest_load));
-        for (addresses, value, version) in [(add, LISTED, self.next_version(latest_load)), removed] {
-            let keys: Vec<String> = addresses.iter().map(|address| partition(secret, address)).collect();
-            self.write_change(router, list, value, version, &keys).await?;
+        let add: Vec<String> =
+            add.iter().map(|address| partition(secret, &comparison_key(address))).collect();
+        let forms = remove.iter().flat_map(|address| stored_forms(router, address));
+        let remove: Vec<String> = forms.map(|form| partition(secret, &form)).collect();
+
+        let mut floor = state.loading.unwrap_or(state.active);
+        for keys in [&add, &remove] {
+            floor = floor.max(self.latest_change(list, keys).await?);
         }
-        Ok(())
+        let removal_version = self.next_version(floor);
+        let addition_version = self.next_version(floor);
+
+        self.write_change(router, list, LISTED, addition_version, &add).await?;
+        self.write_change(router, list, REMOVED, removal_version, &remove).await?;
+        Ok(addition_version)
+    }
+
+    /// The highest version of a change of this list in these partitions, or 0.
+    async fn latest_change(&self, list: &str, keys: &[String]) -> Result<i64, StoreError> {
+        let store = self.store_for(keys);
+        let name = change_name(list);
+        let now_ms = (self.clock)().ms();
+
+        let mut latest = 0;
+        for keys in keys.chunks(READS_IN_FLIGHT_MAX) {
+            let reads = keys.iter().map(|key| store.rows(RowRange::single(key, &name), now_ms));
+            let rows = try_join_all(reads).await?;
+            latest = rows.iter().flatten().map(|row| row.version).fold(latest, i64::max);
+        }
+        Ok(latest)
     }
 
     /// Writes entries that the journal has recorded.
@@ -211,11 +239,15 @@ impl Addresses {
         Ok(rows.into_iter().map(entry).collect())
     }
 
-    /// Writes an entry to each partition. More than one row is written at bulk priority, behind customers' requests.
+    /// More than one partition is accessed at bulk priority, behind customers' requests.
+    fn store_for(&self, keys: &[String]) -> Arc<dyn Store> {
+        let bulk_store = if keys.len() > 1 { self.store.for_bulk() } else { None };
+        bulk_store.unwrap_or_else(|| Arc::clone(&self.store))
+    }
+
+    /// Writes an entry to each partition.
     async fn write_all(&self, keys: Vec<String>, entry: &AddressEntry) -> Result<(), StoreError> {
-        let store =
-            self.store.for_bulk().filter(|_| keys.len() > 1).unwrap_or_else(|| Arc::clone(&self.store));
-        store
+        self.store_for(&keys)
             .write_rows(
                 keys.into_iter().map(|key| entry.clone().into_row(key)).collect(),
                 (self.clock)().ms(),

@@ -23,7 +23,7 @@ use node_api::event::{CloudEvent, EventsAnswer, RejectedEvent};
 use node_api::import_history::ImportCounts;
 use node_api::limits::{FieldError, elide_middle};
 use node_api::strict;
-use node_runtime::call_error::CallError;
+use node_runtime::call_error::{Applied, CallError};
 use node_runtime::routing::Priority;
 use node_tables::row::Reject;
 use node_web::access::caller::Caller;
@@ -440,6 +440,7 @@ pub(super) struct EventTally {
     /// The number of events without an outcome because a call failed.
     pub(super) failed_count: u64,
     pub(super) first_failure: Option<CallError>,
+    earlier_attempt: Applied,
     /// The caller, if its token is restricted to certain event types.
     restricted_caller: Option<Caller>,
 }
@@ -486,6 +487,7 @@ impl EventTally {
                 });
             }
             Some(EventFailure::Call(error)) => {
+                let error = error.after(self.earlier_attempt);
                 self.failed_count += without_outcome as u64;
                 for SentEvent { index, id, .. } in events {
                     let rejected = rejected_event(index, Some(id.into()), error.code(), error.to_string());
@@ -525,6 +527,10 @@ impl EventTally {
 impl RowTally for EventTally {
     async fn apply(&mut self, core: &Core, lines: Vec<Line>) -> Result<(), Problem> {
         apply_events(core, lines, self, None).await
+    }
+
+    fn set_earlier_attempt(&mut self, applied: Applied) {
+        self.earlier_attempt = applied;
     }
 
     fn reject(&mut self, _: &Core, reject: Reject) {

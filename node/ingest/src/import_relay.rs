@@ -9,7 +9,7 @@ use crate::metrics;
 use bytes::Bytes;
 use futures_util::future::{join, join_all};
 use futures_util::{StreamExt, stream};
-use node_runtime::call_error::CallError;
+use node_runtime::call_error::{Applied, CallError};
 use node_runtime::jobs::{Job, StopPhase};
 use node_runtime::routing::relay::{RelayedWork, WorkKind};
 use node_web::Core;
@@ -17,6 +17,7 @@ use node_web::error::Problem;
 use playbook::Timestamp;
 use playbook::base::customer_id::CustomerId;
 use playbook::base::msgpack;
+use playbook::base::version::ClusterVersion;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use std::borrow::Cow;
@@ -41,6 +42,9 @@ pub(super) enum ImportFormat {
     Consents {
         now: Timestamp,
         mapping: Option<String>,
+        /// The marker of undated opt-outs. Since `ClusterVersion::V3`.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        marker: Option<Timestamp>,
     },
     /// Since `ClusterVersion::V2`.
     Responses,
@@ -83,10 +87,13 @@ pub(super) async fn distribute(
     tally: &mut impl RowTally,
 ) -> Result<(), Problem> {
     tally.take_header(&mut lines)?;
-    if core.router.peers().is_none() {
+    let format = tally.format();
+    // A node of release 0.3 would date undated opt-outs by this node's clock.
+    let may_relay = ClusterVersion::V3.is_active() || !matches!(format, ImportFormat::Consents { .. });
+    if core.router.peers().is_none() || !may_relay {
         return tally.apply(core, lines).await;
     }
-    let format = tally.format();
+
     let ownership = core.node.ownership();
     let field = if matches!(format, ImportFormat::Events) { IdField::Subject } else { IdField::Customer };
     let mut by_node = BTreeMap::<_, Vec<Line>>::new();
@@ -112,7 +119,14 @@ pub(super) async fn distribute(
             unconfirmed.extend(lines);
         }
     }
-    if unconfirmed.is_empty() { Ok(()) } else { tally.apply(core, unconfirmed).await }
+    if unconfirmed.is_empty() {
+        return Ok(());
+    }
+
+    tally.set_earlier_attempt(Applied::Maybe);
+    let result = tally.apply(core, unconfirmed).await;
+    tally.set_earlier_attempt(Applied::No);
+    result
 }
 
 /// Applies the batches that other nodes relay. On shutdown, accepted batches are completed.

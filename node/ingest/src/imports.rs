@@ -21,6 +21,7 @@ use actix_web::http::header::CONTENT_TYPE;
 use actix_web::{HttpRequest, web};
 use aliases::AliasLines;
 use engine::command::response_window::REPEATED;
+use engine::command::undated;
 use engine::command::{Command, Reply};
 use futures_util::future::join;
 use learning::active::PlaybookState;
@@ -32,7 +33,8 @@ use node_api::limits::elide_middle;
 use node_api::normalisation::UnderstoodWord;
 use node_api::strict;
 use node_delivery::gateway::holds::HoldRegistry;
-use node_runtime::call_error::CallError;
+use node_runtime::call_error::{Applied, CallError};
+use node_runtime::random;
 use node_tables::cell_values::{bare_id, was_converted_to_number};
 use node_tables::column_plan::TableSchema;
 use node_tables::consent_line::{is_opt_out, normalize};
@@ -43,7 +45,7 @@ use node_tables::table::NO_STATE;
 use node_web::error::Problem;
 use node_web::reply::{self, ApiResult};
 use node_web::{Core, request};
-use playbook::base::consent::{ConsentRecord, ConsentState};
+use playbook::base::consent::ConsentState;
 use playbook::base::customer_id::CustomerId;
 use playbook::base::version::ClusterVersion;
 use playbook::rules::RuleError;
@@ -127,8 +129,13 @@ pub async fn consents(
     query: web::Query<ImportQuery>,
     payload: web::Payload,
 ) -> ApiResult<ImportAnswer> {
-    let mut tally =
-        ImportTally::new(ConsentLines::new((core.clock)(), core.node.playbook(), query.mapping.clone())?);
+    let marker = Some(undated::marker(random::nonce()));
+    let mut tally = ImportTally::new(ConsentLines::new(
+        (core.clock)(),
+        marker,
+        core.node.playbook(),
+        query.mapping.clone(),
+    )?);
     let hold = import_rows(&request, &core, payload, &query, RowKind::Consents, &mut tally).await?;
     if let Some(hold) = hold {
         match tally.first_failure {
@@ -147,6 +154,8 @@ pub(super) trait RowTally {
     }
     /// Sends lines to their customers.
     async fn apply(&mut self, core: &Core, lines: Vec<Line>) -> Result<(), Problem>;
+    /// Sets whether the lines that are sent next may have been applied before.
+    fn set_earlier_attempt(&mut self, applied: Applied);
     /// Counts a row that can't be read.
     fn reject(&mut self, core: &Core, reject: Reject);
     /// Stores the description of the body's detected format.
@@ -172,8 +181,8 @@ pub(super) async fn apply_relayed(core: &Core, format: ImportFormat, lines: Vec<
         ImportFormat::Aliases => apply(core, AliasLines, lines).await,
         ImportFormat::Responses => apply(core, ResponseLines, lines).await,
         ImportFormat::Contacts => apply(core, ContactLines, lines).await,
-        ImportFormat::Consents { now, mapping } => {
-            apply(core, ConsentLines::new(now, active, mapping).ok()?, lines).await
+        ImportFormat::Consents { now, mapping, marker } => {
+            apply(core, ConsentLines::new(now, marker, active, mapping).ok()?, lines).await
         }
         ImportFormat::Events => {
             let mut tally = EventTally::for_import();
@@ -292,7 +301,7 @@ fn table_schema(kind: RowKind, core: &Core, query: &ImportQuery, mapping: &Mappi
     let source_or_default = || source.clone().unwrap_or_else(|| "import".to_owned());
     let defaults = match kind {
         RowKind::Tags => vec![("source", source_or_default()), ("as_of", at)],
-        RowKind::Consents => TableSchema::opt_out(source_or_default(), at),
+        RowKind::Consents => TableSchema::opt_out(source_or_default(), query.as_of.is_some().then_some(at)),
         RowKind::Events => vec![("specversion", "1.0".to_owned()), ("source", source_or_default())],
         RowKind::Aliases | RowKind::Responses => Vec::new(),
         _ => source.into_iter().map(|source| ("source", source)).collect(),
@@ -354,7 +363,7 @@ impl ImportLines for ContactLines {
 
 impl ImportLines for ConsentLines {
     fn format(&self) -> ImportFormat {
-        ImportFormat::Consents { now: self.now, mapping: self.mapping_text.clone() }
+        ImportFormat::Consents { now: self.now, mapping: self.mapping_text.clone(), marker: self.marker }
     }
 }
 
@@ -379,6 +388,8 @@ impl LineFormat for ContactLines {
 struct ConsentLines {
     /// When the import began.
     now: Timestamp,
+    /// The [marker](undated) of its undated opt-outs, so that a line that is applied twice is recorded once.
+    marker: Option<Timestamp>,
     active: Option<PlaybookState>,
     mapping: Mapping,
     mapping_text: Option<String>,
@@ -387,12 +398,13 @@ struct ConsentLines {
 impl ConsentLines {
     fn new(
         now: Timestamp,
+        marker: Option<Timestamp>,
         active: Option<PlaybookState>,
         mapping_text: Option<String>,
     ) -> Result<Self, Problem> {
         let mut mapping = parse_mapping(mapping_text.as_deref())?;
         mapping.zone = mapping.zone.or_else(|| active.as_ref()?.playbook.tenant.import_zone.clone());
-        Ok(ConsentLines { now, active, mapping, mapping_text })
+        Ok(ConsentLines { now, marker, active, mapping, mapping_text })
     }
 
     /// Repairs an opt-out that the strict parser rejects only because of its timestamps.
@@ -473,10 +485,18 @@ fn consent_command(line: ConsentLine, import: &ConsentLines) -> Result<(Customer
     let zone_shift_ms = assumed_utc_at.map_or(0, |at| import.zone_shift_ms(at.0));
     let (id, consent) = line.split();
     let customer = parse_customer_id(if consent.state == ConsentWord::Granted { &id } else { bare_id(&id) })?;
-    match consent.into_record(import.now) {
-        Ok(record) => Ok((customer, Command::PutConsents(vec![ConsentRecord { zone_shift_ms, ..record }]))),
-        Err(error) => Err(BadLine { customer: Some(id), code: error.code, detail: error.detail }),
+    let mut record = consent.into_record(import.now).map_err(|error| BadLine {
+        customer: Some(id),
+        code: error.code,
+        detail: error.detail,
+    })?;
+
+    if undated::needs_marker(&record) {
+        record.at = import.marker.unwrap_or(record.at);
+    } else {
+        record.zone_shift_ms = zone_shift_ms;
     }
+    Ok((customer, Command::PutConsents(vec![record])))
 }
 
 fn parse_customer_id(id: &str) -> Result<CustomerId, BadLine> {
@@ -528,6 +548,7 @@ struct ImportTally<F> {
     response: ImportAnswer,
     failed_count: u64,
     first_failure: Option<CallError>,
+    earlier_attempt: Applied,
 }
 
 impl<F: ImportLines> RowTally for ImportTally<F> {
@@ -542,6 +563,10 @@ impl<F: ImportLines> RowTally for ImportTally<F> {
         parsed.rejected.into_iter().for_each(|rejected| self.add_rejected(rejected));
         Change::apply_all(core, parsed.by_customer, self).await;
         Ok(())
+    }
+
+    fn set_earlier_attempt(&mut self, applied: Applied) {
+        self.earlier_attempt = applied;
     }
 
     fn reject(&mut self, core: &Core, reject: Reject) {
@@ -581,7 +606,13 @@ impl<F: ImportLines> RowTally for ImportTally<F> {
 
 impl<F> ImportTally<F> {
     fn new(format: F) -> Self {
-        ImportTally { format, response: ImportAnswer::default(), failed_count: 0, first_failure: None }
+        ImportTally {
+            format,
+            response: ImportAnswer::default(),
+            failed_count: 0,
+            first_failure: None,
+            earlier_attempt: Applied::No,
+        }
     }
 
     fn record_normalised_names(&mut self, command: &Command, vocabulary: &Vocabulary) {
@@ -640,6 +671,7 @@ impl<F> ImportTally<F> {
                 reply::unexpected_reply().to_string(),
             )),
             Err(error) => {
+                let error = error.after(self.earlier_attempt);
                 let rejected = rejected_line(index, id(), error.code(), error.to_string());
                 self.add_rejected(RejectedLine { retryable: !error.needs_operator(), ..rejected });
                 self.failed_count += 1;

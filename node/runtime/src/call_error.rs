@@ -64,9 +64,10 @@ struct Advice {
 }
 
 /// Whether a call that failed has changed anything.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Applied {
     /// The call had no effect.
+    #[default]
     No,
     /// The outcome is unknown.
     Maybe,
@@ -96,6 +97,15 @@ impl CallError {
     /// Whether the call has changed anything.
     pub fn applied(&self) -> Applied {
         self.advice().applied
+    }
+
+    /// The error to report, given whether an earlier attempt or step of the same call was applied.
+    #[must_use]
+    pub fn after(self, earlier: Applied) -> CallError {
+        if earlier == Applied::No || self.applied() == Applied::Maybe || self.needs_operator() {
+            return self;
+        }
+        TurnError::MaybeApplied(format!("a later attempt or step failed: {self}")).into()
     }
 
     /// Whether an operator has to act before the same call can succeed.

@@ -5,6 +5,7 @@
 pub mod options;
 pub mod error;
 pub mod call_error;
+pub mod effects;
 pub mod clock;
 pub mod random;
 pub mod time_zones;

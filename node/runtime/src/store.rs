@@ -18,6 +18,7 @@ pub mod model_tables;
 pub mod offline;
 pub mod staging;
 pub mod status_rows;
+pub mod tracked;
 
 use crate::error::NodeError;
 use crate::jobs::{Job, Jobs, StopPhase};

@@ -53,10 +53,10 @@ impl TableSchema {
     }
 
     /// The defaults for consent rows, which make a plain list of customers a list of marketing opt-outs.
-    pub fn opt_out(source: String, at: String) -> Vec<(&'static str, String)> {
+    pub fn opt_out(source: String, at: Option<String>) -> Vec<(&'static str, String)> {
         let defaults = [("purpose", "marketing"), ("channel", "any"), ("state", "withdrawn")];
         let defaults = defaults.map(|(field, value)| (field, value.to_owned()));
-        defaults.into_iter().chain([("source", source), ("at", at)]).collect()
+        defaults.into_iter().chain([("source", source)]).chain(at.map(|at| ("at", at))).collect()
     }
 }
 

@@ -7,6 +7,7 @@ mod pages;
 mod sample_config;
 mod vocabulary;
 mod requests;
+mod interruptions;
 mod segment;
 mod segment_identity;
 mod web_tokens;

@@ -3,6 +3,7 @@
 pub mod site;
 mod table;
 mod consents;
+mod slow_clocks;
 mod addresses;
 mod replies;
 mod erasure_requests;

@@ -168,6 +168,7 @@ async fn withdrawals(
     source: &str,
 ) -> Result<Vec<ConsentRecord>, Problem> {
     let at = until.unwrap_or_else(&*core.clock);
+    let default_at = until.unwrap_or_else(ConsentRecord::undated);
     let playbook = core.node.require_playbook()?.playbook;
     let (_, view) = load_view(core, customer).await?;
     let is_affected = |record: &&ConsentRecord| {
@@ -186,7 +187,7 @@ async fn withdrawals(
         .default_bases
         .0
         .iter()
-        .map(|(purpose, _)| ConsentRecord::withdrawal(purpose, ANY_CHANNEL, source, at));
+        .map(|(purpose, _)| ConsentRecord::withdrawal(purpose, ANY_CHANNEL, source, default_at));
     Ok(view.consents.iter().filter(is_affected).map(to_withdrawal).chain(default_withdrawals).collect())
 }
 
@@ -201,15 +202,15 @@ pub(super) async fn record_profile(
     let playbook = core.node.require_playbook()?.playbook;
     let now = (core.clock)();
     let mut records = parse_consents(core, &playbook.vocabulary, submitted)?;
+    // Do not backdate to the profile's start: a grant may have been recorded since.
+    let opted_out_at = at.unwrap_or_else(ConsentRecord::undated);
     for opt_out in records.iter_mut().filter(|record| record.state.is_opt_out()) {
-        // Do not backdate to the profile's start: a grant may have been recorded since.
-        opt_out.at = at.unwrap_or(now);
+        opt_out.at = opted_out_at;
     }
     match validity_bound(full_profile, "endDateTime")?.map(|end| end.0) {
         _ if has_ended(full_profile, now) => {
             for record in &mut records {
-                (record.state, record.at, record.expires_at) =
-                    (ConsentState::Denied, at.unwrap_or(now), None);
+                (record.state, record.at, record.expires_at) = (ConsentState::Denied, opted_out_at, None);
             }
             records.extend(withdrawals(core, customer, at, SOURCE).await?);
         }

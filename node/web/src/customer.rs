@@ -41,6 +41,8 @@ pub struct RecordedConsents {
     pub prevailing_opt_outs: Vec<ConsentRecord>,
     /// False for an opt-out of a customer who was not known before.
     pub matched: bool,
+    /// Whether an opposite record with a later time overrides one of the records.
+    pub is_superseded: bool,
 }
 
 /// Records consents. The calling adapter converts its input to records, and the customer's turn applies them.
@@ -56,8 +58,8 @@ pub async fn record_consents(
     let response = core.router.call(customer, Command::PutConsents(records), priority).await?;
     let origin = ReplyOrigin::from(&response);
     match response.reply {
-        Reply::Consents { recorded, prevailing_opt_outs, matched, .. } => {
-            Ok(RecordedConsents { origin, recorded, prevailing_opt_outs, matched })
+        Reply::Consents { recorded, prevailing_opt_outs, matched, is_superseded } => {
+            Ok(RecordedConsents { origin, recorded, prevailing_opt_outs, matched, is_superseded })
         }
         other => Err(reply::into_problem(other)),
     }

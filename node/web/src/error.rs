@@ -9,7 +9,8 @@ use node_api::event::{EventsAnswer, RejectedEvent};
 use node_api::limits::{FieldError, elide_middle};
 use node_api::playbook::MistakeAnswer;
 use node_api::problem::ProblemAnswer;
-use node_runtime::call_error::CallError;
+use node_runtime::call_error::{Applied, CallError};
+use node_runtime::effects;
 use node_runtime::routing::readiness::NotReady;
 use node_runtime::store::partial::ReadError;
 use playbook::base::command_error::CommandError;
@@ -17,6 +18,9 @@ use playbook::base::unreadable::Unreadable;
 use std::fmt;
 use storage::StoreError;
 use tracing::error;
+
+/// The codes that say themselves what was applied. After `no_leader`, a playbook may be stored, but the cluster is unchanged.
+const EXACT_CODES: [&str; 3] = ["maybe_applied", "unconfirmed", "no_leader"];
 
 /// An error for the caller.
 #[derive(Debug)]
@@ -104,6 +108,16 @@ impl Problem {
     #[must_use]
     pub fn with_diagnostics(self, diagnostics: Vec<MistakeAnswer>) -> Self {
         Problem { diagnostics, ..self }
+    }
+
+    /// Changes the code of a 429 or 503 to `maybe_applied` if the current request has had [`effects`].
+    #[must_use]
+    pub fn after_effects(self) -> Self {
+        if !self.is_transient() || effects::so_far() == Applied::No || EXACT_CODES.contains(&self.code) {
+            return self;
+        }
+        let error = CallError::from(TurnError::MaybeApplied(format!("a later step failed ({self})")));
+        Problem { code: error.code(), detail: format!("{error}; {}", error.caller_action()), ..self }
     }
 
     /// The machine-readable error code.

@@ -91,7 +91,7 @@ impl<T: IntoResponse> IntoResponse for Result<T, Problem> {
     fn into_response(self) -> HttpResponse {
         match self {
             Ok(response) => response.into_response(),
-            Err(problem) => HttpResponse::from_error(problem),
+            Err(problem) => HttpResponse::from_error(problem.after_effects()),
         }
     }
 }

@@ -15,6 +15,7 @@ use actix_web::guard::{self, GuardContext};
 use actix_web::http::StatusCode;
 use actix_web::http::header::{ALLOW, HeaderValue};
 use actix_web::{HttpRequest, HttpResponse, web};
+use node_runtime::effects;
 use node_runtime::store::partial;
 use schemars::{JsonSchema, Schema, SchemaGenerator};
 use std::collections::{HashMap, HashSet};
@@ -158,7 +159,8 @@ impl Route {
         let response = match (self.handler)(&mut input) {
             // Boxed to keep the future of the other routes small.
             Ok(call) if self.is_partial => Box::pin(respond_partially(call)).await,
-            Ok(call) => call.await,
+            Ok(call) if matches!(self.method, Method::Get) => call.await,
+            Ok(call) => effects::track(call).await,
             Err(problem) => HttpResponse::from_error(problem),
         };
         ServiceResponse::new(input.request, response)

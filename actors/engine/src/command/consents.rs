@@ -4,7 +4,7 @@
 //! the request.
 
 use crate::command::outcome::{Outcome, Turn};
-use crate::command::{Reply, facts};
+use crate::command::{Reply, facts, undated};
 use crate::customer::Customer;
 use crate::customer::consent::RECORDS_MAX;
 use crate::customer::fact::Fact;
@@ -23,13 +23,19 @@ impl Customer {
         let mut recorded = 0;
         let mut new_facts = Vec::new();
         for record in records.iter().filter(|record| record.state.is_opt_out()) {
-            let record = ConsentRecord { at: opt_out_time(record.at, turn.now), ..record.clone() };
+            if let Some(id) = undated::retry_id(record) {
+                if self.recent.contains_response(id) {
+                    continue;
+                }
+                self.recent.record_response(id, turn.now);
+            }
+
             recorded += usize::from(self.record_opt_out(
-                vocabulary.normalize_consent(&record),
+                vocabulary.normalize_consent(record),
                 turn.now,
                 &mut new_facts,
             ));
-            for interpretation in vocabulary.expand_opt_out(&record, records) {
+            for interpretation in vocabulary.expand_opt_out(record, records) {
                 self.record_opt_out(interpretation, turn.now, &mut new_facts);
             }
         }
@@ -52,9 +58,11 @@ impl Customer {
             Ok((grant_count, prevailing_opt_outs)) => {
                 recorded += grant_count;
                 let is_superseded = ClusterVersion::V2.is_active()
-                    && records
-                        .iter()
-                        .any(|record| self.consents.is_superseded(&vocabulary.normalize_consent(record)));
+                    && records.iter().any(|record| {
+                        let mut readings = vocabulary.expand_opt_out(record, records);
+                        readings.push(vocabulary.normalize_consent(record));
+                        readings.iter().any(|reading| self.consents.is_superseded(reading))
+                    });
                 Reply::Consents { recorded, prevailing_opt_outs, matched, is_superseded }
             }
             Err(refusal) => Reply::Refused(refusal),
@@ -83,18 +91,21 @@ impl Customer {
             || self.ids().nth(1).is_some()
     }
 
-    /// Returns whether the record is new. A recent opt-out also ends grants that arrived earlier with a later timestamp.
+    /// Returns whether the record is new. An opt-out that is undated or recent also ends grants that a fast clock has dated after it.
     fn record_opt_out(
         &mut self,
         mut record: ConsentRecord,
         now: Timestamp,
         new_facts: &mut Vec<Fact>,
     ) -> bool {
-        if now.since_ms(record.at) <= FUTURE_MAX_MS && self.consents.is_new(&record) {
-            record.at = self
-                .consents
-                .latest_future_grant(&record, now)
-                .map_or(record.at, |grant_at| grant_at.max(record.at));
+        let is_dated = is_plausible(record.at, now);
+        record.at = opt_out_time(record.at, now);
+
+        let is_recent = now.since_ms(record.at) <= FUTURE_MAX_MS;
+        if !is_dated || is_recent && self.consents.is_new(&record) {
+            // A node of release 0.3 dates an undated opt-out by its own clock, so while there can be one, any recent time may be wrong.
+            let since = if ClusterVersion::V3.is_active() { now.max(record.at) } else { record.at };
+            record.at = self.consents.latest_grant_after(&record, since).unwrap_or(record.at);
         }
         self.record_consent(record, new_facts)
     }
@@ -152,7 +163,11 @@ impl Customer {
 /// The effective time of an opt-out: its timestamp, or now if that is implausible. Small clock skew is accepted, so that retries are
 /// idempotent.
 pub(super) fn opt_out_time(at: Timestamp, now: Timestamp) -> Timestamp {
-    if at.ms() < CONSENT_AT_MS_MIN || at.since_ms(now) > FUTURE_MAX_MS { now } else { at }
+    if is_plausible(at, now) { at } else { now }
+}
+
+fn is_plausible(at: Timestamp, now: Timestamp) -> bool {
+    at.ms() > CONSENT_AT_MS_MIN && at.since_ms(now) <= FUTURE_MAX_MS
 }
 
 /// Checks a grant against the vocabulary. The error includes the record's index.

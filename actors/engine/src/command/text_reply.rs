@@ -65,7 +65,8 @@ impl Customer {
         let address = self.sender_address(text, contact.as_ref(), turn);
         if is_seen && is_repeated {
             // The first call may have failed after its turn, before it added the address to the suppression list.
-            let is_still_stopped = self.stopped_at(text).is_some_and(|at| !self.consents.has_start_after(at));
+            let is_still_stopped =
+                self.stopped_at(text).is_some_and(|at| !self.consents.starts().any(|start| start > at));
             let result = TextOutcome {
                 address: address.filter(|_| meaning == ReplyIntent::Stop && is_still_stopped),
                 code: Some(REPEATED),
@@ -107,7 +108,9 @@ impl Customer {
                 for scope in channels.iter().map(|channel| (channel, None)).chain(same_channel) {
                     self.apply_stop(text, scope, at, turn, &mut result, &mut outcome);
                 }
-                result.address = address.filter(|_| !self.consents.has_start_after(at));
+                if !self.is_followed_by_start(at, turn.now) {
+                    result.address = address;
+                }
             }
             ReplyIntent::Start => {
                 let channels = self.other_channels_to(address.as_deref(), &text.channel, turn);

@@ -73,13 +73,19 @@ impl Consents {
         current
     }
 
-    /// Whether the record that prevails for this one's purpose and channel contradicts it.
+    /// Whether the record that prevails for this one's purpose and channel contradicts it. For an opt-out from all channels, a grant
+    /// on one of them is enough.
     pub fn is_superseded(&self, record: &ConsentRecord) -> bool {
-        let prevailing =
-            self.records_for(&record.purpose, &record.channel).max_by_key(|other| precedence(other));
-        prevailing.is_some_and(|other| {
-            (other.state == ConsentState::Granted) != (record.state == ConsentState::Granted)
-        })
+        let is_contradicted = |channel: &str| {
+            let prevailing = self.records_for(&record.purpose, channel).max_by_key(|other| precedence(other));
+            prevailing.is_some_and(|other| {
+                (other.state == ConsentState::Granted) != (record.state == ConsentState::Granted)
+            })
+        };
+        if record.state.is_opt_out() && is_same_name(&record.channel, ANY_CHANNEL) {
+            return self.records.iter().any(|other| is_contradicted(&other.channel));
+        }
+        is_contradicted(&record.channel)
     }
 
     /// Whether the record is not a duplicate.
@@ -155,11 +161,10 @@ impl Consents {
         self.records.iter().any(|record| is_stop(record) && record.at > at)
     }
 
-    /// Whether a START restored a consent after this time.
-    pub fn has_start_after(&self, at: Timestamp) -> bool {
-        self.records
-            .iter()
-            .any(|record| record.state == ConsentState::Granted && is_reply(record) && record.at > at)
+    /// The times at which a START restored a consent.
+    pub fn starts(&self) -> impl Iterator<Item = Timestamp> {
+        let grants = self.records.iter().filter(|record| record.state == ConsentState::Granted);
+        grants.filter(|record| is_reply(record)).map(|record| record.at)
     }
 
     /// Whether a consent that a STOP withdrew on this channel was granted again after `since`. Only such a grant is known to be
@@ -173,14 +178,14 @@ impl Consents {
         })
     }
 
-    /// The time of the latest grant dated after `now`, due to its sender's clock skew, that this opt-out must override.
-    pub fn latest_future_grant(&self, opt_out: &ConsentRecord, now: Timestamp) -> Option<Timestamp> {
-        let future_grants =
-            self.records.iter().filter(|record| record.state == ConsentState::Granted && record.at > now);
+    /// The time of the latest grant that overlaps this opt-out and is dated after `since`.
+    pub fn latest_grant_after(&self, opt_out: &ConsentRecord, since: Timestamp) -> Option<Timestamp> {
+        let later_grants =
+            self.records.iter().filter(|record| record.state == ConsentState::Granted && record.at > since);
         let overlaps = |record: &ConsentRecord| {
             covers(&record.channel, &opt_out.channel) || covers(&opt_out.channel, &record.channel)
         };
-        future_grants
+        later_grants
             .filter(|record| is_same_name(&record.purpose, &opt_out.purpose) && overlaps(record))
             .map(|record| record.at)
             .max()

@@ -4,6 +4,7 @@
 
 use crate::customer::packed::SectionReader;
 use crate::customer::section::{Section, SectionBytes, SectionFormat};
+use playbook::base::consent::ConsentRecord;
 use playbook::base::limits::{CALL_IDS_MAX, EVENT_ID_RETENTION_MS, EVENT_IDS_MAX};
 use playbook::base::sort::SharedSort;
 use playbook::base::timestamp::{HOUR_MS, Timestamp};
@@ -223,6 +224,24 @@ impl IdHash {
     /// The identity of a response without an id: its decision, offer and kind.
     pub fn response_without_id(decision_id: &str, offer: &str, kind: &str) -> Self {
         IdHash::from_parts(&["nameless", decision_id, offer, kind])
+    }
+
+    /// The identity of an undated opt-out: its contents, including the marker of its request.
+    pub fn opt_out(record: &ConsentRecord) -> Self {
+        let ConsentRecord { purpose, channel, state, basis, source, text_version, at, .. } = record;
+        let [basis, source, text_version] =
+            [basis, source, text_version].map(|text| text.as_deref().unwrap_or_default());
+        let marker = at.ms().to_string();
+        IdHash::from_parts(&[
+            "opt-out",
+            &marker,
+            purpose,
+            channel,
+            state.as_str(),
+            basis,
+            source,
+            text_version,
+        ])
     }
 
     /// The identity of a request for a decision.

@@ -62,8 +62,8 @@ impl ConsentRecord {
         }))
     }
 
-    /// The sentinel `at` of an undated grant. It precedes all valid times, so even code that is unaware of it never lets the
-    /// grant override another record.
+    /// The sentinel `at` of an undated grant or opt-out, which the customer's turn replaces. It precedes all valid times, so even code
+    /// that is unaware of it never lets a grant override another record. For opt-outs, see `engine::command::undated`.
     pub fn undated() -> Timestamp {
         Timestamp::from_ms(CONSENT_AT_MS_MIN)
     }

@@ -44,9 +44,8 @@ pub async fn erase<E: EntryRouter>(
             }
         }
         if round >= ROUNDS_MAX {
-            return Err(
-                TurnError::Unavailable("the customer's ids changed during the erasure".to_owned()).into()
-            );
+            let detail = "the customer's ids changed during the erasure".to_owned();
+            return Err(router.to_error(TurnError::Unavailable(detail)));
         }
         let erase_step = IdentityStep::EraseUnlinked { links: cleared_link_numbers.clone() };
         response = run_customer_step(router, &response.customer, erase_step).await?;

@@ -199,10 +199,8 @@ async fn split<E: EntryRouter>(router: &E, merge: &MergeRef) -> Result<CallRespo
     let released = match run_step(router, &merge.into, IdentityStep::Release { link_number }).await?.reply {
         Reply::Identity(IdentityReply::Released(released)) => released,
         _ => {
-            return Err(TurnError::Unavailable(
-                "a concurrent request changed this merge; try again".to_owned(),
-            )
-            .into());
+            let detail = "a concurrent request changed this merge; try again".to_owned();
+            return Err(router.to_error(TurnError::Unavailable(detail)));
         }
     };
     let restored = run_step(router, &merge.from, IdentityStep::Restore { link_number, released }).await?;

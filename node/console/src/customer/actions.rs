@@ -55,7 +55,8 @@ pub(super) async fn perform(
             basis: Some("consent".into()),
             source: Some(DESK.into()),
             text_version: None,
-            at: Some(Time(now)),
+            // Only a dated grant undoes a withdrawal, and only an undated opt-out ends every grant.
+            at: (state == ConsentWord::Granted).then_some(Time(now)),
             expires_at: None,
         };
         context.api.send(Method::PUT, &consents, &[record]).await

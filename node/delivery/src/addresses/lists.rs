@@ -1,6 +1,6 @@
 //! The active load and age of each blocklist: one record for all lists, cached by every node.
 
-use super::{Addresses, SuppressionLift};
+use super::{Addresses, SuppressionLift, VERSIONS_PER_MS};
 use crate::metrics;
 use node_runtime::jobs::Job;
 use node_runtime::store::kv::Document;
@@ -8,6 +8,7 @@ use node_web::Core;
 use node_web::error::Problem;
 use parking_lot::Mutex;
 use playbook::addresses::Blocklist;
+use playbook::base::version::ClusterVersion;
 use playbook::{Name, Timestamp};
 use serde::{Deserialize, Serialize};
 use std::cell::RefCell;
@@ -36,9 +37,26 @@ pub struct ListState {
     pub updated_at_ms: Option<i64>,
     /// How many addresses were sent with the active load.
     pub loaded_count: Option<u64>,
+    /// The highest version of a single change. Since `ClusterVersion::V3`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub latest_change: Option<i64>,
 }
 
 impl ListState {
+    /// Records a single change with this version.
+    pub fn record_change(&mut self, version: i64, now: Timestamp) {
+        if ClusterVersion::V3.is_active() {
+            self.latest_change = Some(version.max(self.latest_version()));
+        }
+        self.updated_at_ms = Some(now.ms());
+    }
+
+    /// The version that a new load must exceed, or else an earlier removal would hide one of its addresses.
+    pub fn latest_version(&self) -> i64 {
+        let updated_at = self.updated_at_ms.map_or(0, |at_ms| at_ms * VERSIONS_PER_MS + VERSIONS_PER_MS - 1);
+        self.latest_change.unwrap_or(updated_at).max(self.loading.unwrap_or(self.active))
+    }
+
     /// Whether the list is older than its `max_age`. A list that was never imported counts as older.
     pub fn is_stale(&self, list: &Blocklist, now: Timestamp) -> bool {
         list.age_max_ms

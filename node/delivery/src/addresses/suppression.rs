@@ -3,7 +3,7 @@
 //! An entry keeps each of its causes with the version, and so the time, at which it was added: `stopped@17… bounced`. A cause without a
 //! version has that of the entry. A [`SuppressionLift`] rewrites no entry, because look-ups ignore the causes that it covers.
 
-use super::{AddressEntry, Addresses, Partition, REMOVED, change_name, stored_forms};
+use super::{AddressEntry, Addresses, Partition, REMOVED, VERSIONS_PER_MS, change_name, stored_forms};
 use node_runtime::routing::Router;
 use node_web::error::Problem;
 use playbook::Timestamp;
@@ -13,8 +13,6 @@ use storage::StoreError;
 
 /// Every node holds all lifts, and compares each listed address with them.
 const LIFTS_MAX: usize = 256;
-/// The version of an entry is a time in microseconds.
-const VERSIONS_PER_MS: i64 = 1_000;
 
 playbook::string_enum! {
     /// Why an address is on the built-in list.

@@ -180,10 +180,10 @@ pub async fn change(
         Some(load) => return Err(unknown_load(load)),
         None if applied == 0 => {}
         None => {
-            addresses.change(&core.router, list.id(), &state, &add, &remove).await?;
-            let now_ms = (core.clock)().ms();
+            let version = addresses.change(&core.router, list.id(), &state, &add, &remove).await?;
+            let now = (core.clock)();
             let touch = |state: &mut ListState| {
-                state.updated_at_ms = Some(now_ms);
+                state.record_change(version, now);
                 Ok(())
             };
             addresses.lists.update(list.id(), &touch).await?;
@@ -228,7 +228,7 @@ pub async fn begin_load(
         ));
     }
     let begin = |state: &mut ListState| {
-        state.loading = Some(addresses.next_version(state.loading.unwrap_or(state.active)));
+        state.loading = Some(addresses.next_version(state.latest_version()));
         Ok(())
     };
     let state = addresses.lists.update(list.id(), &begin).await?;
@@ -256,6 +256,7 @@ pub async fn commit_load(
                 loading: None,
                 updated_at_ms: Some(now.ms()),
                 loaded_count: (counted_load == load).then_some(count),
+                ..*state
             };
         }
         if state.active == load { Ok(()) } else { Err(unknown_load(load)) }

@@ -18,6 +18,7 @@ use engine::command::respond::Response;
 use engine::command::unsubscribes::in_reply_to;
 use engine::command::view::CustomerView;
 use engine::rendering::links::PATH;
+use node_runtime::effects;
 use node_runtime::routing::Priority;
 use node_web::customer::{load_view, record_consents};
 use node_web::error::Problem;
@@ -127,14 +128,22 @@ async fn change(
     }
     let form = form.map(web::Form::into_inner).unwrap_or_default();
     let form = if form.one_click.is_some() { PreferenceForm::default() } else { form };
-    let (origin, view) = load_view(&core, &link.customer).await?;
+    effects::track(async {
+        record_preferences(&core, &link, &form).await?;
+        show(&request, &core, &link, true).await.map_err(Problem::after_effects)
+    })
+    .await
+}
+
+async fn record_preferences(core: &Core, link: &SignedLink, form: &PreferenceForm) -> Result<(), Problem> {
+    let (origin, view) = load_view(core, &link.customer).await?;
     // Revision 0 means that the customer was erased, and a consent record would recreate them.
     if origin.revision() > 0 {
         let playbook = core.node.require_playbook()?.playbook;
-        let records = consent_records(&form, &link, &view, &playbook, (core.clock)())?;
-        record_consents(&core, &link.customer, records, Priority::Care).await?;
+        let records = consent_records(form, link, &view, &playbook, (core.clock)())?;
+        record_consents(core, &link.customer, records, Priority::Care).await?;
     }
-    show(&request, &core, &link, true).await
+    Ok(())
 }
 
 async fn verify_link(core: &Core, text: &str) -> Result<SignedLink, Problem> {
@@ -165,7 +174,8 @@ fn consent_records(
         playbook.vocabulary.messaging_purposes.iter().chain(message_purpose).collect();
     let selected_purpose =
         form.purpose.as_deref().and_then(|name| purposes.iter().copied().find(|purpose| ***purpose == *name));
-    let record = |purpose: &str| ConsentRecord::withdrawal(purpose, &channel, SOURCE, now);
+    let record =
+        |purpose: &str| ConsentRecord::withdrawal(purpose, &channel, SOURCE, ConsentRecord::undated());
     if form.consent.as_deref() == Some("yes") {
         if form.purpose.is_some() && selected_purpose.is_none() {
             return Err(Problem::bad_request(
@@ -174,7 +184,7 @@ fn consent_records(
             ));
         }
         let purpose = selected_purpose.or(message_purpose).map_or(MARKETING, |purpose| purpose);
-        return Ok(vec![ConsentRecord { state: ConsentState::Granted, ..record(purpose) }]);
+        return Ok(vec![ConsentRecord { state: ConsentState::Granted, at: now, ..record(purpose) }]);
     }
     let basis = contact.map(|contact| format!("used the link{}", in_reply_to(&contact.contact_id)));
     let record = |purpose: &str| ConsentRecord { basis: basis.clone(), ..record(purpose) };

@@ -127,11 +127,14 @@ impl<'a> CallApplier<'a> {
             kinds.insert((other.clone(), IdKind::Anonymous), Ok(IdKind::Known));
         }
         // A rejected grant does not block the rest of its call.
-        if !call.consents.is_empty()
-            && let Err(problem) =
-                record_consents(self.core, &customer, call.consents.clone(), Priority::Event).await
-        {
-            self.reject(call, &into_rejection(problem)?);
+        if !call.consents.is_empty() {
+            let has_opt_out = call.consents.iter().any(|record| record.state.is_opt_out());
+            match record_consents(self.core, &customer, call.consents.clone(), Priority::Event).await {
+                Ok(recorded) => {
+                    self.response.superseded |= recorded.is_superseded && has_opt_out && !self.is_page
+                }
+                Err(problem) => self.reject(call, &into_rejection(problem)?),
+            }
         }
         if !call.tags.is_empty() {
             self.patch_tags(call, &customer, at).await?;

@@ -198,10 +198,13 @@ impl Translator {
 
     /// Pages can't grant consent. Other grants are undated, and so undo no withdrawal, unless the call reports a changed choice.
     fn consents(&self, json: &Json, at: Timestamp, event: Option<&str>) -> Vec<ConsentRecord> {
-        let is_dated = json.get("timestamp").or(json.get("originalTimestamp")).and_then(parse_time).is_some();
-        let is_choice = is_dated && event.is_some_and(|name| normalise_name(name) == CONSENT_UPDATED);
+        let timestamp = json.get("timestamp").or(json.get("originalTimestamp")).and_then(parse_time);
+        let is_choice =
+            timestamp.is_some() && event.is_some_and(|name| normalise_name(name) == CONSENT_UPDATED);
         let granted_at = if is_choice { at } else { ConsentRecord::undated() };
-        let withdrawn_at = if check_timestamp("timestamp", at, self.now).is_ok() { at } else { self.now };
+        // A call without a time, or with one that is not in this node's past, has just happened.
+        let is_dated = at < self.now && check_timestamp("timestamp", at, self.now).is_ok();
+        let withdrawn_at = if is_dated { at } else { ConsentRecord::undated() };
         let vocabulary = &self.playbook.vocabulary;
         let mut records =
             consent::records(self.context(json, "consent"), vocabulary, withdrawn_at, granted_at);

@@ -305,11 +305,12 @@ pub async fn publish(
     // Spawn a task, so that a client disconnect cannot cancel publishing midway.
     let core = core.clone();
     let published = draft.clone();
-    let task = rt::spawn(async move {
-        let version = Box::pin(core.state::<Playbooks>().publish_draft(&published, &core.node)).await?;
+    let task = rt::spawn(node_runtime::effects::track(async move {
+        let result = Box::pin(core.state::<Playbooks>().publish_draft(&published, &core.node)).await;
+        let version = result.map_err(|error| Problem::from(error).after_effects())?;
         after_activation(&core, &version).await;
         Ok::<_, Problem>(version)
-    });
+    }));
     let version = task.await.map_err(|error| Problem::internal("internal", error.to_string()))??;
     audit_change(&request, Some(context.active.clone()), Some(version.clone()));
     Ok(reply::json(&DraftAnswer {

@@ -224,7 +224,9 @@ pub async fn activate_playbook(core: &web::Data<Core>, id: &str) -> Result<Activ
             breaks: Vec::new(),
         })
     });
-    task.await.map_err(|error| Problem::internal("internal", error.to_string()))?
+    let report = task.await.map_err(|error| Problem::internal("internal", error.to_string()))??;
+    node_runtime::effects::record();
+    Ok(report)
 }
 
 /// Waits briefly for the alias scan, then requests a background preflight and returns its id.

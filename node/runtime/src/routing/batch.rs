@@ -6,9 +6,9 @@
 use super::id_normalisation::{IdSearch, is_unknown_id, lookup_command, playbook_with_id_kinds};
 use super::router::{AdmittedCall, Router};
 use crate::call_error::CallError;
-use crate::metrics;
 use crate::peer::PeerError;
 use crate::peer::frame::{CallOutcome, PeerCall, RoutedCall};
+use crate::{metrics, random};
 use actors::serving::call::{CallResponse, CustomerCall};
 use actors::serving::error::TurnError;
 use cluster::{Epoch, NodeId};
@@ -42,7 +42,11 @@ type Responses = [Option<Result<CallResponse, CallError>>];
 type BatchResponse<'a> = (BatchCall<'a>, Option<Result<CallResponse, CallError>>);
 
 impl<'a> BatchCall<'a> {
-    fn new(admitted: AdmittedCall<'a>, (ix, (customer, command)): (usize, (CustomerId, Command))) -> Self {
+    fn new(
+        admitted: AdmittedCall<'a>,
+        (ix, (customer, mut command)): (usize, (CustomerId, Command)),
+    ) -> Self {
+        command.mark_undated_opt_outs(random::nonce);
         BatchCall { ix, admitted, customer, command: Arc::new(command) }
     }
 }
@@ -127,6 +131,9 @@ impl Router {
         });
         let mut single_calls = Vec::new();
         for (call, response) in join_all(requests).await.into_iter().flatten() {
+            if let Some(result) = &response {
+                call.admitted.record_attempt(&call.command, result.as_ref());
+            }
             match response {
                 None | Some(Ok(CallResponse { reply: Reply::Redirect(_), .. })) => single_calls.push(call),
                 Some(Err(error)) if error.is_safe_to_retry(&call.command) => single_calls.push(call),

@@ -1,5 +1,6 @@
 //! Proposes a change to the cluster's consensus state, from any node.
 
+use crate::effects;
 use cluster::Handle;
 use cluster::command::OperatorRequest;
 use cluster::handle::RequestApplied;
@@ -21,11 +22,17 @@ pub async fn change_cluster(
     change: OperatorRequest,
     seen_version: Option<u64>,
 ) -> Result<RequestApplied, Refusal> {
+    let is_read = matches!(change, OperatorRequest::ReadBarrier);
     let (sender, receiver) = oneshot::channel();
     // The caller may have stopped waiting.
     cluster.submit_at_version(change, seen_version, Box::new(move |result| drop(sender.send(result))));
-    match timeout(RESPONSE_TIMEOUT, receiver).await {
+    let result = match timeout(RESPONSE_TIMEOUT, receiver).await {
         Ok(Ok(result)) => result,
         Ok(Err(_)) | Err(_) => Err(Refusal::Unconfirmed),
+    };
+
+    if !is_read && matches!(result, Ok(_) | Err(Refusal::Unconfirmed)) {
+        effects::record();
     }
+    result
 }

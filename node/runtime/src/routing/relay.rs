@@ -3,6 +3,7 @@
 //! Best effort: without a result, the work may or may not have been done.
 
 use super::router::Router;
+use crate::effects;
 use cluster::NodeId;
 use std::time::Duration;
 use tokio::sync::{mpsc, oneshot};
@@ -34,6 +35,7 @@ impl Router {
     ) -> Option<Vec<u8>> {
         work.push(kind as u8);
         let address = self.node.ownership().address(to)?;
+        effects::record();
         self.peers()?.relay(&address, to, work, Instant::now() + self.deadline * TIMEOUT_FACTOR + extra).await
     }
 

@@ -2,6 +2,8 @@
 //!
 //! A call takes at most one hop: the receiving node either serves it or names the shard's owner. A call that was certainly not applied is
 //! retried until its deadline, so that callers do not notice shard handovers. See [`CallError::is_safe_to_retry`].
+//!
+//! Once an attempt or a turn of a call may have been applied, every later error of that call says so.
 
 use super::admission::{Admission, AdmissionPermit, Priority, is_essential};
 use super::batch::missing_response;
@@ -9,21 +11,22 @@ use super::local::LocalRegion;
 use super::node_state::NodeState;
 use super::relay::RelayedWork;
 use super::shedding::{IN_FLIGHT_MIN_PER_THREAD, LoadShedder};
-use crate::call_error::CallError;
-use crate::metrics;
+use crate::call_error::{Applied, CallError};
 use crate::peer::frame::{CallOutcome, OwnerHint, PeerCall, RoutedCall};
 use crate::peer::{PeerError, Peers};
+use crate::{effects, metrics, random};
 use actors::serving::call::{CallPriority, CallResponse, CustomerCall};
 use actors::serving::error::TurnError;
 use actors::serving::identity::{EntryRequest, EntryRouter};
 use actors::serving::region::timers::TIMER_TIMEOUT;
 use actors::serving::span::{SpanKind, TraceSpan};
 use cluster::{Epoch, Route};
-use engine::command::Command;
+use engine::command::{Command, Reply};
 use futures_util::future::LocalBoxFuture;
 use parking_lot::Mutex;
 use playbook::Name;
 use playbook::base::customer_id::CustomerId;
+use std::cell::Cell;
 use std::collections::BTreeMap;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
@@ -114,7 +117,7 @@ impl Router {
     pub fn call_within<'a>(
         &'a self,
         customer: &'a CustomerId,
-        command: Command,
+        mut command: Command,
         priority: Priority,
         timeout: Duration,
     ) -> LocalBoxFuture<'a, Result<CallResponse, CallError>> {
@@ -122,6 +125,7 @@ impl Router {
             let mut admitted = self.admit_unless_shed(priority, || self.is_essential(&command))?;
             admitted.deadline -= self.deadline.saturating_sub(timeout);
             let customer = admitted.resolve_id(customer).await?;
+            command.mark_undated_opt_outs(random::nonce);
             actors::serving::identity::call(&admitted, &customer, Arc::new(command)).await
         })
     }
@@ -169,7 +173,14 @@ impl Router {
     fn begin_call(&self, permit: AdmissionPermit, priority: Priority) -> Result<AdmittedCall<'_>, CallError> {
         let deadline = Instant::now() + self.deadline;
         let region = self.node.require_region()?;
-        Ok(AdmittedCall { router: self, region, deadline, priority, _permit: Some(permit) })
+        Ok(AdmittedCall {
+            router: self,
+            region,
+            deadline,
+            priority,
+            applied: Cell::new(Applied::No),
+            _permit: Some(permit),
+        })
     }
 
     pub(super) fn overloaded(&self) -> CallError {
@@ -212,6 +223,7 @@ impl Router {
             region: Arc::clone(region),
             deadline: Instant::now() + TIMER_TIMEOUT,
             priority: if priority == CallPriority::Bulk { Priority::Batch } else { Priority::Care },
+            applied: Cell::new(Applied::No),
             _permit: None,
         }
     }
@@ -234,6 +246,8 @@ pub struct AdmittedCall<'a> {
     pub(super) region: Arc<LocalRegion>,
     pub(super) deadline: Instant,
     pub(super) priority: Priority,
+    /// Whether an attempt or a turn so far may have changed anything.
+    applied: Cell<Applied>,
     /// `None` for timers, which have their own limits.
     _permit: Option<AdmissionPermit>,
 }
@@ -246,6 +260,10 @@ impl EntryRouter for AdmittedCall<'_> {
 
     fn run_turn(&self, request: EntryRequest) -> impl Future<Output = Result<CallResponse, CallError>> {
         self.call_owner(request)
+    }
+
+    fn to_error(&self, error: TurnError) -> CallError {
+        CallError::from(error).after(self.applied.get())
     }
 }
 
@@ -264,13 +282,18 @@ impl AdmittedCall<'_> {
                 } else {
                     Box::pin(self.call_remote(call.clone(), &owner)).await
                 };
+                self.record_attempt(&call.command, attempt.as_ref().map_err(|(error, _)| error));
                 let (error, hint) = match attempt {
                     Ok(response) => return Ok(response),
                     Err(failure) => failure,
                 };
-                if !error.is_safe_to_retry(&call.command) || self.router.node.fails_fast() {
+
+                let may_retry = error.is_safe_to_retry(&call.command) && !self.router.node.fails_fast();
+                let error = error.after(self.applied.get());
+                if !may_retry {
                     return Err(error);
                 }
+
                 let next = self.router.find_owner(&call, hint);
                 if next == owner {
                     // No new owner is known yet.
@@ -289,6 +312,20 @@ impl AdmittedCall<'_> {
                 metrics::count_retried_call();
             }
         })
+    }
+
+    /// Records an attempt that may have changed something, for the later errors of this call and of its request.
+    pub(super) fn record_attempt(&self, command: &Command, result: Result<&CallResponse, &CallError>) {
+        let may_be_applied = match result {
+            Ok(response) => {
+                !matches!(response.reply, Reply::Redirect(_) | Reply::DecisionNotRemembered { .. })
+            }
+            Err(error) => error.applied() == Applied::Maybe,
+        };
+        if may_be_applied && !command.is_read_only() {
+            self.applied.set(Applied::Maybe);
+            effects::record();
+        }
     }
 
     pub(super) fn node(&self) -> &NodeState {

@@ -9,10 +9,11 @@ use std::io::{BufRead, BufReader, Read, Write};
 use std::net::{TcpListener, TcpStream};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
-use storage::Faulty;
+use storage::{Faulty, Store};
 
 pub const MINUTE: Duration = Duration::from_secs(60);
 pub const HOUR: Duration = Duration::from_secs(3_600);
+const START: &str = "2031-03-10T12:00:00Z";
 /// The address of links.
 pub const LINKS: &str = "https://go.example";
 
@@ -76,6 +77,34 @@ pub struct OptOutFixture {
 impl OptOutFixture {
     /// At noon of 10 March 2031. `more` is added to the playbook.
     pub fn start(purpose: &'static str, more: &str) -> OptOutFixture {
+        OptOutFixture::start_with(purpose, more, |site| site.start(1))
+    }
+
+    /// Two nodes. `client` and `clock` are those of the node `slow`; returns also those of the other, which is `skew` ahead.
+    pub fn start_with_skew(more: &str, slow: usize, skew: Duration) -> (OptOutFixture, RawClient, TestClock) {
+        let fast_clock = TestClock::at(Timestamp::parse(START).unwrap());
+        let mut fixture = OptOutFixture::start_with("marketing", more, |site| {
+            let mut cluster = site.start(2);
+            wait_for_shards(&cluster);
+            let store = Arc::clone(&site.store) as Arc<dyn Store>;
+            cluster.restart(1, site.dir.path(), &site.options, &store, &fast_clock).unwrap();
+            wait_for_shards(&cluster);
+            cluster
+        });
+
+        let fast_clock =
+            if slow == 0 { fast_clock } else { std::mem::replace(&mut fixture.clock, fast_clock) };
+        fast_clock.advance(skew);
+        fixture.client = RawClient(fixture.cluster.nodes[slow].address());
+        let fast_client = RawClient(fixture.cluster.nodes[1 - slow].address());
+        (fixture, fast_client, fast_clock)
+    }
+
+    fn start_with(
+        purpose: &'static str,
+        more: &str,
+        start: impl FnOnce(&Site) -> TestCluster,
+    ) -> OptOutFixture {
         let (url, gateway) = start_gateway();
         let text = PLAYBOOK.replace("TEXTS", "{sms: {text: Hi}, mail: {text: Hi}, slow: {text: Hi}}");
         let text = text.replace("PURPOSE", purpose).replace("GATEWAY", &url) + more;
@@ -86,9 +115,9 @@ impl OptOutFixture {
             deadline_ms: 30_000,
             ..NodeOptions::default()
         };
-        let now = Timestamp::parse("2031-03-10T12:00:00Z").unwrap();
+        let now = Timestamp::parse(START).unwrap();
         let site = Site::new(now, options).with_playbook(&text);
-        let cluster = site.start(1);
+        let cluster = start(&site);
         let client = RawClient(cluster.nodes[0].address());
         until("the node is ready", || (client.get("/readyz").status == 200).then_some(()));
         OptOutFixture {
@@ -232,6 +261,21 @@ impl OptOutFixture {
         String::from_utf8(ok(&self.client.send("POST", path, &headers, form.as_bytes())).body.clone())
             .unwrap()
     }
+}
+
+fn wait_for_shards(cluster: &TestCluster) {
+    let is_settled = |client: RawClient| {
+        if client.get("/readyz").status != 200 {
+            return false;
+        }
+        let state = client.get("/v1/cluster").json()["agreed"].take();
+        let members = state["members"].as_array().unwrap();
+        state["handovers"] == json!([])
+            && members.iter().filter(|member| member["owned_count"] == 2).count() == 2
+    };
+    until("both nodes have their shards", || {
+        cluster.nodes.iter().all(|node| is_settled(RawClient(node.address()))).then_some(())
+    });
 }
 
 #[track_caller]

@@ -4,22 +4,22 @@ use super::site::{HOUR, MINUTE, OptOutFixture, ok, until};
 use crate::{Json, json};
 
 const PROFILES: &str = "/tmf-api/privacyManagement/v4/partyPrivacyProfile";
-const RULES: &str = r#"
+pub const RULES: &str = r#"
 blocklists: [{id: dnd, kind: phone, country: DE, channels: [sms]}]
 quiet_hours: [{match: "c.offer == 'afternoon'", local: ["06:00-14:00"], on_hit: defer, expire: 24h}]
 "#;
 
 /// A customer who has got one message.
-struct Customer {
-    id: String,
-    number: String,
-    welcome: Json,
+pub struct Customer {
+    pub id: String,
+    pub number: String,
+    pub welcome: Json,
 }
 
-type Step = fn(&OptOutFixture, &Customer);
+pub type Step = fn(&OptOutFixture, &Customer);
 
 /// The first is no opt-out: it shows that each sender sends.
-const OPT_OUTS: &[(&str, Step)] = &[
+pub const OPT_OUTS: &[(&str, Step)] = &[
     ("none", |_, _| {}),
     ("api", |site, who| withdraw(site, who, &Json::Null)),
     ("api-future", |site, who| withdraw(site, who, &json!("2031-03-11T12:00:00Z"))),
@@ -58,6 +58,16 @@ const OPT_OUTS: &[(&str, Step)] = &[
     ("import", |site, who| {
         let line = json!({"customer": who.id, "purpose": site.purpose, "channel": "sms", "state": "withdrawn", "source": "file"});
         assert_eq!(ok(&site.client.lines("/v1/imports/consents", &line.to_string())).json()["applied"], 1);
+    }),
+    ("import-table", |site, who| {
+        let table = format!("customer,purpose\n{},{}\n", who.id, site.purpose);
+        let reply = site.client.send(
+            "POST",
+            "/v1/imports/consents",
+            &[("content-type", "text/csv")],
+            table.as_bytes(),
+        );
+        assert_eq!(ok(&reply).json()["applied"], 1);
     }),
     ("tmf-no", |site, who| drop(site.call("POST", PROFILES, &profile(site, who, "No", "agreed")))),
     ("tmf-rejected", |site, who| drop(site.call("POST", PROFILES, &profile(site, who, "Yes", "rejected")))),

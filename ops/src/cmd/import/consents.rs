@@ -85,7 +85,7 @@ pub fn run(args: &ConsentsArgs) -> Result<(), Failure> {
     let source =
         args.source.clone().or_else(|| mapping.source.clone()).unwrap_or_else(|| "import".to_owned());
     let json_defaults = [("source", source.clone()), ("at", at.to_string())];
-    let defaults = TableSchema::opt_out(source, at.to_string());
+    let defaults = TableSchema::opt_out(source, Some(at.to_string()));
     let (schema, edition) = built_in_schema(&args.transfer, RowKind::Consents)?;
     mapping.zone = mapping.zone.or(schema.zone);
     let subject = || Ok(TableSchema { defaults, ..TableSchema::plain(RowKind::Consents) });

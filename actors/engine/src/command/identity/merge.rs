@@ -32,8 +32,9 @@ impl Customer {
         turn: Turn<'_>,
     ) -> Outcome {
         if let Some(merge) = self.identity.merges.iter().find(|merge| merge.merge_id == *merge_id) {
-            // After the merge, every id of the absorbed customer resolves to this one.
-            let is_same = merge.from == *from || merge.stage == MergeStage::Joined && *from == self.id;
+            // The ids of the absorbed customer resolve to this one even before the merge is sealed.
+            let is_absorbed = matches!(merge.stage, MergeStage::Absorbed | MergeStage::Joined);
+            let is_same = merge.from == *from || is_absorbed && *from == self.id;
             if !is_same {
                 return Outcome::refused(
                     "merge_id_taken",

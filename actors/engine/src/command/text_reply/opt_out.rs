@@ -30,11 +30,14 @@ impl Customer {
         let playbook = &turn.active.playbook;
         // If the message needed no consent or is unknown, STOP withdraws every purpose permitted on the channel.
         let purpose = contact_purpose.cloned().unwrap_or_else(|| MARKETING.into());
-        let is_also_withdrawn = |other: &&Name| {
-            contact_purpose.is_none()
-                && **other != purpose
-                && self.consents.permits(other, channel, &playbook.default_bases, turn.now)
+        // A grant that a fast clock has dated is not in effect yet.
+        let is_permitted = |purpose: &Name| {
+            let opt_out = ConsentRecord::withdrawal(purpose, channel, REPLY_SOURCE, turn.now);
+            self.consents.permits(purpose, channel, &playbook.default_bases, turn.now)
+                || self.consents.latest_grant_after(&opt_out, turn.now).is_some()
         };
+        let is_also_withdrawn =
+            |other: &&Name| contact_purpose.is_none() && **other != purpose && is_permitted(other);
         let reply_suffix = contact.map_or_else(String::new, |contact| in_reply_to(&contact.id));
         let record = |purpose: &Name| ConsentRecord {
             purpose: Name::clone(purpose),
@@ -50,6 +53,9 @@ impl Customer {
         let purposes =
             playbook.vocabulary.messaging_purposes.iter().filter(is_also_withdrawn).chain([&purpose]);
         let consent_outcome = self.on_consents(&purposes.map(record).collect::<Vec<_>>(), turn);
+        if matches!(consent_outcome.reply, Reply::Consents { is_superseded: true, .. }) {
+            result.detail = Some("a consent that was granted after this STOP supersedes it".into());
+        }
         result.applied |= consent_outcome.changed;
         result.withdrawn = Some((purpose, Name::clone(channel)));
         outcome.absorb(consent_outcome);
@@ -105,6 +111,11 @@ impl Customer {
             record.state == ConsentState::Withdrawn && record.source.as_ref() == Some(&source)
         };
         self.consents.history().iter().rfind(is_from_reply).map(|record| record.at)
+    }
+
+    /// Whether a START came after this STOP. One that is dated in the future came before it, from a fast clock.
+    pub(super) fn is_followed_by_start(&self, stopped_at: Timestamp, now: Timestamp) -> bool {
+        self.consents.starts().any(|at| stopped_at < at && at <= now)
     }
 
     /// The address that the gateway reported, else that of the answered contact unless it is retired, else the customer's current one.
