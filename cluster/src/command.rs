@@ -42,15 +42,19 @@ pub enum Command {
         #[serde(rename = "seen")]
         seen_version: Option<u64>,
     },
+    /// The store was finalised at this release while all members were stopped. Since `ClusterVersion::V3`.
+    StoreFinalized(Release),
 }
 
 impl Command {
     /// Whether it invalidates an operator's view. Automatic shard moves do not.
     pub fn invalidates_operator_view(&self) -> bool {
         match self {
-            Command::Admit(_) | Command::Ready { .. } | Command::Lost { .. } | Command::Operator { .. } => {
-                true
-            }
+            Command::Admit(_)
+            | Command::Ready { .. }
+            | Command::Lost { .. }
+            | Command::Operator { .. }
+            | Command::StoreFinalized(_) => true,
             Command::Reassign(_)
             | Command::BeginHandovers(_)
             | Command::CompleteHandovers(_)

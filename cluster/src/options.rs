@@ -27,7 +27,7 @@ pub struct MemberOptions {
     pub first_epoch: Epoch,
     /// This node's release.
     pub release: Release,
-    /// The release that the cluster is finalised at, if this node bootstraps it.
+    /// The release that the store is finalised at. A new cluster starts at it, and a leader raises an older cluster to it.
     pub finalized: Release,
     /// This node's advertised peer address, as `HOST:PORT`.
     pub address: String,

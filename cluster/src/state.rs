@@ -94,6 +94,7 @@ impl State {
             Command::CompleteHandovers(shards) => self.end_handovers(shards, HandoverEnd::Moved),
             Command::CancelHandovers(shards) => self.end_handovers(shards, HandoverEnd::Cancelled),
             Command::Operator { request, seen_version } => self.apply_request(request, *seen_version)?,
+            Command::StoreFinalized(release) => self.raise_finalized(release),
         };
         self.version += u64::from(changed);
         if changed && command.invalidates_operator_view() {
@@ -107,6 +108,14 @@ impl State {
             self.voters = voters;
             self.version += 1;
         }
+    }
+
+    fn raise_finalized(&mut self, release: &Release) -> bool {
+        if release.version <= self.finalized.version {
+            return false;
+        }
+        self.finalized = release.clone();
+        true
     }
 
     fn admit(&mut self, admission: &Admission) -> Result<bool, Refusal> {

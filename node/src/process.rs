@@ -113,9 +113,13 @@ impl Node {
         let store = node_runtime::store::tracked::track_writes(node_store.as_dyn());
         let clock = Arc::clone(&environment.clock);
         let mut states = States::default();
+        check_staging(&node_store, &options).await?;
+        // A keyspace may have other nodes, so only `store migrate` does this for it.
+        if node_store.scylla().is_none() {
+            version::finalize_if_outdated(&*store).await.map_err(|error| node_store.error(error))?;
+        }
         let finalized =
             version::adopt_store_version(&*store).await.map_err(|error| node_store.error(error))?;
-        check_staging(&node_store, &options).await?;
         states.insert(recorder);
         states.insert(JournalFailure::default());
         for feature in FEATURES {
@@ -128,13 +132,6 @@ impl Node {
         }
         // Read before claiming shards, so that they are not unavailable meanwhile.
         states.get::<Playbooks>().warm_up().await.map_err(playbook_error)?;
-        let is_new = match states.get::<Playbooks>().last_activated().await {
-            // `resume_playbook` reports it.
-            Err(node_playbooks::PlaybookError::Unreadable(_)) => false,
-            result => result.map_err(playbook_error)?.is_none(),
-        };
-        let finalized =
-            finalized.unwrap_or_else(if is_new { version::release } else { cluster::Release::first });
         let (ClaimedShards { ownership, renewal }, member) = if is_member {
             // A provided network has no ports.
             if environment.network.is_none() {

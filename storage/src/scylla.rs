@@ -56,7 +56,7 @@ use write_timestamp::WriteClock;
 
 pub use datacenter::Promotion;
 pub use inspect::{Inspection, inspect, run_contract};
-pub use migrate::{MigrationReport, migrate, migrate_checked};
+pub use migrate::{MigrationReport, VersionCheck, migrate, migrate_checked};
 pub use ownership::{Claim, Claimant, cluster_holder};
 pub use recovery::{HEARTBEAT_TIMEOUT_S, Heartbeats, StrandedKeyspace};
 pub use scan::ScannedCustomer;

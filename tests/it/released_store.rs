@@ -1,8 +1,8 @@
 //! Every later version opens the stores of earlier releases, with all customers intact and usable.
 //!
 //! `tests/data/released/README.md` lists the stores and how to add one. This file checks those from the scenario in
-//! `released_store/scenario.rs`, which covers every kind of state; [`demo`] checks those that `rapport demo` made, and [`resumed`]
-//! those with unfinished work.
+//! `released_store/scenario.rs`, which covers every kind of state; [`demo`] checks those that `rapport demo` made, [`resumed`]
+//! those with unfinished work, and [`clusters`] those with Raft state.
 //!
 //! The stores age, and a running node's clock can't be set. So the node retains rows for twenty years and is checked only for
 //! date-independent results. Full customer state is compared without a node, on a frozen clock ([`frozen_clock`]).
@@ -14,6 +14,7 @@ mod frozen_clock;
 mod demo;
 pub mod open_work;
 mod resumed;
+mod clusters;
 
 use crate::harness::node::free_port;
 use crate::harness::{Client, Gateway, Home, event, rapport, until};
@@ -67,34 +68,36 @@ fn keyspace_of_every_release_still_works() {
 
 #[test]
 #[ignore = "needs cql, --long"]
-fn a_cluster_on_a_keyspace_without_a_version_waits_to_be_finalised() {
+fn a_cluster_that_is_founded_on_a_keyspace_without_a_version_starts_finalised() {
     let (server, keyspace) = loaded(&released().join("0.1.0"));
-    assert_cluster_waits_at_v1(&server, &keyspace);
+    assert_cluster_starts_at(ClusterVersion::LATEST, &server, &keyspace);
 }
 
 #[test]
 #[ignore = "needs cql, --long"]
-fn offline_commands_copy_the_version_to_a_keyspace_without_raising_it() {
-    let home = demo::embedded(&released().join("open-work-0.2.0"));
-    let data_dir = home.path().join("data");
-    let (server, keyspace) = keyspace();
-    let embedded = ["--data-dir", data_dir.to_str().unwrap()];
-    let cql = ["--scylla", &server, "--keyspace", &keyspace];
-    rapport(&[&["store", "compact"], &embedded[..]].concat()).assert_success();
-    rapport(&[&["store", "export"], &embedded[..], &cql].concat()).assert_success();
-    rapport(&[&["store", "migrate"], &cql[..]].concat()).assert_success();
-    rapport(&[&["store", "recover", "--yes"], &cql[..]].concat()).assert_success();
-    assert_cluster_waits_at_v1(&server, &keyspace);
+fn offline_commands_copy_the_version_to_a_keyspace_and_raise_only_an_outdated_one() {
+    for (release, expected) in [("0.3.0", ClusterVersion::V2), ("0.2.0", ClusterVersion::LATEST)] {
+        let home = demo::embedded(&released().join(format!("open-work-{release}")));
+        let data_dir = home.path().join("data");
+        let (server, keyspace) = keyspace();
+        let embedded = ["--data-dir", data_dir.to_str().unwrap()];
+        let cql = ["--scylla", &server, "--keyspace", &keyspace];
+        rapport(&[&["store", "compact"], &embedded[..]].concat()).assert_success();
+        rapport(&[&["store", "export"], &embedded[..], &cql].concat()).assert_success();
+        rapport(&[&["store", "recover", "--yes"], &cql[..]].concat()).assert_success();
+        rapport(&[&["store", "migrate"], &cql[..]].concat()).assert_success();
+        assert_cluster_starts_at(expected, &server, &keyspace);
+    }
 }
 
-fn assert_cluster_waits_at_v1(server: &str, keyspace: &str) {
+fn assert_cluster_starts_at(expected: ClusterVersion, server: &str, keyspace: &str) {
     let peer = format!("127.0.0.1:{}", free_port());
     let node =
         over_cql(server, keyspace).without_playbook().with_settings(&[("RAPPORT_PEER", &peer)]).start();
     let version = || node.client().get("/v1/cluster/version").ok()["version"].take();
-    assert_eq!(version(), ClusterVersion::V1.0);
+    assert_eq!(version(), expected.0);
     rapport(&["cluster", "finalize", "--server", node.server()]).assert_success();
-    assert_eq!(version(), ClusterVersion::V2.0);
+    assert_eq!(version(), ClusterVersion::LATEST.0);
 }
 
 /// On any date, a node returns the full history, applies events, decides and fires timers.

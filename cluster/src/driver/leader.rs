@@ -126,11 +126,21 @@ impl Driver {
         self.grant_leases();
         let applied = self.replica.as_ref().map_or(0, Replica::applied);
         if self.leader_state.as_ref().is_some_and(|leader_state| applied >= leader_state.wait_for) {
+            if self.is_behind_store() {
+                // A refused proposal is repeated in the next round.
+                let _ = self.propose_housekeeping(&Command::StoreFinalized(self.options.finalized.clone()));
+                return;
+            }
             self.declare_lost();
             self.cancel_overdue_handovers();
             self.move_shards();
             self.set_roles();
         }
+    }
+
+    /// A running cluster agrees on a version before it stores it, so the store is ahead only after an offline migration.
+    fn is_behind_store(&self) -> bool {
+        self.state.finalized.version < self.options.finalized.version
     }
 
     /// Proposes a command and returns the ticket in its context; `None` if it is refused.
@@ -217,6 +227,10 @@ impl Driver {
             let leader = self.leader_address();
             return self.send(&address, Body::NotLeader { leader, ticket: None });
         };
+        if self.is_behind_store() {
+            // The node will retry, and its release is then checked against the store's version.
+            return;
+        }
         let existing = self.state.members.get(&admission.node).filter(|member| member.disk == admission.disk);
         if existing.is_some() && self.is_leaving_voter(&admission.node) {
             // It will retry, and is refused once it is no longer a voter.

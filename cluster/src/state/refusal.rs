@@ -68,7 +68,7 @@ pub enum Refusal {
     /// The node cannot write what the cluster reads.
     #[error(
         "release {release} is too new: first install the minor release that follows {needed}, and run \
-         `rapport cluster finalize`"
+         `rapport cluster finalize`; or stop all nodes, and run `rapport store migrate`"
     )]
     ReleaseTooNew { release: String, needed: String },
     /// A member prevents finalising.

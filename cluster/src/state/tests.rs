@@ -76,6 +76,18 @@ fn the_cluster_version_rises_only_on_request_and_when_no_member_is_behind() {
 }
 
 #[test]
+fn the_version_of_a_migrated_store_raises_the_cluster_version_and_never_lowers_it() {
+    let mut state = cluster(3);
+    for version in [3, 2] {
+        let release = Release { version, name: format!("r{version}") };
+        state.apply(&Command::StoreFinalized(release)).expect("never refused");
+        assert_eq!(state.finalized.name, "r3");
+    }
+    assert_eq!(restart(&mut state, 1, 3), Ok(()));
+    assert_eq!(restart(&mut state, 2, 2), Err("release_too_old"));
+}
+
+#[test]
 fn invalid_join_requests_are_refused_with_a_reason() {
     let mut state = cluster(3);
     state.apply(&lost(3)).expect("declared");

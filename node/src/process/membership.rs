@@ -85,17 +85,15 @@ impl Transport for PeerTransport {
 
 impl Membership {
     /// Founds the cluster or asks to join it. Returns before the cluster has admitted this node: see
-    /// [`Membership::wait_until_admitted`].
+    /// [`Membership::wait_until_admitted`]. `finalized` is the store's version, or `None` if the store is new.
     pub async fn start(
         options: &NodeOptions,
         store: &NodeStore,
         environment: &Environment,
         jobs: &Jobs,
-        finalized: Release,
+        finalized: Option<Release>,
         wait: &StartWait,
     ) -> Result<Membership, NodeError> {
-        let release = version::release();
-        release.check_compatible(&finalized).map_err(NodeError::NotAdmitted)?;
         let Environment { clock, uptime, network, .. } = environment;
         let invalid = |option: &str| NodeError::Options(format!("{option} is wrong"));
         let node = NodeId::new(&options.node_id).ok_or_else(|| invalid("node_id"))?;
@@ -123,6 +121,9 @@ impl Membership {
         if claim.join.is_empty() {
             staging::mark(&*store.as_dyn(), options).await.map_err(|error| store.error(error))?;
         }
+        // Only its founder decides the version of a new store. Another node would impose its guess once it leads.
+        let finalized =
+            finalized.unwrap_or_else(if claim.join.is_empty() { version::release } else { Release::first });
         let address = options.peer_address.clone().unwrap_or_else(|| {
             match listen.rsplit_once(':').zip(peers.address()) {
                 Some(((host, "0"), bound)) => format!("{host}:{}", bound.port()),
@@ -134,7 +135,7 @@ impl Membership {
             cluster: claim.cluster,
             shard_count: ShardCount::new(claim.shard_count).ok_or_else(|| invalid("shard_count"))?,
             first_epoch: claim.first_epoch,
-            release,
+            release: version::release(),
             finalized,
             address,
             zone: options.zone.clone().unwrap_or_default(),

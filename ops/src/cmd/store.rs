@@ -73,8 +73,10 @@ pub enum StoreCommand {
         json: bool,
     },
     /// Create a keyspace in ScyllaDB or Cassandra, or update its schema to this version
-    #[command(after_help = "Safe to repeat. The role's name and password come from RAPPORT_SCYLLA_USER \
-     and RAPPORT_SCYLLA_PASSWORD.")]
+    #[command(
+        after_help = "Safe to repeat. A keyspace from before the previous minor release needs all nodes stopped, and is \
+     finalised at this release. The role's name and password come from RAPPORT_SCYLLA_USER and RAPPORT_SCYLLA_PASSWORD."
+    )]
     Migrate {
         #[command(flatten)]
         keyspace: KeyspaceArgs,
@@ -216,14 +218,22 @@ fn migrate(options: &node::ScyllaOptions, replicas: u32, json: bool) -> Result<(
     if json {
         print_json(&json!({
             "keyspace": options.keyspace, "from": schema.from, "to": schema.to, "applied": schema.applied,
+            "version_raised": schema.has_raised_version,
         }));
-    } else if schema.applied.is_empty() {
-        print(&format_args!("keyspace {} is at version {}; nothing to do", options.keyspace, schema.to));
-    } else {
+        return Ok(());
+    }
+
+    let keyspace = &options.keyspace;
+    if !schema.applied.is_empty() {
         let applied = schema.applied.join(", ");
+        print(&format_args!("keyspace {keyspace}: version {} is now {} ({applied})", schema.from, schema.to));
+    } else if !schema.has_raised_version {
+        print(&format_args!("keyspace {keyspace} is at version {}; nothing to do", schema.to));
+    }
+    if schema.has_raised_version {
+        let release = env!("CARGO_PKG_VERSION");
         print(&format_args!(
-            "keyspace {}: version {} is now {} ({applied})",
-            options.keyspace, schema.from, schema.to
+            "keyspace {keyspace} is now finalised at release {release}; older releases refuse it"
         ));
     }
     Ok(())

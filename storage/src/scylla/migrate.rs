@@ -55,7 +55,12 @@ pub struct MigrationReport {
     pub to: u32,
     /// The files that were applied, or `table_settings` if only those were corrected.
     pub applied: Vec<&'static str>,
+    /// Whether the [`VERSION_KEY`] record was replaced.
+    pub has_raised_version: bool,
 }
+
+/// Judges the [`VERSION_KEY`] record of a keyspace that has been used. Returns its replacement, if it is outdated.
+pub type VersionCheck = fn(Option<&str>) -> Result<Option<String>, StoreError>;
 
 /// Migrates the keyspace to this release's schema, creating it with replication factor `replicas` if needed. An existing keyspace keeps its
 /// replication. Does nothing if the schema is current or newer.
@@ -63,14 +68,15 @@ pub struct MigrationReport {
 /// Errors: [`Unavailable`](StoreError::Unavailable) if no server responds, the role lacks permission, there are too few servers for the
 /// replication factor, the keyspace has another application's tables, or a running node must be stopped first.
 pub async fn migrate(options: &ScyllaOptions, replicas: u32) -> Result<MigrationReport, StoreError> {
-    Box::pin(migrate_checked(options, replicas, |_| Ok(()))).await
+    Box::pin(migrate_checked(options, replicas, |_| Ok(None))).await
 }
 
-/// As [`migrate`], unless `check` refuses the keyspace's [`VERSION_KEY`] record.
+/// As [`migrate`], unless `check` refuses the keyspace's [`VERSION_KEY`] record. Replacing that record needs all nodes stopped. It
+/// comes last, so an interrupted run is repeated.
 pub async fn migrate_checked(
     options: &ScyllaOptions,
     replicas: u32,
-    check: fn(&str) -> Result<(), StoreError>,
+    check: VersionCheck,
 ) -> Result<MigrationReport, StoreError> {
     let client = CqlClient::connect(options).await?;
     if keyspace_exists(&client).await? {
@@ -89,18 +95,17 @@ pub async fn migrate_checked(
     if from == 0 {
         run(&client, CREATE_VERSIONS_TABLE).await?;
     }
-    if from >= LAST_OFFLINE
-        && let Some(record) = version_record(&client).await?
-    {
-        check(&record)?;
-    }
+    let record = if from >= LAST_OFFLINE { version_record(&client).await? } else { None };
+    // An unused keyspace gets its version from its first node, or from the data that is loaded into it.
+    let is_used = record.is_some() || from >= FIRST_RELEASED && has_been_used(&client).await?;
+    let new_record = if is_used { check(record.as_deref())? } else { None };
     let to = files(options).len() as u32;
     if from > to {
         Box::pin(check_and_prepare(&client, options)).await?;
-        return Ok(MigrationReport { from, to: from, applied: Vec::new() });
+        return Ok(MigrationReport { from, to: from, applied: Vec::new(), has_raised_version: false });
     }
     let moves_records = (FIRST_RELEASED..RECORDS).contains(&from);
-    if (FIRST_RELEASED..LAST_OFFLINE).contains(&from) {
+    if new_record.is_some() || (FIRST_RELEASED..LAST_OFFLINE).contains(&from) {
         Box::pin(migrate_records::require_stopped(&client)).await?;
     }
     let mut applied = Vec::new();
@@ -133,7 +138,16 @@ pub async fn migrate_checked(
     // Test lightweight transactions now, rather than failing at the first node's claim.
     client.compare_and_set(&prepared.renew, (0_i64, NO_EPOCH)).await?;
     Box::pin(migrate_records::move_notes(&client, Phase::Remove)).await?;
-    Ok(MigrationReport { from, to, applied })
+    if let Some(new_record) = &new_record {
+        let values = (0_i32, new_record, None::<i64>, VERSION_KEY, VERSION_KEY, &record);
+        if !client.compare_and_set(&prepared.put_record, values).await? {
+            return Err(StoreError::Unavailable(format!(
+                "the cluster version of keyspace {} changed during the migration: migrate again",
+                client.keyspace
+            )));
+        }
+    }
+    Ok(MigrationReport { from, to, applied, has_raised_version: new_record.is_some() })
 }
 
 fn files(options: &ScyllaOptions) -> Vec<(&'static str, &'static str)> {
@@ -207,6 +221,18 @@ async fn version_record(client: &CqlClient) -> Result<Option<String>, StoreError
     let row =
         response.maybe_first_row::<(Option<String>,)>().map_err(|error| outcome::decode_error(&error))?;
     Ok(row.and_then(|(value,)| value))
+}
+
+/// Whether the keyspace was ever claimed, or has a playbook.
+async fn has_been_used(client: &CqlClient) -> Result<bool, StoreError> {
+    for text in ["SELECT epoch FROM ks.ownership", "SELECT number FROM ks.activations LIMIT 1"] {
+        let query = client.prepare_read(text).await;
+        let query = query.map_err(|error| explain_schema_mismatch(client, &error))?;
+        if client.read(&query, ()).await?.rows_num() > 0 {
+            return Ok(true);
+        }
+    }
+    Ok(false)
 }
 
 /// Runs a statement of a file. ScyllaDB has no `IF NOT EXISTS` for columns, so they are looked up first.

@@ -42,7 +42,8 @@ pub(super) async fn require_stopped(client: &CqlClient) -> Result<(), StoreError
         sleep(Duration::from_secs(1)).await;
         if (read(claim).await?, read(heartbeats).await?) != before {
             return Err(StoreError::Unavailable(format!(
-                "a node is running on keyspace {}, and this upgrade needs a full stop: stop all nodes, then migrate again",
+                "a node is running on keyspace {}, which is not finalised at the previous release, so this upgrade needs a full stop: \
+                 stop all nodes, then migrate again",
                 client.keyspace
             )));
         }

@@ -3,13 +3,11 @@
 use super::fleet::{Fleet, cluster_state, member};
 use crate::feeds::playbook;
 use crate::harness::{rapport, until};
-use crate::scylla::keyspace;
 use node_runtime::store::offline::block_on;
 use serde_json::{Value as Json, json};
 use std::fs;
 use std::path::PathBuf;
-use storage::key_value::VERSION_KEY;
-use storage::{KeyValueStore, RowRange, RowStore, Scylla, ScyllaOptions};
+use storage::{RowRange, RowStore, Scylla, ScyllaOptions};
 
 const SETTINGS: [(&str, &str); 1] = [("RAPPORT_JOURNAL_KEY", "the key of this test's journal")];
 
@@ -71,25 +69,6 @@ fn one_erasure_reaches_the_files_of_running_and_stopped_members() {
         (member(&cluster_state(fleet.node(0)), "n3")["phase"] == "left").then_some(())
     });
     assert_eq!(erase(&fleet, stays)["pending_nodes"], Json::Null);
-}
-
-#[test]
-#[ignore = "needs cql"]
-fn until_the_upgrade_is_finalised_a_receipt_names_the_members_that_were_skipped() {
-    let (server, keyspace) = keyspace();
-    let options = store_options(&server, &keyspace);
-    let record =
-        async { Scylla::connect(options).await?.compare_and_set(VERSION_KEY, None, "1 0.2.0").await };
-    assert!(block_on(Box::pin(record)).unwrap().unwrap());
-    let fleet = Fleet::on_keyspace((server, keyspace), &["n1", "n2"], &SETTINGS);
-    (0..2).for_each(|index| mount_volume(&fleet, index));
-    add_journal(&fleet);
-    let customers = &fill_journals(&fleet, 2)[1];
-    assert_eq!(erase(&fleet, &customers[0])["skipped_nodes"], json!(["n2"]));
-    fleet.node(0).client().send("POST", "/v1/cluster/finalize", &[], b"").ok();
-    assert_eq!(erase(&fleet, &customers[1])["skipped_nodes"], Json::Null);
-    let remaining = subjects(&fleet, 1);
-    assert!(remaining.contains(&customers[0]) && !remaining.contains(&customers[1]), "{remaining:?}");
 }
 
 fn mount_volume(fleet: &Fleet, index: usize) {

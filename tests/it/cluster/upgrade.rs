@@ -3,7 +3,6 @@
 //! The upgrade is from this build to its test release, or from the binary `RAPPORT_TEST_OLDER_BIN` to this build.
 //! `tests/upgrade` provides that binary.
 
-mod chile;
 mod features;
 
 use super::campaigns;
@@ -67,11 +66,11 @@ fn a_standalone_node_upgrades_from_the_previous_release() {
     let new = Home::new();
     let old = new.with_settings(&Build::previous().settings());
     let node = old.start();
-    chile::publish(node.client());
-    chile::store(node.client(), 0);
+    node.client().grant("ann");
+    node.client().decide("ann", &json!({"channel": "app"})).ok();
     assert!(node.terminate().success());
     let node = new.start();
-    chile::assert_upgraded(node.client(), 1);
+    replay_all(node.client(), "ann");
     assert_eq!(gauges(&node), [ClusterVersion::LATEST.0; 2]);
     assert_playbook_ids_unchanged(node.client());
     assert!(node.terminate().success());
@@ -145,11 +144,14 @@ fn a_standalone_node_finalises_by_itself_and_other_releases_are_refused() {
     assert!(checked.stderr.contains("is too old"), "{checked:?}");
 
     let record = "part = 'cluster_version' AND key = 'cluster_version'";
+    let node = upgraded.start();
     Cql::connect(&server)
         .run(&format!("UPDATE {keyspace}.records SET value = '1 0.2.0' WHERE {record} IF EXISTS"));
-    let too_new = "is too new: first install the minor release that follows 0.2.0";
-    assert!(new.try_migrate(&server, &keyspace).unwrap_err().contains(too_new));
-    assert_refused(&upgraded.with_settings(&[("RAPPORT_PEER", "127.0.0.1:0")]), too_new);
+    assert!(new.try_migrate(&server, &keyspace).unwrap_err().contains("needs a full stop"));
+    assert!(node.terminate().success());
+    assert_refused(&upgraded, "is too new: first install the minor release that follows 0.2.0");
+    new.migrate(&server, &keyspace);
+    assert_eq!(gauges(&upgraded.start()), [ClusterVersion::TEST.0; 2]);
 }
 
 #[test]
@@ -250,9 +252,6 @@ impl Drill {
         }
         let gateway = Gateway::new();
         publish(&fleet, &gateway);
-        chile::publish(fleet.node(0).client());
-        wait_for_playbook(&fleet);
-        chile::store(fleet.node(0).client(), 0);
         let crowd = Traffic::begin(fleet.running());
         let import = crowd.import_tags(|batch| {
             let line = |n| json!({"customer": format!("import{batch}-{n}"), "source": "crm", "set": {"step": batch}});
@@ -274,11 +273,6 @@ impl Drill {
         }
         features::assert_refused_by_old_node(self.fleet.node(0).client(), new.version);
         features::assert_refused_by_new_node(self.fleet.node(1).client(), new.version);
-        chile::store(self.fleet.node(1).client(), 1);
-        for batch in [0, 1] {
-            chile::assert_found(self.fleet.node(0).client(), "", batch);
-            chile::assert_found(self.fleet.node(1).client(), "+", batch);
-        }
         // Old nodes follow a playbook that a new one has stored.
         features::publish_file(self.fleet.node(1).client(), "added.yaml", "tags: [{id: added, type: int}]")
             .ok();
@@ -357,7 +351,6 @@ impl Drill {
     }
 
     fn use_new_features(&self) {
-        chile::assert_upgraded(self.fleet.node(0).client(), 2);
         features::assert_accepted(self.fleet.node(0).client(), self.new.version);
         wait_for_playbook(&self.fleet);
         self.crowd.wait_for_responses(50);

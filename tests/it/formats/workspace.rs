@@ -48,6 +48,9 @@ impl Workspace {
         let mut workspace = Workspace::default();
         for line in read(&root.join("Cargo.toml")).lines() {
             let Some((name, rest)) = line.split_once(" = { path = \"") else { continue };
+            if name == "tests" {
+                continue;
+            }
             let file = root.join(rest.split('"').next().unwrap()).join("src/lib.rs");
             workspace.add_file(name.replace('-', "_"), file);
         }

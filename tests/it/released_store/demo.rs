@@ -156,7 +156,7 @@ pub fn text(dir: &Path, name: &str) -> String {
     String::from_utf8(decompress(dir, name)).unwrap()
 }
 
-fn decompress(dir: &Path, name: &str) -> Vec<u8> {
+pub fn decompress(dir: &Path, name: &str) -> Vec<u8> {
     let mut bytes = Vec::new();
     GzDecoder::new(File::open(dir.join(format!("{name}.gz"))).unwrap()).read_to_end(&mut bytes).unwrap();
     bytes

@@ -14,7 +14,7 @@ use playbook::base::version::ClusterVersion;
 use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
-use storage::key_value::{Change, HOLDS_KEY, VERSION_KEY, update};
+use storage::key_value::{Change, HOLDS_KEY, update};
 use storage::scylla::{
     Claim, Claimant, Heartbeats, Inspection, MigrationReport, inspect, migrate_checked, run_contract,
 };
@@ -32,10 +32,10 @@ const CONNECT_TIMEOUT: Duration = Duration::from_secs(8);
 /// How long a command retries a request that timed out.
 pub const RETRY_TIMEOUT: Duration = Duration::from_secs(20);
 
-/// Migrates the configured keyspace to this release's schema.
+/// Migrates the configured keyspace to this release's schema. An [outdated](version) one is also finalised at this release.
 ///
 /// # Errors
-/// No server responds, the role lacks permission, or this release is too old or too new for the keyspace.
+/// No server responds, the role lacks permission, this release is too old for the keyspace, or a node serves an outdated one.
 pub fn migrate_store(options: &ScyllaOptions, replicas: u32) -> Result<MigrationReport, String> {
     version::select_release(Some(&options.keyspace))?;
     let options = ScyllaOptions { has_test_schema: ClusterVersion::TEST.is_supported(), ..options.clone() };
@@ -294,8 +294,7 @@ async fn copy_customers(
     let invalid_count =
         || StoreError::Unavailable("shard_count must be a power of two up to 65536".to_owned());
     let shard_count = ShardCount::new(shard_count).ok_or_else(invalid_count)?;
-    version::adopt_store_version(from).await?;
-    overwrite(from, to, VERSION_KEY).await?;
+    version::copy(from, to).await?;
     overwrite(from, to, ACCESS_KEY).await?;
     overwrite(from, to, HOLDS_KEY).await?;
     let now_ms = (crate::clock::wall())().ms();
