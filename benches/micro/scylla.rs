@@ -156,7 +156,7 @@ impl Bench {
                 let before = self.customers[n as usize].take();
                 let snapshot = change(self.turn, &before);
                 let revision = before.as_ref().map_or(0, |before| before.revision) + 1;
-                let stored = StoredCustomer { fence: Fence(1), revision, snapshot: Arc::clone(&snapshot) };
+                let stored = StoredCustomer::new(Fence(1), revision, Arc::clone(&snapshot));
                 self.customers[n as usize] = Some(stored);
                 let mut save = Save {
                     customer: key(n),
@@ -463,7 +463,7 @@ fn print_bytes_per_event(server: &str) {
             let mut before = None;
             let mut first = 0;
             for (revision, snapshot) in (1..).zip(&snapshots) {
-                let stored = StoredCustomer { fence: Fence(1), revision, snapshot: Arc::clone(snapshot) };
+                let stored = StoredCustomer::new(Fence(1), revision, Arc::clone(snapshot));
                 let save = Save {
                     customer: key(n),
                     fence: Fence(1),

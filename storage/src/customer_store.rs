@@ -5,8 +5,10 @@
 //! Callers must support two ways of fencing former owners. Compare-and-set stores (memory, embedded) reject the write with
 //! [`Fenced`](crate::StoreError::Fenced) or [`Conflict`](crate::StoreError::Conflict). A last-write-wins store (Scylla) writes
 //! blindly under a timestamp derived from the fence, so a stale write succeeds but is never visible, and those errors are
-//! best-effort. Callers must therefore call [`take_over`](CustomerStore::take_over) before exposing what they read, and check
-//! their lease between saving and replying.
+//! best-effort. Callers must therefore check their lease between loading and saving, and between saving and replying.
+//!
+//! In such a store, a loaded state is not *final* while a former owner's write, or one with an unknown outcome, may still arrive
+//! and replace it. The caller saves or [finalises](CustomerStore::finalize_state) such a state before it exposes it.
 
 use crate::{FactRow, Store, StoreError};
 use async_trait::async_trait;
@@ -30,7 +32,7 @@ pub struct CustomerKey {
 pub struct Fence(pub u64);
 
 /// A customer as last saved.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, Eq)]
 pub struct StoredCustomer {
     /// The fence of the last save.
     pub fence: Fence,
@@ -38,6 +40,23 @@ pub struct StoredCustomer {
     pub revision: u64,
     /// The encoded customer.
     pub snapshot: Arc<[u8]>,
+    /// Which write of its epoch a last-write-wins store has loaded. A write that builds on it supersedes all others in flight, at
+    /// the cost of a full snapshot. An owner who knows that the state is final clears this.
+    pub sequence: Option<u32>,
+}
+
+impl StoredCustomer {
+    /// A final state.
+    pub fn new(fence: Fence, revision: u64, snapshot: Arc<[u8]>) -> StoredCustomer {
+        StoredCustomer { fence, revision, snapshot, sequence: None }
+    }
+}
+
+/// Ignores the sequence, which differs between stores.
+impl PartialEq for StoredCustomer {
+    fn eq(&self, other: &Self) -> bool {
+        (self.fence, self.revision, &self.snapshot) == (other.fence, other.revision, &other.snapshot)
+    }
 }
 
 /// One turn's writes.
@@ -165,35 +184,17 @@ pub trait CustomerStore: Send + Sync {
     /// Reads the customer, `None` when there is none (never saved, or erased).
     async fn load(&self, customer: &CustomerKey) -> Result<Option<StoredCustomer>, StoreError>;
 
-    /// A read-only load, which is safe while the owner writes.
-    async fn load_read_only(&self, customer: &CustomerKey) -> Result<Option<StoredCustomer>, StoreError> {
-        self.load(customer).await
-    }
-
     /// Saves one turn atomically. After `Ok`, the turn survives a crash or power loss, unless a newer owner has written (see the module
     /// documentation).
     ///
     /// Errors: [`Fenced`](crate::StoreError::Fenced) when a newer owner has written,
     /// [`Conflict`](crate::StoreError::Conflict) when the stored revision is not `revision - 1`,
-    /// [`MaybeApplied`](crate::StoreError::MaybeApplied) when the outcome is unknown.
+    /// [`MaybeApplied`](crate::StoreError::MaybeApplied) when the outcome is unknown. After that, or any failure of a save with
+    /// decisions, which are written ahead, the customer's state is not final.
     async fn save(&self, save: Save) -> Result<(), StoreError>;
 
-    /// Claims state that was read under an older fence, so that a former owner's writes in flight cannot change it. Call it
-    /// before exposing `stored`, unless the turn saves, which has the same effect. A no-op in compare-and-set stores.
-    ///
-    /// Errors: as [`save`](Self::save).
-    async fn take_over(
-        &self,
-        customer: &CustomerKey,
-        fence: Fence,
-        stored: &StoredCustomer,
-    ) -> Result<(), StoreError> {
-        let _unused = (customer, fence, stored);
-        Ok(())
-    }
-
-    /// Finalises the state that the owner has just read (`None`: absent), so that no earlier write with an unknown outcome can
-    /// change it. A no-op in compare-and-set stores.
+    /// Rewrites the state that the owner has just loaded (`None`: absent), so that no earlier write can change it. A save has the same
+    /// effect. A no-op in compare-and-set stores, whose loads are final.
     ///
     /// Errors: as [`save`](Self::save).
     async fn finalize_state(

@@ -24,11 +24,30 @@ impl Page {
     }
 }
 
+/// A page of rows, and the rows of uncommitted turns that lie within it.
+///
+/// In a last-write-wins store, an uncommitted turn overwrites a committed row with the same key. Only the customer's state tells
+/// whether there was one.
+#[derive(Clone, Debug)]
+pub struct RawPage<R> {
+    pub committed: Vec<R>,
+    pub uncommitted: Vec<R>,
+}
+
 /// Reads a customer's history.
 #[async_trait]
 pub trait DecisionLog: Send + Sync {
     /// Contacts, newest first; equal times by descending id.
     async fn contacts(&self, customer: &CustomerKey, page: Page) -> Result<Vec<ContactRow>, StoreError>;
+
+    /// Like [`contacts`](Self::contacts), with the rows that it skips.
+    async fn raw_contacts(
+        &self,
+        customer: &CustomerKey,
+        page: Page,
+    ) -> Result<RawPage<ContactRow>, StoreError> {
+        Ok(RawPage { committed: self.contacts(customer, page).await?, uncommitted: Vec::new() })
+    }
 
     /// Decisions as they were saved, newest first, including expired ones that later ones may need. For copying a store.
     async fn stored_decisions(
@@ -49,6 +68,11 @@ pub trait DecisionLog: Send + Sync {
 
     /// Entries of the ledger of plans, newest first; equal times by descending id.
     async fn plans(&self, customer: &CustomerKey, page: Page) -> Result<Vec<PlanRow>, StoreError>;
+
+    /// Like [`plans`](Self::plans), with the rows that it skips.
+    async fn raw_plans(&self, customer: &CustomerKey, page: Page) -> Result<RawPage<PlanRow>, StoreError> {
+        Ok(RawPage { committed: self.plans(customer, page).await?, uncommitted: Vec::new() })
+    }
 
     /// Advances the retention cutoffs, hiding older rows at once, and deletes one batch of them. Cutoffs never move back. They
     /// are not persisted, so call this again after opening.

@@ -22,7 +22,6 @@ pub enum Operation {
     Load,
     Save,
     Restore,
-    TakeOver,
     FinalizeState,
     Scan,
     Erase,
@@ -253,8 +252,6 @@ fn call_for<'a>(operation: Operation) -> Call<'a> {
 forward! {
     impl CustomerStore {
         fn load(customer: &CustomerKey) -> Option<StoredCustomer> => Load, customer;
-        fn take_over(customer: &CustomerKey, fence: Fence, stored: &StoredCustomer) -> ()
-            => TakeOver, customer, fence;
         fn finalize_state(customer: &CustomerKey, fence: Fence, stored: Option<&StoredCustomer>) -> ()
             => FinalizeState, customer, fence;
         fn erase(customer: &CustomerKey, fence: Fence, revision: u64) -> Erasure => Erase, customer, fence;

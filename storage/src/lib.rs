@@ -36,7 +36,7 @@ pub use customer_store::{
     ContactRow, CustomerKey, CustomerPage, CustomerStore, DecisionRow, Erasure, Fence, PlanRow, Save,
     ScanCursor, StoredCustomer, TokenRange, token_range,
 };
-pub use decision_log::{DecisionLog, Page};
+pub use decision_log::{DecisionLog, Page, RawPage};
 pub use due_index::{BULK_TIMERS_OFFSET, TimerIndex, TimerRow};
 pub use embedded::{CompactionStats, Embedded};
 pub use error::StoreError;

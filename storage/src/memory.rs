@@ -147,7 +147,7 @@ impl Tables {
     }
 
     fn put(&mut self, save: Save) {
-        let stored = StoredCustomer { fence: save.fence, revision: save.revision, snapshot: save.snapshot };
+        let stored = StoredCustomer::new(save.fence, save.revision, save.snapshot);
         self.tokens.insert(token_of(&save.customer));
         let customer_rows = self.customers.entry(save.customer.id).or_insert_with(|| CustomerRows {
             stored: stored.clone(),

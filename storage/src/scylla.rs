@@ -7,11 +7,12 @@
 //!
 //! Materialized views and features that only one of the two servers has are not used.
 //!
-//! Reading order: encoding (`write_timestamp`, `cell`, `ttl`), connections (`datacenter`, `replication`, `client`, `request_limit`, `statements`,
+//! Reading order: encoding (`write_timestamp`, `dead_spans`, `cell`, `ttl`), connections (`datacenter`, `replication`, `client`, `request_limit`, `statements`,
 //! `outcome`), customers (`customer_store`, `decision_log`, `scan`), `fact_log`, shared state (`playbook_store`, `key_value`, `ownership`,
 //! `recovery`, `reconcile`), schema (`migrate`, `table_settings`) and diagnostics (`inspect`).
 
 mod write_timestamp;
+mod dead_spans;
 mod cell;
 mod ttl;
 mod outcome;
@@ -55,6 +56,7 @@ use ttl::ServerClock;
 use write_timestamp::WriteClock;
 
 pub use datacenter::Promotion;
+pub use dead_spans::DeadSpans;
 pub use inspect::{Inspection, inspect, run_contract};
 pub use migrate::{MigrationReport, VersionCheck, migrate, migrate_checked};
 pub use ownership::{Claim, Claimant, cluster_holder};

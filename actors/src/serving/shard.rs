@@ -12,10 +12,12 @@ mod addresses;
 pub mod definitions;
 pub mod passivation;
 pub(crate) mod turn;
+mod commit;
+mod in_doubt;
 mod shared_turn;
 
+pub use commit::decision_rows;
 pub use due::due_row;
-pub use turn::decision_rows;
 
 use crate::serving::bulk_turns::BulkTurnPermit;
 use crate::serving::call::{CallPriority, CallResponse, CustomerCall};
@@ -25,6 +27,7 @@ use crate::serving::shared::SharedState;
 use activation::{Activations, EnqueueOutcome};
 use actix::{Actor, Context, Handler, Message};
 use engine::customer::snapshot::Snapshot;
+use in_doubt::InDoubt;
 use parking_lot::{Mutex, MutexGuard};
 use passivation::CustomerCache;
 use playbook::base::customer_id::CustomerId;
@@ -90,6 +93,7 @@ pub(crate) struct Shard {
     pub owner: OwnerCheck,
     activations: Mutex<Activations>,
     cache: Mutex<CustomerCache>,
+    in_doubt: Mutex<InDoubt>,
 }
 
 fn lock<T>(state: &Mutex<T>) -> MutexGuard<'_, T> {
@@ -101,7 +105,15 @@ impl Shard {
         let activations = Mutex::new(Activations::new(shared.options.waiting_per_customer_max));
         let node_state = Arc::clone(&shared);
         let owner = OwnerCheck::new(move || node_state.owns_shard(id, epoch));
-        Arc::new(Shard { id, epoch, shared, owner, activations, cache: Mutex::default() })
+        Arc::new(Shard {
+            id,
+            epoch,
+            shared,
+            owner,
+            activations,
+            cache: Mutex::default(),
+            in_doubt: Mutex::default(),
+        })
     }
 
     pub(super) fn activations(&self) -> MutexGuard<'_, Activations> {
@@ -110,6 +122,10 @@ impl Shard {
 
     pub(super) fn cache(&self) -> MutexGuard<'_, CustomerCache> {
         lock(&self.cache)
+    }
+
+    fn in_doubt(&self) -> MutexGuard<'_, InDoubt> {
+        lock(&self.in_doubt)
     }
 
     /// The customer's last saved state, if it is cached here. Does not wait for a turn in progress.

@@ -1,9 +1,9 @@
 //! Turns over a fault-injecting store: replies must agree with what was stored.
 
 use crate::fixture::{id, map, playbook};
-use ::playbook::Timestamp;
 use ::playbook::base::consent::{ConsentRecord, ConsentState};
 use ::playbook::base::value::Value;
+use ::playbook::{Playbook, Timestamp};
 use actix::Arbiter;
 use actors::serving::call::{CallPriority, CallResponse, CustomerCall};
 use actors::serving::error::TurnError;
@@ -25,7 +25,7 @@ use tokio::time::Instant;
 pub struct Bench {
     pub region: Region,
     pub store: Arc<Faulty>,
-    ownership: Handle,
+    pub ownership: Handle,
 }
 
 pub fn bench_with(options: RegionOptions) -> Bench {
@@ -33,13 +33,22 @@ pub fn bench_with(options: RegionOptions) -> Bench {
 }
 
 pub fn bench_over(options: RegionOptions, stored: Arc<dyn Store>, epoch: Epoch) -> Bench {
+    bench_for(playbook(), options, stored, epoch)
+}
+
+pub fn bench_for(
+    playbook: Arc<Playbook>,
+    options: RegionOptions,
+    stored: Arc<dyn Store>,
+    epoch: Epoch,
+) -> Bench {
     let store = Arc::new(Faulty::new(stored));
     let node = NodeId::new("n1").expect("a name");
     let shards = ShardCount::new(16).expect("a power of two");
     let placement = Placement::single_owner(&node, epoch, shards);
     let ownership = Handle::new(node, placement, Lease::until(u64::MAX, 0));
     let now = Timestamp::parse("2026-11-10T12:00:00Z").expect("a time");
-    let active = ActivePlaybook::new(PlaybookState::new(playbook(), now));
+    let active = ActivePlaybook::new(PlaybookState::new(playbook, now));
     let region = Region::start(options, store.clone(), active, Arc::new(move || now), ownership.clone());
     Bench { region, store, ownership }
 }
@@ -335,20 +344,20 @@ async fn a_former_owners_customer_is_taken_over_once_and_before_anything_of_it_i
         former.record(customer, "e1").await.expect("heard");
         former.call(customer, Command::View).await.expect("a view");
     }
-    assert_eq!(former.store.calls(Operation::TakeOver), 0, "what we wrote ourselves is ours");
+    assert_eq!(former.store.calls(Operation::FinalizeState), 0, "what we wrote ourselves is ours");
 
     let successor = bench_over(RegionOptions::default(), stored, Epoch(2));
     let unknown = Fault::FailBefore(StoreError::MaybeApplied("no answer".into()));
-    successor.store.queue(Operation::TakeOver, unknown);
+    successor.store.queue(Operation::FinalizeState, unknown);
     let refused = successor.call("ann", Command::View).await;
     assert!(matches!(refused, Err(TurnError::Unavailable(_))), "{refused:?}");
     for _ in 0..3 {
         assert_eq!(successor.count("ann").await, Value::Int(1));
     }
-    assert_eq!(successor.store.calls(Operation::TakeOver), 2, "once refused, once done");
+    assert_eq!(successor.store.calls(Operation::FinalizeState), 2, "once refused, once done");
     successor.record("bob", "e2").await.expect("heard");
     assert_eq!(successor.count("bob").await, Value::Int(2));
-    assert_eq!(successor.store.calls(Operation::TakeOver), 2, "a save takes over as well");
+    assert_eq!(successor.store.calls(Operation::FinalizeState), 2, "a save takes over as well");
     assert_eq!(successor.store.calls(Operation::Load), 3);
 
     former.region.drain(0).await;

@@ -85,7 +85,7 @@ impl IndexPage {
         for ids in ids.chunks(READ_CONCURRENCY) {
             let keys: Vec<_> =
                 ids.iter().map(|id| CustomerKey { hash: id.hash64(), id: id.to_arc() }).collect();
-            stored.extend(try_join_all(keys.iter().map(|key| core.store.load_read_only(key))).await?);
+            stored.extend(try_join_all(keys.iter().map(|key| core.store.load(key))).await?);
         }
         let scanned = ids.len();
         let matches = core.blocking_pool.run(move || {

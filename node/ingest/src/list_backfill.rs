@@ -99,7 +99,7 @@ async fn index_member(core: &Core, customer: CustomerId, lists: Vec<TagNumber>) 
     list_index::add(store, &customer, &lists, (core.clock)().ms()).await?;
     // An erasure may have finished since the page was read.
     let key = CustomerKey { hash: customer.hash64(), id: customer.to_arc() };
-    if store.load_read_only(&key).await?.is_none() {
+    if store.load(&key).await?.is_none() {
         personal_rows::erase(core, &[customer]).await?;
     }
     Ok(())

@@ -165,7 +165,7 @@ mod tests {
     use storage::Fence;
 
     fn stored(customer: &Customer) -> StoredCustomer {
-        StoredCustomer { fence: Fence(1), revision: 1, snapshot: customer.encode().into() }
+        StoredCustomer::new(Fence(1), 1, customer.encode().into())
     }
 
     #[test]

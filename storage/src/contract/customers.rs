@@ -92,7 +92,7 @@ pub(super) async fn takeover_preserves_state(store: SharedStore) {
     assert_eq!(store.save(first.clone()).await, Ok(()));
     let loaded = store.load(&customer).await.unwrap_or_else(|error| panic!("{error}"));
     let Some(loaded) = loaded else { panic!("{customer:?} is missing") };
-    assert_eq!(store.take_over(&customer, Fence(6), &loaded).await, Ok(()));
+    assert_eq!(store.finalize_state(&customer, Fence(6), Some(&loaded)).await, Ok(()));
     let reloaded = store
         .load(&customer)
         .await
@@ -170,7 +170,7 @@ pub(super) async fn every_revision_of_a_long_history_round_trips(store: SharedSt
         let fence = 1 + revision / 40;
         let turn = Save { snapshot: snapshot(revision), before, ..save(&customer, fence, revision) };
         assert_eq!(store.save(turn).await, Ok(()));
-        let stored = StoredCustomer { fence: Fence(fence), revision, snapshot: snapshot(revision) };
+        let stored = StoredCustomer::new(Fence(fence), revision, snapshot(revision));
         assert_eq!(store.load(&customer).await, Ok(Some(stored.clone())));
         before = Some(stored);
     }

@@ -96,7 +96,7 @@ impl<'c> Changes<'c> {
                 let after = after
                     .filter(|_| revision == before.stored.revision + 1)
                     .ok_or_else(|| corrupt_delta(number))?;
-                let stored = StoredCustomer { fence, revision, snapshot: after.into() };
+                let stored = StoredCustomer::new(fence, revision, after.into());
                 states.insert(key, LatestState { stored, ..before });
             }
         }
@@ -117,11 +117,7 @@ impl<'c> Changes<'c> {
 
     /// Stores an existing customer's next state, as a delta or in place. `latest` is the result of [`Changes::latest`].
     pub fn save(&mut self, key: i64, latest: Option<LatestState>, save: &Save) -> Result<()> {
-        let stored = StoredCustomer {
-            fence: save.fence,
-            revision: save.revision,
-            snapshot: Arc::clone(&save.snapshot),
-        };
+        let stored = StoredCustomer::new(save.fence, save.revision, Arc::clone(&save.snapshot));
         let number = self.last_number + 1;
         let has_deltas = latest.is_some();
         let is_hot = self.record_save(key) || has_deltas;
@@ -218,11 +214,11 @@ impl<'c> Changes<'c> {
 
     fn load_row(&mut self, key: i64, first_delta: i64) -> Result<LatestState> {
         self.read_row.query_row([key], |row: &Row<'_>| {
-            let stored = StoredCustomer {
-                fence: Fence(row.get::<_, i64>(1)? as u64),
-                revision: row.get::<_, i64>(2)? as u64,
-                snapshot: row.get_ref(3)?.as_blob()?.into(),
-            };
+            let stored = StoredCustomer::new(
+                Fence(row.get::<_, i64>(1)? as u64),
+                row.get::<_, i64>(2)? as u64,
+                row.get_ref(3)?.as_blob()?.into(),
+            );
             Ok(LatestState { id: row.get_ref(0)?.as_str()?.into(), stored, first_delta })
         })
     }

@@ -102,11 +102,11 @@ impl Reader<'_> {
             return Ok(Some(state.stored));
         }
         let row = |row: &Row<'_>| {
-            Ok(StoredCustomer {
-                fence: Fence(row.get::<_, i64>(0)? as u64),
-                revision: row.get::<_, i64>(1)? as u64,
-                snapshot: bytes(row, 2)?,
-            })
+            Ok(StoredCustomer::new(
+                Fence(row.get::<_, i64>(0)? as u64),
+                row.get::<_, i64>(1)? as u64,
+                bytes(row, 2)?,
+            ))
         };
         self.load.query_row(params![first, last, &*customer.id], row).optional()
     }
@@ -115,11 +115,11 @@ impl Reader<'_> {
     pub(super) fn scan(&mut self, tokens: TokenRange, rows_max: usize) -> Result<CustomerPage> {
         let (from, to) = tokens.into_inner();
         let row = |row: &Row<'_>| {
-            let stored = StoredCustomer {
-                fence: Fence(row.get::<_, i64>(2)? as u64),
-                revision: row.get::<_, i64>(3)? as u64,
-                snapshot: bytes(row, 4)?,
-            };
+            let stored = StoredCustomer::new(
+                Fence(row.get::<_, i64>(2)? as u64),
+                row.get::<_, i64>(3)? as u64,
+                bytes(row, 4)?,
+            );
             Ok((row.get::<_, i64>(0)?, Arc::<str>::from(row.get_ref(1)?.as_str()?), stored))
         };
         let latest = self.latest.committed(from..=to, rows_max);

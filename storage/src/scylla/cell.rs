@@ -65,7 +65,8 @@ pub(super) fn assemble(
         (timestamp, revision) = (next.timestamp, next.revision);
     }
     let snapshot: Arc<[u8]> = snapshot.map_or_else(|| Arc::from(base.body), Arc::from);
-    Ok((StoredCustomer { fence: timestamp.fence(), revision, snapshot }, timestamp))
+    let sequence = Some(timestamp.sequence());
+    Ok((StoredCustomer { fence: timestamp.fence(), revision, snapshot, sequence }, timestamp))
 }
 
 /// Returns the customer's state before the first missing delta. Returns `None` if the ring has wrapped since the snapshot, because deltas

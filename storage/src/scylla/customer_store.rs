@@ -1,12 +1,11 @@
 //! Loads a customer in one read and saves it in one request. Decisions are written to their own table first.
 //!
-//! A save writes a full snapshot in a new epoch, after a write with an unknown outcome, and every sixteenth time; otherwise it
-//! writes a delta into the ring. The turn's rows share its timestamp. If older writes may still be in flight, the save also voids
-//! the timestamps between its base and itself: rows that arrive there belong to uncommitted turns.
+//! A save on a final state writes a delta into the ring, or every sixteenth time a full snapshot. Any other save writes a full snapshot
+//! and a [dead span](super::dead_spans), which supersede the writes in flight. The turn's rows share its timestamp.
 
 use super::cell;
 use super::statements::{RowStatements, SLOTS};
-use super::write_timestamp::{WriteAttempt, WriteTimestamp};
+use super::write_timestamp::WriteTimestamp;
 use super::{ScannedCustomer, Scylla, outcome};
 use crate::decision_chain::{CHAIN_GRACE_MS, ChainLink};
 use crate::shared_log::{PendingFacts, Segment};
@@ -87,88 +86,104 @@ impl<'a> Writes<'a> {
     }
 }
 
-/// The stored state that a write builds on.
+/// The stored state that a save builds on.
 #[derive(Clone, Copy)]
-struct WriteBase {
-    /// The timestamp the write builds on.
-    timestamp: WriteTimestamp,
-    /// Set if a former owner wrote last, or if an earlier write's outcome is unknown.
-    needs_snapshot: bool,
+enum WriteBase<'a> {
+    /// No write is in flight.
+    Final(&'a StoredCustomer),
+    /// The write with this timestamp was loaded. Later ones may be in flight.
+    Loaded(WriteTimestamp),
 }
 
 impl Scylla {
-    /// Loads a customer for its owner, and records the stored timestamp for the next write.
-    pub(super) async fn load_customer(
-        &self,
-        customer: &CustomerKey,
-    ) -> Result<Option<(StoredCustomer, WriteTimestamp)>, StoreError> {
-        let loaded = self.find_customer(customer).await?;
-        self.write_clock.record_read(
-            clock_key(customer),
-            loaded.as_ref().map_or(WriteTimestamp::NEVER, |(_, timestamp)| *timestamp),
-        );
-        Ok(loaded)
-    }
-
-    async fn find_customer(
+    async fn load_customer(
         &self,
         customer: &CustomerKey,
     ) -> Result<Option<(StoredCustomer, WriteTimestamp)>, StoreError> {
         let rows = self.client.read(&self.statements.load, (&*customer.id,)).await?;
         let row = rows.maybe_first_row::<Row>().map_err(|error| outcome::decode_error(&error))?;
-        row.map(|row| customer_from_cells(&row.columns[1..])).transpose().map(Option::flatten)
+        let Some(row) = row else { return Ok(None) };
+
+        let loaded = customer_from_cells(&row.columns[1..])?;
+        if let Some((_, timestamp)) = &loaded {
+            self.write_clock.record_read(clock_key(customer), *timestamp);
+        }
+        Ok(loaded)
+    }
+
+    fn next_timestamp(&self, customer: &CustomerKey, fence: Fence) -> Result<WriteTimestamp, StoreError> {
+        self.write_clock.next(clock_key(customer), fence)
     }
 
     async fn save_turn(&self, save: &Save) -> Result<(), StoreError> {
         if save.revision == 0 {
             return Err(StoreError::Unavailable("a save makes revision 1 or a later one, never 0".into()));
         }
-        let base = match self.cached_base(save) {
+
+        let base = match known_base(save) {
             Some(base) => base,
-            None => Box::pin(self.read_base(save)).await?,
+            None => WriteBase::Loaded(
+                Box::pin(self.check_stored(&save.customer, save.fence, save.revision - 1)).await?,
+            ),
         };
-        let (attempt, facts) = match (&save.facts, save.decisions.is_empty()) {
-            (None, true) => (self.write_clock.attempt(clock_key(&save.customer), save.fence)?, None),
-            _ => Box::pin(self.write_ahead(save)).await?,
+        let timestamp = self.next_timestamp(&save.customer, save.fence)?;
+        let facts = match (&save.facts, save.decisions.is_empty()) {
+            (None, true) => None,
+            _ => Box::pin(self.write_ahead(save, timestamp)).await?,
         };
+
         let fact_location = facts.as_ref().map(|facts| (facts.offset, facts.segment));
-        let write_result = self.write_turn(save, base, attempt, fact_location).await;
+        let write_result = self.write_turn(save, base, timestamp, fact_location).await;
         if let Some((facts, row)) = facts.zip(save.facts.as_ref()) {
             facts.finish(&write_result, row);
         }
         write_result
     }
 
+    /// Reads the customer, checks a write's fence and revision against it, and returns its timestamp.
+    async fn check_stored(
+        &self,
+        customer: &CustomerKey,
+        fence: Fence,
+        expected: u64,
+    ) -> Result<WriteTimestamp, StoreError> {
+        let loaded = self.load_customer(customer).await?;
+        let (stored, timestamp) =
+            loaded.map_or((0, WriteTimestamp::NEVER), |(stored, timestamp)| (stored.revision, timestamp));
+
+        if timestamp.fence() > fence {
+            return Err(StoreError::Fenced { stored: timestamp.fence(), ours: fence });
+        }
+        if stored != expected {
+            return Err(StoreError::Conflict { stored, expected });
+        }
+        Ok(timestamp)
+    }
+
     /// Writes a turn's facts and decisions concurrently. They become visible only if the turn is then saved.
-    async fn write_ahead(&self, save: &Save) -> Result<(WriteAttempt<'_>, Option<PendingFacts>), StoreError> {
-        let mut attempt = self.write_clock.attempt(clock_key(&save.customer), save.fence)?;
+    async fn write_ahead(
+        &self,
+        save: &Save,
+        timestamp: WriteTimestamp,
+    ) -> Result<Option<PendingFacts>, StoreError> {
         let append_facts = async {
             let Some(row) = &save.facts else { return Ok(None) };
             self.append_facts(save, row).await.map(Some)
         };
-        let (facts, write_result) =
-            join(append_facts, self.put_decisions(save, &save.decisions, attempt.timestamp)).await;
-        if !save.decisions.is_empty() && matches!(write_result, Ok(()) | Err(StoreError::MaybeApplied(_))) {
-            attempt.mark_written_ahead();
+        let (facts, decisions) =
+            join(append_facts, self.put_decisions(save, &save.decisions, timestamp)).await;
+        let facts = facts?;
+
+        // The turn will not be saved, whether or not its decisions were written.
+        let error = match decisions {
+            Ok(()) => return Ok(facts),
+            Err(StoreError::MaybeApplied(detail)) => StoreError::Unavailable(detail),
+            Err(error) => error,
+        };
+        if let Some((facts, row)) = facts.zip(save.facts.as_ref()) {
+            facts.finish(&Err(error.clone()), row);
         }
-        match (facts, write_result) {
-            (Ok(facts), Ok(())) => Ok((attempt, facts)),
-            (Err(error), _) => {
-                attempt.mark_not_applied();
-                Err(error)
-            }
-            (Ok(facts), Err(error)) => {
-                attempt.mark_not_applied();
-                let error = match error {
-                    StoreError::MaybeApplied(detail) => StoreError::Unavailable(detail),
-                    error => error,
-                };
-                if let Some((facts, row)) = facts.zip(save.facts.as_ref()) {
-                    facts.finish(&Err(error.clone()), row);
-                }
-                Err(error)
-            }
-        }
+        Err(error)
     }
 
     async fn put_decisions(
@@ -200,9 +215,7 @@ impl Scylla {
                 writes.push_row(table, (timestamp, inputs_ttl_s), row_key, inputs);
             }
         }
-        self.check_size(&writes)?;
-        let _permit = self.client.permit().await?;
-        self.client.write_all(&writes.statements, &writes.values).await
+        self.send(writes).await
     }
 
     fn chain_ttl_s(&self, ttl_s: i32, grace_ms: i64) -> i32 {
@@ -213,14 +226,20 @@ impl Scylla {
     async fn write_turn(
         &self,
         save: &Save,
-        base: WriteBase,
-        attempt: WriteAttempt<'_>,
+        base: WriteBase<'_>,
+        timestamp: WriteTimestamp,
         facts: Option<(FactOffset, Segment)>,
     ) -> Result<(), StoreError> {
         let id = &*save.customer.id;
-        let timestamp = attempt.timestamp;
         let mut writes = Writes::default();
-        match self.delta_cell(save, base, timestamp) {
+
+        let delta = match base {
+            WriteBase::Final(before) => {
+                cell::encode_delta(timestamp, save.revision, &before.snapshot, &save.snapshot)
+            }
+            WriteBase::Loaded(_) => None,
+        };
+        match delta {
             Some((slot, change)) => {
                 self.put_cell(&mut writes, &self.statements.put_change[slot], id, timestamp, change);
             }
@@ -229,14 +248,15 @@ impl Scylla {
                 self.put_cell(&mut writes, &self.statements.put_state, id, timestamp, state);
             }
         }
-        if base.needs_snapshot {
-            self.put_dead_span(&mut writes, id, base.timestamp, timestamp);
+        if let WriteBase::Loaded(loaded) = base {
+            self.put_dead_span(&mut writes, id, loaded, timestamp);
         }
+
         self.put_rows(&mut writes, save, timestamp);
         if let Some(location) = facts {
             self.put_fact_marker(&mut writes, id, location, timestamp);
         }
-        self.send(attempt, writes).await
+        self.send(writes).await
     }
 
     /// Adds a marker row that points from the customer's partition to this write's facts.
@@ -266,61 +286,10 @@ impl Scylla {
         fence: Fence,
         location: (FactOffset, Segment),
     ) -> Result<(), StoreError> {
-        let attempt = self.write_clock.attempt(clock_key(customer), fence)?;
+        let timestamp = self.next_timestamp(customer, fence)?;
         let mut writes = Writes::default();
-        self.put_fact_marker(&mut writes, &customer.id, location, attempt.timestamp);
-        self.send(attempt, writes).await
-    }
-
-    /// Returns the write's base if it is known without a read. It is unknown only if the cached timestamp was evicted and this is the
-    /// epoch's first save or follows a write in doubt.
-    fn cached_base(&self, save: &Save) -> Option<WriteBase> {
-        let key = clock_key(&save.customer);
-        let is_in_doubt = self.write_clock.in_doubt(key);
-        match self.write_clock.cached_timestamp(key) {
-            Some(timestamp) => {
-                Some(WriteBase { timestamp, needs_snapshot: is_in_doubt || timestamp.fence() < save.fence })
-            }
-            None if save.revision == 1 => {
-                Some(WriteBase { timestamp: WriteTimestamp::NEVER, needs_snapshot: true })
-            }
-            None if is_in_doubt => None,
-            None => {
-                let is_same_epoch = save.before.as_ref().is_some_and(|before| before.fence == save.fence);
-                is_same_epoch.then_some(WriteBase {
-                    timestamp: WriteTimestamp(save.fence.0 << 30),
-                    needs_snapshot: false,
-                })
-            }
-        }
-    }
-
-    /// Reads the base from the server, and checks the save's fence and revision against it.
-    async fn read_base(&self, save: &Save) -> Result<WriteBase, StoreError> {
-        let expected = save.revision - 1;
-        let loaded = self.load_customer(&save.customer).await?;
-        let (stored, timestamp) =
-            loaded.map_or((0, WriteTimestamp::NEVER), |(stored, timestamp)| (stored.revision, timestamp));
-        if timestamp.fence() > save.fence {
-            return Err(StoreError::Fenced { stored: timestamp.fence(), ours: save.fence });
-        }
-        if stored == expected {
-            Ok(WriteBase { timestamp, needs_snapshot: true })
-        } else {
-            Err(StoreError::Conflict { stored, expected })
-        }
-    }
-
-    /// Returns the ring slot and delta cell, or `None` if a full snapshot is needed.
-    fn delta_cell(
-        &self,
-        save: &Save,
-        base: WriteBase,
-        timestamp: WriteTimestamp,
-    ) -> Option<(usize, Vec<u8>)> {
-        let before = save.before.as_ref().filter(|before| before.revision + 1 == save.revision);
-        let before = before.filter(|_| !base.needs_snapshot)?;
-        cell::encode_delta(timestamp, save.revision, &before.snapshot, &save.snapshot)
+        self.put_fact_marker(&mut writes, &customer.id, location, timestamp);
+        self.send(writes).await
     }
 
     fn put_cell<'a>(
@@ -359,7 +328,6 @@ impl Scylla {
 
     /// Restores an absent customer: its rows in batches, and then its state.
     async fn restore_customer(&self, save: &Save) -> Result<(), StoreError> {
-        let key = clock_key(&save.customer);
         if let Some((stored, _)) = self.load_customer(&save.customer).await? {
             return if stored.revision == save.revision && stored.snapshot == save.snapshot {
                 Ok(())
@@ -371,25 +339,24 @@ impl Scylla {
             self.put_batch(save, Save { contacts: contacts.to_vec(), ..without_rows(save) }).await?;
         }
         for decisions in save.decisions.chunks(RESTORE_BATCH_ROWS) {
-            let attempt = self.write_clock.attempt(key, save.fence)?;
-            self.put_decisions(save, decisions, attempt.timestamp).await?;
-            attempt.mark_applied();
+            let timestamp = self.next_timestamp(&save.customer, save.fence)?;
+            self.put_decisions(save, decisions, timestamp).await?;
         }
         for plans in save.plans.chunks(RESTORE_BATCH_ROWS) {
             self.put_batch(save, Save { plans: plans.to_vec(), ..without_rows(save) }).await?;
         }
-        let attempt = self.write_clock.attempt(key, save.fence)?;
+        let timestamp = self.next_timestamp(&save.customer, save.fence)?;
         let mut writes = Writes::default();
-        let state = cell::encode_snapshot(attempt.timestamp, save.revision, &save.snapshot);
-        self.put_cell(&mut writes, &self.statements.put_state, &save.customer.id, attempt.timestamp, state);
-        self.send(attempt, writes).await
+        let state = cell::encode_snapshot(timestamp, save.revision, &save.snapshot);
+        self.put_cell(&mut writes, &self.statements.put_state, &save.customer.id, timestamp, state);
+        self.send(writes).await
     }
 
     async fn put_batch(&self, save: &Save, batch: Save) -> Result<(), StoreError> {
-        let attempt = self.write_clock.attempt(clock_key(&save.customer), save.fence)?;
+        let timestamp = self.next_timestamp(&save.customer, save.fence)?;
         let mut writes = Writes::default();
-        self.put_rows(&mut writes, &batch, attempt.timestamp);
-        self.send(attempt, writes).await
+        self.put_rows(&mut writes, &batch, timestamp);
+        self.send(writes).await
     }
 
     fn put_rows<'a>(&'a self, writes: &mut Writes<'a>, save: &'a Save, timestamp: WriteTimestamp) {
@@ -415,58 +382,33 @@ impl Scylla {
         }
     }
 
-    fn check_size(&self, writes: &Writes<'_>) -> Result<(), StoreError> {
-        if writes.bytes <= self.options.write_bytes_max {
-            return Ok(());
+    /// Sends one request.
+    async fn send(&self, writes: Writes<'_>) -> Result<(), StoreError> {
+        if writes.bytes > self.options.write_bytes_max {
+            return Err(StoreError::Unavailable(format!(
+                "one turn would write {} bytes, at most {} go to the server at once: unset tags of this customer, or send less of \
+                 it in one call",
+                writes.bytes, self.options.write_bytes_max
+            )));
         }
-        Err(StoreError::Unavailable(format!(
-            "one turn would write {} bytes, at most {} go to the server at once: unset tags of this customer, or send less of it in \
-             one call",
-            writes.bytes, self.options.write_bytes_max
-        )))
+
+        let _permit = self.client.permit().await?;
+        self.client.write_all(&writes.statements, &writes.values).await
     }
 
-    /// Sends one request. If the future is cancelled, the customer's state is in doubt.
-    async fn send(&self, attempt: WriteAttempt<'_>, writes: Writes<'_>) -> Result<(), StoreError> {
-        if let Err(too_large) = self.check_size(&writes) {
-            attempt.mark_not_applied();
-            return Err(too_large);
-        }
-        let permit = match self.client.permit().await {
-            Ok(permit) => permit,
-            Err(busy) => {
-                attempt.mark_not_applied();
-                return Err(busy);
-            }
-        };
-        let result = self.client.write_all(&writes.statements, &writes.values).await;
-        drop(permit);
-        match &result {
-            Ok(()) => attempt.mark_applied(),
-            Err(StoreError::MaybeApplied(_)) => drop(attempt),
-            Err(_) => attempt.mark_not_applied(),
-        }
-        result
-    }
-
-    async fn write_back(
-        &self,
-        customer: &CustomerKey,
-        fence: Fence,
-        stored: &StoredCustomer,
-    ) -> Result<(), StoreError> {
-        let key = clock_key(customer);
-        if self.write_clock.cached_timestamp(key).is_none() {
-            self.load_customer(customer).await?;
-        }
-        let from = self.write_clock.cached_timestamp(key).unwrap_or(WriteTimestamp::NEVER);
-        let attempt = self.write_clock.attempt(key, fence)?;
-        let timestamp = attempt.timestamp;
+    /// The writes that store a state again, and supersede all writes after `loaded`.
+    fn write_back<'a>(
+        &'a self,
+        id: &'a str,
+        (revision, snapshot): (u64, &[u8]),
+        loaded: WriteTimestamp,
+        timestamp: WriteTimestamp,
+    ) -> Writes<'a> {
         let mut writes = Writes::default();
-        let state = cell::encode_snapshot(timestamp, stored.revision, &stored.snapshot);
-        self.put_cell(&mut writes, &self.statements.put_state, &customer.id, timestamp, state);
-        self.put_dead_span(&mut writes, &customer.id, from, timestamp);
-        self.send(attempt, writes).await
+        let state = cell::encode_snapshot(timestamp, revision, snapshot);
+        self.put_cell(&mut writes, &self.statements.put_state, id, timestamp, state);
+        self.put_dead_span(&mut writes, id, loaded, timestamp);
+        writes
     }
 
     /// Replaces a scanned customer's state while no node is running. Uses `epoch`, or the customer's epoch plus one if that is higher.
@@ -477,10 +419,12 @@ impl Scylla {
         epoch: u64,
     ) -> Result<(), StoreError> {
         let timestamp = WriteTimestamp(epoch.max(customer.stored.fence.0 + 1) << 30);
-        let mut writes = Writes::default();
-        let state = cell::encode_snapshot(timestamp, customer.stored.revision, snapshot);
-        self.put_cell(&mut writes, &self.statements.put_state, &customer.id, timestamp, state);
-        self.put_dead_span(&mut writes, &customer.id, customer.timestamp, timestamp);
+        let writes = self.write_back(
+            &customer.id,
+            (customer.stored.revision, snapshot),
+            customer.timestamp,
+            timestamp,
+        );
         self.client.write_all(&writes.statements, &writes.values).await
     }
 
@@ -510,16 +454,18 @@ impl Scylla {
             plans: self.count(customers, customer, RowKind::Plan).await?,
         };
         self.anonymize_facts(customer).await?;
-        let attempt = self.write_clock.attempt(clock_key(customer), fence)?;
-        let mut writes = Writes::default();
-        let at = attempt.timestamp.micros();
-        let values: Vec<BoundValue<'_>> = vec![Box::new(at), Box::new(&*customer.id)];
-        writes.push(&customers.erase, values, 0);
-        self.send(attempt, writes).await?;
-        // Delete decisions last, so that a surviving customer never chains onto deleted ones. Retrying the erasure completes it.
-        let deleted = self.client.write(&decisions.erase, (at, &*customer.id)).await;
-        deleted.map_err(|error| StoreError::MaybeApplied(error.to_string()))?;
+        self.delete_partitions(customer, fence).await?;
         Ok(erasure)
+    }
+
+    /// Deletes the customer, its decisions, and all earlier writes that are still in flight.
+    async fn delete_partitions(&self, customer: &CustomerKey, fence: Fence) -> Result<(), StoreError> {
+        let values = (self.next_timestamp(customer, fence)?.micros(), &*customer.id);
+        self.client.write(&self.statements.customers.erase, values).await?;
+
+        // Delete decisions last, so that a surviving customer never chains onto deleted ones. Retrying the erasure completes it.
+        let deleted = self.client.write(&self.statements.decisions.erase, values).await;
+        deleted.map_err(|error| StoreError::MaybeApplied(error.to_string()))
     }
 
     async fn count(
@@ -531,6 +477,21 @@ impl Scylla {
         let rows = self.client.read(&table.count_rows, (&*customer.id, kind.code())).await?;
         let (count,) = rows.first_row::<(i64,)>().map_err(|error| outcome::decode_error(&error))?;
         Ok(u64::try_from(count).unwrap_or(0))
+    }
+}
+
+/// The base of a save, unless it takes a read to find it.
+fn known_base(save: &Save) -> Option<WriteBase<'_>> {
+    let Some(before) = &save.before else {
+        return (save.revision == 1).then_some(WriteBase::Loaded(WriteTimestamp::NEVER));
+    };
+    if before.revision + 1 != save.revision || before.fence > save.fence {
+        return None;
+    }
+
+    match WriteTimestamp::of_loaded(before) {
+        Some(loaded) => Some(WriteBase::Loaded(loaded)),
+        None => (before.fence == save.fence).then_some(WriteBase::Final(before)),
     }
 }
 
@@ -563,10 +524,6 @@ impl CustomerStore for Scylla {
         Ok(self.load_customer(customer).await?.map(|(stored, _)| stored))
     }
 
-    async fn load_read_only(&self, customer: &CustomerKey) -> Result<Option<StoredCustomer>, StoreError> {
-        Ok(self.find_customer(customer).await?.map(|(stored, _)| stored))
-    }
-
     async fn save(&self, save: Save) -> Result<(), StoreError> {
         self.save_turn(&save).await
     }
@@ -583,29 +540,18 @@ impl CustomerStore for Scylla {
         self.restore_customer(&save).await
     }
 
-    async fn take_over(
-        &self,
-        customer: &CustomerKey,
-        fence: Fence,
-        stored: &StoredCustomer,
-    ) -> Result<(), StoreError> {
-        self.write_back(customer, fence, stored).await
-    }
-
-    /// An absent customer's first write may still be in flight, so an erasure is written to supersede it.
     async fn finalize_state(
         &self,
         customer: &CustomerKey,
         fence: Fence,
         stored: Option<&StoredCustomer>,
     ) -> Result<(), StoreError> {
-        match stored {
-            Some(stored) if self.write_clock.in_doubt(clock_key(customer)) => {
-                self.write_back(customer, fence, stored).await
-            }
-            Some(_) => Ok(()),
-            None => self.erase_all(customer, fence, 0).await.map(drop),
-        }
+        // An absent customer's first write may still be in flight.
+        let Some(stored) = stored else { return self.delete_partitions(customer, fence).await };
+        let Some(loaded) = WriteTimestamp::of_loaded(stored) else { return Ok(()) };
+
+        let timestamp = self.next_timestamp(customer, fence)?;
+        self.send(self.write_back(&customer.id, (stored.revision, &stored.snapshot), loaded, timestamp)).await
     }
 
     async fn erase(

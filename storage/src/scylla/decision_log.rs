@@ -1,13 +1,14 @@
 //! Reads a customer's contacts and decisions, newest first, skipping those of uncommitted turns.
 
 use super::customer_store::{RowKind, customer_from_cells};
+use super::dead_spans::DeadSpans;
 use super::statements::RowStatements;
 use super::write_timestamp::WriteTimestamp;
 use super::{Scylla, outcome};
 use crate::decision_chain::ChainLink;
 use crate::{
-    ContactRow, CustomerKey, DecisionLog, DecisionRow, Page, PlanRow, PurgeProgress, RetentionCutoffs,
-    StoreError, decision_chain,
+    ContactRow, CustomerKey, DecisionLog, DecisionRow, Page, PlanRow, PurgeProgress, RawPage,
+    RetentionCutoffs, StoreError, decision_chain,
 };
 use async_trait::async_trait;
 use futures_util::future::try_join;
@@ -26,33 +27,30 @@ pub(super) struct StoredRow {
     timestamp: WriteTimestamp,
 }
 
-/// Open intervals of write timestamps whose rows belong to uncommitted turns and must be ignored.
-pub(super) struct DeadSpans(Vec<(WriteTimestamp, WriteTimestamp)>);
-
-impl DeadSpans {
-    pub fn covers(&self, timestamp: WriteTimestamp) -> bool {
-        self.0.iter().any(|(from, to)| *from < timestamp && timestamp < *to)
-    }
-}
-
 impl Scylla {
-    async fn page(
+    async fn page<R>(
         &self,
         customer: &CustomerKey,
         kind: RowKind,
         page: &Page,
-    ) -> Result<Vec<StoredRow>, StoreError> {
+        convert: fn(StoredRow) -> R,
+    ) -> Result<RawPage<R>, StoreError> {
         let dead_spans = self.dead_spans(customer).await?;
-        self.live_rows(&self.statements.customers, customer, kind, page, &dead_spans).await
+        let rows = self.read_rows(&self.statements.customers, customer, kind, page, &dead_spans).await?;
+        Ok(RawPage {
+            committed: rows.committed.into_iter().map(convert).collect(),
+            uncommitted: rows.uncommitted.into_iter().map(convert).collect(),
+        })
     }
 
     /// Merges decisions from the `decisions` table with older ones from `customers`.
     async fn decision_page(&self, customer: &CustomerKey, page: &Page) -> Result<Vec<StoredRow>, StoreError> {
         let dead_spans = self.uncommitted_spans(customer).await?;
-        let read = |table| self.live_rows(table, customer, RowKind::Decision, page, &dead_spans);
-        let (mut rows, older) =
+        let read = |table| self.read_rows(table, customer, RowKind::Decision, page, &dead_spans);
+        let (newer, older) =
             try_join(read(&self.statements.decisions), read(&self.statements.customers)).await?;
-        rows.extend(older);
+        let mut rows = newer.committed;
+        rows.extend(older.committed);
         rows.sort_by(|a, b| (b.at_ms, &b.key).cmp(&(a.at_ms, &a.key)));
         rows.truncate(page.rows_max);
         Ok(rows)
@@ -77,8 +75,9 @@ impl Scylla {
         };
         // Inputs are written in the same batch as their decision, which is known to be committed.
         let table = &self.statements.decisions;
-        let dead_spans = DeadSpans(Vec::new());
-        for inputs in self.live_rows(table, customer, RowKind::DecisionInputs, &page, &dead_spans).await? {
+        let stored =
+            self.read_rows(table, customer, RowKind::DecisionInputs, &page, &DeadSpans::default()).await?;
+        for inputs in stored.committed {
             if let Some(row) =
                 incomplete.iter_mut().find(|row| row.at_ms == inputs.at_ms && row.decision_id == inputs.key)
             {
@@ -88,33 +87,36 @@ impl Scylla {
         Ok(rows)
     }
 
-    async fn live_rows(
+    async fn read_rows(
         &self,
         table: &RowStatements,
         customer: &CustomerKey,
         kind: RowKind,
         page: &Page,
         dead_spans: &DeadSpans,
-    ) -> Result<Vec<StoredRow>, StoreError> {
-        let mut live = Vec::new();
+    ) -> Result<RawPage<StoredRow>, StoreError> {
+        let mut committed = Vec::new();
+        let mut uncommitted = Vec::new();
         // Start below the cursor, or below all rows at `to_ms` (no key is empty).
         let mut below = (page.to_ms, String::new());
         if let Some(after) = page.after.clone().filter(|after| *after < below) {
             below = after;
         }
-        while live.len() < page.rows_max {
-            let limit = PAGE_ROWS.min(page.rows_max - live.len());
+        while committed.len() < page.rows_max {
+            let limit = PAGE_ROWS.min(page.rows_max - committed.len());
             let rows = self.rows_in(table, customer, kind, page.from_ms, &below, limit).await?;
             let count = rows.len();
             if let Some(last) = rows.last() {
                 below = (last.at_ms, last.key.clone());
             }
-            live.extend(rows.into_iter().filter(|row| !dead_spans.covers(row.timestamp)));
+            for row in rows {
+                if dead_spans.covers(row.timestamp.0) { uncommitted.push(row) } else { committed.push(row) }
+            }
             if count < limit {
                 break;
             }
         }
-        Ok(live)
+        Ok(RawPage { committed, uncommitted })
     }
 
     pub(super) async fn rows_below(
@@ -182,8 +184,9 @@ impl Scylla {
         let response = self.client.read(&self.statements.dead_spans, (&*customer.id,)).await?;
         let row = response.maybe_first_row::<(String, Option<BTreeMap<i64, i64>>)>();
         let spans = row.map_err(|error| outcome::decode_error(&error))?.and_then(|(_, spans)| spans);
-        let timestamps = |(from, to)| (WriteTimestamp::from_micros(from), WriteTimestamp::from_micros(to));
-        Ok(DeadSpans(spans.unwrap_or_default().into_iter().map(timestamps).collect()))
+        Ok(DeadSpans::resolve(
+            spans.unwrap_or_default().into_iter().map(|(from, to)| (from as u64, to as u64)),
+        ))
     }
 
     /// Like [`Self::dead_spans`], but also covers everything after the customer's last write, because decisions are written before their
@@ -193,12 +196,12 @@ impl Scylla {
         let row = response.maybe_first_row::<Row>().map_err(|error| outcome::decode_error(&error))?;
         let columns = row.map(|row| row.columns).unwrap_or_default();
         let saved = customer_from_cells(columns.get(2..).unwrap_or_default())?;
-        let mut spans = vec![(saved.map_or(WriteTimestamp::NEVER, |(_, at)| at), WriteTimestamp(u64::MAX))];
-        if let Some(Some(CqlValue::Map(dead_spans))) = columns.get(1) {
-            let timestamp = |value: &CqlValue| value.as_bigint().map(WriteTimestamp::from_micros);
-            spans.extend(dead_spans.iter().filter_map(|(from, to)| timestamp(from).zip(timestamp(to))));
-        }
-        Ok(DeadSpans(spans))
+        let last = saved.map_or(WriteTimestamp::NEVER, |(_, timestamp)| timestamp);
+
+        let recorded = columns.get(1).and_then(|column| column.as_ref()?.as_map());
+        let span =
+            |(from, to): &(CqlValue, CqlValue)| Some((from.as_bigint()? as u64, to.as_bigint()? as u64));
+        Ok(DeadSpans::resolve(recorded.into_iter().flatten().filter_map(span)).and_after(last.0))
     }
 
     async fn decision_by_id(
@@ -221,7 +224,7 @@ impl Scylla {
             else {
                 continue;
             };
-            if at_ms >= self.retention.cutoffs().decisions_ms && !dead_spans.covers(timestamp) {
+            if at_ms >= self.retention.cutoffs().decisions_ms && !dead_spans.covers(timestamp.0) {
                 let row = DecisionRow { decision_id: decision_id.to_owned(), at_ms, body: body.into() };
                 let rows = self.with_inputs(customer, vec![row]).await?;
                 return Ok(decision_chain::resolve_chains(self, customer, rows, self.retention.cutoffs())
@@ -236,10 +239,17 @@ impl Scylla {
 #[async_trait]
 impl DecisionLog for Scylla {
     async fn contacts(&self, customer: &CustomerKey, page: Page) -> Result<Vec<ContactRow>, StoreError> {
+        Ok(self.raw_contacts(customer, page).await?.committed)
+    }
+
+    async fn raw_contacts(
+        &self,
+        customer: &CustomerKey,
+        page: Page,
+    ) -> Result<RawPage<ContactRow>, StoreError> {
         let page = page.since(self.retention.cutoffs().contacts_ms);
-        let stored_rows = self.page(customer, RowKind::Contact, &page).await?;
         let row = |row: StoredRow| ContactRow { contact_id: row.key, at_ms: row.at_ms, body: row.body };
-        Ok(stored_rows.into_iter().map(row).collect())
+        self.page(customer, RowKind::Contact, &page, row).await
     }
 
     async fn decisions(&self, customer: &CustomerKey, page: Page) -> Result<Vec<DecisionRow>, StoreError> {
@@ -266,10 +276,13 @@ impl DecisionLog for Scylla {
     }
 
     async fn plans(&self, customer: &CustomerKey, page: Page) -> Result<Vec<PlanRow>, StoreError> {
+        Ok(self.raw_plans(customer, page).await?.committed)
+    }
+
+    async fn raw_plans(&self, customer: &CustomerKey, page: Page) -> Result<RawPage<PlanRow>, StoreError> {
         let page = page.since(self.retention.cutoffs().plans_ms);
-        let stored_rows = self.page(customer, RowKind::Plan, &page).await?;
         let row = |row: StoredRow| PlanRow { entry_id: row.key, at_ms: row.at_ms, body: row.body };
-        Ok(stored_rows.into_iter().map(row).collect())
+        self.page(customer, RowKind::Plan, &page, row).await
     }
 
     /// Only advances the cutoffs. The servers delete rows by TTL.

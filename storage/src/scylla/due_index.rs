@@ -65,22 +65,19 @@ impl Scylla {
         let Some(shard) = rows.first().map(|row| row.shard) else { return Ok(()) };
         let _shared_guard = self.hour_locks.for_shard(shard).read().await;
         for row in rows {
-            let attempt = self.write_clock.attempt(clock_key(shard), fence)?;
-            let timestamp = CqlValue::BigInt(attempt.timestamp.micros());
+            let timestamp = CqlValue::BigInt(self.write_clock.next(clock_key(shard), fence)?.micros());
             let put = key_values(row).chain([timestamp.clone()]).collect();
             let listing = key_values(row).take(2).chain([timestamp.clone(), timestamp]).collect();
             let writes = vec![(&self.statements.put_timers, put), (&self.statements.put_due_bucket, listing)];
             self.write_with_deferred(shard, writes).await?;
-            attempt.mark_applied();
         }
         Ok(())
     }
 
     async fn remove_timers(&self, fence: Fence, rows: &[TimerRow]) -> Result<(), StoreError> {
         for row in rows {
-            let attempt = self.write_clock.attempt(clock_key(row.shard), fence)?;
-            self.write_with_deferred(row.shard, vec![self.removal(row, attempt.timestamp.micros())]).await?;
-            attempt.mark_applied();
+            let timestamp = self.write_clock.next(clock_key(row.shard), fence)?;
+            self.write_with_deferred(row.shard, vec![self.removal(row, timestamp.micros())]).await?;
         }
         Ok(())
     }
@@ -237,11 +234,9 @@ impl TimerIndex for Scylla {
         let mut removals = self.timer_removals.lock();
         rows.retain(|row| {
             let deferred = removals.entry(row.shard).or_default();
-            let attempt = self.write_clock.attempt(clock_key(row.shard), fence);
-            let Ok(attempt) = attempt else { return true };
+            let Ok(timestamp) = self.write_clock.next(clock_key(row.shard), fence) else { return true };
             let has_capacity = deferred.len() < DEFERRED_MAX;
-            deferred.extend(has_capacity.then(|| (row.clone(), attempt.timestamp.micros())));
-            attempt.mark_not_applied();
+            deferred.extend(has_capacity.then(|| (row.clone(), timestamp.micros())));
             !has_capacity
         });
         rows

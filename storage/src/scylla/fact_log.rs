@@ -288,7 +288,7 @@ impl LogStore for Scylla {
             .row(&self.statements.customers, &key, RowKind::Facts, offset.at_us, &offset.log.to_string())
             .await?
         {
-            Some((_, write_time)) => Ok(!self.dead_spans(&key).await?.covers(write_time)),
+            Some((_, write_time)) => Ok(!self.dead_spans(&key).await?.covers(write_time.0)),
             None => Ok(false),
         }
     }

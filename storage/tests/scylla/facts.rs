@@ -49,10 +49,8 @@ impl LogCluster for Node<'_> {
     fn finalize_state<'a>(&'a self, customer: &'a str) -> Pin<Box<dyn Future<Output = bool> + 'a>> {
         Box::pin(async move {
             let key = CustomerKey { hash: 0, id: customer.into() };
-            match self.store.load(&key).await.unwrap() {
-                Some(stored) => self.store.take_over(&key, Fence(2), &stored).await.unwrap(),
-                None => self.store.finalize_state(&key, Fence(2), None).await.unwrap(),
-            }
+            let stored = self.store.load(&key).await.unwrap();
+            self.store.finalize_state(&key, Fence(2), stored.as_ref()).await.unwrap();
             self.certain_count.set(self.certain_count.get() + 1);
             true
         })

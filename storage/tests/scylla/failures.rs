@@ -62,7 +62,7 @@ async fn an_activation_is_one_request_and_a_save_one_more_only_for_decisions() {
             body: row.body.clone(),
         }];
         turn.decisions.truncate(revision as usize % 2);
-        before = Some(StoredCustomer { fence: turn.fence, revision, snapshot: turn.snapshot.clone() });
+        before = Some(StoredCustomer::new(turn.fence, revision, turn.snapshot.clone()));
         let asked = proxy.requests();
         store.save(turn).await.unwrap();
         assert_eq!(proxy.requests() - asked, 1 + revision % 2, "revision {revision}");
@@ -90,7 +90,7 @@ async fn acknowledged_writes_survive_network_failures() {
             author += 1;
             let revision = before.as_ref().map_or(0, |before| before.revision) + 1;
             let next = turn(revision, author, before.clone());
-            let saved = StoredCustomer { fence: next.fence, revision, snapshot: next.snapshot.clone() };
+            let saved = StoredCustomer::new(next.fence, revision, next.snapshot.clone());
             match (step, round % 6) {
                 (3, 0) => proxy.drop_responses(true),
                 (3, 1) => proxy.set_down(true),
@@ -183,7 +183,7 @@ async fn a_server_that_is_gone_is_unavailable_and_comes_back_by_itself() {
     while store.load(&customer(1)).await.is_ok() {
         assert!(Instant::now() < until, "nobody noticed");
     }
-    let before = StoredCustomer { fence: Fence(3), revision: 1, snapshot: turn(1, 1, None).snapshot };
+    let before = StoredCustomer::new(Fence(3), 1, turn(1, 1, None).snapshot);
     let refused = store.save(turn(2, 2, Some(before))).await;
     assert!(matches!(refused, Err(StoreError::Unavailable(_) | StoreError::MaybeApplied(_))), "{refused:?}");
     proxy.set_down(false);

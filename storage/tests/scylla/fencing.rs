@@ -29,7 +29,7 @@ fn turn(author: &str, fence: u64, revision: u64, before: Option<StoredCustomer>)
 }
 
 fn stored(turn: &Save) -> StoredCustomer {
-    StoredCustomer { fence: turn.fence, revision: turn.revision, snapshot: Arc::clone(&turn.snapshot) }
+    StoredCustomer::new(turn.fence, turn.revision, Arc::clone(&turn.snapshot))
 }
 
 /// Saves the revisions as one owner, each on top of the one before; what is stored then.
@@ -102,7 +102,7 @@ async fn read_only_activation_also_fences_the_former_owner() {
     let successor = connect(&options).await;
     let before = live(&former, "former", 4, 1..=3).await;
     let found = successor.load(&customer(1)).await.unwrap().unwrap();
-    successor.take_over(&customer(1), Fence(5), &found).await.unwrap();
+    successor.finalize_state(&customer(1), Fence(5), Some(&found)).await.unwrap();
     former.save(turn("late", 4, 4, before)).await.unwrap();
     let _result = former.erase(&customer(1), Fence(4), 3).await;
     let (now, rows) = seen(&options).await;
@@ -140,7 +140,7 @@ async fn a_takeover_that_was_interrupted_is_taken_over_in_turn() {
     connect(&options).await.load(&customer(1)).await.unwrap().unwrap();
     let second = connect(&options).await;
     let found = second.load(&customer(1)).await.unwrap().unwrap();
-    second.take_over(&customer(1), Fence(6), &found).await.unwrap();
+    second.finalize_state(&customer(1), Fence(6), Some(&found)).await.unwrap();
     let third = connect(&options).await;
     live(&third, "third", 7, 6..=8).await;
     let _result = second.save(turn("second", 6, 6, Some(stored(&turn("former", 6, 5, None))))).await;

@@ -77,7 +77,7 @@ async fn fill(store: &dyn Store) {
         for revision in 1..=turns(n) {
             let (contacts, decisions, plans) = rows(n, revision);
             let snapshot = snapshot(n, revision);
-            let stored = StoredCustomer { fence: Fence(2), revision, snapshot: Arc::clone(&snapshot) };
+            let stored = StoredCustomer::new(Fence(2), revision, Arc::clone(&snapshot));
             let turn =
                 Save { snapshot, before, contacts, decisions, plans, ..save(&customer(n), 2, revision) };
             store.save(turn).await.unwrap();

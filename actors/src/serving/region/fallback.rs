@@ -110,7 +110,7 @@ impl Region {
             return Some(snapshot);
         }
         let key = CustomerKey { hash: id.hash64(), id: id.to_arc() };
-        match self.shared.store.load_read_only(&key).await {
+        match self.shared.store.load(&key).await {
             Ok(Some(stored)) => turn::check_stored(&stored.snapshot).ok(),
             Ok(None) => Some(Snapshot::empty()),
             Err(_) => None,

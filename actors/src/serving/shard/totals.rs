@@ -24,7 +24,7 @@ impl Shard {
         &self,
         call: &CustomerCall,
         active: &ActiveCustomer,
-    ) -> Result<(Outcome, EntryUpdate), TurnError> {
+    ) -> Result<(Outcome, EntryUpdate, TurnAddresses), TurnError> {
         let mut units_left = self.shared.leases.sold_out();
         let mut rounds = 0;
         let mut addresses = TurnAddresses::default();
@@ -44,11 +44,7 @@ impl Shard {
             }
             let shortages = self.shared.leases.take(&outcome.units);
             if shortages.is_empty() {
-                if !outcome.recipients.is_empty() {
-                    let result = Box::pin(self.index_recipients(&outcome.recipients, &addresses, call)).await;
-                    result.inspect_err(|_| self.release_units(&outcome.units))?;
-                }
-                return Ok((outcome, after));
+                return Ok((outcome, after, addresses));
             }
             rounds += 1;
             for shortage in shortages {
@@ -82,23 +78,23 @@ impl Shard {
         Ok(())
     }
 
-    /// Settles the units that a saved turn releases or owes.
-    pub(super) async fn apply_quota_changes(&self, changes: &UnitChanges, deadline: Instant) {
-        self.charge_owed_units(changes);
+    /// Settles the units that a committed turn releases or owes. A dry run releases those that it took.
+    pub(super) async fn settle_units(&self, changes: &UnitChanges, deadline: Instant) {
+        self.shared.leases.add(&changes.owed, -1);
         if !changes.released.is_empty() {
             Box::pin(with_store_timeout(deadline, self.shared.leases.release(&changes.released))).await;
         }
     }
 
-    /// Charges the units owed by a turn that may have been saved. Releases none.
-    pub(super) fn charge_owed_units(&self, changes: &UnitChanges) {
-        self.shared.leases.add(&changes.owed, -1);
-    }
-
-    /// Releases the units taken by a turn that was definitely not saved.
-    pub(super) fn release_units(&self, changes: &UnitChanges) {
-        self.shared.leases.add(changes.taken.iter().map(|taken| &taken.unit), 1);
-        self.shared.leases.refund(&changes.spent);
+    /// Settles the units of a turn that failed. If it may have been applied, it pays what it took or owes and releases nothing, so a
+    /// quota is undersold at worst.
+    pub(super) fn settle_failed_units(&self, changes: &UnitChanges, error: &TurnError) {
+        if matches!(error, TurnError::MaybeApplied(_)) {
+            self.shared.leases.add(&changes.owed, -1);
+        } else {
+            self.shared.leases.add(changes.taken.iter().map(|taken| &taken.unit), 1);
+            self.shared.leases.refund(&changes.spent);
+        }
     }
 }
 

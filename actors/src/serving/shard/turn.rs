@@ -1,11 +1,12 @@
 //! Runs one command for one customer, from activation to save.
 //!
-//! Start reading here. The reply is sent only after the save, so it never reflects state that a crash could lose.
+//! Start reading here. The reply is sent only after the [commit](super::commit), so it never reflects state that a crash, a former
+//! owner or a late write could replace.
 
 use crate::serving::call::{CallPriority, CallResponse, CustomerCall};
 use crate::serving::error::TurnError;
 use crate::serving::metrics;
-use crate::serving::shard::{Shard, list_index};
+use crate::serving::shard::Shard;
 use crate::serving::span::{SpanKind, TraceSpan};
 use crate::serving::timers::queue::Row;
 use engine::command::addresses::AddressLookups;
@@ -14,27 +15,20 @@ use engine::command::entry::{EntryUpdate, StoredEntry};
 use engine::command::outcome::{Outcome, Turn};
 use engine::command::send_and_retry::OutboundMessage;
 use engine::command::timer::TimerChanges;
-use engine::command::{Command, Receipt, Reply};
-use engine::customer::fact;
+use engine::command::{Command, Reply};
 use engine::customer::schedule::TimerClass;
 use engine::customer::snapshot::Snapshot;
-use engine::customer::trace::row_with_steps;
 use engine::decision::holds::active_for;
-use engine::decision::log::{CHAIN_SPAN_MS, Frame, LoggedDecision};
 use engine::decision::totals::UnitsLeft;
 use learning::definitions::DefinitionKey;
 use playbook::base::customer_id::CustomerId;
 use playbook::base::limits::{CONSENT_RESERVE_BYTES, SNAPSHOT_BYTES_MAX};
 use std::borrow::Cow;
-use std::cmp::Ordering;
 use std::future::Future;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
 use std::time::Duration;
-use storage::decision_chain::{CHAIN_GRACE_MS, ChainLink};
-use storage::{
-    ContactRow, CustomerKey, DecisionRow, FactRow, Fence, PlanRow, Save, StoreError, StoredCustomer, TimerRow,
-};
+use storage::{CustomerKey, Fence, StoreError, StoredCustomer, TimerRow};
 use tokio::time::{Instant, timeout_at};
 
 /// The minimum store timeout, however short the deadline. Waiting is better than an unknown outcome.
@@ -43,14 +37,16 @@ const STORE_TIMEOUT_MIN_MS: u64 = 500;
 /// A customer between activation and save.
 pub(super) struct ActiveCustomer {
     /// The stored row, or `None` for a new customer.
-    stored: Option<StoredCustomer>,
+    pub stored: Option<StoredCustomer>,
     /// The validated snapshot. Erasure works even if validation failed.
-    snapshot: Result<Snapshot, TurnError>,
+    pub snapshot: Result<Snapshot, TurnError>,
+    /// Whether no write in flight can replace this state. Only final states are cached or exposed.
+    pub is_final: bool,
 }
 
 impl ActiveCustomer {
     /// Saved turns so far.
-    fn revision(&self) -> u64 {
+    pub fn revision(&self) -> u64 {
         self.stored.as_ref().map_or(0, |stored| stored.revision)
     }
 }
@@ -81,42 +77,50 @@ impl Shard {
         if Instant::now() >= call.deadline {
             return Err(TurnError::DeadlinePassed);
         }
-        self.check_ownership().map_err(|()| TurnError::NotOwner { shard: self.id.0 })?;
+        self.check_ownership()?;
+
         let customer = self.activate(call).await?;
         if customer.snapshot.is_err() && *call.command == Command::Erase {
             return self.erase(call, &customer).await;
         }
-        let (mut outcome, update) = self.apply_within_quotas(call, &customer).await?;
+
+        let (mut outcome, update, addresses) = self.apply_within_quotas(call, &customer).await?;
         *timers = TimerChanges { to_remove: std::mem::take(&mut outcome.timers.to_remove), ..outcome.timers };
         let is_new_customer = customer.stored.is_none() && matches!(update, EntryUpdate::Save(_));
-        let mut former_list_rows = Vec::new();
-        if let EntryUpdate::Save(snapshot) = &update
-            && list_index::may_change_lists(&call.command)
-        {
-            let indexing = Box::pin(self.index_lists(call, customer.snapshot.as_ref().ok(), snapshot));
-            former_list_rows = indexing.await.inspect_err(|_| self.release_units(&outcome.units))?;
-        }
-        let revision = match update {
-            EntryUpdate::Save(snapshot) => self.save_with_units(call, customer, snapshot, &outcome).await?,
-            EntryUpdate::Unchanged => {
-                // A dry run checks quotas but consumes no units.
-                self.apply_quota_changes(&outcome.units, call.deadline).await;
-                if matches!(*call.command, Command::Timer(_)) {
-                    self.resolve_in_doubt_writes(call, &customer).await?;
-                }
-                self.claim_row(call, &customer).await?
-            }
+
+        let indexed = self.write_indexes(call, &customer, &outcome, &update, &addresses).await;
+        let former_list_rows =
+            indexed.inspect_err(|error| self.settle_failed_units(&outcome.units, error))?;
+
+        let committed = match update {
+            EntryUpdate::Save(snapshot) => self.save(call, customer, snapshot, &outcome).await,
+            EntryUpdate::Unchanged => self.finalize(call, &customer).await,
             EntryUpdate::Delete => return self.erase(call, &customer).await,
         };
-        self.check_ownership().map_err(|()| lost_lease(&outcome))?;
-        // Dispatch only now that the turn is durable and ownership is confirmed.
+        let revision = committed.inspect_err(|error| self.settle_failed_units(&outcome.units, error))?;
+
+        self.run_effects(call, &mut outcome, former_list_rows).await;
+        Ok(CallResponse { is_new_customer, ..self.build_response(call, outcome.reply, revision) })
+    }
+
+    /// Does what cannot be undone, and therefore needs a committed turn. A former owner's turn never gets here.
+    async fn run_effects(
+        &self,
+        call: &CustomerCall,
+        outcome: &mut Outcome,
+        former_list_rows: Vec<storage::Row>,
+    ) {
+        // First, because nothing has waited since the lease was checked.
         for mut message in outcome.dispatches.drain(..) {
             message.traceparent.clone_from(&call.traceparent);
             self.shared.options.dispatcher.enqueue(message, self.epoch.0);
         }
+
+        self.settle_units(&outcome.units, call.deadline).await;
         if !former_list_rows.is_empty() {
             Box::pin(self.expire_list_rows(call, former_list_rows)).await;
         }
+
         outcome.decisions.iter().for_each(|logged| metrics::record_decision(&logged.decision));
         if !outcome.missed_messages.is_empty() {
             metrics::record_regulatory_not_sent(
@@ -126,8 +130,9 @@ impl Shard {
         metrics::record_ledger_entries(&outcome.plans);
         metrics::record_order_transitions(&outcome.orders);
         metrics::record_missed_entries(&outcome.missed_entries);
-        outcome.rejected_tag.into_iter().for_each(|tag| self.shared.refused_values.record(tag, 1));
-        Ok(CallResponse { is_new_customer, ..self.build_response(call, outcome.reply, revision) })
+        if let Some(tag) = outcome.rejected_tag.take() {
+            self.shared.refused_values.record(tag, 1);
+        }
     }
 
     /// Queues a message relayed by another node. It touches no customer state, so it needs no turn.
@@ -137,41 +142,55 @@ impl Shard {
         message: &OutboundMessage,
         epoch: u64,
     ) -> Result<CallResponse, TurnError> {
-        self.check_ownership().map_err(|()| TurnError::NotOwner { shard: self.id.0 })?;
+        self.check_ownership()?;
         self.shared.options.dispatcher.enqueue(message.clone(), epoch);
         let busy_ms = self.shared.options.dispatcher.backlog.busy_for(&message.channel).as_millis() as u64;
         Ok(self.build_response(call, Reply::Relayed { busy_ms }, 0))
     }
 
-    /// Gets the customer from the cache or the store. State written by a former owner is cached only after its takeover.
+    /// Gets the customer from the cache or the store.
     async fn activate(&self, call: &CustomerCall) -> Result<ActiveCustomer, TurnError> {
         if let Some(idle) = self.cache().touch(&call.customer) {
-            let snapshot = Arc::clone(idle.snapshot.bytes());
-            let stored = StoredCustomer { fence: self.fence(), revision: idle.revision, snapshot };
-            return Ok(ActiveCustomer { stored: Some(stored), snapshot: Ok(idle.snapshot) });
+            let stored = StoredCustomer::new(self.fence(), idle.revision, Arc::clone(idle.snapshot.bytes()));
+            return Ok(ActiveCustomer { stored: Some(stored), snapshot: Ok(idle.snapshot), is_final: true });
         }
+
+        let stored = self.load(call).await?;
+        let is_in_doubt = self.in_doubt().contains(&call.customer);
+        let Some(mut stored) = stored else {
+            // A former owner's first save may be in flight. That matters only to a timer, whose sender then removes the row or the
+            // facts of that save.
+            let is_final = !is_in_doubt && !matches!(*call.command, Command::Timer(_));
+            return Ok(ActiveCustomer { stored: None, snapshot: Ok(Snapshot::empty()), is_final });
+        };
+        if stored.fence > self.fence() {
+            return Err(TurnError::NotOwner { shard: self.id.0 });
+        }
+
+        let is_final = !is_in_doubt && stored.fence == self.fence();
+        if is_final {
+            stored.sequence = None;
+        }
+        let snapshot = self.validate_snapshot(call, &stored.snapshot);
+        let active = ActiveCustomer { stored: Some(stored), snapshot, is_final };
+        if is_final {
+            self.cache_customer(call, &active);
+        }
+        Ok(active)
+    }
+
+    async fn load(&self, call: &CustomerCall) -> Result<Option<StoredCustomer>, TurnError> {
         self.wait_for_rate_limit(call.deadline).await?;
+
         let key = customer_key(&call.customer);
         let span = TraceSpan::for_store_request("store load", call.traceparent.as_ref());
         let loaded = with_store_timeout(call.deadline, self.shared.store_for(call.priority).load(&key)).await;
         span.end_with(loaded.as_ref());
-        let stored = match loaded {
-            None => return Err(TurnError::Unavailable("reading the customer took too long".to_owned())),
-            Some(loaded) => loaded.map_err(|error| to_turn_error(error, self.id.0))?,
-        };
-        let Some(stored) = stored else {
-            return Ok(ActiveCustomer { stored: None, snapshot: Ok(Snapshot::empty()) });
-        };
-        let fence_order = stored.fence.cmp(&self.fence());
-        if fence_order == Ordering::Greater {
-            return Err(TurnError::NotOwner { shard: self.id.0 });
+
+        match loaded {
+            Some(loaded) => loaded.map_err(|error| to_turn_error(error, self.id.0)),
+            None => Err(TurnError::Unavailable("reading the customer took too long".to_owned())),
         }
-        let active =
-            ActiveCustomer { snapshot: self.validate_snapshot(call, &stored.snapshot), stored: Some(stored) };
-        if fence_order == Ordering::Equal {
-            self.cache_customer(call, &active);
-        }
-        Ok(active)
     }
 
     /// Rate-limits loads after a failover. Fails at once if the wait would exceed the deadline.
@@ -203,7 +222,7 @@ impl Shard {
         Err(TurnError::Corrupt(error))
     }
 
-    fn cache_customer(&self, call: &CustomerCall, active: &ActiveCustomer) {
+    pub(super) fn cache_customer(&self, call: &CustomerCall, active: &ActiveCustomer) {
         if let Ok(snapshot) = &active.snapshot {
             self.update_cache(|cache| cache.insert(&call.customer, snapshot.clone(), active.revision()));
         }
@@ -272,137 +291,13 @@ impl Shard {
         }
     }
 
-    /// Stores the timer, saves, and settles units of quotas. A save with an unknown outcome consumes its units.
-    async fn save_with_units(
-        &self,
-        call: &CustomerCall,
-        before: ActiveCustomer,
-        snapshot: Snapshot,
-        outcome: &Outcome,
-    ) -> Result<u64, TurnError> {
-        if outcome.has_new_unsent {
-            Box::pin(self.index_unsent(call)).await.inspect_err(|_| self.release_units(&outcome.units))?;
-        }
-        let result = match self.store_timer(call, outcome.timers.to_insert).await {
-            Ok(()) => self.save(call, before, snapshot, outcome).await,
-            Err(error) => Err(error),
-        };
-        match &result {
-            Ok(_) => self.apply_quota_changes(&outcome.units, call.deadline).await,
-            Err(TurnError::MaybeApplied(_)) => self.charge_owed_units(&outcome.units),
-            Err(_) => self.release_units(&outcome.units),
-        }
-        result
-    }
-
-    /// Makes the turn durable. On failure or an unknown outcome, evicts the customer so that the next call reloads it.
-    async fn save(
-        &self,
-        call: &CustomerCall,
-        before: ActiveCustomer,
-        snapshot: Snapshot,
-        outcome: &Outcome,
-    ) -> Result<u64, TurnError> {
-        let revision = before.revision() + 1;
-        let save = Save {
-            customer: customer_key(&call.customer),
-            fence: self.fence(),
-            revision,
-            snapshot: Arc::clone(snapshot.bytes()),
-            before: before.stored,
-            contacts: contact_rows(outcome),
-            decisions: decision_rows(outcome),
-            plans: plan_rows(outcome),
-            facts: self.fact_row(outcome, revision),
-        };
-        let span = TraceSpan::for_store_request("store save", call.traceparent.as_ref());
-        let result = with_store_timeout(call.deadline, self.shared.store_for(call.priority).save(save)).await;
-        span.end_with(result.as_ref());
-        let error = match result {
-            Some(Ok(())) => {
-                self.update_cache(|cache| cache.insert(&call.customer, snapshot, revision));
-                return Ok(revision);
-            }
-            Some(Err(error)) => to_turn_error(error, self.id.0),
-            None => TurnError::MaybeApplied("saving took too long".to_owned()),
-        };
-        self.update_cache(|cache| cache.remove(&call.customer));
-        Err(error)
-    }
-
-    /// For a read-only turn: takes over state written by a former owner before exposing it.
-    async fn claim_row(&self, call: &CustomerCall, active: &ActiveCustomer) -> Result<u64, TurnError> {
-        let Some(stored) = &active.stored else { return Ok(0) };
-        if stored.fence < self.fence() {
-            let key = customer_key(&call.customer);
-            let takeover = self.shared.store_for(call.priority).take_over(&key, self.fence(), stored);
-            match with_store_timeout(call.deadline, takeover).await {
-                Some(Ok(())) => self.cache_customer(call, active),
-                Some(Err(error)) => return Err(as_not_applied(to_turn_error(error, self.id.0))),
-                None => {
-                    return Err(TurnError::Unavailable("taking the customer over took too long".to_owned()));
-                }
-            }
-        }
-        Ok(stored.revision)
-    }
-
-    /// Settles earlier writes with unknown outcomes. The sender of a timer command may rely on this.
-    async fn resolve_in_doubt_writes(
-        &self,
-        call: &CustomerCall,
-        active: &ActiveCustomer,
-    ) -> Result<(), TurnError> {
-        let key = customer_key(&call.customer);
-        let store = self.shared.store_for(call.priority);
-        let request = store.finalize_state(&key, self.fence(), active.stored.as_ref());
-        match with_store_timeout(call.deadline, request).await {
-            Some(result) => result.map_err(|error| as_not_applied(to_turn_error(error, self.id.0))),
-            None => {
-                Err(TurnError::Unavailable("confirming the customer's stored state timed out".to_owned()))
-            }
-        }
-    }
-
-    async fn erase(&self, call: &CustomerCall, active: &ActiveCustomer) -> Result<CallResponse, TurnError> {
-        let key = customer_key(&call.customer);
-        let span = TraceSpan::for_store_request("store erase", call.traceparent.as_ref());
-        let result = with_store_timeout(
-            call.deadline,
-            self.shared.store_for(call.priority).erase(&key, self.fence(), active.revision()),
-        )
-        .await;
-        span.end_with(result.as_ref());
-        self.update_cache(|cache| cache.remove(&call.customer));
-        let erasure = match result {
-            Some(Ok(erasure)) => erasure,
-            Some(Err(error)) => return Err(to_turn_error(error, self.id.0)),
-            None => return Err(TurnError::MaybeApplied("erasing took too long".to_owned())),
-        };
-        self.check_ownership().map_err(|()| TurnError::MaybeApplied("the lease expired".to_owned()))?;
-        let at = (self.shared.clock)();
-        let receipt = Receipt {
-            receipt_id: receipt_id(self.id.0, active.revision(), at.ms()),
-            at,
-            removed: [erasure.snapshots, erasure.contacts, erasure.decisions, erasure.plans],
-        };
-        Ok(self.build_response(call, Reply::Erased(receipt), 0))
-    }
-
     /// Checks the lease, on the monotonic clock, to confirm that this node still owns the shard under the same epoch.
-    pub(super) fn check_ownership(&self) -> Result<(), ()> {
-        if self.shared.owns_shard(self.id, self.epoch) { Ok(()) } else { Err(()) }
-    }
-
-    fn fact_row(&self, outcome: &Outcome, revision: u64) -> Option<FactRow> {
-        if outcome.facts.is_empty() && outcome.count_changes.is_empty() {
-            return None;
+    pub(super) fn check_ownership(&self) -> Result<(), TurnError> {
+        if self.shared.owns_shard(self.id, self.epoch) {
+            Ok(())
+        } else {
+            Err(TurnError::NotOwner { shard: self.id.0 })
         }
-        let (mut body, mut personal) = fact::encode(&outcome.facts);
-        fact::append_revision(&mut personal, revision);
-        fact::append_outcome_changes(&mut body, &outcome.count_changes);
-        let at_ms = (self.shared.clock)().ms();
-        Some(FactRow { at_ms, body: body.into(), personal: personal.into(), owner: self.owner.clone() })
     }
 
     /// The epoch as the store's fencing token.
@@ -410,7 +305,7 @@ impl Shard {
         Fence(self.epoch.0)
     }
 
-    fn build_response(&self, call: &CustomerCall, reply: Reply, revision: u64) -> CallResponse {
+    pub(super) fn build_response(&self, call: &CustomerCall, reply: Reply, revision: u64) -> CallResponse {
         CallResponse {
             customer: call.customer.clone(),
             reply,
@@ -436,7 +331,7 @@ pub(super) async fn with_store_timeout<T>(deadline: Instant, request: impl Futur
     timeout_at(extended_deadline, request).await.ok()
 }
 
-fn customer_key(customer: &CustomerId) -> CustomerKey {
+pub(crate) fn customer_key(customer: &CustomerId) -> CustomerKey {
     CustomerKey { hash: customer.hash64(), id: customer.to_arc() }
 }
 
@@ -475,48 +370,4 @@ fn too_large_message(bytes: usize) -> String {
         "the customer would take {bytes} bytes, at most {SNAPSHOT_BYTES_MAX} are kept; nothing was changed. \
          Unset tags or send shorter texts"
     )
-}
-
-/// The error for a lease that expired between save and reply. The save may have come from a former owner.
-fn lost_lease(outcome: &Outcome) -> TurnError {
-    let detail = if outcome.changed { "the lease expired after the save" } else { "the lease expired" };
-    TurnError::MaybeApplied(detail.to_owned())
-}
-
-fn contact_rows(outcome: &Outcome) -> Vec<ContactRow> {
-    let find_trace = |id: &str| outcome.traces.iter().find(|trace| trace.contact_id == *id);
-    let row = |contact: &engine::customer::contact_history::Contact| ContactRow {
-        contact_id: contact.id.clone(),
-        at_ms: contact.reserved_at.ms(),
-        body: row_with_steps(contact, find_trace(&contact.id).map_or(&[], |trace| &trace.steps)).into(),
-    };
-    outcome.contacts.iter().map(row).collect()
-}
-
-/// Encodes a turn's decisions as store rows.
-pub fn decision_rows(outcome: &Outcome) -> Vec<DecisionRow> {
-    const { assert!(CHAIN_SPAN_MS < CHAIN_GRACE_MS, "stores must retain rows for a chain's whole span") };
-    assert_eq!(outcome.decisions.len(), outcome.frames.len(), "every decision is logged");
-    let row = |(logged, frame): (&LoggedDecision, &Frame)| {
-        let link = ChainLink { chain_ms: frame.chain_ms, serial: frame.chain_serial, index: frame.index };
-        let decision_id = logged.decision.decision_id.clone();
-        let at_ms = logged.decision.at.ms();
-        DecisionRow { decision_id, at_ms, body: link.encode_body(at_ms, &frame.bytes, frame.inputs_at) }
-    };
-    outcome.decisions.iter().zip(&outcome.frames).map(row).collect()
-}
-
-fn plan_rows(outcome: &Outcome) -> Vec<PlanRow> {
-    let row = |entry: &engine::customer::plans::LedgerEntry| PlanRow {
-        entry_id: entry.id(),
-        at_ms: entry.at().ms(),
-        body: entry.to_row().into(),
-    };
-    outcome.plans.iter().map(row).collect()
-}
-
-/// Contains no personal data.
-fn receipt_id(shard: u32, revision: u64, at_ms: i64) -> String {
-    let text = format!("{shard}\n{revision}\n{at_ms}");
-    format!("e-{:016x}", xxhash_rust::xxh3::xxh3_64(text.as_bytes()))
 }

@@ -83,7 +83,7 @@ pub(super) async fn read(core: &Core, page: &ScanPage, rows_max: usize) -> Resul
         if store.scan_token(&key)? != token {
             return Ok::<_, StoreError>(None);
         }
-        Ok(store.load_read_only(&key).await?.map(|stored| (key.id, stored)))
+        Ok(store.load(&key).await?.map(|stored| (key.id, stored)))
     });
     let loaded: Vec<_> = stream::iter(loads).buffered(READ_CONCURRENCY).try_collect().await?;
     Ok(CustomerPage { customers: loaded.into_iter().flatten().collect(), next })

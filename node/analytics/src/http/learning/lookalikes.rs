@@ -74,7 +74,7 @@ pub async fn find(
 async fn stored_customer(core: &Core, mut id: CustomerId) -> Result<Option<Customer>, Problem> {
     for _ in 0..2 {
         let key = CustomerKey { hash: CustomerId::hash_of(id.as_str()), id: id.as_str().into() };
-        let Some(stored) = core.store.load_read_only(&key).await? else { break };
+        let Some(stored) = core.store.load(&key).await? else { break };
         match StoredEntry::open(&id, &Snapshot::check_entry(stored.snapshot)?) {
             StoredEntry::Alias(alias) => id = alias.customer,
             StoredEntry::Customer(customer) => return Ok(Some(*customer)),
