@@ -13,6 +13,7 @@ pub mod span;
 pub mod identity;
 pub mod region;
 pub mod shard;
+pub mod history;
 pub(crate) mod shared;
 mod refused_values;
 pub(crate) mod in_flight;

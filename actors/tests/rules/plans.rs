@@ -2,6 +2,7 @@
 
 use crate::fixture::ExplainExactly;
 use crate::fixture::{Subject, at, playbook_of, request, response};
+use actors::serving::history::committed_plan;
 use engine::command::plans::PlanCancel;
 use engine::command::respond::Response;
 use engine::command::{Command, Reply};
@@ -16,6 +17,7 @@ use playbook::base::value::Value;
 use playbook::{Playbook, Timestamp};
 use proptest::prelude::*;
 use std::sync::Arc;
+use storage::PlanRow;
 
 const PLAYBOOK: &str = "
 tenant: {zone: Europe/Berlin, currency: EUR}
@@ -639,4 +641,28 @@ fn accepting_the_same_plan_in_two_decisions_issues_it_once() {
     let (next, _) = present(&mut subject, "app");
     assert_eq!(ledger.accept(&mut subject, &next), Some((true, None)));
     assert_eq!(ledger.0.len(), 2, "who asks again afterwards can buy again");
+}
+
+#[test]
+fn a_ledger_entry_that_a_superseded_retry_has_overwritten_is_recovered() {
+    let mut ann = light_user();
+    let (decision_id, terms) = present(&mut ann, "app");
+    let before = ann.customer();
+    let mut ledger = Ledger::default();
+    ledger.accept(&mut ann, &decision_id);
+    let issued = ann.customer();
+    let tomorrow = ann.now.plus_ms(DAY_MS);
+    ann.wait(DAY_MS);
+    ledger.cancel(&mut ann, &terms.instance, tomorrow);
+
+    for (customer, expected) in
+        [(before, [false, false]), (issued, [true, false]), (ann.customer(), [true, true])]
+    {
+        let rows = ledger.0.iter().map(|entry| PlanRow {
+            entry_id: entry.id(),
+            at_ms: entry.at().ms(),
+            body: entry.to_row().into(),
+        });
+        assert_eq!(Vec::from_iter(rows.map(|row| committed_plan(&customer, row).is_some())), expected);
+    }
 }

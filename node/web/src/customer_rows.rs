@@ -3,6 +3,7 @@
 //! Pages of several ids are merged into one sequence, newest first.
 
 use crate::error::Problem;
+use actors::serving::history;
 use engine::command::view::CustomerView;
 use engine::customer::plans::LedgerEntry;
 use engine::decision::log::LoggedDecision;
@@ -58,7 +59,7 @@ impl CustomerRows {
     pub async fn contacts(&self, store: &dyn Store, page: &Page) -> Result<RowPage<ContactRow>, StoreError> {
         let mut pages = Vec::with_capacity(self.ids.len());
         for id in &self.ids {
-            pages.push(store.contacts(&storage_key(id), page.clone()).await?);
+            pages.push(history::contacts(store, &self.ids[0], id, page).await?);
         }
         Ok(merge_pages(pages, page.rows_max))
     }
@@ -92,7 +93,7 @@ impl CustomerRows {
         for id in &self.ids {
             let mut page = first_page();
             loop {
-                let rows = store.plans(&storage_key(id), page.clone()).await?;
+                let rows = history::plans(store, &self.ids[0], id, &page).await?;
                 for row in &rows {
                     entries.push((id.clone(), LedgerEntry::from_row(&row.body)?));
                 }
