@@ -1,4 +1,4 @@
-//! Heap usage of a decision, measured in the allocator. A separate binary, so that other tests are not counted.
+//! Heap usage of a decision, measured in the allocator. The counters are global, so each test is isolated.
 
 use compiler::compile::compile;
 use engine::command::Command;
@@ -10,7 +10,6 @@ use engine::decision::kernel::Kernel;
 use engine::decision::offer_checks::DecisionContext;
 use engine::decision::{DecisionEnv, Ranker, Revision, decide_with};
 use learning::active::PlaybookState;
-use parking_lot::{Mutex, MutexGuard};
 use peak_alloc::PeakAlloc;
 use playbook::base::consent::{ConsentRecord, ConsentState};
 use playbook::base::customer_id::CustomerId;
@@ -46,13 +45,6 @@ fn active(offers: usize) -> PlaybookState {
     }
     let compiled = compile(&[("p.yaml".to_owned(), text)], &Dictionary::default()).expect("sound");
     PlaybookState::new(Arc::new(compiled.playbook), Timestamp::from_ms(0))
-}
-
-/// Counted is what the whole program takes: one test at a time.
-static ALONE: Mutex<()> = Mutex::new(());
-
-fn serial_guard() -> MutexGuard<'static, ()> {
-    ALONE.lock()
 }
 
 /// A customer with all tags and consent to use them, and a moment.
@@ -115,7 +107,7 @@ fn allocated_bytes<W: Ranker>(offers: usize, new_ranker: impl Fn() -> W) -> usiz
 
 #[test]
 fn a_decision_takes_no_more_memory_where_there_are_more_offers() {
-    let _alone = serial_guard();
+    tests::isolate!();
     let [few, many] = [200, 4_000].map(|offers| allocated_bytes(offers, Kernel::for_current_thread));
     assert!(many.abs_diff(few) <= SLACK_BYTES, "{few} bytes of 200 offers, {many} of 4,000");
     // The reference scan does grow with the number of offers, and the allocator detects it.
@@ -125,7 +117,7 @@ fn a_decision_takes_no_more_memory_where_there_are_more_offers() {
 
 #[test]
 fn ranking_does_not_allocate_after_the_first_decision() {
-    let _alone = serial_guard();
+    tests::isolate!();
     let active = active(4_000);
     let (customer, moment) = sample_customer(&active);
     let request = DecisionRequest::new("app", Direction::Inbound);

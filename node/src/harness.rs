@@ -11,6 +11,7 @@ pub use site::Site;
 
 use crate::{BackgroundNode, Environment, NodeError, NodeOptions, TestClock};
 use node_runtime::peer::in_process::InProcessNetwork;
+use playbook::base::version::ClusterVersion;
 use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
@@ -21,6 +22,14 @@ use storage::{Store, StoreError};
 const CATCH_UP_TIMEOUT: Duration = Duration::from_secs(60);
 /// One node can cause work on another, so [`TestCluster::settle`] makes up to this many passes over them.
 const SETTLE_PASSES_MAX: usize = 1_000;
+
+/// Starts a node under the cluster version that is in effect: the latest, unless an isolated test has activated another.
+///
+/// The first node of a process would otherwise lower the version while it starts, for all other tests too.
+pub fn start_node(options: NodeOptions, environment: Environment) -> Result<BackgroundNode, NodeError> {
+    ClusterVersion::active().activate();
+    BackgroundNode::start_in(options, environment)
+}
 
 /// Nodes `n0`, `n1`, … that share a store. Two or more form a cluster.
 pub struct TestCluster {
@@ -145,6 +154,6 @@ impl TestCluster {
         let store = Some(Arc::clone(handle) as Arc<dyn Store>);
         let clock = clock.clock();
         let network = Some(network.clone());
-        BackgroundNode::start_in(options, Environment { clock, store, network, ..Environment::system() })
+        start_node(options, Environment { clock, store, network, ..Environment::system() })
     }
 }

@@ -11,14 +11,11 @@ mod mutate;
 use mutate::{MutationRng, mutated};
 use peak_alloc::PeakAlloc;
 use std::panic::{AssertUnwindSafe, catch_unwind};
-use std::sync::Mutex;
 use targets::{TARGETS, Target};
 
 /// Counts what is held, so that a reader that takes more than its input can need is seen.
 #[global_allocator]
 static HELD: PeakAlloc = PeakAlloc;
-/// The count is the whole program's: one reader at a time.
-static ALONE: Mutex<()> = Mutex::new(());
 
 /// Seeds of a run for every reader, and for the two slow ones.
 const SEEDS: u64 = 5_000;
@@ -41,7 +38,6 @@ fn attempt(target: &Target, input: &[u8]) -> Result<(), String> {
 }
 
 fn check(target: &Target, seeds: impl Iterator<Item = u64>) {
-    let _alone = ALONE.lock().unwrap_or_else(|poisoned| poisoned.into_inner());
     let samples = (target.samples)();
     for sample in &samples {
         attempt(target, sample).unwrap_or_else(|fault| panic!("{}: a sample: {fault}", target.name));
@@ -75,6 +71,7 @@ macro_rules! readers {
     ($($name:ident),+) => {
         $(#[test]
         fn $name() {
+            tests::isolate!();
             check_named(stringify!($name));
         })+
 
@@ -94,7 +91,7 @@ readers!(snapshot, tags, change, rule, playbook, canonical, events);
 
 #[test]
 fn check_detects_a_reader_that_panics_or_exceeds_its_budget() {
-    let _alone = ALONE.lock().unwrap_or_else(|poisoned| poisoned.into_inner());
+    tests::isolate!();
     let reader =
         |read: fn(&[u8])| Target { name: "broken", read, samples: Vec::new, bytes_max: (1 << 20, 10) };
     let seen = |read: fn(&[u8])| attempt(&reader(read), b"input");

@@ -28,22 +28,10 @@ use storage::decision_chain::ChainLink;
 const GOLDEN: &str = "../tests/data/formats/bytes.txt";
 /// The last release's version. The golden file has its samples, and those of the version before, which it writes until finalised.
 const RELEASED: ClusterVersion = ClusterVersion::V2;
-/// Set in the child process that runs the test.
-const CHILD_VARIABLE: &str = "RAPPORT_TEST_FORMATS_CHILD";
 
 #[test]
 fn bytes_change_only_behind_a_cluster_version() {
-    // The cluster version is global, and `cargo test` runs the other tests in the same process.
-    if std::env::var_os(CHILD_VARIABLE).is_none() {
-        let output = std::process::Command::new(std::env::current_exe().unwrap())
-            .arg("bytes_change_only_behind_a_cluster_version")
-            .env(CHILD_VARIABLE, "1")
-            .output()
-            .unwrap();
-        let report = String::from_utf8_lossy(&output.stdout);
-        assert!(report.contains("ok. 1 passed"), "{report}");
-        return;
-    }
+    tests::isolate!();
     // The sample playbook uses keys that version 1 refuses.
     let telco = telco_without_exploring();
     let mut lines = sample_lines(ClusterVersion::V1);

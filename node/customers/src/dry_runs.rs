@@ -38,9 +38,18 @@ use std::sync::Arc;
 use tokio::sync::Semaphore;
 
 /// Limits concurrent dry runs of drafts: compiling a large one takes a second and about 20 MB.
-static DRAFT_PERMITS: Semaphore = Semaphore::const_new(4);
+const DRAFTS_MAX: usize = 4;
 /// The retry delay suggested when no permit is free.
 const RETRY_AFTER_MS: u64 = 1_000;
+
+/// One permit for each dry run of a draft on this node.
+pub(crate) struct DraftPermits(Semaphore);
+
+impl Default for DraftPermits {
+    fn default() -> Self {
+        DraftPermits(Semaphore::new(DRAFTS_MAX))
+    }
+}
 
 /// `POST /v1/customers/{id}/decisions` with `look: true`.
 pub async fn dry_run(
@@ -123,7 +132,7 @@ async fn dry_run_with_draft(
     files: PlaybookFiles,
     offer: Option<String>,
 ) -> Result<(ReplyOrigin, ExplanationAnswer), Problem> {
-    let Ok(_permit) = DRAFT_PERMITS.try_acquire() else {
+    let Ok(_permit) = core.state::<DraftPermits>().0.try_acquire() else {
         let overloaded = TurnError::Overloaded { queue: "drafts", retry_after_ms: RETRY_AFTER_MS };
         return Err(CallError::from(overloaded).into());
     };

@@ -32,6 +32,10 @@ use node_web::feature::Feature;
 /// The customer routes, jobs and hooks.
 pub const FEATURE: Feature = Feature {
     routes: routes::ROUTES,
+    init: |setup| {
+        setup.states.insert(dry_runs::DraftPermits::default());
+        Ok(())
+    },
     start_jobs: |core| {
         message_index::start_job(core);
         erasure_requests::start_job(core);

@@ -27,6 +27,7 @@ pub const FEATURE: Feature = Feature {
     init: |setup| {
         setup.states.insert(Gateway::new(setup));
         setup.states.insert(gateway::bounce_surge::BounceCounts::new((setup.clock)()));
+        setup.states.insert(http::links::scanners::OpenedLinks::default());
         setup.states.insert(kinds::ChannelKindRegistry::built_in());
         let store = Arc::clone(setup.store);
         let clock = Arc::clone(setup.clock);

@@ -16,7 +16,8 @@ use std::fs::File;
 use std::io::{self, Cursor, Read, Write};
 use std::os::unix::fs::FileExt;
 use std::pin::Pin;
-use tokio::sync::{Semaphore, SemaphorePermit, mpsc};
+use std::sync::Arc;
+use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc};
 
 /// Bodies up to this size are buffered in memory. Larger than the parts in which `rapport import` sends a file.
 const MEMORY_BYTES: usize = 512 << 10;
@@ -25,9 +26,18 @@ pub const DISK_BYTES_MAX: u64 = 1 << 30;
 /// Maximum leading whitespace before the byte that identifies the format.
 const BLANK_BYTES_MAX: usize = 4 << 10;
 /// Limits concurrent disk-buffered and streamed tables: each takes disk space from the store, or a thread.
-static BODY_PERMITS: Semaphore = Semaphore::const_new(4);
+const BODIES_MAX: usize = 4;
 /// Capacity of the chunk queue of a streamed table.
 const CHUNKS_WAITING_MAX: usize = 4;
+
+/// One permit for each disk-buffered or streamed table on this node.
+pub(crate) struct BodyPermits(Arc<Semaphore>);
+
+impl Default for BodyPermits {
+    fn default() -> Self {
+        BodyPermits(Arc::new(Semaphore::new(BODIES_MAX)))
+    }
+}
 
 /// A body whose first bytes have been read to detect its format.
 pub struct SniffedBody {
@@ -156,8 +166,9 @@ fn reveals_format(prefix: &[u8]) -> bool {
     }
 }
 
-fn acquire_permit(core: &Core) -> Result<SemaphorePermit<'static>, Problem> {
-    BODY_PERMITS.try_acquire().map_err(|_| CallError::from(core.buffer_budget.overloaded()).into())
+fn acquire_permit(core: &Core) -> Result<OwnedSemaphorePermit, Problem> {
+    let permits = Arc::clone(&core.state::<BodyPermits>().0);
+    permits.try_acquire_owned().map_err(|_| CallError::from(core.buffer_budget.overloaded()).into())
 }
 
 fn too_large() -> Problem {
@@ -183,7 +194,7 @@ pub struct BufferedBody {
 enum BodyStorage {
     Memory(Bytes, #[allow(dead_code, reason = "counts the bytes until it is dropped")] BufferReservation),
     /// An unnamed temporary file, which can't outlive the process.
-    Disk(File, #[allow(dead_code, reason = "holds the permit until it is dropped")] SemaphorePermit<'static>),
+    Disk(File, #[allow(dead_code, reason = "holds the permit until it is dropped")] OwnedSemaphorePermit),
     /// A file in a source folder, with the length to read: another process may still append to it.
     SourceFile(File, u64),
 }

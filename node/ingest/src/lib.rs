@@ -32,6 +32,7 @@ pub const FEATURE: Feature = Feature {
         setup.states.insert(recent_events::RecentEvents::new(&setup.options.node_id));
         setup.states.insert(Arc::<sources::health::SourceHealth>::default());
         setup.states.insert(import_history::UnsavedImports::default());
+        setup.states.insert(import_body::BodyPermits::default());
         Ok(())
     },
     start_jobs: |core| {

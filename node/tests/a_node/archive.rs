@@ -150,6 +150,7 @@ fn ten_customers_get_their_message_after_400_publications_and_a_restart() {
 
 #[test]
 fn a_customer_waits_for_a_lost_version_until_the_backfill_restores_it() {
+    tests::isolate!();
     let mut setup = Setup::start();
     setup.publish(&playbook(0, TIMED));
     setup.send_event("ann", "begin");

@@ -441,7 +441,8 @@ fn start(dir: &Path) -> (BackgroundNode, RawClient) {
         playbook_dir: Some(playbook),
         ..NodeOptions::default()
     };
-    let node = BackgroundNode::start(options).unwrap_or_else(|error| panic!("{error}"));
+    let node = node::harness::start_node(options, node::Environment::system())
+        .unwrap_or_else(|error| panic!("{error}"));
     let client = RawClient(node.address());
     (node, client)
 }

@@ -43,10 +43,22 @@ impl RawClient {
         self.send("GET", path, &[], b"")
     }
 
-    /// The value of a series, which is named with its labels. All nodes in a process share their metrics.
+    /// The metrics of all nodes in this process.
+    pub fn metrics(&self) -> String {
+        self.metrics_with(&[])
+    }
+
+    pub fn metrics_with(&self, headers: &[(&str, &str)]) -> String {
+        assert!(
+            tests::isolation::is_isolated(),
+            "a test that reads metrics must begin with tests::isolate!()"
+        );
+        String::from_utf8(self.send("GET", "/metrics", headers, b"").body).unwrap()
+    }
+
+    /// The value of a series, which is named with its labels.
     pub fn metric(&self, series: &str) -> Option<f64> {
-        let text = String::from_utf8(self.get("/metrics").body).unwrap();
-        text.lines().find_map(|line| line.strip_prefix(series)?.trim().parse().ok())
+        self.metrics().lines().find_map(|line| line.strip_prefix(series)?.trim().parse().ok())
     }
 
     pub fn lines(&self, path: &str, lines: &str) -> Reply {

@@ -54,6 +54,7 @@ fn feed_made_parallel_continues_in_a_per_node_file_with_revisions() {
 
 #[test]
 fn the_lag_of_a_consumer_is_the_age_of_its_oldest_waiting_fact() {
+    tests::isolate!();
     let Setup { cluster, clients, clock, _dir: dir, .. } = start(1);
     let client = &clients[0];
     consent(client, "ann", "granted");
@@ -73,7 +74,7 @@ fn the_lag_of_a_consumer_is_the_age_of_its_oldest_waiting_fact() {
     };
     wait_until("the job shows its lag", || lag_ms("/v1/jobs", "jobs", "consumer_lag_ms") >= Some(600_000));
     assert!(lag_ms("/v1/cluster", "consumers", "lag_ms") >= Some(600_000));
-    let metrics = String::from_utf8(client.get("/metrics").body).unwrap();
+    let metrics = client.metrics();
     assert!(metrics.contains("node_consumer_lag_seconds{name=\"feeds\"} "), "{metrics}");
 
     std::fs::remove_dir(&obstacle).unwrap();

@@ -170,6 +170,7 @@ fn the_sample_has_impressions_acceptances_trials_and_outcomes_but_no_ids_and_out
 
 #[test]
 fn a_model_ages_while_the_learner_is_stopped() {
+    tests::isolate!();
     const DAY_S: f64 = 86_400.0;
     let site = new_site("");
     let (cluster, clients) = start_nodes(&site, 1);

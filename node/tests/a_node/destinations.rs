@@ -4,7 +4,7 @@ use crate::access::{ADMIN, call_with_token, code, start_with_auth, token};
 use crate::client::{RawClient, Reply};
 use crate::{PLAYBOOK, start};
 use node::harness::TestCluster;
-use node::{AccessMode, BackgroundNode, Environment, NodeOptions, TestClock};
+use node::{AccessMode, Environment, NodeOptions, TestClock};
 use serde_json::{Value as Json, json};
 use std::sync::Arc;
 use storage::{Memory, Store};
@@ -195,7 +195,7 @@ fn new_cluster_with_authentication_needs_peer_tls() {
         change(&mut options);
         let store: Arc<dyn Store> = Arc::new(Memory::default());
         let node =
-            BackgroundNode::start_in(options, Environment { store: Some(store), ..Environment::system() });
+            node::harness::start_node(options, Environment { store: Some(store), ..Environment::system() });
         node.map(|node| RawClient(node.address()).get("/v1/cluster").json()["access_warning"].take())
             .map_err(|error| error.to_string())
     };

@@ -3,7 +3,7 @@
 use crate::client::RawClient;
 use crate::jobs::{Setup, start, wait_until};
 use crate::{PLAYBOOK, json};
-use node::{BackgroundNode, Environment, NodeOptions};
+use node::{Environment, NodeOptions};
 use std::net::TcpListener;
 use std::sync::Arc;
 use storage::Store;
@@ -49,7 +49,7 @@ fn a_node_that_is_loading_its_playbook_returns_503() {
         clock: clock.clock(),
         ..Environment::system()
     };
-    let starting = std::thread::spawn(move || BackgroundNode::start_in(options, environment).unwrap());
+    let starting = std::thread::spawn(move || node::harness::start_node(options, environment).unwrap());
     wait_until("the node reads its playbook", || store.calls(Operation::Activations) >= 2);
     let paths = ["/v1/playbooks/active", "/v1/playbooks", "/v1/learning", "/console/offers", "/console/home"];
     assert_eq!(paths.map(|path| client.get(path).status), [503; 5]);

@@ -20,6 +20,7 @@ channels: {app: {kind: inbound}, web: {kind: inbound}}
 
 #[test]
 fn a_late_decision_falls_back_to_the_last_presented_offer() {
+    tests::isolate!();
     let dir = tempfile::tempdir().unwrap();
     let playbook = dir.path().join("playbook");
     std::fs::create_dir_all(&playbook).unwrap();
@@ -51,8 +52,7 @@ fn a_late_decision_falls_back_to_the_last_presented_offer() {
     let response = json!({"decision_id": answer["decision_id"], "offer": "data-xl", "response": "accepted"});
     let refused = client.json("POST", "/v1/customers/ann/responses", &response);
     assert_eq!((refused.status, &refused.json()["code"]), (422, &json!("fallback_decision")));
-    let metrics = String::from_utf8(client.get("/metrics").body).unwrap();
-    assert!(metrics.contains("node_fallbacks_total 1"), "{metrics}");
+    assert_eq!(client.metric("node_fallbacks_total"), Some(1.0));
     node.stop().unwrap();
 }
 

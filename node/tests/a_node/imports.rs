@@ -113,6 +113,7 @@ impl Setup {
 
 #[test]
 fn an_import_is_parsed_by_the_owners_and_the_same_one_again_writes_no_customer() {
+    tests::isolate!();
     let setup = start(3, "");
     let import = |kind: &str, query: &str, table: &str| {
         let path = format!("/v1/imports/{kind}?{query}");
@@ -123,9 +124,8 @@ fn an_import_is_parsed_by_the_owners_and_the_same_one_again_writes_no_customer()
     let as_of = "as_of=2031-03-10T10:00:00Z";
     let first = import("tags", as_of, &table);
     assert_eq!([&first["applied"], &first["created"]], [300, 300]);
-    let metrics = String::from_utf8(setup.clients[0].get("/metrics").body).unwrap();
-    let relayed = metrics.lines().find_map(|line| line.strip_prefix("node_import_relayed_rows_total "));
-    assert!(relayed.unwrap().parse::<u64>().unwrap() >= 150, "{relayed:?}");
+    let relayed = setup.clients[0].metric("node_import_relayed_rows_total");
+    assert!(relayed >= Some(150.0), "{relayed:?}");
     let saves = setup.store.calls(Operation::Save);
     assert_eq!(import("tags", as_of, &table)["unchanged"], 300);
     assert_eq!(setup.store.calls(Operation::Save), saves);

@@ -73,6 +73,7 @@ fn a_scheduled_playbook_is_activated_when_the_test_clock_reaches_its_time() {
 
 #[test]
 fn an_unreadable_record_fails_its_job_and_leaves_the_node_ready() {
+    tests::isolate!();
     let Setup { cluster, clients, store, _dir, .. } = start(1);
     let client = &clients[0];
     cluster.catch_up().unwrap();
@@ -89,7 +90,7 @@ fn an_unreadable_record_fails_its_job_and_leaves_the_node_ready() {
     let ready = client.get("/readyz");
     assert_eq!((ready.status, &ready.json()["jobs"]["failing"]), (200, &json!(["playbook_schedule"])));
     assert_eq!(job(client, "playbook_schedule")["state"], "failing");
-    let metrics = String::from_utf8(client.get("/metrics").body).unwrap();
+    let metrics = client.metrics();
     assert!(
         metrics.contains(r#"node_job_failures_total{name="playbook_schedule",kind="error"}"#),
         "{metrics}"

@@ -91,7 +91,8 @@ fn start(dir: &Path, change: impl FnOnce(&mut NodeOptions)) -> (BackgroundNode, 
         ..NodeOptions::default()
     };
     change(&mut options);
-    let node = BackgroundNode::start(options).unwrap_or_else(|error| panic!("{error}"));
+    let node = node::harness::start_node(options, node::Environment::system())
+        .unwrap_or_else(|error| panic!("{error}"));
     let client = RawClient(node.address());
     (node, client)
 }
@@ -382,6 +383,7 @@ fn a_node_without_a_playbook_is_alive_and_not_ready_until_one_is_posted() {
 
 #[test]
 fn every_route_of_the_table_answers_and_everything_else_is_a_problem() {
+    tests::isolate!();
     let dir = tempfile::tempdir().unwrap();
     let (node, client) = start_with_playbook(dir.path());
     let document = client.get("/openapi.json").json();
@@ -425,7 +427,7 @@ fn every_route_of_the_table_answers_and_everything_else_is_a_problem() {
     );
     check(client.get("/v1/playbooks/none"), 404, "unknown_playbook");
 
-    let metrics = String::from_utf8(client.get("/metrics").body).unwrap();
+    let metrics = client.metrics();
     for name in [
         "node_http_requests_total{route=\"/v1/customers/{id}/decisions\",status=\"4xx\"}",
         "node_http_requests_total{route=\"unmatched\",status=\"4xx\"}",
@@ -506,7 +508,10 @@ fn startup_failure_reports_its_cause() {
         ..NodeOptions::default()
     };
     let check = |options: NodeOptions, expected: &str| {
-        let error = BackgroundNode::start(options).err().expect("refused").to_string();
+        let error = node::harness::start_node(options, node::Environment::system())
+            .err()
+            .expect("refused")
+            .to_string();
         assert!(error.contains(expected), "{error}");
     };
     check(options(&taken.local_addr().unwrap().to_string()), "can't listen on");

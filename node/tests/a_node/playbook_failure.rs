@@ -12,6 +12,7 @@ use storage::PlaybookRow;
 
 #[test]
 fn a_running_node_reports_the_failure_and_accepts_a_rollback() {
+    tests::isolate!();
     let setup = start(2);
     let first = activate_unreadable(&setup);
     let [publisher, other] = &setup.clients[..] else { panic!("two nodes") };
@@ -31,6 +32,7 @@ fn a_running_node_reports_the_failure_and_accepts_a_rollback() {
 
 #[test]
 fn a_restarted_member_owns_no_shards_until_the_rollback() {
+    tests::isolate!();
     let mut setup = start(3);
     let first = activate_unreadable(&setup);
     let client = restart(&mut setup, 2);
@@ -48,6 +50,7 @@ fn a_restarted_member_owns_no_shards_until_the_rollback() {
 
 #[test]
 fn a_standalone_node_starts_and_accepts_a_rollback_or_a_corrected_playbook() {
+    tests::isolate!();
     for is_rollback in [true, false] {
         let mut setup = start(1);
         let first = activate_unreadable(&setup);

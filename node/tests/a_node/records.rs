@@ -11,6 +11,7 @@ const WARNING: &str = "be read and are not shown";
 
 #[test]
 fn a_list_omits_an_unreadable_record_and_reports_it() {
+    tests::isolate!();
     let Setup { cluster, clients, store, _dir, .. } = start(1);
     let client = &clients[0];
     let text =

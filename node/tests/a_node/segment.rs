@@ -139,10 +139,8 @@ impl IngestNode {
         self.admin("GET", "/v1/events/recent", &Json::Null)["refused"][code].as_u64().unwrap_or(0)
     }
 
-    /// A metric's value. Tests in one process share their metrics.
     pub fn metric(&self, name: &str) -> u64 {
-        let text =
-            String::from_utf8(self.call_with_token(ADMIN, "GET", "/metrics", &Json::Null).body).unwrap();
+        let text = self.client.metrics_with(&[("authorization", &format!("Bearer {ADMIN}"))]);
         text.lines().find_map(|line| line.strip_prefix(name)?.trim().parse().ok()).unwrap_or(0)
     }
 }
@@ -190,6 +188,7 @@ fn key_is_accepted_in_the_header_body_or_path() {
 
 #[test]
 fn an_odd_call_is_read_or_dropped_and_never_fails_its_batch() {
+    tests::isolate!();
     const REJECTED: &str = "node_segment_calls_total{outcome=\"rejected\"}";
     let site = IngestNode::start();
     let before = site.metric(REJECTED);

@@ -24,6 +24,7 @@ use node_web::request::{self, Body};
 use playbook::{Destination, Timestamp};
 use serde_json::{Map, Value as Json, json};
 use std::error::Error;
+use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::Semaphore;
 use tokio::time::sleep;
@@ -35,7 +36,16 @@ const HEARTBEAT_INTERVAL: Duration = Duration::from_secs(5);
 /// After this long without a heartbeat, the job's node is presumed to have stopped.
 const HEARTBEAT_TIMEOUT_MS: i64 = 30_000;
 /// Limits concurrent jobs per node, since each holds its file in memory.
-static RUNNING: Semaphore = Semaphore::const_new(4);
+const RUNNING_MAX: usize = 4;
+
+/// One permit for each job that runs on this node.
+pub(crate) struct JobPermits(Arc<Semaphore>);
+
+impl Default for JobPermits {
+    fn default() -> Self {
+        JobPermits(Arc::new(Semaphore::new(RUNNING_MAX)))
+    }
+}
 
 #[derive(Default)]
 struct JobProgress {
@@ -55,7 +65,7 @@ pub async fn create(
     audit_subject(&request, address(&Destination::Webhook { url: url.as_str().into() }));
     core.require_allowed_host(&url)?;
     core.node.require_playbook()?;
-    let Ok(permit) = RUNNING.try_acquire() else {
+    let Ok(permit) = Arc::clone(&core.state::<JobPermits>().0).try_acquire_owned() else {
         return Err(CallError::from(TurnError::Overloaded { queue: "imports", retry_after_ms: 5_000 }).into());
     };
     let id = ids::generate("j")?;

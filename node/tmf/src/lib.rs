@@ -40,6 +40,7 @@ pub const FEATURE: Feature = Feature {
     map_response: Some(responses::convert_error_response),
     init: |setup| {
         setup.states.insert(resource_store::LatestLists::default());
+        setup.states.insert(import_jobs::JobPermits::default());
         setup.states.insert(upgrade::ResourceUpgrade(RowMigration::new("upgraded/tmf")));
         Ok(())
     },

@@ -1,6 +1,7 @@
 //! Stores in which a release left [open work](super::open_work) and accumulated models: this build continues both.
 //!
-//! The node runs in this process, with a clock that resumes where the release stopped, so that nothing has expired.
+//! The node runs in this process, with a clock that resumes where the release stopped, so that nothing has expired. Each test is
+//! isolated, so that its node starts under the store's cluster version.
 
 use super::demo::{STATEMENTS, embedded, text};
 use super::open_work::{LINKS_URL, OpenWork, SENT_FILE};
@@ -21,23 +22,27 @@ const CATCH_UP_MAX: Duration = Duration::from_secs(120);
 
 #[test]
 fn open_work_in_the_store_of_0_2_0_continues() {
+    tests::isolate!();
     check_embedded("0.2.0");
 }
 
 #[test]
 #[ignore = "needs cql, --long"]
 fn open_work_in_the_keyspace_of_0_2_0_continues() {
+    tests::isolate!();
     check_keyspace("0.2.0");
 }
 
 #[test]
 fn open_work_in_the_store_of_0_3_0_continues() {
+    tests::isolate!();
     check_embedded("0.3.0");
 }
 
 #[test]
 #[ignore = "needs cql, --long"]
 fn open_work_in_the_keyspace_of_0_3_0_continues() {
+    tests::isolate!();
     check_keyspace("0.3.0");
 }
 

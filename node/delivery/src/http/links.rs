@@ -5,7 +5,7 @@
 
 mod page;
 mod translations;
-mod scanners;
+pub(crate) mod scanners;
 
 use crate::gateway::Gateway;
 use crate::gateway::links::token::{LinkPurpose, SignedLink};
@@ -32,7 +32,6 @@ use playbook::{Name, Playbook, Timestamp};
 use scanners::{OpenedLinks, SCANNED_WITHIN_MS};
 use serde::Deserialize;
 use std::collections::BTreeSet;
-use std::sync::LazyLock;
 use tokio::time::Instant;
 use translations::PageTexts;
 
@@ -45,9 +44,6 @@ const CSP: &str = "default-src 'none'; style-src 'unsafe-inline'; form-action 's
 
 /// The ASCII characters that a browser percent-encodes in an `href`.
 const URL_ENCODE_SET: &AsciiSet = &CONTROLS.add(b' ').add(b'"').add(b'<').add(b'>');
-
-/// Shared by all HTTP workers.
-static OPENED_LINKS: LazyLock<OpenedLinks> = LazyLock::new(OpenedLinks::default);
 
 /// Registers the route of links.
 pub fn configure(app: &mut web::ServiceConfig) {
@@ -80,7 +76,8 @@ async fn open(
 ) -> Result<HttpResponse, Problem> {
     let link = verify_link(&core, &path).await?;
     // Link previews and scanners use HEAD, which is not a click.
-    let opened_at = (!request.extensions().contains::<HeadRequest>()).then(|| OPENED_LINKS.record(&link));
+    let opened_at =
+        (!request.extensions().contains::<HeadRequest>()).then(|| core.state::<OpenedLinks>().record(&link));
     if link.purpose == LinkPurpose::Preferences {
         return show(&request, &core, &link, false).await;
     }
@@ -109,7 +106,7 @@ async fn count_click(core: &Core, link: &SignedLink, opened_at: Instant) -> Resu
         return Ok(());
     };
     let is_recent = contact.sent_at.is_none_or(|at| now.since_ms(at) <= SCANNED_WITHIN_MS);
-    if !(is_recent && OPENED_LINKS.is_scan(link, opened_at).await) {
+    if !(is_recent && core.state::<OpenedLinks>().is_scan(link, opened_at).await) {
         let click = Response::to_contact(&contact.contact_id, ResponseKind::Clicked, now);
         core.router.call(&link.customer, Command::Respond(click), Priority::Event).await?;
     }

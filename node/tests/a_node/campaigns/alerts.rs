@@ -26,6 +26,7 @@ fn until_metric(tenant: &Tenant, series: &str, is_expected: impl Fn(f64) -> bool
 
 #[test]
 fn an_interrupted_consent_import_ages_its_hold_until_it_is_repeated() {
+    tests::isolate!();
     let tenant = with_customers(DAY, 1);
     let age = r#"node_hold_age_seconds{scope="marketing"}"#;
     let row = json!({"customer": "c0", "purpose": "marketing", "channel": "any", "state": "withdrawn"});
@@ -44,6 +45,7 @@ fn an_interrupted_consent_import_ages_its_hold_until_it_is_repeated() {
 
 #[test]
 fn a_run_without_progress_is_stalled_unless_it_is_paused() {
+    tests::isolate!();
     let tenant = with_customers(DAY, 5);
     let stalled = r#"node_campaign_stalled_seconds{run="stuck"}"#;
     let until_stalled = || {
@@ -62,15 +64,13 @@ fn a_run_without_progress_is_stalled_unless_it_is_paused() {
     until_stalled();
     tenant.nodes[0].store.heal();
     tenant.ended("stuck");
-    until("the run has no series", || {
-        let metrics = tenant.client().get("/metrics").body;
-        (!String::from_utf8_lossy(&metrics).contains(r#"run="stuck""#)).then_some(())
-    });
+    until("the run has no series", || (!tenant.client().metrics().contains(r#"run="stuck""#)).then_some(()));
     tenant.stop();
 }
 
 #[test]
 fn a_run_that_cannot_read_customers_is_failing_until_it_makes_progress() {
+    tests::isolate!();
     let tenant = with_customers(DAY, 60);
     let failing = r#"node_campaign_failing{run="broken"}"#;
     let advance_until = |series: &str, is_expected: fn(&f64) -> bool| {

@@ -9,6 +9,7 @@ const TERMS: &str = "offers:
 
 #[test]
 fn only_a_notice_reaches_customers_without_profiling_and_a_missed_one_is_counted() {
+    tests::isolate!();
     let tenant = with_customers(DAY, 0);
     let interest = "tags: [{id: interest, type: int, basis: contract, purposes: [marketing]}, ";
     tenant.publish_with(&[("offers:", TERMS), ("tags: [", interest)]);

@@ -94,7 +94,7 @@ impl Tenant {
             network: Some(self.network.clone()),
             ..Environment::system()
         };
-        let process = BackgroundNode::start_in(options, environment).unwrap();
+        let process = node::harness::start_node(options, environment).unwrap();
         self.nodes.push(Node { client: RawClient(process.address()), process, store });
     }
 

@@ -15,6 +15,7 @@ fn open_requests(site: &OptOutFixture) -> Json {
 
 #[test]
 fn a_request_becomes_overdue_and_deleting_it_restores_no_consent() {
+    tests::isolate!();
     let site = OptOutFixture::start("marketing", "");
     site.add("ann", "+491701234567");
     let history = || site.client.get("/v1/customers/ann/consents").json()["history"].take();
@@ -25,11 +26,10 @@ fn a_request_becomes_overdue_and_deleting_it_restores_no_consent() {
     assert_eq!((history(), &open_requests(&site)[0]["overdue"]), (first, &json!(false)));
     site.clock.advance(24 * HOUR);
     assert_eq!(open_requests(&site)[0]["overdue"], true);
-    let shows = |path, text: &str| String::from_utf8_lossy(&site.client.get(path).body).contains(text);
-    assert!(shows("/console/customers", "Overdue"));
+    assert!(String::from_utf8_lossy(&site.client.get("/console/customers").body).contains("Overdue"));
     until("the gauge is set", || {
         site.catch_up();
-        shows("/metrics", "node_erasure_requests_overdue 1").then_some(())
+        (site.client.metric("node_erasure_requests_overdue") == Some(1.0)).then_some(())
     });
     request(&site, "DELETE", "ann");
     assert_eq!(
