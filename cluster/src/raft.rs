@@ -114,10 +114,14 @@ impl Replica {
         disk: &mut dyn Disk,
         options: ReplicaOptions,
     ) -> Result<(Replica, Option<Snapshot>), DiskError> {
-        let LogContent { items, torn } = disk::decode(&disk.read_log()?)?;
+        let bytes = disk.read_log()?;
+        let LogContent { items, torn } = disk::decode(&bytes)?;
         let log = Log::from_items(items)?;
         if torn {
             disk.replace_log(&disk::encode(&log.all_items()))?;
+        } else if !bytes.is_empty() {
+            // After a failed flush, the last record may exist only in the page cache, where no later flush would write it.
+            disk.replace_log(&bytes)?;
         }
         let restored = log.last_snapshot();
         let config = Config {

@@ -213,6 +213,8 @@ impl Node {
     async fn serve_until(self, stop_requested: impl Future<Output = ()>) -> Result<(), NodeError> {
         let membership_error = tokio::select! {
             () = stop_requested => None,
+            // Closing the store returns the cause.
+            () = self.store.wait_for_failure() => None,
             Some(error) = OptionFuture::from(self.member.as_ref().map(Membership::wait_until_ended)) => Some(error),
         };
         // Requests in flight are still answered, by the current owners.

@@ -2,7 +2,7 @@
 //!
 //! Async callers submit calls to bounded queues. One thread writes with group commit (`writer`), a few read (`readers`), and one
 //! checkpoints the write-ahead log (`checkpoint`). Busy customers are written as deltas (`changes`, `latest`). Only one process
-//! may open the directory.
+//! may open the directory. A failed flush stops the store until it is opened again (`flush`).
 //!
 //! SQLite's `secure_delete` zeroes deleted data, but not the stale copies that rebuilding a page leaves in its unused space.
 //! Erased data can remain there until the page is rebuilt or the file is rewritten, online by [`Embedded::rewrite`] or offline by
@@ -10,6 +10,7 @@
 
 mod directory;
 mod disk;
+mod flush;
 mod schema;
 mod queue;
 mod writer;
@@ -31,6 +32,7 @@ use checkpoint::Checkpoints;
 use directory::Directory;
 use disk::Disk;
 use erasure_marker::ErasureMarker;
+use flush::Flushes;
 use latest::LatestStates;
 use parking_lot::Mutex;
 use queue::{CallPriority, Queue};
@@ -102,11 +104,15 @@ impl Embedded {
         options.check()?;
         let directory = Directory::lock(dir)?;
         let file = directory.file();
+        let disk = Disk::new(dir, options.free_bytes_min);
+
+        flush::prepare_recovery(dir, &file)?;
         let writer = schema::connect_writer(&file, options.cache_bytes)?;
-        clean_up_on_open(&writer).map_err(|error| schema::to_store_error(&error))?;
+        finish_opening(&writer, &disk.flushes)?;
+
         let readers = (0..options.reader_count).map(|_| open_reader(&file)).collect::<Result<Vec<_>, _>>()?;
         let checkpointer = schema::connect_checkpointer(&file)?;
-        Embedded::start(directory, writer, readers, checkpointer, &options)
+        Embedded::start(directory, disk, writer, readers, checkpointer, &options)
     }
 
     /// Rewrites the closed store in `dir`, reclaiming space and removing all traces of erased customers. Needs free disk equal to
@@ -122,9 +128,11 @@ impl Embedded {
         let file = directory.file();
         let size = || std::fs::metadata(&file).map(|metadata| metadata.len()).map_err(|_| no_store());
         let before_bytes = size()?;
+        flush::prepare_recovery(dir, &file)?;
         let conn = schema::connect_writer(&file, COMPACTING_CACHE_BYTES)?;
         // Otherwise the old log would be replayed onto the new file.
         truncate_wal(&conn, &file)?;
+        schema::delete_log_on_close(&conn)?;
         let copy = directory.copy_path();
         let Some(name) = copy.to_str() else {
             return Err(StoreError::Unavailable(format!("{}: the path must be UTF-8", copy.display())));
@@ -145,7 +153,7 @@ impl Embedded {
     /// Writes a consistent, compacted copy of the store in `dir` to the directory `to`. The store may be open in another process: writes
     /// continue, and the write-ahead log grows until the copy is done.
     ///
-    /// Errors: [`Unavailable`](StoreError::Unavailable) when there is no store, or the copy can't be written.
+    /// Errors: [`Unavailable`](StoreError::Unavailable) when there is no store, the copy can't be written, or a flush of the store fails meanwhile.
     pub fn back_up(dir: &Path, to: &Path) -> Result<(), StoreError> {
         let file = dir.join(directory::FILE);
         if !file.is_file() {
@@ -156,12 +164,22 @@ impl Embedded {
         let Some(name) = copy.to_str() else {
             return Err(StoreError::Unavailable(format!("{}: the path must be UTF-8", copy.display())));
         };
-        let copied =
-            Connection::open_with_flags(&file, rusqlite::OpenFlags::SQLITE_OPEN_READ_ONLY).and_then(|conn| {
-                conn.busy_timeout(schema::BUSY_TIMEOUT)?;
-                conn.execute("vacuum into ?1", [name])
-            });
-        copied.map_err(|error| schema::open_error(&file, &error))?;
+
+        let had_failed = flush::has_failed(dir);
+        let open_error = |error| schema::open_error(&file, &error);
+        let conn = Connection::open_with_flags(&file, rusqlite::OpenFlags::SQLITE_OPEN_READ_ONLY)
+            .map_err(open_error)?;
+        conn.busy_timeout(schema::BUSY_TIMEOUT).map_err(open_error)?;
+        conn.execute("vacuum into ?1", [name]).map_err(open_error)?;
+        // The copy may have outdated pages. The open connection keeps a restarted node from removing the evidence.
+        if flush::has_failed(dir) && !had_failed {
+            return Err(StoreError::Unavailable(format!(
+                "{}: a flush to disk failed during the backup; repeat it once the node has exited",
+                dir.display()
+            )));
+        }
+        drop(conn);
+
         target.replace_with_copy()
     }
 
@@ -194,6 +212,11 @@ impl Embedded {
         self.write(Write::Probe).await.map(drop)
     }
 
+    /// Returns once a flush has failed. From then on every call fails, and [`close`](Self::close) returns the cause.
+    pub async fn wait_for_flush_failure(&self) {
+        self.disk.flushes.wait_for_failure().await;
+    }
+
     /// Returns another handle to this store.
     fn with_priority(&self, priority: CallPriority) -> Embedded {
         Embedded {
@@ -212,6 +235,7 @@ impl Embedded {
 
     fn start(
         directory: Directory,
+        disk: Disk,
         writer: Connection,
         readers: Vec<Connection>,
         checkpointer: Connection,
@@ -225,7 +249,7 @@ impl Embedded {
             retention: Arc::default(),
             listener: ChangeListener::default(),
             marker: Arc::new(ErasureMarker::new(directory.path())),
-            disk: Arc::new(Disk::new(directory.path(), options.free_bytes_min)),
+            disk: Arc::new(disk),
             file: directory.file(),
             threads: Mutex::new(None),
         };
@@ -250,8 +274,10 @@ impl Embedded {
         let writer = self.spawn_writer(writer, latest.clone(), *options)?;
         let checkpoints = self.checkpoints.clone();
         let file_to_sync = main_file.clone();
-        let checkpoint =
-            spawn("storage-checkpoint", move || checkpoint::run(&checkpointer, &file_to_sync, &checkpoints))?;
+        let disk = self.disk.clone();
+        let checkpoint = spawn("storage-checkpoint", move || {
+            checkpoint::run(&checkpointer, &file_to_sync, &checkpoints, &disk.flushes)
+        })?;
         let spawn_reader = |conn: Connection| {
             let reads = self.reads.clone();
             let latest = latest.clone();
@@ -298,7 +324,7 @@ impl Embedded {
     /// Completes all queued calls, truncates the write-ahead log, joins the threads and unlocks the directory. Later calls fail as
     /// unavailable. Idempotent. Blocks, so do not call it from an async task.
     ///
-    /// Errors: the log could not be truncated. No acknowledged write is lost, and the next open finishes the work.
+    /// Errors: the log could not be truncated, or was left alone after a failed flush. No acknowledged write is lost, and the next open finishes the work.
     pub fn close(&self) -> Result<(), StoreError> {
         let Some(threads) = self.threads.lock().take() else {
             return Ok(());
@@ -321,6 +347,18 @@ impl Drop for Embedded {
             tracing::error!(%error, "closing the store");
         }
     }
+}
+
+/// Completes SQLite's recovery, and makes the entry of a new log durable: SQLite ignores the result of flushing the directory.
+fn finish_opening(conn: &Connection, flushes: &Flushes) -> Result<(), StoreError> {
+    let result = match flushes.sync_directory() {
+        Ok(()) => clean_up_on_open(conn).map_err(|error| {
+            flushes.observe_sqlite(&error);
+            schema::to_store_error(&error)
+        }),
+        Err(error) => Err(StoreError::Unavailable(format!("cannot open the directory: {error}"))),
+    };
+    flushes.check().and(result)
 }
 
 /// Deletes tombstones, since the directory lock rules out former owners. Also truncates the log, which completes any erasure that a crash

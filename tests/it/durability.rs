@@ -7,7 +7,11 @@ mod ledger;
 mod channel;
 mod facts;
 #[cfg(target_os = "linux")]
+mod disk;
+#[cfg(target_os = "linux")]
 mod power;
+#[cfg(target_os = "linux")]
+mod failed_flush;
 
 pub use channel::decision_body;
 

@@ -14,7 +14,7 @@ pub(super) struct Files {
     dir: PathBuf,
     /// Opened for appending on the first write.
     log: Option<File>,
-    _lock: File,
+    lock: File,
 }
 
 impl Files {
@@ -26,7 +26,7 @@ impl Files {
         let lock = File::options().read(true).write(true).create(true).truncate(false).open(dir.join(LOCK));
         let lock = lock.map_err(|error| to_error(&error))?;
         lock.try_lock().map_err(|_| ClusterError::InUse { path: dir.to_owned() })?;
-        Ok(Files { dir: dir.to_owned(), log: None, _lock: lock })
+        Ok(Files { dir: dir.to_owned(), log: None, lock })
     }
 
     /// Removes the identity last, so that an interrupted call is repeated.
@@ -55,6 +55,13 @@ impl Files {
             File::open(&self.dir)?.sync_all()
         };
         write_and_rename().map_err(|error| io_error(name, &error))
+    }
+}
+
+impl Drop for Files {
+    /// Closing the file is not enough while another thread spawns a process, which briefly shares the lock.
+    fn drop(&mut self) {
+        let _ = self.lock.unlock();
     }
 }
 

@@ -10,7 +10,7 @@ use xxhash_rust::xxh3::xxh3_64;
 
 /// A member's stable storage. Writes are durable on return.
 pub trait Disk {
-    /// The whole log; empty when there is none.
+    /// The whole log; empty when there is none. It may end with a failed append, which is not durable.
     fn read_log(&mut self) -> Result<Vec<u8>, DiskError>;
 
     /// Appends to the log. A crash may leave any part of `bytes` written.

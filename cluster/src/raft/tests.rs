@@ -2,11 +2,15 @@
 
 use super::*;
 use std::collections::VecDeque;
+use std::ops::Range;
 
-/// A disk that loses nothing.
+/// A disk that loses nothing, unless a flush fails.
 #[derive(Default)]
 struct MemoryDisk {
     log: Vec<u8>,
+    fails_next_flush: bool,
+    /// The part of the log that a failed flush has left only in the page cache.
+    dropped: Range<usize>,
 }
 
 impl Disk for MemoryDisk {
@@ -15,12 +19,18 @@ impl Disk for MemoryDisk {
     }
 
     fn append_log(&mut self, bytes: &[u8]) -> Result<(), DiskError> {
+        let start = self.log.len();
         self.log.extend_from_slice(bytes);
+        if std::mem::take(&mut self.fails_next_flush) {
+            self.dropped = start..self.log.len();
+            return Err(DiskError::Io("input/output error".to_owned()));
+        }
         Ok(())
     }
 
     fn replace_log(&mut self, bytes: &[u8]) -> Result<(), DiskError> {
         self.log = bytes.to_vec();
+        self.dropped = 0..0;
         Ok(())
     }
 
@@ -165,6 +175,28 @@ fn members_agree_survive_their_leader_and_catch_up_from_a_snapshot() {
     group.propose(b" end");
     all.extend(b" end");
     group.check(&all);
+}
+
+#[test]
+fn a_restart_makes_the_record_of_a_failed_flush_durable() {
+    let mut group = ReplicaGroup::bootstrap();
+    group.run(30);
+    let leader = group.leader();
+    leader.disk.fails_next_flush = true;
+    leader.replica.propose(Vec::new(), b" a".to_vec()).expect("taken");
+    assert!(leader.replica.drain(&mut leader.disk).is_err());
+
+    group.restart(1);
+    group.run(30);
+    group.propose(b" b");
+    group.check(b"born a b");
+
+    // The power fails.
+    let disk = &mut group.leader().disk;
+    disk.log[disk.dropped.clone()].fill(0);
+    group.restart(1);
+    group.run(30);
+    group.check(b"born a b");
 }
 
 #[test]

@@ -1,6 +1,6 @@
 //! CSV files of channels, such as call lists. Each row is one line, and begins with its customer's id.
 
-use crate::file::{WRITE_LOCK, append_after_last_line, end_of_last_line, open};
+use crate::file::{WRITE_LOCK, append_after_last_line, end_of_last_line, flush_or_restore, open};
 use engine::command::dispatch_report::DispatchResult;
 use playbook::channels::CSV_ID_COLUMNS;
 use std::fs::OpenOptions;
@@ -32,14 +32,16 @@ pub fn erase_rows(path: &Path, is_erased: &dyn Fn(&str) -> bool) -> io::Result<b
         return Ok(false);
     }
     let mut offset = header.len() as u64 + 1;
+    let mut erased = Vec::new();
     for line in lines {
         let line = line?;
         if is_erased(&String::from_utf8_lossy(first_cell(&line))) {
             file.write_all_at(&vec![b'\n'; line.len()], offset)?;
+            erased.push((offset, line.clone()));
         }
         offset += line.len() as u64 + 1;
     }
-    file.sync_data()?;
+    flush_or_restore(&file, &erased)?;
     Ok(true)
 }
 

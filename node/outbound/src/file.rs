@@ -42,15 +42,28 @@ pub fn append_whole_lines(path: &Path, lines: &[u8]) -> DispatchResult {
 
 /// The caller holds [`WRITE_LOCK`].
 pub(crate) fn append_after_last_line(path: &Path, lines: &[u8]) -> io::Result<()> {
-    let (folder, mut file) = open(path)?;
+    let (folder, file) = open(path)?;
     let length = file.metadata()?.len();
     let intact_length = end_of_last_line(&file)?;
     if intact_length < length {
         file.set_len(intact_length)?;
     }
-    file.write_all(lines)?;
-    file.sync_data()?;
+    append_and_flush(&file, lines)?;
     sync_folder(&folder)
+}
+
+/// If the flush fails, the bytes are removed again. Linux never writes their pages later, so they would turn into a run of zeros that
+/// swallows the next line.
+fn append_and_flush(mut file: &File, bytes: &[u8]) -> io::Result<()> {
+    let length = file.metadata()?.len();
+    file.write_all(bytes)?;
+    let Err(error) = file.sync_data() else { return Ok(()) };
+
+    // Another node may have appended to a shared file since.
+    if file.metadata()?.len() == length + bytes.len() as u64 {
+        file.set_len(length)?;
+    }
+    Err(error)
 }
 
 /// Opens or creates the file as a writer would, and adds nothing.
@@ -99,7 +112,7 @@ pub fn erase_lines(path: &Path, is_erased: &dyn Fn(&str, &Value) -> bool) -> io:
     };
     let mut lines = BufReader::new(&file);
     let mut offset = 0;
-    let mut count = 0;
+    let mut erased = Vec::new();
     let mut line = Vec::new();
     while lines.read_until(b'\n', &mut line)? > 0 {
         let text = line.strip_suffix(b"\n").unwrap_or(&line);
@@ -110,13 +123,23 @@ pub fn erase_lines(path: &Path, is_erased: &dyn Fn(&str, &Value) -> bool) -> io:
         };
         if should_erase {
             file.write_all_at(&erased_line(text.len()), offset)?;
-            count += 1;
+            erased.push((offset, text.to_vec()));
         }
         offset += line.len() as u64;
         line.clear();
     }
-    file.sync_data()?;
-    Ok(count)
+    flush_or_restore(&file, &erased)?;
+    Ok(erased.len())
+}
+
+/// Flushes overwritten lines, given by offset and former contents. If that fails, the disk still has those contents. They are then
+/// written back, because a retry would otherwise read the page cache, find nothing to erase, and succeed.
+pub(crate) fn flush_or_restore(file: &File, overwritten: &[(u64, Vec<u8>)]) -> io::Result<()> {
+    let Err(error) = file.sync_data() else { return Ok(()) };
+    for (offset, line) in overwritten {
+        file.write_all_at(line, *offset)?;
+    }
+    Err(error)
 }
 
 /// A replacement line of exactly `bytes` bytes.
@@ -149,15 +172,14 @@ pub(crate) fn open(path: &Path) -> io::Result<(File, File)> {
     Ok((folder, OpenOptions::new().create(true).read(true).append(true).open(path)?))
 }
 
-fn write_line(mut file: &File, body: &[u8]) -> io::Result<()> {
+fn write_line(file: &File, body: &[u8]) -> io::Result<()> {
     let mut line = Vec::with_capacity(body.len() + 2);
     if ends_within_a_line(file)? {
         line.push(b'\n');
     }
     line.extend_from_slice(body);
     line.push(b'\n');
-    file.write_all(&line)?;
-    file.sync_data()
+    append_and_flush(file, &line)
 }
 
 /// A full disk or a power cut may have left half a line: the next one must not continue it.

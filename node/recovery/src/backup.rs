@@ -48,7 +48,12 @@ fn copy(data_dir: &Path, partial: &Path, out: &Path) -> Result<(), Box<dyn Error
     File::create(partial.join(RESTORED))?.sync_all()?;
     File::open(partial)?.sync_all()?;
     fs::rename(partial, out)?;
-    Ok(File::open(out.join(".."))?.sync_all()?)
+    if let Err(error) = File::open(out.join("..")).and_then(|parent| parent.sync_all()) {
+        // The new name is not durable, so the caller removes the copy.
+        fs::rename(out, partial)?;
+        return Err(error.into());
+    }
+    Ok(())
 }
 
 /// Runs before a node serves requests. Holds all sending if it starts from a backup or with `start_paused`, and creates the store's keys.

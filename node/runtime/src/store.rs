@@ -148,6 +148,14 @@ impl NodeStore {
         });
     }
 
+    /// Returns once the store has failed for good, which only the embedded one can. [`NodeStore::close`] then returns the cause.
+    pub async fn wait_for_failure(&self) {
+        match self {
+            NodeStore::Embedded(store) => store.wait_for_flush_failure().await,
+            NodeStore::Scylla { .. } | NodeStore::Provided(_) => std::future::pending().await,
+        }
+    }
+
     /// Closes the store. Acknowledged writes are durable.
     pub async fn close(self) -> Result<(), NodeError> {
         let NodeStore::Embedded(store) = self else { return Ok(()) };

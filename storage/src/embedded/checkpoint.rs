@@ -5,8 +5,11 @@
 //!
 //! Any reader, including an external tool, prevents truncation. The writer never waits for readers: the log grows until they
 //! finish.
+//!
+//! A failed checkpoint is retried, unless a flush failed: that ends the thread, and leaves the log to the next open.
 
-use super::schema::{BUSY_TIMEOUT, PAGE_BYTES};
+use super::flush::Flushes;
+use super::schema::{BUSY_TIMEOUT, PAGE_BYTES, delete_log_on_close};
 use super::writer::{WriteOutcome, WriteResult};
 use crate::metrics::{self, Stopwatch};
 use crate::{EmbeddedOptions, StoreError};
@@ -288,8 +291,13 @@ impl Checkpoints {
     }
 }
 
-/// Runs until closed. Returns the result of the final truncation.
-pub(super) fn run(conn: &Connection, main_file: &File, checkpoints: &Checkpoints) -> Result<(), StoreError> {
+/// Runs until closed, or until a flush has failed. Returns that failure, or the result of the final truncation.
+pub(super) fn run(
+    conn: &Connection,
+    main_file: &File,
+    checkpoints: &Checkpoints,
+    flushes: &Flushes,
+) -> Result<(), StoreError> {
     let _waiter_guard = FailWaitersOnDrop(checkpoints);
     let mut truncated_at = 0;
     let mut failures = FailureStreak::default();
@@ -301,7 +309,13 @@ pub(super) fn run(conn: &Connection, main_file: &File, checkpoints: &Checkpoints
         } else {
             Ok(())
         };
-        let outcome = outcome.and_then(|()| checkpoint(conn, main_file, checkpoints, round.checkpoint));
+        let outcome =
+            outcome.and_then(|()| checkpoint(conn, main_file, checkpoints, flushes, round.checkpoint));
+        if let Err(error) = flushes.check() {
+            checkpoints.requeue_waiters(round.erasure_waiters);
+            return Err(error);
+        }
+
         match &outcome {
             Ok(()) => {
                 failures = FailureStreak::default();
@@ -327,7 +341,8 @@ pub(super) fn run(conn: &Connection, main_file: &File, checkpoints: &Checkpoints
             }
         }
         if round.is_last {
-            return outcome.map_err(|failure| StoreError::Unavailable(failure.to_string()));
+            outcome.map_err(|failure| StoreError::Unavailable(failure.to_string()))?;
+            return delete_log_on_close(conn);
         }
     }
 }
@@ -355,10 +370,11 @@ fn checkpoint(
     conn: &Connection,
     main_file: &File,
     checkpoints: &Checkpoints,
+    flushes: &Flushes,
     kind: Checkpoint,
 ) -> Result<(), CheckpointError> {
     let watch = Stopwatch::start();
-    let outcome = passive_checkpoint(conn, main_file).and_then(|progress| {
+    let outcome = passive_checkpoint(conn, main_file, flushes).and_then(|progress| {
         // A reader pins an old snapshot, so pausing the writer would not help.
         if progress.pending_bytes >= checkpoints.pending_bytes_max {
             return Err(CheckpointError::BlockedByReader);
@@ -367,9 +383,13 @@ fn checkpoint(
             return Ok(());
         }
         // A second, shorter pass leaves even less to copy while the writer is paused.
-        passive_checkpoint(conn, main_file)?;
+        passive_checkpoint(conn, main_file, flushes)?;
         let _exclusive = checkpoints.pause_writer();
-        if run_checkpoint(conn, kind)?.is_complete { Ok(()) } else { Err(CheckpointError::BlockedByReader) }
+        if run_checkpoint(conn, flushes, kind)?.is_complete {
+            Ok(())
+        } else {
+            Err(CheckpointError::BlockedByReader)
+        }
     });
     metrics::record_checkpoint(watch.elapsed());
     outcome
@@ -377,9 +397,13 @@ fn checkpoint(
 
 /// Syncs the main file explicitly. SQLite syncs it only when a checkpoint reaches the end of the log. Under load that happens only with the
 /// writer paused, which would then wait for the pages of all earlier checkpoints.
-fn passive_checkpoint(conn: &Connection, main_file: &File) -> Result<CheckpointProgress, CheckpointError> {
-    let progress = run_checkpoint(conn, Checkpoint::Passive)?;
-    main_file.sync_data().map_err(|error| CheckpointError::Failed(error.to_string()))?;
+fn passive_checkpoint(
+    conn: &Connection,
+    main_file: &File,
+    flushes: &Flushes,
+) -> Result<CheckpointProgress, CheckpointError> {
+    let progress = run_checkpoint(conn, flushes, Checkpoint::Passive)?;
+    flushes.observe(main_file.sync_data()).map_err(|error| CheckpointError::Failed(error.to_string()))?;
     Ok(progress)
 }
 
@@ -390,12 +414,19 @@ struct CheckpointProgress {
     pending_bytes: u64,
 }
 
-fn run_checkpoint(conn: &Connection, kind: Checkpoint) -> Result<CheckpointProgress, CheckpointError> {
+fn run_checkpoint(
+    conn: &Connection,
+    flushes: &Flushes,
+    kind: Checkpoint,
+) -> Result<CheckpointProgress, CheckpointError> {
+    if let Some(failure) = flushes.failure() {
+        return Err(CheckpointError::Failed(failure.to_owned()));
+    }
     let copied = conn.query_row(kind.sql(), [], |row| {
         let is_complete = row.get::<_, i64>(0)? == 0;
         Ok(CheckpointProgress { is_complete, pending_bytes: wal_usage(row)?.pending_bytes })
     });
-    copied.map_err(|error| checkpoint_error(&error))
+    copied.inspect_err(|error| flushes.observe_sqlite(error)).map_err(|error| checkpoint_error(&error))
 }
 
 fn checkpoint_error(error: &rusqlite::Error) -> CheckpointError {

@@ -15,7 +15,7 @@ const COPY: &str = "store.db.new";
 pub(super) struct Directory {
     path: PathBuf,
     /// Holds the lock while open. The operating system releases it even if the process is killed.
-    _lock: File,
+    lock: File,
 }
 
 impl Directory {
@@ -44,7 +44,7 @@ impl Directory {
             _ => {}
         }
         sync_entry(path).map_err(|error| io_error("flush it", &error))?;
-        Ok(Directory { path: path.to_owned(), _lock: lock })
+        Ok(Directory { path: path.to_owned(), lock })
     }
 
     pub(super) fn path(&self) -> &Path {
@@ -68,6 +68,13 @@ impl Directory {
         replaced.map_err(|error| {
             StoreError::Unavailable(format!("{}: cannot be replaced: {error}", self.file().display()))
         })
+    }
+}
+
+impl Drop for Directory {
+    /// Closing the file is not enough while another thread spawns a process, which briefly shares the lock.
+    fn drop(&mut self) {
+        let _ = self.lock.unlock();
     }
 }
 

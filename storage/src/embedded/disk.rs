@@ -1,8 +1,9 @@
 //! Tracks whether the disk accepts writes, and reports when it does not.
 //!
 //! Some space is reserved. Below it, writes are rejected up front, so that their outcome is certain and a checkpoint always fits.
-//! Writes that free space or repair a node may use the reserve. Every write checks again.
+//! Writes that free space or repair a node may use the reserve. Every write checks again. Only a failed flush is final: see `flush`.
 
+use super::flush::Flushes;
 use crate::{StoreError, metrics};
 use parking_lot::{Mutex, MutexGuard};
 use rustix::fs::statvfs;
@@ -20,11 +21,12 @@ pub(super) struct Disk {
     free_bytes_min: u64,
     /// The error of the last write, if it failed.
     failure: Mutex<Option<String>>,
+    pub flushes: Flushes,
 }
 
 impl Disk {
     pub fn new(dir: &Path, free_bytes_min: u64) -> Disk {
-        Disk { dir: dir.to_owned(), free_bytes_min, failure: Mutex::default() }
+        Disk { dir: dir.to_owned(), free_bytes_min, failure: Mutex::default(), flushes: Flushes::new(dir) }
     }
 
     /// Checks that there is space for another write, plus the main file's pending growth of `growth_bytes`. After a failure, the reserve is
@@ -77,9 +79,9 @@ impl Disk {
         }
     }
 
-    /// Whether the last write failed.
+    /// Whether the last write or any flush failed.
     pub fn is_failing(&self) -> bool {
-        self.failure().is_some()
+        self.failure().is_some() || self.flushes.failure().is_some()
     }
 
     fn failure(&self) -> MutexGuard<'_, Option<String>> {

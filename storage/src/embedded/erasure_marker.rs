@@ -2,6 +2,7 @@
 //!
 //! It is created before an erasure is acknowledged, and removed after the next rewrite.
 
+use super::flush::Flushes;
 use std::fs::File;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -20,10 +21,10 @@ impl ErasureMarker {
     }
 
     /// Durably creates the marker after an erasure.
-    pub fn set(&self) -> std::io::Result<()> {
+    pub fn set(&self, flushes: &Flushes) -> std::io::Result<()> {
         if !self.exists.load(Ordering::Acquire) {
-            File::create(self.dir.join(FILE))?.sync_all()?;
-            File::open(&self.dir)?.sync_all()?;
+            flushes.observe(File::create(self.dir.join(FILE))?.sync_all())?;
+            flushes.sync_directory()?;
             self.exists.store(true, Ordering::Release);
         }
         Ok(())

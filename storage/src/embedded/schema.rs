@@ -6,6 +6,7 @@
 
 use crate::StoreError;
 use crate::key_value::{VERSION_KEY, release_needed};
+use rusqlite::config::DbConfig;
 use rusqlite::{Connection, ErrorCode, OpenFlags};
 use std::path::Path;
 use std::time::Duration;
@@ -174,11 +175,37 @@ pub(super) fn connect_checkpointer(file: &Path) -> Result<Connection, StoreError
     Ok(conn)
 }
 
-fn connect(file: &Path, cache_bytes: usize) -> rusqlite::Result<Connection> {
+/// Whether another process still has the file open after [`BUSY_TIMEOUT`].
+pub(super) fn is_open_elsewhere(file: &Path) -> Result<bool, StoreError> {
+    let read_exclusively = open(file).and_then(|conn| {
+        conn.pragma_update_and_check(None, "locking_mode", "exclusive", |_| Ok(()))?;
+        table_count(&conn)
+    });
+    match read_exclusively {
+        Ok(_) => Ok(false),
+        Err(error) if error.sqlite_error_code() == Some(ErrorCode::DatabaseBusy) => Ok(true),
+        Err(error) => Err(open_error(file, &error)),
+    }
+}
+
+/// Lets SQLite delete the log and its index if `conn` is the last connection to close. The log must have been truncated.
+pub(super) fn delete_log_on_close(conn: &Connection) -> Result<(), StoreError> {
+    let configured = conn.set_db_config(DbConfig::SQLITE_DBCONFIG_NO_CKPT_ON_CLOSE, false);
+    configured.map(drop).map_err(|error| to_store_error(&error))
+}
+
+fn open(file: &Path) -> rusqlite::Result<Connection> {
     let flags =
         OpenFlags::SQLITE_OPEN_READ_WRITE | OpenFlags::SQLITE_OPEN_CREATE | OpenFlags::SQLITE_OPEN_NO_MUTEX;
     let conn = Connection::open_with_flags(file, flags)?;
     conn.busy_timeout(BUSY_TIMEOUT)?;
+    // By default, closing would checkpoint and delete the log, even after a failed flush.
+    conn.set_db_config(DbConfig::SQLITE_DBCONFIG_NO_CKPT_ON_CLOSE, true)?;
+    Ok(conn)
+}
+
+fn connect(file: &Path, cache_bytes: usize) -> rusqlite::Result<Connection> {
+    let conn = open(file)?;
     conn.pragma_update(None, "page_size", PAGE_BYTES as i64)?;
     conn.pragma_update_and_check(None, "journal_mode", "wal", |_| Ok(()))?;
     conn.pragma_update(None, "synchronous", "full")?;

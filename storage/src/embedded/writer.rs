@@ -7,6 +7,7 @@
 use super::checkpoint::Checkpoints;
 use super::disk::Disk;
 use super::erasure_marker::ErasureMarker;
+use super::flush::Flushes;
 use super::queue::{AbandonOnDrop, Queue};
 use super::schema::{PAGE_BYTES, to_store_error};
 use super::statements::WriterStatements;
@@ -227,11 +228,11 @@ fn rewrite(
     disk: &Disk,
 ) {
     // The log holds the whole file for a moment.
-    if let Err(error) = disk.check_space(file_bytes(conn)) {
+    if let Err(error) = disk.flushes.check().and_then(|()| disk.check_space(file_bytes(conn))) {
         return reject_all(requests, &error);
     }
     let write_guard = checkpoints.begin_writing();
-    let outcome = conn.execute_batch("vacuum");
+    let outcome = conn.execute_batch("vacuum").inspect_err(|error| disk.flushes.observe_sqlite(error));
     drop(write_guard);
     if outcome.is_ok()
         && let Err(error) = marker.clear()
@@ -292,7 +293,7 @@ fn commit(
     let mut replies = Vec::with_capacity(results.len());
     for (queued, result) in group.into_iter().zip(results) {
         match result {
-            Ok(outcome @ WriteOutcome::Erased(_)) => match marker.set() {
+            Ok(outcome @ WriteOutcome::Erased(_)) => match marker.set(&disk.flushes) {
                 Ok(()) => checkpoints.reply_after_truncation(queued.reply, outcome),
                 Err(error) => {
                     let maybe_applied =
@@ -341,11 +342,22 @@ fn commit_group(
     group: &[&Write],
     disk: &Disk,
 ) -> Vec<WriteResult> {
-    let committed = try_commit(conn, statements, group);
-    match committed {
-        Ok(_) => statements.changes.on_committed(),
-        Err(_) => statements.changes.on_rolled_back(),
+    if let Err(error) = disk.flushes.check() {
+        return vec![Err(error); group.len()];
     }
+
+    let committed = try_commit(conn, statements, group, &disk.flushes);
+    match &committed {
+        Ok(_) => statements.changes.on_committed(),
+        Err(CommitError::BeforeCommit(error) | CommitError::AtCommit(error)) => {
+            statements.changes.on_rolled_back();
+            disk.flushes.observe_sqlite(error);
+        }
+    }
+    if let Some(failure) = disk.flushes.failure() {
+        return vec![Err(StoreError::MaybeApplied(failure.to_owned())); group.len()];
+    }
+
     match committed {
         Ok(results) => results,
         Err(CommitError::AtCommit(error)) => {
@@ -381,6 +393,7 @@ fn try_commit(
     conn: &Connection,
     statements: &mut WriterStatements<'_>,
     group: &[&Write],
+    flushes: &Flushes,
 ) -> Result<Vec<WriteResult>, CommitError> {
     let _rollback = RollbackUnlessCommitted(conn);
     statements.begin.execute([]).map_err(CommitError::BeforeCommit)?;
@@ -390,6 +403,11 @@ fn try_commit(
         .map(|write| statements.apply(write))
         .collect::<Result<_, _>>()
         .map_err(CommitError::BeforeCommit)?;
+    // If a checkpoint's flush has failed meanwhile, the transaction may have read outdated pages.
+    if flushes.failure().is_some() {
+        let error = rusqlite::Error::SqliteFailure(ffi::Error::new(ffi::SQLITE_IOERR_FSYNC), None);
+        return Err(CommitError::BeforeCommit(error));
+    }
     statements.commit.execute([]).map_err(|error| {
         if is_incomplete_write(&error) {
             CommitError::BeforeCommit(error)
