@@ -131,7 +131,7 @@ impl<'a> CallApplier<'a> {
             let has_opt_out = call.consents.iter().any(|record| record.state.is_opt_out());
             match record_consents(self.core, &customer, call.consents.clone(), Priority::Event).await {
                 Ok(recorded) => {
-                    self.response.superseded |= recorded.is_superseded && has_opt_out && !self.is_page
+                    self.response.superseded |= recorded.is_superseded && has_opt_out && !self.is_page;
                 }
                 Err(problem) => self.reject(call, &into_rejection(problem)?),
             }
