@@ -3,7 +3,7 @@
 //! The caller must keep both stores offline. Data is written under fence 0, so that the target's first owner can take it over.
 //! Every step is idempotent: identical data in the target is skipped, and different data is an error.
 
-use crate::key_value::{Change, all_keys, update};
+use crate::key_value::{Change, VERSION_KEY, all_keys, update};
 use crate::{
     CustomerKey, Fence, Page, QuotaLease, RowRange, Save, Store, StoreError, StoredCustomer,
     StoredDictionary, TimerRow, Ttl,
@@ -47,7 +47,8 @@ pub trait CustomerDecoder {
     fn due(&self, id: &Arc<str>, snapshot: &[u8]) -> Result<Option<TimerRow>, StoreError>;
 }
 
-/// Copies `from` into `to`, calling `on_progress` after each batch. Skips records that have expired by `now_ms`.
+/// Copies `from` into `to`, calling `on_progress` after each batch. Skips records that have expired by `now_ms`, and the
+/// [`VERSION_KEY`] record, which the caller sets.
 ///
 /// Timers are rebuilt from the snapshots by `decoder`, because the two stores may be sharded differently.
 ///
@@ -185,6 +186,9 @@ async fn copy_dictionary(from: &dyn Store, to: &dyn Store) -> Result<(), StoreEr
 /// Runs before any customer is copied, so that sending pauses already apply in the target.
 async fn copy_records(from: &dyn Store, to: &dyn Store, now_ms: i64) -> Result<(), StoreError> {
     for key in &all_keys(from, "").await? {
+        if key == VERSION_KEY {
+            continue;
+        }
         let Some(record) = from.record(key).await?.filter(|record| !record.is_expired(now_ms)) else {
             continue;
         };
