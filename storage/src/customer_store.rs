@@ -7,7 +7,7 @@
 //! blindly under a timestamp derived from the fence, so a stale write succeeds but is never visible, and those errors are
 //! best-effort. Callers must therefore check their lease between loading and saving, and between saving and replying.
 //!
-//! In such a store, a loaded state is not *final* while a former owner's write, or one with an unknown outcome, may still arrive
+//! A loaded state is not *final* while a former owner's write, or one with an unknown outcome, may still arrive
 //! and replace it. The caller saves or [finalises](CustomerStore::finalize_state) such a state before it exposes it.
 
 use crate::{FactRow, Store, StoreError};
@@ -40,8 +40,9 @@ pub struct StoredCustomer {
     pub revision: u64,
     /// The encoded customer.
     pub snapshot: Arc<[u8]>,
-    /// Which write of its epoch a last-write-wins store has loaded. A write that builds on it supersedes all others in flight, at
-    /// the cost of a full snapshot. An owner who knows that the state is final clears this.
+    /// Set by a store that cannot tell whether the state is final: in a last-write-wins store, to the position of the loaded write in
+    /// its epoch. A save that builds on it then supersedes all writes in flight, at the cost of a full snapshot. An owner who knows
+    /// that the state is final clears this.
     pub sequence: Option<u32>,
 }
 
@@ -194,7 +195,7 @@ pub trait CustomerStore: Send + Sync {
     async fn save(&self, save: Save) -> Result<(), StoreError>;
 
     /// Rewrites the state that the owner has just loaded (`None`: absent), so that no earlier write can change it. A save has the same
-    /// effect. A no-op in compare-and-set stores, whose loads are final.
+    /// effect. A compare-and-set store writes nothing: it waits for a commit in progress, and compares.
     ///
     /// Errors: as [`save`](Self::save).
     async fn finalize_state(

@@ -1,7 +1,7 @@
 //! Implements the store contracts by queueing each call for `writer` or `readers`.
 
 use super::Embedded;
-use super::queue::{CallPriority, PutError};
+use super::queue::{CallPriority, PutError, Queue};
 use super::readers::Reader;
 use super::schema::{slots, to_store_error};
 use super::writer::{QueuedWrite, Write, WriteOutcome};
@@ -31,6 +31,14 @@ impl Embedded {
         reply_rx.await.unwrap_or_else(|_| Err(StoreError::MaybeApplied("the writer has ended".into())))
     }
 
+    /// A customer's write. If the caller stops waiting, the customer's state is not final until the commit in progress has ended.
+    async fn write_customer(&self, hash: u64, write: Write) -> Result<WriteOutcome, StoreError> {
+        let mut guard = GiveUpOnDrop { queue: &self.writes, hash: Some(hash) };
+        let result = self.write(write).await;
+        guard.hash = None;
+        result
+    }
+
     async fn read<T: Send + 'static>(
         &self,
         read: impl FnOnce(&mut Reader<'_>) -> rusqlite::Result<T> + Send + 'static,
@@ -53,7 +61,23 @@ impl Embedded {
         self.reads
             .put(Box::new(call), priority)
             .map_err(|error| queue_error(&error, self.reads.waiting_max()))?;
-        reply_rx.await.unwrap_or_else(|_| Err(StoreError::Unavailable("a reader has ended".into())))
+        let result = reply_rx.await;
+        // After a failed flush, a read may return outdated pages.
+        self.disk.flushes.check()?;
+        result.unwrap_or_else(|_| Err(StoreError::Unavailable("a reader has ended".into())))
+    }
+}
+
+struct GiveUpOnDrop<'a> {
+    queue: &'a Queue<QueuedWrite>,
+    hash: Option<u64>,
+}
+
+impl Drop for GiveUpOnDrop<'_> {
+    fn drop(&mut self) {
+        if let Some(hash) = self.hash {
+            self.queue.mark_given_up(hash);
+        }
     }
 }
 
@@ -82,12 +106,40 @@ impl CustomerStore for Embedded {
     }
 
     async fn load(&self, customer: &CustomerKey) -> Result<Option<StoredCustomer>, StoreError> {
+        let sequence = self.writes.is_given_up(customer.hash).then_some(0);
         let customer = customer.clone();
-        self.read(move |reader| reader.load(&customer)).await
+        let stored = self.read(move |reader| reader.load(&customer)).await?;
+        Ok(stored.map(|stored| StoredCustomer { sequence, ..stored }))
+    }
+
+    /// Only a write that was given up during its commit can still change the state. Waits for that commit.
+    async fn finalize_state(
+        &self,
+        customer: &CustomerKey,
+        _: Fence,
+        stored: Option<&StoredCustomer>,
+    ) -> Result<(), StoreError> {
+        if stored.is_some_and(|stored| stored.sequence.is_none()) {
+            return Ok(());
+        }
+
+        // Any reply from the writer, even an error, means that its earlier commit has ended.
+        if self.writes.is_given_up(customer.hash)
+            && let Err(busy @ StoreError::Busy { .. }) = self.write(Write::Probe).await
+        {
+            return Err(busy);
+        }
+
+        let latest = self.load(customer).await?;
+        if latest.as_ref() == stored {
+            return Ok(());
+        }
+        let revision = |stored: Option<&StoredCustomer>| stored.map_or(0, |stored| stored.revision);
+        Err(StoreError::Conflict { stored: revision(latest.as_ref()), expected: revision(stored) })
     }
 
     async fn save(&self, save: Save) -> Result<(), StoreError> {
-        self.write(Write::Save(save)).await.map(drop)
+        self.write_customer(save.customer.hash, Write::Save(save)).await.map(drop)
     }
 
     async fn restore(&self, save: Save) -> Result<(), StoreError> {
@@ -101,7 +153,7 @@ impl CustomerStore for Embedded {
         revision: u64,
     ) -> Result<Erasure, StoreError> {
         let customer = customer.clone();
-        match self.write(Write::Erase { customer, fence, revision }).await? {
+        match self.write_customer(customer.hash, Write::Erase { customer, fence, revision }).await? {
             WriteOutcome::Erased(erasure) => Ok(erasure),
             _ => Ok(Erasure::default()),
         }

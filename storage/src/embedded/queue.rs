@@ -6,7 +6,7 @@
 //! Interactive calls come first. Bulk calls are not starved: they run in small batches beside them, and in large ones otherwise.
 
 use parking_lot::{Condvar, Mutex, MutexGuard};
-use std::collections::VecDeque;
+use std::collections::{HashSet, VecDeque};
 use std::time::Duration;
 
 #[derive(Debug, PartialEq, Eq)]
@@ -47,6 +47,8 @@ struct QueueState<T> {
     blocked_consumers: usize,
     /// The queue length that the consumer is waiting for in [`Queue::wait_for_len`].
     target_len: Option<usize>,
+    /// The keys of the items whose callers have stopped waiting since the last group was taken.
+    given_up: HashSet<u64>,
 }
 
 impl<T> QueueState<T> {
@@ -78,6 +80,7 @@ impl<T> Queue<T> {
             closed: false,
             blocked_consumers: 0,
             target_len: None,
+            given_up: HashSet::new(),
         });
         Queue { state, not_empty: Condvar::new(), waiting_max }
     }
@@ -119,8 +122,19 @@ impl<T> Queue<T> {
             self.not_empty.wait(&mut state);
             state.blocked_consumers -= 1;
         }
+        state.given_up.clear();
         let group = state.take_group(group_max);
         Some((group, state.len()))
+    }
+
+    pub(super) fn mark_given_up(&self, key: u64) {
+        self.state().given_up.insert(key);
+    }
+
+    /// Whether the consumer may still be working on an item with this key that nobody waits for. Requires a single consumer, which skips
+    /// such items when it takes them.
+    pub(super) fn is_given_up(&self, key: u64) -> bool {
+        self.state().given_up.contains(&key)
     }
 
     pub(super) fn len(&self) -> usize {

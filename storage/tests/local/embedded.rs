@@ -567,3 +567,30 @@ async fn inputs_leave_the_file_when_they_expire_and_with_their_customer() {
     let store = Embedded::open(dir.path(), EmbeddedOptions::default()).unwrap();
     assert_eq!(&*store.decision(&customer(1), "d1").await.unwrap().unwrap().body, b"a\0");
 }
+
+#[tokio::test]
+async fn a_state_is_not_final_while_a_save_that_was_given_up_is_being_committed() {
+    let dir = tempfile::tempdir().unwrap();
+    let store = Embedded::open(dir.path(), EmbeddedOptions::default()).unwrap();
+    let key = customer(1);
+    let pause = Duration::from_millis(200);
+    // Stalls a commit, as a slow disk would.
+    let other = rusqlite::Connection::open(dir.path().join("store.db")).unwrap();
+    other.busy_timeout(Duration::from_secs(10)).unwrap();
+
+    for _ in 0..2 {
+        other.execute_batch("begin immediate").unwrap();
+        let revision = store.load(&key).await.unwrap().map_or(0, |stored| stored.revision);
+        tokio::time::timeout(pause, store.save(save(&key, 1, revision + 1))).await.unwrap_err();
+        let loaded = store.load(&key).await.unwrap();
+
+        let resume = async {
+            tokio::time::sleep(pause).await;
+            other.execute_batch("rollback").unwrap();
+        };
+        let (finalized, ()) = tokio::join!(store.finalize_state(&key, Fence(1), loaded.as_ref()), resume);
+
+        store.check_writes().await.unwrap();
+        assert_eq!(finalized.is_ok(), store.load(&key).await.unwrap() == loaded, "{finalized:?}");
+    }
+}
