@@ -123,6 +123,7 @@ mod totals;
 mod totals_shards;
 mod leases;
 mod turns;
+mod commits;
 mod journeys;
 mod journeys_keep_up;
 mod journey_limits;
