@@ -4,6 +4,7 @@ mod proxy;
 pub mod server;
 mod refusals;
 mod own_server;
+mod late_writes;
 mod copies;
 mod check;
 mod replicas;

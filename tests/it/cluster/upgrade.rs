@@ -362,7 +362,7 @@ impl Drill {
         let keyspace = keyspace.into();
         let options = ScyllaOptions { hosts, keyspace, request_timeout_ms: 15_000, ..Default::default() };
         let key = CustomerKey { hash: CustomerId::new(customer).unwrap().hash64(), id: customer.into() };
-        let load = Box::pin(async { Scylla::connect(options).await?.load_read_only(&key).await });
+        let load = Box::pin(async { Scylla::connect(options).await?.load(&key).await });
         let stored = node_runtime::store::offline::block_on(load).unwrap().unwrap().expect("a customer");
         Snapshot::check(stored.snapshot).map(drop).map_err(|error| error.to_string())
     }

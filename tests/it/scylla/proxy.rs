@@ -1,10 +1,20 @@
-//! A proxy between a node and its server that can be cut, restored and slowed.
+//! A proxy between a node and its server that can be cut, restored and slowed, and can hold single requests back.
 
 use std::io::{Read, Write};
 use std::net::{Shutdown, TcpListener, TcpStream};
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use std::sync::{Arc, Mutex};
+use std::sync::{Arc, Mutex, mpsc};
 use std::time::Duration;
+
+/// A frame's header in version 4 of the protocol: version, flags, stream (2 bytes), opcode, length (4 bytes).
+const HEADER_BYTES: usize = 9;
+const OPCODE_AT: usize = 4;
+const STARTUP: u8 = 0x01;
+const READY: u8 = 0x02;
+const OPTIONS: u8 = 0x05;
+const RESULT: u8 = 0x08;
+
+type FramePredicate = Box<dyn Fn(&[u8]) -> bool + Send>;
 
 /// The proxy. Its threads end with the test process.
 pub struct CqlProxy {
@@ -17,6 +27,33 @@ struct ProxyState {
     is_cut: AtomicBool,
     delay_ms: AtomicU64,
     ends: Mutex<Vec<TcpStream>>,
+    holds: Mutex<Vec<(FramePredicate, mpsc::Sender<HeldRequest>)>>,
+}
+
+/// A request that has not reached the server yet.
+pub struct HeldRequest(Vec<u8>);
+
+impl HeldRequest {
+    /// Sends it, and waits until the server has applied it.
+    pub fn deliver(self, server: &str) {
+        let mut connection = TcpStream::connect(server).unwrap();
+        connection.set_read_timeout(Some(Duration::from_secs(60))).unwrap();
+
+        let options = b"\0\x01\0\x0bCQL_VERSION\0\x053.0.0";
+        let startup = [&[4, 0, 0, 0, STARTUP, 0, 0, 0, options.len() as u8], &options[..]].concat();
+        for (request, expected) in [(startup, READY), (self.0, RESULT)] {
+            connection.write_all(&request).unwrap();
+            let mut header = [0; HEADER_BYTES];
+            connection.read_exact(&mut header).unwrap();
+            let mut body = vec![0; body_bytes(&header)];
+            connection.read_exact(&mut body).unwrap();
+            assert_eq!(header[OPCODE_AT], expected, "{}", String::from_utf8_lossy(&body));
+        }
+    }
+}
+
+fn body_bytes(header: &[u8]) -> usize {
+    u32::from_be_bytes(header[OPCODE_AT + 1..HEADER_BYTES].try_into().unwrap()) as usize
 }
 
 impl CqlProxy {
@@ -52,6 +89,14 @@ impl CqlProxy {
         self.state.is_cut.store(false, Ordering::Release);
     }
 
+    /// Holds back the next request whose frame matches. Its sender gets a meaningless response at once, which leaves the outcome as
+    /// unknown as a timeout does.
+    pub fn hold_next(&self, matches: impl Fn(&[u8]) -> bool + Send + 'static) -> mpsc::Receiver<HeldRequest> {
+        let (sender, receiver) = mpsc::channel();
+        self.state.holds.lock().unwrap().push((Box::new(matches), sender));
+        receiver
+    }
+
     /// Everything takes this much longer, each way.
     pub fn slow(&self, delay_ms: u64) {
         self.state.delay_ms.store(delay_ms, Ordering::Release);
@@ -65,16 +110,23 @@ impl ProxyState {
         if self.is_cut.load(Ordering::Acquire) {
             return;
         }
-        for (from, to) in [(client, upstream), (upstream, client)] {
+        for (from, to, is_request) in [(client, upstream, true), (upstream, client, false)] {
             let mut from = from.try_clone().unwrap();
             let mut to = to.try_clone().unwrap();
             ends.push(from.try_clone().unwrap());
             let state = Arc::clone(self);
             std::thread::spawn(move || {
                 let mut bytes = vec![0; 64 << 10];
+                let mut unsent = Vec::new();
                 while let Ok(count @ 1..) = from.read(&mut bytes) {
                     std::thread::sleep(Duration::from_millis(state.delay_ms.load(Ordering::Acquire)));
-                    if to.write_all(&bytes[..count]).is_err() {
+                    unsent.extend(&bytes[..count]);
+                    let ready = if is_request {
+                        state.take_requests(&mut unsent)
+                    } else {
+                        std::mem::take(&mut unsent)
+                    };
+                    if to.write_all(&ready).is_err() {
                         break;
                     }
                 }
@@ -82,5 +134,22 @@ impl ProxyState {
                 let _ = to.shutdown(Shutdown::Both);
             });
         }
+    }
+
+    /// Removes the complete frames from `received`, and returns what is to be sent for them.
+    fn take_requests(&self, received: &mut Vec<u8>) -> Vec<u8> {
+        let mut ready = Vec::new();
+        while received.len() >= HEADER_BYTES && received.len() >= HEADER_BYTES + body_bytes(received) {
+            let frame: Vec<u8> = received.drain(..HEADER_BYTES + body_bytes(received)).collect();
+            let mut holds = self.holds.lock().unwrap();
+            let Some(ix) = holds.iter().position(|(matches, _)| matches(&frame)) else {
+                ready.extend(frame);
+                continue;
+            };
+
+            ready.extend([frame[0], 0, frame[2], frame[3], OPTIONS, 0, 0, 0, 0]);
+            drop(holds.swap_remove(ix).1.send(HeldRequest(frame)));
+        }
+        ready
     }
 }
