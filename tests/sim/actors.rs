@@ -3,11 +3,13 @@
 //! `actors` runs as in a node, but on one thread in paused time, waiting only for the store ([`crate::store`]) or a timer. This
 //! module translates callers' operations into calls, and replies into outcomes.
 
-use crate::callers::{Call, Observation};
-use crate::scenario::Defects;
-use crate::store::{Client, Key, Op};
-use actors::serving::call::{CallPriority, CustomerCall};
+use crate::callers::{Call, Key, Observation, Op};
+use crate::scenario::{Defects, Scenario};
+use crate::stock::{self, Quotas};
+use crate::store::Client;
+use actors::serving::call::{CallPriority, CallResponse, CustomerCall};
 use actors::serving::error::TurnError;
+use actors::serving::identity::{EntryRequest, EntryRouter};
 use actors::serving::options::{Clock, MessageSink, RegionOptions, Uptime};
 use actors::serving::region::Region;
 use cluster::handle::{DriverQueue, ResultCallback, Shared};
@@ -16,29 +18,60 @@ use cluster::{Epoch, Handle, Lease, OperatorRequest, Refusal, ShardId, View};
 use compiler::compile::compile;
 use engine::command::event::Event;
 use engine::command::export::{Export, ExportPayload};
+use engine::command::respond::Response;
 use engine::command::{Command, Reply};
 use engine::customer::Customer;
+use engine::customer::dedupe::RecentIds;
 use learning::active::{ActivePlaybook, PlaybookState};
 use playbook::base::customer_id::CustomerId;
 use playbook::base::decision_request::{DecisionRequest, Delivery, Direction};
+use playbook::base::response::ResponseKind;
 use playbook::base::value::Value;
 use playbook::{Dictionary, Playbook, Timestamp};
 use std::collections::BTreeMap;
 use std::sync::{Arc, LazyLock, Mutex};
 use std::time::Duration;
 use storage::Store;
+use tokio::task::JoinHandle;
 use tokio::time::Instant;
 
 /// Contacts with a customer in a month, by the playbook.
 pub const CONTACTS_MAX: usize = 3;
-/// How long a call may take, as its caller waits no longer.
-const PATIENCE: Duration = Duration::from_millis(700);
+/// A call's deadline is this much later than the timeout of a store request.
+const DEADLINE_MARGIN_MS: u64 = 200;
 
-static PLAYBOOK: LazyLock<Arc<Playbook>> = LazyLock::new(|| {
-    let text = include_str!("playbook.yaml").to_owned();
+static PLAYBOOK: LazyLock<Arc<Playbook>> = LazyLock::new(|| compile_with(""));
+
+fn compile_with(cap: &str) -> Arc<Playbook> {
+    let text = include_str!("playbook.yaml").replace("caps:\n", &format!("caps:\n{cap}"));
     let compiled = compile(&[("playbook.yaml".to_owned(), text)], &Dictionary::default());
     Arc::new(compiled.unwrap_or_else(|diagnostics| panic!("{diagnostics:?}")).playbook)
-});
+}
+
+/// What all processes of a run share.
+pub struct Setup {
+    pub defects: Defects,
+    pub quotas: Arc<Quotas>,
+    playbook: Arc<Playbook>,
+    deadline: Duration,
+}
+
+impl Setup {
+    pub fn new(scenario: &Scenario, defects: Defects) -> Setup {
+        let quotas = Arc::new(Quotas::default());
+        let mut playbook = Arc::clone(&PLAYBOOK);
+        if let Some(units) = scenario.stock {
+            let limit = stock::LIMIT;
+            playbook = compile_with(&format!(
+                "  - {{id: stock, match: \"true\", subject: offer_total, limit: {limit}}}\n"
+            ));
+            quotas.add(stock::NAME, (limit - units) as i64);
+        }
+
+        let deadline = Duration::from_millis(scenario.store_timeout_ms + DEADLINE_MARGIN_MS);
+        Setup { defects, quotas, playbook, deadline }
+    }
+}
 
 /// The result of a call, as a process reports it.
 pub enum CallOutcome {
@@ -61,6 +94,31 @@ pub struct Actors {
     released: Released,
     /// Where replies need a look at the lease that messages go without.
     last_look: Option<(Arc<Lease>, Uptime)>,
+    deadline: Duration,
+    timers: Option<JoinHandle<()>>,
+}
+
+impl Drop for Actors {
+    fn drop(&mut self) {
+        self.timers.iter().for_each(JoinHandle::abort);
+    }
+}
+
+/// Runs a timer's turn on this node. No customer of the simulation is an alias of another.
+struct TimerRouter<'a> {
+    region: &'a Region,
+    deadline: Instant,
+    priority: CallPriority,
+}
+
+impl EntryRouter for TimerRouter<'_> {
+    type Error = TurnError;
+
+    async fn run_turn(&self, request: EntryRequest) -> Result<CallResponse, TurnError> {
+        let EntryRequest { customer, via, command } = request;
+        let TimerRouter { region, deadline, priority } = *self;
+        region.call(CustomerCall { customer, via, traceparent: None, command, deadline, priority }).await
+    }
 }
 
 /// Messages that have left, each by its customer and its contact.
@@ -88,7 +146,8 @@ impl DriverQueue for Confirmations {
 
 impl Actors {
     /// Must be called on a thread with an actix system. `keeps` says whether customers stay in memory after their turns.
-    pub fn start(view: View, lease: Arc<Lease>, defects: Defects, clocks: Clocks, keeps: Keeps) -> Actors {
+    pub fn start(view: View, lease: Arc<Lease>, setup: &Setup, clocks: Clocks, keeps: Keeps) -> Actors {
+        let defects = setup.defects;
         let last_look =
             defects.no_lease_check_of_messages.then(|| (Arc::clone(&lease), clocks.uptime.clone()));
         // Without a look at the lease is: with one that never ends.
@@ -98,9 +157,9 @@ impl Actors {
         let intake = Box::new(Confirmations(Arc::clone(&released)));
         let handle = Handle::from_parts(view, lease, Policy::default(), Some(intake));
         let wall = Arc::clone(&clocks.wall);
-        let store = Arc::new(Client::new(defects, move || wall().ms() as u64));
-        let playbook = crate::stock::playbook().unwrap_or_else(|| Arc::clone(&PLAYBOOK));
-        let active = ActivePlaybook::new(PlaybookState::new(playbook, Timestamp::from_ms(0)));
+        let store = Arc::new(Client::new(defects, Arc::clone(&setup.quotas), move || wall().ms() as u64));
+        let active =
+            ActivePlaybook::new(PlaybookState::new(Arc::clone(&setup.playbook), Timestamp::from_ms(0)));
         let sent = Sent::default();
         let leaving = Arc::clone(&sent);
         let way_out = MessageSink::new(move |dispatch, _| {
@@ -126,7 +185,21 @@ impl Actors {
             sent,
             released,
             last_look,
+            deadline: setup.deadline,
+            timers: None,
         }
+    }
+
+    /// Reads and fires timers for as long as the process lives.
+    pub fn start_timers(&mut self) {
+        let region = Arc::clone(&self.region);
+        let timeout = self.deadline;
+        self.timers = Some(tokio::task::spawn_local(async move {
+            let region = &*region;
+            region
+                .run_timers(|priority| TimerRouter { region, deadline: Instant::now() + timeout, priority })
+                .await;
+        }));
     }
 
     /// The process's view changed.
@@ -140,15 +213,16 @@ impl Actors {
         let outcomes = Arc::clone(&self.outcomes);
         let last_look = self.last_look.clone();
         let handle = self.handle.clone();
+        let deadline = Instant::now() + self.deadline;
         tokio::task::spawn_local(async move {
             // As `Handle::is_leased_owner` has it: the lease first.
-            let may_speak = |answer: &actors::serving::call::CallResponse| {
+            let may_speak = |answer: &CallResponse| {
                 last_look.as_ref().is_none_or(|(lease, uptime)| {
                     let epoch = Some(Epoch(answer.epoch));
                     lease.is_valid_at(uptime.ms()) && handle.owned_epoch(ShardId(answer.shard)) == epoch
                 })
             };
-            let answer = serve(&region, &call, routed, may_speak).await;
+            let answer = serve(&region, &call, routed, deadline, may_speak).await;
             outcomes.lock().unwrap().push(match answer {
                 Ok(seen) => CallOutcome::Done(call, seen),
                 Err(TurnError::NotOwner { .. }) => CallOutcome::NotOurs(call),
@@ -192,9 +266,9 @@ async fn serve(
     region: &Region,
     call: &Call,
     routed: Epoch,
-    may_speak: impl Fn(&actors::serving::call::CallResponse) -> bool,
+    deadline: Instant,
+    may_speak: impl Fn(&CallResponse) -> bool,
 ) -> Result<Observation, TurnError> {
-    let deadline = Instant::now() + PATIENCE;
     let turn = |command: Command| {
         let call = CustomerCall {
             customer: id(call.key),
@@ -214,9 +288,16 @@ async fn serve(
             }
         }
     };
-    if let Some(op) = call.op {
-        turn(Command::Events(vec![event(op)])).await?;
+
+    if let Some(contact_id) = &call.failure {
+        let receipt = Response::to_contact(contact_id, ResponseKind::Failed, Timestamp::from_ms(0));
+        let response_id = Some(format!("failed {contact_id}"));
+        turn(Command::Respond(Response { at: None, response_id, ..receipt })).await?;
     }
+    if let Some(op) = call.op {
+        turn(Command::Events(vec![event(call.key, op)])).await?;
+    }
+
     let mut contact = None;
     let mut arm = None;
     if let Some(request) = &call.contact {
@@ -245,13 +326,15 @@ fn observe(export: &Export, contact: Option<String>, arm: Option<String>) -> Obs
         _ => 0,
     };
     let contacts = export.view.contacts.iter().map(|contact| contact.contact_id.clone()).collect();
-    Observation { list: applied_events(export), count, contacts, contact, arm }
+    let failed = export.view.contacts.iter().filter(|contact| contact.state == "failed");
+    let failed = failed.map(|contact| contact.contact_id.clone()).collect();
+    let ExportPayload::Local(state) = &export.state else { panic!("the export was made in this process") };
+    Observation { list: applied_events(&state.recent), count, contacts, failed, contact, arm }
 }
 
 /// The events applied to a customer, in order and in stored form.
-fn applied_events(export: &Export) -> Vec<Op> {
-    let ExportPayload::Local(state) = &export.state else { return Vec::new() };
-    let recent = serde_json::to_value(&state.recent).expect("it is written for exports");
+pub fn applied_events(recent: &RecentIds) -> Vec<Op> {
+    let recent = serde_json::to_value(recent).expect("it is written for exports");
     let hash = |pair: &serde_json::Value| {
         u64::from_str_radix(pair[1].as_str().expect("a hash"), 16).expect("in hexadecimal")
     };
@@ -271,16 +354,13 @@ pub fn remembered(number: u64) -> Op {
             units_left: &[],
             addresses: None,
         };
-        let outcome = customer.apply(&Command::Events(vec![event(number)]), turn);
+        let outcome = customer.apply(&Command::Events(vec![event(0, number)]), turn);
         assert!(outcome.changed, "it heard the event");
-        match customer.apply(&Command::Export, turn).reply {
-            Reply::Export(export) => applied_events(&export)[0],
-            other => panic!("{other:?}"),
-        }
+        applied_events(&customer.recent)[0]
     })
 }
 
-fn id(key: u64) -> CustomerId {
+pub fn id(key: u64) -> CustomerId {
     CustomerId::new(&format!("c{key}")).expect("an id")
 }
 
@@ -289,12 +369,12 @@ pub fn hash_of(key: u64) -> u64 {
     id(key).hash64()
 }
 
-fn event(number: u64) -> Event {
+fn event(key: Key, number: u64) -> Event {
     Event {
         id: format!("{number:x}").into(),
         source: "/sim".into(),
         kind: "sim.op".into(),
         at: None,
-        data: Value::Map(BTreeMap::new().into()),
+        data: Value::Map(BTreeMap::from([("home".into(), Value::Text(format!("h{key}")))]).into()),
     }
 }

@@ -1,11 +1,16 @@
-//! Simulated clients. Each runs operations sequentially, retries until acknowledged, and records the replies.
+//! Simulated clients. Each runs operations sequentially, and retries them with the same ids until they are acknowledged.
 
-use crate::store::{Key, Op};
+use crate::scenario::Scenario;
 use std::collections::BTreeSet;
 use tests::rng::Rng;
 
+/// A customer's number.
+pub type Key = u64;
+/// An event, as a customer remembers it.
+pub type Op = u64;
+
 /// What a caller sends to a node, and one node to another.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default)]
 pub struct Call {
     pub caller: usize,
     /// Distinguishes the attempts of one operation.
@@ -15,6 +20,8 @@ pub struct Call {
     pub op: Option<u64>,
     /// The request id under which a contact is wanted, if one is.
     pub contact: Option<String>,
+    /// A contact whose delivery has failed, which releases its units.
+    pub failure: Option<String>,
     /// Nodes that passed it on.
     pub hops: u8,
     /// The epoch by which it was passed on; 0: it was not.
@@ -29,6 +36,8 @@ pub struct Observation {
     /// How many it has counted.
     pub count: usize,
     pub contacts: BTreeSet<String>,
+    /// Those of the contacts that have failed.
+    pub failed: BTreeSet<String>,
     /// The contact that was promised.
     pub contact: Option<String>,
     /// The arm it was decided for.
@@ -53,6 +62,9 @@ pub struct Caller {
     done: u64,
     attempts: u64,
     key_count: u64,
+    contact_percent: u64,
+    failure_percent: u64,
+    pause_max_ms: u64,
     /// What it is about to do, with what was acknowledged when it began.
     pub doing: Option<PendingOperation>,
     /// Looks at each customer once, at the end, and then is done.
@@ -62,8 +74,9 @@ pub struct Caller {
 /// What was acknowledged of a customer when something began.
 #[derive(Clone, Debug, Default)]
 pub struct PriorKnowledge {
-    pub len: usize,
     pub contacts: BTreeSet<String>,
+    /// A contact that nobody has reported as failed.
+    pub open_contact: Option<String>,
 }
 
 /// Something a caller is doing.
@@ -75,14 +88,26 @@ pub struct PendingOperation {
 }
 
 impl Caller {
-    pub fn new(number: usize, seed: u64, key_count: u64) -> Caller {
+    pub fn new(number: usize, scenario: &Scenario) -> Caller {
+        let Scenario { seed, key_count, contact_percent, failure_percent, pause_max_ms, .. } = *scenario;
         let rng = Rng::from_seed(seed ^ (number as u64 + 1).wrapping_mul(0x9e37_79b9));
-        Caller { number, rng, done: 0, attempts: 0, key_count, doing: None, last_look: None }
+        Caller {
+            number,
+            rng,
+            done: 0,
+            attempts: 0,
+            key_count,
+            contact_percent,
+            failure_percent,
+            pause_max_ms,
+            doing: None,
+            last_look: None,
+        }
     }
 
-    /// From now on only looks at every customer once.
-    pub fn read_all_keys(&mut self) {
-        self.last_look = Some(0);
+    /// Begins no further operation, except that the first `reader_count` callers look at every customer once.
+    pub fn wind_down(&mut self, reader_count: usize) {
+        self.last_look = Some(if self.number < reader_count { 0 } else { self.key_count });
     }
 
     /// The next attempt: at what it is doing, or at something new. `None` when it has looked at everything.
@@ -114,15 +139,22 @@ impl Caller {
                 (self.rng.below(self.key_count), self.rng.percent(60).then_some(op))
             }
         };
-        let wants_contact = self.last_look.is_none() && self.rng.percent(15);
-        let contact = wants_contact.then(|| format!("r{}-{}", self.number, self.done));
-        let call = Call { caller: self.number, attempt: 0, key, op, contact, hops: 0, routed: 0 };
-        Some(PendingOperation { call, known: prior(key), attempts_left: ATTEMPTS_MAX })
+        let known = prior(key);
+        let mut call = Call { caller: self.number, key, op, ..Call::default() };
+
+        let may_write = self.last_look.is_none();
+        if may_write && self.rng.percent(self.contact_percent) {
+            call.contact = Some(format!("r{}-{}", self.number, self.done));
+        }
+        if may_write && self.rng.percent(self.failure_percent) {
+            call.failure.clone_from(&known.open_contact);
+        }
+        Some(PendingOperation { call, known, attempts_left: ATTEMPTS_MAX })
     }
 
     /// Pauses before the next thing, milliseconds.
     pub fn pause_ms(&mut self) -> u64 {
-        self.rng.below(120)
+        self.rng.below(self.pause_max_ms)
     }
 
     /// One of the nodes, whichever.

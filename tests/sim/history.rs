@@ -1,31 +1,35 @@
 //! Checks invariants against the history of replies.
 //!
-//! A customer's acknowledged event lists form a chain: every list acknowledged before a request is a prefix of that request's
-//! result. A promised contact is never lost, no cap is exceeded, and a customer's arm never changes.
+//! Each customer's events and reads must be [linearizable](crate::linearizability). A promised contact is never lost, no cap is
+//! exceeded, and a customer's arm never changes.
 
 use crate::actors::{CONTACTS_MAX, remembered};
-use crate::callers::{Call, Observation, PriorKnowledge};
-use crate::store::{Key, Op};
+use crate::callers::{Call, Key, Observation, Op, PriorKnowledge};
+use crate::linearizability::CustomerHistory;
 use cluster::{Epoch, ShardId};
 use std::collections::{BTreeMap, BTreeSet};
 
-/// Everything that was acknowledged.
+/// Everything that was requested and acknowledged.
 #[derive(Default)]
 pub struct History {
-    /// The longest list acknowledged of each customer.
-    acknowledged: BTreeMap<Key, Vec<Op>>,
+    /// Orders requests and replies.
+    now: u64,
+    /// When each caller began its current attempt.
+    attempts: BTreeMap<usize, u64>,
+    customers: BTreeMap<Key, CustomerHistory>,
     promised: BTreeMap<Key, BTreeSet<String>>,
+    /// Contacts that may no longer count against a cap.
+    reported_failed: BTreeSet<String>,
     arms: BTreeMap<Key, String>,
     owners: BTreeMap<(ShardId, Epoch), (usize, u64)>,
 }
 
 impl History {
-    /// How much of a customer has been acknowledged: what an answer asked for now has to show.
+    /// What an answer asked for now has to show.
     pub fn prior_knowledge(&self, key: Key) -> PriorKnowledge {
-        PriorKnowledge {
-            len: self.acknowledged.get(&key).map_or(0, Vec::len),
-            contacts: self.promised.get(&key).cloned().unwrap_or_default(),
-        }
+        let contacts = self.promised.get(&key).cloned().unwrap_or_default();
+        let open_contact = contacts.difference(&self.reported_failed).next().cloned();
+        PriorKnowledge { contacts, open_contact }
     }
 
     /// Contacts that were promised, or whose messages have left.
@@ -50,6 +54,15 @@ impl History {
         }
     }
 
+    pub fn record_attempt(&mut self, call: &Call) {
+        self.now += 1;
+        self.attempts.insert(call.caller, self.now);
+        self.reported_failed.extend(call.failure.clone());
+        if let Some(op) = call.op {
+            self.customers.entry(call.key).or_default().record_request(remembered(op), self.now);
+        }
+    }
+
     /// Records and checks the customer state returned to a caller.
     pub fn record_reply(
         &mut self,
@@ -60,32 +73,37 @@ impl History {
         let key = call.key;
         self.record_contacts(key, prior, &observation)?;
         self.record_arm(key, observation.arm)?;
-        let op = call.op.map(remembered);
+
         let list = observation.list;
-        if let Some(op) = op.filter(|op| !list.contains(op)) {
+        if let Some(op) = call.op.map(remembered).filter(|op| !list.contains(op)) {
             return Err(format!(
                 "I2: {op:x} was acknowledged to customer {key} without being there: {list:x?}"
+            ));
+        }
+        if let Some(contact) = call.failure.as_ref().filter(|contact| !observation.failed.contains(*contact))
+        {
+            return Err(format!(
+                "I2: the failure of {contact} was acknowledged to customer {key} without being there"
             ));
         }
         let distinct: BTreeSet<&Op> = list.iter().collect();
         if distinct.len() < list.len() || observation.count != list.len() {
             return Err(format!("I9: customer {key} has counted {} of {list:x?}", observation.count));
         }
-        let acknowledged = self.acknowledged.entry(key).or_default();
-        let common = acknowledged.iter().zip(&list).take_while(|(left, right)| left == right).count();
-        if common < prior.len {
-            return Err(format!(
-                "I2, I10: customer {key} shows {list:x?} to who asked after {:x?} were acknowledged",
-                &acknowledged[..prior.len]
-            ));
-        }
-        if common < acknowledged.len().min(list.len()) {
-            return Err(format!("I3: customer {key} shows {list:x?} and showed {acknowledged:x?}"));
-        }
-        if list.len() > acknowledged.len() {
-            *acknowledged = list;
-        }
+
+        self.now += 1;
+        self.customers.entry(key).or_default().record_read(&list, self.attempts[&call.caller], self.now);
         Ok(())
+    }
+
+    /// Checks a customer's whole history, given the events that are stored after every write has arrived.
+    pub fn check_events(&mut self, key: Key, stored: &[Op]) -> Result<(), String> {
+        let history = self.customers.entry(key).or_default();
+        history.record_read(stored, self.now + 1, self.now + 2);
+        if history.is_linearizable() {
+            return Ok(());
+        }
+        Err(format!("I2, I3, I10: the history of customer {key} is not linearizable: {history:x?}"))
     }
 
     fn record_contacts(
@@ -97,7 +115,7 @@ impl History {
         if let Some(lost) = prior.contacts.iter().find(|contact| !observation.contacts.contains(*contact)) {
             return Err(format!("I2: contact {lost} with customer {key} was promised and is gone"));
         }
-        if observation.contacts.len() > CONTACTS_MAX {
+        if observation.contacts.len() - observation.failed.len() > CONTACTS_MAX {
             return Err(format!("I4: customer {key} has {:?}", observation.contacts));
         }
         observation.contact.clone().map_or(Ok(()), |contact| self.record_sent(key, contact))
@@ -107,7 +125,7 @@ impl History {
     pub fn record_sent(&mut self, key: Key, contact: String) -> Result<(), String> {
         let promised = self.promised.entry(key).or_default();
         promised.insert(contact);
-        if promised.len() > CONTACTS_MAX {
+        if promised.difference(&self.reported_failed).count() > CONTACTS_MAX {
             Err(format!("I4: customer {key} was promised {promised:?}"))
         } else {
             Ok(())

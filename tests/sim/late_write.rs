@@ -4,10 +4,10 @@
 //! without the event, and issues another save, which is delayed. The second owner reads the event, and reports a retry as a
 //! duplicate. Then the delayed write arrives, with the first owner's highest timestamp.
 
-use crate::actors::{Actors, CallOutcome, Clocks, Keeps, remembered};
+use crate::actors::{Actors, CallOutcome, Clocks, Keeps, Setup, remembered};
 use crate::callers::{Call, Observation};
-use crate::scenario::Defects;
-use crate::store::{REPLICAS, Replica, StoreRequest};
+use crate::replica::{REPLICAS, Replica, StoreRequest};
+use crate::scenario::{Defects, Scenario};
 use crate::world::run_pending_tasks;
 use actors::serving::options::Uptime;
 use cluster::{Epoch, Lease, NodeId, Placement, ShardCount, View};
@@ -25,6 +25,8 @@ pub async fn survives(defects: Defects) -> bool {
     let mut replicas: [Replica; REPLICAS] = Default::default();
     let first = owner(1, defects);
     first.call(call(Some(TWICE)), Epoch(0));
+    // The load, and the journey's timer.
+    answer_one(&first, &mut replicas, &ALL).await;
     answer_one(&first, &mut replicas, &ALL).await;
     // The save reaches one replica and is not acknowledged.
     let (doubtful, write) = next_store_request(&first).await;
@@ -35,6 +37,7 @@ pub async fn survives(defects: Defects) -> bool {
 
     first.call(call(Some(BETWEEN)), Epoch(0));
     answer_one(&first, &mut replicas, &[1, 2]).await;
+    answer_one(&first, &mut replicas, &ALL).await;
     let (_, late) = next_store_request(&first).await;
 
     let second = owner(2, defects);
@@ -51,14 +54,14 @@ fn owner(epoch: u64, defects: Defects) -> Actors {
     Actors::start(
         View::standalone(node, placement),
         Arc::new(Lease::never_expiring()),
-        defects,
+        &Setup::new(&Scenario::calm(0), defects),
         clocks,
         Keeps::Nobody,
     )
 }
 
 fn call(op: Option<u64>) -> Call {
-    Call { caller: 0, attempt: 1, key: 0, op, contact: None, hops: 0, routed: 0 }
+    Call { op, ..Call::default() }
 }
 
 /// Asks an owner while every replica answers.
@@ -87,10 +90,10 @@ async fn answer_one(owner: &Actors, replicas: &mut [Replica; REPLICAS], by: &[us
     let (request, wish) = next_store_request(owner).await;
     for replica in by {
         match &wish {
-            StoreRequest::Read(key) => owner.store.on_read(request, replicas[*replica].read(*key)),
+            StoreRequest::Read(key) => owner.store.on_response(request, replicas[*replica].read(*key)),
             StoreRequest::Write(..) => {
                 apply_to(&mut replicas[*replica], &wish);
-                owner.store.on_written(request);
+                owner.store.on_response(request, Arc::default());
             }
         }
     }
@@ -98,7 +101,7 @@ async fn answer_one(owner: &Actors, replicas: &mut [Replica; REPLICAS], by: &[us
 
 fn apply_to(replica: &mut Replica, store_request: &StoreRequest) {
     match store_request {
-        StoreRequest::Write(key, cell) => replica.write(*key, cell.clone()),
+        StoreRequest::Write(key, write) => replica.write(*key, write),
         StoreRequest::Read(_) => panic!("it reads"),
     }
 }

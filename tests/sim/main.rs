@@ -2,17 +2,18 @@
 //! store.
 //!
 //! It runs `cluster::driver` (Raft and its log, leases, planner, handovers) and `actors::serving::region` (shards, turns,
-//! customers, decisions). It models processes, call forwarding, three last-write-wins replicas, and clients that record their
+//! customers, decisions, timers, quotas). It models processes, call forwarding, three last-write-wins replicas, and clients that record their
 //! replies. All parameters derive from a seed; a failure prints how to reproduce it.
 //!
 //! Checked throughout: one owner per shard and epoch (I1), no acknowledged write is lost (I2), a customer's turns are serial
 //! (I3), no cap is exceeded (I4), an arm never changes (I8), ids are idempotent (I9), a reply reflects all earlier acknowledged
-//! writes (I10), and every sent message is recorded. After all faults heal, everything must be served again.
+//! writes (I10), and every sent message is recorded. After all faults heal, everything must be served again, every timer
+//! must fire (I14), and the visible rows must be those of the committed turns.
 //!
 //! The fact log has its own simulation (`fact_log`).
 //!
-//! Not covered: consents, refusals and the top recommendation (I5 to I7), which are tested within a turn; timers; evidence; and
-//! how `storage::scylla` writes a customer ([ADR 21](../../docs/adr/0021-the-simulator-runs-the-real-actors.md)).
+//! Not covered: consents, refusals and the top recommendation (I5 to I7), which are tested within a turn; evidence; the router; and
+//! how `storage::scylla` encodes a customer ([ADR 21](../../docs/adr/0021-the-simulator-runs-the-real-actors.md)).
 
 #![allow(clippy::unwrap_used, reason = "a test may stop at what it did not expect")]
 
@@ -21,10 +22,12 @@ mod world;
 mod node;
 mod disk;
 mod actors;
+mod replica;
 mod store;
 mod callers;
 mod stock;
 mod history;
+mod linearizability;
 mod late_write;
 mod fact_log;
 
@@ -36,6 +39,8 @@ use world::{Death, Report, drain, failover, in_paused_time, run};
 const FIXED: std::ops::Range<u64> = 0..24;
 /// Seeds that are run over replicas that seldom agree.
 const STRAGGLING_COUNT: u64 = 6;
+/// Seeds that are run with slow writes.
+const SLOW_WRITES_COUNT: u64 = 16;
 /// Random seeds per run.
 const FRESH_COUNT: u64 = 3;
 /// Deaths whose consequences are timed, half of them of leaders.
@@ -51,12 +56,15 @@ const NARROW: std::ops::Range<u64> = 200..320;
 const STRAGGLING: &str = "RAPPORT_SIM_STRAGGLING";
 /// Set: a seed names a run with zones and automatic rejoining.
 const REJOINING: &str = "RAPPORT_SIM_REJOINING";
+/// Set: a seed names a run with slow writes.
+const SLOW_WRITES: &str = "RAPPORT_SIM_SLOW_WRITES";
 
 /// The run that a seed names under these variables.
 fn requested_scenario(seed: u64) -> Scenario {
-    match [STRAGGLING, REJOINING].map(|name| std::env::var_os(name).is_some()) {
-        [true, _] => Scenario::with_stragglers(seed),
-        [_, true] => Scenario::with_rejoins(seed),
+    match [STRAGGLING, REJOINING, SLOW_WRITES].map(|name| std::env::var_os(name).is_some()) {
+        [true, _, _] => Scenario::with_stragglers(seed),
+        [_, true, _] => Scenario::with_rejoins(seed),
+        [_, _, true] => Scenario::with_slow_writes(seed),
         _ => Scenario::from_seed(seed),
     }
 }
@@ -103,6 +111,16 @@ fn nothing_acknowledged_is_lost_whatever_fails() {
 #[test]
 fn nothing_acknowledged_is_lost_over_replicas_that_seldom_agree() {
     (0..STRAGGLING_COUNT).for_each(|seed| drop(check_straggling(seed)));
+}
+
+#[test]
+fn nothing_acknowledged_is_lost_when_writes_arrive_late() {
+    let mut sum = Report::default();
+    for seed in 0..SLOW_WRITES_COUNT {
+        sum.add(&repeatable(&Scenario::with_slow_writes(seed), &format!("{SLOW_WRITES}=1 ")));
+    }
+    println!("{sum:?}");
+    assert!(sum.superseded > 200 && sum.released > 100 && sum.lost >= 8, "{sum:?}");
 }
 
 #[test]
@@ -204,14 +222,47 @@ fn a_node_of_many_shards_is_drained_in_seconds_and_few_steps() {
 
 /// Each rule of fencing, left out: the simulator has to notice.
 fn assert_detected(defects: Defects, seeds: std::ops::Range<u64>, scenario: fn(u64) -> Scenario) {
+    assert_detected_as("", defects, seeds, scenario);
+}
+
+/// Likewise, by a violation whose message contains `symptom`.
+fn assert_detected_as(
+    symptom: &str,
+    defects: Defects,
+    seeds: std::ops::Range<u64>,
+    scenario: fn(u64) -> Scenario,
+) {
     let seeds = requested_seeds().unwrap_or(seeds);
     for seed in seeds.clone() {
-        if let Err(violation) = run(&scenario(seed), defects) {
+        if let Err(violation) = run(&scenario(seed), defects)
+            && violation.contains(symptom)
+        {
             println!("seed {seed}: {violation}");
             return;
         }
     }
-    panic!("{defects:?} was not noticed in seeds {seeds:?}");
+    panic!("{defects:?} was not noticed as {symptom:?} in seeds {seeds:?}");
+}
+
+#[test]
+fn a_reply_on_state_that_a_late_write_replaces_is_detected() {
+    let defects = Defects { no_rewrite_after_timeout: true, ..Defects::default() };
+    assert_detected_as("not linearizable", defects, 0..SLOW_WRITES_COUNT, Scenario::with_slow_writes);
+}
+
+#[test]
+fn a_superseded_span_that_hides_committed_rows_is_detected() {
+    let defects = Defects { superseded_spans_count: true, ..Defects::default() };
+    assert_detected_as("visible rows", defects, 0..SLOW_WRITES_COUNT, Scenario::with_slow_writes);
+}
+
+#[test]
+#[ignore = "needs --long"]
+fn the_effects_of_a_former_owners_turn_are_detected() {
+    let defects = Defects { no_lease_check_of_messages: true, ..Defects::default() };
+    for symptom in ["never fires", "more units"] {
+        assert_detected_as(symptom, defects, 0..NOTICED_WITHIN, Scenario::with_slow_writes);
+    }
 }
 
 #[test]

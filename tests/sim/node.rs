@@ -1,8 +1,8 @@
 //! A node: a disk that stays, and a process on it that comes and goes, with a clock of its own.
 
-use crate::actors::{Actors, Clocks, Keeps};
+use crate::actors::{Actors, Clocks, Keeps, Setup};
 use crate::disk::SimDisk;
-use crate::scenario::{Defects, MS, Scenario};
+use crate::scenario::{MS, Scenario};
 use actors::serving::options::Uptime;
 use cluster::driver::Driver;
 use cluster::handoff::changes;
@@ -14,6 +14,10 @@ use playbook::Timestamp;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use tests::rng::Rng;
+
+/// A wall clock starts here, plus a skew of its own.
+pub const WALL_CLOCK_START_MS: u64 = 1_000_000;
+pub const WALL_CLOCK_SKEW_MS: u64 = 4_000;
 
 /// A node's clocks: how fast they run, and how wrong the one on the wall is.
 #[derive(Clone, Copy, Debug)]
@@ -54,6 +58,8 @@ pub struct Node {
     /// Cut off from other nodes; the group of those it reaches.
     pub group: u64,
     pub reaches_store: bool,
+    /// Until then its writes are delayed on their way to the store, microseconds.
+    pub slow_writes_until_us: u64,
 }
 
 pub struct Process {
@@ -71,13 +77,18 @@ impl Node {
         Node {
             name: NodeId::new(&format!("n{number}")).unwrap(),
             disk: SimDisk::default(),
-            clock: Clock { rate, wall_ahead_ms: 1_000_000 + rng.below(4_000), began_us: 0 },
+            clock: Clock {
+                rate,
+                wall_ahead_ms: WALL_CLOCK_START_MS + rng.below(WALL_CLOCK_SKEW_MS),
+                began_us: 0,
+            },
             process: None,
             starts: 0,
             disks: 1,
             stands_still_until_us: 0,
             group: 0,
             reaches_store: true,
+            slow_writes_until_us: 0,
         }
     }
 
@@ -86,7 +97,7 @@ impl Node {
         &mut self,
         number: usize,
         scenario: &Scenario,
-        breaks: Defects,
+        setup: &Setup,
         keeps: Keeps,
         time: &Arc<AtomicU64>,
     ) {
@@ -118,7 +129,7 @@ impl Node {
                 handover_timeout_ms: 2_000,
                 ..Policy::default()
             },
-            disabled_rules: breaks.flaws,
+            disabled_rules: setup.defects.flaws,
         };
         let driver = Driver::open(options, Box::new(self.disk.clone()), 0).expect("a sound disk");
         let lease = driver.lease();
@@ -130,7 +141,8 @@ impl Node {
             uptime: Uptime::new(move || clock.now_ms(uptime.load(Ordering::Relaxed))),
             wall: Arc::new(move || Timestamp::from_ms(clock.wall_ms(wall.load(Ordering::Relaxed)) as i64)),
         };
-        let actors = Actors::start(view.clone(), Arc::clone(&lease), breaks, clocks, keeps);
+        let mut actors = Actors::start(view.clone(), Arc::clone(&lease), setup, clocks, keeps);
+        actors.start_timers();
         self.process = Some(Process { driver, lease, view, actors, seen: None });
     }
 

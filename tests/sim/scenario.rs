@@ -16,6 +16,15 @@ pub struct Scenario {
     pub timings: Timings,
     pub caller_count: usize,
     pub key_count: u64,
+    /// Callers that read every customer once all has healed.
+    pub reader_count: usize,
+    /// A caller's longest pause between operations.
+    pub pause_max_ms: u64,
+    /// Operations that request a contact, or report one as failed, percent.
+    pub contact_percent: u64,
+    pub failure_percent: u64,
+    /// The units left of a stock that all contacts take from.
+    pub stock: Option<u64>,
     /// When faults end and everything heals, milliseconds.
     pub faults_end_ms: u64,
     /// Between two faults, milliseconds on average.
@@ -30,6 +39,11 @@ pub struct Scenario {
     /// Messages to the store that take very long, and how long, milliseconds.
     pub straggler_percent: u64,
     pub straggler_max_ms: u64,
+    /// How long a process waits for the store, by its own clock.
+    pub store_timeout_ms: u64,
+    /// While a node's writes are slow: how many are delayed, and the longest delay.
+    pub slow_write_percent: u64,
+    pub slow_write_max_ms: u64,
     /// Processes that keep no customer in memory after a turn, percent.
     pub passivated_percent: u64,
     /// Handovers under way at once.
@@ -49,6 +63,10 @@ pub enum Faults {
     None,
     /// Crashes without a return before the end.
     CrashesOfThree,
+    /// All nodes' writes of customers are slow.
+    SlowWrites,
+    /// Near the end a node loses its lease for good. It still gets calls, and its last writes are slow.
+    SlowFormerOwner,
 }
 
 /// Rules left out on purpose.
@@ -58,10 +76,14 @@ pub struct Defects {
     pub flaws: DisabledSafetyRules,
     /// Replies leave without a look at the lease.
     pub no_lease_check: bool,
-    /// Messages to customers do, replies don't.
+    /// Writes and their effects do, replies don't.
     pub no_lease_check_of_messages: bool,
     /// What a former owner left is shown without being made one's own.
     pub no_write_back: bool,
+    /// After a write has timed out, what is loaded is shown without being rewritten.
+    pub no_rewrite_after_timeout: bool,
+    /// A dead span hides rows even if its own write was superseded.
+    pub superseded_spans_count: bool,
     /// Marks are readings of the node's wall clock instead of epoch and sequence.
     pub marks_by_clock: bool,
 }
@@ -92,6 +114,11 @@ impl Scenario {
             },
             caller_count: rng.within(3, 8) as usize,
             key_count: rng.within(4, 12),
+            reader_count: 2,
+            pause_max_ms: 120,
+            contact_percent: 15,
+            failure_percent: 5,
+            stock: None,
             faults_end_ms: rng.within(8_000, 14_000),
             fault_every_ms: rng.within(500, 1_500),
             drift_per_mille: rng.below(40),
@@ -100,6 +127,9 @@ impl Scenario {
             delay_max_ms,
             straggler_percent: rng.below(12),
             straggler_max_ms: rng.within(100, 4_000),
+            store_timeout_ms: 500,
+            slow_write_percent: 80,
+            slow_write_max_ms: 1_500,
             passivated_percent: rng.below(60),
             handovers_max: 6,
             faults: Faults::All,
@@ -111,6 +141,43 @@ impl Scenario {
     /// The run that a seed names, over a store whose replicas seldom agree: many messages take long.
     pub fn with_stragglers(seed: u64) -> Scenario {
         Scenario { straggler_percent: 30, passivated_percent: 60, ..Scenario::from_seed(seed) }
+    }
+
+    /// The run that a seed names, with slow writes. For an even seed they time out, so that several of one customer are in doubt.
+    /// For an odd one, many calls are under way when their node loses its lease.
+    pub fn with_slow_writes(seed: u64) -> Scenario {
+        let base =
+            Scenario { node_count: 3, straggler_percent: 0, loss_percent: 0, ..Scenario::from_seed(seed) };
+        if seed.is_multiple_of(2) {
+            return Scenario {
+                caller_count: 8,
+                key_count: 4,
+                // A cached state would hide what the store has lost.
+                passivated_percent: 100,
+                faults_end_ms: 5_000,
+                store_timeout_ms: 50,
+                slow_write_percent: 95,
+                slow_write_max_ms: 300,
+                faults: Faults::SlowWrites,
+                ..base
+            };
+        }
+
+        Scenario {
+            caller_count: 64,
+            key_count: 240,
+            // They would take the customers over before the late writes arrive.
+            reader_count: 0,
+            pause_max_ms: 700,
+            contact_percent: 40,
+            failure_percent: 50,
+            faults_end_ms: 5_500,
+            store_timeout_ms: 3_000,
+            slow_write_percent: 100,
+            slow_write_max_ms: 2_000,
+            faults: Faults::SlowFormerOwner,
+            ..base
+        }
     }
 
     /// The run that a seed names, with uneven zones and nodes that rejoin by themselves.
@@ -156,6 +223,11 @@ impl Scenario {
             timings: Timings { tick_ms: 100, election_ticks: 8, renew_ms: 700, ..Timings::default() },
             caller_count: 8,
             key_count: 40,
+            reader_count: 2,
+            pause_max_ms: 120,
+            contact_percent: 15,
+            failure_percent: 5,
+            stock: None,
             faults_end_ms: 9_000,
             fault_every_ms: 1_000,
             drift_per_mille: 5,
@@ -164,6 +236,9 @@ impl Scenario {
             delay_max_ms: 3,
             straggler_percent: 0,
             straggler_max_ms: 1,
+            store_timeout_ms: 500,
+            slow_write_percent: 80,
+            slow_write_max_ms: 1_500,
             passivated_percent: 10,
             handovers_max: 6,
             faults: Faults::CrashesOfThree,

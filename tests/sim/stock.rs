@@ -1,77 +1,80 @@
-//! A stock that all nodes lease from, through crashes, partitions and a slow store: never more contacts than units.
+//! Quotas that all nodes lease from, through crashes, partitions and a slow store: never more contacts than units.
 //!
-//! The counter is one for the whole world. A request reaches it, and the answer the node, by a round trip to the replicas each, so
-//! both can be late or lost.
+//! The counters are the same for the whole world. A request reaches them, and the answer the node, by a round trip to the replicas each,
+//! so both can be late or lost.
 
 use crate::scenario::{Defects, Faults, Scenario};
 use crate::store::Client;
-use crate::world::{Report, in_paused_time, run};
+use crate::world::{Report, run};
 use async_trait::async_trait;
-use compiler::compile::compile;
-use playbook::{Dictionary, Playbook};
-use std::cell::RefCell;
-use std::sync::Arc;
-use storage::{Memory, QuotaLease, QuotaStore, StoreError};
+use std::collections::BTreeMap;
+use std::sync::Mutex;
+use storage::{QuotaLease, QuotaStore, StoreError};
 
-/// Large enough for nodes to hold spare units. Most of it is granted before a run.
-const LIMIT: u64 = 4_000;
+/// The limit of a run's stock. Large enough for nodes to hold spare units. Most of it is granted before the run.
+pub const LIMIT: u64 = 4_000;
+pub const NAME: &str = "stock@";
 
-thread_local! {
-    /// The playbook and the counter of the run on this thread, if it has a stock.
-    static STOCK: RefCell<Option<(Arc<Playbook>, Arc<Memory>)>> = const { RefCell::new(None) };
+/// The units granted of each quota. Unlike a store's, a counter goes below zero if a unit is returned twice.
+#[derive(Default)]
+pub struct Quotas(Mutex<BTreeMap<String, i64>>);
+
+impl Quotas {
+    pub fn granted(&self, name: &str) -> i64 {
+        self.0.lock().unwrap().get(name).copied().unwrap_or(0)
+    }
+
+    pub fn all_granted(&self) -> BTreeMap<String, i64> {
+        self.0.lock().unwrap().clone()
+    }
+
+    pub fn add(&self, name: &str, units: i64) {
+        *self.0.lock().unwrap().entry(name.to_owned()).or_default() += units;
+    }
 }
 
-/// The playbook of a run with a stock.
-pub fn playbook() -> Option<Arc<Playbook>> {
-    STOCK.with_borrow(|stock| Some(Arc::clone(&stock.as_ref()?.0)))
-}
-
-async fn request<T>(
-    client: &Client,
-    apply: impl AsyncFnOnce(Arc<Memory>) -> Result<T, StoreError>,
-) -> Result<T, StoreError> {
-    let counter = STOCK.with_borrow(|stock| Arc::clone(&stock.as_ref().expect("a run with a stock").1));
+async fn request<T>(client: &Client, apply: impl FnOnce(&Quotas) -> T) -> Result<T, StoreError> {
     let unknown = || StoreError::MaybeApplied("no quorum".to_owned());
     if !client.round_trip().await {
         return Err(unknown());
     }
-    let answer = apply(counter).await;
-    if client.round_trip().await { answer } else { Err(unknown()) }
+
+    let response = apply(&client.quotas);
+    if client.round_trip().await { Ok(response) } else { Err(unknown()) }
 }
 
 #[async_trait]
 impl QuotaStore for Client {
     async fn lease_quota(&self, lease: QuotaLease) -> Result<u64, StoreError> {
-        request(self, async move |counter| counter.lease_quota(lease).await).await
+        let grant = |quotas: &Quotas| {
+            let units = (lease.limit as i64 - quotas.granted(&lease.name)).clamp(0, lease.units as i64);
+            quotas.add(&lease.name, units);
+            units as u64
+        };
+        request(self, grant).await
     }
 
     async fn release_quota(&self, name: &str, units: u64) -> Result<(), StoreError> {
-        request(self, async move |counter| counter.release_quota(name, units).await).await
+        request(self, |quotas| quotas.add(name, -(units as i64))).await
     }
 
     async fn granted_quota(&self, name: &str) -> Result<u64, StoreError> {
-        request(self, async move |counter| counter.granted_quota(name).await).await
+        request(self, |quotas| quotas.granted(name).max(0) as u64).await
     }
 
     async fn totals(&self) -> Result<Vec<(String, u64)>, StoreError> {
-        request(self, async move |counter| counter.totals().await).await
+        let totals = request(self, Quotas::all_granted).await?;
+        Ok(totals.into_iter().map(|(name, units)| (name, units.max(0) as u64)).collect())
     }
 }
 
 /// Runs a scenario with so many units left. Also returns how many of them are still granted at the end.
 fn sell(scenario: &Scenario, units: u64) -> (Report, u64) {
-    let cap = format!("caps:\n  - {{id: stock, match: \"true\", subject: offer_total, limit: {LIMIT}}}");
-    let files = [("playbook.yaml".to_owned(), include_str!("playbook.yaml").replace("caps:", &cap))];
-    let playbook =
-        compile(&files, &Dictionary::default()).unwrap_or_else(|errors| panic!("{errors:?}")).playbook;
-    let counter = Arc::new(Memory::new());
-    let sold_before = QuotaLease { name: "stock@".to_owned(), units: LIMIT - units, limit: LIMIT };
-    in_paused_time(counter.lease_quota(sold_before)).unwrap();
-    STOCK.set(Some((Arc::new(playbook), Arc::clone(&counter))));
+    let scenario = Scenario { stock: Some(units), failure_percent: 0, ..scenario.clone() };
     let report =
-        run(scenario, Defects::default()).unwrap_or_else(|error| panic!("seed {}: {error}", scenario.seed));
-    STOCK.set(None);
-    let granted = in_paused_time(counter.granted_quota("stock@")).unwrap() - (LIMIT - units);
+        run(&scenario, Defects::default()).unwrap_or_else(|error| panic!("seed {}: {error}", scenario.seed));
+
+    let granted = report.stock_granted - (LIMIT - units);
     println!("seed {}: {} contacts, {granted} of {units} units granted", scenario.seed, report.contacts);
     assert!(report.contacts <= granted && granted <= units, "seed {} is oversold", scenario.seed);
     (report, granted)

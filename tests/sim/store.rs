@@ -1,155 +1,97 @@
-//! Three last-write-wins replicas, and a node's quorum client for them.
+//! A node's quorum client for the [replicas](crate::replica).
 //!
-//! Reads repair divergent replicas before returning, as in ScyllaDB and Cassandra, so quorum reads are monotonic.
-//!
-//! Writes are ordered as in `storage::scylla`: by epoch, then by a sequence number that grows with every write attempt of the
-//! process. Other rows, evidence, facts and timers are omitted, since they do not affect replies here.
+//! Reads repair divergent replicas before returning, as in ScyllaDB and Cassandra, so quorum reads are monotonic. Timestamps, dead
+//! spans, contacts and timers are written as in `storage::scylla`. Deltas, the fact log and learned tables are omitted.
 
+use crate::replica::{Partition, PartitionKey, QUORUM, StoreRequest, TurnRow};
 use crate::scenario::Defects;
+use crate::stock::Quotas;
 use async_trait::async_trait;
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
 use storage::*;
 use storage::{Row, RowRange, RowStore};
 use tokio::sync::oneshot;
+use xxhash_rust::xxh3::xxh3_64;
 
-/// A customer's number.
-pub type Key = u64;
-/// What a customer remembers of one thing a caller did.
-pub type Op = u64;
-/// A write's place in the order: epoch, then sequence.
-pub type Mark = (u64, u64);
-
-/// Replicas of every customer.
-pub const REPLICAS: usize = 3;
-/// Replicas that have to answer.
-pub const QUORUM: usize = 2;
-
-/// What a replica holds of a customer.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Cell {
-    pub mark: Mark,
-    /// Who wrote it; 0: nobody has.
-    pub fence: u64,
-    pub revision: u64,
-    pub snapshot: Arc<[u8]>,
-}
-
-#[derive(Default)]
-pub struct Replica {
-    cells: BTreeMap<Key, Cell>,
-}
-
-impl Replica {
-    /// The last mark wins. A write that loses is acknowledged like one that wins.
-    pub fn write(&mut self, key: Key, cell: Cell) {
-        let held = self.cells.entry(key).or_default();
-        if cell.mark > held.mark {
-            *held = cell;
-        }
-    }
-
-    pub fn read(&self, key: Key) -> Cell {
-        self.cells.get(&key).cloned().unwrap_or_default()
-    }
-}
-
-/// What a process asks of all replicas.
-#[derive(Clone, Debug)]
-pub enum StoreRequest {
-    Read(Key),
-    Write(Key, Cell),
-}
+const SEQUENCE_BITS: u32 = 30;
 
 /// A process's client.
 pub struct Client {
-    breaks: Defects,
+    defects: Defects,
     /// The node's wall clock, milliseconds.
     wall_ms: Box<dyn Fn() -> u64 + Send + Sync>,
     state: Mutex<State>,
     /// Key-value records are local to the node: no invariant depends on them.
     records: Memory,
+    pub quotas: Arc<Quotas>,
 }
 
 #[derive(Default)]
 struct State {
-    sequences: BTreeMap<Key, u64>,
-    request: u64,
-    wishes: Vec<(u64, StoreRequest)>,
+    sequence: u32,
+    request_count: u64,
+    unsent: Vec<(u64, StoreRequest)>,
     waiting: BTreeMap<u64, Waiting>,
 }
 
 struct Waiting {
-    found: Vec<Cell>,
-    stored: usize,
-    answer: oneshot::Sender<StoreReply>,
-}
-
-#[derive(Debug)]
-enum StoreReply {
-    /// The newest value, and whether all responding replicas have it.
-    Found(Cell, bool),
-    Stored,
-    TimedOut,
+    responses: Vec<Arc<Partition>>,
+    reply: oneshot::Sender<Option<Vec<Arc<Partition>>>>,
 }
 
 impl Client {
-    pub fn new(defects: Defects, wall_ms: impl Fn() -> u64 + Send + Sync + 'static) -> Client {
+    pub fn new(
+        defects: Defects,
+        quotas: Arc<Quotas>,
+        wall_ms: impl Fn() -> u64 + Send + Sync + 'static,
+    ) -> Client {
         Client {
-            breaks: defects,
+            defects,
             wall_ms: Box::new(wall_ms),
             state: Mutex::default(),
             records: Memory::new(),
+            quotas,
         }
     }
 
-    /// What was wished for since the last time, with its number.
+    /// The requests made since the last call, with their numbers.
     pub fn take_requests(&self) -> Vec<(u64, StoreRequest)> {
-        std::mem::take(&mut self.state.lock().unwrap().wishes)
+        std::mem::take(&mut self.state.lock().unwrap().unsent)
     }
 
-    /// A replica answered a read.
-    pub fn on_read(&self, request: u64, cell: Cell) {
+    /// A replica responded: to a read with its partition, to a write with an empty one.
+    pub fn on_response(&self, request: u64, partition: Arc<Partition>) {
         let mut state = self.state.lock().unwrap();
         let Some(waiting) = state.waiting.get_mut(&request) else { return };
-        waiting.found.push(cell);
-        if waiting.found.len() == QUORUM {
+
+        waiting.responses.push(partition);
+        if waiting.responses.len() == QUORUM {
             let waiting = state.waiting.remove(&request).expect("it waits");
-            let latest = waiting.found.iter().max_by_key(|cell| cell.mark).expect("a quorum answered");
-            let agree = waiting.found.iter().all(|cell| cell.mark == latest.mark);
-            drop(waiting.answer.send(StoreReply::Found(latest.clone(), agree)));
-        }
-    }
-
-    /// A replica acknowledged a write.
-    pub fn on_written(&self, request: u64) {
-        let mut state = self.state.lock().unwrap();
-        let Some(waiting) = state.waiting.get_mut(&request) else { return };
-        waiting.stored += 1;
-        if waiting.stored == QUORUM {
-            drop(state.waiting.remove(&request).expect("it waits").answer.send(StoreReply::Stored));
+            drop(waiting.reply.send(Some(waiting.responses)));
         }
     }
 
     /// The replicas did not answer in time.
     pub fn on_timeout(&self, request: u64) {
         if let Some(waiting) = self.state.lock().unwrap().waiting.remove(&request) {
-            drop(waiting.answer.send(StoreReply::TimedOut));
+            drop(waiting.reply.send(None));
         }
     }
 
-    async fn submit(&self, store_request: StoreRequest) -> StoreReply {
-        let answered = {
+    /// The responses of a quorum, or `None` after a timeout.
+    async fn submit(&self, request: StoreRequest) -> Option<Vec<Arc<Partition>>> {
+        let (reply, response) = oneshot::channel();
+        {
             let mut state = self.state.lock().unwrap();
-            state.request += 1;
-            let number = state.request;
-            let (answer, answered) = oneshot::channel();
-            state.waiting.insert(number, Waiting { found: Vec::new(), stored: 0, answer });
-            state.wishes.push((number, store_request));
-            answered
-        };
-        match answered.await {
-            Ok(answer) => answer,
+            state.request_count += 1;
+            let number = state.request_count;
+            state.waiting.insert(number, Waiting { responses: Vec::new(), reply });
+            state.unsent.push((number, request));
+        }
+
+        match response.await {
+            Ok(response) => response,
             // The process is dead: nothing ever happens in it again.
             Err(_) => std::future::pending().await,
         }
@@ -157,44 +99,63 @@ impl Client {
 
     /// Whether a quorum answers in time.
     pub async fn round_trip(&self) -> bool {
-        matches!(self.submit(StoreRequest::Read(0)).await, StoreReply::Found(..))
+        self.submit(StoreRequest::Read(PartitionKey::Customer(0))).await.is_some()
     }
 
-    async fn read(&self, key: Key) -> Result<Option<StoredCustomer>, StoreError> {
+    async fn read(&self, key: PartitionKey) -> Result<Arc<Partition>, StoreError> {
         let no_quorum = || StoreError::Unavailable("no quorum".to_owned());
-        let StoreReply::Found(cell, agree) = self.submit(StoreRequest::Read(key)).await else {
-            return Err(no_quorum());
-        };
-        if !agree && !matches!(self.submit(StoreRequest::Write(key, cell.clone())).await, StoreReply::Stored)
-        {
-            return Err(no_quorum());
+        let mut responses = self.submit(StoreRequest::Read(key)).await.ok_or_else(no_quorum)?;
+        let mut merged = responses.pop().expect("a quorum responded");
+        if responses.iter().all(|other| *other == merged) {
+            return Ok(merged);
         }
-        let mut state = self.state.lock().unwrap();
-        let sequence = state.sequences.entry(key).or_default();
-        *sequence = (*sequence).max(cell.mark.1);
-        let Cell { fence, revision, snapshot, .. } = cell;
-        Ok((revision > 0).then_some(StoredCustomer { fence: Fence(fence), revision, snapshot }))
+
+        responses.iter().for_each(|other| Arc::make_mut(&mut merged).merge(other));
+        self.submit(StoreRequest::Write(key, Arc::clone(&merged))).await.ok_or_else(no_quorum)?;
+        Ok(merged)
     }
 
-    async fn write(
-        &self,
-        key: Key,
-        fence: Fence,
-        revision: u64,
-        snapshot: Arc<[u8]>,
-    ) -> Result<(), StoreError> {
-        let sequence = {
-            let mut state = self.state.lock().unwrap();
-            let sequence = state.sequences.entry(key).or_default();
-            *sequence += 1;
-            *sequence
+    async fn write(&self, key: PartitionKey, write: Partition) -> Result<(), StoreError> {
+        let response = self.submit(StoreRequest::Write(key, Arc::new(write))).await;
+        response.map(drop).ok_or_else(|| StoreError::MaybeApplied("no quorum".to_owned()))
+    }
+
+    /// The timestamp of the next write, and its sequence.
+    fn next_timestamp(&self, fence: Fence) -> (u64, u32) {
+        let mut state = self.state.lock().unwrap();
+        state.sequence += 1;
+        let major = if self.defects.marks_by_clock { (self.wall_ms)() } else { fence.0 };
+        (major << SEQUENCE_BITS | u64::from(state.sequence), state.sequence)
+    }
+
+    /// The write of a state that builds on `before`, and its timestamp.
+    fn state_write(&self, state: StoredCustomer, before: Option<&StoredCustomer>) -> (Partition, u64) {
+        let (timestamp, sequence) = self.next_timestamp(state.fence);
+        let mut write = Partition::default();
+        write.state.insert((), (timestamp, StoredCustomer { sequence: Some(sequence), ..state }));
+
+        let loaded = match before {
+            Some(before) => {
+                before.sequence.map(|sequence| before.fence.0 << SEQUENCE_BITS | u64::from(sequence))
+            }
+            None => Some(0),
         };
-        let first = if self.breaks.marks_by_clock { (self.wall_ms)() } else { fence.0 };
-        let cell = Cell { mark: (first, sequence), fence: fence.0, revision, snapshot };
-        match self.submit(StoreRequest::Write(key, cell)).await {
-            StoreReply::Stored => Ok(()),
-            _ => Err(StoreError::MaybeApplied("no quorum".to_owned())),
+        write.dead_spans.extend(loaded.map(|from| (from, (timestamp, ()))));
+        (write, timestamp)
+    }
+
+    async fn write_timers(
+        &self,
+        fence: Fence,
+        rows: Vec<TimerRow>,
+        is_present: bool,
+    ) -> Result<(), StoreError> {
+        for row in rows {
+            let key = PartitionKey::Timers(row.shard);
+            let timers = BTreeMap::from([(row, (self.next_timestamp(fence).0, is_present))]);
+            self.write(key, Partition { timers, ..Partition::default() }).await?;
         }
+        Ok(())
     }
 }
 
@@ -205,27 +166,49 @@ impl CustomerStore for Client {
     }
 
     async fn load(&self, customer: &CustomerKey) -> Result<Option<StoredCustomer>, StoreError> {
-        self.read(customer.hash).await
+        let partition = self.read(PartitionKey::Customer(customer.hash)).await?;
+        // Revision 0 is a tombstone.
+        Ok(partition.stored_customer().filter(|stored| stored.revision > 0).cloned())
     }
 
     async fn save(&self, save: Save) -> Result<(), StoreError> {
-        self.write(save.customer.hash, save.fence, save.revision, save.snapshot).await
+        let before = save.before.as_ref();
+        let turn = TurnRow {
+            before: before.map(|before| xxh3_64(&before.snapshot)),
+            after: xxh3_64(&save.snapshot),
+        };
+        let (mut write, timestamp) =
+            self.state_write(StoredCustomer::new(save.fence, save.revision, save.snapshot), before);
+
+        write.turns.insert(timestamp, (timestamp, turn));
+        for row in save.contacts {
+            write.contacts.insert((row.at_ms, row.contact_id), (timestamp, row.body));
+        }
+        self.write(PartitionKey::Customer(save.customer.hash), write).await
     }
 
-    async fn take_over(
+    async fn finalize_state(
         &self,
         customer: &CustomerKey,
         fence: Fence,
-        stored: &StoredCustomer,
+        stored: Option<&StoredCustomer>,
     ) -> Result<(), StoreError> {
-        if self.breaks.no_write_back {
+        let is_takeover = stored.is_some_and(|stored| stored.fence < fence);
+        let is_skipped =
+            if is_takeover { self.defects.no_write_back } else { self.defects.no_rewrite_after_timeout };
+        if is_skipped {
             return Ok(());
         }
-        self.write(customer.hash, fence, stored.revision, Arc::clone(&stored.snapshot)).await
+
+        let state = match stored {
+            Some(stored) => StoredCustomer { fence, ..stored.clone() },
+            None => StoredCustomer::new(fence, 0, Arc::default()),
+        };
+        self.write(PartitionKey::Customer(customer.hash), self.state_write(state, stored).0).await
     }
 
-    async fn restore(&self, save: Save) -> Result<(), StoreError> {
-        self.save(save).await
+    async fn restore(&self, _: Save) -> Result<(), StoreError> {
+        unused()
     }
 
     async fn erase(&self, _: &CustomerKey, _: Fence, _: u64) -> Result<Erasure, StoreError> {
@@ -369,16 +352,19 @@ impl KeyValueStore for Client {
 
 #[async_trait]
 impl TimerIndex for Client {
-    async fn put_timers(&self, _: Fence, _: Vec<TimerRow>) -> Result<(), StoreError> {
-        Ok(())
+    async fn put_timers(&self, fence: Fence, rows: Vec<TimerRow>) -> Result<(), StoreError> {
+        self.write_timers(fence, rows, true).await
     }
 
-    async fn remove_timers(&self, _: Fence, _: Vec<TimerRow>) -> Result<(), StoreError> {
-        Ok(())
+    async fn remove_timers(&self, fence: Fence, rows: Vec<TimerRow>) -> Result<(), StoreError> {
+        self.write_timers(fence, rows, false).await
     }
 
-    async fn due(&self, _: u32, _: i64, _: usize) -> Result<Vec<TimerRow>, StoreError> {
-        Ok(Default::default())
+    async fn due(&self, shard: u32, until_ms: i64, rows_max: usize) -> Result<Vec<TimerRow>, StoreError> {
+        let partition = self.read(PartitionKey::Timers(shard)).await?;
+        let due =
+            partition.timers.iter().filter(|(row, (_, is_present))| *is_present && row.at_ms < until_ms);
+        Ok(due.map(|(row, _)| row.clone()).take(rows_max).collect())
     }
 
     async fn due_shards(&self, _: Option<u32>, _: usize) -> Result<Vec<u32>, StoreError> {

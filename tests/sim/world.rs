@@ -1,14 +1,16 @@
 //! The discrete-event loop.
 
+mod audit;
 mod faults;
 mod membership;
 
-use crate::actors::{CallOutcome, Keeps, hash_of};
+use crate::actors::{CallOutcome, Keeps, Setup, hash_of};
 use crate::callers::{Call, Caller, Reply};
 use crate::history::History;
 use crate::node::Node;
-use crate::scenario::{Defects, MS, Scenario};
-use crate::store::{Cell, QUORUM, REPLICAS, Replica, StoreRequest};
+use crate::replica::{Partition, PartitionKey, QUORUM, REPLICAS, Replica, StoreRequest};
+use crate::scenario::{Defects, Faults, MS, Scenario};
+use crate::stock;
 use cluster::membership::Phase;
 use cluster::{Epoch, OwnershipChange, Route};
 use faults::Fault;
@@ -18,9 +20,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 use tests::rng::Rng;
 
-/// How long the store is given, milliseconds of the node's clock.
-const STORE_TIMEOUT_MS: u64 = 500;
-/// How long a caller waits before it asks another node, milliseconds.
+/// How long a caller waits before it asks another node, milliseconds. Every second caller waits for a slow store too.
 const CALLER_TIMEOUT_MS: u64 = 700;
 /// How long everything may take to be served again after all has healed, milliseconds.
 const HEALED_WITHIN_MS: u64 = 20_000;
@@ -39,6 +39,11 @@ pub struct Report {
     pub contacts: u64,
     /// Messages that left for customers.
     pub sent: u64,
+    /// Contacts that failed and released a unit.
+    pub released: u64,
+    /// Saves that arrived and were not committed.
+    pub superseded: u64,
+    pub stock_granted: u64,
     pub messages: u64,
     pub take_overs: u64,
     pub handovers: u64,
@@ -62,6 +67,8 @@ impl Report {
         self.acknowledged += other.acknowledged;
         self.contacts += other.contacts;
         self.sent += other.sent;
+        self.released += other.released;
+        self.superseded += other.superseded;
         self.messages += other.messages;
         self.take_overs += other.take_overs;
         self.handovers += other.handovers;
@@ -111,8 +118,7 @@ enum ProcessEvent {
     Tick,
     Peer(Vec<u8>),
     Call(Call),
-    Found { request: u64, cell: Cell },
-    Stored { request: u64 },
+    StoreResponse { request: u64, partition: Arc<Partition> },
     StoreTimeout { request: u64 },
     Ask(cluster::OperatorRequest),
 }
@@ -126,7 +132,7 @@ enum CallerEvent {
 
 pub struct World<'a> {
     scenario: &'a Scenario,
-    breaks: Defects,
+    setup: Setup,
     rng: Rng,
     now_us: u64,
     /// The same, for clocks inside processes.
@@ -157,9 +163,14 @@ pub fn run(scenario: &Scenario, defects: Defects) -> Result<Report, String> {
                 return Err(world.describe_unhealed());
             }
         }
+        world.report.healed_ms_max = (world.now_us / MS).saturating_sub(scenario.faults_end_ms);
+
+        world.settle().await?;
+        world.audit()?;
+
         world.report.lost = world.lost.len() as u64;
         world.report.contacts = world.history.promised() as u64;
-        world.report.healed_ms_max = (world.now_us / MS).saturating_sub(scenario.faults_end_ms);
+        world.report.stock_granted = world.setup.quotas.granted(stock::NAME) as u64;
         Ok(world.report)
     })
 }
@@ -316,11 +327,10 @@ impl<'a> World<'a> {
         let mut rng = Rng::from_seed(scenario.seed);
         let nodes: Vec<Node> =
             (0..scenario.node_count).map(|number| Node::new(number, scenario, &mut rng)).collect();
-        let callers =
-            (0..scenario.caller_count).map(|n| Caller::new(n, scenario.seed, scenario.key_count)).collect();
+        let callers = (0..scenario.caller_count).map(|n| Caller::new(n, scenario)).collect();
         let mut world = World {
             scenario,
-            breaks: defects,
+            setup: Setup::new(scenario, defects),
             rng,
             now_us: 0,
             time: Arc::default(),
@@ -361,7 +371,7 @@ impl<'a> World<'a> {
         self.backlogs[node].clear();
         let keeps =
             if self.rng.percent(self.scenario.passivated_percent) { Keeps::Nobody } else { Keeps::Everybody };
-        self.nodes[node].start(node, self.scenario, self.breaks, keeps, &self.time);
+        self.nodes[node].start(node, self.scenario, &self.setup, keeps, &self.time);
         let start = self.nodes[node].starts;
         self.after(0, Event::Process { node, start, what: ProcessEvent::Tick });
     }
@@ -406,10 +416,7 @@ impl<'a> World<'a> {
         let now_ms = node.clock.now_ms(now_us);
         let is_for_actors = matches!(
             process_event,
-            ProcessEvent::Call(_)
-                | ProcessEvent::Found { .. }
-                | ProcessEvent::Stored { .. }
-                | ProcessEvent::StoreTimeout { .. }
+            ProcessEvent::Call(_) | ProcessEvent::StoreResponse { .. } | ProcessEvent::StoreTimeout { .. }
         );
         match process_event {
             ProcessEvent::Tick => {
@@ -419,8 +426,9 @@ impl<'a> World<'a> {
             }
             ProcessEvent::Peer(bytes) => process.driver.receive(now_ms, &bytes),
             ProcessEvent::Ask(ask) => process.driver.submit(now_ms, 1, ask, None),
-            ProcessEvent::Found { request, cell } => process.actors.store.on_read(request, cell),
-            ProcessEvent::Stored { request } => process.actors.store.on_written(request),
+            ProcessEvent::StoreResponse { request, partition } => {
+                process.actors.store.on_response(request, partition);
+            }
             ProcessEvent::StoreTimeout { request } => process.actors.store.on_timeout(request),
             ProcessEvent::Call(call) => self.route(number, call),
         }
@@ -558,13 +566,25 @@ impl<'a> World<'a> {
     }
 
     fn send_to_store(&mut self, node: usize, start: u64, request: u64, store_request: &StoreRequest) {
-        let timeout_us = self.nodes[node].clock.to_true_us(STORE_TIMEOUT_MS);
+        let timeout_us = self.nodes[node].clock.to_true_us(self.scenario.store_timeout_ms);
         self.after(timeout_us, Event::Process { node, start, what: ProcessEvent::StoreTimeout { request } });
         if !self.nodes[node].reaches_store {
             return;
         }
+
+        let is_slow = !self.healing && self.now_us < self.nodes[node].slow_writes_until_us;
+        let mut common_delay_us = 0;
+        let is_affected = match store_request {
+            StoreRequest::Read(_) => false,
+            // Otherwise few turns would get as far as their save.
+            StoreRequest::Write(PartitionKey::Timers(_), _) => self.scenario.faults != Faults::SlowWrites,
+            StoreRequest::Write(PartitionKey::Customer(_), _) => true,
+        };
+        if is_slow && is_affected && self.rng.percent(self.scenario.slow_write_percent) {
+            common_delay_us = self.rng.below(self.scenario.slow_write_max_ms * MS);
+        }
         for replica in 0..REPLICAS {
-            let delay_us = self.store_delay_us();
+            let delay_us = common_delay_us + self.store_delay_us();
             self.after(
                 delay_us,
                 Event::Replica { replica, node, start, request, what: store_request.clone() },
@@ -580,15 +600,14 @@ impl<'a> World<'a> {
         request: u64,
         store_request: StoreRequest,
     ) {
-        let answer = match store_request {
-            StoreRequest::Read(key) => {
-                ProcessEvent::Found { request, cell: self.replicas[replica].read(key) }
-            }
-            StoreRequest::Write(key, cell) => {
-                self.replicas[replica].write(key, cell);
-                ProcessEvent::Stored { request }
+        let partition = match store_request {
+            StoreRequest::Read(key) => self.replicas[replica].read(key),
+            StoreRequest::Write(key, write) => {
+                self.replicas[replica].write(key, &write);
+                Arc::default()
             }
         };
+        let answer = ProcessEvent::StoreResponse { request, partition };
         let delay_us = self.store_delay_us();
         if self.nodes[node].reaches_store {
             self.after(delay_us, Event::Process { node, start, what: answer });
@@ -604,7 +623,9 @@ impl<'a> World<'a> {
     fn send(&mut self, from: usize, to: usize, process_event: ProcessEvent) {
         self.report.messages += 1;
         self.record(from as u64, to as u64, &process_event);
-        let apart = self.nodes[from].group != self.nodes[to].group;
+        let passes =
+            self.scenario.faults == Faults::SlowFormerOwner && matches!(process_event, ProcessEvent::Call(_));
+        let apart = self.nodes[from].group != self.nodes[to].group && !passes;
         let lost = !self.healing && self.rng.percent(self.scenario.loss_percent);
         if apart || lost {
             return;
@@ -679,13 +700,13 @@ impl<'a> World<'a> {
             return Ok(());
         };
         let to = caller.pick(self.scenario.node_count);
+        self.history.record_attempt(&call);
+        let patience_ms = if number.is_multiple_of(2) { self.scenario.store_timeout_ms } else { 0 };
+        let timeout_ms = CALLER_TIMEOUT_MS.max(patience_ms);
         let attempt = call.attempt;
         let delay_us = self.rng.within(100, 2_000);
         self.after(delay_us, Event::Message { node: to, what: ProcessEvent::Call(call) });
-        self.after(
-            CALLER_TIMEOUT_MS * MS,
-            Event::Caller { caller: number, attempt, what: CallerEvent::TimedOut },
-        );
+        self.after(timeout_ms * MS, Event::Caller { caller: number, attempt, what: CallerEvent::TimedOut });
         Ok(())
     }
 

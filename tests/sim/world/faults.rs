@@ -31,6 +31,11 @@ pub(super) enum Fault {
         for_us: u64,
     },
     Join,
+    /// A node's writes are delayed, each by another time, before any replica sees them.
+    SlowWrites {
+        node: usize,
+        for_us: u64,
+    },
     /// A disk is lost with all that is on it.
     Wipe {
         node: usize,
@@ -62,6 +67,13 @@ impl World<'_> {
             }
             return;
         }
+        if self.scenario.faults == Faults::SlowWrites {
+            self.nodes.iter_mut().for_each(|node| node.slow_writes_until_us = end_us);
+            return;
+        }
+        if self.scenario.faults == Faults::SlowFormerOwner {
+            return self.plan_slow_former_owner();
+        }
         // One disk, for those of two would be those of a majority.
         let wiped = self.rng.below(nodes) as usize;
         let at_us = self.rng.within(3_000, 12_000) * MS;
@@ -80,11 +92,25 @@ impl World<'_> {
                     let side = self.rng.within(1, (1 << nodes) - 2);
                     Fault::Partition { side, from_store: self.rng.percent(20), for_us }
                 }
+                75..82 => Fault::SlowWrites { node, for_us },
                 _ => Fault::Operator { node, about: self.rng.below(nodes) as usize, kind: self.rng.below(8) },
             };
             self.at(at_us, Event::Fault(fault));
             at_us += self.rng.within(1, 2 * self.scenario.fault_every_ms) * MS;
         }
+    }
+
+    fn plan_slow_former_owner(&mut self) {
+        let lease_us = self.scenario.timings.lease_ms * MS;
+        let for_us = lease_us + 1_000 * MS;
+        let at_us = self.scenario.faults_end_ms * MS - for_us;
+        let node = self.rng.below(self.scenario.node_count as u64) as usize;
+
+        self.at(
+            at_us,
+            Event::Fault(Fault::Partition { side: 1 << node, from_store: false, for_us: u64::MAX / 2 }),
+        );
+        self.at(at_us + lease_us / 4, Event::Fault(Fault::SlowWrites { node, for_us }));
     }
 
     pub(super) fn inject(&mut self, fault: Fault) {
@@ -127,6 +153,9 @@ impl World<'_> {
                 }
                 self.after(for_us, Event::Fault(Fault::Join));
             }
+            Fault::SlowWrites { node, for_us } => {
+                self.nodes[node].slow_writes_until_us = self.now_us + for_us;
+            }
             Fault::Wipe { node } => {
                 let running = self.nodes.iter().filter_map(|node| node.process.as_ref());
                 // Other nodes may not know yet that voters have left.
@@ -145,7 +174,10 @@ impl World<'_> {
     /// Everything heals, whatever was planned.
     pub(super) fn heal(&mut self) {
         self.healing = true;
-        self.join();
+        // If the former owner came back, the shards' timers would be read once more.
+        if self.scenario.faults != Faults::SlowFormerOwner {
+            self.join();
+        }
         let three_stay_dead = self.scenario.faults == Faults::CrashesOfThree;
         for node in 0..self.nodes.len() {
             self.nodes[node].disk.revive();
@@ -160,7 +192,7 @@ impl World<'_> {
             self.submit(by, OperatorRequest::Uncordon { node: self.nodes[about].name.clone() });
         }
         for caller in &mut self.callers {
-            caller.read_all_keys();
+            caller.wind_down(self.scenario.reader_count);
         }
     }
 
