@@ -147,8 +147,12 @@ impl ProxyState {
                 continue;
             };
 
-            ready.extend([frame[0], 0, frame[2], frame[3], OPTIONS, 0, 0, 0, 0]);
-            drop(holds.swap_remove(ix).1.send(HeldRequest(frame)));
+            let substitute = [frame[0], 0, frame[2], frame[3], OPTIONS, 0, 0, 0, 0];
+            match holds.swap_remove(ix).1.send(HeldRequest(frame)) {
+                Ok(()) => ready.extend(substitute),
+                // The test no longer waits for it.
+                Err(mpsc::SendError(HeldRequest(frame))) => ready.extend(frame),
+            }
         }
         ready
     }
