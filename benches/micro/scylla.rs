@@ -463,13 +463,15 @@ fn print_bytes_per_event(server: &str) {
             let mut before = None;
             let mut first = 0;
             for (revision, snapshot) in (1..).zip(&snapshots) {
-                let stored = StoredCustomer::new(Fence(1), revision, Arc::clone(snapshot));
+                // A delta from an empty base is too large, so the store writes a full snapshot.
+                let base = if use_deltas { Arc::clone(snapshot) } else { Arc::default() };
+                let stored = StoredCustomer::new(Fence(1), revision, base);
                 let save = Save {
                     customer: key(n),
                     fence: Fence(1),
                     revision,
                     snapshot: Arc::clone(snapshot),
-                    before: before.filter(|_| use_deltas),
+                    before,
                     contacts: vec![],
                     decisions: vec![],
                     plans: vec![],

@@ -2,7 +2,7 @@
 
 use super::SharedStore;
 use super::samples::{customer, save};
-use crate::StoreError;
+use crate::{Save, StoreError, StoredCustomer};
 use std::sync::Arc;
 use tokio::task::JoinSet;
 
@@ -46,7 +46,12 @@ pub(super) async fn one_of_many_racers_wins(store: SharedStore) {
 /// Saves are submitted in order without awaiting each. A store that batches writes must not reorder one customer's saves.
 pub(super) async fn turns_of_one_customer_keep_their_order(store: SharedStore) {
     const TURNS: u64 = 50;
-    let turns = (1..=TURNS).map(|revision| store.save(save(&customer(1), 1, revision)));
+    let mut before = None;
+    let turns = (1..=TURNS).map(|revision| {
+        let turn = save(&customer(1), 1, revision);
+        let before = before.replace(StoredCustomer::new(turn.fence, revision, Arc::clone(&turn.snapshot)));
+        store.save(Save { before, ..turn })
+    });
     let turns: Vec<_> = turns.map(tokio::task::unconstrained).collect();
     for outcome in join_in_order(turns).await {
         assert_eq!(outcome, Ok(()));

@@ -117,10 +117,10 @@ async fn a_former_owners_erasure_and_creation_come_too_late() {
     let options = keyspace(&server).await;
     let former = connect(&options).await;
     let successor = connect(&options).await;
-    live(&former, "former", 4, 1..=2).await;
+    let before = live(&former, "former", 4, 1..=2).await;
     let found = successor.load(&customer(1)).await.unwrap().unwrap();
     successor.erase(&customer(1), Fence(5), found.revision).await.unwrap();
-    former.save(turn("late", 4, 3, None)).await.unwrap();
+    former.save(turn("late", 4, 3, before)).await.unwrap();
     assert_eq!(seen(&options).await, (None, vec![]));
     live(&successor, "successor", 5, 1..=2).await;
     let found = former.load(&customer(1)).await.unwrap().unwrap();
