@@ -23,9 +23,12 @@ pub type Cells<K, V> = BTreeMap<K, (u64, V)>;
 /// A partition, or a write to one.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Partition {
+    /// Rows and spans up to this timestamp are deleted.
+    pub deleted_at: u64,
+    /// Revision 0 is a tombstone.
     pub state: Cells<(), StoredCustomer>,
     /// By the start of the span. The timestamp is its end.
-    pub dead_spans: Cells<u64, ()>,
+    pub dead_spans: Cells<i64, ()>,
     /// By time and id.
     pub contacts: Cells<(i64, String), Arc<[u8]>>,
     /// A row of each save's own, like a fact's marker or a decision. By its timestamp.
@@ -48,10 +51,18 @@ impl Partition {
         merge_cells(&mut self.contacts, &write.contacts);
         merge_cells(&mut self.turns, &write.turns);
         merge_cells(&mut self.timers, &write.timers);
+
+        self.deleted_at = self.deleted_at.max(write.deleted_at);
+        let deleted_at = self.deleted_at;
+        if deleted_at > 0 {
+            self.dead_spans.retain(|_, cell| cell.0 > deleted_at);
+            self.contacts.retain(|_, cell| cell.0 > deleted_at);
+            self.turns.retain(|_, cell| cell.0 > deleted_at);
+        }
     }
 
     pub fn stored_customer(&self) -> Option<&StoredCustomer> {
-        self.state.get(&()).map(|(_, stored)| stored)
+        self.state.get(&()).map(|(_, stored)| stored).filter(|stored| stored.revision > 0)
     }
 }
 

@@ -9,6 +9,7 @@ use crate::stock::Quotas;
 use async_trait::async_trait;
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
+use storage::scylla::DeadSpans;
 use storage::*;
 use storage::{Row, RowRange, RowStore};
 use tokio::sync::oneshot;
@@ -136,9 +137,9 @@ impl Client {
 
         let loaded = match before {
             Some(before) => {
-                before.sequence.map(|sequence| before.fence.0 << SEQUENCE_BITS | u64::from(sequence))
+                before.sequence.map(|sequence| (before.fence.0 as i64) << SEQUENCE_BITS | i64::from(sequence))
             }
-            None => Some(0),
+            None => Some(DeadSpans::creation_key(timestamp)),
         };
         write.dead_spans.extend(loaded.map(|from| (from, (timestamp, ()))));
         (write, timestamp)
@@ -167,8 +168,7 @@ impl CustomerStore for Client {
 
     async fn load(&self, customer: &CustomerKey) -> Result<Option<StoredCustomer>, StoreError> {
         let partition = self.read(PartitionKey::Customer(customer.hash)).await?;
-        // Revision 0 is a tombstone.
-        Ok(partition.stored_customer().filter(|stored| stored.revision > 0).cloned())
+        Ok(partition.stored_customer().cloned())
     }
 
     async fn save(&self, save: Save) -> Result<(), StoreError> {
@@ -200,11 +200,18 @@ impl CustomerStore for Client {
             return Ok(());
         }
 
-        let state = match stored {
-            Some(stored) => StoredCustomer { fence, ..stored.clone() },
-            None => StoredCustomer::new(fence, 0, Arc::default()),
-        };
-        self.write(PartitionKey::Customer(customer.hash), self.state_write(state, stored).0).await
+        let key = PartitionKey::Customer(customer.hash);
+        if let Some(stored) = stored {
+            let (write, _) = self.state_write(StoredCustomer { fence, ..stored.clone() }, Some(stored));
+            return self.write(key, write).await;
+        }
+
+        let (tombstone, deleted_at) = self.state_write(StoredCustomer::new(fence, 0, Arc::default()), None);
+        self.write(key, Partition { state: tombstone.state, ..Partition::default() }).await?;
+        if let Some(stored) = self.load(customer).await? {
+            return Err(StoreError::Fenced { stored: stored.fence, ours: fence });
+        }
+        self.write(key, Partition { deleted_at, ..Partition::default() }).await
     }
 
     async fn restore(&self, _: Save) -> Result<(), StoreError> {

@@ -4,6 +4,7 @@
 //! and a [dead span](super::dead_spans), which supersede the writes in flight. The turn's rows share its timestamp.
 
 use super::cell;
+use super::dead_spans::DeadSpans;
 use super::statements::{RowStatements, SLOTS};
 use super::write_timestamp::WriteTimestamp;
 use super::{ScannedCustomer, Scylla, outcome};
@@ -319,7 +320,7 @@ impl Scylla {
         ];
         let longest_s = row_ttls_s.into_iter().fold(options.fact_row_ttl_s, i32::max);
         let ttl_s = self.clock.ttl_s(longest_s);
-        let from = from.micros();
+        let from = if from == WriteTimestamp::NEVER { DeadSpans::creation_key(to.0) } else { from.micros() };
         let at = to.micros();
         let values: Vec<BoundValue<'a>> =
             vec![Box::new(at), Box::new(ttl_s), Box::new(from), Box::new(at), Box::new(id)];
@@ -454,13 +455,29 @@ impl Scylla {
             plans: self.count(customers, customer, RowKind::Plan).await?,
         };
         self.anonymize_facts(customer).await?;
-        self.delete_partitions(customer, fence).await?;
+        self.delete_partitions(customer, self.next_timestamp(customer, fence)?).await?;
         Ok(erasure)
     }
 
+    /// Supersedes the first writes of an absent customer that are still in flight.
+    ///
+    /// The state is deleted first, and alone. If that times out, a later turn may build on such a write, whose rows must then survive.
+    async fn finalize_absence(&self, customer: &CustomerKey, fence: Fence) -> Result<(), StoreError> {
+        let timestamp = self.next_timestamp(customer, fence)?;
+        self.client
+            .write(&self.statements.put_state, (timestamp.micros(), None::<&[u8]>, &*customer.id))
+            .await?;
+        self.check_stored(customer, fence, 0).await?;
+        self.delete_partitions(customer, timestamp).await
+    }
+
     /// Deletes the customer, its decisions, and all earlier writes that are still in flight.
-    async fn delete_partitions(&self, customer: &CustomerKey, fence: Fence) -> Result<(), StoreError> {
-        let values = (self.next_timestamp(customer, fence)?.micros(), &*customer.id);
+    async fn delete_partitions(
+        &self,
+        customer: &CustomerKey,
+        timestamp: WriteTimestamp,
+    ) -> Result<(), StoreError> {
+        let values = (timestamp.micros(), &*customer.id);
         self.client.write(&self.statements.customers.erase, values).await?;
 
         // Delete decisions last, so that a surviving customer never chains onto deleted ones. Retrying the erasure completes it.
@@ -546,8 +563,7 @@ impl CustomerStore for Scylla {
         fence: Fence,
         stored: Option<&StoredCustomer>,
     ) -> Result<(), StoreError> {
-        // An absent customer's first write may still be in flight.
-        let Some(stored) = stored else { return self.delete_partitions(customer, fence).await };
+        let Some(stored) = stored else { return self.finalize_absence(customer, fence).await };
         let Some(loaded) = WriteTimestamp::of_loaded(stored) else { return Ok(()) };
 
         let timestamp = self.next_timestamp(customer, fence)?;

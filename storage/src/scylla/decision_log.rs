@@ -184,9 +184,7 @@ impl Scylla {
         let response = self.client.read(&self.statements.dead_spans, (&*customer.id,)).await?;
         let row = response.maybe_first_row::<(String, Option<BTreeMap<i64, i64>>)>();
         let spans = row.map_err(|error| outcome::decode_error(&error))?.and_then(|(_, spans)| spans);
-        Ok(DeadSpans::resolve(
-            spans.unwrap_or_default().into_iter().map(|(from, to)| (from as u64, to as u64)),
-        ))
+        Ok(DeadSpans::resolve(spans.unwrap_or_default()))
     }
 
     /// Like [`Self::dead_spans`], but also covers everything after the customer's last write, because decisions are written before their
@@ -199,8 +197,7 @@ impl Scylla {
         let last = saved.map_or(WriteTimestamp::NEVER, |(_, timestamp)| timestamp);
 
         let recorded = columns.get(1).and_then(|column| column.as_ref()?.as_map());
-        let span =
-            |(from, to): &(CqlValue, CqlValue)| Some((from.as_bigint()? as u64, to.as_bigint()? as u64));
+        let span = |(from, to): &(CqlValue, CqlValue)| from.as_bigint().zip(to.as_bigint());
         Ok(DeadSpans::resolve(recorded.into_iter().flatten().filter_map(span)).and_after(last.0))
     }
 

@@ -63,6 +63,8 @@ enum Calls {
     Decisions,
     /// Both change the same contact's row.
     Receipts,
+    /// A creates the customer, and B is a timer, which finalises the customer or its absence.
+    Creation,
 }
 
 #[derive(Debug)]
@@ -93,7 +95,7 @@ struct Rig {
 #[ignore = "needs cql"]
 async fn no_order_of_late_writes_changes_what_was_acknowledged() {
     let rig = Rig::start().await;
-    assert_eq!(rig.cases.len(), 2 * 4 * 48);
+    assert_eq!(rig.cases.len(), 3 * 4 * 48);
 
     let mut acknowledged = Vec::new();
     for cases in rig.cases.chunks(CONCURRENT_CASES) {
@@ -105,7 +107,11 @@ async fn no_order_of_late_writes_changes_what_was_acknowledged() {
         rig.check(case, acknowledged, &facts[case.customer.as_str()]).await;
     }
     let revisions = BTreeSet::from_iter(acknowledged.iter().map(|stored| stored.revision));
-    assert_eq!(revisions, BTreeSet::from([2, 3]), "B is committed in some orders, and superseded in others");
+    assert_eq!(
+        revisions,
+        BTreeSet::from([1, 2, 3]),
+        "B is committed in some orders, and superseded in others"
+    );
 }
 
 fn all_cases() -> Vec<Case> {
@@ -120,7 +126,7 @@ fn all_cases() -> Vec<Case> {
     }
 
     let mut cases = Vec::new();
-    for calls in [Calls::Decisions, Calls::Receipts] {
+    for calls in [Calls::Decisions, Calls::Receipts, Calls::Creation] {
         for handover_at in 1..=CALL_COUNT {
             for steps in &orders {
                 let customer = CustomerId::new(&format!("customer-{:04}", cases.len())).unwrap();
@@ -209,17 +215,30 @@ impl Rig {
         &self.owners[usize::from(call >= case.handover_at)]
     }
 
+    /// Returns the commands A and B, and creates the customer if they need one.
+    async fn prepare(&self, case: &Case) -> (Command, Command) {
+        let create = async || {
+            let response = self.owners[0].call(&case.customer, &decide("sms", "first")).await.unwrap();
+            let Reply::Decision(decision) = response.reply else { panic!("{response:?}") };
+            decision.items[0].contact_id.clone().unwrap()
+        };
+
+        match case.calls {
+            Calls::Decisions => {
+                create().await;
+                (decide("sms", "a"), decide("push", "b"))
+            }
+            Calls::Receipts => {
+                let contact_id = create().await;
+                (receipt(&contact_id, ResponseKind::Delivered), receipt(&contact_id, ResponseKind::Seen))
+            }
+            Calls::Creation => (decide("sms", "a"), Command::Timer(Timestamp::from_ms(0))),
+        }
+    }
+
     /// Returns the state that was stored at the first acknowledgement.
     async fn play(&self, case: &Case) -> StoredCustomer {
-        let first = self.owners[0].call(&case.customer, &decide("sms", "first")).await.unwrap();
-        let Reply::Decision(decision) = first.reply else { panic!("{first:?}") };
-        let contact_id = decision.items[0].contact_id.as_ref().unwrap();
-        let (a, b) = match case.calls {
-            Calls::Decisions => (decide("sms", "a"), decide("push", "b")),
-            Calls::Receipts => {
-                (receipt(contact_id, ResponseKind::Delivered), receipt(contact_id, ResponseKind::Seen))
-            }
-        };
+        let (a, b) = self.prepare(case).await;
 
         let mut held: BTreeMap<usize, HeldRequest> = BTreeMap::new();
         let mut acknowledged = None;
@@ -289,6 +308,7 @@ impl Rig {
         let has_a = match case.calls {
             Calls::Decisions => contacts.iter().filter(|contact| &*contact.channel == "sms").count() == 2,
             Calls::Receipts => contacts[0].has_received(ResponseKind::Delivered),
+            Calls::Creation => contacts.len() == 1,
         };
         assert!(has_a, "{case:?}: {contacts:?}");
 

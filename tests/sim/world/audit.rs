@@ -71,12 +71,13 @@ impl World<'_> {
 
     /// The visible rows must be those of the turns that led to the stored state.
     fn check_rows(&mut self, partition: &Partition, customer: &Customer) -> Result<(), String> {
-        let recorded = Vec::from_iter(partition.dead_spans.iter().map(|(from, (to, ()))| (*from, *to)));
+        let recorded =
+            Vec::from_iter(partition.dead_spans.iter().map(|(from, (to, ()))| (*from, *to as i64)));
         let dead_spans = DeadSpans::resolve(recorded.iter().copied());
         let takes_literally = self.setup.defects.superseded_spans_count;
         let is_dead = |timestamp: u64| {
             if takes_literally {
-                return recorded.iter().any(|(from, to)| *from < timestamp && timestamp < *to);
+                return recorded.iter().any(|(from, to)| (*from + 1..*to).contains(&(timestamp as i64)));
             }
             dead_spans.covers(timestamp)
         };
@@ -93,7 +94,7 @@ impl World<'_> {
                 return Err(format!("has visible rows that do not follow revision {revision}"));
             }
         }
-        let stored = partition.stored_customer().filter(|stored| stored.revision > 0);
+        let stored = partition.stored_customer();
         if stored.map(|stored| (stored.revision, xxh3_64(&stored.snapshot)))
             != snapshot_hash.map(|hash| (revision, hash))
         {
@@ -117,7 +118,7 @@ impl World<'_> {
 
     fn stored(&self, key: Key) -> (Partition, Customer) {
         let partition = read_all(&self.replicas, PartitionKey::Customer(hash_of(key)));
-        let customer = match partition.stored_customer().filter(|stored| stored.revision > 0) {
+        let customer = match partition.stored_customer() {
             Some(stored) => Customer::decode(&id(key), &stored.snapshot).expect("a readable customer"),
             None => Customer::new(&id(key)),
         };
