@@ -50,7 +50,7 @@ const NOTICED_WITHIN: u64 = 120;
 /// Where leases are granted without the majority's word, or a new leader does not wait, only a window of some percent of a lease is
 /// open: one in a few hundred seeds meets it. These hold one for each, found by `RAPPORT_SIM_SEEDS=0..900`; a scenario that changes has
 /// others.
-const NARROW: std::ops::Range<u64> = 200..320;
+const NARROW: std::ops::Range<u64> = 350..570;
 
 /// Set: a seed names a run over replicas that seldom agree.
 const STRAGGLING: &str = "RAPPORT_SIM_STRAGGLING";
