@@ -1,7 +1,7 @@
 //! Routes each call to its shard, runs one turn at a time per customer, and saves the result.
 //!
 //! A call passes through [`identity`] (id resolution), [`region`] (shard lookup), [`shard`] (queueing) and `shard::turn`
-//! (execution). For the business logic of a turn, see [`engine::command`].
+//! (execution). For the business logic of a turn, see [`engine::turn`].
 
 pub mod call;
 pub mod error;

@@ -1,14 +1,14 @@
 //! Heap usage of a decision, measured in the allocator. The counters are global, so each test is isolated.
 
 use compiler::compile::compile;
-use engine::command::Command;
-use engine::command::outcome::Turn;
-use engine::command::tags::TagPatch;
-use engine::customer::Customer;
-use engine::decision::full_scan::FullScan;
-use engine::decision::kernel::Kernel;
-use engine::decision::offer_checks::DecisionContext;
+use engine::decision::ranking::full_scan::FullScan;
+use engine::decision::ranking::kernel::Kernel;
+use engine::decision::stages::offer_checks::DecisionContext;
 use engine::decision::{DecisionEnv, Ranker, Revision, decide_with};
+use engine::profile::tags::TagPatch;
+use engine::state::Customer;
+use engine::turn::Command;
+use engine::turn::outcome::Turn;
 use learning::active::PlaybookState;
 use peak_alloc::PeakAlloc;
 use playbook::base::consent::{ConsentRecord, ConsentState};

@@ -10,8 +10,8 @@
 mod mix;
 
 use actors::serving::shard::passivation::CustomerCache;
-use engine::customer::Customer;
-use engine::customer::snapshot::Snapshot;
+use engine::state::Customer;
+use engine::state::snapshot::Snapshot;
 use playbook::base::customer_id::CustomerId;
 use std::collections::HashMap;
 use std::process::{Command, ExitCode};

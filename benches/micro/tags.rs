@@ -13,8 +13,8 @@
 mod mix;
 
 use criterion::{Criterion, criterion_group, criterion_main};
-use engine::customer::section::{SectionBytes, SectionFormat};
-use engine::customer::tags::TagVector;
+use engine::state::profile::tags::TagVector;
+use engine::state::section::{SectionBytes, SectionFormat};
 use mix::{DICTIONARY, MIDNIGHT_MS, Rng, SampleTag, TAGS, typical, vector};
 use playbook::{TagNumber, TagValue, Timestamp};
 use std::collections::BTreeMap;

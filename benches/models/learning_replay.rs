@@ -9,11 +9,11 @@
 //! showing it.
 
 use compiler::compile::compile;
-use engine::command::Command;
-use engine::command::outcome::Turn;
-use engine::command::tags::TagPatch;
-use engine::customer::Customer;
 use engine::decision::log::LoggedDecision;
+use engine::profile::tags::TagPatch;
+use engine::state::Customer;
+use engine::turn::Command;
+use engine::turn::outcome::Turn;
 use learning::active::PlaybookState;
 use learning::sampling::TAGS_MAX;
 use learning::schedule::{self, TRAINING_INTERVAL_MIN};

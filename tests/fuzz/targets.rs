@@ -5,10 +5,10 @@
 //! suite (`tests/mutations`).
 
 use compiler::compile::{compile, from_canonical};
-use engine::customer::Customer;
-use engine::customer::section::{SectionBytes, SectionFormat};
-use engine::customer::snapshot::Snapshot;
-use engine::customer::tags::TagVector;
+use engine::state::Customer;
+use engine::state::profile::tags::TagVector;
+use engine::state::section::{SectionBytes, SectionFormat};
+use engine::state::snapshot::Snapshot;
 use playbook::base::customer_id::CustomerId;
 use playbook::dictionary::Declaration;
 use playbook::rules::{Formula, Rule, RuleInputs, Scalar, Scope};

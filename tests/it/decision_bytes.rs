@@ -66,7 +66,7 @@ fn check(offers: usize, customers_per_case: usize) {
         }
         let turns = store.facts(None, 10_000).await.unwrap().turns;
         let is_decision = |turn: &&storage::StoredFacts| {
-            let facts = engine::customer::fact::decode::<Json>(&turn.body, &turn.personal).unwrap();
+            let facts = engine::state::fact::decode::<Json>(&turn.body, &turn.personal).unwrap();
             facts.iter().any(|fact| fact.kind == "decision")
         };
         let sizes: Vec<usize> =

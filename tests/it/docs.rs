@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 use std::fs;
 use std::path::{Path, PathBuf};
 
-/// Where a path in backticks may begin: `customer/consent.rs` is said of the actors, `wire.rs` of nobody.
+/// Where a path in backticks may begin: `state/profile/consent.rs` is said of the actors, `wire.rs` of nobody.
 const ROOTS: &[&str] = &[
     "",
     "actors/src",

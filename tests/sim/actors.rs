@@ -16,12 +16,12 @@ use cluster::handle::{DriverQueue, ResultCallback, Shared};
 use cluster::placement::policy::Policy;
 use cluster::{Epoch, Handle, Lease, OperatorRequest, Refusal, ShardId, View};
 use compiler::compile::compile;
-use engine::command::event::Event;
-use engine::command::export::{Export, ExportPayload};
-use engine::command::respond::Response;
-use engine::command::{Command, Reply};
-use engine::customer::Customer;
-use engine::customer::dedupe::RecentIds;
+use engine::conversation::respond::Response;
+use engine::profile::event::Event;
+use engine::state::Customer;
+use engine::state::dedupe::RecentIds;
+use engine::turn::export::{Export, ExportPayload};
+use engine::turn::{Command, Reply};
 use learning::active::{ActivePlaybook, PlaybookState};
 use playbook::base::customer_id::CustomerId;
 use playbook::base::decision_request::{DecisionRequest, Delivery, Direction};
@@ -347,7 +347,7 @@ pub fn remembered(number: u64) -> Op {
     *KNOWN.lock().unwrap().entry(number).or_insert_with(|| {
         let active = PlaybookState::new(Arc::clone(&PLAYBOOK), Timestamp::from_ms(0));
         let mut customer = Customer::new(&id(0));
-        let turn = engine::command::outcome::Turn {
+        let turn = engine::turn::outcome::Turn {
             active: &active,
             now: Timestamp::from_ms(0),
             before: &[],

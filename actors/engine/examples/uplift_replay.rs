@@ -7,11 +7,11 @@
 //! offer would be accepted and the worth with it, then the tags. Prints the offer's number or -1, and the arm.
 
 use compiler::compile::compile;
-use engine::command::Command;
-use engine::command::outcome::Turn;
-use engine::command::tags::TagPatch;
-use engine::customer::Customer;
 use engine::decision::log::LoggedDecision;
+use engine::profile::tags::TagPatch;
+use engine::state::Customer;
+use engine::turn::Command;
+use engine::turn::outcome::Turn;
 use learning::TrainingExample;
 use learning::active::PlaybookState;
 use learning::supplement::TableSupplement;

@@ -1,67 +1,84 @@
 //! The next best action: the best offer and 12 runners-up for a customer in a channel, with reasons.
 //!
-//! A pure function of customer, playbook, request and environment. For how the result is recorded, see `crate::command::decide`.
+//! A pure function of customer, playbook, request and environment. For how the result is recorded, see `crate::sending::decide`.
 
-mod result;
-pub(crate) mod context;
-pub mod offer_checks;
-pub mod reason;
-mod extras;
-mod relations;
-pub mod place;
-mod trigger;
-mod fit;
 pub mod price_plan;
-pub(crate) mod contact_policy;
-pub mod totals;
-pub(crate) mod open_experiment;
-mod experiment_holdouts;
-pub mod protection;
-pub mod clearance;
-pub mod holds;
-pub mod blocklists;
-pub mod holdout;
-pub(crate) mod reference;
-mod off_limits;
-pub(crate) mod presented;
-pub mod segment;
-pub mod windows;
-pub mod propensity;
-pub(crate) mod arbitration;
-mod exploration;
-pub mod central;
-pub mod incremental;
-pub mod trial;
-pub mod best_hour;
-mod withheld;
-pub mod full_scan;
-pub mod kernel;
 pub(crate) mod reserve;
 pub(crate) mod item;
-pub(crate) mod localiser;
-pub(crate) mod filters;
-pub(crate) mod renderer;
 pub mod script;
 pub(crate) mod targets;
-pub mod explanation;
-mod talking_points;
 pub mod log;
-mod revision;
 pub mod examples;
 pub mod fallback;
-pub mod main_reason;
-pub mod reach;
-pub mod calendar;
-pub mod preflight;
-pub mod coverage;
-pub mod impact;
-pub mod backtest;
-pub mod comparison;
+pub(crate) mod channels;
+pub(crate) mod preferred_channels;
 
-use crate::customer::Customer;
-use crate::customer::contact_history::{Contact, ContactSummary};
-use crate::customer::overrides::Override;
-pub use crate::customer::plans::PlanTerms;
+/// The filters before scoring.
+pub mod stages {
+    pub mod offer_checks;
+    pub(crate) mod extras;
+    pub(crate) mod relations;
+    pub mod place;
+    pub(crate) mod trigger;
+    pub(crate) mod fit;
+}
+
+/// Scoring, ranking and exploration.
+pub mod ranking {
+    pub(crate) mod arbitration;
+    pub(crate) mod exploration;
+    pub mod propensity;
+    pub mod full_scan;
+    pub mod kernel;
+    pub(crate) mod presented;
+}
+
+/// Whether and when to send the best offer.
+pub mod objectives {
+    pub mod central;
+    pub mod incremental;
+    pub mod trial;
+    pub mod best_hour;
+}
+
+/// Arms, and the reference by which groups are compared.
+pub(crate) mod experiments {
+    pub(crate) mod open_experiment;
+    pub(crate) mod experiment_holdouts;
+    pub(crate) mod reference;
+}
+
+/// Why an offer was chosen or withheld.
+pub mod reasons {
+    pub mod reason;
+    pub mod main_reason;
+    pub(crate) mod withheld;
+    pub mod explanation;
+    pub(crate) mod talking_points;
+}
+
+use crate::decision::item::ItemWriter;
+use crate::decision::objectives::central::{self, SendPolicyChoice};
+use crate::decision::objectives::incremental::{SteeredChoice, choose_and_steer};
+use crate::decision::objectives::{best_hour, trial};
+use crate::decision::ranking::arbitration::{self, Lead, RankedList, ScoredOffer};
+use crate::decision::ranking::exploration::ExplorationSampler;
+use crate::decision::ranking::kernel::Kernel;
+use crate::decision::ranking::presented;
+use crate::decision::reasons::reason;
+use crate::decision::reasons::withheld::WithheldCounts;
+use crate::decision::reserve::reserve;
+use crate::decision::stages::offer_checks::DecisionContext;
+use crate::decision::stages::trigger;
+use crate::policy::totals::{TakenUnit, UnitsLeft};
+use crate::policy::{blocklists, holds};
+use crate::rendering::localiser::Localiser;
+use crate::state::Customer;
+pub use crate::state::decision::{Basis, CapUse, Decision, Item, Lineage, ReasonText, Treatment, Withheld};
+pub use crate::state::offers::plans::PlanTerms;
+use crate::state::offers::recommendations::{PresentedOffer, RecommendationKey, TopRecommendation};
+use crate::state::policy::contact_history::{Contact, ContactSummary};
+use crate::state::policy::overrides::Override;
 use learning::PriorTable;
 pub use playbook::arms::Arm;
 use playbook::base::decision_request::{DecisionRequest, Delivery, Direction};
@@ -73,23 +90,10 @@ use playbook::base::value::Name;
 use playbook::contact_rules::OnQuiet;
 use playbook::offer::Offer;
 use playbook::{Playbook, TagNumber};
-pub use result::{Basis, CapUse, Decision, Item, Lineage, ReasonText, Treatment, Withheld};
 
-use crate::customer::recommendations::{PresentedOffer, RecommendationKey, TopRecommendation};
-use crate::decision::item::ItemWriter;
-use crate::decision::offer_checks::DecisionContext;
-use crate::decision::reserve::reserve;
-use arbitration::{Lead, RankedList, ScoredOffer};
-use central::SendPolicyChoice;
-use exploration::ExplorationSampler;
-use incremental::{SteeredChoice, choose_and_steer};
-use kernel::Kernel;
-use localiser::Localiser;
+pub use crate::state::revision::Revision;
 use playbook::arms;
-pub use revision::Revision;
 use std::sync::Arc;
-use totals::{TakenUnit, UnitsLeft};
-use withheld::WithheldCounts;
 
 /// A decision's time, random seed and other external inputs.
 #[derive(Clone, Debug)]
@@ -358,7 +362,7 @@ pub(crate) struct ListedOffer {
     pub shown_probability: f64,
 }
 
-struct Choice {
+pub(crate) struct Choice {
     list: Vec<ListedOffer>,
     arm: Arm,
     lineage: Option<Lineage>,

@@ -1,14 +1,19 @@
 //! A customer's state, the commands that change it, and the decisions made from it.
 //!
-//! * [`customer`]: everything stored about one subscriber.
-//! * [`decision`]: the next best action, a function of customer and playbook.
-//! * [`command`]: the operations on a customer, one file per command.
-//! * [`rendering`]: templates, short links and the plain-text part of e-mails.
+//! The modules below are the engine's areas, from top to bottom; see "The engine" in ARCHITECTURE.md.
 //!
 //! Everything here is a pure function of its arguments: no clock, no IO and no random number generator.
 
-pub mod customer;
+pub mod forecast;
+pub mod turn;
+pub mod conversation;
+pub mod journeys;
+pub mod orders;
+pub mod sending;
+pub mod measurement;
+pub mod offers;
 pub mod decision;
-pub mod command;
 pub mod rendering;
-mod compact;
+pub mod policy;
+pub mod profile;
+pub mod state;

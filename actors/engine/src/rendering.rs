@@ -7,3 +7,6 @@ pub mod links;
 pub mod large_content;
 pub mod plain_text;
 mod html;
+pub(crate) mod localiser;
+pub(crate) mod filters;
+pub(crate) mod renderer;

@@ -2,7 +2,7 @@
 //!
 //! Lower tiers predict an offer's immediate value. This one adds long-term effects: fatigue, opt-outs and better opportunities
 //! later. It is trained on the earlier part of customers' histories and evaluated on the later part. For the decisions it applies
-//! to, see `engine::decision::central`.
+//! to, see `engine::decision::objectives::central`.
 
 use crate::binary_features::{BinaryFeature, active_features_of, derive_features};
 use crate::boosting::FeatureSet;

@@ -1,6 +1,6 @@
 //! The incremental (uplift) model: how much a contact changes a customer's value.
 //!
-//! It learns from *trials*: decisions in which chance determined whether the customer got the offer (see `engine::decision::incremental`).
+//! It learns from *trials*: decisions in which chance determined whether the customer got the offer (see `engine::decision::objectives::incremental`).
 //! No trial shows both outcomes, so training follows the doubly robust learner of Kennedy (2023):
 //!
 //! 1. Fit one model of a customer's value with the contact, and one without it.

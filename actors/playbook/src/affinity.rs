@@ -1,6 +1,6 @@
 //! Affinities: the terms of an offer's log-odds, each a weight times a feature's strength.
 //!
-//! For the conversion to a probability, see `engine::decision::propensity`.
+//! For the conversion to a probability, see `engine::decision::ranking::propensity`.
 
 use crate::{TagNumber, TagValue};
 

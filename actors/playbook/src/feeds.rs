@@ -1,11 +1,11 @@
 //! Feeds: subscribers to the outbound event log, such as warehouses.
 //!
-//! For the entries, see `engine::customer::fact`. Feed offsets are in the store.
+//! For the entries, see `engine::state::fact`. Feed offsets are in the store.
 
 use super::Destination;
 use crate::base::value::Name;
 
-/// The fact kinds that a feed may subscribe to. Duplicates the names of `engine::customer::fact::FactKind`, which this crate cannot depend
+/// The fact kinds that a feed may subscribe to. Duplicates the names of `engine::state::fact::FactKind`, which this crate cannot depend
 /// on.
 pub const FACT_KINDS: [&str; 16] = [
     "decision",

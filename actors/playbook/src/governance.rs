@@ -1,7 +1,7 @@
 //! Ownership and valid ranges of tags.
 //!
 //! External values are range-checked on ingestion. Values derived from events are not, since rejecting them would lose the event.
-//! For tag coverage, see `engine::customer::tag_quality`.
+//! For tag coverage, see `engine::profile::tag_quality`.
 
 use super::TagValue;
 use crate::affinity::tag_as_f64;

@@ -1,6 +1,6 @@
 //! An inverted index of the offers, so that a decision's cost depends on what the customer matches, not on the catalogue's size.
 //!
-//! Built once per playbook and read by `engine::decision::kernel`. It adds no semantics: whatever it can't resolve is evaluated
+//! Built once per playbook and read by `engine::decision::ranking::kernel`. It adds no semantics: whatever it can't resolve is evaluated
 //! by the same functions as in the linear scan.
 
 pub mod bits;

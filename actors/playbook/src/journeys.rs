@@ -1,4 +1,4 @@
-//! Compiled journeys: multi-step flows for one customer. For their execution, see `engine::customer::journey`.
+//! Compiled journeys: multi-step flows for one customer. For their execution, see `engine::state::journey`.
 
 use super::{Formula, Rule, TagNumber, TagValue, UseCase};
 use crate::base::day::{Day, TimeZone};

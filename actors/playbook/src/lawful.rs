@@ -1,7 +1,7 @@
 //! The lawful bases (GDPR article 6(1)) and permitted purposes of tags.
 //!
-//! A tag without a basis is covered by consent to profiling. For consents, see `engine::customer::consent`. For deletion when one
-//! ends, see `engine::customer::lawful_basis`.
+//! A tag without a basis is covered by consent to profiling. For consents, see `engine::state::profile::consent`. For deletion when one
+//! ends, see `engine::profile::lawful_basis`.
 
 use crate::base::case_folding::is_same_name;
 use crate::base::value::Name;

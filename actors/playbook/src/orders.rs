@@ -1,6 +1,6 @@
 //! Fulfilment orders to other systems, such as activating a pass or shipping a phone.
 //!
-//! For their life cycle, see `engine::customer::orders`.
+//! For their life cycle, see `engine::state::orders::order`.
 
 use super::Formula;
 use crate::TagKind;

@@ -1,4 +1,4 @@
-//! Outcome definitions, and the grouping of offers in reports. For per-customer results, see `engine::customer::results`.
+//! Outcome definitions, and the grouping of offers in reports. For per-customer results, see `engine::state::measurement::results`.
 
 use crate::base::decision_request::Direction;
 use crate::base::value::Name;

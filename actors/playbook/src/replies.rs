@@ -1,7 +1,7 @@
 //! Reply keywords: STOP, START, YES and NO in each language.
 //!
 //! Declared keywords, and so every acceptance, must match the whole text, ignoring case, accents and surrounding punctuation.
-//! Opt-outs are also recognised in free text (`replies/builtin_phrases.rs`). For their effects, see `engine::command::text_reply`.
+//! Opt-outs are also recognised in free text (`replies/builtin_phrases.rs`). For their effects, see `engine::conversation::text_reply`.
 
 mod builtin_phrases;
 

@@ -1,6 +1,6 @@
 //! Request and response types of a call to a customer.
 
-use engine::command::{Command, Reply};
+use engine::turn::{Command, Reply};
 use playbook::Name;
 use playbook::base::customer_id::CustomerId;
 use playbook::base::identity::AliasRoute;

@@ -4,9 +4,9 @@
 //! still replaces the committed row, and the store hides it. The customer's state has the committed version.
 
 use crate::serving::shard::turn::customer_key;
-use engine::customer::Customer;
-use engine::customer::plans::LedgerEntry;
-use engine::customer::trace::{TraceStep, read_row_with_steps, row_with_steps};
+use engine::state::Customer;
+use engine::state::offers::plans::LedgerEntry;
+use engine::state::sending::trace::{TraceStep, read_row_with_steps, row_with_steps};
 use playbook::base::customer_id::CustomerId;
 use playbook::base::decision_request::Direction;
 use playbook::base::origin::Origin;

@@ -4,7 +4,7 @@
 //! is a sequence of idempotent steps, each a turn of one entry. A crash between steps leaves a consistent state, and retrying the
 //! call completes the change.
 //!
-//! Entries are reached through [`EntryRouter`], whatever their shard or node. For the steps, see [`engine::customer`].
+//! Entries are reached through [`EntryRouter`], whatever their shard or node. For the steps, see [`engine::state`].
 
 mod alias;
 mod merge;
@@ -18,7 +18,7 @@ pub use sign_in::{link_previous_id, sign_in};
 
 use crate::serving::call::CallResponse;
 use crate::serving::error::TurnError;
-use engine::command::{Command, Reply};
+use engine::turn::{Command, Reply};
 use playbook::base::command_error::CommandError;
 use playbook::base::customer_id::CustomerId;
 use playbook::base::decision_request::DecisionRequest;

@@ -5,8 +5,8 @@
 //! oversold. For how a turn uses units, see [`super::shard`].
 
 use crate::serving::options::Uptime;
-use engine::customer::contact_history::Unit;
-use engine::decision::totals::{Spending, TakenUnit, UnitChanges, UnitsLeft};
+use engine::policy::totals::{Spending, TakenUnit, UnitChanges, UnitsLeft};
+use engine::state::policy::contact_history::Unit;
 use futures_util::future::join_all;
 use parking_lot::{Mutex, MutexGuard};
 use playbook::base::timestamp::Timestamp;

@@ -5,11 +5,11 @@
 
 use crate::serving::error::TurnError;
 use crate::serving::shard::definitions::LoadResult;
-use engine::command::Command;
-use engine::customer::orders::Order;
-use engine::customer::plans::LedgerEntry;
-use engine::customer::schedule::TimerClass;
 use engine::decision::Decision;
+use engine::state::offers::plans::LedgerEntry;
+use engine::state::orders::order::Order;
+use engine::state::schedule::TimerClass;
+use engine::turn::Command;
 use learning::definitions::DefinitionKey;
 use metrics::{Counter, Histogram};
 use std::sync::OnceLock;
@@ -66,7 +66,7 @@ pub(crate) fn record_handover(outcome: &'static str, elapsed: Duration) {
 pub(crate) fn record_missed_entries(reasons: &[&'static str]) {
     for &reason in reasons {
         metrics::counter!(JOURNEY_ENTRIES_MISSED, "reason" => reason).increment(1);
-        if reason == engine::command::journey::entry::TOO_MANY_JOURNEYS {
+        if reason == engine::journeys::entry::TOO_MANY_JOURNEYS {
             metrics::counter!(JOURNEY_ENTRIES_REFUSED).increment(1);
         }
     }

@@ -26,7 +26,7 @@ use crate::serving::region::CallPermit;
 use crate::serving::shared::SharedState;
 use activation::{Activations, EnqueueOutcome};
 use actix::{Actor, Context, Handler, Message};
-use engine::customer::snapshot::Snapshot;
+use engine::state::snapshot::Snapshot;
 use in_doubt::InDoubt;
 use parking_lot::{Mutex, MutexGuard};
 use passivation::CustomerCache;
@@ -138,7 +138,7 @@ impl Shard {
 
     /// Queues a call. If its customer is idle, serves it on this thread.
     pub fn enqueue(self: &Arc<Self>, queued: QueuedCall) {
-        if let engine::command::Command::Relay(message, epoch) = &*queued.call.command {
+        if let engine::turn::Command::Relay(message, epoch) = &*queued.call.command {
             let result = self.relay(&queued.call, message, *epoch);
             return queued.reply.send(result);
         }

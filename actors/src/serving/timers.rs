@@ -6,7 +6,7 @@
 pub(crate) mod queue;
 
 use crate::serving::call::CallPriority;
-use engine::customer::schedule::TimerClass;
+use engine::state::schedule::TimerClass;
 use parking_lot::{Mutex, MutexGuard};
 use queue::TimerQueue;
 use storage::BULK_TIMERS_OFFSET;

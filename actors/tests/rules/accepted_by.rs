@@ -2,12 +2,12 @@
 
 use crate::fixture::{Subject, map, playbook_of, request, response};
 use compiler::compile::compile;
-use engine::command::Command;
-use engine::command::dispatch_report::{DispatchReport, DispatchResult};
-use engine::command::event::Event;
-use engine::command::outcome::Outcome;
-use engine::command::respond::Response;
+use engine::conversation::respond::Response;
 use engine::decision::Decision;
+use engine::profile::event::Event;
+use engine::sending::dispatch_report::{DispatchReport, DispatchResult};
+use engine::turn::Command;
+use engine::turn::outcome::Outcome;
 use playbook::Dictionary;
 use playbook::base::decision_request::{DecisionRequest, Delivery, Direction};
 use playbook::base::response::ResponseKind;

@@ -2,11 +2,11 @@
 
 use crate::delivery::{CHANNELS, to_deliver};
 use crate::fixture::{PLAYBOOK, Subject, playbook_of, request, response};
-use engine::command::dispatch_report::{DispatchReport, DispatchResult};
-use engine::command::respond::{Response, ResponseOutcome};
-use engine::command::send_and_retry::OutboundMessage;
-use engine::command::text_reply::{TextOutcome, TextReply};
-use engine::command::{Command, Reply};
+use engine::conversation::respond::{Response, ResponseOutcome};
+use engine::conversation::text_reply::{TextOutcome, TextReply};
+use engine::sending::dispatch_report::{DispatchReport, DispatchResult};
+use engine::sending::send_and_retry::OutboundMessage;
+use engine::turn::{Command, Reply};
 use playbook::Playbook;
 use playbook::base::consent::ConsentState;
 use playbook::base::decision_request::{DecisionRequest, Delivery, Direction};

@@ -2,9 +2,9 @@
 
 use crate::fixture::{ExplainExactly, Subject, playbook_of, response};
 use compiler::compile::compile;
-use engine::command::audiences::{Membership, MembershipChange};
-use engine::command::tags::TagPatch;
-use engine::command::{Command, Reply};
+use engine::profile::audiences::{Membership, MembershipChange};
+use engine::profile::tags::TagPatch;
+use engine::turn::{Command, Reply};
 use playbook::Dictionary;
 use playbook::base::consent::ConsentState;
 use playbook::base::decision_request::Direction;

@@ -2,10 +2,10 @@
 
 use crate::delivery::{to_deliver, with_channels};
 use crate::fixture::{Subject, at, response};
-use engine::command::outcome::Outcome;
-use engine::command::respond::Response;
-use engine::command::{Command, Reply};
+use engine::conversation::respond::Response;
 use engine::decision::{Decision, DecisionEnv, Revision, decide};
+use engine::turn::outcome::Outcome;
+use engine::turn::{Command, Reply};
 use learning::PriorTable;
 use playbook::base::consent::ConsentState;
 use playbook::base::decision_request::{Delivery, Direction};
@@ -189,7 +189,7 @@ fn a_decision_to_wait_replays_to_the_same_bytes() {
     record_activity(&mut ann, 5, "11:20");
     waits_until(&mut ann).expect("it waits");
     let logged = ann.logged.last().expect("logged").clone();
-    let customer = engine::customer::Customer::decode(&ann.id, &logged.snapshot).expect("readable");
+    let customer = engine::state::Customer::decode(&ann.id, &logged.snapshot).expect("readable");
     let playbook = &ann.active.playbook;
     let moment = DecisionEnv {
         now: logged.decision.at,

@@ -1,13 +1,13 @@
 //! Billing receives every ledger entry at least once, under a stable key, and in order per customer.
 
 use crate::fixture::{Subject, at, playbook_of, request, response};
-use engine::command::dispatch_report::{DispatchReport, DispatchResult};
-use engine::command::outcome::Outcome;
-use engine::command::plans::PlanCancel;
-use engine::command::respond::Response;
-use engine::command::send_and_retry::OutboundMessage;
-use engine::command::{Command, Reply};
-use engine::customer::plans::LedgerEntry;
+use engine::conversation::respond::Response;
+use engine::orders::plans::PlanCancel;
+use engine::sending::dispatch_report::{DispatchReport, DispatchResult};
+use engine::sending::send_and_retry::OutboundMessage;
+use engine::state::offers::plans::LedgerEntry;
+use engine::turn::outcome::Outcome;
+use engine::turn::{Command, Reply};
 use learning::active::PlaybookState;
 use playbook::Playbook;
 use playbook::base::decision_request::{DecisionRequest, Direction};

@@ -4,10 +4,10 @@
 use crate::caps_model::{CAPS, CapQuery, Defect, Model, ModelCap, Sent};
 use crate::fixture::{Subject, at, detects_failure, request, response};
 use compiler::compile::compile;
-use engine::command::respond::Response;
-use engine::command::view::CustomerView;
-use engine::command::{Command, Reply};
+use engine::conversation::respond::Response;
 use engine::decision::{CapUse, Decision};
+use engine::turn::view::CustomerView;
+use engine::turn::{Command, Reply};
 use jiff::tz::TimeZone;
 use playbook::base::decision_request::Direction;
 use playbook::base::limits::ITEMS_MAX;

@@ -2,10 +2,10 @@
 
 use crate::fixture::{Subject, request, response};
 use compiler::compile::compile_stored;
-use engine::command::Command;
-use engine::command::tags::TagPatch;
-use engine::customer::overrides::{Override, OverrideAction};
-use engine::decision::totals::UnitsLeft;
+use engine::policy::totals::UnitsLeft;
+use engine::profile::tags::TagPatch;
+use engine::state::policy::overrides::{Override, OverrideAction};
+use engine::turn::Command;
 use playbook::base::consent::{ConsentRecord, ConsentState};
 use playbook::base::decision_request::{DecisionRequest, Direction, OfferFilter};
 use playbook::base::hold::{Hold, HoldScope, Holds};
@@ -581,7 +581,7 @@ pub fn advance_history(rng: &mut SeededRng, subject: &mut Subject, request: Deci
         let kind =
             [ResponseKind::Rejected, ResponseKind::Ignored, ResponseKind::Clicked, ResponseKind::Accepted]
                 [rng.below(4) as usize];
-        subject.respond(engine::command::respond::Response {
+        subject.respond(engine::conversation::respond::Response {
             decision_id: Some(decision.decision_id.clone()),
             offer: Some(item.offer.to_string()),
             at: Some(subject.now),
@@ -606,7 +606,7 @@ pub fn advance_history(rng: &mut SeededRng, subject: &mut Subject, request: Deci
         && rng.happens_percent(40)
     {
         let kind = [ResponseKind::Sent, ResponseKind::Seen][rng.below(2) as usize];
-        subject.respond(engine::command::respond::Response {
+        subject.respond(engine::conversation::respond::Response {
             decision_id: Some(decision.decision_id.clone()),
             offer: Some(item.offer.to_string()),
             at: Some(subject.now),

@@ -4,10 +4,10 @@ use crate::answers::playbook_with;
 use crate::delivery::to_deliver;
 use crate::fixture::Subject;
 use crate::journeys::advance_time;
-use engine::command::Command;
-use engine::command::dispatch_report::{DispatchReport, DispatchResult};
-use engine::command::outcome::Outcome;
-use engine::command::send_and_retry::OutboundMessage;
+use engine::sending::dispatch_report::{DispatchReport, DispatchResult};
+use engine::sending::send_and_retry::OutboundMessage;
+use engine::turn::Command;
+use engine::turn::outcome::Outcome;
 use playbook::Playbook;
 use playbook::base::timestamp::DAY_MS;
 use playbook::base::value::Value;
@@ -98,7 +98,7 @@ fn input_unavailable_at_dispatch_blocks_nothing() {
 #[test]
 fn a_journey_that_is_gone_or_back_in_draft_stops_sending() {
     let usage = |ann: &mut Subject, n: i64| {
-        let event = engine::command::event::Event {
+        let event = engine::profile::event::Event {
             id: format!("usage {n}").into(),
             source: "/test".into(),
             kind: "usage".into(),

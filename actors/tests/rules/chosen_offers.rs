@@ -3,9 +3,9 @@
 use crate::delivery::to_deliver;
 use crate::fixture::ExplainExactly;
 use crate::fixture::{Subject, playbook_of, request};
-use engine::command::{Command, Reply};
-use engine::decision::main_reason::main_reason;
-use engine::decision::reach::{Reach, has_control_group};
+use engine::decision::reasons::main_reason::main_reason;
+use engine::forecast::reach::{Reach, has_control_group};
+use engine::turn::{Command, Reply};
 use playbook::base::consent::ConsentState;
 use playbook::base::decision_request::{DecisionRequest, Direction, OfferFilter};
 use playbook::base::timestamp::HOUR_MS;

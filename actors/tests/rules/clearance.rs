@@ -8,9 +8,9 @@ use ::playbook::base::response::ResponseKind;
 use ::playbook::base::timestamp::{DAY_MS, HOUR_MS};
 use ::playbook::base::value::Value;
 use ::playbook::lawful::DefaultBases;
-use engine::command::respond::Response;
-use engine::command::{Command, Reply};
-use engine::decision::clearance::Objection;
+use engine::conversation::respond::Response;
+use engine::policy::clearance::Objection;
+use engine::turn::{Command, Reply};
 use proptest::prelude::*;
 
 fn reserved(subject: &mut Subject) -> String {

@@ -6,8 +6,9 @@ use ::playbook::base::decision_request::Direction;
 use ::playbook::base::timestamp::{DAY_MS, HOUR_MS};
 use ::playbook::base::value::Value;
 use ::playbook::lawful::DefaultBases;
-use engine::command::{Command, Reply, undated};
 use engine::decision::Basis;
+use engine::profile::undated;
+use engine::turn::{Command, Reply};
 use proptest::prelude::*;
 
 #[test]

@@ -1,8 +1,8 @@
 //! Sums of decimal amounts equal those of whole cents, in tags and in rules.
 
 use crate::fixture::{Subject, playbook_of};
-use engine::command::{Command, Reply};
 use engine::decision::Revision;
+use engine::turn::{Command, Reply};
 use playbook::base::arithmetic::Arithmetic;
 use playbook::base::decision_request::Direction;
 use playbook::base::timestamp::DAY_MS;

@@ -5,10 +5,10 @@ use crate::fixture::{Subject, map, playbook, playbook_with, request};
 use ::playbook::base::decision_request::{DecisionRequest, Direction};
 use ::playbook::base::timestamp::{DAY_MS, HOUR_MS};
 use ::playbook::base::value::Value;
-use engine::command::{Command, Reply};
-use engine::decision::explanation::DecisionStage;
 use engine::decision::log::LoggedDecision;
+use engine::decision::reasons::explanation::DecisionStage;
 use engine::decision::{Arm, Decision};
+use engine::turn::{Command, Reply};
 use proptest::prelude::*;
 
 fn adult() -> Subject {

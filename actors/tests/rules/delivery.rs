@@ -2,12 +2,12 @@
 
 use crate::fixture::ExplainExactly;
 use crate::fixture::{Subject, at, map, playbook_with, request, response};
-use engine::command::dispatch_report::{DispatchReport, DispatchResult};
-use engine::command::outcome::Outcome;
-use engine::command::respond::Response;
-use engine::command::send_and_retry::{MessageToSend, OutboundMessage};
-use engine::command::{Command, Reply};
-use engine::customer::fact::FactKind;
+use engine::conversation::respond::Response;
+use engine::sending::dispatch_report::{DispatchReport, DispatchResult};
+use engine::sending::send_and_retry::{MessageToSend, OutboundMessage};
+use engine::state::fact::FactKind;
+use engine::turn::outcome::Outcome;
+use engine::turn::{Command, Reply};
 use learning::active::PlaybookState;
 use playbook::Playbook;
 use playbook::base::consent::ConsentState;

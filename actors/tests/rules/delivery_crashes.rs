@@ -4,11 +4,11 @@
 
 use crate::delivery::{to_deliver, with_channels};
 use crate::fixture::Subject;
-use engine::command::Command;
-use engine::command::dispatch_report::{DispatchReport, DispatchResult};
-use engine::command::outcome::Outcome;
-use engine::command::send_and_retry::OutboundMessage;
-use engine::decision::windows::calendar_window;
+use engine::policy::windows::calendar_window;
+use engine::sending::dispatch_report::{DispatchReport, DispatchResult};
+use engine::sending::send_and_retry::OutboundMessage;
+use engine::turn::Command;
+use engine::turn::outcome::Outcome;
 use playbook::Timestamp;
 use playbook::base::consent::ConsentState;
 use playbook::base::response::ResponseKind;

@@ -2,10 +2,10 @@
 
 use crate::fixture::{Subject, at, map};
 use compiler::compile::compile;
-use engine::command::event::{Event, EventOutcome};
-use engine::command::tags::TagPatch;
-use engine::command::{Command, Reply};
-use engine::customer::section::SectionFormat;
+use engine::profile::event::{Event, EventOutcome};
+use engine::profile::tags::TagPatch;
+use engine::state::section::SectionFormat;
+use engine::turn::{Command, Reply};
 use playbook::base::command_error::CommandError;
 use playbook::base::limits::LATE_MAX_MS;
 use playbook::base::timestamp::{DAY_MS, HOUR_MS, MINUTE_MS};

@@ -2,9 +2,9 @@
 
 use crate::fixture::ExplainExactly;
 use crate::fixture::{Subject, playbook_with, request, response};
-use engine::command::respond::Response;
-use engine::command::{Command, Reply};
+use engine::conversation::respond::Response;
 use engine::decision::log::LoggedDecision;
+use engine::turn::{Command, Reply};
 use playbook::base::decision_request::{DecisionRequest, Direction};
 use playbook::base::response::ResponseKind;
 use playbook::base::timestamp::HOUR_MS;

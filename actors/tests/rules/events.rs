@@ -4,9 +4,9 @@ use crate::fixture::{Subject, at, map, playbook};
 use ::playbook::base::command_error::CommandError;
 use ::playbook::base::timestamp::{DAY_MS, HOUR_MS};
 use ::playbook::base::value::Value;
-use engine::command::event::{Event, EventOutcome};
-use engine::command::tags::TagPatch;
-use engine::command::{Command, Reply};
+use engine::profile::event::{Event, EventOutcome};
+use engine::profile::tags::TagPatch;
+use engine::turn::{Command, Reply};
 
 fn code(outcome: &EventOutcome) -> &'static str {
     match outcome {

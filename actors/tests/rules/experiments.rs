@@ -2,7 +2,7 @@
 
 use crate::fixture::ExplainExactly;
 use crate::fixture::{Subject, playbook_of, playbook_with};
-use engine::command::respond::Response;
+use engine::conversation::respond::Response;
 use engine::decision::{Arm, Decision, Treatment};
 use playbook::Playbook;
 use playbook::base::decision_request::{DecisionRequest, Direction};

@@ -1,10 +1,10 @@
 //! A turn emits one fact per change, with stable names, and none if nothing changed.
 
 use crate::fixture::{Subject, playbook_with};
-use engine::command::Command;
-use engine::command::respond::Response;
-use engine::customer::fact::{Fact, decode, encode};
-use engine::customer::overrides::{Override, OverrideAction};
+use engine::conversation::respond::Response;
+use engine::state::fact::{Fact, decode, encode};
+use engine::state::policy::overrides::{Override, OverrideAction};
+use engine::turn::Command;
 use playbook::base::consent::{ConsentRecord, ConsentState};
 use playbook::base::decision_request::Direction;
 use playbook::base::response::ResponseKind;

@@ -2,9 +2,9 @@
 
 use crate::fixture::{Subject, at, grant, id, playbook_with, request};
 use crate::turns::{Bench, bench, usage};
-use engine::command::{Command, Reply};
 use engine::decision::fallback::decide_without_turn;
 use engine::decision::{Decision, DecisionEnv, Revision};
+use engine::turn::{Command, Reply};
 use playbook::base::consent::ConsentState;
 use playbook::base::decision_request::Direction;
 use playbook::base::timestamp::DAY_MS;

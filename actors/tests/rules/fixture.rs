@@ -1,19 +1,19 @@
 //! A playbook small enough to verify manually, and a test customer.
 
 use compiler::compile::compile;
-use engine::command::event::{Event, EventOutcome};
-use engine::command::outcome::{Outcome, Turn};
-use engine::command::respond::{Response, ResponseOutcome};
-use engine::command::response_window::Presentation;
-use engine::command::send_and_retry::MessageToSend;
-use engine::command::tags::TagPatch;
-use engine::command::{Command, Reply};
-use engine::customer::Customer;
+use engine::conversation::respond::{Response, ResponseOutcome};
 use engine::decision::Decision;
-use engine::decision::clearance::Objection;
-use engine::decision::explanation::Explanation;
 use engine::decision::log::LoggedDecision;
-use engine::decision::totals::UnitsLeft;
+use engine::decision::reasons::explanation::Explanation;
+use engine::offers::response_window::Presentation;
+use engine::policy::clearance::Objection;
+use engine::policy::totals::UnitsLeft;
+use engine::profile::event::{Event, EventOutcome};
+use engine::profile::tags::TagPatch;
+use engine::sending::send_and_retry::MessageToSend;
+use engine::state::Customer;
+use engine::turn::outcome::{Outcome, Turn};
+use engine::turn::{Command, Reply};
 use learning::PriorTable;
 use learning::active::PlaybookState;
 use playbook::base::consent::{ConsentRecord, ConsentState};

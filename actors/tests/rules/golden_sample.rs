@@ -10,15 +10,15 @@ use ::playbook::base::identity::IdentityStep;
 use ::playbook::base::response::{ResponseBy, ResponseKind};
 use ::playbook::base::timestamp::DAY_MS;
 use ::playbook::base::value::Value;
-use engine::command::Command;
-use engine::command::tags::TagPatch;
-use engine::customer::addresses::UsedAddress;
-use engine::customer::billing::Instruction;
-use engine::customer::outbox::{DeliveryState, WaitingMessage};
-use engine::customer::overrides::{Override, OverrideAction};
-use engine::customer::plans::{CancelledPlan, LedgerEntry};
-use engine::customer::targets::{Amount, Target, TargetState};
 use engine::decision::PlanTerms;
+use engine::profile::tags::TagPatch;
+use engine::state::offers::plans::{CancelledPlan, LedgerEntry};
+use engine::state::offers::targets::{Amount, Target, TargetState};
+use engine::state::orders::billing::Instruction;
+use engine::state::policy::overrides::{Override, OverrideAction};
+use engine::state::sending::addresses::UsedAddress;
+use engine::state::sending::outbox::{DeliveryState, WaitingMessage};
+use engine::turn::Command;
 use learning::Outcomes;
 use std::sync::Arc;
 
@@ -59,13 +59,13 @@ pub fn with_history() -> Subject {
     ann.receipt(&contact, ResponseKind::Delivered);
     ann.receipt(&contact, ResponseKind::Rejected);
     ann.consent("marketing", "email", ConsentState::Withdrawn);
-    ann.respond(engine::command::respond::Response {
+    ann.respond(engine::conversation::respond::Response {
         decision_id: Some(first.decision_id.clone()),
         offer: Some("data-s".into()),
         response_id: Some("r-1".into()),
         ..response(ResponseKind::Ignored)
     });
-    ann.respond(engine::command::respond::Response {
+    ann.respond(engine::conversation::respond::Response {
         decision_id: Some(first.decision_id),
         offer: Some("phone".into()),
         shown: Some(vec!["phone".into()]),

@@ -3,11 +3,11 @@
 use crate::delivery::{to_deliver, with_channels};
 use crate::fixture::ExplainExactly;
 use crate::fixture::{Subject, at, request};
-use engine::command::dispatch_report::{DispatchReport, DispatchResult};
-use engine::command::outcome::Outcome;
-use engine::command::send_and_retry::{MessageToSend, OutboundMessage};
-use engine::command::{Command, Reply};
 use engine::decision::Decision;
+use engine::sending::dispatch_report::{DispatchReport, DispatchResult};
+use engine::sending::send_and_retry::{MessageToSend, OutboundMessage};
+use engine::turn::outcome::Outcome;
+use engine::turn::{Command, Reply};
 use playbook::base::consent::ConsentState;
 use playbook::base::decision_request::{DecisionRequest, Direction};
 use playbook::base::hold::{Hold, HoldScope, Holds};

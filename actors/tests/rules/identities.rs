@@ -12,11 +12,11 @@ use actors::serving::identity::{
 use actors::serving::options::RegionOptions;
 use actors::serving::region::Region;
 use cluster::{Epoch, Handle, Lease, NodeId, Placement, ShardCount};
-use engine::command::entry::StoredEntry;
-use engine::command::event::{Event, EventOutcome};
-use engine::command::view::CustomerView;
-use engine::command::{Command, Reply};
-use engine::customer::snapshot::Snapshot;
+use engine::profile::event::{Event, EventOutcome};
+use engine::state::snapshot::Snapshot;
+use engine::turn::entry::StoredEntry;
+use engine::turn::view::CustomerView;
+use engine::turn::{Command, Reply};
 use learning::active::{ActivePlaybook, PlaybookState};
 use proptest::prelude::*;
 use std::cell::Cell;

@@ -2,9 +2,9 @@
 
 use crate::decimal_sums::number;
 use crate::fixture::{Subject, at, map, playbook_of};
-use engine::command::Command;
-use engine::command::event::Event;
-use engine::command::tags::TagPatch;
+use engine::profile::event::Event;
+use engine::profile::tags::TagPatch;
+use engine::turn::Command;
 use playbook::base::value::Value;
 
 const PLAYBOOK: &str = "tenant: {bill_day_tag: bill_day}

@@ -1,9 +1,9 @@
 //! The incremental objective in decisions: whom it leaves alone, what it leaves untouched, and that logged probabilities are true.
 
 use crate::fixture::{ExplainExactly, Subject, playbook_of, request};
-use engine::command::Command;
 use engine::decision::Decision;
 use engine::decision::log::LoggedDecision;
+use engine::turn::Command;
 use learning::active::PlaybookState;
 use learning::uplift::{EffectModel, TrialExample, with_effects};
 use playbook::base::consent::ConsentState;

@@ -3,9 +3,9 @@
 use crate::fixture::{Subject, playbook_of};
 use crate::journeys::{advance_time, assert_at_step, consenting, ended};
 use compiler::compile::compile;
-use engine::command::Command;
-use engine::command::waiting::WaitReason;
-use engine::customer::journey::SENDING_DELAY_MS_MAX;
+use engine::sending::waiting::WaitReason;
+use engine::state::journey::SENDING_DELAY_MS_MAX;
+use engine::turn::Command;
 use playbook::Dictionary;
 use playbook::base::hold::{Hold, HoldScope, Holds};
 use playbook::base::timestamp::MINUTE_MS;

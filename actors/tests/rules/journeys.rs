@@ -1,9 +1,9 @@
 //! Journeys, step by step, on a simulated clock.
 
 use crate::fixture::{Subject, map, playbook_of, request, response};
-use engine::command::{Command, Reply};
-use engine::customer::journey::INSTANCES_PER_JOURNEY_MAX;
-use engine::customer::snapshot::Snapshot;
+use engine::state::journey::INSTANCES_PER_JOURNEY_MAX;
+use engine::state::snapshot::Snapshot;
+use engine::turn::{Command, Reply};
 use playbook::base::decision_request::Direction;
 use playbook::base::response::{ResponseBy, ResponseKind};
 use playbook::base::timestamp::{DAY_MS, HOUR_MS};
@@ -76,7 +76,7 @@ pub fn respond_to(ann: &mut Subject, offer: &str, kind: ResponseKind) {
     let decision = ann.decide("app", Direction::Inbound);
     let shown = decision.items.iter().any(|item| &*item.offer == offer);
     assert!(shown, "{offer} is not offered: {:?}", decision.items);
-    ann.respond(engine::command::respond::Response {
+    ann.respond(engine::conversation::respond::Response {
         decision_id: Some(decision.decision_id),
         offer: Some(offer.into()),
         by: ResponseBy::Customer,
@@ -183,14 +183,14 @@ fn each_key_enters_once_and_each_waits_for_its_own() {
 fn record_past_event(ann: &mut Subject, ago_ms: i64, kind: &str, data: &[(&str, Value)]) {
     let id = format!("{kind} of {ago_ms} ago");
     let at = Some(ann.now.plus_ms(-ago_ms));
-    let event = engine::command::event::Event {
+    let event = engine::profile::event::Event {
         id: id.into(),
         source: "/past".into(),
         kind: kind.into(),
         at,
         data: map(data),
     };
-    assert_eq!(ann.record(event), engine::command::event::EventOutcome::Accepted);
+    assert_eq!(ann.record(event), engine::profile::event::EventOutcome::Accepted);
 }
 
 #[test]
@@ -249,7 +249,7 @@ fn a_rule_that_time_alone_makes_true_is_waited_for() {
 fn a_journey_missed_at_the_instance_limit_is_reported() {
     let mut ann = consenting(JOURNEYS);
     let trip = |ann: &mut Subject, n: usize| {
-        let outcome = ann.apply(&Command::Events(vec![engine::command::event::Event {
+        let outcome = ann.apply(&Command::Events(vec![engine::profile::event::Event {
             id: format!("trip {n}").into(),
             source: "/test".into(),
             kind: "trip".into(),
@@ -364,8 +364,7 @@ fn a_migrated_customer_continues_in_the_active_version_once() {
     ann.active = next.with_former_journeys(former.playbook.journeys.iter());
     let moves = |ann: &mut Subject, journey: &str, from: &str, to: &str| {
         let steps = [(from.into(), to.into())].into_iter().collect();
-        let wanted =
-            engine::command::journey::change_version::JourneyMigration { journey: journey.into(), steps };
+        let wanted = engine::journeys::change_version::JourneyMigration { journey: journey.into(), steps };
         ann.apply(&Command::MoveJourney(Box::new(wanted))).reply
     };
     let refused = |reply: Reply| match reply {
@@ -394,8 +393,7 @@ fn migration_to_the_end_is_recorded_as_migrated() {
     let next = learning::active::PlaybookState::new(playbook_of(&changed), ann.now);
     ann.active = next.with_former_journeys(former.playbook.journeys.iter());
     let steps = [("s1".into(), "end".into())].into_iter().collect();
-    let wanted =
-        engine::command::journey::change_version::JourneyMigration { journey: "sports-4g".into(), steps };
+    let wanted = engine::journeys::change_version::JourneyMigration { journey: "sports-4g".into(), steps };
     ann.apply(&Command::MoveJourney(Box::new(wanted)));
     assert_eq!(ended(&ann), [("sports-4g".into(), "migrated".into())]);
     assert!(!offered(&mut ann, "sports-info"));

@@ -2,9 +2,9 @@
 
 use crate::fixture::{Subject, at, playbook_of};
 use crate::journeys::{JOURNEYS, advance_time, assert_at_step, consenting, ended, positions, tag};
-use engine::command::journey::change_version::JourneyMigration;
-use engine::command::outcome::Outcome;
-use engine::command::{Command, Reply};
+use engine::journeys::change_version::JourneyMigration;
+use engine::turn::outcome::Outcome;
+use engine::turn::{Command, Reply};
 use learning::active::PlaybookState;
 use playbook::Timestamp;
 use playbook::base::decision_request::{DecisionRequest, Delivery, Direction};
@@ -63,7 +63,7 @@ fn wait_for_a_date_follows_changes_of_the_date() {
     let unset = |ann: &mut Subject| {
         let unset = vec!["trip_ends_at".to_owned()];
         let as_of = Some(ann.now);
-        let patch = engine::command::tags::TagPatch { source: "crm".into(), as_of, set: vec![], unset };
+        let patch = engine::profile::tags::TagPatch { source: "crm".into(), as_of, set: vec![], unset };
         ann.apply(&Command::PatchTags(patch));
     };
     let mut gone = waits_until(JOURNEYS);
@@ -193,11 +193,11 @@ fn an_offer_held_for_its_text_is_sent_with_the_corrected_one() {
     };
     ann.active.holds = Arc::new(Holds::new(vec![hold]));
     let result =
-        engine::command::dispatch_report::DispatchResult::NotSent { reason: "held".into(), not_before: None };
+        engine::sending::dispatch_report::DispatchResult::NotSent { reason: "held".into(), not_before: None };
     let contact_id = sent.contact_id.clone();
     let attempt = sent.attempt;
     let at = ann.now;
-    let report = engine::command::dispatch_report::DispatchReport { contact_id, attempt, result, at };
+    let report = engine::sending::dispatch_report::DispatchReport { contact_id, attempt, result, at };
     ann.apply(&Command::Dispatched(report));
     assert!(fire_timer(&mut ann).dispatches.is_empty());
     switch(&mut ann, &edited("text: old}", "text: new}"));

@@ -2,8 +2,8 @@
 
 use crate::catalogue::{SeededRng, advance_history, compiled, customer, playbook_text, random_request};
 use crate::fixture::{Subject, playbook_of, request};
-use engine::decision::full_scan::FullScan;
-use engine::decision::kernel::{Kernel, SumStrategy};
+use engine::decision::ranking::full_scan::FullScan;
+use engine::decision::ranking::kernel::{Kernel, SumStrategy};
 use engine::decision::{DecisionEffects, DecisionEnv, Ranker, Revision, Withheld, decide_with};
 use learning::active::PlaybookState;
 use learning::binary_features::{BinaryFeature, TagTest};

@@ -2,9 +2,9 @@
 
 use crate::fixture::ExplainExactly;
 use crate::fixture::{Subject, playbook_with, request};
-use engine::command::event::EventOutcome;
-use engine::command::tags::TagPatch;
-use engine::command::{Command, Reply};
+use engine::profile::event::EventOutcome;
+use engine::profile::tags::TagPatch;
+use engine::turn::{Command, Reply};
 use playbook::Playbook;
 use playbook::base::consent::{ConsentRecord, ConsentState};
 use playbook::base::decision_request::Direction;

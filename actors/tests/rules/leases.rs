@@ -7,7 +7,7 @@ use actors::serving::options::{RegionOptions, Uptime};
 use actors::serving::region::Region;
 use cluster::{Epoch, Handle, Lease, NodeId, Placement, ShardCount};
 use compiler::compile::compile;
-use engine::command::{Command, Reply};
+use engine::turn::{Command, Reply};
 use learning::active::{ActivePlaybook, PlaybookState};
 use playbook::Dictionary;
 use playbook::base::decision_request::Direction;

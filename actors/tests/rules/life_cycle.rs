@@ -1,9 +1,9 @@
 //! Geofences, life-cycle stages, and offers that pause while the customer has a problem.
 
 use crate::fixture::{Subject, at, map, playbook_with, request};
-use engine::command::event::{Event, EventOutcome};
-use engine::command::tags::TagPatch;
-use engine::command::{Command, Reply};
+use engine::profile::event::{Event, EventOutcome};
+use engine::profile::tags::TagPatch;
+use engine::turn::{Command, Reply};
 use playbook::Playbook;
 use playbook::base::command_error::CommandError;
 use playbook::base::consent::ConsentState;

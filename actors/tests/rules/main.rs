@@ -32,7 +32,7 @@
 //! | messages of a customer leave in order in each channel, service first, and what is pointless is dropped | `sending_order` |
 //! | journeys follow dates, texts and versions, and end a stage of life | `journeys_keep_up` |
 //! | sending is possible at the reported time | `caps::sending_is_possible_at_the_reported_time`, `best_hour` |
-//! | identities: merged and unmerged without loss, impressions known to both | `identities`, `merges`, unit tests of `customer/exposure.rs` |
+//! | identities: merged and unmerged without loss, impressions known to both | `identities`, `merges`, unit tests of `state/measurement/exposure.rs` |
 //! | expiring rows loses nothing that a rule needs | `retention::state_needed_by_rules_outlives_row_retention` |
 //! | eligible, applicable, suitable; missing and stale tags | `decisions::every_exclusion_has_a_code_and_a_description`, `decisions::a_stale_tag_is_a_missing_tag`, `stages` |
 //! | P x C x V x L, KPIs, contributions | `decisions::priority_is_p_times_c_times_v_times_l_as_computed_by_hand`, `decisions::another_kpi_gives_another_order_and_no_offer_was_edited`, `decisions::contributions_add_up_to_the_log_odds` |

@@ -2,12 +2,12 @@
 
 use crate::fixture::ExplainExactly;
 use crate::fixture::{Subject, at, playbook_of};
-use engine::command::external_contact::ExternalContact;
-use engine::command::view::CustomerView;
-use engine::command::{Command, Reply};
-use engine::customer::contact_history::{Contact, ContactSubject, Reservation};
-use engine::customer::dedupe::IdHash;
 use engine::decision::Decision;
+use engine::policy::external_contact::ExternalContact;
+use engine::state::dedupe::IdHash;
+use engine::state::policy::contact_history::{Contact, ContactSubject, Reservation};
+use engine::turn::view::CustomerView;
+use engine::turn::{Command, Reply};
 use playbook::Playbook;
 use playbook::base::decision_request::Direction;
 use playbook::base::response::ResponseKind;

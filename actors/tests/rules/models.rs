@@ -3,7 +3,7 @@
 use crate::fixture::ExplainExactly;
 use crate::fixture::{Subject, playbook_of};
 use compiler::compile::compile;
-use engine::decision::propensity::probability;
+use engine::decision::ranking::propensity::probability;
 use playbook::Dictionary;
 use playbook::base::decision_request::Direction;
 use playbook::base::timestamp::DAY_MS;

@@ -2,9 +2,9 @@
 
 use crate::fixture::{Subject, playbook_of, request, response};
 use compiler::compile::compile;
-use engine::command::respond::Response;
-use engine::customer::suppression::{Refusals, ResponseSubject, SuppressionInput};
+use engine::conversation::respond::Response;
 use engine::decision::{Basis, Revision};
+use engine::state::policy::suppression::{Refusals, ResponseSubject, SuppressionInput};
 use playbook::base::decision_request::{DecisionRequest, Direction, RunParams};
 use playbook::base::response::{ResponseBy, ResponseKind};
 use playbook::{Dictionary, Timestamp, Value};
@@ -61,7 +61,7 @@ fn a_notice_reads_tags_without_profiling_and_replays() {
     let run = Some(Box::new(RunParams { run: "rise".into(), is_notice: true, ..RunParams::default() }));
     let notice =
         DecisionRequest { run, purpose: Some("regulatory".into()), ..request("sms", Direction::Outbound) };
-    ann.apply(&engine::command::Command::Decide(Box::new(notice)));
+    ann.apply(&engine::turn::Command::Decide(Box::new(notice)));
     let replayed = ann.logged[0].replay(&ann.id, &ann.active.playbook, &ann.active.priors).expect("readable");
     assert_eq!((replayed.items.len(), replayed.basis), (1, Basis::ContextOnly));
 }

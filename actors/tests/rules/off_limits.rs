@@ -2,8 +2,8 @@
 
 use crate::delivery::to_deliver;
 use crate::fixture::{Subject, at, playbook_with};
-use engine::command::external_contact::ExternalContact;
-use engine::command::{Command, Reply};
+use engine::policy::external_contact::ExternalContact;
+use engine::turn::{Command, Reply};
 use playbook::base::decision_request::{DecisionRequest, Delivery, Direction};
 use playbook::base::response::ResponseKind;
 use playbook::base::timestamp::{DAY_MS, HOUR_MS, Timestamp};

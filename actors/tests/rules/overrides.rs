@@ -2,10 +2,10 @@
 
 use crate::fixture::ExplainExactly;
 use crate::fixture::{Subject, playbook_with, response};
-use engine::command::respond::Response;
-use engine::command::{Command, Reply};
-use engine::customer::overrides::{OVERRIDES_MAX, Override, OverrideAction, Overrides};
+use engine::conversation::respond::Response;
 use engine::decision::{Arm, Decision};
+use engine::state::policy::overrides::{OVERRIDES_MAX, Override, OverrideAction, Overrides};
+use engine::turn::{Command, Reply};
 use playbook::Playbook;
 use playbook::base::consent::ConsentState;
 use playbook::base::decision_request::Direction;

@@ -1,7 +1,7 @@
 //! Which changes start a phase of an experiment, and which control groups exclude from it.
 
 use crate::fixture::{Subject, playbook_of, request};
-use engine::command::Command;
+use engine::turn::Command;
 use playbook::arms::is_in_holdout;
 use playbook::base::decision_request::Direction;
 use playbook::phases::{PhaseCause, Phases};

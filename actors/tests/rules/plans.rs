@@ -3,13 +3,13 @@
 use crate::fixture::ExplainExactly;
 use crate::fixture::{Subject, at, playbook_of, request, response};
 use actors::serving::history::committed_plan;
-use engine::command::plans::PlanCancel;
-use engine::command::respond::Response;
-use engine::command::{Command, Reply};
-use engine::customer::plans::{
+use engine::conversation::respond::Response;
+use engine::decision::{Decision, Item, PlanTerms};
+use engine::orders::plans::PlanCancel;
+use engine::state::offers::plans::{
     IssuedPlan, IssuedPlans, LedgerEntry, NoPlan, Rate, issued_from_ledger, rates,
 };
-use engine::decision::{Decision, Item, PlanTerms};
+use engine::turn::{Command, Reply};
 use playbook::base::decision_request::Direction;
 use playbook::base::response::{ResponseBy, ResponseKind};
 use playbook::base::timestamp::DAY_MS;
@@ -563,7 +563,7 @@ proptest! {
                 let cancelled = plan.cancelled_at.map(|at| {
                     let instance = plan.terms.instance.clone();
                     let by = ResponseBy::Agent;
-                    LedgerEntry::Cancelled(engine::customer::plans::CancelledPlan { instance, at, reason: None, by })
+                    LedgerEntry::Cancelled(engine::state::offers::plans::CancelledPlan { instance, at, reason: None, by })
                 });
                 let open = IssuedPlan { cancelled_at: None, ..plan.clone() };
                 [Some(LedgerEntry::Issued(open.clone())), cancelled, Some(LedgerEntry::Issued(open))]

@@ -1,9 +1,9 @@
 //! A preflight reports failures only where its counts make them certain.
 
 use crate::fixture::{Subject, playbook_of};
-use engine::decision::coverage::{Group, TagGroups};
-use engine::decision::impact::Impact;
-use engine::decision::preflight::{Extent, FindingSeverity, Preflight, PreflightLimits, Report};
+use engine::forecast::coverage::{Group, TagGroups};
+use engine::forecast::impact::Impact;
+use engine::forecast::preflight::{Extent, FindingSeverity, Preflight, PreflightLimits, Report};
 use playbook::base::consent::ConsentState;
 use playbook::base::value::Value;
 use playbook::{Name, Playbook};

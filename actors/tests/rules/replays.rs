@@ -3,12 +3,11 @@
 use crate::fixture::ExplainExactly;
 use crate::fixture::{Subject, playbook_of, request};
 use crate::many_contacts::contacted;
-use engine::command::Command;
-use engine::customer::overrides::{Override, OverrideAction};
-use engine::decision::Revision;
 use engine::decision::log::LoggedDecision;
-use engine::decision::totals::UnitsLeft;
-use engine::decision::{Arm, Decision, Treatment, Withheld};
+use engine::decision::{Arm, Decision, Revision, Treatment, Withheld};
+use engine::policy::totals::UnitsLeft;
+use engine::state::policy::overrides::{Override, OverrideAction};
+use engine::turn::Command;
 use playbook::Playbook;
 use playbook::base::decision_request::{DecisionRequest, Direction};
 use playbook::base::response::ResponseKind;

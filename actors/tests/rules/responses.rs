@@ -5,9 +5,9 @@ use ::playbook::base::decision_request::Direction;
 use ::playbook::base::response::{ResponseBy, ResponseKind};
 use ::playbook::base::timestamp::DAY_MS;
 use ::playbook::base::value::Value;
-use engine::command::outcome::Turn;
-use engine::command::respond::Response;
-use engine::command::{Command, Reply};
+use engine::conversation::respond::Response;
+use engine::turn::outcome::Turn;
+use engine::turn::{Command, Reply};
 use proptest::prelude::*;
 
 fn reject(subject: &mut Subject, offer: &str) {

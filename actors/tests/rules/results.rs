@@ -2,13 +2,13 @@
 
 use crate::fixture::ExplainExactly;
 use crate::fixture::{Subject, playbook_with, response};
-use engine::command::Command;
-use engine::command::event::Event;
-use engine::command::respond::Response;
-use engine::customer::contact_history::Charge;
-use engine::customer::fact::{Fact, decode, encode};
-use engine::customer::results::ReportKind;
-use engine::decision::totals::UnitsLeft;
+use engine::conversation::respond::Response;
+use engine::policy::totals::UnitsLeft;
+use engine::profile::event::Event;
+use engine::state::fact::{Fact, decode, encode};
+use engine::state::measurement::results::ReportKind;
+use engine::state::policy::contact_history::Charge;
+use engine::turn::Command;
 use playbook::Playbook;
 use playbook::base::decision_request::{DecisionRequest, Direction, RunParams};
 use playbook::base::hold::{Hold, HoldScope, Holds};

@@ -8,7 +8,7 @@ use ::playbook::base::decision_request::{DecisionRequest, Direction};
 use ::playbook::base::response::ResponseKind;
 use ::playbook::base::timestamp::{DAY_MS, HOUR_MS, MINUTE_MS};
 use ::playbook::base::value::Value;
-use engine::command::respond::Response;
+use engine::conversation::respond::Response;
 use engine::decision::Decision;
 use learning::active::PlaybookState;
 use proptest::prelude::*;

@@ -4,14 +4,14 @@
 use crate::fixture::{Subject, map, response};
 use crate::journeys::{assert_at_step, ended, positions, tag};
 use crate::sample_playbook::telco_without_exploring;
-use engine::command::dispatch_report::{DispatchReport, DispatchResult};
-use engine::command::event::Event;
-use engine::command::orders::OrderReport;
-use engine::command::outcome::Outcome;
-use engine::command::respond::Response;
-use engine::command::send_and_retry::OutboundMessage;
-use engine::command::{Command, Reply};
-use engine::decision::totals::UnitsLeft;
+use engine::conversation::respond::Response;
+use engine::orders::OrderReport;
+use engine::policy::totals::UnitsLeft;
+use engine::profile::event::Event;
+use engine::sending::dispatch_report::{DispatchReport, DispatchResult};
+use engine::sending::send_and_retry::OutboundMessage;
+use engine::turn::outcome::Outcome;
+use engine::turn::{Command, Reply};
 use playbook::base::consent::ConsentState;
 use playbook::base::decision_request::Direction;
 use playbook::base::response::ResponseKind;
@@ -68,7 +68,7 @@ impl Scenario {
         let outcome = self.apply(&Command::Events(vec![event]));
         assert_eq!(
             outcome.reply,
-            Reply::Events(vec![engine::command::event::EventOutcome::Accepted]),
+            Reply::Events(vec![engine::profile::event::EventOutcome::Accepted]),
             "{kind}"
         );
         self.advance_time(0);

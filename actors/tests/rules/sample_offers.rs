@@ -2,9 +2,9 @@
 
 use crate::fixture::{Subject, request};
 use crate::sample_playbook::telco_without_exploring;
-use engine::command::external_contact::ExternalContact;
-use engine::command::{Command, Reply};
-use engine::decision::preflight::{Extent, Preflight};
+use engine::forecast::preflight::{Extent, Preflight};
+use engine::policy::external_contact::ExternalContact;
+use engine::turn::{Command, Reply};
 use playbook::base::decision_request::{DecisionRequest, Direction};
 use playbook::base::timestamp::DAY_MS;
 use playbook::base::value::Value;

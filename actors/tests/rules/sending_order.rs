@@ -2,11 +2,11 @@
 
 use crate::delivery::{CHANNELS, to_deliver, with_channels};
 use crate::fixture::{PLAYBOOK, Subject, at, playbook_of};
-use engine::command::Command;
-use engine::command::dispatch_report::{DispatchReport, DispatchResult};
-use engine::command::outcome::Outcome;
-use engine::command::send_and_retry::{MessageToSend, OutboundMessage};
-use engine::command::waiting::WaitReason;
+use engine::sending::dispatch_report::{DispatchReport, DispatchResult};
+use engine::sending::send_and_retry::{MessageToSend, OutboundMessage};
+use engine::sending::waiting::WaitReason;
+use engine::turn::Command;
+use engine::turn::outcome::Outcome;
 use playbook::Timestamp;
 use playbook::base::hold::{Hold, HoldScope, Holds};
 use playbook::base::timestamp::{HOUR_MS, MINUTE_MS};
@@ -205,7 +205,7 @@ fn a_message_that_became_pointless_is_dropped_by_its_rule() {
           content: \"100\"}, then: end}]}\n  - {id: notice,";
     let text = PLAYBOOK.replace("holdouts: []", &CHANNELS.replace("  - {id: notice,", journeys));
     let called = |ann: &mut Subject, times: usize| {
-        let event = |n: usize| engine::command::event::Event {
+        let event = |n: usize| engine::profile::event::Event {
             id: format!("{} {n}", ann.now).into(),
             source: "/test".into(),
             kind: "usage".into(),

@@ -5,8 +5,8 @@ use crate::identities::{CrashPoint, World, outcome_name};
 use actors::serving::call::CallResponse;
 use actors::serving::error::TurnError;
 use actors::serving::identity::{EntryRequest, EntryRouter, call, erase, sign_in};
-use engine::command::Command;
-use engine::customer::ANONYMOUS_IDS_MAX;
+use engine::state::ANONYMOUS_IDS_MAX;
+use engine::turn::Command;
 use playbook::base::identity::{IdKind, IdentityStep};
 use std::sync::Arc;
 

@@ -6,12 +6,12 @@
 
 use crate::fixture::{Subject, at, id, map};
 use crate::golden_sample::{golden_playbook, with_history};
-use engine::command::event::{Event, EventOutcome};
-use engine::command::view::CustomerView;
-use engine::command::{Command, Reply};
-use engine::customer::Customer;
-use engine::customer::overrides::OverrideAction;
-use engine::customer::snapshot::{SECTIONS, Snapshot, VERSION};
+use engine::profile::event::{Event, EventOutcome};
+use engine::state::Customer;
+use engine::state::policy::overrides::OverrideAction;
+use engine::state::snapshot::{SECTIONS, Snapshot, VERSION};
+use engine::turn::view::CustomerView;
+use engine::turn::{Command, Reply};
 use playbook::base::customer_id::CustomerId;
 use playbook::base::timestamp::DAY_MS;
 use playbook::base::value::Value;
@@ -133,7 +133,7 @@ fn the_newest_golden_file_holds_every_section_there_is() {
 #[should_panic(expected = "has nothing in [\"feedback\"]")]
 fn check_detects_a_section_missing_from_the_golden_files() {
     let mut without = Customer::decode(&id("ann"), &with_history().snapshot).expect("readable");
-    *without.feedback = engine::customer::feedback::Feedback::default();
+    *without.feedback = engine::state::sending::feedback::Feedback::default();
     check_holds_every_section("a customer", without.encode());
 }
 

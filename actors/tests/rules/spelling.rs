@@ -2,9 +2,9 @@
 
 use crate::delivery::with_channels;
 use crate::fixture::{Subject, playbook_with, request};
-use engine::command::external_contact::ExternalContact;
-use engine::command::{Command, Reply};
 use engine::decision::Decision;
+use engine::policy::external_contact::ExternalContact;
+use engine::turn::{Command, Reply};
 use playbook::base::consent::{ConsentRecord, ConsentState};
 use playbook::base::decision_request::{DecisionRequest, Direction};
 use playbook::base::response::ResponseKind;

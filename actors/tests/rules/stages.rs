@@ -2,7 +2,7 @@
 
 use crate::fixture::ExplainExactly;
 use crate::fixture::{Subject, at, map, playbook_of, request};
-use engine::decision::explanation::{DecisionStage, OfferExplanation};
+use engine::decision::reasons::explanation::{DecisionStage, OfferExplanation};
 use playbook::base::consent::ConsentState;
 use playbook::base::decision_request::{DecisionRequest, Delivery, Direction};
 use playbook::base::response::ResponseKind;

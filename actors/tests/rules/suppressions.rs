@@ -2,7 +2,7 @@
 //! what is suppressed nor for how long.
 
 use crate::fixture::detects_failure;
-use engine::customer::suppression::{Refusals, ResponseSubject, SuppressionInput};
+use engine::state::policy::suppression::{Refusals, ResponseSubject, SuppressionInput};
 use playbook::Timestamp;
 use playbook::base::limits::RESPONSES_MAX;
 use playbook::base::response::{ResponseBy, ResponseKind};

@@ -7,11 +7,11 @@ use ::playbook::base::value::Value;
 use ::playbook::dictionary::Declaration;
 use ::playbook::{Dictionary, Playbook, TagKind, TagValue};
 use compiler::compile::compile;
-use engine::command::event::EventOutcome;
-use engine::command::tag_row::{TagColumns, TagRow};
-use engine::command::tags::{PatchOutcome, TagPatch};
-use engine::command::{Command, Reply};
-use engine::customer::tag_quality::TagQuality;
+use engine::profile::event::EventOutcome;
+use engine::profile::tag_quality::TagQuality;
+use engine::profile::tag_row::{TagColumns, TagRow};
+use engine::profile::tags::{PatchOutcome, TagPatch};
+use engine::turn::{Command, Reply};
 use learning::active::PlaybookState;
 use std::sync::Arc;
 

@@ -2,8 +2,8 @@
 
 use crate::clearance::objections;
 use crate::fixture::{Subject, at, playbook_with, request};
-use engine::command::Command;
 use engine::decision::Decision;
+use engine::turn::Command;
 use playbook::base::consent::{ConsentRecord, ConsentState};
 use playbook::base::decision_request::{DecisionRequest, Direction};
 use playbook::base::response::ResponseKind;

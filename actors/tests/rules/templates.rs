@@ -2,10 +2,10 @@
 
 use crate::fixture::{Subject, playbook_of, request};
 use compiler::compile::{compile, compile_stored};
-use engine::command::{Command, Reply};
 use engine::decision::log::LoggedDecision;
 use engine::rendering::large_content::expand;
 use engine::rendering::plain_text::with_plain_text;
+use engine::turn::{Command, Reply};
 use playbook::base::consent::ConsentState;
 use playbook::base::decision_request::{DecisionRequest, Delivery, Direction};
 use playbook::{Dictionary, Value};

@@ -2,10 +2,10 @@
 
 use crate::delivery::{to_deliver, with_channels};
 use crate::fixture::{Subject, playbook_with};
-use engine::command::dispatch_report::{DispatchReport, DispatchResult};
-use engine::command::send_and_retry::MessageToSend;
-use engine::command::text_reply::{TextOutcome, TextReply};
-use engine::command::{Command, Reply};
+use engine::conversation::text_reply::{TextOutcome, TextReply};
+use engine::sending::dispatch_report::{DispatchReport, DispatchResult};
+use engine::sending::send_and_retry::MessageToSend;
+use engine::turn::{Command, Reply};
 use playbook::base::command_error::CommandError;
 use playbook::base::consent::ConsentState;
 use playbook::base::timestamp::DAY_MS;

@@ -3,8 +3,8 @@
 use crate::delivery::{to_deliver, with_channels};
 use crate::fixture::{Subject, map, playbook_of, request};
 use crate::journeys::{advance_time, ended};
-use engine::command::outcome::Outcome;
-use engine::command::{Command, Reply};
+use engine::turn::outcome::Outcome;
+use engine::turn::{Command, Reply};
 use playbook::base::decision_request::{DecisionRequest, Direction};
 use playbook::base::timestamp::HOUR_MS;
 use playbook::base::value::Value;

@@ -10,7 +10,7 @@ use actors::serving::options::RegionOptions;
 use actors::serving::region::Region;
 use actors::serving::region::timers::TimerRound;
 use cluster::{Epoch, Handle, Lease, NodeId, Placement, ShardCount};
-use engine::command::Command;
+use engine::turn::Command;
 use learning::active::{ActivePlaybook, PlaybookState};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicI64, Ordering};

@@ -2,10 +2,10 @@
 
 use crate::fixture::ExplainExactly;
 use crate::fixture::{Subject, at, playbook_with, request, response};
-use engine::command::Command;
-use engine::command::respond::Response;
-use engine::decision::totals::{UnitChanges, UnitsLeft};
+use engine::conversation::respond::Response;
 use engine::decision::{Arm, Decision};
+use engine::policy::totals::{UnitChanges, UnitsLeft};
+use engine::turn::Command;
 use playbook::base::decision_request::Direction;
 use playbook::base::response::ResponseKind;
 use playbook::base::timestamp::{DAY_MS, HOUR_MS};

@@ -2,10 +2,10 @@
 
 use crate::fixture::{Subject, playbook_of, playbook_with, response};
 use crate::journeys::advance_time;
-use engine::command::respond::Response;
-use engine::command::view::CustomerView;
-use engine::command::{Command, Reply};
-use engine::customer::trace::{row_with_steps, view_from_row};
+use engine::conversation::respond::Response;
+use engine::state::sending::trace::{row_with_steps, view_from_row};
+use engine::turn::view::CustomerView;
+use engine::turn::{Command, Reply};
 use playbook::base::decision_request::Direction;
 use playbook::base::response::ResponseKind;
 use playbook::base::timestamp::{DAY_MS, HOUR_MS};

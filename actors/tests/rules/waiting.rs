@@ -2,10 +2,10 @@
 
 use crate::delivery::{to_deliver, with_channels};
 use crate::fixture::{Subject, at};
-use engine::command::Command;
-use engine::command::dispatch_report::{DispatchReport, DispatchResult};
-use engine::command::send_and_retry::MessageToSend;
-use engine::command::waiting::{DelayReason, PendingDispatch, WaitReason};
+use engine::sending::dispatch_report::{DispatchReport, DispatchResult};
+use engine::sending::send_and_retry::MessageToSend;
+use engine::sending::waiting::{DelayReason, PendingDispatch, WaitReason};
+use engine::turn::Command;
 use playbook::base::timestamp::HOUR_MS;
 use playbook::base::value::Value;
 

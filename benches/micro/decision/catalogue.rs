@@ -1,13 +1,12 @@
 //! Synthetic catalogues and customers, generated from a fixed seed.
 
 use compiler::compile::compile;
-use engine::command::Command;
-use engine::command::outcome::Turn;
-use engine::command::tags::TagPatch;
-use engine::customer::Customer;
-use engine::customer::snapshot::Snapshot;
-use engine::decision::DecisionEnv;
-use engine::decision::Revision;
+use engine::decision::{DecisionEnv, Revision};
+use engine::profile::tags::TagPatch;
+use engine::state::Customer;
+use engine::state::snapshot::Snapshot;
+use engine::turn::Command;
+use engine::turn::outcome::Turn;
 use learning::active::PlaybookState;
 use playbook::base::consent::{ConsentRecord, ConsentState};
 use playbook::base::customer_id::CustomerId;

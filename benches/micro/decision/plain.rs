@@ -3,8 +3,8 @@
 //! They implement only rules and scores: no consent, caps, families or reasons.
 
 use super::catalogue::Catalogue;
-use engine::customer::Customer;
-use engine::decision::propensity::{affinities, probability};
+use engine::decision::ranking::propensity::{affinities, probability};
+use engine::state::Customer;
 use playbook::offer::Offer;
 use playbook::{Playbook, RuleInputs, Scalar, TagNumber, TagValue, Timestamp};
 use std::collections::HashMap;

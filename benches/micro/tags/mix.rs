@@ -1,6 +1,6 @@
 //! Deterministic synthetic tags for the benchmarks: 600 tags from a dictionary of 90,000.
 
-use engine::customer::tags::TagVector;
+use engine::state::profile::tags::TagVector;
 use playbook::{TagNumber, TagValue, Timestamp};
 
 pub const TAGS: usize = 600;

@@ -1,6 +1,6 @@
 //! Aggregates of the fact log, and the reports built from them.
 //!
-//! Every turn records its counter increments ([`engine::command::results`]). All nodes sum them ([`crate::counting`]) into daily
+//! Every turn records its counter increments ([`engine::measurement::results`]). All nodes sum them ([`crate::counting`]) into daily
 //! [`rows`]. A report therefore reads a few rows regardless of the number of customers, and outlives its offer or experiment. For
 //! confidence intervals, see [`playbook::statistics`].
 

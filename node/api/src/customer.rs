@@ -13,13 +13,11 @@ use crate::overrides::OverrideAnswer;
 use crate::response::{ByWord, ResponseWord};
 use crate::time::Time;
 use crate::{strict, value};
-use engine::command::Receipt;
-use engine::command::tags::{PatchOutcome, TagPatch};
-use engine::command::view::{
-    CustomerView, JourneyView, OfferResponseView, OpenDecision, RefusalView, TagView,
-};
-use engine::customer::contact_history::ContactView;
-use engine::customer::feedback::AgentFeedback;
+use engine::profile::tags::{PatchOutcome, TagPatch};
+use engine::state::policy::contact_history::ContactView;
+use engine::state::sending::feedback::AgentFeedback;
+use engine::turn::Receipt;
+use engine::turn::view::{CustomerView, JourneyView, OfferResponseView, OpenDecision, RefusalView, TagView};
 use playbook::base::decision_request::Direction;
 use playbook::base::response::ResponseKind;
 use playbook::{Name, Value};

@@ -4,7 +4,7 @@ use crate::limits;
 use crate::limits::{FieldError, NAME_BYTES_MAX, SOURCE_BYTES_MAX};
 use crate::normalisation::UnderstoodWord;
 use crate::time::Time;
-use engine::command::external_contact::ExternalContact;
+use engine::policy::external_contact::ExternalContact;
 use playbook::Name;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};

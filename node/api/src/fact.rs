@@ -5,7 +5,7 @@ use crate::enums::EnumStr;
 use crate::limits::FieldError;
 use crate::strict;
 use crate::time::Time;
-use engine::customer::fact::{DecodedFact, FactKind, decode};
+use engine::state::fact::{DecodedFact, FactKind, decode};
 use playbook::base::unreadable::Unreadable;
 use playbook::feeds::JOURNAL_KINDS;
 use playbook::{Name, Timestamp};
@@ -211,7 +211,7 @@ pub fn fact_lines(
 #[cfg(test)]
 mod tests {
     use super::*;
-    use engine::customer::fact::{Fact, FactFields, encode};
+    use engine::state::fact::{Fact, FactFields, encode};
 
     fn turn(at_us: i64, log: u32) -> StoredFacts {
         let fact = |kind, label: &str| Fact {

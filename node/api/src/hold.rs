@@ -5,7 +5,7 @@ use crate::lenient;
 use crate::limits;
 use crate::limits::{FieldError, NAME_BYTES_MAX};
 use crate::time::Time;
-use engine::customer::overrides::OVERRIDE_TEXT_BYTES_MAX;
+use engine::state::policy::overrides::OVERRIDE_TEXT_BYTES_MAX;
 use playbook::base::hold::{Hold, HoldScope, Holds};
 use playbook::base::version::ClusterVersion;
 use playbook::rules::RuleError;

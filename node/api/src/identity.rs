@@ -4,7 +4,7 @@ use crate::enums::{EnumStr, LinkStateWord};
 use crate::limits;
 use crate::limits::{FieldError, NAME_BYTES_MAX, SOURCE_BYTES_MAX};
 use crate::time::Time;
-use engine::command::view::MergeView;
+use engine::turn::view::MergeView;
 use playbook::Name;
 use playbook::base::customer_id::CustomerId;
 use playbook::base::identity::{Link, LinkState};

@@ -2,7 +2,7 @@
 //!
 //! Informational only: the customer's turn applies the same vocabulary itself ([`playbook::vocabulary`]).
 
-use engine::command::external_contact::ExternalContact;
+use engine::policy::external_contact::ExternalContact;
 use playbook::Vocabulary;
 use playbook::base::consent::ConsentRecord;
 use playbook::base::decision_request::DecisionRequest;

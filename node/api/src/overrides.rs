@@ -4,7 +4,7 @@ use crate::enums::EnumStr;
 use crate::limits;
 use crate::limits::{FieldError, NAME_BYTES_MAX};
 use crate::time::Time;
-use engine::customer::overrides::{OVERRIDE_TEXT_BYTES_MAX, Override, OverrideAction};
+use engine::state::policy::overrides::{OVERRIDE_TEXT_BYTES_MAX, Override, OverrideAction};
 use playbook::{Name, Timestamp};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};

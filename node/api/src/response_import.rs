@@ -3,8 +3,8 @@
 use crate::limits::{self, FieldError, NAME_BYTES_MAX};
 use crate::response::{ByWord, ResponseReport, ResponseWord};
 use crate::time::Time;
-use engine::command::Command;
-use engine::command::imported_response::ImportedResponse;
+use engine::policy::imported_response::ImportedResponse;
+use engine::turn::Command;
 use playbook::base::response::{ResponseBy, ResponseKind};
 use schemars::JsonSchema;
 use serde::Deserialize;

@@ -4,7 +4,7 @@ use crate::enums::{EnumStr, MeaningWord, NotAppliedWord};
 use crate::limits;
 use crate::limits::{FieldError, NAME_BYTES_MAX};
 use crate::time::Time;
-use engine::command::text_reply::{TextOutcome, TextReply};
+use engine::conversation::text_reply::{TextOutcome, TextReply};
 use playbook::Name;
 use playbook::replies::ReplyIntent;
 use schemars::JsonSchema;

@@ -4,7 +4,7 @@ use crate::enums::{EnumStr, WaitWord};
 use crate::origin::OriginAnswer;
 use crate::strict;
 use crate::time::Time;
-use engine::command::waiting::PendingDispatch;
+use engine::sending::waiting::PendingDispatch;
 use playbook::Name;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};

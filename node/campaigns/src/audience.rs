@@ -4,11 +4,11 @@
 
 use super::ranking::bucket;
 use super::run::{CampaignRun, RunSpec};
-use engine::command::campaign::Forecast;
-use engine::customer::Customer;
-use engine::customer::dedupe::IdHash;
-use engine::decision::segment::CampaignSegment;
+use engine::profile::segment::CampaignSegment;
 use engine::rendering::links::link_chars;
+use engine::sending::campaign::Forecast;
+use engine::state::Customer;
+use engine::state::dedupe::IdHash;
 use learning::active::PlaybookState;
 use node_api::campaign::audience_rule;
 use node_web::scan::compile_segment;

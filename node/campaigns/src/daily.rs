@@ -5,9 +5,9 @@
 use crate::pass::{IN_FLIGHT_MAX, PAGE_ROWS_MAX};
 use crate::rounds::CHECK_INTERVAL;
 use crate::schedule::{Anchor, Interval};
-use engine::command::Command;
-use engine::command::journey::entry::RunEntry;
-use engine::customer::Customer;
+use engine::journeys::entry::RunEntry;
+use engine::state::Customer;
+use engine::turn::Command;
 use futures_util::future::LocalBoxFuture;
 use futures_util::{StreamExt, TryStreamExt, stream};
 use jiff::tz::TimeZone;

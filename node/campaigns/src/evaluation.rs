@@ -5,11 +5,12 @@
 
 use super::audience::Member;
 use super::run::{CampaignRun, RunCounts};
-use engine::command::{Command, Reply};
-use engine::decision::blocklists::retry_after_ms;
+use engine::decision::Decision;
 use engine::decision::log::LoggedDecision;
-use engine::decision::main_reason::main_reason;
-use engine::decision::{Decision, best_hour};
+use engine::decision::objectives::best_hour;
+use engine::decision::reasons::main_reason::main_reason;
+use engine::policy::blocklists::retry_after_ms;
+use engine::turn::{Command, Reply};
 use node_api::campaign::CampaignReject;
 use node_outbound::signature::hmac_sha256;
 use node_runtime::call_error::CallError;

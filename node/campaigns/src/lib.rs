@@ -4,7 +4,7 @@
 //! a partitioned scan on all nodes ([`pass`]), or two if the customers are ranked first ([`ranking`]). An interrupted page is evaluated
 //! again under the same request ids ([`evaluation`]), so each customer gets one decision and is counted once.
 //!
-//! Offer selection and costs are in `engine::command::campaign`, and sending is in `node_delivery`.
+//! Offer selection and costs are in `engine::sending::campaign`, and sending is in `node_delivery`.
 
 mod run;
 mod budget;

@@ -2,12 +2,12 @@
 
 use crate::http::validate_definition;
 use actix_web::{HttpRequest, web};
-use engine::command::journey::entry::{ENTRY_CONDITION, RunEntry};
-use engine::customer::Customer;
-use engine::decision::reach::Reach;
 use engine::decision::script::external_value;
-use engine::decision::segment::CampaignSegment;
+use engine::forecast::reach::Reach;
+use engine::journeys::entry::{ENTRY_CONDITION, RunEntry};
+use engine::profile::segment::CampaignSegment;
 use engine::rendering::links::link_chars;
+use engine::state::Customer;
 use learning::active::PlaybookState;
 use node_api::campaign::{CampaignTargeting, ReachBody, ReachCountAnswer, ReachPage, SegmentExample};
 use node_api::job::ScanState;

@@ -1,8 +1,8 @@
 //! Exact counts of a segment, as partitioned scans.
 
 use actix_web::{HttpRequest, web};
-use engine::customer::Customer;
-use engine::decision::segment::CampaignSegment;
+use engine::profile::segment::CampaignSegment;
+use engine::state::Customer;
 use node_api::count::{CountAnswer, CountBody};
 use node_api::job::ScanState;
 use node_runtime::jobs::JobResult;

@@ -3,11 +3,11 @@
 
 use crate::scans::waiting_dispatches;
 use actix_web::web;
-use engine::command::at_most_once::DOUBTFUL;
-use engine::customer::Customer;
-use engine::customer::contact_history::{Contact, MESSAGE};
-use engine::customer::outbox::UnsentMessage;
-use engine::customer::trace::{TraceEvent, TraceStep, read_row_with_steps};
+use engine::sending::at_most_once::DOUBTFUL;
+use engine::state::Customer;
+use engine::state::policy::contact_history::{Contact, MESSAGE};
+use engine::state::sending::outbox::UnsentMessage;
+use engine::state::sending::trace::{TraceEvent, TraceStep, read_row_with_steps};
 use node_api::cursor::write_row_cursor;
 use node_api::delivery::{DeliveriesPage, DeliveryAnswer};
 use node_api::history::PageQuery;

@@ -1,6 +1,6 @@
 //! Dry runs: what a customer would get now and why, under the active playbook or a draft. Nothing is stored.
 //!
-//! With the active playbook, a dry run is a turn of the customer ([`engine::command::dry_run`]). A draft exists only on this node,
+//! With the active playbook, a dry run is a turn of the customer ([`engine::turn::dry_run`]). A draft exists only on this node,
 //! so it is evaluated here on the last saved snapshot.
 
 use crate::decisions::{decision_priority, normalised_names, with_titles};
@@ -8,11 +8,11 @@ use crate::history::explain_logged;
 use actix_web::{HttpRequest, web};
 use actors::serving::error::TurnError;
 use bytes::Bytes;
-use engine::command::entry::StoredEntry;
-use engine::command::outcome::Turn;
-use engine::command::{Command, Reply};
-use engine::customer::snapshot::Snapshot;
 use engine::decision::log::LoggedDecision;
+use engine::state::snapshot::Snapshot;
+use engine::turn::entry::StoredEntry;
+use engine::turn::outcome::Turn;
+use engine::turn::{Command, Reply};
 use learning::active::{ActivePlaybook, PlaybookState};
 use node_api::decision::DecisionAnswer;
 use node_api::dry_run::LookQuestion;

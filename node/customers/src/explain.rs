@@ -6,10 +6,10 @@
 use crate::history::explain_logged;
 use crate::scans::waiting_dispatches;
 use actix_web::{HttpRequest, web};
-use engine::customer::Customer;
-use engine::customer::contact_history::{Contact, MESSAGE};
-use engine::customer::trace::{TraceStep, read_row_with_steps};
 use engine::decision::log::LoggedDecision;
+use engine::state::Customer;
+use engine::state::policy::contact_history::{Contact, MESSAGE};
+use engine::state::sending::trace::{TraceStep, read_row_with_steps};
 use node_api::explanation::ExplanationAnswer;
 use node_api::history::OfferQuery;
 use node_api::outbound::UnsentAnswer;

@@ -3,8 +3,8 @@
 use crate::decisions::{find_decision, with_titles};
 use actix_web::{HttpRequest, web};
 use actors::serving::outcome_counts::load_outcome_counts;
-use engine::customer::trace::view_from_row;
 use engine::decision::log::LoggedDecision;
+use engine::state::sending::trace::view_from_row;
 use learning::PriorTable;
 use learning::priors::LearnedTiers;
 use learning::tiers::Scorer;

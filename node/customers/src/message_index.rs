@@ -5,7 +5,7 @@
 //! Unsent messages have an [index of their own](unsent_index). Earlier releases wrote none, so one scan fills it.
 
 use actors::serving::shard::unsent_index;
-use engine::customer::Customer;
+use engine::state::Customer;
 use futures_util::future::try_join_all;
 use node_api::cursor::{read_row_cursor, write_row_cursor};
 use node_api::job::ScanState;

@@ -1,7 +1,7 @@
 //! The route through which other systems report the results of orders.
 
 use actix_web::web;
-use engine::command::{Command, Reply};
+use engine::turn::{Command, Reply};
 use node_api::order::{OrderResult, OrderResultAnswer};
 use node_runtime::routing::Priority;
 use node_web::reply::{self, ApiResult, ReplyOrigin};

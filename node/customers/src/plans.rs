@@ -3,9 +3,9 @@
 //! Current rates come from the customer's state. For times that the state no longer covers, the same function is applied to the ledger.
 
 use actix_web::web;
-use engine::command::plans::expected_ledger_entries;
-use engine::command::{Command, Reply};
-use engine::customer::plans::{IssuedPlans, issued_from_ledger, rates};
+use engine::orders::plans::expected_ledger_entries;
+use engine::state::offers::plans::{IssuedPlans, issued_from_ledger, rates};
+use engine::turn::{Command, Reply};
 use node_api::cursor::{read_scan_cursor, write_scan_cursor};
 use node_api::plan::{
     BillingAnswer, CancelAnswer, CancelQuery, LedgerEntryAnswer, LedgerPage, LedgerQuery, RateAnswer,

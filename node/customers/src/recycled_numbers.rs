@@ -3,7 +3,7 @@
 use crate::identity::ids_of;
 use actors::serving::error::TurnError;
 use actors::serving::identity;
-use engine::command::{Command, Reply};
+use engine::turn::{Command, Reply};
 use node_delivery::addresses::Addresses;
 use node_runtime::call_error::CallError;
 use node_runtime::routing::router::AdmittedCall;

@@ -5,8 +5,8 @@
 use crate::{metrics, recycled_numbers, sms_text};
 use actix_web::web;
 use actors::serving::address_book::AddressBook;
-use engine::command::text_reply::{TextOutcome, TextReply};
-use engine::command::{Command, Reply};
+use engine::conversation::text_reply::{TextOutcome, TextReply};
+use engine::turn::{Command, Reply};
 use node_api::limits::check_name;
 use node_api::text_reply::{ReplyAnswer, ReplyReport};
 use node_delivery::addresses::{Addresses, SuppressionCause};

@@ -7,9 +7,9 @@
 use crate::counts::Segment;
 use crate::message_index::{Index, IndexPage};
 use actix_web::{HttpRequest, web};
-use engine::command::waiting::{DelayReason, PendingDispatch, WaitReason};
-use engine::customer::Customer;
-use engine::decision::holds::holds_for_customer;
+use engine::policy::holds::holds_for_customer;
+use engine::sending::waiting::{DelayReason, PendingDispatch, WaitReason};
+use engine::state::Customer;
 use node_api::journey::{JourneyPositionAnswer, JourneyPositionsPage, JourneyPositionsQuery};
 use node_api::outbound::UnsentAnswer;
 use node_api::scan::{

@@ -4,7 +4,7 @@
 
 use actix_web::web;
 use actors::serving::address_book::AddressBook;
-use engine::command::view::CustomerView;
+use engine::turn::view::CustomerView;
 use node_api::identity::MatchesAnswer;
 use node_delivery::addresses::Addresses;
 use node_web::Core;

@@ -3,8 +3,8 @@
 //! Rejected values are not stored, so their count is per node and resets on restart.
 
 use actix_web::web;
-use engine::command::tags::declared_tag;
-use engine::customer::Customer;
+use engine::profile::tags::declared_tag;
+use engine::state::Customer;
 use node_api::scan::EngagedQuery;
 use node_api::tag_quality::{RefusedValuesBody, TagQualityAnswer, TagQualityPage};
 use node_web::Core;

@@ -1,7 +1,7 @@
 //! `GET /v1/export/customers`: the tags and consents of all customers.
 
 use actix_web::{HttpRequest, web};
-use engine::customer::Customer;
+use engine::state::Customer;
 use node_api::consent::ConsentAnswer;
 use node_api::customer_export::{CustomerExportPage, CustomerExportQuery, ExportedCustomer};
 use node_api::scan::parse_part_page;

@@ -2,7 +2,7 @@
 //!
 //! Marks the facts that were acknowledged, so that only the others are resent. The caller schedules the retries.
 
-use engine::command::dispatch_report::DispatchResult;
+use engine::sending::dispatch_report::DispatchResult;
 use futures_util::future::join_all;
 use node_api::fact::{FactAnswer, FactPosition};
 use node_outbound::file;

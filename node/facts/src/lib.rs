@@ -31,7 +31,7 @@ pub const FEATURE: Feature = Feature {
 
 #[cfg(test)]
 mod tests {
-    use engine::customer::fact::FactKind;
+    use engine::state::fact::FactKind;
     use playbook::feeds::FACT_KINDS;
 
     #[test]

@@ -1,7 +1,7 @@
 //! Reads facts from a position on, for API clients and feeds.
 
 use actors::serving::options::Clock;
-use engine::customer::fact;
+use engine::state::fact;
 use node_api::fact::{FactAnswer, FactFilter, FactPosition, fact_lines};
 use node_runtime::consumer::{Checkpoint, Consumer};
 use node_runtime::jobs::JobContext;

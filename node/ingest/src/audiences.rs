@@ -7,9 +7,9 @@ use crate::batches::{self, CommandQueue};
 use crate::lines::group_by_customer;
 use crate::list_sizes;
 use actix_web::web;
-use engine::command::audiences::{Membership, MembershipChange};
-use engine::command::{Command, Reply};
-use engine::customer::Customer;
+use engine::profile::audiences::{Membership, MembershipChange};
+use engine::state::Customer;
+use engine::turn::{Command, Reply};
 use node_api::audience::{
     AudienceAnswer, AudienceChange, AudienceChangeAnswer, AudienceLoadAnswer, AudienceMembersPage,
     AudiencesAnswer, CUSTOMERS_MAX,

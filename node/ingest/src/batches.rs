@@ -1,6 +1,6 @@
 //! Sends commands in batches: concurrently across customers, in order for each. The caller interprets the replies.
 
-use engine::command::{Command, Reply};
+use engine::turn::{Command, Reply};
 use futures_util::{StreamExt, stream};
 use node_runtime::call_error::CallError;
 use node_web::Core;

@@ -3,7 +3,7 @@
 //! The hold first covers all customers, so that nothing slips through. All nodes then narrow it to the customers in the import.
 
 use crate::import_rows::ImportRows;
-use engine::decision::holds::id_keys;
+use engine::policy::holds::id_keys;
 use node_delivery::gateway::holds::{CustomerListChunk, HOLDS_POLL_INTERVAL, HoldRegistry};
 use node_tables::cell_values::bare_id;
 use node_web::Core;

@@ -1,7 +1,7 @@
 //! Completes the [index of list audiences](list_index) with one scan: after an upgrade, a restore, or a copy from another kind of store.
 
 use actors::serving::shard::list_index;
-use engine::customer::Customer;
+use engine::state::Customer;
 use futures_util::{StreamExt, TryStreamExt, stream};
 use node_api::job::ScanState;
 use node_runtime::jobs::{Job, JobResult};

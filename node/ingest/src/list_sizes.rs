@@ -4,7 +4,7 @@
 
 use crate::audiences::{AudiencePath, find_list};
 use actix_web::web;
-use engine::customer::Customer;
+use engine::state::Customer;
 use node_api::audience::AudienceSizeAnswer;
 use node_api::job::ScanState;
 use node_api::time::Time;

@@ -143,7 +143,7 @@ mod tests {
     use crate::proxy::Proxies;
     use crate::webhook::send;
     use compiler::compile::compile;
-    use engine::command::dispatch_report::DispatchResult;
+    use engine::sending::dispatch_report::DispatchResult;
     use playbook::base::timestamp::Timestamp;
     use playbook::dictionary::Dictionary;
     use rcgen::{BasicConstraints, CertificateParams, CertifiedIssuer, IsCa, KeyPair};

@@ -1,7 +1,7 @@
 //! CSV files of channels, such as call lists. Each row is one line, and begins with its customer's id.
 
 use crate::file::{WRITE_LOCK, append_after_last_line, end_of_last_line, flush_or_restore, open};
-use engine::command::dispatch_report::DispatchResult;
+use engine::sending::dispatch_report::DispatchResult;
 use playbook::channels::CSV_ID_COLUMNS;
 use std::fs::OpenOptions;
 use std::io::{self, BufRead, BufReader, ErrorKind};

@@ -2,7 +2,7 @@
 //!
 //! Other programs may rename or remove the file at any time. The next message then creates a new one.
 
-use engine::command::dispatch_report::DispatchResult;
+use engine::sending::dispatch_report::DispatchResult;
 use parking_lot::Mutex;
 use rustix::fs::{Access, access};
 use serde_json::{Deserializer, Value};

@@ -55,8 +55,8 @@ impl Kafka {
         _topic: &Topic<'_>,
         _customer: &str,
         _attempt: &super::message_headers::DeliveryAttempt<'_>,
-    ) -> engine::command::dispatch_report::DispatchResult {
-        engine::command::dispatch_report::DispatchResult::NotSent {
+    ) -> engine::sending::dispatch_report::DispatchResult {
+        engine::sending::dispatch_report::DispatchResult::NotSent {
             reason: NOT_BUILT_MESSAGE.to_owned(),
             not_before: None,
         }

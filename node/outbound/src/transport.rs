@@ -9,7 +9,7 @@ use crate::kafka::{Kafka, Topic};
 use crate::message_headers::DeliveryAttempt;
 use crate::proxy::Proxies;
 use crate::{blocking, secret, webhook};
-use engine::command::dispatch_report::DispatchResult;
+use engine::sending::dispatch_report::DispatchResult;
 use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;

@@ -4,7 +4,7 @@
 
 use crate::http_client::{HeaderMap, HttpClient, HttpError, Request, RequestLimits};
 use crate::message_headers::DeliveryAttempt;
-use engine::command::dispatch_report::DispatchResult;
+use engine::sending::dispatch_report::DispatchResult;
 use playbook::base::timestamp::Timestamp;
 use std::time::Duration;
 

@@ -1,6 +1,6 @@
 //! Sending to a broker that requires TLS and a password. `tests/tls` starts it.
 
-use engine::command::dispatch_report::DispatchResult;
+use engine::sending::dispatch_report::DispatchResult;
 use node_outbound::kafka::{Kafka, Topic};
 use node_outbound::message_headers::{DeliveryAttempt, JSON};
 use playbook::Timestamp;

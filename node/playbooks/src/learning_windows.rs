@@ -1,7 +1,7 @@
 //! Warns of a playbook whose training examples mature after the inputs of their decisions have expired.
 
 use crate::{PlaybookFiles, find_line};
-use engine::customer::results::LATE_OUTCOME_MS;
+use engine::state::measurement::results::LATE_OUTCOME_MS;
 use playbook::base::decision_request::Direction;
 use playbook::base::timestamp::DAY_MS;
 use playbook::{Diagnostic, ModelChoice, Playbook, Severity};

@@ -6,7 +6,7 @@
 //! duplicates` lists them.
 
 use actors::serving::identity::import_alias;
-use engine::customer::Customer;
+use engine::state::Customer;
 use futures_util::{StreamExt, stream};
 use node_api::job::ScanState;
 use node_runtime::call_error::CallError;

@@ -1,11 +1,11 @@
 //! Runs preflights: a rate-limited scan that evaluates each stored customer under a candidate playbook.
 //!
-//! Only one runs at a time, to bound the load. For the checks, see [`engine::decision::preflight`].
+//! Only one runs at a time, to bound the load. For the checks, see [`engine::forecast::preflight`].
 
 use crate::http::playbooks::active_id;
-use engine::command::entry::StoredEntry;
-use engine::customer::snapshot::Snapshot;
-use engine::decision::preflight::{Extent, Finding, FindingSeverity, Preflight, PreflightLimits};
+use engine::forecast::preflight::{Extent, Finding, FindingSeverity, Preflight, PreflightLimits};
+use engine::state::snapshot::Snapshot;
+use engine::turn::entry::StoredEntry;
 use learning::active::PlaybookState;
 use node_api::preflight::{
     CalendarMeetingAnswer, FindingAnswer, OfferAnswer, PreflightAnswer, PreflightReport, TagGroupsAnswer,

@@ -4,7 +4,7 @@
 
 use crate::compiling::run_blocking;
 use compiler::compile::collect_offer_tags;
-use engine::customer::Customer;
+use engine::state::Customer;
 use node_api::uses::{Breakage, ItemUser};
 use node_web::error::Problem;
 use node_web::{Core, sample};

@@ -11,7 +11,7 @@ mod bounce;
 #[cfg(test)]
 mod tests;
 
-use engine::command::dispatch_report::DispatchResult;
+use engine::sending::dispatch_report::DispatchResult;
 use futures_util::future::LocalBoxFuture;
 use mail::Mail;
 use node_delivery::gateway_ids;

@@ -3,9 +3,9 @@
 use crate::keyspace::KeyspaceReport;
 use actors::serving::shard::due_row;
 use cluster::ShardCount;
-use engine::command::entry::StoredEntry;
-use engine::customer::Customer;
-use engine::customer::snapshot::Snapshot;
+use engine::state::Customer;
+use engine::state::snapshot::Snapshot;
+use engine::turn::entry::StoredEntry;
 use parking_lot::Mutex;
 use playbook::base::customer_id::CustomerId;
 use playbook::{Dictionary, TagValue, Timestamp};

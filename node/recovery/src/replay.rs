@@ -3,7 +3,7 @@
 //! The caller resolves erasures to their customers, and omits consents that were followed by an erasure.
 
 use actix_web::{HttpRequest, web};
-use engine::command::journal::{BlocklistEntries, Erasure, Revocation};
+use engine::turn::journal::{BlocklistEntries, Erasure, Revocation};
 use futures_util::{StreamExt, stream};
 use node_api::consent::ConsentBody;
 use node_api::fact::FactAnswer;

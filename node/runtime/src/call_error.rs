@@ -4,7 +4,7 @@
 //! the entry in docs/reference/errors.md. For startup errors, see [`super::error`].
 
 use actors::serving::error::TurnError;
-use engine::command::Command;
+use engine::turn::Command;
 
 /// Why a call failed. It is sent between nodes, so the serialised names of variants and fields must not change.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error, serde::Serialize, serde::Deserialize)]

@@ -10,12 +10,12 @@ mod recording;
 pub use gateways::GatewayBehaviour;
 
 use crate::timeline::{Record, RecordKind};
-use engine::command::entry::{EntryUpdate, StoredEntry};
-use engine::command::outcome::{Outcome, Turn};
-use engine::command::{Command, Reply};
-use engine::customer::Customer;
-use engine::customer::snapshot::Snapshot;
-use engine::decision::totals::UnitsLeft;
+use engine::policy::totals::UnitsLeft;
+use engine::state::Customer;
+use engine::state::snapshot::Snapshot;
+use engine::turn::entry::{EntryUpdate, StoredEntry};
+use engine::turn::outcome::{Outcome, Turn};
+use engine::turn::{Command, Reply};
 use gateways::Gateways;
 use learning::active::PlaybookState;
 use node_api::campaign::CampaignBody;

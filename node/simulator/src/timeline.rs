@@ -1,8 +1,8 @@
 //! The records of a simulation, and their descriptions.
 
-use engine::customer::orders::Order;
 use engine::decision::log::LoggedDecision;
-use engine::decision::main_reason::main_reason;
+use engine::decision::reasons::main_reason::main_reason;
+use engine::state::orders::order::Order;
 use node_api::code_labels;
 use node_api::value::to_json;
 use playbook::base::customer_id::CustomerId;

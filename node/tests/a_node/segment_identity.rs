@@ -1,7 +1,7 @@
 //! Who becomes whom at the Segment routes.
 
 use crate::segment::{ADMIN, IngestNode, with_consent};
-use engine::customer::ANONYMOUS_IDS_MAX;
+use engine::state::ANONYMOUS_IDS_MAX;
 use serde_json::{Value as Json, json};
 
 fn identify(user: &str, browser: &str) -> Json {

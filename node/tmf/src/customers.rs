@@ -10,7 +10,7 @@ use super::query::ResourceQuery;
 use super::resource_store::{CUSTOMERS, Resource, check_size};
 use super::{ids, responses};
 use actix_web::{HttpRequest, web};
-use engine::command::tags::TagPatch;
+use engine::profile::tags::TagPatch;
 use node_api::customer::CustomerAnswer;
 use node_api::event::EventData;
 use node_api::merge_patch::merged;

@@ -7,7 +7,7 @@ use super::ids;
 use super::party::Party;
 use super::resource_store::{PRODUCTS, Resource, is_customer};
 use actix_web::http::StatusCode;
-use engine::command::event::{Event, INVENTORY};
+use engine::profile::event::{Event, INVENTORY};
 use node_api::event::EventData;
 use node_api::strict;
 use node_ingest::events::apply_each;

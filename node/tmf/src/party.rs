@@ -2,7 +2,7 @@
 
 use super::resource_store::{ALL, synthetic_partition_id};
 use super::upgrade::ensure_upgraded;
-use engine::command::view::CustomerView;
+use engine::turn::view::CustomerView;
 use node_delivery::addresses::customer_addresses;
 use node_runtime::routing::id_normalisation::normalised_id;
 use node_web::Core;

@@ -3,7 +3,7 @@
 use super::ids;
 use super::party::Party;
 use super::resource_store::{is_customer, synthetic_partition_id};
-use engine::command::external_contact::external_contact_id;
+use engine::policy::external_contact::external_contact_id;
 use node_api::external_contact::ContactReport;
 use node_api::time::Time;
 use node_customers::decisions::record_external_contact;

@@ -4,9 +4,9 @@
 
 use crate::error::Problem;
 use actors::serving::history;
-use engine::command::view::CustomerView;
-use engine::customer::plans::LedgerEntry;
 use engine::decision::log::LoggedDecision;
+use engine::state::offers::plans::LedgerEntry;
+use engine::turn::view::CustomerView;
 use playbook::Timestamp;
 use playbook::base::customer_id::CustomerId;
 use storage::{ContactRow, CustomerKey, DecisionRow, Page, Store, StoreError};

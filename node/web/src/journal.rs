@@ -4,9 +4,9 @@
 
 use crate::Core;
 use crate::error::Problem;
-use engine::command::Command;
-use engine::command::journal::{Erasure, JournalRecord, Revocation};
-use engine::customer::fact::FactKind;
+use engine::state::fact::FactKind;
+use engine::turn::Command;
+use engine::turn::journal::{Erasure, JournalRecord, Revocation};
 use node_outbound::signature::hmac_sha256;
 use node_runtime::call_error::CallError;
 use node_runtime::options::NodeOptions;

@@ -7,7 +7,7 @@ use actix_web::dev::ServiceResponse;
 use actix_web::http::header::{CONTENT_LENGTH, CONTENT_TYPE, HeaderName, HeaderValue};
 use actors::serving::call::CallResponse;
 use bytes::Bytes;
-use engine::command::Reply;
+use engine::turn::Reply;
 use futures_util::stream;
 use serde::Serialize;
 use std::convert::Infallible;

@@ -3,7 +3,7 @@
 use crate::Core;
 use crate::error::Problem;
 use crate::scan::fold_page;
-use engine::customer::Customer;
+use engine::state::Customer;
 use node_api::scan::ScanPage;
 use playbook::{Playbook, Timestamp};
 use std::sync::Arc;

@@ -20,7 +20,7 @@ pub(crate) use throttle::ScanThrottle;
 
 use crate::Core;
 use crate::error::Problem;
-use engine::customer::Customer;
+use engine::state::Customer;
 use futures_util::{TryStreamExt, stream};
 use learning::active::PlaybookState;
 use node_api::scan::ScanPage;
@@ -161,7 +161,7 @@ pub fn compile_segment(text: &str, playbook: &Playbook) -> Result<Rule, String> 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use engine::customer::snapshot::Snapshot;
+    use engine::state::snapshot::Snapshot;
     use storage::Fence;
 
     fn stored(customer: &Customer) -> StoredCustomer {

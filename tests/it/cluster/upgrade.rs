@@ -17,7 +17,7 @@ use crate::released_store::open_work::{LINKS_URL, OpenWork};
 use crate::released_store::{assert_playbook_ids_unchanged, replay_all};
 use crate::scylla::server::Cql;
 use crate::scylla::{no_keyspace_yet, on_keyspace};
-use engine::customer::snapshot::Snapshot;
+use engine::state::snapshot::Snapshot;
 use playbook::base::customer_id::CustomerId;
 use playbook::base::version::ClusterVersion;
 use serde_json::{Value as Json, json};

@@ -1,11 +1,13 @@
 //! Turns a logged decision and its outcome into a training example.
 
-use crate::customer::Customer;
-use crate::customer::tags::TagEntry;
-use crate::decision::context::DecisionInputs;
 use crate::decision::log::LoggedDecision;
-use crate::decision::propensity::{LearnedModel, PropensityInput, PropensityModel, affinities, probability};
+use crate::decision::ranking::propensity::{
+    LearnedModel, PropensityInput, PropensityModel, affinities, probability,
+};
 use crate::decision::{Basis, Item, Revision};
+use crate::profile::context::DecisionInputs;
+use crate::state::Customer;
+use crate::state::profile::tags::TagEntry;
 use learning::active::PlaybookState;
 use learning::prediction_counts::LoggedPrediction;
 use learning::{OfferModel, TrainingExample};
@@ -116,7 +118,7 @@ impl LoggedDecision {
         Ok(self.tags_at_decision(&self.customer(id, playbook)?, playbook))
     }
 
-    pub(super) fn tags_at_decision(
+    pub(crate) fn tags_at_decision(
         &self,
         customer: &Customer,
         playbook: &Playbook,
@@ -140,7 +142,7 @@ pub fn training_tags(customer: &Customer, playbook: &Playbook, now: Timestamp) -
 
 impl DecisionInputs<'_> {
     /// A tag's value for the learned models. Rechecks that the tag is learnable, since that may have changed after training.
-    pub(super) fn training_tag(&self, tag: TagNumber) -> Option<&TagValue> {
+    pub(crate) fn training_tag(&self, tag: TagNumber) -> Option<&TagValue> {
         let tag =
             self.playbook.tags.get(&tag).filter(|tag| self.basis == Basis::Full && tag.is_learnable())?;
         self.customer.declared_tag(tag, self.now)

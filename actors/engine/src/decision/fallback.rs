@@ -3,18 +3,18 @@
 //! It is not stored, so it contains no capped offers, does not explore and accepts no responses. For how the customer is read,
 //! see `actors::serving::region`.
 
-use crate::customer::Customer;
-use crate::decision::arbitration::Lead;
-use crate::decision::full_scan::{FullScan, rank};
 use crate::decision::item::ItemWriter;
-use crate::decision::localiser::Localiser;
-use crate::decision::offer_checks::DecisionContext;
-use crate::decision::presented::{present_again, price_in_texts};
-use crate::decision::protection::is_service;
+use crate::decision::ranking::arbitration::Lead;
+use crate::decision::ranking::full_scan::{FullScan, rank};
+use crate::decision::ranking::presented::{present_again, price_in_texts};
+use crate::decision::stages::offer_checks::DecisionContext;
 use crate::decision::{
     Arm, Decision, DecisionEnv, Item, LeadingOffer, ListedOffer, Withheld, ends_at, lineage,
     recommendation_key,
 };
+use crate::policy::protection::is_service;
+use crate::rendering::localiser::Localiser;
+use crate::state::Customer;
 use playbook::Playbook;
 use playbook::base::customer_id::CustomerId;
 use playbook::base::decision_request::{DecisionRequest, Direction};

@@ -1,10 +1,11 @@
 //! Renders a decision's items in the customer's language.
 
-use crate::customer::plans::PlanTerms;
-use crate::decision::localiser::Localiser;
-use crate::decision::offer_checks::DecisionContext;
-use crate::decision::result::Item;
-use crate::decision::{ListedOffer, Ranker, incremental, price_plan, script};
+use crate::decision::objectives::incremental;
+use crate::decision::stages::offer_checks::DecisionContext;
+use crate::decision::{ListedOffer, Ranker, price_plan, script};
+use crate::rendering::localiser::Localiser;
+use crate::state::decision::Item;
+use crate::state::offers::plans::PlanTerms;
 use playbook::base::decision_request::Direction;
 use playbook::base::value::Name;
 use std::sync::LazyLock;

@@ -4,19 +4,20 @@ mod frames;
 mod items;
 mod withheld;
 
-pub use crate::customer::log_chain::CHAIN_SPAN_MS;
+pub use crate::state::encoding::log_chain::CHAIN_SPAN_MS;
 pub use frames::Frame;
 
-use crate::customer::Customer;
-use crate::customer::contact_history::{CapSummary, ContactSummary};
-use crate::decision::blocklists::AddressCheck;
-use crate::decision::explanation::{Explanation, explain};
-use crate::decision::offer_checks::DecisionContext;
-use crate::decision::open_experiment::stopped_marker;
-use crate::decision::result::Lineage;
-use crate::decision::totals::{UnitsLeft, is_quota};
-use crate::decision::trial::Trial;
-use crate::decision::{CapUse, Decision, DecisionEnv, Item, Revision, central, decide};
+use crate::decision::experiments::open_experiment::stopped_marker;
+use crate::decision::objectives::central;
+use crate::decision::objectives::trial::Trial;
+use crate::decision::reasons::explanation::{Explanation, explain};
+use crate::decision::stages::offer_checks::DecisionContext;
+use crate::decision::{CapUse, Decision, DecisionEnv, Item, Revision, decide};
+use crate::policy::blocklists::AddressCheck;
+use crate::policy::totals::{UnitsLeft, is_quota};
+use crate::state::Customer;
+use crate::state::decision::Lineage;
+use crate::state::policy::contact_history::{CapSummary, ContactSummary};
 use learning::PriorTable;
 use learning::active::PlaybookState;
 use playbook::Playbook;
@@ -43,7 +44,7 @@ pub struct LoggedDecision {
     /// The result, shared with the caller.
     pub decision: Arc<Decision>,
     pub request: DecisionRequest,
-    /// The customer state that the decision read (`crate::customer::snapshot::logged`). Empty for a new customer.
+    /// The customer state that the decision read (`crate::state::snapshot::logged`). Empty for a new customer.
     #[serde(with = "serde_bytes")]
     pub snapshot: Vec<u8>,
     /// When learning started, which positions the decision on the exploration schedule.
@@ -180,7 +181,7 @@ impl LoggedDecision {
         Ok(decide(&customer, &active.playbook, &request, &env).decision)
     }
 
-    pub(super) fn restore_inputs(
+    pub(crate) fn restore_inputs(
         &self,
         id: &CustomerId,
         playbook: &Playbook,
@@ -207,7 +208,7 @@ impl LoggedDecision {
         Ok((self.customer(id, playbook)?, env))
     }
 
-    pub(super) fn customer(&self, id: &CustomerId, playbook: &Playbook) -> Result<Customer, Unreadable> {
+    pub(crate) fn customer(&self, id: &CustomerId, playbook: &Playbook) -> Result<Customer, Unreadable> {
         if self.inputs_expired {
             return Err(Unreadable::new("logged decision", "its inputs have expired (decision_inputs_days)"));
         }

@@ -1,12 +1,12 @@
 //! Evaluates a price plan's formulas into the terms that are presented and, on acceptance, issued.
 //!
 //! Terms are computed once, and repeated with the top recommendation in every channel. For accepted plans, see
-//! [`crate::customer::plans`].
+//! [`crate::state::offers::plans`].
 
-use crate::customer::plans::PlanTerms;
-use crate::decision::arbitration::has_all_inputs;
-use crate::decision::context::DecisionInputs;
-use crate::decision::reason::ExclusionReason;
+use crate::decision::ranking::arbitration::has_all_inputs;
+use crate::decision::reasons::reason::ExclusionReason;
+use crate::profile::context::DecisionInputs;
+use crate::state::offers::plans::PlanTerms;
 use playbook::base::arithmetic::Arithmetic;
 use playbook::base::timestamp::Timestamp;
 use playbook::base::value::Name;

@@ -1,10 +1,11 @@
 //! Reserves a decision's contacts, and their units of global caps.
 
-use crate::customer::contact_history::{Contact, Reservation};
-use crate::decision::offer_checks::DecisionContext;
-use crate::decision::result::Decision;
-use crate::decision::totals::{TakenUnit, is_quota};
-use crate::decision::{ListedOffer, contact_policy, ends_at};
+use crate::decision::stages::offer_checks::DecisionContext;
+use crate::decision::{ListedOffer, ends_at};
+use crate::policy::contact_policy;
+use crate::policy::totals::{TakenUnit, is_quota};
+use crate::state::decision::Decision;
+use crate::state::policy::contact_history::{Contact, Reservation};
 use playbook::base::decision_request::Direction;
 use playbook::base::limits::CONTACT_TTL_MS;
 use playbook::base::response::ResponseKind;

@@ -1,15 +1,15 @@
 //! Renders agent scripts, channel content and the reasons behind a score.
 //!
-//! Texts are localised by `super::localiser` and filled by `super::renderer`. A private tag is never named.
+//! Texts are localised by `crate::rendering::localiser` and filled by `crate::rendering::renderer`. A private tag is never named.
 
-use crate::decision::context::DecisionInputs;
-use crate::decision::filters::Operand;
-use crate::decision::localiser::Localiser;
-use crate::decision::offer_checks::DecisionContext;
-use crate::decision::renderer::Renderer;
+use crate::decision::stages::offer_checks::DecisionContext;
 use crate::decision::targets::target_of;
 use crate::decision::{PlanTerms, Ranker, ReasonText};
+use crate::profile::context::DecisionInputs;
+use crate::rendering::filters::Operand;
 use crate::rendering::large_content::RenderedContent;
+use crate::rendering::localiser::Localiser;
+use crate::rendering::renderer::Renderer;
 use crate::rendering::template::{MissingValuePolicy, RenderError};
 use playbook::arms::AssignedArm;
 use playbook::base::value::{Name, Value};

@@ -1,6 +1,6 @@
 //! The amount that a customer has to reach to accept an offer with `accepted_by`.
 
-use crate::decision::context::DecisionInputs;
+use crate::profile::context::DecisionInputs;
 use playbook::offer::Offer;
 
 /// Larger amounts are treated as sender errors.

@@ -63,7 +63,7 @@ impl ConsentRecord {
     }
 
     /// The sentinel `at` of an undated grant or opt-out, which the customer's turn replaces. It precedes all valid times, so even code
-    /// that is unaware of it never lets a grant override another record. For opt-outs, see `engine::command::undated`.
+    /// that is unaware of it never lets a grant override another record. For opt-outs, see `engine::profile::undated`.
     pub fn undated() -> Timestamp {
         Timestamp::from_ms(CONSENT_AT_MS_MIN)
     }

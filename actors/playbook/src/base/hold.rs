@@ -2,7 +2,7 @@
 //! decisions then ignore.
 //!
 //! An ordinary hold affects outbound messages only, not inbound decisions or billing events. The node distributes holds. For held
-//! messages, see `engine::command::send_and_retry`.
+//! messages, see `engine::sending::send_and_retry`.
 
 use crate::base::held_customers::HeldCustomers;
 use crate::base::msgpack;

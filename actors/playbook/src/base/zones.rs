@@ -1,7 +1,7 @@
 //! Looks up time zones in a process-wide database.
 //!
 //! Zone rules change several times a year, so the host's database may be newer than the built-in one. It must be installed at
-//! start-up, before any look-up. For calendar windows, see `engine::decision::windows`.
+//! start-up, before any look-up. For calendar windows, see `engine::policy::windows`.
 
 use crate::base::windows_zones::WINDOWS_ZONES;
 use jiff::tz::{Offset, TimeZone};

@@ -8,7 +8,7 @@ use super::{
     unexpected_reply,
 };
 use crate::serving::call::CallResponse;
-use engine::command::Reply;
+use engine::turn::Reply;
 use playbook::base::command_error::CommandError;
 use playbook::base::customer_id::CustomerId;
 use playbook::base::identity::{AliasRoute, AliasTarget, IdentityReply, IdentityStep};

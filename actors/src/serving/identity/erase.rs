@@ -5,7 +5,7 @@
 use super::{EntryRouter, IdentityChange, call, run_customer_step, run_step, unexpected_reply};
 use crate::serving::call::CallResponse;
 use crate::serving::error::TurnError;
-use engine::command::{Command, Reply};
+use engine::turn::{Command, Reply};
 use playbook::base::customer_id::CustomerId;
 use playbook::base::identity::{AliasTarget, IdentityReply, IdentityStep};
 use std::sync::Arc;

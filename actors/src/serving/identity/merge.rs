@@ -10,7 +10,7 @@ use super::{
 };
 use crate::serving::call::CallResponse;
 use crate::serving::error::TurnError;
-use engine::command::Reply;
+use engine::turn::Reply;
 use playbook::base::command_error::CommandError;
 use playbook::base::customer_id::CustomerId;
 use playbook::base::identity::{

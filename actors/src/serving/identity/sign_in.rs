@@ -3,7 +3,7 @@
 //! * A placeholder id is never linked.
 //! * A sign-in links an anonymous id to a customer. It never merges two known customers.
 //! * An anonymous id stays with the first customer who signed in with it.
-//! * Beyond [`ANONYMOUS_IDS_MAX`](engine::customer::ANONYMOUS_IDS_MAX) the oldest anonymous id is dropped, never the sign-in.
+//! * Beyond [`ANONYMOUS_IDS_MAX`](engine::state::ANONYMOUS_IDS_MAX) the oldest anonymous id is dropped, never the sign-in.
 //! * Only [`link_previous_id`] merges known customers.
 
 use super::alias::{link, unlink};
@@ -11,7 +11,7 @@ use super::merge::run_merge;
 use super::{
     EntryRouter, IdentityChange, check_linkable, import_alias, merge, run_customer_step, unexpected_reply,
 };
-use engine::command::Reply;
+use engine::turn::Reply;
 use playbook::base::command_error::CommandError;
 use playbook::base::customer_id::CustomerId;
 use playbook::base::identity::{IdKind, IdentityReply, IdentityStep};

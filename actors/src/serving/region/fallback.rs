@@ -5,11 +5,11 @@
 
 use super::Region;
 use crate::serving::shard::turn;
-use engine::command::entry::StoredEntry;
-use engine::customer::Customer;
-use engine::customer::snapshot::Snapshot;
 use engine::decision::fallback::{FALLBACK_ID_PREFIX, decide_without_turn};
 use engine::decision::{Decision, DecisionEnv, Revision};
+use engine::state::Customer;
+use engine::state::snapshot::Snapshot;
+use engine::turn::entry::StoredEntry;
 use playbook::base::command_error::CommandError;
 use playbook::base::customer_id::CustomerId;
 use playbook::base::decision_request::DecisionRequest;

@@ -5,7 +5,7 @@ use crate::serving::call::CustomerCall;
 use crate::serving::error::TurnError;
 use crate::serving::shard::Shard;
 use crate::serving::shard::turn::{as_not_applied, to_turn_error};
-use engine::command::addresses::{AddressLookups, RecipientChange};
+use engine::sending::addresses::{AddressLookups, RecipientChange};
 use std::slice;
 use std::time::Duration;
 use tokio::time::{Instant, timeout_at};

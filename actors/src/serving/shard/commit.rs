@@ -11,14 +11,14 @@ use crate::serving::shard::turn::{
 };
 use crate::serving::shard::{Shard, list_index};
 use crate::serving::span::TraceSpan;
-use engine::command::entry::EntryUpdate;
-use engine::command::outcome::Outcome;
-use engine::command::{Receipt, Reply};
-use engine::customer::contact_history::Contact;
-use engine::customer::fact;
-use engine::customer::snapshot::Snapshot;
-use engine::customer::trace::row_with_steps;
 use engine::decision::log::{CHAIN_SPAN_MS, Frame, LoggedDecision};
+use engine::state::fact;
+use engine::state::policy::contact_history::Contact;
+use engine::state::sending::trace::row_with_steps;
+use engine::state::snapshot::Snapshot;
+use engine::turn::entry::EntryUpdate;
+use engine::turn::outcome::Outcome;
+use engine::turn::{Receipt, Reply};
 use std::sync::Arc;
 use storage::decision_chain::{CHAIN_GRACE_MS, ChainLink};
 use storage::{ContactRow, DecisionRow, FactRow, PlanRow, Row, Save, StoreError};
@@ -198,7 +198,7 @@ pub fn decision_rows(outcome: &Outcome) -> Vec<DecisionRow> {
 }
 
 fn plan_rows(outcome: &Outcome) -> Vec<PlanRow> {
-    let row = |entry: &engine::customer::plans::LedgerEntry| PlanRow {
+    let row = |entry: &engine::state::offers::plans::LedgerEntry| PlanRow {
         entry_id: entry.id(),
         at_ms: entry.at().ms(),
         body: entry.to_row().into(),

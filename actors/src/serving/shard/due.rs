@@ -10,10 +10,10 @@ use crate::serving::shard::turn::{as_not_applied, to_turn_error, with_store_time
 use crate::serving::span::TraceSpan;
 use crate::serving::timers::queue::Row;
 use crate::serving::timers::{self, stored_shard};
-use engine::command::Command;
-use engine::command::entry::StoredEntry;
-use engine::command::timer::TimerChanges;
-use engine::customer::schedule::{Timer, TimerClass};
+use engine::state::schedule::{Timer, TimerClass};
+use engine::turn::Command;
+use engine::turn::entry::StoredEntry;
+use engine::turn::timer::TimerChanges;
 use playbook::base::customer_id::CustomerId;
 use playbook::base::timestamp::HOUR_MS;
 use playbook::base::version::ClusterVersion;

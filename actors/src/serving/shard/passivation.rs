@@ -10,7 +10,7 @@ mod tests;
 
 use crate::serving::shard::Shard;
 use compact_id::CompactId;
-use engine::customer::snapshot::Snapshot;
+use engine::state::snapshot::Snapshot;
 use hashbrown::HashTable;
 use playbook::base::customer_id::CustomerId;
 use slots::{IdleQueue, IdleSlots};

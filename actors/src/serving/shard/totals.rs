@@ -10,9 +10,9 @@ use crate::serving::shard::Shard;
 use crate::serving::shard::addresses::TurnAddresses;
 use crate::serving::shard::definitions::TurnDefinitions;
 use crate::serving::shard::turn::{ActiveCustomer, with_store_timeout};
-use engine::command::entry::EntryUpdate;
-use engine::command::outcome::Outcome;
-use engine::decision::totals::{UnitChanges, UnitsLeft};
+use engine::policy::totals::{UnitChanges, UnitsLeft};
+use engine::turn::entry::EntryUpdate;
+use engine::turn::outcome::Outcome;
 use tokio::time::Instant;
 
 /// Rounds of shortages handled even after the deadline: enough for a lease, its result, and a second quota.

@@ -7,7 +7,7 @@ use crate::learner::sources::candidates;
 use crate::metrics;
 use crate::results::counts::{Activity, CountedBody, GroupCounts};
 use crate::results::rows::{Additive, Arrivals, GroupsByDay, groups_partition, missed_entries_key};
-use engine::customer::fact::{DecodedFact, decode, outcome_changes};
+use engine::state::fact::{DecodedFact, decode, outcome_changes};
 use learning::OutcomeCounts;
 use learning::prediction_counts::PredictionCounts;
 use node_api::origin::MessageTotals;

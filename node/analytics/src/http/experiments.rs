@@ -4,10 +4,10 @@
 //! and the outcome. Customers who were never evaluated are not counted. Reports from stored totals are in [`super::reports`].
 
 use actix_web::web;
-use engine::command::results::OFFERED;
-use engine::customer::Customer;
-use engine::customer::experiments::ExperimentTally;
-use engine::customer::results::ReportKind;
+use engine::measurement::results::OFFERED;
+use engine::state::Customer;
+use engine::state::measurement::experiments::ExperimentTally;
+use engine::state::measurement::results::ReportKind;
 use learning::active::PlaybookState;
 use learning::lift::FunnelProgress;
 use node_api::experiment::{ExperimentReport, ReportProgress, ReportQuery};

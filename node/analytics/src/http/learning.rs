@@ -8,7 +8,7 @@ pub mod lookalikes;
 
 use crate::counting::progress::Progress;
 use actix_web::web;
-use engine::decision::propensity::probability;
+use engine::decision::ranking::propensity::probability;
 use learning::Outcomes;
 use learning::active::PlaybookState;
 use learning::tiers::{Fallback, TierFault};

@@ -7,7 +7,7 @@ use crate::results::overview::build_overview;
 use crate::results::query::build_report;
 use crate::results::watch::{drifts_until, read_days};
 use actix_web::{HttpRequest, web};
-use engine::customer::results::ReportKind;
+use engine::state::measurement::results::ReportKind;
 use learning::active::PlaybookState;
 use node_api::experiment::PhaseAnswer;
 use node_api::proposal::PartnerLeadsAnswer;

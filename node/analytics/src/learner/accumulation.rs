@@ -10,7 +10,7 @@ use super::lateness::{LATENESS_MS_MAX, LateArrivals};
 use super::sample::{Backlog, Entry, Stratum};
 use super::{run_blocking, trials};
 use crate::counting::progress::{Progress, for_each_row};
-use engine::customer::results::LATE_OUTCOME_MS;
+use engine::state::measurement::results::LATE_OUTCOME_MS;
 use learning::active::PlaybookState;
 use learning::interactions::accumulate;
 use learning::regression::OnlineRegression;

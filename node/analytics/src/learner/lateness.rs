@@ -4,7 +4,7 @@
 //! (a watermark), and adds an hour to its sums again if that hour was incomplete. See ADR 42.
 
 use crate::results::rows::Additive;
-use engine::customer::results::LATE_OUTCOME_MS;
+use engine::state::measurement::results::LATE_OUTCOME_MS;
 use playbook::Timestamp;
 use playbook::base::timestamp::{DAY_MS, HOUR_MS};
 use serde::{Deserialize, Serialize};

@@ -1,7 +1,7 @@
 //! Reads the learner's inputs: offer-related facts, and decision rows.
 
-use engine::customer::fact::{DecodedFact, decode};
 use engine::decision::log::LoggedDecision;
+use engine::state::fact::{DecodedFact, decode};
 use playbook::base::customer_id::CustomerId;
 use playbook::base::decision_request::Direction;
 use playbook::offer::Offer;

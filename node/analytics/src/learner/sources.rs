@@ -7,8 +7,8 @@ use super::offer_events::{
 };
 use super::predictions::CountedResponse;
 use super::sample::{Candidate, Pointer, Stratum};
-use engine::customer::fact::{DecodedFact, decode, outcome_changes};
 use engine::decision::log::LoggedDecision;
+use engine::state::fact::{DecodedFact, decode, outcome_changes};
 use futures_util::{StreamExt, TryStreamExt, stream};
 use learning::OutcomeChange;
 use learning::prediction_counts::LoggedPrediction;

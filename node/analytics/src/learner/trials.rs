@@ -7,7 +7,7 @@ use super::offer_events::{OfferEvent, customer_key, load_decision, offer_events,
 use super::run_blocking;
 use super::sample::{Entry, Pointer};
 use super::sources::{LOOKUP_CONCURRENCY, trials_of};
-use engine::customer::results::LATE_OUTCOME_MS;
+use engine::state::measurement::results::LATE_OUTCOME_MS;
 use futures_util::future::try_join_all;
 use learning::active::PlaybookState;
 use learning::sampling::TAGS_MAX;

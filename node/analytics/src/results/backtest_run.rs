@@ -2,12 +2,12 @@
 //!
 //! Only one runs at a time, to bound the load. The fact log lists the decisions, and their rows hold the customer's state at the
 //! time. Both playbooks use a model named by a logged decision, never one newer than the decision. For the estimates, see
-//! [`engine::decision::backtest`].
+//! [`engine::forecast::backtest`].
 
 use actors::serving::outcome_counts::load_outcome_counts;
-use engine::customer::fact::decode;
-use engine::decision::backtest::{Backtest, BacktestResult};
 use engine::decision::log::LoggedDecision;
+use engine::forecast::backtest::{Backtest, BacktestResult};
+use engine::state::fact::decode;
 use learning::active::PlaybookState;
 use learning::tiers::Scorer;
 use learning::{InteractionTable, OutcomeCountsTable};

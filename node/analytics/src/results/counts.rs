@@ -5,7 +5,7 @@
 
 use crate::results::funnel::FunnelAdjustment;
 use crate::results::rows::Additive;
-use engine::customer::results::ROUNDS_SERIES;
+use engine::state::measurement::results::ROUNDS_SERIES;
 use node_api::origin::{MessageTotals, PlaybookUse};
 use node_api::time::Time;
 use playbook::base::origin::campaign_key;

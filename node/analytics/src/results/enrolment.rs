@@ -3,8 +3,8 @@
 //! A customer enters in its own turn, as of the phase's start. A scan runs that turn for idle customers, without whom the groups would not be
 //! comparable.
 
-use engine::command::Command;
-use engine::customer::Customer;
+use engine::state::Customer;
+use engine::turn::Command;
 use futures_util::{StreamExt, stream};
 use node_api::job::ScanState;
 use node_runtime::call_error::CallError;

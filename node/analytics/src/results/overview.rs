@@ -9,7 +9,7 @@ use crate::results::query::programme_groups;
 use crate::results::report::{Filter, Groups, ReportSubject, Span, sum_groups};
 use crate::results::rows::{GroupsByDay, read_groups};
 use crate::results::watch::read_days;
-use engine::customer::results::{OPTIMISED, ReportKind};
+use engine::state::measurement::results::{OPTIMISED, ReportKind};
 use learning::active::PlaybookState;
 use node_api::report::{EstimateAnswer, OverviewAnswer, PeriodAnswer, ProgrammeAnswer};
 use node_web::error::Problem;

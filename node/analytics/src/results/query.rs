@@ -6,7 +6,7 @@ use crate::results::report::{Filter, Groups, ReportSubject, Span, sum_groups};
 use crate::results::rounding::round_groups;
 use crate::results::rows::{GroupsByDay, read_groups};
 use crate::results::summary::summarize;
-use engine::customer::results::{FOLLOW_UP, ReportKind, period_id};
+use engine::state::measurement::results::{FOLLOW_UP, ReportKind, period_id};
 use node_api::report::{Caveat, ResultsAnswer, ResultsQuery, parse_day};
 use node_api::time::Time;
 use node_delivery::gateway::holds::run_key;

@@ -5,9 +5,11 @@
 
 use crate::results::counts::{GroupCounts, ResultCount};
 use crate::results::rows::GroupsByDay;
-use engine::command::orders::booking::{ORDER_FAILED, ORDER_PLACED, ORDER_RESTORED};
-use engine::command::results::{LATE_COST, OFFERED};
-use engine::customer::results::{NET_SERIES, OPTIMISED, RUN_CONTROL, ReportKind, UNCOMPARED, amount_series};
+use engine::measurement::results::{LATE_COST, OFFERED};
+use engine::orders::booking::{ORDER_FAILED, ORDER_PLACED, ORDER_RESTORED};
+use engine::state::measurement::results::{
+    NET_SERIES, OPTIMISED, RUN_CONTROL, ReportKind, UNCOMPARED, amount_series,
+};
 use node_api::report::{
     EstimateAnswer, GroupAnswer, MoneyAnswer, NetValueAnswer, OutcomeAnswer, ResultWord, ShareAnswer,
 };

@@ -10,7 +10,7 @@ use crate::results::drift::{BASELINE_DAYS, RECENT_DAYS, find_drifts};
 use crate::results::report::{Filter, ReportSubject, Span, sum_groups};
 use crate::results::rows::{read_activity, read_groups};
 use crate::results::summary::worsened_metric;
-use engine::customer::results::ReportKind;
+use engine::state::measurement::results::ReportKind;
 use learning::active::PlaybookState;
 use node_api::report::{DriftAnswer, GroupAnswer, ResultWord};
 use node_delivery::gateway::holds::{HoldError, HoldRegistry};

@@ -2,7 +2,7 @@
 
 use super::backtest_run::{DecisionSpan, replay};
 use crate::http::backtest::report;
-use engine::decision::comparison::{PlaybookComparison, TopOfferSums};
+use engine::forecast::comparison::{PlaybookComparison, TopOfferSums};
 use learning::active::PlaybookState;
 use node_api::backtest::OfferShift;
 use node_api::scan::ScanPage;

@@ -4,7 +4,7 @@
 
 use actors::serving::outcome_counts::load_initial_outcome_counts;
 use compiler::compile::compile;
-use engine::customer::fact::{Fact, FactFields, FactKind, append_outcome_changes, encode};
+use engine::state::fact::{Fact, FactFields, FactKind, append_outcome_changes, encode};
 use learning::impressions::Impression;
 use learning::{OutcomeChange, OutcomeCounts, Outcomes};
 use node_analytics::counting::delta::Submission;

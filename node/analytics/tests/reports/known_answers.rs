@@ -1,12 +1,12 @@
 //! Small cases whose figures can be worked out by hand.
 
 use crate::tenant::{Person, Tenant, active, day, group};
-use engine::command::Command;
-use engine::command::respond::Response;
-use engine::command::response_window::Presentation;
-use engine::customer::fact::{Fact, FactFields, FactKind, encode};
-use engine::customer::results::ReportKind::{Campaign, Experiment, Journey, Offer};
-use engine::decision::backtest::Backtest;
+use engine::conversation::respond::Response;
+use engine::forecast::backtest::Backtest;
+use engine::offers::response_window::Presentation;
+use engine::state::fact::{Fact, FactFields, FactKind, encode};
+use engine::state::measurement::results::ReportKind::{Campaign, Experiment, Journey, Offer};
+use engine::turn::Command;
 use node_analytics::results::kpis::{KpisBy, feedback, total_of};
 use node_api::report::{ResultWord, ResultsAnswer, ResultsQuery};
 use playbook::Value;

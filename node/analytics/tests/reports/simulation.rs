@@ -4,7 +4,7 @@
 //! A hidden mood drives both a customer's answers and its outcomes, so a report that selects or observes by the answers shows an effect.
 
 use crate::tenant::{Person, Tenant, active, day, group, long_runs};
-use engine::customer::results::ReportKind;
+use engine::state::measurement::results::ReportKind;
 use learning::active::PlaybookState;
 use node_analytics::results::kpis::{KpisBy, compute_kpis};
 use node_api::report::{KpiAnswer, ResultWord, ResultsQuery};

@@ -2,7 +2,7 @@
 
 use crate::known_answers::PLAYBOOK;
 use crate::tenant::{Tenant, active, group, long_runs};
-use engine::customer::results::ReportKind;
+use engine::state::measurement::results::ReportKind;
 use node_analytics::results::counts::{GroupCounts, ResultCount};
 use node_analytics::results::report::{Groups, ReportSubject};
 use node_analytics::results::watch::evaluate_stop_rule;

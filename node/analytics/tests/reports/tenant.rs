@@ -1,17 +1,17 @@
 //! A tenant without a node: customers, a clock, and a store with their facts.
 
 use compiler::compile::compile;
-use engine::command::dispatch_report::{DispatchReport, DispatchResult};
-use engine::command::event::Event;
-use engine::command::outcome::{Outcome, Turn};
-use engine::command::respond::Response;
-use engine::command::response_window::Presentation;
-use engine::command::tags::TagPatch;
-use engine::command::{Command, Reply};
-use engine::customer::Customer;
-use engine::customer::fact::encode;
-use engine::customer::results::ReportKind;
+use engine::conversation::respond::Response;
 use engine::decision::log::LoggedDecision;
+use engine::offers::response_window::Presentation;
+use engine::profile::event::Event;
+use engine::profile::tags::TagPatch;
+use engine::sending::dispatch_report::{DispatchReport, DispatchResult};
+use engine::state::Customer;
+use engine::state::fact::encode;
+use engine::state::measurement::results::ReportKind;
+use engine::turn::outcome::{Outcome, Turn};
+use engine::turn::{Command, Reply};
 use learning::active::PlaybookState;
 use node_analytics::counting::{delta::Submission, merger::Merger, progress::Progress};
 use node_analytics::results::kpis::{KpisBy, compute_kpis};

@@ -7,8 +7,8 @@ use crate::formatting::{capitalize, channel, format_count, humanize, percent, pl
 use crate::page_context::PageContext;
 use crate::{numbers, rules};
 use compiler::compile::span_minutes;
-use engine::decision::holdout::MarketingAction;
-use engine::decision::protection::is_service;
+use engine::policy::holdout::MarketingAction;
+use engine::policy::protection::is_service;
 use maud::{Markup, html};
 use node_api::campaign::{CampaignAnswer, CampaignBody, part_cost};
 use node_api::limits::NAME_BYTES_MAX;

@@ -3,7 +3,7 @@
 use crate::formatting::{capitalize, channel, humanize};
 use crate::layout::error_notice;
 use crate::page_context::PageContext;
-use engine::customer::trace::summarize_content;
+use engine::state::sending::trace::summarize_content;
 use maud::{Markup, html};
 use node_api::code_labels::response_label;
 use node_api::customer::{ContactAnswer, CustomerAnswer};

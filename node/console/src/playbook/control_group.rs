@@ -5,7 +5,7 @@ use crate::api_client::ApiError;
 use crate::form::Form;
 use crate::numbers;
 use crate::page_context::PageContext;
-use engine::decision::holdout::MarketingAction;
+use engine::policy::holdout::MarketingAction;
 use maud::Markup;
 use node_api::playbook_edit::ItemEdit;
 use playbook::experiments::Holdout;

@@ -10,7 +10,7 @@ use crate::page_context::PageContext;
 use crate::table::{Cell, Table};
 use crate::ui;
 use actix_web::HttpResponse;
-use engine::customer::results::OPTIMISED;
+use engine::state::measurement::results::OPTIMISED;
 use maud::{Markup, html};
 use node_api::url::encode;
 use node_web::access::rights::Right;

@@ -5,7 +5,7 @@ use crate::formatting::{format_count, percent, pluralize};
 use crate::page_context::PageContext;
 use crate::table::{Cell, Table};
 use crate::ui;
-use engine::customer::results::{OPTIMISED, UNCOMPARED};
+use engine::state::measurement::results::{OPTIMISED, UNCOMPARED};
 use maud::{Markup, Render, html};
 use node_api::origin::MessageTotals;
 use node_api::report::{KpiAnswer, ResultsAnswer};

@@ -6,7 +6,7 @@ use crate::formatting::format_decimal;
 use crate::page_context::PageContext;
 use crate::table::{Cell, Table};
 use crate::ui::{self, Tone};
-use engine::customer::results::OPTIMISED;
+use engine::state::measurement::results::OPTIMISED;
 use maud::{Markup, html};
 use node_api::report::{GroupAnswer, NetValueAnswer, OutcomeAnswer, ResultWord, ResultsAnswer, unit_label};
 

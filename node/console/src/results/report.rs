@@ -13,7 +13,7 @@ use crate::page_context::PageContext;
 use crate::table::{Cell, Table};
 use crate::ui::{self, Header, Tone};
 use actix_web::{HttpResponse, web};
-use engine::customer::results::OPTIMISED;
+use engine::state::measurement::results::OPTIMISED;
 use futures_util::future::join3;
 use maud::{Markup, html};
 use node_api::campaign::CampaignAnswer;

@@ -3,7 +3,7 @@
 use super::*;
 use actix_web::body::to_bytes;
 use actors::serving::options::Clock;
-use engine::command::Reply;
+use engine::turn::Reply;
 use node_runtime::jobs::Jobs;
 use node_runtime::options::NodeOptions;
 use node_runtime::routing::test_node;

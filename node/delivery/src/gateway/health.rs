@@ -5,9 +5,9 @@
 //! of waiting messages is in the customers' outboxes.
 
 use crate::gateway::breaker::FAILURES_MAX;
-use engine::command::dispatch_report::DispatchResult;
-use engine::command::send_and_retry::OutboundMessage;
-use engine::customer::outbox::retry_delay_ms;
+use engine::sending::dispatch_report::DispatchResult;
+use engine::sending::send_and_retry::OutboundMessage;
+use engine::state::sending::outbox::retry_delay_ms;
 use parking_lot::{Mutex, MutexGuard};
 use playbook::base::timestamp::Timestamp;
 use playbook::base::value::Name;

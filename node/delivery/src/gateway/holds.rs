@@ -1,7 +1,7 @@
 //! Holds (sending pauses), which every node reads from the store.
 //!
 //! They are one key-value document rather than Raft state, so that pausing works without a leader. For the handling of a held
-//! message, see [`engine::command::send_and_retry`].
+//! message, see [`engine::sending::send_and_retry`].
 
 mod customer_lists;
 

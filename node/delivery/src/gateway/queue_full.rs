@@ -2,10 +2,10 @@
 
 use crate::metrics;
 use actors::serving::options::Clock;
-use engine::command::Command;
-use engine::command::dispatch_report::{DispatchReport, DispatchResult};
-use engine::command::send_and_retry::OutboundMessage;
-use engine::command::waiting::DelayReason;
+use engine::sending::dispatch_report::{DispatchReport, DispatchResult};
+use engine::sending::send_and_retry::OutboundMessage;
+use engine::sending::waiting::DelayReason;
+use engine::turn::Command;
 use futures_util::StreamExt;
 use futures_util::stream::poll_fn;
 use node_runtime::routing::{Priority, Router};

@@ -3,7 +3,7 @@
 use crate::gateway::holds::{CustomerListChunk, HoldError, HoldRegistry, run_key};
 use actix_web::{HttpRequest, web};
 use compiler::text::suggestion_suffix;
-use engine::decision::holds::id_keys;
+use engine::policy::holds::id_keys;
 use node_api::hold::{HeldAnswer, HeldCustomersAnswer, HeldCustomersBody, HoldAnswer, HoldBody, HoldsAnswer};
 use node_web::access::caller::Caller;
 use node_web::admission::audit_change;

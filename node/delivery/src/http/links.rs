@@ -13,11 +13,11 @@ use actix_web::http::header::{
     ACCEPT_LANGUAGE, CACHE_CONTROL, CONTENT_SECURITY_POLICY, CONTENT_TYPE, LOCATION, REFERRER_POLICY,
 };
 use actix_web::{HttpMessage, HttpRequest, HttpResponse, rt, web};
-use engine::command::Command;
-use engine::command::respond::Response;
-use engine::command::unsubscribes::in_reply_to;
-use engine::command::view::CustomerView;
+use engine::conversation::respond::Response;
+use engine::profile::unsubscribes::in_reply_to;
 use engine::rendering::links::PATH;
+use engine::turn::Command;
+use engine::turn::view::CustomerView;
 use node_runtime::effects;
 use node_runtime::routing::Priority;
 use node_web::customer::{load_view, record_consents};

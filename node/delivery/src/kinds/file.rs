@@ -1,7 +1,7 @@
 //! The kind `file`: one line of JSON or CSV for each message, with group commit. The attempts in flight share a write and its flushes.
 
 use super::{ChannelKind, Outgoing, Probe, SendOutcome};
-use engine::command::dispatch_report::DispatchResult;
+use engine::sending::dispatch_report::DispatchResult;
 use futures_util::future::LocalBoxFuture;
 use node_api::value::text_at;
 use node_outbound::csv_file::append_rows;

@@ -10,7 +10,7 @@ use super::{ChannelKind, Outgoing, Probe, SendOutcome};
 use crate::gateway_ids;
 use actors::serving::span::split_state;
 use base64::prelude::{BASE64_STANDARD, Engine};
-use engine::command::dispatch_report::DispatchResult;
+use engine::sending::dispatch_report::DispatchResult;
 use futures_util::future::LocalBoxFuture;
 use node_api::value::text_at;
 use node_outbound::http_client::{HttpResponse, Request};

@@ -4,7 +4,7 @@ use super::{BadLine, ByCustomer, Change, ImportLines, ImportTally, parse_custome
 use crate::import_relay::ImportFormat;
 use crate::lines::{Line, LineFormat};
 use actors::serving::identity::{self, IdentityChange};
-use engine::command::Reply;
+use engine::turn::Reply;
 use futures_util::{StreamExt, stream};
 use node_api::identity::AliasBody;
 use node_api::import::{AliasLine, RejectedLine};

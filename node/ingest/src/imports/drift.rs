@@ -5,8 +5,8 @@
 
 use super::tag_lines::cell_value;
 use actix_web::{HttpRequest, web};
-use engine::command::tags::parse_tag_value;
-use engine::command::{Command, Reply};
+use engine::profile::tags::parse_tag_value;
+use engine::turn::{Command, Reply};
 use node_api::import::TagLine;
 use node_api::import_checks::{ColumnDrift, SAMPLE_ROWS_MAX, TagDriftAnswer, TagDriftBody};
 use node_web::Core;

@@ -3,7 +3,7 @@
 use super::{BadLine, ImportLines, parse_customer_id, read_object};
 use crate::import_relay::ImportFormat;
 use crate::lines::{Line, LineFormat};
-use engine::command::Command;
+use engine::turn::Command;
 use node_api::import::RejectedLine;
 use node_api::response_import::ResponseLine;
 use node_api::strict;

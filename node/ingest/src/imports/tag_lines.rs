@@ -3,8 +3,8 @@
 use super::{BadLine, ImportLines, parse_customer_id, read_object};
 use crate::import_relay::ImportFormat;
 use crate::lines::{Line, LineFormat};
-use engine::command::Command;
-use engine::command::tag_row::{TagColumns, TagRow};
+use engine::profile::tag_row::{TagColumns, TagRow};
+use engine::turn::Command;
 use learning::active::PlaybookState;
 use node_api::customer::TagsPatch;
 use node_api::import::{RejectedLine, TagHeader, TagLine};

@@ -11,7 +11,7 @@ use super::access::client_config;
 use super::partition::partition_of;
 use super::record_failure::RecordFailure;
 use crate::message_headers::DeliveryAttempt;
-use engine::command::dispatch_report::DispatchResult;
+use engine::sending::dispatch_report::DispatchResult;
 use parking_lot::Mutex;
 use playbook::sources::BrokerAccess;
 use rdkafka::client::ClientContext;

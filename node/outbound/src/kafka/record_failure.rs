@@ -1,7 +1,7 @@
 //! Classifies Kafka errors as "not stored" or "possibly stored". The difference matters, because a message that may have been sent still
 //! counts against the caps and is not sent through another channel.
 
-use engine::command::dispatch_report::DispatchResult;
+use engine::sending::dispatch_report::DispatchResult;
 use rdkafka::error::{KafkaError, RDKafkaErrorCode};
 
 /// The outcome of a failed attempt to produce a record.

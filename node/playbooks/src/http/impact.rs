@@ -4,7 +4,7 @@ use crate::difference::changed_items;
 use crate::lineage::{canonical_to_json, draft_hidden_tag_usage};
 use crate::{PlaybookFiles, Playbooks};
 use actix_web::{HttpRequest, web};
-use engine::decision::impact::Impact;
+use engine::forecast::impact::Impact;
 use node_api::impact::{ImpactAnswer, ImpactQuestion, OfferImpactAnswer, StepImpactAnswer};
 use node_web::error::Problem;
 use node_web::masks::TagMask;

@@ -7,7 +7,7 @@ use crate::preflight::{
 };
 use crate::{Playbooks, activation_preflight};
 use actix_web::{HttpRequest, web};
-use engine::decision::preflight::PreflightLimits;
+use engine::forecast::preflight::PreflightLimits;
 use node_api::limits::FieldError;
 use node_api::preflight::{
     OfferAnswer, PreflightAnswer, PreflightQuery, PreflightQuestion, PreflightReport, TagGroupsAnswer,

@@ -6,7 +6,7 @@ use crate::partner_view::{PartnerView, words};
 use crate::proposals::{PROPOSAL_BYTES_MAX, Proposal};
 use crate::{PlaybookFiles, Playbooks};
 use actix_web::web;
-use engine::decision::segment::is_member;
+use engine::profile::segment::is_member;
 use node_api::limits;
 use node_api::playbook::MistakeAnswer;
 use node_api::playbook_edit::ItemEdit;

@@ -6,7 +6,7 @@ use super::pacer::Pacer;
 use super::pdu::{self, describe};
 use crate::metrics;
 use bytes::Bytes;
-use engine::command::dispatch_report::DispatchResult;
+use engine::sending::dispatch_report::DispatchResult;
 use futures_util::FutureExt;
 use futures_util::future::OptionFuture;
 use node_delivery::kinds::SendOutcome;

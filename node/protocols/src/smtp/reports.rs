@@ -4,7 +4,7 @@
 
 use super::bounce::{Report, Verdict};
 use actix_web::{HttpRequest, web};
-use engine::command::respond::ResponseOutcome;
+use engine::conversation::respond::ResponseOutcome;
 use node_api::response::{ResponseAnswer, ResponseReport, ResponseWord};
 use node_customers::callbacks;
 use node_delivery::gateway_ids;

@@ -3,7 +3,7 @@
 //! An overload is usually detected earlier, by [`super::shedding`]. The region separately bounds the queues of each shard and customer.
 
 use actors::serving::call::CallPriority;
-use engine::command::Command;
+use engine::turn::Command;
 use playbook::Playbook;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};

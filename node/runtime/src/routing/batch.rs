@@ -12,7 +12,7 @@ use crate::{metrics, random};
 use actors::serving::call::{CallResponse, CustomerCall};
 use actors::serving::error::TurnError;
 use cluster::{Epoch, NodeId};
-use engine::command::{Command, Reply};
+use engine::turn::{Command, Reply};
 use futures_util::future::{LocalBoxFuture, join_all};
 use futures_util::{StreamExt, stream};
 use playbook::base::customer_id::CustomerId;

@@ -8,7 +8,7 @@ use super::router::AdmittedCall;
 use crate::call_error::CallError;
 use actors::serving::call::CallResponse;
 use actors::serving::identity;
-use engine::command::{Command, Reply};
+use engine::turn::{Command, Reply};
 use playbook::Playbook;
 use playbook::base::customer_id::CustomerId;
 use playbook::base::identity::{IdentityReply, IdentityStep, Link};

@@ -21,7 +21,7 @@ use actors::serving::identity::{EntryRequest, EntryRouter};
 use actors::serving::region::timers::TIMER_TIMEOUT;
 use actors::serving::span::{SpanKind, TraceSpan};
 use cluster::{Epoch, Route};
-use engine::command::{Command, Reply};
+use engine::turn::{Command, Reply};
 use futures_util::future::LocalBoxFuture;
 use parking_lot::Mutex;
 use playbook::Name;
@@ -383,7 +383,7 @@ mod tests {
     use super::*;
     use crate::routing::test_node;
     use actors::serving::options::Clock;
-    use engine::command::event::Event;
+    use engine::profile::event::Event;
     use playbook::base::consent::{ConsentRecord, ConsentState};
     use playbook::base::decision_request::{DecisionRequest, Direction};
     use playbook::{Timestamp, Value};

@@ -6,7 +6,7 @@ use crate::jobs::{self, Job, Jobs, StopPhase};
 use crate::metrics;
 use crate::routing::{Priority, Router};
 use actors::serving::options::Clock;
-use engine::command::Command;
+use engine::turn::Command;
 use futures_util::future::LocalBoxFuture;
 use playbook::base::customer_id::CustomerId;
 use std::cell::RefCell;

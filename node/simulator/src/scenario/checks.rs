@@ -4,8 +4,8 @@ use super::expectations::{Expectation, ExpectationKind, ExpectedJourney, Expecte
 use super::{Mismatch, Scenario, format_offset};
 use crate::simulator::Simulator;
 use crate::timeline::{Record, RecordKind, decided_offers, order_data};
-use engine::command::{Command, Reply};
-use engine::customer::orders::Order;
+use engine::state::orders::order::Order;
+use engine::turn::{Command, Reply};
 use node_api::value::to_json;
 use playbook::base::customer_id::CustomerId;
 use playbook::base::origin::Origin;

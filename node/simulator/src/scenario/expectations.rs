@@ -2,7 +2,7 @@
 
 use super::fields::{Field, Parsed};
 use super::reader::Reader;
-use engine::customer::orders::OrderState;
+use engine::state::orders::order::OrderState;
 use playbook::base::customer_id::CustomerId;
 use playbook::{Name, Timestamp, Value};
 use serde_json::Value as Json;

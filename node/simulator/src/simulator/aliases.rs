@@ -4,7 +4,7 @@ use super::Simulator;
 use actors::serving::call::CallResponse;
 use actors::serving::error::TurnError;
 use actors::serving::identity::{self, EntryRequest, EntryRouter};
-use engine::command::{Command, Reply};
+use engine::turn::{Command, Reply};
 use futures_util::FutureExt;
 use playbook::Timestamp;
 use playbook::base::command_error::CommandError;

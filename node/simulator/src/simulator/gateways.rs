@@ -2,14 +2,14 @@
 
 use super::Simulator;
 use crate::timeline::{RecordKind, SentMessage};
-use engine::command::at_most_once::AttemptClaim;
-use engine::command::dispatch_report::{DispatchReport, DispatchResult};
-use engine::command::orders::OrderReport;
-use engine::command::send_and_retry::OutboundMessage;
-use engine::command::waiting::DelayReason;
-use engine::command::{Command, Reply};
+use engine::orders::OrderReport;
 use engine::rendering::large_content::expand;
 use engine::rendering::plain_text::with_plain_text;
+use engine::sending::at_most_once::AttemptClaim;
+use engine::sending::dispatch_report::{DispatchReport, DispatchResult};
+use engine::sending::send_and_retry::OutboundMessage;
+use engine::sending::waiting::DelayReason;
+use engine::turn::{Command, Reply};
 use node_api::value::to_json;
 use node_delivery::gateway::breaker::Breaker;
 use playbook::Name;

@@ -1,6 +1,6 @@
 //! Stocks, budgets and other quotas, counted exactly. A node leases their units from its store instead.
 
-use engine::decision::totals::{UnitChanges, UnitsLeft};
+use engine::policy::totals::{UnitChanges, UnitsLeft};
 use playbook::Name;
 use playbook::base::command_error::CommandError;
 use std::collections::BTreeMap;

@@ -2,13 +2,13 @@
 
 use super::Simulator;
 use crate::timeline::RecordKind;
-use engine::command::Reply;
-use engine::command::outcome::Outcome;
-use engine::command::waiting::WaitReason;
-use engine::customer::Customer;
-use engine::customer::fact::{Fact, FactKind};
-use engine::customer::orders::OrderState;
-use engine::decision::main_reason::main_reason;
+use engine::decision::reasons::main_reason::main_reason;
+use engine::sending::waiting::WaitReason;
+use engine::state::Customer;
+use engine::state::fact::{Fact, FactKind};
+use engine::state::orders::order::OrderState;
+use engine::turn::Reply;
+use engine::turn::outcome::Outcome;
 use playbook::base::customer_id::CustomerId;
 use playbook::replies::ReplyIntent;
 

@@ -41,8 +41,8 @@ const IN_GOOD_ANSWERS: &[&str] = &[
     "node/api/src/event.rs",
     "node/ingest/src/sources/record.rs",
     "node/ingest/src/sources/reader.rs",
-    "actors/engine/src/command/event.rs",
-    "actors/engine/src/customer/plans.rs",
+    "actors/engine/src/profile/event.rs",
+    "actors/engine/src/state/offers/plans.rs",
 ];
 
 /// All codes of requests that were refused, and of entries in them.

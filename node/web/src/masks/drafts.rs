@@ -7,7 +7,7 @@ use super::counts::Rounding;
 use super::{TagMask, forbidden};
 use crate::error::Problem;
 use actix_web::HttpRequest;
-use engine::customer::Customer;
+use engine::state::Customer;
 use playbook::{Playbook, Rule, Tag, TagKind, TagNumber, Timestamp};
 use serde_json::Value as Json;
 use std::collections::{BTreeSet, HashMap, HashSet};

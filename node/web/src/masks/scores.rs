@@ -5,7 +5,7 @@
 
 use super::TagMask;
 use crate::access::rights::Right;
-use engine::decision::propensity::probability;
+use engine::decision::ranking::propensity::probability;
 use node_api::decision::{DecisionAnswer, ItemAnswer};
 use node_api::enums::EnumStr;
 use node_api::explanation::ExplanationAnswer;

@@ -7,7 +7,7 @@ use super::registry::{Scan, ScanCounters, merge_counters};
 use super::scan_page;
 use crate::Core;
 use cluster::Epoch;
-use engine::customer::Customer;
+use engine::state::Customer;
 use futures_util::future::try_join_all;
 use node_api::scan::{ListFilter, ScanPage};
 use node_runtime::jobs::{JobContext, JobResult};

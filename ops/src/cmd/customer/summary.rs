@@ -4,7 +4,7 @@
 
 use super::labels;
 use crate::output::Show;
-use engine::customer::trace::summarize_content;
+use engine::state::sending::trace::summarize_content;
 use node_api::customer::{ContactAnswer, CustomerAnswer};
 use node_api::decision::{DecisionAnswer, ItemAnswer, LineageAnswer};
 use node_api::explanation::ExplanationAnswer;

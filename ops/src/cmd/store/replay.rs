@@ -9,7 +9,7 @@ use crate::cmd::node::{node_failure, options_without_flags};
 use crate::error::{Failure, file_failure};
 use crate::output::{OutputFormat, print, print_json, print_status};
 use clap::Args;
-use engine::command::journal::Erasure;
+use engine::turn::journal::Erasure;
 use node::JournalKey;
 use node_api::fact::{FactAnswer, FactPosition};
 use node_api::journal::{JournalAnswer, JournalLines, LINES_MAX};

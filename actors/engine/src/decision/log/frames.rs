@@ -7,14 +7,14 @@
 
 use super::items::{ItemLayout, put_items, take_items};
 use super::{LoggedDecision, withheld};
-use crate::compact::{Input, put_bytes, put_count, put_signed, put_text};
-use crate::customer::Customer;
-use crate::customer::derived_tags::delta::{self as derivations, DirtyDerivations};
-use crate::customer::log_chain::{CHAIN_SPAN_MS, LogChain};
-use crate::customer::section::Section;
-use crate::customer::snapshot::logged::{DERIVATIONS, TAGS, join_sections, split_sections};
-use crate::customer::tags::delta::{DirtyTags, apply_deltas};
 use crate::decision::{Decision, Item};
+use crate::state::Customer;
+use crate::state::encoding::compact::{Input, put_bytes, put_count, put_signed, put_text};
+use crate::state::encoding::log_chain::{CHAIN_SPAN_MS, LogChain};
+use crate::state::profile::derived_tags::delta::{self as derivations, DirtyDerivations};
+use crate::state::profile::tags::delta::{DirtyTags, apply_deltas};
+use crate::state::section::Section;
+use crate::state::snapshot::logged::{DERIVATIONS, TAGS, join_sections, split_sections};
 use playbook::base::decision_request::DecisionRequest;
 use playbook::base::msgpack;
 use playbook::base::timestamp::Timestamp;

@@ -1,7 +1,7 @@
 //! The part of a frame that holds the withheld offers and the request id. Its counts change with most decisions.
 
-use crate::compact::{Input, put_bytes, put_count, put_text};
 use crate::decision::Withheld;
+use crate::state::encoding::compact::{Input, put_bytes, put_count, put_text};
 use playbook::base::msgpack;
 use playbook::base::unreadable::Unreadable;
 use playbook::base::version::ClusterVersion;

@@ -2,8 +2,8 @@
 
 use crate::learner::offer_events::{load_decision, response_window_end};
 use actix_web::web;
-use engine::decision::holdout::MarketingAction;
 use engine::decision::script::external_value;
+use engine::policy::holdout::MarketingAction;
 use node_api::fact::{FactAnswer, FactsQuery};
 use node_api::impression::{ShowingAnswer, ShowingsPage, ShowingsQuery};
 use node_api::time::Time;

@@ -1,8 +1,8 @@
 //! The page on which a customer sees and changes which messages we may send by which channel.
 
 use super::translations::PageTexts;
-use engine::command::view::CustomerView;
-use engine::customer::consent::Consents;
+use engine::state::profile::consent::Consents;
+use engine::turn::view::CustomerView;
 use maud::{DOCTYPE, Markup, html};
 use playbook::base::consent::{ANY_CHANNEL, MARKETING};
 use playbook::lawful::needs_consent;

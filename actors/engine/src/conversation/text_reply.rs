@@ -1,0 +1,362 @@
+//! Text replies: STOP withdraws consent, START restores it, YES and NO answer the last offer. Every reply is also an event.
+//!
+//! The playbook defines the keywords ([`playbook::replies`]).
+
+mod opt_out;
+mod sales;
+
+use crate::conversation::respond::Response;
+use crate::offers::response_window::REPEATED;
+use crate::profile::event::{Event, EventOutcome};
+use crate::profile::tags::check_timestamp;
+use crate::state::dedupe::{FingerprintMatch, IdHash};
+use crate::state::policy::contact_history::Contact;
+use crate::state::{Customer, idempotency};
+use crate::turn::Reply;
+use crate::turn::outcome::{Outcome, Turn};
+use playbook::base::case_folding::is_same_name;
+use playbook::base::decision_request::Direction;
+use playbook::base::limits::FUTURE_MAX_MS;
+use playbook::base::response::ResponseKind;
+use playbook::base::timestamp::{DAY_MS, Timestamp};
+use playbook::base::value::{Name, Value};
+use playbook::base::word::InternedStr;
+use playbook::replies::{REPLY_EVENT, ReplyIntent};
+use playbook::{Playbook, TagValue};
+
+/// The event source of replies, which is part of their deduplication key.
+const EVENT_SOURCE: &str = "reply";
+/// A STOP refers to the channel's last message within this time. YES and NO refer to the last offer however old it is; its response window
+/// decides whether they count.
+const STOP_LOOKBACK_MS: i64 = 14 * DAY_MS;
+
+impl Customer {
+    /// Processes a reply, once per id.
+    pub(crate) fn on_text(&mut self, text: &TextReply, turn: Turn<'_>) -> Outcome {
+        let playbook = &turn.active.playbook;
+        let text =
+            &TextReply { channel: playbook.vocabulary.channels.canonical(&text.channel), ..text.clone() };
+        let language = text.language.clone().or_else(|| self.language(playbook));
+        let meaning = playbook.replies.classify(&text.text, language.as_deref());
+        let at = text.at.unwrap_or(turn.now);
+        let matched = self.is_known();
+        let at = match check_timestamp("at", at, turn.now) {
+            Ok(()) => at,
+            Err(_) if meaning == ReplyIntent::Stop => turn.now,
+            Err(refusal) => return Outcome::unchanged(Reply::Refused(refusal)),
+        };
+        let hash = IdHash::response(&format!("text\n{}", text.reply_id));
+        let fingerprint = idempotency::text_fingerprint(text);
+        let is_seen = self.recent.contains_response(hash);
+        let fingerprint_match = self.recent.compare_fingerprint(hash, fingerprint);
+        let is_repeated = match (fingerprint_match, meaning) {
+            (FingerprintMatch::Same, _) => true,
+            (FingerprintMatch::Unknown, ReplyIntent::Stop) => self.stopped_at(text).is_some(),
+            (FingerprintMatch::Unknown, _) => true,
+            (FingerprintMatch::Different, _) => false,
+        };
+        let explicit_contact = text.contact_id.as_ref().and_then(|id| self.contacts.get(id)).cloned();
+        let claiming_message = self.find_claiming_message(text, meaning, at, turn);
+        let is_claimed = claiming_message.is_some();
+        let contact = explicit_contact
+            .clone()
+            .or(claiming_message)
+            .or_else(|| self.find_replied_contact(text, meaning, at));
+        let address = self.sender_address(text, contact.as_ref(), turn);
+        if is_seen && is_repeated {
+            // The first call may have failed after its turn, before it added the address to the suppression list.
+            let is_still_stopped =
+                self.stopped_at(text).is_some_and(|at| !self.consents.starts().any(|start| start > at));
+            let result = TextOutcome {
+                address: address.filter(|_| meaning == ReplyIntent::Stop && is_still_stopped),
+                code: Some(REPEATED),
+                detail: Some("received before".to_owned()),
+                ..TextOutcome::new(meaning, matched)
+            };
+            return Outcome::unchanged(Reply::TextReceived(result));
+        }
+        // A STOP applies even if its id was already used.
+        if is_seen && meaning != ReplyIntent::Stop {
+            return idempotency::id_taken("reply_id", &text.reply_id);
+        }
+        if let Some(id) =
+            text.contact_id.as_ref().filter(|_| explicit_contact.is_none() && meaning != ReplyIntent::Stop)
+        {
+            return Outcome::refused("unknown_contact", format!("this customer has no contact {id}"));
+        }
+        // A STOP or NO applies to every contact that it could refer to.
+        let others = match (&explicit_contact, &contact) {
+            (None, Some(contact)) if !is_claimed => self.other_reply_candidates(text, meaning, at, contact),
+            _ => Vec::new(),
+        };
+        self.recent.record_response(hash, turn.now);
+        self.recent.record_fingerprint(hash, fingerprint, turn.now);
+        let mut outcome = Outcome::changed(Reply::TimerFired { next_at: None });
+        let contact_id = contact.as_ref().map(|contact| contact.id.clone());
+        let detail =
+            is_seen.then(|| format!("reply_id {} was used before; a STOP still counts", text.reply_id));
+        let mut result = TextOutcome { contact_id, detail, ..TextOutcome::new(meaning, matched) };
+        match meaning {
+            ReplyIntent::Stop => {
+                let channels = self.other_channels_to(address.as_deref(), &text.channel, turn);
+                // A reply to a short code may answer a message that another channel sent with an alphanumeric sender id.
+                result.contact_id =
+                    result.contact_id.take().or_else(|| self.last_contact_on(&channels, text, at));
+                let purpose = contact.as_ref().map(|contact| &contact.purpose);
+                let others = others.iter().filter(|other| Some(&other.purpose) != purpose).map(Some);
+                let same_channel = others.chain([contact.as_ref()]).map(|contact| (&text.channel, contact));
+                for scope in channels.iter().map(|channel| (channel, None)).chain(same_channel) {
+                    self.apply_stop(text, scope, at, turn, &mut result, &mut outcome);
+                }
+                if !self.is_followed_by_start(at, turn.now) {
+                    result.address = address;
+                }
+            }
+            ReplyIntent::Start => {
+                let channels = self.other_channels_to(address.as_deref(), &text.channel, turn);
+                self.apply_start(text, &channels, at, turn, &mut result, &mut outcome);
+                result.address = address.filter(|_| !self.consents.has_stop_after(at));
+            }
+            ReplyIntent::Yes => self.respond_to_offer(
+                ResponseKind::Accepted,
+                contact.as_ref(),
+                at,
+                turn,
+                &mut result,
+                &mut outcome,
+            ),
+            ReplyIntent::No => {
+                let kind = ResponseKind::Rejected;
+                self.respond_to_offer(kind, contact.as_ref(), at, turn, &mut result, &mut outcome);
+                for other in &others {
+                    let mut other_result = result.clone();
+                    self.respond_to_offer(kind, Some(other), at, turn, &mut other_result, &mut outcome);
+                    result = if other_result.applied { other_result } else { result };
+                }
+            }
+            ReplyIntent::Unknown => {
+                result.detail = Some("it contains no known keyword; no response was recorded".into());
+            }
+        }
+        if meaning == ReplyIntent::Yes
+            && let Some(contact) = &contact
+            && let Some(code) = result.code
+            && let Some(refusal_text) = playbook.replies.refusal_text(&text.text, language.as_deref())
+        {
+            self.send_refusal_text(refusal_text, code, contact, turn, &mut outcome);
+        }
+        result.is_event_applied =
+            self.apply_reply_event(text, meaning, contact.as_ref(), at, turn, &mut outcome);
+        outcome.reply = Reply::TextReceived(result);
+        outcome
+    }
+
+    /// The channel's latest contact that a reply may refer to. YES and NO need an offer. A message without a gateway result qualifies,
+    /// since it may have arrived.
+    fn find_replied_contact(&self, text: &TextReply, meaning: ReplyIntent, at: Timestamp) -> Option<Contact> {
+        let candidates =
+            self.contacts.iter().filter(|contact| self.is_reply_candidate(contact, text, meaning, at));
+        // For STOP, prefer a message that was definitely sent.
+        let is_preferred = |contact: &Contact| meaning != ReplyIntent::Stop || contact.sent_at.is_some();
+        candidates
+            .max_by_key(|contact| (is_preferred(contact), self.presented_at(contact), &contact.id))
+            .cloned()
+    }
+
+    /// The other contacts that a reply could refer to: the last one definitely sent, and any that may have been sent after it.
+    fn other_reply_candidates(
+        &self,
+        text: &TextReply,
+        meaning: ReplyIntent,
+        at: Timestamp,
+        replied_contact: &Contact,
+    ) -> Vec<Contact> {
+        let is_candidate = |contact: &&Contact| self.is_reply_candidate(contact, text, meaning, at);
+        let candidates: Vec<&Contact> = self.contacts.iter().filter(is_candidate).collect();
+        let last = candidates.iter().filter_map(|contact| contact.sent_at).max();
+        let may_be_last = |contact: &&Contact| match contact.sent_at {
+            Some(sent_at) => Some(sent_at) == last,
+            None => last.is_none_or(|last| contact.span().1 >= last),
+        };
+        candidates
+            .into_iter()
+            .filter(may_be_last)
+            .filter(|contact| contact.id != replied_contact.id)
+            .cloned()
+            .collect()
+    }
+
+    fn is_reply_candidate(
+        &self,
+        contact: &Contact,
+        text: &TextReply,
+        meaning: ReplyIntent,
+        at: Timestamp,
+    ) -> bool {
+        let needs_offer = matches!(meaning, ReplyIntent::Yes | ReplyIntent::No);
+        let has_required_offer = !needs_offer || !contact.decision_id.is_empty();
+        let same_line = contact.line.is_none() || text.line.is_none() || contact.line == text.line;
+        // Allow for gateway clock skew.
+        let presented_at =
+            self.presented_at(contact).filter(|presented_at| presented_at.since_ms(at) <= FUTURE_MAX_MS);
+        let is_fresh = presented_at
+            .is_some_and(|presented_at| needs_offer || at.since_ms(presented_at) <= STOP_LOOKBACK_MS);
+        is_same_name(&contact.channel, &text.channel)
+            && contact.direction == Direction::Outbound
+            && contact.holds_slot()
+            && same_line
+            && is_fresh
+            && has_required_offer
+    }
+
+    /// The time from which the customer may have the message, or `None` if it is definitely unsent.
+    fn presented_at(&self, contact: &Contact) -> Option<Timestamp> {
+        let dispatched_at =
+            || (!self.outbox.is_definitely_unsent(&contact.id)).then_some(contact.reserved_at);
+        contact.sent_at.or_else(dispatched_at)
+    }
+
+    fn respond_to_offer(
+        &mut self,
+        kind: ResponseKind,
+        contact: Option<&Contact>,
+        at: Timestamp,
+        turn: Turn<'_>,
+        result: &mut TextOutcome,
+        outcome: &mut Outcome,
+    ) {
+        let Some(contact) = contact.filter(|contact| !contact.decision_id.is_empty()) else {
+            result.code = Some("no_offer");
+            result.detail = Some("it answers no offer that this channel has sent".into());
+            return;
+        };
+        let mut response_outcome = self.on_response(&Response::to_contact(&contact.id, kind, at), turn);
+        match std::mem::replace(&mut response_outcome.reply, Reply::TimerFired { next_at: None }) {
+            Reply::Response(response) => {
+                (result.applied, result.code, result.detail) =
+                    (response.applied, response.code, response.detail);
+            }
+            Reply::Refused(refusal) => {
+                (result.code, result.detail) = (Some(refusal.code), Some(refusal.detail));
+            }
+            _ => {}
+        }
+        outcome.absorb(response_outcome);
+    }
+
+    /// Applies the reply as an event, for journeys and tags. False if the playbook does not declare the type.
+    fn apply_reply_event(
+        &mut self,
+        text: &TextReply,
+        meaning: ReplyIntent,
+        contact: Option<&Contact>,
+        at: Timestamp,
+        turn: Turn<'_>,
+        outcome: &mut Outcome,
+    ) -> bool {
+        if !turn.active.playbook.events.contains_key(REPLY_EVENT) {
+            return false;
+        }
+        let to_value = |text: &str| Value::Text(text.to_owned());
+        let offer = contact.map_or("", |contact| &contact.offer);
+        let fields = [
+            ("channel", &*text.channel),
+            ("text", &text.text),
+            ("means", meaning.as_str()),
+            ("offer", offer),
+        ];
+        // A STOP that reuses an id must not be dropped as a duplicate.
+        let is_used = self.recent.contains_event(IdHash::event(EVENT_SOURCE, &text.reply_id));
+        let id =
+            if is_used { format!("{} {}", text.reply_id, meaning.as_str()) } else { text.reply_id.clone() };
+        let event = Event {
+            id: id.into(),
+            source: EVENT_SOURCE.into(),
+            kind: REPLY_EVENT.into(),
+            at: Some(at),
+            data: Value::Map(
+                fields.into_iter().map(|(name, text)| (name.to_owned(), to_value(text))).collect(),
+            ),
+        };
+        self.on_event(&event, turn, outcome) == EventOutcome::Accepted
+    }
+
+    /// The customer's language, from the playbook's language tag.
+    fn language(&self, playbook: &Playbook) -> Option<Name> {
+        let tag = playbook.languages.tag?;
+        match self.tags.get(tag).map(|entry| &entry.value)? {
+            TagValue::Text(text) => Some(Name::from(&**text)),
+            TagValue::Enum(value) => {
+                playbook.dictionary.enum_text(tag, *value).map(|text| Name::from(&**text))
+            }
+            _ => None,
+        }
+    }
+}
+
+/// A customer's text reply to a message.
+#[derive(Clone, Debug, PartialEq, serde::Serialize, serde::Deserialize)]
+pub struct TextReply {
+    /// The gateway's id for the reply, used for deduplication.
+    pub reply_id: String,
+    /// The channel on which the reply arrived.
+    pub channel: Name,
+    /// The sender's normalised address. Defaults to the customer's address on that channel.
+    pub address: Option<String>,
+    /// The verbatim text.
+    pub text: String,
+    /// Defaults to the time of arrival.
+    pub at: Option<Timestamp>,
+    /// The contact being replied to. Defaults to the channel's latest.
+    pub contact_id: Option<String>,
+    /// Defaults to the customer's language.
+    pub language: Option<Name>,
+    /// The sending line, or `None` for any line.
+    pub line: Option<Name>,
+}
+
+/// The result of processing a text reply.
+#[derive(Clone, Debug, PartialEq, serde::Serialize, serde::Deserialize)]
+pub struct TextOutcome {
+    #[serde(rename = "means")]
+    pub meaning: ReplyIntent,
+    /// Whether the reply changed a consent or recorded a response.
+    pub applied: bool,
+    /// The contact that it answers.
+    pub contact_id: Option<String>,
+    /// The purpose and channel for which consent was withdrawn.
+    pub withdrawn: Option<(Name, Name)>,
+    /// Whether it was also applied as an event.
+    #[serde(rename = "kept")]
+    pub is_event_applied: bool,
+    /// Why nothing was applied: `repeated`, `expired` or `no_offer`.
+    #[serde(default, deserialize_with = "playbook::base::word::deserialize_interned_option")]
+    pub code: Option<InternedStr>,
+    /// A human-readable form of `code`.
+    pub detail: Option<String>,
+    /// The purposes and channels for which START restored consent. `None` for other replies.
+    #[serde(rename = "given_back", default)]
+    pub restored: Option<Vec<(Name, Name)>>,
+    /// Whether the customer was known before ([`Customer::is_known`]).
+    pub matched: bool,
+    /// The address that this STOP suppresses or this START releases; `None`: it is unknown, or a later text has superseded this one.
+    pub address: Option<String>,
+}
+
+impl TextOutcome {
+    /// An outcome without any effect yet.
+    pub fn new(meaning: ReplyIntent, matched: bool) -> Self {
+        TextOutcome {
+            meaning,
+            matched,
+            address: None,
+            applied: false,
+            contact_id: None,
+            withdrawn: None,
+            is_event_applied: false,
+            code: None,
+            detail: None,
+            restored: (meaning == ReplyIntent::Start).then(Vec::new),
+        }
+    }
+}

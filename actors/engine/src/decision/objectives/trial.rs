@@ -1,0 +1,133 @@
+//! Selects the decisions that the incremental model learns from.
+//!
+//! A *trial* is a customer's first decision in a period that was randomised between one offer and no offer. Using only the first gives
+//! treated customers, whom caps and refusals later exclude, the same weight as controls. A control group supplies trials only if no other
+//! marketing is withheld from it. For the randomisation, see [`super::incremental`].
+
+use crate::decision::log::LoggedDecision;
+use crate::decision::objectives::incremental::{choose_and_steer, is_marketing};
+use crate::decision::ranking::arbitration::ScoredOffer;
+use crate::decision::ranking::kernel::Kernel;
+use crate::decision::reasons::reason::ExclusionReason;
+use crate::decision::stages::offer_checks::DecisionContext;
+use crate::decision::{DecisionEffects, DecisionEnv, LeadingOffer, Ranker, recommendation_key};
+use crate::policy::holdout::{MarketingAction, withholding_run};
+use crate::policy::protection::is_service;
+use crate::state::Customer;
+use learning::uplift::TrialExample;
+use playbook::arms::{self, BUCKETS};
+use playbook::base::customer_id::CustomerId;
+use playbook::base::decision_request::{DecisionRequest, Delivery, OfferFilter};
+use playbook::base::unreadable::Unreadable;
+use playbook::base::value::Name;
+use playbook::offer::Offer;
+use playbook::{Playbook, Timestamp};
+use serde::{Deserialize, Serialize};
+
+/// A decision randomised between an offer and no offer. Fields are serialised by position: add new ones at the end.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct Trial {
+    /// The offer that was presented or withheld.
+    pub offer: Name,
+    /// The offer's propensity times its value.
+    pub expected: f64,
+    /// The probability of treatment, among the customers who supply such trials.
+    pub probability: f64,
+    /// Whether the offer was presented.
+    pub is_treated: bool,
+}
+
+impl Trial {
+    pub(crate) fn new(offer: &Offer, scored: &ScoredOffer, probability: f64, is_treated: bool) -> Trial {
+        Trial {
+            offer: Name::clone(&offer.id),
+            expected: scored.propensity * scored.value,
+            probability,
+            is_treated,
+        }
+    }
+
+    /// Returns `None` if the decision is not a trial. `customer` is the state before the decision.
+    pub(crate) fn from_decision(
+        customer: &Customer,
+        playbook: &Playbook,
+        request: &DecisionRequest,
+        env: &DecisionEnv,
+        effects: &DecisionEffects,
+    ) -> Option<Trial> {
+        let window_ms = playbook.objective.window_ms().filter(|_| request.delivery != Delivery::Prefetch)?;
+        let is_sole_marketing_offer = markets_one_offer(playbook, env.now)
+            && playbook.journeys.iter().all(|journey| journey.is_archived || is_service(&journey.purpose));
+        let requests_single_offer =
+            matches!(&request.offer_filter, Some(OfferFilter::Offers(ids)) if ids.len() == 1);
+        // The rounds of a run share their control group, and may send different offers.
+        let run = request
+            .run
+            .as_ref()
+            .filter(|run| !run.is_recurring || requests_single_offer || is_sole_marketing_offer);
+        let control_trial = || {
+            let is_held_out = effects
+                .decision
+                .withheld
+                .iter()
+                .any(|withheld| *withheld.code == *ExclusionReason::Holdout.code().1);
+            let supplies_trials =
+                is_sole_marketing_offer || run.is_some() && withholding_run(request, customer.id()).is_some();
+            let cx = (is_held_out && supplies_trials)
+                .then(|| DecisionContext::new(customer, playbook, request, env).without_assignments())?;
+            let leading = LeadingOffer::new(&cx, &recommendation_key(&cx));
+            let mut ranker = Kernel::for_current_thread();
+            let mut selection = ranker.select(&cx, leading.lead);
+            let trial = choose_and_steer(&cx, &leading, &mut selection, env, &mut ranker).trial?;
+            Some(Trial { is_treated: false, ..trial })
+        };
+        let mut trial = effects.trial.clone().or_else(control_trial)?;
+        let marketing = MarketingAction::from_offer(playbook.offer(&trial.offer)?, playbook, env.now);
+        if is_sole_marketing_offer {
+            trial.probability *= marketing.treated_share();
+        } else if marketing.applicable_holdout(customer.id()).is_some() {
+            return None;
+        }
+        trial.probability *= run.map_or(1.0, |run| 1.0 - f64::from(run.control_buckets) / BUCKETS as f64);
+        let period = |at| arms::period(customer.id(), window_ms, at);
+        let last_at = customer.experiments.results.open_trials.last_at(&trial.offer);
+        let is_first = last_at.is_none_or(|at| period(at) < period(env.now));
+        (is_first && trial.probability > 0.0 && trial.probability < 1.0).then_some(trial)
+    }
+}
+
+impl LoggedDecision {
+    /// The decision's trial, if any, as a training example without an outcome yet.
+    ///
+    /// # Errors
+    /// [`Unreadable`] if the logged customer state cannot be decoded.
+    pub fn trial_example(
+        &self,
+        id: &CustomerId,
+        playbook: &Playbook,
+    ) -> Result<Option<TrialExample>, Unreadable> {
+        let Some(trial) = &self.trial else { return Ok(None) };
+        // A removed offer still provides data on the effect of contacts.
+        let [group, family] =
+            playbook.offer(&trial.offer).map_or([&trial.offer; 2], |offer| [&offer.group, &offer.family]);
+        Ok(Some(TrialExample {
+            customer: CustomerId::hash_of(id.as_str()),
+            at: self.decision.at,
+            channel: Name::clone(&self.decision.channel),
+            pools: [group, family, &trial.offer].map(Name::clone),
+            tags: self.features(id, playbook)?,
+            expected: trial.expected,
+            probability: trial.probability,
+            is_treated: trial.is_treated,
+            cost: playbook.results.contact_cost(&self.decision.channel, self.decision.direction),
+            worth: 0.0,
+            has_outcome: false,
+            weight: 1.0,
+        }))
+    }
+}
+
+fn markets_one_offer(playbook: &Playbook, now: Timestamp) -> bool {
+    let is_marketed = |offer: &&Offer| is_marketing(offer) && offer.valid.to().is_none_or(|to| now < to);
+    playbook.offers.iter().filter(is_marketed).nth(1).is_none()
+}

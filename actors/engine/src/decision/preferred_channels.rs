@@ -1,0 +1,27 @@
+//! The order in which a customer's outbound channels are tried.
+
+use crate::state::Customer;
+use playbook::{Name, Playbook, TagValue};
+
+impl Customer {
+    /// The customer's own choice, then the playbook's order, without duplicates and inbound-only channels.
+    pub(crate) fn preferred_channels(&self, playbook: &Playbook) -> Vec<Name> {
+        let preferred = &playbook.preferred_channel;
+        let chosen = preferred.tag.and_then(|tag| match self.tags.get(tag).map(|entry| &entry.value)? {
+            TagValue::Text(text) => Some(Name::from(&**text)),
+            TagValue::Enum(value) => {
+                playbook.dictionary.enum_text(tag, *value).map(|text| Name::from(&**text))
+            }
+            _ => None,
+        });
+        let mut order: Vec<Name> = Vec::new();
+        let chosen = chosen.map(|name| playbook.vocabulary.channels.canonical(&name));
+        for name in chosen.into_iter().chain(preferred.order.iter().cloned()) {
+            let outbound = playbook.channels.get(&name).is_some_and(|channel| !channel.inbound_only);
+            if outbound && !order.contains(&name) {
+                order.push(name);
+            }
+        }
+        order
+    }
+}

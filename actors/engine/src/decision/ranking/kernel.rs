@@ -1,0 +1,243 @@
+//! The indexed ranker. It gives exactly the full scan's result, at a cost that depends on what the customer matches.
+//!
+//! 1. `tag_scan`: one pass over the customer's tags finds the failing rules and each feature's strength.
+//! 2. `screen`: runs the stages per class or set of offers, and counts exclusions by reason.
+//! 3. `sums`: approximates the survivors' log-odds from rows (lazily) or postings, whichever is cheaper.
+//! 4. `best`: upper bounds leave a few dozen candidates, which are scored exactly and arranged.
+//!
+//! Rules are evaluated by the same functions as in the full scan. Buffers are reused, but carry no state between decisions.
+
+mod tag_scan;
+mod screen;
+mod sums;
+mod best;
+
+use crate::decision::ranking::arbitration::{Lead, ScoredOffer, sample_candidate};
+use crate::decision::reasons::reason::ExclusionReason;
+use crate::decision::reasons::withheld::WithheldCounts;
+use crate::decision::stages::offer_checks::DecisionContext;
+use crate::decision::{Ranker, Selection};
+use best::Candidate;
+use playbook::TagNumber;
+use playbook::base::limits::ITEMS_MAX;
+use playbook::index::OfferIndex;
+use playbook::index::bits::Bits;
+use playbook::index::values::Factor;
+use std::cell::RefCell;
+
+thread_local! {
+    static SCRATCH: RefCell<Scratch> = RefCell::default();
+}
+
+/// How approximate log-odds are summed.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum SumStrategy {
+    /// Whichever costs less for this customer.
+    #[default]
+    Cheaper,
+    /// For each surviving offer, sum over its features.
+    Rows,
+    /// For each of the customer's features, add to the sums of all offers that use it.
+    Postings,
+}
+
+/// Ranks offers with the playbook's index. Borrows this thread's scratch buffers until it is dropped.
+#[derive(Debug, Default)]
+pub struct Kernel {
+    scratch: Scratch,
+    strategy: SumStrategy,
+}
+
+/// Working buffers. Only their capacity outlives a decision.
+#[derive(Debug, Default)]
+struct Scratch {
+    /// Per predicate group: whether the customer has a fresh value for its tag.
+    has_value: Vec<bool>,
+    /// By feature: its strength; zero for all but the active ones.
+    strengths: Vec<f64>,
+    /// The features whose strength is set.
+    active: Vec<ActiveFeature>,
+    /// `strengths` as `f32`, which halves the memory traffic. Filled only when summing by rows.
+    strengths_f32: Vec<f32>,
+    /// Per layer: the offers whose rule is false.
+    fail: [Bits; 3],
+    /// Per layer: the offers whose rule cannot be evaluated.
+    unknown: [Bits; 3],
+    /// Offers that have passed the stages so far.
+    survivors: Bits,
+    /// Offers that only a holdout excludes.
+    held_out: Bits,
+    /// A temporary set.
+    marked: Bits,
+    /// The cached result of each value formula.
+    values: Vec<ValueBound>,
+    /// Per offer: the approximate sum of its terms, without the prior.
+    sums: Vec<f32>,
+    /// Offers whose sum has been computed.
+    summed: Bits,
+    /// By class of context weights: upper bound of the logarithm of C.
+    context: Vec<f32>,
+    candidates: Vec<Candidate>,
+    scored: Vec<ScoredOffer>,
+    /// The best lower bounds, largest first.
+    floors: Vec<f32>,
+}
+
+/// A feature that the customer has.
+#[derive(Clone, Copy, Debug)]
+struct ActiveFeature {
+    feature: u32,
+    strength: f32,
+}
+
+/// The cached result of a value formula in this decision.
+#[derive(Clone, Copy, Debug, PartialEq)]
+enum ValueBound {
+    Unevaluated,
+    Positive(Factor),
+    /// Offers that use the formula are excluded for this reason.
+    Excluded(ExclusionReason),
+}
+
+impl ValueBound {
+    fn from_result(value: Result<f64, ExclusionReason>) -> ValueBound {
+        match value {
+            Ok(value) if value > 0.0 => ValueBound::Positive(Factor::classify(value)),
+            Ok(_) => ValueBound::Excluded(ExclusionReason::NoValue),
+            Err(reason) => ValueBound::Excluded(reason),
+        }
+    }
+
+    fn is_extreme(self) -> bool {
+        self == ValueBound::Positive(Factor::Extreme)
+    }
+
+    /// The logarithm of the value as an upper bound.
+    fn ceiling(self) -> f32 {
+        match self {
+            ValueBound::Positive(factor) => factor.ceiling(),
+            ValueBound::Unevaluated | ValueBound::Excluded(_) => f32::NEG_INFINITY,
+        }
+    }
+}
+
+impl Kernel {
+    /// Creates a kernel that uses this thread's scratch buffers.
+    pub fn for_current_thread() -> Kernel {
+        Kernel::with_strategy(SumStrategy::Cheaper)
+    }
+
+    /// Creates a kernel with a fixed strategy, for comparing the strategies.
+    pub fn with_strategy(strategy: SumStrategy) -> Kernel {
+        Kernel { scratch: SCRATCH.take(), strategy }
+    }
+}
+
+/// Returns the scratch buffers to the thread.
+impl Drop for Kernel {
+    fn drop(&mut self) {
+        self.scratch.clear_strengths();
+        SCRATCH.set(std::mem::take(&mut self.scratch));
+    }
+}
+
+impl Ranker for Kernel {
+    fn select(&mut self, cx: &DecisionContext<'_>, lead: Option<Lead<'_>>) -> Selection {
+        let index = &cx.inputs.playbook.index;
+        let scratch = &mut self.scratch;
+        let mut withheld = WithheldCounts::default();
+        tag_scan::scan_tags(cx, index, scratch);
+        screen::screen(cx, index, scratch, &mut withheld);
+        let is_control = !scratch.held_out.is_empty();
+        screen::drop_without_value(cx, index, scratch, &mut withheld);
+        if is_control {
+            scratch.held_out.union_with(&scratch.survivors);
+        }
+        sums::prepare(index, scratch, self.strategy, is_control);
+        best::compute_context_bounds(cx, index, scratch);
+        best::drop_not_finite(cx, index, scratch, &mut withheld);
+        let mut survivors = std::mem::take(&mut scratch.survivors);
+        let candidate_count = survivors.len();
+        let sampled_ix =
+            sample_candidate(cx, candidate_count).and_then(|position| survivors.iter().nth(position));
+        let sampled_ix = sampled_ix.map(|offer| offer as usize);
+        let ranked = best::select_best(cx, index, scratch, &mut survivors, ITEMS_MAX, lead, &mut withheld);
+        scratch.survivors = survivors;
+        let counterfactual = is_control.then(|| {
+            let mut candidates = std::mem::take(&mut scratch.held_out);
+            let ignored = &mut WithheldCounts::default();
+            let counterfactual = best::select_best(cx, index, scratch, &mut candidates, 1, None, ignored);
+            scratch.held_out = candidates;
+            counterfactual.list.first().map(|best| best.ix)
+        });
+        let lead = ranked.lead;
+        let list = ranked.list;
+        Selection {
+            lead,
+            list,
+            withheld,
+            counterfactual: counterfactual.flatten(),
+            candidate_count,
+            sampled_ix,
+        }
+    }
+
+    fn contributions(
+        &self,
+        cx: &DecisionContext<'_>,
+        offer_ix: usize,
+        mut visit: impl FnMut(TagNumber, f64),
+    ) {
+        let index = &cx.inputs.playbook.index;
+        for (feature, weight) in index.affinity.exact_row(offer_ix as u32) {
+            let strength = self.scratch.strengths[feature as usize];
+            if strength != 0.0 {
+                visit(index.affinity.features[feature as usize].tag, weight * strength);
+            }
+        }
+        if let Some(learned) = cx.learned_model() {
+            learned.model.contributions(offer_ix, learned.features, visit);
+        }
+    }
+}
+
+impl Scratch {
+    /// Resets the buffers for this catalogue. Allocates only if it is larger than any before.
+    fn reset(&mut self, index: &OfferIndex) {
+        let offers = index.offer_count;
+        self.has_value.clear();
+        self.has_value.resize(index.rules.groups.len(), false);
+        let features = index.affinity.features.len();
+        self.clear_strengths();
+        self.strengths.resize(features, 0.0);
+        self.strengths_f32.resize(index.affinity.rows.split.index_count(), 0.0);
+        for (layer, _) in index.rules.used_layers.iter().enumerate().filter(|(_, is_used)| **is_used) {
+            self.fail[layer].reset(offers);
+            self.unknown[layer].reset(offers);
+        }
+        self.survivors.reset(offers);
+        self.held_out.reset(offers);
+        self.values.clear();
+        self.values.resize(index.values.formulas as usize, ValueBound::Unevaluated);
+        self.context.clear();
+        // Reserve for the worst case, in which every offer is a candidate, so that no customer causes a reallocation.
+        self.candidates.clear();
+        self.candidates.reserve(offers);
+        self.scored.clear();
+        self.scored.reserve(offers);
+        self.floors.clear();
+        self.floors.reserve(offers);
+        self.active.reserve(features);
+    }
+
+    /// Clears only the entries that this decision set, while they are still in the cache.
+    fn clear_strengths(&mut self) {
+        for ActiveFeature { feature, .. } in self.active.drain(..) {
+            self.strengths[feature as usize] = 0.0;
+            self.strengths_f32[feature as usize] = 0.0;
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,296 @@
+//! Exact top-k selection, pruned by bounds.
+//!
+//! Each offer has a lower and an upper bound on its log priority. An offer whose upper bound is below k lower bounds is not in
+//! the top k. The rest are scored exactly; if family and cap limits exhaust them, the search widens.
+
+use super::Scratch;
+use super::sums::{ROW_BATCH_SIZE, sum_rows};
+use crate::decision::objectives::incremental;
+use crate::decision::ranking::arbitration::{
+    Lead, RankedListBuilder, ScoredOffer, active_weights, by_priority, context_weight, rescore, score,
+};
+use crate::decision::ranking::propensity::{PROPENSITY_LOGARITHM_MIN, probability};
+use crate::decision::reasons::withheld::WithheldCounts;
+use crate::decision::stages::offer_checks::DecisionContext;
+use learning::scoring_time::RESCORED_MAX;
+use playbook::index::OfferIndex;
+use playbook::index::bits::Bits;
+use playbook::index::values::Factor;
+use playbook::offer::{ContextWeight, Offer};
+use smallvec::SmallVec;
+
+/// Extra candidates beyond the list's length, since family limits exclude some.
+const SPARE_CANDIDATES: usize = 6;
+/// The factor by which the search widens when limits exhaust a round's candidates.
+const WIDENING_FACTOR: usize = 4;
+
+/// An offer that may be among the best.
+#[derive(Clone, Copy, Debug)]
+pub struct Candidate {
+    offer: u32,
+    /// Upper bound of the logarithm of its priority.
+    ceiling: f32,
+}
+
+/// Computes C for every class of offers, if any weight is active.
+pub fn compute_context_bounds(cx: &DecisionContext<'_>, index: &OfferIndex, scratch: &mut Scratch) {
+    let weights = active_weights(cx);
+    if weights.is_empty() {
+        return;
+    }
+    for representative in index.scopes.representatives() {
+        let offer = &cx.inputs.playbook.offers[*representative as usize];
+        scratch.context.push(Factor::classify(context_weight(offer, &weights)).ceiling());
+    }
+}
+
+/// Drops survivors whose score is not finite. This runs first so that reporting them does not depend on how full the list is.
+pub fn drop_not_finite(
+    cx: &DecisionContext<'_>,
+    index: &OfferIndex,
+    scratch: &mut Scratch,
+    withheld: &mut WithheldCounts,
+) {
+    scratch.marked.copy_from(&index.values.extreme);
+    if !index.values.varying.is_empty() {
+        for offer in index.values.varying.iter() {
+            if scratch.values[index.values.formula_of[&offer] as usize].is_extreme() {
+                scratch.marked.insert(offer);
+            }
+        }
+    }
+    scratch.marked.intersect(&scratch.survivors);
+    if scratch.marked.is_empty() {
+        return;
+    }
+    let weights = active_weights(cx);
+    let marked = std::mem::take(&mut scratch.marked);
+    for offer in marked.iter() {
+        if let Err(reason) = exact_score(cx, index, scratch, offer, &weights) {
+            withheld.record_indefinite(reason, 1);
+            scratch.survivors.remove(offer);
+        }
+    }
+    scratch.marked = marked;
+}
+
+/// Lists the best `limit` offers of `remaining`, and removes the examined offers from that set.
+pub fn select_best<'a>(
+    cx: &DecisionContext<'a>,
+    index: &OfferIndex,
+    scratch: &mut Scratch,
+    remaining: &mut Bits,
+    limit: usize,
+    lead: Option<Lead<'_>>,
+    withheld: &mut WithheldCounts,
+) -> RankedListBuilder<'a> {
+    let weights = active_weights(cx);
+    let mut builder = RankedListBuilder::new(cx, limit);
+    let leading = lead.and_then(|lead| match lead {
+        Lead::Presented(scored_offer) => Some(scored_offer),
+        Lead::Chosen(id) => {
+            let offer_ix = cx.inputs.playbook.offer_ix(id)? as u32;
+            let result =
+                remaining.contains(offer_ix).then(|| exact_score(cx, index, scratch, offer_ix, &weights))?;
+            result.ok().map(|scored_offer| model_score(cx, index, scratch, &scored_offer))
+        }
+    });
+    if let Some(leading) = leading.filter(|leading| builder.try_set_lead(cx, *leading)) {
+        remaining.remove(leading.ix as u32);
+    }
+    let mut top_k = if cx.rescores() { RESCORED_MAX } else { limit + SPARE_CANDIDATES };
+    let mut is_first_round = true;
+    let mut scored = std::mem::take(&mut scratch.scored);
+    while !builder.is_full() && !remaining.is_empty() {
+        let is_exhaustive = find_candidates(cx, index, scratch, remaining, top_k);
+        scored.clear();
+        for candidate in &scratch.candidates {
+            match exact_score(cx, index, scratch, candidate.offer, &weights) {
+                Ok(scored_offer) => scored.push(scored_offer),
+                // Only held-out offers get here: survivors without a score were dropped earlier.
+                Err(_) => remaining.remove(candidate.offer),
+            }
+        }
+        scored.sort_unstable_by(|a, b| by_priority(cx, a, b));
+        // Only the first `top_k` are guaranteed to outrank all other offers.
+        scored.truncate(if is_exhaustive { scored.len() } else { top_k });
+        let mut rescored = 0;
+        if std::mem::take(&mut is_first_round) && cx.rescores() {
+            rescore(cx, &mut scored, |scored_offer| model_score(cx, index, scratch, scored_offer));
+            rescored = RESCORED_MAX;
+        }
+        for (position, scored_offer) in scored.iter().enumerate() {
+            if builder.is_full() {
+                break;
+            }
+            remaining.remove(scored_offer.ix as u32);
+            let scored_offer = if position < rescored {
+                *scored_offer
+            } else {
+                model_score(cx, index, scratch, scored_offer)
+            };
+            if let Some(reason) = builder.try_push(cx, scored_offer).filter(|reason| reason.is_reported()) {
+                withheld.record(cx, &cx.inputs.playbook.offers[scored_offer.ix], reason, 1);
+            }
+        }
+        if !builder.is_full() {
+            drop_blocked(cx, index, &builder, remaining);
+        }
+        top_k *= WIDENING_FACTOR;
+    }
+    scratch.scored = scored;
+    builder
+}
+
+/// Fills `candidates` with every remaining offer that may be among the best `top_k`. Returns whether that is all remaining offers.
+///
+/// The most valuable offers come first and raise the floor. A probability is at most 1, so an offer whose other factors are below the floor
+/// is skipped without computing its sum.
+fn find_candidates(
+    cx: &DecisionContext<'_>,
+    index: &OfferIndex,
+    scratch: &mut Scratch,
+    remaining: &Bits,
+    top_k: usize,
+) -> bool {
+    let priors = cx.priors();
+    let are_factors_static =
+        scratch.context.is_empty() && cx.levers().is_empty() && index.values.formulas == 0;
+    scratch.candidates.clear();
+    scratch.floors.clear();
+    let mut floor = f32::NEG_INFINITY;
+    let mut batch = SmallVec::<[(u32, f32, f32); ROW_BATCH_SIZE]>::new();
+    for band in &index.values.bands {
+        if are_factors_static && band.ceiling < floor {
+            break;
+        }
+        let mut offers = band.offers.iter_common(remaining).peekable();
+        while offers.peek().is_some() {
+            batch.clear();
+            // No branch depends on these loads, so their cache misses overlap.
+            for offer in offers.by_ref().take(ROW_BATCH_SIZE) {
+                batch.push((offer, factor_ceiling(cx, index, scratch, offer), priors[offer as usize] as f32));
+            }
+            batch.retain(|(_, factor, _)| *factor >= floor || factor.is_nan());
+            sum_rows(index, scratch, batch.iter().map(|(offer, ..)| *offer));
+            for &(offer, factor, prior) in &batch {
+                let logit = scratch.sums[offer as usize] + prior;
+                // p <= exp(logit), which gives a cheap upper bound.
+                if factor + logit.clamp(PROPENSITY_LOGARITHM_MIN, 0.0) < floor {
+                    continue;
+                }
+                let ceiling = factor + probability(f64::from(logit)).ln() as f32;
+                if ceiling < floor {
+                    continue;
+                }
+                scratch.candidates.push(Candidate { offer, ceiling });
+                if ceiling.is_finite() {
+                    floor = add_floor(
+                        &mut scratch.floors,
+                        ceiling - 2.0 * index.affinity.slack[offer as usize],
+                        top_k,
+                    );
+                }
+            }
+        }
+    }
+    // A NaN bound must not prune its offer.
+    scratch.candidates.retain(|candidate| candidate.ceiling >= floor || candidate.ceiling.is_nan());
+    scratch.candidates.len() == remaining.len()
+}
+
+/// Upper bound of the logarithm of C x V x L.
+fn factor_ceiling(cx: &DecisionContext<'_>, index: &OfferIndex, scratch: &Scratch, offer: u32) -> f32 {
+    let ix = offer as usize;
+    let mut factor = index.values.ceilings[ix];
+    if !scratch.context.is_empty() {
+        factor += scratch.context[index.scopes.class_of()[ix] as usize];
+    }
+    if !cx.levers().is_empty() {
+        factor += lever_shift(cx, &cx.inputs.playbook.offers[ix]);
+    }
+    if index.values.formulas > 0 && index.values.varying.contains(offer) {
+        factor += scratch.values[index.values.formula_of[&offer] as usize].ceiling();
+    }
+    factor
+}
+
+/// Keeps the best `top_k` lower bounds. Returns the smallest, or negative infinity while there are fewer.
+fn add_floor(floors: &mut Vec<f32>, bound: f32, top_k: usize) -> f32 {
+    let position = floors.partition_point(|other| *other >= bound);
+    if position < top_k {
+        floors.truncate(top_k - 1);
+        floors.insert(position, bound);
+    }
+    floors.get(top_k - 1).copied().unwrap_or(f32::NEG_INFINITY)
+}
+
+/// The amount that the arm's levers add to the logarithm of an offer's lever. An indeterminate value prunes nothing.
+fn lever_shift(cx: &DecisionContext<'_>, offer: &Offer) -> f32 {
+    let base = offer.lever_factor();
+    let effective = cx.lever(offer);
+    if base == effective {
+        return 0.0;
+    }
+    match (Factor::classify(base), Factor::classify(effective)) {
+        (Factor::Ordinary(base), Factor::Ordinary(effective)) => effective - base,
+        (_, Factor::NotPositive) => f32::NEG_INFINITY,
+        _ => f32::INFINITY,
+    }
+}
+
+/// Removes offers whose family or cap is full, since they can no longer be listed. Offers of `kind: nothing` stay: they need no slot, and
+/// end the list.
+fn drop_blocked(
+    cx: &DecisionContext<'_>,
+    index: &OfferIndex,
+    builder: &RankedListBuilder<'_>,
+    remaining: &mut Bits,
+) {
+    let offers = &cx.inputs.playbook.offers;
+    let silences: SmallVec<[u32; 4]> =
+        index.nothing_offers.iter().filter(|offer| remaining.contains(*offer)).collect();
+    for family in builder.full_families(cx.inputs.playbook.family_max) {
+        for offer in index.families.find_all(offers, |offer| &offer.family, family) {
+            remaining.remove(*offer);
+        }
+    }
+    if builder.has_full_caps() {
+        for class in index.contact_classes.iter() {
+            if !builder.has_room(cx, &offers[class.representative as usize]) {
+                class.members.remove_from(remaining);
+            }
+        }
+    }
+    silences.into_iter().for_each(|offer| remaining.insert(offer));
+}
+
+/// The score by the learned models, if there are any.
+fn model_score(
+    cx: &DecisionContext<'_>,
+    index: &OfferIndex,
+    scratch: &Scratch,
+    scored_offer: &ScoredOffer,
+) -> ScoredOffer {
+    let Some(learned) = cx.learned_model() else { return incremental::rescore_by_effect(cx, *scored_offer) };
+    let offer = (&cx.inputs.playbook.offers[scored_offer.ix], scored_offer.ix, &*cx.inputs.request.channel);
+    let row = index.affinity.exact_row(scored_offer.ix as u32);
+    let terms = row.map(|(feature, weight)| weight * scratch.strengths[feature as usize]);
+    incremental::rescore_by_effect(cx, scored_offer.with_propensity(learned.propensity_with(offer, terms)))
+}
+
+/// The exact score, with the same additions in the same order as the full scan.
+fn exact_score(
+    cx: &DecisionContext<'_>,
+    index: &OfferIndex,
+    scratch: &Scratch,
+    offer: u32,
+    weights: &[&ContextWeight],
+) -> Result<ScoredOffer, crate::decision::reasons::reason::ExclusionReason> {
+    let mut logit = cx.priors()[offer as usize];
+    for (feature, weight) in index.affinity.exact_row(offer) {
+        // A feature that the customer lacks has zero strength, so it does not change the sum.
+        logit += weight * scratch.strengths[feature as usize];
+    }
+    score(cx, offer as usize, probability(logit), weights)
+}

@@ -1,0 +1,167 @@
+//! The filter stages over sets of offers, in the same order as the full scan.
+
+use super::{Scratch, ValueBound};
+use crate::decision::ranking::arbitration::value;
+use crate::decision::reasons::reason::ExclusionReason;
+use crate::decision::reasons::withheld::WithheldCounts;
+use crate::decision::stages::offer_checks::DecisionContext;
+use playbook::contact_rules::SuppressScope;
+use playbook::index::OfferIndex;
+use playbook::layers::Layer;
+
+/// Fills `survivors` with the offers that pass and `held_out` with those that only a holdout excludes. Records each exclusion in
+/// `withheld`.
+pub fn screen(
+    cx: &DecisionContext<'_>,
+    index: &OfferIndex,
+    scratch: &mut Scratch,
+    withheld: &mut WithheldCounts,
+) {
+    let offers = &cx.inputs.playbook.offers;
+    for class in index.validity_classes.iter() {
+        let representative = &offers[class.representative as usize];
+        match cx.passes_validity_and_consent(representative) {
+            Ok(()) => class.members.add_to(&mut scratch.survivors, index.offer_count),
+            Err(reason) => withheld.record(cx, representative, reason, class.size),
+        }
+    }
+    if cx.inputs.request.offer_filter.is_some() {
+        scratch.marked.fill(index.offer_count);
+        check_marked(cx, scratch, withheld, |offer| cx.passes_request_filter(offer).err());
+    }
+    if cx.inputs.request.is_notice() {
+        // The tag scan feeds the scores too, so it skips customers without consent to profiling.
+        scratch.marked.fill(index.offer_count);
+        check_marked(cx, scratch, withheld, |offer| cx.passes_rules(offer).err());
+    } else {
+        for layer in Layer::ALL.into_iter().filter(|layer| index.rules.used_layers[*layer as usize]) {
+            let failed = scratch.survivors.subtract(&scratch.fail[layer as usize]);
+            withheld.record_indefinite(ExclusionReason::Rule(layer), failed);
+            let unknown = scratch.survivors.subtract(&scratch.unknown[layer as usize]);
+            withheld.record_indefinite(ExclusionReason::MissingTag(layer), unknown);
+        }
+    }
+    for ix in index.rules.unindexed.iter() {
+        let offer = &offers[ix as usize];
+        let precheck = cx.passes_validity_and_consent(offer).and_then(|()| cx.passes_request_filter(offer));
+        match precheck.and_then(|()| cx.passes_rules(offer)) {
+            Ok(()) => scratch.survivors.insert(ix),
+            Err(reason) => withheld.record(cx, offer, reason, 1),
+        }
+    }
+    if cx.inputs.request.delivery.uses_outbox() {
+        for class in index.plain_texts.iter() {
+            if let Err(reason) = cx.passes_text(&offers[class.representative as usize]) {
+                withheld.record_indefinite(reason, class.members.remove_from(&mut scratch.survivors));
+            }
+        }
+    }
+    scratch.marked.copy_from(&index.templates);
+    check_marked(cx, scratch, withheld, |offer| cx.passes_text(offer).err());
+    mark_refused(cx, index, scratch);
+    check_marked(cx, scratch, withheld, |offer| cx.find_refusal_or_block(offer));
+    if cx.has_contact_limits() {
+        for class in index.contact_classes.iter() {
+            let representative = &offers[class.representative as usize];
+            if let Some(reason) = cx.find_full_cap_or_quiet_hours(representative) {
+                let excluded = class.members.remove_from(&mut scratch.survivors);
+                if excluded > 0 {
+                    withheld.record(cx, representative, reason, excluded);
+                }
+            }
+        }
+    }
+    if cx.is_in_control() {
+        scratch.held_out.copy_from(&scratch.survivors);
+        let mut excluded = 0;
+        for class in index.contact_classes.iter() {
+            if cx.is_held_out(&offers[class.representative as usize]) {
+                excluded += class.members.remove_from(&mut scratch.survivors);
+            }
+        }
+        withheld.record_indefinite(ExclusionReason::Holdout, excluded);
+        scratch.held_out.subtract(&scratch.survivors);
+    }
+}
+
+/// Drops offers without a positive value. Held-out offers were already recorded as withheld, so they are not recorded again.
+pub fn drop_without_value(
+    cx: &DecisionContext<'_>,
+    index: &OfferIndex,
+    scratch: &mut Scratch,
+    withheld: &mut WithheldCounts,
+) {
+    let dropped = scratch.survivors.subtract(&index.values.non_positive);
+    withheld.record_indefinite(ExclusionReason::NoValue, dropped);
+    scratch.held_out.subtract(&index.values.non_positive);
+    if !index.values.varying.is_empty() {
+        scratch.marked.copy_from(&index.values.varying);
+        scratch.marked.intersect_with_union(&scratch.survivors, &scratch.held_out);
+        for offer in scratch.marked.iter() {
+            let bound = &mut scratch.values[index.values.formula_of[&offer] as usize];
+            if *bound == ValueBound::Unevaluated {
+                *bound = ValueBound::from_result(value(cx, &cx.inputs.playbook.offers[offer as usize]));
+            }
+            if let ValueBound::Excluded(reason) = *bound {
+                if scratch.survivors.contains(offer) {
+                    withheld.record_indefinite(reason, 1);
+                }
+                scratch.survivors.remove(offer);
+                scratch.held_out.remove(offer);
+            }
+        }
+    }
+}
+
+/// Checks each marked survivor individually, and drops those that fail.
+fn check_marked(
+    cx: &DecisionContext<'_>,
+    scratch: &mut Scratch,
+    withheld: &mut WithheldCounts,
+    check: impl Fn(&playbook::offer::Offer) -> Option<ExclusionReason>,
+) {
+    scratch.marked.intersect(&scratch.survivors);
+    for ix in scratch.marked.iter() {
+        let offer = &cx.inputs.playbook.offers[ix as usize];
+        if let Some(reason) = check(offer) {
+            withheld.record(cx, offer, reason, 1);
+            scratch.survivors.remove(ix);
+        }
+    }
+}
+
+/// Marks every offer that an active refusal, suppression or override could match.
+fn mark_refused(cx: &DecisionContext<'_>, index: &OfferIndex, scratch: &mut Scratch) {
+    let inputs = &cx.inputs;
+    let offers = &inputs.playbook.offers;
+    scratch.marked.reset(index.offer_count);
+    for offer in cx.blocked_offers().filter_map(|id| inputs.playbook.offer_ix(id)) {
+        scratch.marked.insert(offer as u32);
+    }
+    let suppressions = inputs.customer.refusals.in_effect(&inputs.request.channel, inputs.now);
+    for suppression in suppressions {
+        let id = &*suppression.id;
+        let matching = match suppression.scope {
+            SuppressScope::Offer => {
+                let Some(ix) = inputs.playbook.offer_ix(id) else { continue };
+                scratch.marked.insert(ix as u32);
+                let same_plan = |other: &u32| offers[*other as usize].shares_price_plan(&offers[ix]);
+                if offers[ix].price_plan().is_some() {
+                    index.with_plans.iter().filter(same_plan).for_each(|other| scratch.marked.insert(other));
+                }
+                continue;
+            }
+            SuppressScope::All => {
+                scratch.marked.fill(index.offer_count);
+                continue;
+            }
+            SuppressScope::Family => index.families.find_all(offers, |offer| &offer.family, id),
+            SuppressScope::Group => index.groups.find_all(offers, |offer| &offer.group, id),
+            SuppressScope::Partner => {
+                let owner = inputs.playbook.vocabulary.owners.find(id).map_or(id, |owner| &**owner);
+                index.owners.find_all(offers, |offer| &offer.owner, owner)
+            }
+        };
+        matching.iter().for_each(|ix| scratch.marked.insert(*ix));
+    }
+}

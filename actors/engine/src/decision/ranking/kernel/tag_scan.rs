@@ -1,0 +1,51 @@
+//! One pass over the customer's tags.
+
+use super::{ActiveFeature, Scratch};
+use crate::decision::Basis;
+use crate::decision::stages::offer_checks::DecisionContext;
+use crate::state::is_stale;
+use playbook::index::OfferIndex;
+use playbook::index::rules::apply_shared;
+
+/// Finds the offers that fail each rule layer, and the strength of every feature.
+pub fn scan_tags(cx: &DecisionContext<'_>, index: &OfferIndex, scratch: &mut Scratch) {
+    scratch.reset(index);
+    let inputs = &cx.inputs;
+    if inputs.basis == Basis::Full {
+        inputs.customer.tags.for_each(|entry| {
+            let Some(slot) = index.slots.get(entry.number) else { return };
+            let age_max_ms = index.slots.age_max_ms(entry.number);
+            if is_stale(age_max_ms, entry.as_of, inputs.now) || cx.lacks_lawful_basis(entry.number) {
+                return;
+            }
+            for number in slot.groups.clone() {
+                scratch.has_value[number as usize] = true;
+                let group = &index.rules.groups[number as usize];
+                let layer = group.layer as usize;
+                group.apply(
+                    &entry.value,
+                    &mut scratch.fail[layer],
+                    &mut scratch.unknown[layer],
+                    index.offer_count,
+                );
+            }
+            for feature in slot.features.clone() {
+                if let Some(strength) = index.affinity.strength(feature, &entry.value) {
+                    scratch.strengths[feature as usize] = strength;
+                    scratch.active.push(ActiveFeature { feature, strength: strength as f32 });
+                }
+            }
+        });
+    }
+    for (group, _) in index.rules.groups.iter().zip(&scratch.has_value).filter(|(_, has_value)| !**has_value)
+    {
+        group.unknown_if_missing.add_to(&mut scratch.unknown[group.layer as usize], index.offer_count);
+        group.fail_if_missing.add_to(&mut scratch.fail[group.layer as usize], index.offer_count);
+    }
+    for product in inputs.customer.products.iter() {
+        for (layer, members) in index.rules.failed_by_owning(product).into_iter().flatten().enumerate() {
+            members.add_to(&mut scratch.fail[layer], index.offer_count);
+        }
+    }
+    apply_shared(&index.rules.shared, inputs, &mut scratch.fail, &mut scratch.unknown, index.offer_count);
+}

@@ -1,0 +1,128 @@
+//! A presented offer keeps ranking first, with its original price and terms.
+//!
+//! Only eligibility and protective rules are rechecked, not suitability, triggers, places, weights or value. Resending it is a
+//! new contact, subject to all contact limits. A journey may still send another offer.
+
+use crate::decision::Revision;
+use crate::decision::objectives::incremental::rescore_by_effect;
+use crate::decision::ranking::arbitration::{ScoredOffer, active_weights, score};
+use crate::decision::ranking::propensity::PropensityModel;
+use crate::decision::reasons::reason::ExclusionReason;
+use crate::decision::stages::offer_checks::DecisionContext;
+use crate::decision::stages::relations;
+use crate::policy::protection::is_service;
+use crate::policy::totals::is_quota;
+use crate::profile::context::DecisionInputs;
+use crate::rendering::localiser::Localiser;
+use crate::state::Customer;
+use crate::state::decision::Item;
+use crate::state::offers::recommendations::PresentedOffer;
+use playbook::base::decision_request::Direction;
+use playbook::contact_rules::{Cap, CountedContacts};
+use playbook::layers::Layer;
+use playbook::offer::Offer;
+use playbook::use_cases::RolloutStage;
+
+/// The presented offer that leads this decision, with its index.
+pub(crate) fn find_leading<'a>(cx: &DecisionContext<'a>) -> Option<(&'a PresentedOffer, ScoredOffer)> {
+    let inputs = &cx.inputs;
+    let is_outbound = inputs.request.direction == Direction::Outbound;
+    let is_allowed = |presented: &PresentedOffer| {
+        !is_outbound || !journeys_request_others(inputs.customer, &presented.original.offer)
+    };
+    inputs.customer.recommendations.presented(inputs.now).filter(|presented| is_allowed(presented)).find_map(
+        |presented| {
+            let ix = inputs.playbook.offer_ix(&presented.original.offer)?;
+            let offer = &inputs.playbook.offers[ix];
+            let leads = is_still_eligible(cx, offer)
+                && cx.sales_pause_for(offer).is_none()
+                && cx.find_refusal_or_block(offer).is_none()
+                && !cx.lacks_contact_capacity(offer)
+                && !has_full_cap(cx, offer, presented.holds_unit)
+                && (!is_outbound || may_be_sent(cx, offer));
+            leads.then(|| (presented, current_score(cx, ix)))
+        },
+    )
+}
+
+/// The price that a presented offer's texts repeat. In the first revision they showed the playbook's current price.
+pub(crate) fn price_in_texts(presented: Option<&PresentedOffer>, revision: Revision) -> Option<f64> {
+    presented?.price.filter(|_| revision >= Revision::R2)
+}
+
+/// Restores an item's presented price, and adds when and where it was presented, for the agent.
+pub(crate) fn present_again(
+    presented: Option<&PresentedOffer>,
+    localiser: &Localiser<'_>,
+    inputs: &DecisionInputs<'_>,
+    item: &mut Item,
+) {
+    let Some(presented) = presented else { return };
+    if let Some(price) = presented.price.filter(|_| item.plan.is_none()) {
+        item.price = Some(price);
+    }
+    if let Some(last) = presented.last().filter(|_| inputs.request.direction == Direction::Inbound) {
+        let zone = inputs.customer.zone(inputs.playbook, inputs.now);
+        let at = zone.to_datetime(last.at.to_jiff()).strftime("%Y-%m-%d %H:%M");
+        item.script.push_str(&format!(" {} {}, {at}.", localiser.phrases.presented_before, last.channel));
+    }
+}
+
+/// Whether a journey wants to send the offer now.
+fn journey_requests(customer: &Customer, offer: &str) -> bool {
+    customer
+        .journeys
+        .running()
+        .any(|instance| instance.next_attempt_at.is_some() && instance.offer.as_deref() == Some(offer))
+}
+
+/// Whether journeys want to send some offer now, but not this one.
+fn journeys_request_others(customer: &Customer, offer: &str) -> bool {
+    let mut requesting = customer
+        .journeys
+        .running()
+        .filter(|instance| instance.next_attempt_at.is_some() && instance.offer.is_some());
+    requesting.next().is_some() && !journey_requests(customer, offer)
+}
+
+/// Whether the offer matches the request and the customer is still eligible for it.
+fn is_still_eligible<'a>(cx: &DecisionContext<'a>, offer: &'a Offer) -> bool {
+    let inputs = cx.inputs.with_offer(offer);
+    let extras = offer.extras.as_ref();
+    let use_case = extras.and_then(|extras| extras.use_case.as_ref());
+    let is_draft = use_case.is_some_and(|use_case| use_case.stage == RolloutStage::Draft);
+    let passes = |layer: Layer| layer.rule(offer).is_none_or(|rule| rule.holds(&inputs) == Some(true));
+    !is_draft
+        && cx.passes_request_and_dates(offer).is_ok()
+        && cx.passes_request_filter(offer) != Err(ExclusionReason::NotRequested)
+        && cx.has_consent(offer)
+        && passes(Layer::Eligible)
+        && passes(Layer::Applicable)
+        && extras.is_none_or(|extras| relations::check(&extras.relations, &inputs).is_ok())
+}
+
+/// Whether a full cap blocks the offer. A global cap does not if the customer already holds one of its units.
+fn has_full_cap(cx: &DecisionContext<'_>, offer: &Offer, holds_unit: bool) -> bool {
+    let is_held = |cap: &Cap| holds_unit && is_quota(cap) && cap.counts != CountedContacts::Accepted;
+    cx.matching_full_caps(offer).any(|ix| !is_held(cx.caps[ix].0))
+}
+
+/// Whether the offer may be resent, which is subject to the same checks as any contact.
+fn may_be_sent(cx: &DecisionContext<'_>, offer: &Offer) -> bool {
+    cx.passes_request_filter(offer).is_ok()
+        && cx.sending_pause_for(offer).is_none()
+        && cx.address_exclusion(offer).is_none()
+        && cx.exclusive_campaign(offer).is_none()
+        && (cx.off_limits.is_none() || is_service(&offer.purpose))
+        && cx.find_full_cap_or_quiet_hours(offer).is_none()
+        && !cx.is_held_out(offer)
+}
+
+/// The offer's current score. It is 0 if the offer has lost its value, since it leads regardless.
+fn current_score(cx: &DecisionContext<'_>, ix: usize) -> ScoredOffer {
+    let inputs = cx.inputs.with_offer(&cx.inputs.playbook.offers[ix]);
+    let propensity = cx.model().propensity(&cx.model_input(ix, &inputs));
+    let zero_score =
+        ScoredOffer { ix, propensity, context_weight: 1.0, value: 0.0, lever: 1.0, priority: 0.0 };
+    rescore_by_effect(cx, score(cx, ix, propensity, &active_weights(cx)).unwrap_or(zero_score))
+}

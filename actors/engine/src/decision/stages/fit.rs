@@ -1,0 +1,28 @@
+//! Checks that an offer's volume matches the customer's usage.
+
+use crate::decision::price_plan::UsageInputs;
+use crate::decision::reasons::reason::ExclusionReason;
+use crate::profile::context::DecisionInputs;
+use playbook::extras::VolumeFit;
+
+/// Checks `plan_volume` if a price plan supplies one, and otherwise the offer's own volume.
+///
+/// # Errors
+/// [`ExclusionReason::UsageUnknown`], [`ExclusionReason::Oversized`] or [`ExclusionReason::Undersized`].
+pub fn check(
+    fit: &VolumeFit,
+    plan_volume: Option<f64>,
+    inputs: &DecisionInputs<'_>,
+) -> Result<(), ExclusionReason> {
+    let Some(usage) = fit.usage.value(&UsageInputs { inputs, volume: None }) else {
+        return Err(ExclusionReason::UsageUnknown);
+    };
+    let Some(volume) = plan_volume.or(fit.volume) else { return Ok(()) };
+    if volume > usage * fit.times_max {
+        return Err(ExclusionReason::Oversized);
+    }
+    if volume < usage * fit.times_min {
+        return Err(ExclusionReason::Undersized);
+    }
+    Ok(())
+}

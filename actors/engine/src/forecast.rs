@@ -1,0 +1,10 @@
+//! What a playbook or a campaign would do, found on copies of customers. Nothing is stored.
+
+pub mod reach;
+pub mod preflight;
+pub mod calendar;
+pub mod coverage;
+pub mod impact;
+pub mod comparison;
+pub mod backtest;
+pub mod sample;

@@ -1,0 +1,83 @@
+//! The impact of a playbook change: customers who gain or lose eligibility for an offer, or are at a changed journey step.
+
+use crate::decision::Basis;
+use crate::forecast::preflight::passes_offer_rules;
+use crate::profile::context::DecisionInputs;
+use crate::state::Customer;
+use playbook::Playbook;
+use playbook::base::decision_request::{DecisionRequest, Direction};
+use playbook::base::timestamp::Timestamp;
+use playbook::base::value::Name;
+use std::sync::Arc;
+
+/// Counts the customers affected by a change.
+pub struct Impact {
+    before: Arc<Playbook>,
+    after: Arc<Playbook>,
+    request: DecisionRequest,
+    /// The number of customers evaluated.
+    pub customers: u64,
+    /// The impact on each changed offer.
+    pub offers: Vec<OfferImpact>,
+    /// The impact on each changed journey step.
+    pub steps: Vec<StepImpact>,
+}
+
+/// An offer whose audience may have changed.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct OfferImpact {
+    pub offer: Name,
+    /// The number of customers who become eligible.
+    pub gains: u64,
+    /// The number of customers who stop being eligible.
+    pub losses: u64,
+}
+
+/// A journey step that was changed or removed.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct StepImpact {
+    pub journey: Name,
+    pub step: Name,
+    /// The number of customers currently at the step.
+    pub customers: u64,
+}
+
+impl Impact {
+    pub fn new(playbooks: [Arc<Playbook>; 2], offers: Vec<Name>, steps: Vec<(Name, Name)>) -> Self {
+        let [before, after] = playbooks;
+        Impact {
+            before,
+            after,
+            request: DecisionRequest::new("", Direction::Outbound),
+            customers: 0,
+            offers: offers.into_iter().map(|offer| OfferImpact { offer, ..OfferImpact::default() }).collect(),
+            steps: steps
+                .into_iter()
+                .map(|(journey, step)| StepImpact { journey, step, customers: 0 })
+                .collect(),
+        }
+    }
+
+    /// Counts a customer, who must be refreshed to `now`.
+    pub fn count(&mut self, customer: &Customer, now: Timestamp) {
+        self.customers += 1;
+        let is_eligible = |playbook: &Playbook, id: &Name| {
+            let request = &self.request;
+            let inputs = DecisionInputs { customer, playbook, request, basis: Basis::Full, now, offer: None };
+            let offer = playbook.offer(id).filter(|offer| offer.valid.to().is_none_or(|end| now < end));
+            offer.is_some_and(|offer| passes_offer_rules(offer, &inputs.with_offer(offer)))
+        };
+        for impact in &mut self.offers {
+            let eligible_before = is_eligible(&self.before, &impact.offer);
+            let eligible_after = is_eligible(&self.after, &impact.offer);
+            impact.gains += u64::from(eligible_after && !eligible_before);
+            impact.losses += u64::from(eligible_before && !eligible_after);
+        }
+        for impact in &mut self.steps {
+            let mut instances = customer.journeys.running();
+            impact.customers += u64::from(
+                instances.any(|instance| instance.journey == impact.journey && instance.step == impact.step),
+            );
+        }
+    }
+}

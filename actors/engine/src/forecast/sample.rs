@@ -1,0 +1,95 @@
+//! Renders the message of an offer or a journey step for a preview, and finds why it would not be sent. Nothing is recorded.
+
+use crate::decision::item::ItemWriter;
+use crate::decision::ranking::arbitration::ScoredOffer;
+use crate::decision::ranking::full_scan::FullScan;
+use crate::decision::reasons::explanation::explain;
+use crate::decision::reasons::main_reason::PROFILING;
+use crate::decision::reasons::reason::NO_TEXT;
+use crate::decision::stages::offer_checks::DecisionContext;
+use crate::decision::{Basis, DecisionEnv, ListedOffer, decide, script};
+use crate::rendering::localiser::Localiser;
+use crate::state::Customer;
+use crate::turn::outcome::Turn;
+use playbook::arms::AssignedArm;
+use playbook::base::decision_request::{DecisionRequest, OfferFilter};
+use playbook::base::word::InternedStr;
+use playbook::{Name, Value};
+
+/// A rendered message, regardless of whether the customer may receive it.
+pub struct MessageSample {
+    /// Missing values appear as `[label]`.
+    pub content: Value,
+    pub script: String,
+    /// The placeholders whose values are missing.
+    pub missing: Vec<String>,
+}
+
+impl Customer {
+    /// `subject` is an offer or a [step key](playbook::experiments::step_key); `None` if it is neither. `arm` replaces the
+    /// customer's own.
+    pub fn render_sample(
+        &self,
+        subject: &str,
+        request: &DecisionRequest,
+        arm: Option<AssignedArm<'_>>,
+        turn: Turn<'_>,
+    ) -> Option<MessageSample> {
+        let playbook = &*turn.active.playbook;
+        let Some(ix) = playbook.offer_ix(subject) else {
+            return self.preview_step(subject, request, arm, turn);
+        };
+        let env = self.decision_env(turn);
+        let mut cx = DecisionContext::new(self, playbook, request, &env);
+        cx.assignment = arm.or(cx.assignment.filter(|_| self.is_known()));
+        let writer =
+            ItemWriter { cx: &cx, ranker: &FullScan, localiser: Localiser::new(&cx.inputs, cx.revision) };
+        let scored =
+            ScoredOffer { ix, propensity: 0.0, context_weight: 1.0, value: 0.0, lever: 1.0, priority: 0.0 };
+        let item = writer.render(&ListedOffer { scored, shown_probability: 1.0 }, 0, None, None);
+        let preview = script::preview(&cx, &playbook.offers[ix], item.plan.as_ref(), arm, &writer.localiser);
+        let (content, missing) =
+            preview.filter(|(_, missing)| !missing.is_empty()).unwrap_or((item.content, Vec::new()));
+        Some(MessageSample { content, script: item.script, missing })
+    }
+
+    /// The reason code and explanation if the message could not be sent now. Ignores competing offers.
+    pub fn withholding_reason(
+        &self,
+        subject: &Name,
+        request: &DecisionRequest,
+        turn: Turn<'_>,
+    ) -> Option<(InternedStr, String)> {
+        let playbook = &*turn.active.playbook;
+        let Some(offer) = playbook.offer(subject) else {
+            return self.step_withholding_reason(subject, request, turn);
+        };
+        let offer_filter = Some(OfferFilter::Offers([Name::clone(subject)].into_iter().collect()));
+        let run = offer.is_campaign_only().then(Box::default);
+        let request = DecisionRequest { offer_filter, run, ..request.clone() };
+        let env =
+            DecisionEnv { address: self.check_address(&request.channel, turn), ..self.decision_env(turn) };
+        let decision = decide(self, playbook, &request, &env).decision;
+        let lacks_profiling = decision.basis == Basis::ContextOnly;
+        let results = explain(self, playbook, &request, &env, decision, true).offer_results;
+        let result = results.into_iter().find(|result| result.offer == *subject && result.rank.is_none())?;
+        Some(match (result.needed, result.actual) {
+            (_, Some(actual))
+                if lacks_profiling
+                    && [NO_TEXT, "missing_tag"].contains(&result.code)
+                    && actual.starts_with("t.") =>
+            {
+                no_profiling()
+            }
+            (Some(needed), Some(actual)) => (result.code, format!("it needs {needed}: {actual}")),
+            _ => (result.code, result.code.replace('_', " ")),
+        })
+    }
+}
+
+pub(crate) fn no_profiling() -> (InternedStr, String) {
+    (
+        PROFILING,
+        "it needs the customer's attributes, which may not be used without consent to profiling".into(),
+    )
+}

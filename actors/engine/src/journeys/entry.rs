@@ -1,0 +1,313 @@
+//! Journey entry by event, tag change or campaign run.
+//!
+//! Only journeys subscribed to the event or tag are evaluated. Within a group, the customer enters the journey with the highest
+//! expected value, or none if already in one. A historical event triggers no entry, but the tags it changes may, since they
+//! describe the present.
+
+use crate::journeys::steps::JourneyInputs;
+use crate::profile::event::AppliedEvent;
+use crate::state::journey::{JourneyInstance, MissedJourney};
+use crate::state::{Customer, facts};
+use crate::turn::Reply;
+use crate::turn::outcome::{Outcome, Turn};
+use learning::active::PlaybookState;
+use playbook::arms::is_in_run_control;
+use playbook::base::origin::RunRound;
+use playbook::base::timestamp::{DAY_MS, Timestamp};
+use playbook::base::value::{Name, Value};
+use playbook::base::version::ClusterVersion;
+use playbook::journeys::Reentry;
+use playbook::{Journey, Scalar};
+use std::sync::Arc;
+
+/// Limits cascades of steps whose tags trigger further entries. More indicates a configuration error.
+const ROUNDS_MAX: usize = 8;
+/// A longer entry key is replaced by its hash.
+const KEY_BYTES_MAX: usize = 64;
+/// The customer does not meet the journey's entry rule.
+pub const ENTRY_CONDITION: &str = "entry_condition";
+const NOT_ROLLED_OUT: &str = "not_rolled_out";
+/// The customer has reached a limit on instances.
+pub const TOO_MANY_JOURNEYS: &str = "too_many_journeys";
+const ALREADY_RUNNING: &str = "already_running";
+const ENTERED_BEFORE: &str = "entered_before";
+const EXIT_CONDITION: &str = "exit_condition";
+const IN_GROUP: &str = "in_group";
+/// An event that misses `within` by more than this is imported history, and is not counted as a missed entry.
+const LATENESS_COUNTED_MS_MAX: i64 = 30 * DAY_MS;
+
+/// A round of a campaign run enters a customer into a journey.
+#[derive(Clone, Debug, PartialEq, serde::Serialize, serde::Deserialize)]
+pub struct RunEntry {
+    pub journey: Name,
+    /// When the round started. Any later entry is attributed to this round, which makes the command idempotent.
+    pub since: Timestamp,
+    /// `None` in a preview and in a daily entry.
+    pub run: Option<RunRound>,
+    /// The size of the run's own control group, in hash buckets.
+    pub control_buckets: u16,
+}
+
+impl Customer {
+    /// Enters the journey, with the run replacing the entry event. The entry's `when` and `reentry` still apply.
+    pub(crate) fn on_run_entry(&mut self, entry: &RunEntry, turn: Turn<'_>) -> Outcome {
+        let reply = |refusal_code: Option<&str>| {
+            Outcome::unchanged(Reply::JourneyEntered { refusal_code: refusal_code.map(str::to_owned) })
+        };
+        let Some(journey) = turn.active.playbook.journeys.get(&entry.journey) else {
+            return Outcome::refused(
+                "unknown_journey",
+                format!("the playbook has no journey {}", entry.journey),
+            );
+        };
+        if turn.before.is_empty() {
+            // Erased since the run read it: an entry would store it again.
+            return reply(Some("unknown_customer"));
+        }
+        if self.has_entered_since(entry) {
+            return reply(None);
+        }
+        let checked = self.check_run_entry(entry, journey, turn);
+        let refusal_code = checked.as_ref().err().copied();
+        if matches!(refusal_code, Some(ENTRY_CONDITION | NOT_ROLLED_OUT)) {
+            return reply(refusal_code);
+        }
+        let mut outcome = reply(refusal_code);
+        // Count the exposure even if entry is refused for another reason: an earlier round can only have entered treated customers.
+        if let Some(exposure) =
+            facts::from_assignment(self.record_run_entry_exposure(entry, journey, turn), turn.now)
+        {
+            outcome.emit(exposure);
+        }
+        if let Ok(key) = checked {
+            let instance = JourneyInstance {
+                entered_by: entry.run.clone(),
+                ..JourneyInstance::new(journey, key, turn.now)
+            };
+            self.start_journey(instance, journey, turn, &mut outcome);
+            self.advance_journeys(turn, &mut outcome);
+        }
+        outcome
+    }
+
+    /// The reason code if a run could not enter the customer into the journey. The customer must be refreshed to `now`.
+    pub fn entry_refusal_code(
+        &self,
+        entry: &RunEntry,
+        active: &PlaybookState,
+        now: Timestamp,
+    ) -> Option<&'static str> {
+        let Some(journey) = active.playbook.journeys.get(&entry.journey) else { return Some("journey_gone") };
+        self.check_run_entry(
+            entry,
+            journey,
+            Turn { active, now, before: &[], units_left: &[], addresses: None },
+        )
+        .err()
+    }
+
+    /// The key of the new instance, or the reason code if entry is refused.
+    fn check_run_entry(
+        &self,
+        entry: &RunEntry,
+        journey: &Journey,
+        turn: Turn<'_>,
+    ) -> Result<Option<Name>, &'static str> {
+        let inputs = JourneyInputs::new(self, journey, None, turn);
+        let holds = journey.entry.when.as_ref().is_none_or(|when| when.holds(&inputs) == Some(true));
+        let key = instance_key(journey, &inputs).filter(|_| holds).ok_or(ENTRY_CONDITION)?;
+        let is_control =
+            |run_round: &RunRound| is_in_run_control(&run_round.run, entry.control_buckets, self.id());
+        if journey.is_archived || !journey.is_rolled_out_to(self.id()) {
+            Err(NOT_ROLLED_OUT)
+        } else if self.is_running(journey, key.as_ref()) {
+            // A run never restarts an instance.
+            Err(ENTERED_BEFORE)
+        } else if let Err(reason) = self.check_entry(journey, key.as_ref(), turn) {
+            Err(if reason == IN_GROUP { ENTERED_BEFORE } else { reason })
+        } else if !self.journeys.has_room_for(&journey.id) {
+            Err(TOO_MANY_JOURNEYS)
+        } else if entry.run.as_ref().is_some_and(is_control) {
+            Err("holdout")
+        } else {
+            Ok(key)
+        }
+    }
+
+    /// Whether the customer has entered the journey in this round.
+    pub fn has_entered_since(&self, entry: &RunEntry) -> bool {
+        let running = self.journeys.running.iter().map(|instance| (&instance.journey, instance.entered_at));
+        let past = self.journeys.past.iter().map(|instance| (&instance.journey, instance.entered_at));
+        running.chain(past).any(|(journey, at)| *journey == entry.journey && at >= entry.since)
+    }
+
+    /// Resumes the journeys that wait for this event, and enters those that it triggers.
+    pub(crate) fn advance_journeys_on_event(
+        &mut self,
+        kind: &str,
+        applied_event: &AppliedEvent<'_>,
+        turn: Turn<'_>,
+        outcome: &mut Outcome,
+    ) {
+        let subscribed = turn.active.playbook.journeys.on_event(kind);
+        let counted_until = applied_event.at.plus_ms(LATENESS_COUNTED_MS_MAX);
+        let journeys: Vec<&Arc<Journey>> =
+            subscribed.filter(|journey| !journey.entry.is_historical(counted_until, turn.now)).collect();
+        if journeys.is_empty() && self.pending_changes.is_empty() && self.journeys.is_idle() {
+            return;
+        }
+        // Journey rules may also read tags that change with time alone.
+        self.refresh(&turn.active.playbook, turn.now);
+        let event = CurrentEvent { kind, data: applied_event.data, at: applied_event.at };
+        self.apply_exit_conditions(Some(&event), turn, outcome);
+        self.resume_on_event(&event, turn, outcome);
+        self.enter_eligible(&journeys, Some(&event), turn, outcome);
+        self.advance_journeys(turn, outcome);
+    }
+
+    /// Resumes and enters journeys after tags or products changed.
+    pub(crate) fn advance_journeys(&mut self, turn: Turn<'_>, outcome: &mut Outcome) {
+        for _ in 0..ROUNDS_MAX {
+            if self.pending_changes.is_empty() {
+                return;
+            }
+            let changes = std::mem::take(&mut self.pending_changes);
+            self.apply_exit_conditions(None, turn, outcome);
+            self.resume_on_change(turn, outcome);
+            let journeys = turn.active.playbook.journeys.on_change(&changes.tags, changes.products);
+            self.enter_eligible(&journeys, None, turn, outcome);
+        }
+        self.pending_changes = crate::state::journey::ChangedTags::default();
+    }
+
+    fn enter_eligible(
+        &mut self,
+        journeys: &[&Arc<Journey>],
+        event: Option<&CurrentEvent<'_>>,
+        turn: Turn<'_>,
+        outcome: &mut Outcome,
+    ) {
+        let mut candidates: Vec<(&Arc<Journey>, Option<Name>, f64)> = Vec::new();
+        for journey in journeys {
+            let inputs = JourneyInputs::new(self, journey, event, turn);
+            let holds = journey.entry.when.as_ref().is_none_or(|when| when.holds(&inputs) == Some(true));
+            if !holds || journey.is_archived || !journey.is_rolled_out_to(self.id()) {
+                continue;
+            }
+            let checked = match instance_key(journey, &inputs) {
+                _ if event.is_some_and(|event| journey.entry.is_historical(event.at, turn.now)) => {
+                    Err("too_old")
+                }
+                Some(key) => self.check_entry(journey, key.as_ref(), turn).map(|()| key),
+                None => Err("no_key"),
+            };
+            let key = match checked {
+                Ok(key) => key,
+                // A rule that stays true while its tags change is no new trigger.
+                Err(ALREADY_RUNNING | ENTERED_BEFORE | EXIT_CONDITION) if event.is_none() => continue,
+                Err(reason) => {
+                    record_missed_entry(journey, reason, turn.now, outcome);
+                    continue;
+                }
+            };
+            let worth = journey.expected_value.as_ref().and_then(|worth| worth.value(&inputs)).unwrap_or(0.0);
+            match candidates
+                .iter_mut()
+                .find(|(other, ..)| journey.group.is_some() && other.group == journey.group)
+            {
+                Some(other) if worth > other.2 => {
+                    record_missed_entry(other.0, IN_GROUP, turn.now, outcome);
+                    *other = (journey, key, worth);
+                }
+                Some(_) => record_missed_entry(journey, IN_GROUP, turn.now, outcome),
+                None => candidates.push((journey, key, worth)),
+            }
+        }
+        for (journey, key, _) in candidates {
+            if !self.journeys.has_room_for(&journey.id) && !self.is_running(journey, key.as_ref()) {
+                record_missed_entry(journey, TOO_MANY_JOURNEYS, turn.now, outcome);
+                let journey = Name::clone(&journey.id);
+                self.journeys.missed = Some(MissedJourney { journey, at: turn.now });
+                outcome.changed = true;
+                continue;
+            }
+            let mut instance = JourneyInstance::new(journey, key, turn.now);
+            if let Some(event) = event {
+                instance.save_event_fields(journey, event.data);
+            }
+            self.start_journey(instance, journey, turn, outcome);
+        }
+    }
+
+    fn is_running(&self, journey: &Journey, key: Option<&Name>) -> bool {
+        self.journeys.running().any(|instance| instance.journey == journey.id && instance.key.as_ref() == key)
+    }
+
+    /// Checks re-entry, the group and the exit conditions. The error is a reason code.
+    fn check_entry(&self, journey: &Journey, key: Option<&Name>, turn: Turn<'_>) -> Result<(), &'static str> {
+        let is_same =
+            |instance: &JourneyInstance| instance.journey == journey.id && instance.key.as_ref() == key;
+        let is_rival = |instance: &JourneyInstance| {
+            journey.group.is_some() && instance.group == journey.group && !is_same(instance)
+        };
+        let running = self.journeys.running().find(|instance| is_same(instance));
+        let last = running.map(|instance| instance.entered_at).or(self.journeys.last_entry(&journey.id, key));
+        if running.is_some() && !journey.entry.restarts {
+            Err(ALREADY_RUNNING)
+        } else if last.is_some_and(|last| !self.may_reenter(journey, last, turn)) {
+            Err(ENTERED_BEFORE)
+        } else if self.journeys.running().any(is_rival) {
+            Err(IN_GROUP)
+        } else if self.find_exit(journey, None, turn).is_some() {
+            Err(EXIT_CONDITION)
+        } else {
+            Ok(())
+        }
+    }
+
+    fn may_reenter(&self, journey: &Journey, last: Timestamp, turn: Turn<'_>) -> bool {
+        match journey.entry.reentry {
+            Reentry::Never => journey.entry.restarts,
+            Reentry::After { ms } => {
+                journey.entry.has_waited(ms, last, turn.now, &turn.active.playbook.tenant.zone)
+            }
+            Reentry::Per(unit) => {
+                let calendar = self.calendar(&turn.active.playbook, turn.now);
+                calendar.period(unit, last) < calendar.period(unit, turn.now)
+            }
+        }
+    }
+}
+
+fn record_missed_entry(journey: &Journey, reason: &'static str, now: Timestamp, outcome: &mut Outcome) {
+    outcome.missed_entries.push(reason);
+    if ClusterVersion::V2.is_active() {
+        outcome.emit(facts::from_missed_entry(&journey.id, reason, now));
+    }
+}
+
+/// The event being evaluated by journeys.
+pub(crate) struct CurrentEvent<'a> {
+    pub kind: &'a str,
+    pub data: &'a Value,
+    pub at: Timestamp,
+}
+
+/// The instance key; `None`: the journey requires one and the event has none.
+pub(super) fn instance_key(journey: &Journey, inputs: &JourneyInputs<'_>) -> Option<Option<Name>> {
+    let Some(key) = &journey.entry.key else { return Some(None) };
+    let format = |value| match value {
+        Scalar::Text(text) | Scalar::Name(text) => text.to_owned(),
+        Scalar::Int(int) => int.to_string(),
+        Scalar::Number(number) => number.to_string(),
+        Scalar::Bool(bool) => bool.to_string(),
+        Scalar::Time(at) => at.to_string(),
+    };
+    let parts = key.0.iter().map(|part| part.scalar(inputs).map(format)).collect::<Option<Vec<String>>>()?;
+    let text = parts.join(", ");
+    Some(Some(if text.len() <= KEY_BYTES_MAX {
+        text.as_str().into()
+    } else {
+        format!("#{:032x}", xxhash_rust::xxh3::xxh3_128(text.as_bytes())).into()
+    }))
+}

@@ -1,0 +1,153 @@
+//! Ends instances from outside their steps: by `exit_on`, by a restart, or on request.
+//!
+//! Their queued messages are cancelled. Their orders continue, since the other system may already have them.
+
+use super::entry::{CurrentEvent, instance_key};
+use super::queued::Sender;
+use super::steps::JourneyInputs;
+use super::waits::is_for_other_instance;
+use crate::state::Customer;
+use crate::state::journey::JourneyInstance;
+use crate::state::orders::order::{JourneyRef, Order};
+use crate::turn::Reply;
+use crate::turn::outcome::{Outcome, Turn};
+use playbook::Journey;
+use playbook::base::value::Name;
+use playbook::journeys::ExitCondition;
+
+/// The code of a message that was cancelled with its instance.
+const JOURNEY_EXITED: &str = "journey_exited";
+
+impl Customer {
+    /// Ends all instances of a journey, which need not be in the active playbook. Also cancels the messages of those that have ended.
+    pub(crate) fn on_journey_leave(&mut self, journey: &Name, turn: Turn<'_>) -> Outcome {
+        let mut outcome = Outcome::unchanged(Reply::TimerFired { next_at: None });
+        let is_own = |_: &Customer, sender: &Sender<'_>| sender.journey == journey;
+        let detail = "the customer was removed from the journey";
+        let cancelled = self.cancel_journey_messages(&is_own, JOURNEY_EXITED, detail, turn, &mut outcome);
+        let mut removed = 0;
+        while let Some(ix) = self.journeys.running.iter().position(|instance| instance.journey == *journey) {
+            let instance = self.remove_instance(ix, &mut outcome);
+            self.end_journey(instance, "removed".into(), turn, &mut outcome);
+            removed += 1;
+        }
+        if !outcome.changed
+            && turn.active.playbook.journeys.get(journey).is_none()
+            && self.journeys.past().all(|past| past.journey != *journey)
+        {
+            return Outcome::refused(
+                "unknown_journey",
+                format!("the active playbook has no journey {journey}"),
+            );
+        }
+        outcome.reply = Reply::JourneyLeft { removed, cancelled };
+        outcome
+    }
+
+    /// Ends the instances for which an exit condition holds.
+    pub(super) fn apply_exit_conditions(
+        &mut self,
+        event: Option<&CurrentEvent<'_>>,
+        turn: Turn<'_>,
+        outcome: &mut Outcome,
+    ) {
+        for ix in (0..self.journeys.running.len()).rev() {
+            let instance = &self.journeys.running[ix];
+            let Some(journey) = turn.active.journey(&instance.journey, &instance.version).cloned() else {
+                continue;
+            };
+            let event = event.filter(|event| {
+                !journey.exits.is_empty() && self.concerns_instance(event, instance, &journey, turn)
+            });
+            if let Some(exit) = self.find_exit(&journey, event, turn) {
+                let instance = self.remove_instance(ix, outcome);
+                self.take_exit(instance, exit, turn, outcome);
+            }
+        }
+    }
+
+    /// The first exit condition that holds. Without an event, only those with a rule alone can.
+    pub(super) fn find_exit<'j>(
+        &self,
+        journey: &'j Journey,
+        event: Option<&CurrentEvent<'_>>,
+        turn: Turn<'_>,
+    ) -> Option<&'j ExitCondition> {
+        journey.exits.iter().find(|exit| {
+            exit.on.as_ref().is_none_or(|kind| event.is_some_and(|event| **kind == *event.kind))
+                && exit.when.as_ref().is_none_or(|when| {
+                    when.holds(&JourneyInputs::new(self, journey, event, turn)) == Some(true)
+                })
+        })
+    }
+
+    /// Ends an instance that is no longer among the running ones.
+    pub(super) fn take_exit(
+        &mut self,
+        mut instance: JourneyInstance,
+        exit: &ExitCondition,
+        turn: Turn<'_>,
+        outcome: &mut Outcome,
+    ) {
+        let is_own = |customer: &Customer, sender: &Sender<'_>| customer.is_sent_by(sender, &instance);
+        self.cancel_journey_messages(
+            &is_own,
+            JOURNEY_EXITED,
+            "an exit condition of its journey was met",
+            turn,
+            outcome,
+        );
+        if let Some(goal) = &exit.goal {
+            self.record_goal(&mut instance, goal, turn, outcome);
+        }
+        self.end_journey(instance, "exit_on".into(), turn, outcome);
+    }
+
+    /// Makes a new instance the successor of the earlier one with its key. It adopts the open orders, so that its steps await them.
+    pub(super) fn replace_instance(
+        &mut self,
+        successor: &mut JourneyInstance,
+        turn: Turn<'_>,
+        outcome: &mut Outcome,
+    ) {
+        if let Some(ix) =
+            self.journeys.running.iter().position(|instance| instance.is_same_instance(successor))
+        {
+            let instance = self.remove_instance(ix, outcome);
+            let is_own = |customer: &Customer, sender: &Sender<'_>| customer.is_sent_by(sender, &instance);
+            self.cancel_journey_messages(&is_own, JOURNEY_EXITED, "its journey was restarted", turn, outcome);
+            self.end_journey(instance, "restarted".into(), turn, outcome);
+        }
+        let Some(last_entry) = self.journeys.last_entry(&successor.journey, successor.key.as_ref()) else {
+            return;
+        };
+        // The keys of messages and orders derive from the time of entry, and a batch may restart a journey at once.
+        successor.entered_at = successor.entered_at.max(last_entry.plus_ms(1));
+        let predecessor = JourneyRef { entered_at: last_entry, ..JourneyRef::from(&*successor) };
+        let is_adopted = |order: &&Order| order.is_open() && order.journey.as_ref() == Some(&predecessor);
+        let keys = Vec::from_iter(
+            self.orders().all().iter().filter(is_adopted).map(|order| Name::clone(&order.key)),
+        );
+        for key in keys {
+            if let Some(order) = self.billing.orders.get_mut(&key) {
+                order.journey = Some(JourneyRef::from(&*successor));
+            }
+        }
+    }
+
+    /// An event that carries the instance's key always concerns it. One without a key does, unless it is history from before the entry.
+    fn concerns_instance(
+        &self,
+        event: &CurrentEvent<'_>,
+        instance: &JourneyInstance,
+        journey: &Journey,
+        turn: Turn<'_>,
+    ) -> bool {
+        let inputs = JourneyInputs::new(self, journey, Some(event), turn);
+        let has_key = journey.entry.has_event_key() && instance_key(journey, &inputs).is_some();
+        !is_for_other_instance(journey, instance, &inputs)
+            && (has_key
+                || event.at >= instance.entered_at
+                || !journey.entry.is_historical(event.at, turn.now))
+    }
+}

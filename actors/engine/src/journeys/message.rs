@@ -1,0 +1,164 @@
+//! The message step: renders its text and queues it in the outbox.
+//!
+//! The flow follows the customer's version of the journey, but the text comes from the active playbook, so a correction applies
+//! to all unsent messages.
+
+use super::queued::{TOO_LATE, TOO_LATE_DETAIL};
+use super::steps::NextStep;
+use crate::decision::reasons::reason::{CONTACTS_FULL, NO_TEXT};
+use crate::rendering::template::RenderError;
+use crate::sending::send_and_retry::MessageToSend;
+use crate::state::journey::{JourneyInstance, PausedMessage, SENDING_DELAY_MS_MAX};
+use crate::state::orders::order::JourneyRef;
+use crate::state::sending::outbox::UnsentMessage;
+use crate::state::sending::outbox::drafts::MessageStepRef;
+use crate::state::{Customer, facts};
+use crate::turn::outcome::{Outcome, Turn};
+use playbook::base::value::Name;
+use playbook::base::version::ClusterVersion;
+use playbook::base::word::InternedStr;
+use playbook::channels::PREFERRED;
+use playbook::contact_rules::OnQuiet;
+use playbook::journeys::MessageStep;
+
+/// The reason why a step produces no message.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) enum StepTextError {
+    /// The step no longer exists.
+    StepRemoved,
+    /// The text can't be rendered.
+    Unrenderable(RenderError),
+    /// The message is obsolete: this rule no longer holds.
+    Obsolete(String),
+}
+
+impl StepTextError {
+    /// The code shown in the list of unsent messages.
+    pub fn code(&self) -> InternedStr {
+        match self {
+            StepTextError::StepRemoved | StepTextError::Unrenderable(_) => NO_TEXT,
+            StepTextError::Obsolete(_) => "not_applicable",
+        }
+    }
+
+    pub fn detail(&self) -> String {
+        match self {
+            StepTextError::StepRemoved => "its step is no longer in the playbook".into(),
+            StepTextError::Unrenderable(error) => error.detail(),
+            StepTextError::Obsolete(rule) => format!("it is sent only while {rule}"),
+        }
+    }
+}
+
+impl Customer {
+    /// Queues the step's message, waits until it may, or records why it is withheld.
+    pub(super) fn enter_message_step(
+        &mut self,
+        instance: &mut JourneyInstance,
+        step: &MessageStep,
+        turn: Turn<'_>,
+        outcome: &mut Outcome,
+    ) -> NextStep {
+        if let Some(earlier) = self.queued_message(instance) {
+            instance.sending.blocked_until = Some(earlier.next_at);
+            return NextStep::Stay;
+        }
+        let (code, detail) = match self.queue_step_message(instance, step, turn, outcome) {
+            Ok(next) => return next,
+            Err(reason) => reason,
+        };
+        let channel = self.step_channel(step, turn);
+        let withheld = UnsentMessage::withheld(instance.origin(), &channel, code, &detail, turn.now);
+        self.record_not_sent(withheld, outcome);
+        let Some(capped_branch) = step.capped.filter(|_| matches!(code, "cap" | CONTACTS_FULL)) else {
+            return NextStep::To(step.otherwise);
+        };
+        instance.is_capped = true;
+        instance.due_at = Some(turn.now.plus_ms(capped_branch.after_ms));
+        NextStep::Stay
+    }
+
+    /// The contact id derives from the instance and its step count, so repeating a step after a crash yields the same contact.
+    fn queue_step_message(
+        &mut self,
+        instance: &mut JourneyInstance,
+        step: &MessageStep,
+        turn: Turn<'_>,
+        outcome: &mut Outcome,
+    ) -> Result<NextStep, (InternedStr, String)> {
+        let key = message_key(instance, instance.step_count);
+        if self.has_message(&key) {
+            return Ok(NextStep::To(step.then));
+        }
+        if instance.sending.deadline.is_some_and(|at| at <= turn.now) {
+            return Err((TOO_LATE, TOO_LATE_DETAIL.to_owned()));
+        }
+        let step_ref = MessageStepRef {
+            version: Name::clone(&instance.version),
+            step: Name::clone(&instance.step),
+            event: instance.event.clone(),
+            instance: ClusterVersion::V2.is_active().then(|| JourneyRef::from(&*instance)),
+        };
+        let channel = self.step_channel(step, turn);
+        let (content, treatment) = self
+            .render_step_text(&instance.journey, &step_ref, &step.purpose, &channel, turn)
+            .map_err(|error| (error.code(), error.detail()))?;
+        let message = MessageToSend {
+            key,
+            channel: step.channel.clone(),
+            purpose: Name::clone(&step.purpose),
+            content,
+            subject: Name::clone(&instance.journey),
+            origin: Some(instance.origin()),
+        };
+        let channels = self.message_channels(&message, turn);
+        let mut route = self.route_message(&message, &channels, turn);
+        if route.as_ref().is_err_and(|objection| objection.on_hit == Some(OnQuiet::SwitchChannel)) {
+            let others = self.channels_instead_of(&channel, &turn.active.playbook);
+            route = self.route_message(&message, &others, turn).or(route);
+        }
+        let route = route.map_err(|objection| (objection.code, objection.detail))?;
+        if let Some(check_at) = route.pause_check_at.filter(|_| ClusterVersion::V2.is_active()) {
+            let give_up_at = instance.since.plus_ms(SENDING_DELAY_MS_MAX);
+            if turn.now >= give_up_at {
+                return Err(("expired", "sending was paused for longer than it may wait".to_owned()));
+            }
+            instance.due_at = Some(check_at.min(give_up_at));
+            instance.sending.paused = Some(PausedMessage {
+                channel: Name::clone(&route.contact.channel),
+                purpose: message.purpose,
+            });
+            return Ok(NextStep::Stay);
+        }
+        let queued = self.queue_message(&message, Some(&step_ref), route, None, turn);
+        outcome.absorb(queued.map_err(|objection| (objection.code, objection.detail))?);
+        instance.sending.message_deadline = instance.sending.deadline;
+        if let Some(treatment) = treatment {
+            let counts = self.expose_to_arm(&treatment, &channel, 1, turn);
+            outcome.facts.extend(facts::from_assignment(counts, turn.now));
+        }
+        Ok(NextStep::To(step.then))
+    }
+
+    /// The step's channel, or the customer's first choice.
+    fn step_channel(&self, step: &MessageStep, turn: Turn<'_>) -> Name {
+        let preferred = || self.preferred_channels(&turn.active.playbook).into_iter().next();
+        step.channel.clone().or_else(preferred).unwrap_or_else(|| PREFERRED.into())
+    }
+
+    /// The journey and step that sent a message, if the instance is still running and the step is in its trail.
+    pub fn sending_step(&self, contact_id: &str) -> Option<(&Name, &Name)> {
+        self.journeys.running().find_map(|instance| {
+            let mut steps = instance.trail.iter().rev().zip((1..=instance.step_count).rev());
+            let ((step, _), _) =
+                steps.find(|(_, count)| self.message_id(&message_key(instance, *count)) == *contact_id)?;
+            Some((&instance.journey, step))
+        })
+    }
+}
+
+/// A unique key for each message of an instance.
+pub(super) fn message_key(instance: &JourneyInstance, step_count: u32) -> String {
+    let key = instance.key.as_deref().unwrap_or_default();
+    format!("{}\n{key}\n{}\n{step_count}", instance.journey, instance.entered_at.ms())
+}

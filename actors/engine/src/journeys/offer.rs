@@ -1,0 +1,229 @@
+//! Sends a journey step's offer.
+//!
+//! The step makes an ordinary outbound request, and the decision is kept only if the step's offer is its top recommendation.
+//! Otherwise nothing changes, and the offer remains a candidate for other requests. Without arbitration, the request is for that offer
+//! alone. For delivery, see [`crate::sending::send_and_retry`].
+
+use super::queued::{TOO_LATE, offer_key};
+use super::steps::DEFINITION_RETRY_MS;
+use crate::decision::reasons::main_reason::main_reason;
+use crate::decision::{Arm, DecisionEffects};
+use crate::policy::holds::{self, offer_hold_attributes};
+use crate::sending::send_and_retry::PendingRequest;
+use crate::sending::spreading::PausedWork;
+use crate::state::Customer;
+use crate::state::journey::{JourneyInstance, SENDING_DELAY_MS_MAX};
+use crate::state::sending::outbox::UnsentMessage;
+use crate::turn::outcome::{Outcome, Turn};
+use playbook::base::decision_request::{DecisionRequest, Delivery, Direction, OfferFilter};
+use playbook::base::timestamp::{DAY_MS, Timestamp};
+use playbook::base::value::Name;
+use playbook::contact_rules::OnQuiet;
+use playbook::journeys::{Action, OfferStep};
+
+/// The retry interval for an offer that did not rank first, until the step is left. A day may change the customer's data.
+const RETRY_INTERVAL_MS: i64 = DAY_MS;
+/// Maximum decisions per attempt while exploration ranks another offer first. At 10 % exploration, one customer in 100 million has to wait
+/// for the next attempt.
+const EXPLORATION_ATTEMPTS_MAX: i64 = 8;
+
+impl Customer {
+    /// Sends the offer of every journey step that is due.
+    pub(super) fn send_journey_offers(&mut self, turn: Turn<'_>, outcome: &mut Outcome) {
+        for ix in 0..self.journeys.running.len() {
+            let Some(instance) = self.journeys.running.get(ix) else { return };
+            let is_due = instance.next_attempt_at.is_some_and(|at| at <= turn.now);
+            if !is_due || instance.sending.is_blocked() {
+                continue;
+            }
+            let mut instance = instance.clone();
+            let journey = turn.active.journey(&instance.journey, &instance.version).cloned();
+            let step = journey.as_ref().and_then(|journey| journey.step(&instance.step));
+            match step.map(|step| &step.action) {
+                Some(Action::Offer(_)) if self.queued_message(&instance).is_some() => continue,
+                Some(Action::Offer(step)) => self.attempt_offer(&mut instance, step, turn, outcome),
+                _ => {
+                    instance.next_attempt_at =
+                        journey.is_none().then(|| turn.now.plus_ms(DEFINITION_RETRY_MS));
+                }
+            }
+            self.journeys.running[ix] = instance;
+            outcome.changed = true;
+        }
+    }
+
+    /// Records why a step that is about to be left makes no further attempt: a rejection, or a timeout before its first one.
+    pub(super) fn record_missed_attempts(&mut self, turn: Turn<'_>, outcome: &mut Outcome) {
+        let is_due = |instance: &&JourneyInstance| instance.next_attempt_at.is_some_and(|at| at <= turn.now);
+        for instance in Vec::from_iter(self.journeys.running().filter(is_due).cloned()) {
+            let Some(journey) = turn.active.journey(&instance.journey, &instance.version).cloned() else {
+                continue;
+            };
+            let Some(Action::Offer(step)) = journey.step(&instance.step).map(|step| &step.action) else {
+                continue;
+            };
+            let times_out = instance.next_attempt_at <= Some(instance.since)
+                && instance.due_at.is_some_and(|at| at <= turn.now)
+                && self.response_deadline(&step.offer).is_none();
+            if let Some(code) = self.rejection_code(step, turn).or(times_out.then_some("timed_out")) {
+                let withheld = withheld_offer(&instance, step, code, turn.now);
+                self.revise_withheld(&instance, withheld, turn.now, outcome);
+            }
+        }
+    }
+
+    /// Tries to send the offer, and sets the step's timers by the result.
+    fn attempt_offer(
+        &mut self,
+        instance: &mut JourneyInstance,
+        step: &OfferStep,
+        turn: Turn<'_>,
+        outcome: &mut Outcome,
+    ) {
+        // The steps come from the customer's version, but the active playbook decides whether they send.
+        let active_journey = turn.active.playbook.journeys.get(&instance.journey);
+        let (next, reason_code) = if instance.sending.deadline.is_some_and(|at| at <= turn.now) {
+            (NextAttempt::Never, Some(Name::from(TOO_LATE)))
+        } else if active_journey.is_some_and(|journey| journey.is_rolled_out_to(self.id())) {
+            self.try_send_offer(step, instance, turn, outcome)
+        } else {
+            (NextAttempt::At(turn.now.plus_ms(RETRY_INTERVAL_MS)), Some("not_rolled_out".into()))
+        };
+        let withheld = reason_code.and_then(|code| withheld_offer(instance, step, &code, turn.now));
+        self.revise_withheld(instance, withheld, turn.now, outcome);
+        instance.next_attempt_at = None;
+        match next {
+            NextAttempt::Never => {}
+            NextAttempt::Sent => {
+                instance.sending.message_deadline = instance.sending.deadline;
+                if step.ignore.counts_from_sending {
+                    instance.since = turn.now;
+                    instance.due_at = Some(turn.now.plus_ms(step.ignore.after_ms));
+                }
+            }
+            NextAttempt::At(at) => {
+                // A retry after the deadline would only hide the real reason.
+                instance.next_attempt_at =
+                    Some(at).filter(|at| instance.sending.deadline.is_none_or(|deadline| *at < deadline));
+            }
+            NextAttempt::Delayed(at) => {
+                let at = instance.sending.deadline.map_or(at, |deadline| at.min(deadline));
+                instance.next_attempt_at = Some(at);
+                if step.ignore.counts_from_sending && at.since_ms(instance.since) < SENDING_DELAY_MS_MAX {
+                    instance.due_at = Some(at.plus_ms(step.ignore.after_ms));
+                }
+            }
+            NextAttempt::Capped { resume_at } => {
+                instance.due_at = Some(resume_at);
+                instance.is_capped = true;
+            }
+        }
+    }
+
+    /// Makes an outbound decision, and keeps it if it selects this offer. Otherwise also returns the reason code.
+    fn try_send_offer(
+        &mut self,
+        step: &OfferStep,
+        instance: &JourneyInstance,
+        turn: Turn<'_>,
+        outcome: &mut Outcome,
+    ) -> (NextAttempt, Option<Name>) {
+        let playbook = &turn.active.playbook;
+        let (Some(channel), Some(offer)) = (&step.send, playbook.offer(&step.offer)) else {
+            return (NextAttempt::Never, Some("offer_gone".into()));
+        };
+        let offer_filter = Some(OfferFilter::Offers(vec![Name::clone(&step.offer)]));
+        let step_request = DecisionRequest {
+            purpose: Some(Name::clone(&offer.purpose)),
+            limit: 1,
+            delivery: Delivery::OutboxNow,
+            explicit_origin: Some(Box::new(instance.origin())),
+            contact_key: Some(offer_key(self.id(), instance, instance.step_count)),
+            offer_filter: offer_filter.clone().filter(|_| !step.arbitrates),
+            ..DecisionRequest::new(Name::clone(channel), Direction::Outbound)
+        };
+        let retry_later = NextAttempt::At(turn.now.plus_ms(RETRY_INTERVAL_MS));
+        if let Some(refusal) = self.check_delivery_channel(&step_request, playbook) {
+            return (retry_later, Some(refusal.code.into()));
+        }
+        let is_first = |effects: &DecisionEffects| {
+            effects.decision.items.first().is_some_and(|first| first.offer == step.offer)
+        };
+        let mut env = self.decision_env(turn);
+        let (mut request, mut effects) = self.decide_across_channels(&step_request, turn, &mut env);
+        for attempt in 1..EXPLORATION_ATTEMPTS_MAX {
+            let was_exploring = effects.decision.arm == Arm::Test && effects.decision.lineage.is_none();
+            if is_first(&effects) || !was_exploring {
+                break;
+            }
+            // Exploration ranked another offer first by chance, so sample again.
+            env.decision_id = self.next_decision_id(turn.now.plus_ms(attempt));
+            (request, effects) = self.decide_across_channels(&step_request, turn, &mut env);
+        }
+        if is_first(&effects) {
+            let before = self.encode();
+            // If the message waits and is decided again, it must not turn into another offer.
+            let step_request = DecisionRequest { offer_filter, ..step_request };
+            let pending = PendingRequest { request: &step_request, since: turn.now, give_up_at: None };
+            let sent = self.record_decision(&pending, request, effects, env, &before, turn);
+            outcome.absorb(sent);
+            return (NextAttempt::Sent, None);
+        }
+        let hold_attributes = offer_hold_attributes(offer, &request.channel, self);
+        if let Some(hold) = turn.active.holds.find_blocking(&hold_attributes) {
+            let paused = PausedWork::for_step(self.id(), &offer.purpose, turn.now);
+            return (
+                NextAttempt::Delayed(self.next_pause_check(hold, paused, turn)),
+                Some(holds::CODE.into()),
+            );
+        }
+        if let Some(capped) = step.capped.filter(|_| self.is_capped(offer, turn)) {
+            let resume_at = turn.now.plus_ms(capped.after_ms);
+            return (NextAttempt::Capped { resume_at }, Some("cap".into()));
+        }
+        let quiet_hold = effects.quiet_hold.filter(|quiet_hold| quiet_hold.on_hit == OnQuiet::Defer);
+        // Decide for this offer alone, because the decision's reasons cover all offers.
+        let isolated = if step.arbitrates {
+            let request = DecisionRequest { offer_filter, ..step_request };
+            self.decide_across_channels(&request, turn, &mut env).1.decision
+        } else {
+            effects.decision
+        };
+        let code = if isolated.items.is_empty() {
+            main_reason(&isolated.withheld, isolated.basis)
+        } else {
+            "outranked"
+        };
+        let next = match quiet_hold {
+            Some(hold) if hold.until < turn.now.plus_ms(hold.expire_ms) => NextAttempt::Delayed(hold.until),
+            Some(hold) => NextAttempt::At(hold.until),
+            None => retry_later,
+        };
+        (next, Some(code.into()))
+    }
+}
+
+/// The entry for an offer that a step does not send; `None` if the step only makes it a candidate.
+pub(super) fn withheld_offer(
+    instance: &JourneyInstance,
+    step: &OfferStep,
+    code: &str,
+    now: Timestamp,
+) -> Option<UnsentMessage> {
+    let detail = format!("the step has not sent offer {}", step.offer);
+    Some(UnsentMessage::withheld(instance.origin(), step.send.as_ref()?, code, &detail, now))
+}
+
+/// When the step next tries to send its offer.
+enum NextAttempt {
+    Sent,
+    Never,
+    /// The offer is withheld, which may have changed by then.
+    At(Timestamp),
+    /// The offer only waits, as for quiet hours or a sending pause.
+    Delayed(Timestamp),
+    /// Caps are exhausted, so the journey takes its `capped` branch.
+    Capped {
+        resume_at: Timestamp,
+    },
+}

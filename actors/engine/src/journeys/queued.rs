@@ -1,0 +1,222 @@
+//! Synchronises an instance with its queued messages: it waits for them, and cancels those that are obsolete.
+//!
+//! The outbox is inspected at the end of a turn, so it does not matter how a message left it, or how often it was rerouted.
+
+use super::message::message_key;
+use super::steps::NextStep;
+use crate::state::Customer;
+use crate::state::journey::JourneyInstance;
+use crate::state::orders::order::JourneyRef;
+use crate::state::sending::outbox::drafts::MessageStepRef;
+use crate::state::sending::outbox::{DeferredRequest, DeliveryState, WaitingMessage};
+use crate::turn::outcome::{Outcome, Turn};
+use playbook::Journey;
+use playbook::base::origin::Origin;
+use playbook::base::timestamp::Timestamp;
+use playbook::base::value::Name;
+use playbook::base::version::ClusterVersion;
+use playbook::journeys::{Action, WaitCondition};
+
+/// The code of a message that has missed the date of `wait.before`.
+pub(super) const TOO_LATE: &str = "too_late";
+pub(super) const TOO_LATE_DETAIL: &str = "the date that it was to precede has passed";
+/// Bounds the messages of one instance that fail, one after another, in a turn. The rest follow at the next timer.
+const ROUNDS_MAX: usize = 64;
+/// How far back to look for the step that queued a message: the length of the longest journey.
+const STEPS_BACK_MAX: usize = 64;
+
+/// The fields of a queued or deferred message that identify the instance that sends it.
+pub(super) struct Sender<'a> {
+    pub journey: &'a Name,
+    /// Set for a message step, from release 0.3.
+    instance: Option<&'a JourneyRef>,
+    /// Set for an offer step, from release 0.3.
+    offer_key: Option<u64>,
+    contact_id: Option<&'a str>,
+}
+
+/// The state of an instance's unsent message.
+#[derive(Clone, Copy)]
+pub(super) struct QueuedMessage {
+    pub next_at: Timestamp,
+    /// False while its first attempt is in flight.
+    is_delayed: bool,
+}
+
+impl Customer {
+    /// Dispatches the due messages, and blocks or resumes the instances that send them.
+    pub(crate) fn send_and_resume_journeys(&mut self, turn: Turn<'_>, outcome: &mut Outcome) {
+        self.cancel_late_messages(turn, outcome);
+        for _ in 0..ROUNDS_MAX {
+            self.send_due_messages(turn, outcome);
+            let was_blocked = self.journeys.running().any(|instance| instance.sending.is_blocked());
+            if !was_blocked && self.journeys.running().all(|instance| self.queued_message(instance).is_none())
+            {
+                return;
+            }
+            let fact_count = outcome.facts.len();
+            self.advance_each_instance(turn, outcome, |customer, instance, journey, action| {
+                customer.follow_queued_message(instance, journey, action, turn)
+            });
+            self.advance_journeys(turn, outcome);
+            if was_blocked {
+                self.send_journey_offers(turn, outcome);
+            }
+            if outcome.facts.len() == fact_count {
+                return;
+            }
+            self.process_due_orders(turn, outcome);
+        }
+    }
+
+    /// `None` if the instance need not wait for a message. An attempt whose result was lost counts as sent.
+    pub(super) fn queued_message(&self, instance: &JourneyInstance) -> Option<QueuedMessage> {
+        if !ClusterVersion::V2.is_active() {
+            return None;
+        }
+        let is_own = |sender: Sender<'_>| self.is_sent_by(&sender, instance);
+        let waiting = self
+            .outbox
+            .waiting()
+            .filter(|message| message.state != DeliveryState::Doubtful || message.last_error.is_some())
+            .filter(|message| self.waiting_sender(message).is_some_and(is_own))
+            .map(|message| QueuedMessage {
+                next_at: message.next_at,
+                is_delayed: message.attempts == 0 || message.last_error.is_some(),
+            });
+        let deferred = self
+            .outbox
+            .deferred()
+            .filter(|deferred| deferred_sender(deferred).is_some_and(is_own))
+            .map(|deferred| QueuedMessage { next_at: deferred.next_at, is_delayed: true });
+        waiting.chain(deferred).min_by_key(|queued| queued.next_at)
+    }
+
+    /// Abandons the selected messages of journeys, and returns their number.
+    pub(super) fn cancel_journey_messages(
+        &mut self,
+        is_selected: &dyn Fn(&Customer, &Sender<'_>) -> bool,
+        code: &str,
+        detail: &str,
+        turn: Turn<'_>,
+        outcome: &mut Outcome,
+    ) -> usize {
+        let customer = &*self;
+        let is_match = |sender: Sender<'_>| is_selected(customer, &sender);
+        let waiting = customer
+            .outbox
+            .waiting()
+            .filter(|message| customer.waiting_sender(message).is_some_and(is_match));
+        let contact_ids = Vec::from_iter(waiting.map(|message| message.contact_id.clone()));
+        let deferred =
+            customer.outbox.deferred().filter(|deferred| deferred_sender(deferred).is_some_and(is_match));
+        let requests = Vec::from_iter(deferred.cloned());
+        for contact_id in &contact_ids {
+            self.end_message(contact_id, code, detail.to_owned(), turn, outcome);
+        }
+        if !requests.is_empty() {
+            for deferred in self.outbox.take_requests(|deferred| requests.contains(deferred)) {
+                self.abandon_request(&deferred.request, code, detail, turn, outcome);
+            }
+        }
+        contact_ids.len() + requests.len()
+    }
+
+    pub(super) fn is_sent_by(&self, sender: &Sender<'_>, instance: &JourneyInstance) -> bool {
+        if *sender.journey != instance.journey {
+            return false;
+        }
+        let mut step_counts = (1..=instance.step_count).rev().take(STEPS_BACK_MAX);
+        let has_id =
+            |count: u32| sender.contact_id == Some(self.message_id(&message_key(instance, count)).as_str());
+        match (sender.instance, sender.offer_key) {
+            (Some(journey_ref), _) => *journey_ref == JourneyRef::from(instance),
+            (None, Some(key)) => {
+                step_counts.any(|count| self.ids().any(|id| offer_key(id.as_str(), instance, count) == key))
+            }
+            (None, None) => instance.key.is_none() || step_counts.any(has_id),
+        }
+    }
+
+    /// Cancels the messages that have missed the date of `wait.before`.
+    pub(super) fn cancel_late_messages(&mut self, turn: Turn<'_>, outcome: &mut Outcome) {
+        let is_late =
+            |instance: &&JourneyInstance| instance.sending.message_deadline.is_some_and(|at| at <= turn.now);
+        for instance in Vec::from_iter(self.journeys.running().filter(is_late).cloned()) {
+            let is_own = |customer: &Customer, sender: &Sender<'_>| customer.is_sent_by(sender, &instance);
+            self.cancel_journey_messages(&is_own, TOO_LATE, TOO_LATE_DETAIL, turn, outcome);
+        }
+    }
+
+    /// Blocks a sending step while an earlier message is unsent. Suspends a timer while that message is delayed, and then restarts it.
+    fn follow_queued_message(
+        &self,
+        instance: &mut JourneyInstance,
+        journey: &Journey,
+        action: &Action,
+        turn: Turn<'_>,
+    ) -> NextStep {
+        let was_blocked = instance.sending.is_blocked();
+        let wants_to_send = instance.next_attempt_at.is_some();
+        let may_block = match action {
+            Action::Message(_) => was_blocked,
+            Action::Offer(step) => wants_to_send || step.ignore.counts_from_sending && !instance.is_capped,
+            Action::Wait(wait) => {
+                wait.timeout_ms.is_some() || matches!(wait.condition, WaitCondition::Duration { .. })
+            }
+            _ => false,
+        };
+        let blocks =
+            |queued: &QueuedMessage| may_block && (was_blocked || wants_to_send || queued.is_delayed);
+        instance.sending.blocked_until =
+            self.queued_message(instance).filter(blocks).map(|queued| queued.next_at);
+        if instance.sending.is_blocked() == was_blocked {
+            return NextStep::Stay;
+        }
+        match action {
+            Action::Message(_) => NextStep::Run,
+            Action::Wait(wait) => {
+                instance.since = turn.now;
+                self.evaluate_wait(instance, journey, wait, turn)
+            }
+            Action::Offer(step) if step.ignore.counts_from_sending => {
+                instance.due_at = was_blocked.then(|| turn.now.plus_ms(step.ignore.after_ms));
+                if !wants_to_send {
+                    instance.since = turn.now;
+                }
+                NextStep::Stay
+            }
+            _ => NextStep::Stay,
+        }
+    }
+
+    fn waiting_sender<'a>(&'a self, message: &'a WaitingMessage) -> Option<Sender<'a>> {
+        let contact = self.contacts.get(&message.contact_id).filter(|contact| contact.sent_at.is_none())?;
+        let step = self.outbox.draft(&message.contact_id).and_then(|draft| draft.step.as_ref());
+        let offer_key = message.request.as_ref().and_then(|request| request.contact_key);
+        let sender = Sender::new(contact.origin.as_ref()?, step, offer_key)?;
+        Some(Sender { contact_id: Some(message.contact_id.as_str()), ..sender })
+    }
+}
+
+impl<'a> Sender<'a> {
+    fn new(origin: &'a Origin, step: Option<&'a MessageStepRef>, offer_key: Option<u64>) -> Option<Self> {
+        let (journey, _) = origin.step()?;
+        Some(Sender {
+            journey,
+            instance: step.and_then(|step| step.instance.as_ref()),
+            offer_key,
+            contact_id: None,
+        })
+    }
+}
+
+/// The contact key of an offer step's request, which stays with it when it is deferred or rerouted.
+pub(super) fn offer_key(customer_id: &str, instance: &JourneyInstance, step_count: u32) -> u64 {
+    xxhash_rust::xxh3::xxh3_64(format!("{customer_id}\n{}", message_key(instance, step_count)).as_bytes())
+}
+
+fn deferred_sender(deferred: &DeferredRequest) -> Option<Sender<'_>> {
+    let step = deferred.message.as_ref().and_then(|message| message.step.as_ref());
+    Sender::new(deferred.request.explicit_origin.as_deref()?, step, deferred.request.contact_key)
+}

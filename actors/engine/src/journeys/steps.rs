@@ -1,0 +1,628 @@
+//! Executes journey steps.
+//!
+//! A journey advances until a step waits for a time, an event, a condition or a response. The compiler guarantees that it reaches
+//! such a step.
+
+use super::entry::CurrentEvent;
+use super::offer::withheld_offer;
+use crate::decision::DecisionEnv;
+use crate::decision::reasons::reason::ExclusionReason;
+use crate::decision::stages::offer_checks::DecisionContext;
+use crate::policy::holdout::MarketingAction;
+use crate::policy::protection::is_service;
+use crate::profile::event::AppliedEvent;
+use crate::state::Customer;
+use crate::state::facts::{self, JourneyEvent};
+use crate::state::journey::JourneyInstance;
+use crate::state::profile::tags::TagWrite;
+use crate::state::sending::outbox::OpenResponseWindow;
+use crate::turn::outcome::{Outcome, Turn};
+use playbook::base::decision_request::{DecisionRequest, Direction};
+use playbook::base::response::ResponseKind;
+use playbook::base::timestamp::{HOUR_MS, MINUTE_MS, Timestamp};
+use playbook::base::value::{Name, Value};
+use playbook::journeys::{Action, OfferStep, StepTarget};
+use playbook::offer::Offer;
+use playbook::rules::PastResponse;
+use playbook::{Journey, Playbook, Rule, RuleInputs, Scalar, TagNumber, TagValue};
+use std::sync::Arc;
+
+/// The limit per journey; remaining steps run a minute later. A safeguard only, since the compiler detects cycles.
+const STEPS_PER_TURN_MAX: usize = 128;
+/// The timer interval of an instance whose version is not available.
+pub(super) const DEFINITION_RETRY_MS: i64 = HOUR_MS;
+/// The source recorded for tags that steps set.
+const SOURCE: &str = "journey";
+
+/// The inputs of a journey's rules.
+pub(crate) struct JourneyInputs<'a> {
+    customer: &'a Customer,
+    playbook: &'a Playbook,
+    event: Option<&'a CurrentEvent<'a>>,
+    /// The fields that an instance saved from its events. They are read when there is no current event.
+    saved_fields: &'a [(Name, Value)],
+    now: Timestamp,
+    pub(crate) may_read_tags: bool,
+}
+
+impl<'a> JourneyInputs<'a> {
+    /// Without consent to profiling, all tags read as missing, except in service journeys.
+    pub fn new(
+        customer: &'a Customer,
+        journey: &Journey,
+        event: Option<&'a CurrentEvent<'a>>,
+        turn: Turn<'a>,
+    ) -> Self {
+        JourneyInputs::for_purpose(&journey.purpose, customer, event, turn)
+    }
+
+    /// Uses the given purpose instead of the journey's.
+    pub fn for_purpose(
+        purpose: &str,
+        customer: &'a Customer,
+        event: Option<&'a CurrentEvent<'a>>,
+        turn: Turn<'a>,
+    ) -> Self {
+        let may_read_tags = is_service(purpose)
+            || customer.consents.permits_profiling("any", &turn.active.playbook.default_bases, turn.now);
+        JourneyInputs {
+            customer,
+            playbook: &turn.active.playbook,
+            event,
+            saved_fields: &[],
+            now: turn.now,
+            may_read_tags,
+        }
+    }
+}
+
+impl RuleInputs for JourneyInputs<'_> {
+    fn tag(&self, tag: TagNumber) -> Option<&TagValue> {
+        // The instance's version may be older than a change of the tag's type.
+        let tag = self.playbook.current_number(tag);
+        if self.may_read_tags { self.customer.fresh_tag(tag, self.playbook, self.now) } else { None }
+    }
+
+    fn data(&self, path: &str) -> Option<Scalar<'_>> {
+        Scalar::from_value(match self.event {
+            Some(event) => event.data.at(path)?,
+            None => &self.saved_fields.iter().find(|(name, _)| **name == *path)?.1,
+        })
+    }
+
+    fn event_time(&self) -> Option<Timestamp> {
+        self.event.map(|event| event.at)
+    }
+
+    fn owns(&self, product: &str) -> bool {
+        self.customer.owns(product)
+    }
+
+    fn responded(&self, past: &PastResponse) -> Option<bool> {
+        self.may_read_tags.then(|| self.customer.refusals.has_response(past, self.now))
+    }
+
+    fn zone(&self) -> Option<jiff::tz::TimeZone> {
+        Some(self.customer.zone(self.playbook, self.now))
+    }
+
+    fn now(&self) -> Timestamp {
+        self.now
+    }
+}
+
+/// The transition that a step selects.
+pub(super) enum NextStep {
+    /// Remain at the current step.
+    Stay,
+    /// Run the current step, which was postponed.
+    Run,
+    To(StepTarget),
+    /// End the journey with this reason.
+    End(Name),
+}
+
+impl Customer {
+    /// Starts an instance at the first step.
+    pub(super) fn start_journey(
+        &mut self,
+        mut instance: JourneyInstance,
+        journey: &Arc<Journey>,
+        turn: Turn<'_>,
+        outcome: &mut Outcome,
+    ) {
+        outcome.changed = true;
+        instance.step_count = 0;
+        if journey.entry.restarts {
+            self.replace_instance(&mut instance, turn, outcome);
+        }
+        self.run_steps(instance, journey, NextStep::To(Some(0)), turn, outcome);
+    }
+
+    /// Advances the journeys that await a response to this offer.
+    pub(crate) fn advance_journeys_on_response(
+        &mut self,
+        offer: &str,
+        kind: ResponseKind,
+        turn: Turn<'_>,
+        outcome: &mut Outcome,
+    ) {
+        // A receipt must not advance journeys: a step that cancels a message causes one.
+        let is_response =
+            matches!(kind, ResponseKind::Accepted | ResponseKind::Rejected | ResponseKind::Ignored);
+        if !is_response || !self.journeys.offers(offer) {
+            return;
+        }
+        self.advance_each_instance(turn, outcome, |_, instance, _, action| match action {
+            Action::Offer(step) if *step.offer == *offer => match kind {
+                ResponseKind::Accepted => NextStep::To(step.accept),
+                ResponseKind::Rejected => NextStep::To(step.reject),
+                ResponseKind::Ignored => on_ignored(instance, step),
+                _ => NextStep::Stay,
+            },
+            _ => NextStep::Stay,
+        });
+        self.advance_journeys(turn, outcome);
+    }
+
+    /// Advances every instance whose timer is due or overdue.
+    pub(crate) fn advance_due_journeys(&mut self, turn: Turn<'_>, outcome: &mut Outcome) {
+        // The timer may be that of a queued message, which time alone has made obsolete.
+        self.apply_exit_conditions(None, turn, outcome);
+        self.cancel_late_messages(turn, outcome);
+        if self.journeys.next_at().is_none_or(|at| at > turn.now) {
+            return;
+        }
+        self.record_missed_attempts(turn, outcome);
+        self.advance_each_instance(turn, outcome, |customer, instance, journey, action| {
+            if let Action::Offer(step) = action
+                && instance.next_attempt_at.is_some_and(|at| at <= turn.now)
+                && customer.rejection_code(step, turn).is_some()
+            {
+                return NextStep::To(step.reject);
+            }
+            if instance.due_at.is_none_or(|at| at > turn.now) {
+                return NextStep::Stay;
+            }
+            match action {
+                Action::Wait(wait) => customer.evaluate_wait(instance, journey, wait, turn),
+                Action::Offer(step) => {
+                    if let Some(capped_branch) = step.capped.filter(|_| instance.is_capped) {
+                        return NextStep::To(capped_branch.then);
+                    }
+                    if let Some(until) = customer.response_deadline(&step.offer) {
+                        instance.due_at = Some(until);
+                        return NextStep::Stay;
+                    }
+                    on_ignored(instance, step)
+                }
+                Action::Order(step) => customer.evaluate_order(instance, step, turn),
+                Action::Message(step) if instance.is_capped => {
+                    NextStep::To(step.capped.map_or(step.otherwise, |capped_branch| capped_branch.then))
+                }
+                // A sending pause, or the limit of steps per turn, postponed the step.
+                Action::Branch(_)
+                | Action::Message(_)
+                | Action::SetTag { .. }
+                | Action::Goal { .. }
+                | Action::Exit { .. } => NextStep::Run,
+            }
+        });
+        self.advance_journeys(turn, outcome);
+        self.send_journey_offers(turn, outcome);
+    }
+
+    /// Computes and takes the next step of each running journey. Migrations apply first; an instance whose version is not loaded stays.
+    pub(super) fn advance_each_instance(
+        &mut self,
+        turn: Turn<'_>,
+        outcome: &mut Outcome,
+        next: impl Fn(&Customer, &mut JourneyInstance, &Journey, &Action) -> NextStep,
+    ) {
+        let mut ix = 0;
+        let mut remaining = self.journeys.running.len();
+        while remaining > 0 {
+            remaining -= 1;
+            let Some(mut instance) = self.journeys.running.get(ix).cloned() else { return };
+            if let Some(reason) = instance.sending.end_reason.clone() {
+                let blocked_until = self.queued_message(&instance).map(|queued| queued.next_at);
+                if blocked_until.is_none() {
+                    self.remove_instance(ix, outcome);
+                    self.end_journey(instance, reason, turn, outcome);
+                    continue;
+                }
+                if blocked_until != instance.sending.blocked_until {
+                    self.journeys.running[ix].sending.blocked_until = blocked_until;
+                    outcome.changed = true;
+                }
+                ix += 1;
+                continue;
+            }
+            if let Some((newer, target)) = migration_target(&instance, turn) {
+                self.switch_journey_version(ix, &newer, target, turn, outcome);
+                continue;
+            }
+            let Some(journey) = turn.active.journey(&instance.journey, &instance.version).cloned() else {
+                if instance.sending.blocked_until.is_some_and(|at| at <= turn.now) {
+                    self.journeys.running[ix].sending.blocked_until =
+                        Some(turn.now.plus_ms(DEFINITION_RETRY_MS));
+                    outcome.changed = true;
+                }
+                if instance.due_at.is_some_and(|at| at <= turn.now) {
+                    self.journeys.running[ix].due_at = Some(turn.now.plus_ms(DEFINITION_RETRY_MS));
+                    outcome.changed = true;
+                }
+                ix += 1;
+                continue;
+            };
+            let step = journey.step(&instance.step);
+            let next_step = step.map_or(NextStep::End("definition_gone".into()), |step| {
+                next(self, &mut instance, &journey, &step.action)
+            });
+            match next_step {
+                NextStep::Stay => {
+                    if self.journeys.running.get(ix) != Some(&instance) {
+                        self.journeys.running[ix] = instance;
+                        outcome.changed = true;
+                    }
+                    ix += 1;
+                }
+                next_step => {
+                    if step.is_some_and(|step| matches!(step.action, Action::Offer(_))) {
+                        instance.sending.deadline = None;
+                    }
+                    self.remove_instance(ix, outcome);
+                    self.run_steps(instance, &journey, next_step, turn, outcome);
+                }
+            }
+        }
+    }
+
+    /// Migrates to a step of another version, or to the end. An equivalent wait keeps its start time, and the same offer is not
+    /// sent twice.
+    pub(super) fn switch_journey_version(
+        &mut self,
+        ix: usize,
+        newer: &Arc<Journey>,
+        target: StepTarget,
+        turn: Turn<'_>,
+        outcome: &mut Outcome,
+    ) {
+        let Some(mut instance) = self.journeys.running.get(ix).cloned() else { return };
+        self.remove_instance(ix, outcome);
+        let Some(step) = target.and_then(|ix| newer.steps.get(ix)) else {
+            return self.end_journey(instance, "migrated".into(), turn, outcome);
+        };
+        let former = turn.active.journey(&instance.journey, &instance.version);
+        let former = former.and_then(|journey| journey.step(&instance.step)).map(|step| &step.action);
+        let former = former.filter(|former| is_same_wait(former, &step.action));
+        // A timer that is stopped for a queued message has not started yet.
+        let since = if instance.sending.is_blocked() && instance.due_at.is_none() {
+            turn.now
+        } else {
+            instance.since
+        };
+        let next_attempt_at = instance.next_attempt_at;
+        instance.version = Name::clone(&newer.version);
+        let event = if instance.step == step.id { JourneyEvent::Migrated } else { JourneyEvent::Step };
+        instance.move_to_step(&step.id, turn.now);
+        outcome.emit(facts::from_journey(&instance, event, turn.now));
+        if former.is_some() {
+            instance.since = since;
+        }
+        let next = self.enter_step(&mut instance, newer, &step.action, turn, outcome);
+        let was_sent = matches!(former, Some(Action::Offer(former)) if former.send.is_some());
+        if was_sent && instance.next_attempt_at.is_some() {
+            instance.next_attempt_at = next_attempt_at;
+        }
+        self.run_steps(instance, newer, next, turn, outcome);
+    }
+
+    /// Ends an instance after its last step. If its queued message may yet have to be cancelled, it runs until that has left.
+    fn finish_journey(
+        &mut self,
+        mut instance: JourneyInstance,
+        journey: &Journey,
+        reason: Name,
+        turn: Turn<'_>,
+        outcome: &mut Outcome,
+    ) {
+        let may_cancel = !journey.exits.is_empty()
+            || journey.entry.restarts
+            || instance.sending.message_deadline.is_some();
+        let Some(queued) = may_cancel.then(|| self.queued_message(&instance)).flatten() else {
+            return self.end_journey(instance, reason, turn, outcome);
+        };
+        instance.clear_step_state();
+        instance.sending.blocked_until = Some(queued.next_at);
+        instance.sending.end_reason = Some(reason);
+        self.journeys.running.push(instance);
+    }
+
+    pub(super) fn end_journey(
+        &mut self,
+        instance: JourneyInstance,
+        reason: Name,
+        turn: Turn<'_>,
+        outcome: &mut Outcome,
+    ) {
+        outcome.emit(facts::from_journey(&instance, JourneyEvent::End(&reason), turn.now));
+        self.journeys.end(instance, reason, turn.now);
+    }
+
+    pub(super) fn remove_instance(&mut self, ix: usize, outcome: &mut Outcome) -> JourneyInstance {
+        let instance = self.journeys.running.remove(ix);
+        outcome.changed = true;
+        if instance.offer.is_some() {
+            // Another offer may be the top recommendation now.
+            self.invalidate_recommendations();
+        }
+        instance
+    }
+
+    /// Runs steps until one waits or the journey ends.
+    fn run_steps(
+        &mut self,
+        mut instance: JourneyInstance,
+        journey: &Arc<Journey>,
+        mut next: NextStep,
+        turn: Turn<'_>,
+        outcome: &mut Outcome,
+    ) {
+        instance.record_trigger(journey, outcome.trigger, turn);
+        for count in 0..2 * STEPS_PER_TURN_MAX {
+            if let Some(exit) = self.find_exit(journey, None, turn) {
+                return self.take_exit(instance, exit, turn, outcome);
+            }
+            let target = match next {
+                NextStep::Stay => return self.journeys.running.push(instance),
+                NextStep::End(reason) => {
+                    return self.finish_journey(instance, journey, reason, turn, outcome);
+                }
+                NextStep::To(target) => target,
+                NextStep::Run => {
+                    instance.clear_step_state();
+                    next = match journey.step(&instance.step) {
+                        Some(step) => self.enter_step(&mut instance, journey, &step.action, turn, outcome),
+                        None => NextStep::End("definition_gone".into()),
+                    };
+                    continue;
+                }
+            };
+            let Some(step) = target.and_then(|ix| journey.steps.get(ix)) else {
+                return self.finish_journey(instance, journey, "end".into(), turn, outcome);
+            };
+            instance.move_to_step(&step.id, turn.now);
+            let counts = self.record_step_exposures(&instance, journey, &step.action, turn);
+            outcome.emit(facts::from_journey(&instance, JourneyEvent::Step, turn.now).with_counts(counts));
+            // For the other steps, a due timer means a timeout.
+            let can_postpone = !matches!(step.action, Action::Wait(_) | Action::Offer(_) | Action::Order(_));
+            if count >= STEPS_PER_TURN_MAX && can_postpone {
+                instance.due_at = Some(turn.now.plus_ms(MINUTE_MS));
+                return self.journeys.running.push(instance);
+            }
+            next = self.enter_step(&mut instance, journey, &step.action, turn, outcome);
+        }
+        self.end_journey(instance, "endless_loop".into(), turn, outcome);
+    }
+
+    /// Runs a step's action on entry.
+    fn enter_step(
+        &mut self,
+        instance: &mut JourneyInstance,
+        journey: &Journey,
+        action: &Action,
+        turn: Turn<'_>,
+        outcome: &mut Outcome,
+    ) -> NextStep {
+        if matches!(action, Action::Wait(_) | Action::Order(_)) {
+            instance.sending.deadline = None;
+        }
+        match action {
+            Action::Wait(wait) => {
+                if instance.sending.satisfied_wait.take().is_some_and(|step| step == instance.step) {
+                    return NextStep::To(wait.then);
+                }
+                self.evaluate_wait(instance, journey, wait, turn)
+            }
+            Action::Branch(branches) => {
+                let inputs = JourneyInputs {
+                    saved_fields: &instance.event,
+                    ..JourneyInputs::new(self, journey, None, turn)
+                };
+                let holds = |when: &Rule| when.holds(&inputs) == Some(true);
+                let taken = branches.iter().find(|(when, _)| when.as_ref().is_none_or(holds));
+                NextStep::To(taken.and_then(|(_, then)| *then))
+            }
+            Action::Offer(step) => self.enter_offer_step(instance, step, turn, outcome),
+            Action::Message(step) => self.enter_message_step(instance, step, turn, outcome),
+            Action::Order(step) => self.enter_order_step(instance, journey, step, turn, outcome),
+            Action::SetTag { tags, then } => {
+                for (number, value) in tags {
+                    self.set_tag_from_step(*number, value.as_ref(), turn);
+                }
+                NextStep::To(*then)
+            }
+            Action::Goal { name, then } => {
+                self.record_goal(instance, name, turn, outcome);
+                NextStep::To(*then)
+            }
+            Action::Exit { reason } => NextStep::End(Name::clone(reason)),
+        }
+    }
+
+    pub(super) fn record_goal(
+        &mut self,
+        instance: &mut JourneyInstance,
+        goal: &Name,
+        turn: Turn<'_>,
+        outcome: &mut Outcome,
+    ) {
+        if !instance.goals.contains(goal) {
+            instance.goals.push(Name::clone(goal));
+            let counts = self.attribute_goal(&instance.journey, goal);
+            outcome
+                .emit(facts::from_journey(instance, JourneyEvent::Goal(goal), turn.now).with_counts(counts));
+        }
+    }
+
+    /// The end of a sent offer's response window, if it has one. The journey is notified of a missing response only then.
+    pub(super) fn response_deadline(&self, offer: &str) -> Option<Timestamp> {
+        let is_for_offer = |window: &&OpenResponseWindow| {
+            self.contacts.get(&window.contact_id).is_some_and(|contact| *contact.offer == *offer)
+        };
+        self.outbox.open_windows().iter().filter(is_for_offer).map(|window| window.until).next()
+    }
+
+    /// Makes the offer a candidate. If a rejection suppresses it, takes the rejection branch instead.
+    fn enter_offer_step(
+        &mut self,
+        instance: &mut JourneyInstance,
+        step: &OfferStep,
+        turn: Turn<'_>,
+        outcome: &mut Outcome,
+    ) -> NextStep {
+        let playbook = &turn.active.playbook;
+        let mut withhold = |customer: &mut Customer, instance: &JourneyInstance, code: &str| {
+            if let Some(withheld) = withheld_offer(instance, step, code, turn.now) {
+                customer.record_not_sent(withheld, outcome);
+            }
+        };
+        let Some(offer) = playbook.offer(&step.offer) else {
+            withhold(self, instance, "offer_gone");
+            return NextStep::End("offer_gone".into());
+        };
+        if let Some(code) = self.rejection_code(step, turn) {
+            withhold(self, instance, code);
+            return NextStep::To(step.reject);
+        }
+        let mut ignored_at = instance.since.plus_ms(step.ignore.after_ms);
+        // An instance migrated from another version may already have waited longer than this step allows.
+        if ignored_at <= turn.now && instance.since < turn.now {
+            match self.response_deadline(&step.offer).filter(|until| *until > turn.now) {
+                Some(until) => ignored_at = until,
+                None => return on_ignored(instance, step),
+            }
+        }
+        instance.due_at = Some(ignored_at);
+        // A control group of the journey or its use case is held out of its offers, but may still get those elsewhere.
+        let standalone = MarketingAction::from_offer(offer, playbook, turn.now);
+        let is_held_out = |marketing: MarketingAction<'_>| marketing.applicable_holdout(self.id()).is_some();
+        if is_held_out(standalone.in_journey(&instance.journey)) && !is_held_out(standalone) {
+            withhold(self, instance, "holdout");
+            return NextStep::Stay;
+        }
+        instance.offer = Some(Name::clone(&step.offer));
+        instance.next_attempt_at = step.send.is_some().then_some(turn.now);
+        if let Some(capped_branch) = step.capped.filter(|_| self.is_capped(offer, turn)) {
+            instance.is_capped = true;
+            instance.due_at = Some(turn.now.plus_ms(capped_branch.after_ms));
+            instance.next_attempt_at = None;
+            withhold(self, instance, "cap");
+        }
+        self.invalidate_recommendations();
+        NextStep::Stay
+    }
+
+    /// The reason code if the offer is suppressed for ever or by a rejection: in the step's channel, or else in all of its own.
+    pub(super) fn rejection_code(&self, step: &OfferStep, turn: Turn<'_>) -> Option<&'static str> {
+        let playbook = &turn.active.playbook;
+        let offer = playbook.offer(&step.offer)?;
+        let mut channels = match &step.send {
+            Some(channel) => self.channels_for(&outbound_request(channel), playbook),
+            None => offer_channels(offer, playbook),
+        };
+        if channels.is_empty() {
+            channels.push(Name::default());
+        }
+        let mut code = "refused";
+        for channel in &channels {
+            let suppression = self.refusals.find_for_offer(offer, playbook, channel, turn.now)?;
+            if suppression.until.is_some() {
+                if self.refusals.cause(suppression).is_some_and(|cause| cause != ResponseKind::Rejected) {
+                    return None;
+                }
+                code = "suppressed";
+            }
+        }
+        Some(code)
+    }
+
+    /// Whether caps block the offer in every outbound channel.
+    pub(super) fn is_capped(&self, offer: &Offer, turn: Turn<'_>) -> bool {
+        let playbook = &turn.active.playbook;
+        let env = DecisionEnv { decision_id: String::new(), ..self.decision_env(turn) };
+        let is_full = |channel: &Name| {
+            let request = outbound_request(channel);
+            let cx = DecisionContext::new(self, playbook, &request, &env);
+            let exclusion = cx.find_full_cap_or_quiet_hours(offer);
+            matches!(exclusion, Some(ExclusionReason::Cap(_) | ExclusionReason::ContactsFull))
+        };
+        let allows_outbound =
+            |channel: &&Name| playbook.channels.get(*channel).is_none_or(|config| !config.inbound_only);
+        let channels = offer_channels(offer, playbook);
+        let mut outbound_channels = channels.iter().filter(allows_outbound).peekable();
+        outbound_channels.peek().is_some() && outbound_channels.all(is_full)
+    }
+
+    /// Sets or removes a tag. The tag may be the lifecycle stage itself, or trigger a stage transition.
+    fn set_tag_from_step(&mut self, number: TagNumber, value: Option<&TagValue>, turn: Turn<'_>) {
+        let playbook = &turn.active.playbook;
+        let Some(tag) = playbook.tags.get(&number).filter(|tag| self.may_use(tag, turn.now)) else { return };
+        let local_now = self.local_now(playbook, turn.now);
+        let applied_event = AppliedEvent { playbook, data: &Value::Null, at: turn.now, local_now };
+        let is_stage = playbook.life_cycle.as_ref().is_some_and(|cycle| cycle.tag == number);
+        let stage_write = value.filter(|_| is_stage).and_then(|value| self.set_stage(value, &applied_event));
+        let write = stage_write.unwrap_or_else(|| match value {
+            Some(value) => {
+                self.write_tag(tag, value.clone(), turn.now, &SOURCE.into(), &applied_event.local_now)
+            }
+            None => self.unset(tag, turn.now, &applied_event.local_now),
+        });
+        if write == TagWrite::Changed {
+            self.record_tag_change(number, playbook);
+            self.advance_lifecycle(None, &applied_event);
+        }
+    }
+}
+
+/// Counts a missing response. Takes the ignore branch up to `times_max` times, then ends the journey.
+fn on_ignored(instance: &mut JourneyInstance, step: &OfferStep) -> NextStep {
+    let count = instance.count_ignored();
+    match step.ignore.times_max {
+        Some(times_max) if count > times_max => NextStep::End("ignored".into()),
+        _ => NextStep::To(step.ignore.then),
+    }
+}
+
+/// Whether a wait carries over a migration: both steps are waits, or both await a response to the same offer.
+fn is_same_wait(former: &Action, newer: &Action) -> bool {
+    match (former, newer) {
+        (Action::Wait(_), Action::Wait(_)) => true,
+        (Action::Offer(former), Action::Offer(newer)) => former.offer == newer.offer,
+        _ => false,
+    }
+}
+
+/// The active playbook's migration target for this step of another version.
+fn migration_target(instance: &JourneyInstance, turn: Turn<'_>) -> Option<(Arc<Journey>, StepTarget)> {
+    let newer = turn.active.playbook.journeys.get(&instance.journey)?;
+    if newer.version == instance.version {
+        return None;
+    }
+    let target = newer.migrate.get(&instance.step)?;
+    Some((Arc::clone(newer), *target))
+}
+
+fn offer_channels(offer: &Offer, playbook: &Playbook) -> Vec<Name> {
+    if offer.channels.is_empty() {
+        let message_channels = playbook.channels.iter().filter(|(_, channel)| !channel.orders_only);
+        message_channels.map(|(name, _)| Name::clone(name)).collect()
+    } else {
+        offer.channels.to_vec()
+    }
+}
+
+fn outbound_request(channel: &Name) -> DecisionRequest {
+    DecisionRequest { limit: 1, ..DecisionRequest::new(Name::clone(channel), Direction::Outbound) }
+}

@@ -1,0 +1,216 @@
+//! Wait steps: for an event, a condition, a duration, or a date that may change.
+//!
+//! For other steps, see [`super::steps`].
+
+use super::entry::{CurrentEvent, instance_key};
+use super::steps::{JourneyInputs, NextStep};
+use crate::state::Customer;
+use crate::state::journey::JourneyInstance;
+use crate::turn::outcome::{Outcome, Turn};
+use playbook::base::timestamp::{DAY_MS, Timestamp};
+use playbook::journeys::{Action, Wait, WaitCondition};
+use playbook::{Derived, Journey, Name, Rule, Tag, TagNumber, TagValue};
+
+impl Customer {
+    /// Resumes the journeys that wait for this event, unless it predates the wait.
+    pub(super) fn resume_on_event(
+        &mut self,
+        event: &CurrentEvent<'_>,
+        turn: Turn<'_>,
+        outcome: &mut Outcome,
+    ) {
+        self.advance_each_instance(turn, outcome, |customer, instance, journey, action| match action {
+            Action::Wait(wait)
+                if instance.key.is_some() && matches!(wait.condition, WaitCondition::TimeInTag(_)) =>
+            {
+                // The tag holds a single date, so ignore events with another instance's key.
+                let key = instance_key(journey, &JourneyInputs::new(customer, journey, Some(event), turn));
+                if key.is_none_or(|key| key == instance.key) {
+                    customer.evaluate_wait(instance, journey, wait, turn)
+                } else {
+                    NextStep::Stay
+                }
+            }
+            Action::Wait(wait) => {
+                if customer.receive_event(event, wait, instance, journey, turn) {
+                    NextStep::To(wait.then)
+                } else {
+                    NextStep::Stay
+                }
+            }
+            // The wait after a postponed message listens already.
+            Action::Message(_) if instance.sending.is_blocked() || instance.sending.paused.is_some() => {
+                if let Some((step, wait)) = upcoming_wait(journey, &instance.step)
+                    && instance.sending.satisfied_wait.is_none()
+                    && customer.receive_event(event, wait, instance, journey, turn)
+                {
+                    instance.sending.satisfied_wait = Some(Name::clone(step));
+                }
+                NextStep::Stay
+            }
+            _ => NextStep::Stay,
+        });
+    }
+
+    /// Whether the event ends the wait. If so, saves its fields.
+    fn receive_event(
+        &self,
+        event: &CurrentEvent<'_>,
+        wait: &Wait,
+        instance: &mut JourneyInstance,
+        journey: &Journey,
+        turn: Turn<'_>,
+    ) -> bool {
+        let WaitCondition::Event { kind, when } = &wait.condition else { return false };
+        if **kind != *event.kind
+            || event.at < instance.since && journey.entry.is_historical(event.at, turn.now)
+        {
+            return false;
+        }
+        let inputs = JourneyInputs::new(self, journey, Some(event), turn);
+        let is_match = !is_for_other_instance(journey, instance, &inputs)
+            && when.as_ref().is_none_or(|when| when.holds(&inputs) == Some(true));
+        if is_match {
+            instance.save_event_fields(journey, event.data);
+            // The active version's texts may use other fields than the customer's version.
+            if let Some(active_journey) = turn.active.playbook.journeys.get(&journey.id) {
+                instance.save_event_fields(active_journey, event.data);
+            }
+        }
+        is_match
+    }
+
+    /// After a change, resumes the waits whose condition now holds, and reschedules the waits for a date.
+    pub(super) fn resume_on_change(&mut self, turn: Turn<'_>, outcome: &mut Outcome) {
+        self.advance_each_instance(turn, outcome, |customer, instance, journey, action| match action {
+            Action::Wait(wait)
+                if instance.key.is_none() && matches!(wait.condition, WaitCondition::TimeInTag(_)) =>
+            {
+                customer.evaluate_wait(instance, journey, wait, turn)
+            }
+            Action::Wait(Wait { condition: WaitCondition::Condition(rule), then, .. }) => {
+                let inputs = JourneyInputs::new(customer, journey, None, turn);
+                if rule.holds(&inputs) == Some(true) { NextStep::To(*then) } else { NextStep::Stay }
+            }
+            _ => NextStep::Stay,
+        });
+    }
+
+    /// A tag load carries no instance key, so a keyed journey follows a changed date only if the instance is unambiguous.
+    pub(crate) fn reschedule_date_waits(&mut self, turn: Turn<'_>, outcome: &mut Outcome) {
+        if self.pending_changes.is_empty() {
+            return;
+        }
+        self.advance_each_instance(turn, outcome, |customer, instance, journey, action| {
+            let siblings = customer.journeys.running().filter(|other| other.journey == instance.journey);
+            match action {
+                Action::Wait(wait)
+                    if matches!(wait.condition, WaitCondition::TimeInTag(_)) && siblings.count() == 1 =>
+                {
+                    customer.evaluate_wait(instance, journey, wait, turn)
+                }
+                _ => NextStep::Stay,
+            }
+        });
+    }
+
+    /// Evaluates a wait without an event. If it is not over, schedules its next evaluation.
+    pub(super) fn evaluate_wait(
+        &self,
+        instance: &mut JourneyInstance,
+        journey: &Journey,
+        wait: &Wait,
+        turn: Turn<'_>,
+    ) -> NextStep {
+        let started_at = (!instance.sending.is_blocked()).then_some(instance.since);
+        let timeout = started_at.zip(wait.timeout_ms).map(|(at, ms)| at.plus_ms(ms));
+        let offset_ms = wait.after_ms.unwrap_or(0) - wait.before_ms.unwrap_or(0);
+        let (ends_at, target) = match &wait.condition {
+            WaitCondition::Duration { ms } => (started_at.map(|at| at.plus_ms(*ms)), wait.then),
+            WaitCondition::Time(at) => (Some(at.plus_ms(offset_ms)), wait.then),
+            WaitCondition::TimeInTag(tag) => match self.awaited_date(*tag, offset_ms, instance, turn) {
+                Some(at) => (Some(at), wait.then),
+                None => return NextStep::To(wait.otherwise),
+            },
+            WaitCondition::TimeInEvent(field) => match instance.saved_time(field) {
+                Some(at) => (Some(at.plus_ms(offset_ms)), wait.then),
+                None => return NextStep::To(wait.otherwise),
+            },
+            WaitCondition::Event { .. } => (timeout, wait.otherwise),
+            WaitCondition::Condition(rule) => {
+                if rule.holds(&JourneyInputs::new(self, journey, None, turn)) == Some(true) {
+                    return NextStep::To(wait.then);
+                }
+                (timeout, wait.otherwise)
+            }
+        };
+        if let Some(ends_at) = ends_at.filter(|ends_at| *ends_at <= turn.now) {
+            let deadline = wait.before_ms.map(|ms| ends_at.plus_ms(ms));
+            let was_over_at_start = wait.after_ms.is_some() && ends_at < instance.since;
+            if was_over_at_start || deadline.is_some_and(|at| at <= turn.now) {
+                return NextStep::To(wait.otherwise);
+            }
+            instance.sending.deadline = deadline;
+            return NextStep::To(target);
+        }
+        instance.due_at = match &wait.condition {
+            WaitCondition::Condition(rule) => next_evaluation_at(rule, ends_at, turn),
+            _ => ends_at,
+        };
+        NextStep::Stay
+    }
+
+    /// The end of a wait for the date in a tag. The scheduled date still applies if the tag has become stale, or if a keyed
+    /// instance's date has arrived, even if the tag now holds another key's date.
+    fn awaited_date(
+        &self,
+        tag: TagNumber,
+        offset_ms: i64,
+        instance: &JourneyInstance,
+        turn: Turn<'_>,
+    ) -> Option<Timestamp> {
+        let scheduled = instance.due_at;
+        if instance.key.is_some() && scheduled.is_some_and(|at| at <= turn.now) {
+            return scheduled;
+        }
+        match self.fresh_tag(tag, &turn.active.playbook, turn.now) {
+            Some(TagValue::Time(at)) => Some(at.plus_ms(offset_ms)),
+            _ => scheduled.filter(|_| self.tags.get(tag).is_some()),
+        }
+    }
+}
+
+/// Whether an event is about another instance of a journey that has one per key. An event that yields no key is about all of them.
+pub(super) fn is_for_other_instance(
+    journey: &Journey,
+    instance: &JourneyInstance,
+    inputs: &JourneyInputs<'_>,
+) -> bool {
+    journey.entry.has_event_key() && instance_key(journey, inputs).is_some_and(|key| key != instance.key)
+}
+
+/// The wait that follows a step with only messages, tags and goals in between.
+fn upcoming_wait<'j>(journey: &'j Journey, step_id: &str) -> Option<(&'j Name, &'j Wait)> {
+    let mut step = journey.step(step_id)?;
+    for _ in 0..journey.steps.len() {
+        let next = match &step.action {
+            Action::Wait(wait) => return Some((&step.id, wait)),
+            Action::Message(message) => message.then,
+            Action::SetTag { then, .. } | Action::Goal { then, .. } => *then,
+            _ => None,
+        };
+        step = journey.steps.get(next?)?;
+    }
+    None
+}
+
+/// When a waiting step checks its rule without an event: at its timeout, and daily before that if time alone can make the
+/// rule true.
+fn next_evaluation_at(rule: &Rule, timeout: Option<Timestamp>, turn: Turn<'_>) -> Option<Timestamp> {
+    let changes_over_time =
+        |tag: &Tag| tag.age_max_ms.is_some() || !matches!(tag.derived, None | Some(Derived::Ledger));
+    let tags = &turn.active.playbook.tags;
+    let is_time_dependent =
+        rule.reads_clock() || rule.reads_tags().any(|tag| tags.get(&tag).is_some_and(changes_over_time));
+    timeout.into_iter().chain(is_time_dependent.then(|| turn.now.plus_ms(DAY_MS))).min()
+}

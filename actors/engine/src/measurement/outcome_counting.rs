@@ -1,0 +1,137 @@
+//! A turn's contribution to the outcome counts of offers and experiments.
+
+use crate::decision::experiments::open_experiment::{assign, experiment_states};
+use crate::decision::ranking::propensity::affinities;
+use crate::decision::{Basis, Decision};
+use crate::profile::context::DecisionInputs;
+use crate::state::Customer;
+use crate::state::policy::contact_history::Contact;
+use crate::turn::outcome::{Outcome, Turn};
+use learning::impressions::Impression;
+use learning::prediction_counts::LoggedPrediction;
+use learning::{OutcomeChange, Outcomes};
+use playbook::Playbook;
+use playbook::base::consent::ANY_CHANNEL;
+use playbook::base::decision_request::{DecisionRequest, Direction};
+use playbook::base::timestamp::Timestamp;
+use playbook::base::value::Name;
+use playbook::base::version::ClusterVersion;
+
+impl Customer {
+    /// Which customer data may be used in a channel, outside a decision request.
+    pub(crate) fn basis_at(&self, channel: &str, playbook: &Playbook, now: Timestamp) -> Basis {
+        if self.consents.permits_profiling(channel, &playbook.default_bases, now) {
+            Basis::Full
+        } else {
+            Basis::ContextOnly
+        }
+    }
+
+    /// Counts an inbound top recommendation as an impression. An outbound one counts when it is sent.
+    pub(crate) fn record_inbound_impression(
+        &mut self,
+        decision: &Decision,
+        model_name: Option<&Name>,
+        playbook: &Playbook,
+    ) -> Option<OutcomeChange> {
+        let first = decision.items.first().filter(|_| decision.direction == Direction::Inbound)?;
+        if !is_learning_channel(playbook, &decision.channel) {
+            return None;
+        }
+        let window_ms =
+            playbook.offer(&first.offer).and_then(|offer| offer.response_window_ms(&decision.channel));
+        let outcomes = self.impressions.record_impression(
+            &first.offer,
+            &decision.channel,
+            &decision.decision_id,
+            decision.at,
+            window_ms.filter(|_| ClusterVersion::V2.is_active()),
+        );
+        let matures_at = inbound_maturity(decision.at, window_ms);
+        let impression = Impression {
+            logit_shift: self.affinity_log_odds(&first.offer, &decision.channel, playbook, decision.at),
+            window_closes_at: no_response_at(playbook, &first.offer, &decision.channel, decision.at),
+            decided_at: Some(decision.at),
+            is_outbound: false,
+            matures_at,
+            prediction: (matures_at.is_some() && decision.lineage.is_none())
+                .then(|| LoggedPrediction::new(first.propensity, model_name.map(|name| &**name))),
+        };
+        outcome_change(&first.offer, &decision.channel, outcomes)
+            .map(|change| OutcomeChange { impression, ..change })
+    }
+
+    /// The contribution of the customer's affinities to an offer's log-odds.
+    pub(crate) fn affinity_log_odds(
+        &self,
+        offer: &Name,
+        channel: &Name,
+        playbook: &Playbook,
+        now: Timestamp,
+    ) -> f64 {
+        let Some(ix) = playbook.offer_ix(offer) else { return 0.0 };
+        let basis = self.basis_at(channel, playbook, now);
+        let request = DecisionRequest::new(&**channel, Direction::Inbound);
+        let inputs = DecisionInputs { customer: self, playbook, request: &request, basis, now, offer: None };
+        let mut log_odds = 0.0;
+        affinities(&playbook.index.affinity, ix, &inputs, |_, contribution| log_odds += contribution);
+        log_odds
+    }
+
+    /// Credits this turn's outcome counts to the customer's experiment arm.
+    pub(crate) fn record_experiment_outcomes(&mut self, turn: Turn<'_>, outcome: &Outcome) {
+        let playbook = &turn.active.playbook;
+        if outcome.count_changes.is_empty() || playbook.experiments.is_empty() {
+            return;
+        }
+        let request = DecisionRequest::new("", Direction::Inbound);
+        let basis = self.basis_at(ANY_CHANNEL, &turn.active.playbook, turn.now);
+        let inputs =
+            DecisionInputs { customer: self, playbook, request: &request, basis, now: turn.now, offer: None };
+        let units_left: Vec<_> =
+            turn.units_left.iter().cloned().chain(experiment_states(turn.active)).collect();
+        let Some(assignment) = assign(&inputs, &units_left) else { return };
+        let id = turn.active.phases.report_id(&assignment.experiment.id);
+        let arm = Name::clone(&assignment.arm.id);
+        for change in &outcome.count_changes {
+            self.experiments.record(&id, &arm, change.outcomes, turn.now);
+        }
+    }
+}
+
+/// Whether outcomes in a channel are counted. An undeclared channel is treated as a caller's error.
+pub(crate) fn is_learning_channel(playbook: &Playbook, channel: &str) -> bool {
+    playbook.learning.strength().is_some()
+        && (playbook.channels.is_empty() || playbook.channels.contains_key(channel))
+}
+
+/// When a missing response to an inbound impression starts to count; `None`: at once, as there is no response window.
+pub(crate) fn no_response_at(
+    playbook: &Playbook,
+    offer: &str,
+    channel: &str,
+    at: Timestamp,
+) -> Option<Timestamp> {
+    Some(Impression::rounded_window_end(at, playbook.offer(offer)?.response_window_ms(channel)?))
+}
+
+/// The [`Impression::matures_at`] of an inbound impression with this configured response window.
+pub(crate) fn inbound_maturity(shown_at: Timestamp, window_ms: Option<i64>) -> Option<Timestamp> {
+    let window_ms = window_ms.unwrap_or(Direction::Inbound.default_response_window_ms());
+    ClusterVersion::V2.is_active().then(|| shown_at.plus_ms(window_ms))
+}
+
+/// The [`Impression::matures_at`] of a message. Without a send time, its window may start as late as the message expires.
+pub(crate) fn outbound_maturity(contact: &Contact) -> Option<Timestamp> {
+    ClusterVersion::V2.is_active().then(|| contact.response_deadline())
+}
+
+pub(crate) fn outcome_change(offer: &Name, channel: &Name, outcomes: Outcomes) -> Option<OutcomeChange> {
+    let change = || OutcomeChange {
+        offer: Name::clone(offer),
+        channel: Name::clone(channel),
+        outcomes,
+        impression: Impression::default(),
+    };
+    (!outcomes.is_zero()).then(change)
+}

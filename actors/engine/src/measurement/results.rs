@@ -1,0 +1,402 @@
+//! Attributes responses, goals and outcomes to reports.
+//!
+//! They are credited to the customer's report groups in the turn's own facts, so any consumer computes exact sums. For exposure,
+//! see `command::assignment`.
+
+use crate::conversation::respond::Response;
+use crate::decision::Basis;
+use crate::decision::ranking::arbitration;
+use crate::measurement::assignment::offer_reports;
+use crate::measurement::attribution::acceptance_cost;
+use crate::orders::booking::ORDER_PLACED;
+use crate::policy::holdout::MarketingAction;
+use crate::profile::context::DecisionInputs;
+use crate::profile::event::{AppliedEvent, Event};
+use crate::state::fact::{Fact, FactFields};
+use crate::state::measurement::results::{LISTED, ReportKind, ReportMembership, ReportOutcome};
+use crate::state::orders::order::Order;
+use crate::state::orders::sales::Sale;
+use crate::state::policy::contact_history::{Charge, Contact, EXTERNAL, MESSAGE};
+use crate::state::{Customer, facts};
+use crate::turn::outcome::{Outcome, Turn};
+use playbook::Formula;
+use playbook::base::day::Day;
+use playbook::base::decision_request::{DecisionRequest, Direction};
+use playbook::base::origin::Origin;
+use playbook::base::response::ResponseKind;
+use playbook::base::timestamp::Timestamp;
+use playbook::base::value::Name;
+use playbook::base::word::InternedStr;
+use playbook::experiments::step_key;
+use playbook::offer::Offer;
+use playbook::phases::parse_report_id;
+
+/// Counted once for a customer who was offered something in an experiment.
+pub const OFFERED: &str = "offered";
+/// The field of a fact that lists the stages of a message (`sent`, `delivered`, `opened`) that this fact is the first to prove.
+pub const REACHED: &str = "reached";
+/// The metric for costs incurred after the outcome window. They count in a report's cost, but not in its net value.
+pub const LATE_COST: &str = "cost:late";
+
+/// Larger amounts are input errors, and would dominate the sums of squares.
+const AMOUNT_MAX: f64 = 1e9;
+
+/// The offer, contact and origin to which a response is attributed.
+#[derive(Clone, Copy)]
+struct ResponseContext<'a> {
+    /// The offer, or the journey of a message.
+    id: &'a Name,
+    offer: Option<&'a Offer>,
+    contact: Option<&'a Contact>,
+    /// `None` for a contact without an origin.
+    origin: Option<&'a Origin>,
+    /// Whether an order's booking is corrected, which concerns the reports that counted it.
+    is_order_correction: bool,
+    at: Timestamp,
+}
+
+impl<'a> ResponseContext<'a> {
+    /// The activity whose holdouts are credited. A removed offer still has costs, and its buyers' outcomes still count.
+    fn marketing_action(self, turn: Turn<'a>) -> Option<MarketingAction<'a>> {
+        let playbook = &*turn.active.playbook;
+        let from_offer = |offer| MarketingAction::from_offer(offer, playbook, turn.now);
+        let Some(contact) = self.contact else {
+            return self.offer.map(from_offer).or_else(|| {
+                let journey = playbook.journeys.get(self.origin?.step()?.0)?;
+                Some(MarketingAction::from_step(&journey.id, &journey.purpose, playbook, turn.now))
+            });
+        };
+        if *contact.kind == *EXTERNAL {
+            return None;
+        }
+        let from_purpose =
+            || MarketingAction::from_step(&contact.offer, &contact.purpose, playbook, turn.now);
+        Some(self.offer.map_or_else(from_purpose, from_offer))
+    }
+}
+
+impl Customer {
+    /// Builds the fact for a new response, with its changes to report counts. `code` is the reason if it had no effect.
+    pub(crate) fn attribute_response(
+        &mut self,
+        response: &Response,
+        (id, impression_channel): (&Name, &Name),
+        contact: Option<&Contact>,
+        code: Option<InternedStr>,
+        turn: Turn<'_>,
+    ) -> Fact {
+        let playbook = &*turn.active.playbook;
+        let at = response.at.unwrap_or(turn.now);
+        let mut fact = facts::from_response(response, id, contact, at, code);
+        let message = contact.filter(|contact| contact.direction == Direction::Outbound);
+        let stages = message.map_or_else(Vec::new, |message| stages_reached(message, response.kind));
+        let origin = match contact {
+            Some(contact) => contact.origin.clone(),
+            None => Some(self.offer_origin(id, Origin::Inbound, playbook)),
+        };
+        match contact {
+            None => {
+                fact = fact.with_channel(impression_channel);
+                fact.body = facts::with_origin(fact.body, origin.as_ref());
+            }
+            Some(_) if message.is_some() => fact.body = fact.body.with(REACHED, stages.clone()),
+            Some(_) => {}
+        }
+        let is_counted =
+            code.is_none() && matches!(response.kind, ResponseKind::Accepted | ResponseKind::Clicked);
+        let has_outcomes = !playbook.results.outcomes.is_empty();
+        if !is_counted && stages.is_empty() || !has_outcomes && self.experiments.results.is_empty() {
+            return fact;
+        }
+        let channel = contact.map_or(impression_channel, |contact| &contact.channel);
+        let is_offer = contact.is_none_or(|contact| *contact.kind != *MESSAGE);
+        let offer = playbook.offer(id).filter(|_| is_offer);
+        let credited_offer = turn.active.offer_or_removed(id).filter(|_| is_offer);
+        let context = ResponseContext {
+            id,
+            offer: credited_offer,
+            contact,
+            origin: origin.as_ref(),
+            is_order_correction: false,
+            at,
+        };
+        let mut counts = Vec::new();
+        if let Some(offer) = offer.filter(|_| is_counted && has_outcomes) {
+            let groups = self.offer_groups(offer, Some(LISTED), turn);
+            counts = self.record_exposures(&groups, channel, at, turn);
+        }
+        for stage in &stages {
+            let sent = message.filter(|_| **stage == *"sent");
+            let cost = sent.map_or(0.0, |message| Charge::from_contact(message, playbook).cost);
+            let report_outcome = ReportOutcome { worth: 0.0 - cost, ..ReportOutcome::new(stage) };
+            counts.extend(self.credit_response(context, report_outcome, turn));
+        }
+        if is_counted {
+            let accepted = offer.filter(|_| response.kind == ResponseKind::Accepted);
+            let cost = (response.kind == ResponseKind::Accepted)
+                .then(|| acceptance_cost(credited_offer, contact))
+                .flatten();
+            let worth = cost.map_or(0.0, |cost| -cost);
+            let metric = response.kind.as_str().into();
+            counts.extend(self.credit_response(
+                context,
+                ReportOutcome { worth, ..ReportOutcome::new(&metric) },
+                turn,
+            ));
+            let amount = accepted.and_then(|offer| self.offer_value(offer, channel, turn));
+            if amount.is_some() {
+                let metric = format!("kpi:{}", playbook.kpi).into();
+                counts.extend(self.credit_response(
+                    context,
+                    ReportOutcome { amount, ..ReportOutcome::new(&metric) },
+                    turn,
+                ));
+            }
+        }
+        fact.with_counts(counts)
+    }
+
+    /// Credits an order to the reports of its sale, or else to those of the journey step that placed it.
+    pub(crate) fn credit_order(
+        &mut self,
+        order: &Order,
+        sale: Option<&Sale>,
+        at: Timestamp,
+        report_outcome: ReportOutcome<'_>,
+        turn: Turn<'_>,
+    ) -> Vec<FactFields> {
+        if self.experiments.results.is_empty() {
+            return Vec::new();
+        }
+        let contact = sale.and_then(|sale| self.contacts.get(sale.contact_id.as_ref()?)).cloned();
+        let context = ResponseContext {
+            id: order.offer.as_ref().unwrap_or(&order.order),
+            offer: order.offer.as_ref().and_then(|id| turn.active.offer_or_removed(id)),
+            contact: contact.as_ref(),
+            origin: order.account.as_ref().and_then(|account| account.origin.as_ref()),
+            is_order_correction: **report_outcome.metric != *ORDER_PLACED,
+            at,
+        };
+        self.credit_response(context, report_outcome, turn)
+    }
+
+    fn credit_response(
+        &mut self,
+        context: ResponseContext<'_>,
+        report_outcome: ReportOutcome<'_>,
+        turn: Turn<'_>,
+    ) -> Vec<FactFields> {
+        let playbook = &*turn.active.playbook;
+        let marketing = context.marketing_action(turn);
+        let phases = &turn.active.phases.holdouts;
+        let holdouts: Vec<&Name> = marketing
+            .into_iter()
+            .flat_map(MarketingAction::holdouts)
+            .map(|holdout| phases.report_id(holdout))
+            .collect();
+        let journey = match (context.origin, context.offer) {
+            (Some(origin), _) => origin.step().map(|(journey, _)| Name::clone(journey)),
+            (None, Some(_)) => {
+                self.journeys.offering(context.id).map(|instance| Name::clone(&instance.journey))
+            }
+            (None, None) => marketing.map(|_| Name::clone(context.id)),
+        };
+        let use_case = journey.as_ref().and_then(|id| playbook.results.use_case_of_journey.get(id));
+        let mut reports: Vec<_> =
+            context.offer.into_iter().flat_map(|offer| offer_reports(offer, playbook)).collect();
+        reports.extend(journey.as_ref().map(|id| (ReportKind::Journey, id)));
+        reports.extend(use_case.map(|id| (ReportKind::UseCase, id)));
+        let window_ms = playbook.results.response_window_ms();
+        let presented_at = context.contact.map_or(context.at, |contact| contact.reserved_at);
+        let run = context.origin.and_then(Origin::run);
+        let step = context.origin.and_then(Origin::step).filter(|_| context.offer.is_none());
+        let subject =
+            step.map_or_else(|| Name::clone(context.id), |(journey, step)| step_key(journey, step).into());
+        let is_credited = |membership: &&mut ReportMembership| match membership.kind {
+            _ if context.is_order_correction && membership.count(ORDER_PLACED) == 0 => false,
+            // An arm is credited with everything that its customers do. Holdouts and content tests cover only certain offers.
+            ReportKind::Experiment if is_holdout_report(&membership.id, turn) => {
+                holdouts.contains(&&membership.id)
+            }
+            ReportKind::Experiment => {
+                let (experiment, _) = parse_report_id(&membership.id);
+                let content_test = playbook
+                    .experiments
+                    .iter()
+                    .find(|candidate| *candidate.id == *experiment && candidate.is_content_test());
+                membership.is_in_window(context.at, window_ms)
+                    && [presented_at, context.at].into_iter().all(|at| is_in_phase(membership, at, turn))
+                    && content_test
+                        .is_none_or(|test| test.arms.iter().any(|arm| arm.content.contains_key(&subject)))
+            }
+            ReportKind::Campaign if run.is_some_and(|run_round| run_round.run == membership.id) => false,
+            ReportKind::Campaign if membership.offer.is_some() => {
+                context.origin.is_none()
+                    && membership.offer.as_ref() == Some(context.id)
+                    && membership.is_in_window(presented_at, i64::MAX)
+            }
+            kind => reports.contains(&(kind, &membership.id)),
+        };
+        let mut counts = Vec::new();
+        let mut credit =
+            |membership: &mut ReportMembership| {
+                // Costs are set against the gains of the same window.
+                if report_outcome.worth == 0.0 || context.at.since_ms(membership.since) <= window_ms {
+                    return counts.push(membership.credit(report_outcome));
+                }
+                counts.push(membership.credit(ReportOutcome { worth: 0.0, ..report_outcome }));
+                let late = LATE_COST.into();
+                counts.push(membership.credit(ReportOutcome {
+                    amount: Some(-report_outcome.worth),
+                    ..ReportOutcome::new(&late)
+                }));
+            };
+        if let Some(membership) =
+            run.and_then(|run_round| self.experiments.results.run_membership_mut(run_round))
+        {
+            credit(membership);
+        }
+        self.experiments.results.memberships_mut().filter(is_credited).for_each(credit);
+        if !holdouts.is_empty() {
+            counts.extend(self.credit_programme(context.at, report_outcome, turn));
+        }
+        counts
+    }
+
+    /// Credits a result to the universal holdouts, in their phases at its time.
+    fn credit_programme(
+        &mut self,
+        at: Timestamp,
+        result: ReportOutcome<'_>,
+        turn: Turn<'_>,
+    ) -> Vec<FactFields> {
+        let mut counts = self.enter_holdout_phases(turn);
+        let report_ids = turn.active.phases.holdouts.programme_ids(&turn.active.playbook, at);
+        counts.extend(self.experiments.results.credit_programme(&report_ids, days(at, turn), result));
+        counts
+    }
+
+    /// An outcome event is emitted as a fact regardless of attribution.
+    pub(crate) fn attribute_event(
+        &mut self,
+        event: &Event,
+        applied_event: &AppliedEvent<'_>,
+        turn: Turn<'_>,
+        outcome: &mut Outcome,
+    ) {
+        let playbook = &*turn.active.playbook;
+        for rule in playbook.results.outcomes.iter().filter(|rule| *rule.on == *event.kind) {
+            let inputs = applied_event.rule_inputs(self);
+            if rule.when.as_ref().is_some_and(|when| when.holds(&inputs) != Some(true)) {
+                continue;
+            }
+            let value = |formula: &Option<Formula>| formula.as_ref()?.value(&inputs).filter(is_plausible);
+            let amount =
+                value(&rule.amount).map(|amount| rule.score.map_or(amount, |score| score.points(amount)));
+            let worth = value(&rule.worth);
+            let dedupe_key = format!("{}\n{}\n{}", rule.id, event.source, event.id);
+            if !self.experiments.results.record_event(xxhash_rust::xxh3::xxh3_64(dedupe_key.as_bytes())) {
+                continue;
+            }
+            let metric = format!("outcome:{}", rule.id).into();
+            let is_score = rule.score.is_some();
+            let report_outcome =
+                ReportOutcome { metric: &metric, amount, is_score, worth: worth.unwrap_or(0.0) };
+            let mut counts = self.assign_universal_holdouts(turn);
+            // A survey without an answer has no respondent.
+            if !is_score || amount.is_some() {
+                let results = &mut self.experiments.results;
+                let observing = results.memberships_mut().filter(|membership| {
+                    membership.is_in_window(applied_event.at, rule.within_ms)
+                        && is_in_phase(membership, applied_event.at, turn)
+                });
+                counts.extend(observing.map(|membership| membership.credit(report_outcome)));
+                counts.extend(self.credit_programme(applied_event.at, report_outcome, turn));
+            }
+            let mut fact = facts::from_outcome(rule, [amount, worth], event, applied_event.at);
+            if worth.is_some() && playbook.objective.window_ms().is_some() {
+                let matched_trials =
+                    self.experiments.results.open_trials.record_outcome(applied_event.at, rule.within_ms);
+                if let Some(&(_, last_at)) = matched_trials.last() {
+                    let fields = |(offer, at): &(Name, Timestamp)| {
+                        FactFields::new().with("offer", offer).with("at", *at)
+                    };
+                    let trials: Vec<FactFields> = matched_trials.iter().map(fields).collect();
+                    fact.body = fact.body.with("trial_at", last_at).with("trials", trials);
+                }
+            }
+            outcome.emit(fact.with_counts(counts));
+        }
+    }
+
+    /// Credits a reached goal to the journey's report.
+    pub(crate) fn attribute_goal(&mut self, journey: &Name, goal: &Name) -> Vec<FactFields> {
+        if self.experiments.results.is_empty() {
+            return Vec::new();
+        }
+        let metric = format!("goal:{goal}").into();
+        let memberships = self.experiments.results.memberships_mut();
+        let journey_memberships = memberships
+            .filter(|membership| membership.kind == ReportKind::Journey && membership.id == *journey);
+        journey_memberships.map(|membership| membership.credit(ReportOutcome::new(&metric))).collect()
+    }
+
+    /// An offer's value in the active KPI.
+    pub(crate) fn offer_value(&self, offer: &Offer, channel: &Name, turn: Turn<'_>) -> Option<f64> {
+        let request = DecisionRequest::new(Name::clone(channel), Direction::Inbound);
+        arbitration::value_from_inputs(&self.decision_rule_inputs(&request, turn).with_offer(offer), offer)
+            .ok()
+            .filter(is_plausible)
+    }
+
+    pub(crate) fn decision_rule_inputs<'a>(
+        &'a self,
+        request: &'a DecisionRequest,
+        turn: Turn<'a>,
+    ) -> DecisionInputs<'a> {
+        let playbook = &turn.active.playbook;
+        DecisionInputs { customer: self, playbook, request, basis: Basis::Full, now: turn.now, offer: None }
+    }
+}
+
+/// The stages that `kind`, just received, is the first to prove. Receipts may be missing, and come in any order.
+fn stages_reached(message: &Contact, kind: ResponseKind) -> Vec<Name> {
+    use ResponseKind::{Accepted, Clicked, Delivered, Ignored, Rejected, Seen, Sent};
+    /// Each kind proves its own stage and all earlier ones in this list.
+    const PROOFS: [ResponseKind; 7] = [Sent, Ignored, Delivered, Seen, Clicked, Accepted, Rejected];
+    let is_first_proof = |(_, weakest_proof): &(&str, ResponseKind)| {
+        let proofs = PROOFS.into_iter().skip_while(|proof| proof != weakest_proof);
+        proofs.filter(|proof| message.has_received(*proof)).eq([kind])
+    };
+    let stages = [("sent", Sent), ("delivered", Delivered), ("opened", Seen)];
+    stages.into_iter().filter(is_first_proof).map(|(stage, _)| stage.into()).collect()
+}
+
+/// Whether `at` lies in the membership's phase of an experiment or holdout. Always true for other reports.
+fn is_in_phase(membership: &ReportMembership, at: Timestamp, turn: Turn<'_>) -> bool {
+    let phases = &turn.active.phases;
+    if membership.kind != ReportKind::Experiment {
+        true
+    } else if is_holdout_report(&membership.id, turn) {
+        phases.holdouts.by_report_id(&membership.id).is_none_or(|phase| phase.includes(at))
+    } else {
+        phases.includes(&membership.id, at)
+    }
+}
+
+/// Whether a report of the kind `experiment` is that of a holdout. Either may reuse the id of the other once that is removed.
+pub(crate) fn is_holdout_report(report_id: &str, turn: Turn<'_>) -> bool {
+    let (id, _) = parse_report_id(report_id);
+    let phases = &turn.active.phases;
+    turn.active.playbook.holdouts.iter().any(|holdout| *holdout.id == *id)
+        || phases.holdouts.by_report_id(report_id).is_some() && phases.for_experiment(id).is_empty()
+}
+
+/// The dates of `at` and of now, in the tenant's time zone.
+fn days(at: Timestamp, turn: Turn<'_>) -> [Day; 2] {
+    [at, turn.now].map(|at| Day::from_timestamp(at, &turn.active.playbook.tenant.zone))
+}
+
+fn is_plausible(amount: &f64) -> bool {
+    amount.abs() <= AMOUNT_MAX
+}

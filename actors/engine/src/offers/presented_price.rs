@@ -1,0 +1,49 @@
+//! The price with which a decision presented an offer.
+//!
+//! A response is resolved through a contact, a top recommendation, a target or the decision log, so each of them carries the price.
+
+use crate::conversation::respond::{Response, ResponseTarget};
+use crate::decision::{Decision, DecisionEffects};
+use crate::state::Customer;
+use crate::state::offers::recommendations::PresentedPrice;
+use playbook::Playbook;
+use playbook::base::version::ClusterVersion;
+
+/// Copies a decision's prices to its contacts and its top recommendation.
+pub(crate) fn record_prices(effects: &mut DecisionEffects, playbook: &Playbook) {
+    for contact in &mut effects.contacts {
+        contact.price = price_to_store(&effects.decision, &contact.offer, playbook);
+    }
+    if let Some(recommendation) = &mut effects.top_recommendation
+        && recommendation.decision_id == effects.decision.decision_id
+    {
+        recommendation.price = price_to_store(&effects.decision, &recommendation.offer, playbook);
+    }
+}
+
+/// Only orders read a stored price, so a playbook without them stores none.
+pub(crate) fn price_to_store(
+    decision: &Decision,
+    offer: &str,
+    playbook: &Playbook,
+) -> Option<PresentedPrice> {
+    if playbook.orders.is_empty() || !ClusterVersion::V2.is_active() {
+        return None;
+    }
+    decision.items.iter().find(|item| *item.offer == *offer).map(|item| PresentedPrice { amount: item.price })
+}
+
+impl Customer {
+    /// The price in the decision that a response refers to. `None` if it was not stored.
+    pub(crate) fn presented_price(
+        &self,
+        response: &Response,
+        target: &ResponseTarget,
+    ) -> Option<PresentedPrice> {
+        if let Some(id) = &target.contact {
+            return self.contacts.get(id)?.price;
+        }
+        let shown = self.presentation(response)?.shown?;
+        shown.into_iter().find(|(offer, _)| *offer == target.subject.offer).map(|(_, price)| price)
+    }
+}

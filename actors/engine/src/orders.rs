@@ -1,0 +1,473 @@
+//! Orders: created by an acceptance or a journey step, sent to a fulfilment system, and tracked by its reports.
+//!
+//! An order is not a contact, so consent, caps and quiet hours do not apply, and a hold only if it includes orders. For how journeys use
+//! the result, see [`crate::journeys`].
+
+pub(crate) mod bounds;
+pub(crate) mod settlement;
+pub mod booking;
+pub(crate) mod billing;
+pub mod plans;
+
+use crate::journeys::steps::JourneyInputs;
+use crate::policy::blocklists::NO_ADDRESS;
+use crate::policy::holds::order_hold_attributes;
+use crate::profile::tags::check_timestamp;
+use crate::sending::at_most_once;
+use crate::sending::dispatch_report::{DispatchReport, DispatchResult, truncate_error};
+use crate::sending::send_and_retry::OutboundMessage;
+use crate::state::Customer;
+use crate::state::offers::targets::Target;
+use crate::state::orders::order::{JourneyRef, Order, OrderState};
+use crate::state::orders::sales::{AcceptedTerms, OrderBound};
+use crate::state::sending::outbox::retry_delay_ms;
+use crate::turn::Reply;
+use crate::turn::outcome::{Outcome, Turn};
+use playbook::base::customer_id::CustomerId;
+use playbook::base::limits::CONTACT_TTL_MS;
+use playbook::base::origin::Origin;
+use playbook::base::timestamp::Timestamp;
+use playbook::base::value::{Name, Value};
+use playbook::base::version::ClusterVersion;
+use playbook::offer::Offer;
+use playbook::orders::{DoneWhen, OrderTemplate};
+use playbook::rules::PastResponse;
+use playbook::{Adapter, RuleInputs, Scalar, TagNumber, TagValue};
+
+/// The purpose of an outbound message that carries an order.
+pub const ORDER: &str = "order";
+/// Maximum rounds per turn in which a failed order makes a journey place another. The rest run in the next turn.
+const ROUNDS_MAX: usize = 4;
+
+/// A fulfilment system's report of an order's result.
+#[derive(Clone, Debug, PartialEq, serde::Serialize, serde::Deserialize)]
+pub struct OrderReport {
+    /// The order's key.
+    pub order_id: String,
+    /// True if the order succeeded, false if it failed.
+    pub is_done: bool,
+    /// The system's failure message.
+    pub reason: Option<String>,
+    /// The time of the result. Defaults to the time of arrival.
+    pub at: Option<Timestamp>,
+    /// A code for the customer, such as a voucher code or an activation key.
+    #[serde(default)]
+    pub code: Option<String>,
+}
+
+/// An order, as returned to the caller who reported the acceptance.
+#[derive(Clone, Debug, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
+pub struct OrderReceipt {
+    /// The order's key.
+    pub order_id: Name,
+    /// The id of the order's template in the playbook.
+    pub order: Name,
+    pub state: OrderState,
+    /// The reason why the order failed or has not been sent yet.
+    pub reason: Option<Name>,
+    /// A code for the customer, such as a voucher code.
+    #[serde(default)]
+    pub code: Option<Name>,
+}
+
+impl From<&Order> for OrderReceipt {
+    fn from(order: &Order) -> Self {
+        OrderReceipt {
+            order_id: Name::clone(&order.key),
+            order: Name::clone(&order.order),
+            state: order.state,
+            reason: order.reason.clone(),
+            code: order.code.clone(),
+        }
+    }
+}
+
+/// The event or acceptance that leads to an order.
+#[derive(Clone, Copy, Debug)]
+pub struct Trigger {
+    /// Its own time, by which limits count.
+    pub at: Timestamp,
+    pub is_order_result: bool,
+}
+
+impl Trigger {
+    pub(crate) fn new(at: Timestamp) -> Self {
+        Trigger { at, is_order_result: false }
+    }
+}
+
+/// The acceptance or journey step that places an order.
+pub(crate) struct OrderCause<'a> {
+    /// The seed of the order's idempotency key.
+    pub key: String,
+    pub terms: Option<&'a AcceptedTerms>,
+    pub origin: Option<Origin>,
+    pub trigger: Trigger,
+    /// The journey that places the order.
+    pub journey: Option<JourneyRef>,
+    /// Data from the events that triggered the order.
+    pub event: &'a [(Name, Value)],
+    /// The target reached, if the offer was accepted through events.
+    pub target: Option<&'a Target>,
+}
+
+/// An order's template: in the playbook, or else as it was removed with its offer.
+pub(crate) fn find_template<'a>(
+    order: &Name,
+    offer: Option<&Name>,
+    turn: Turn<'a>,
+) -> Option<&'a OrderTemplate> {
+    let active = turn.active;
+    active.playbook.orders.get(order).or_else(|| active.definitions.offer(offer?)?.orders.get(order))
+}
+
+impl Customer {
+    /// Builds an order, which has already failed if it exceeds a bound. Returns `None` if its template is unknown.
+    pub(crate) fn prepare_order(&self, order: &Name, cause: OrderCause<'_>, turn: Turn<'_>) -> Option<Order> {
+        let playbook = &turn.active.playbook;
+        let offer_id = cause.terms.map(|terms| &terms.offer);
+        let template = find_template(order, offer_id, turn)?;
+        let customer_inputs = JourneyInputs::for_purpose("service", self, None, turn);
+        let offer = offer_id.and_then(|id| turn.active.offer_or_removed(id));
+        let inputs = OrderInputs { customer_inputs, cause: &cause, offer };
+        let cost = template.cost.as_ref().and_then(|formula| formula.value(&inputs));
+        let account = self.open_account(order, template, cost, &cause, turn);
+        let exceeded = account.exceeded;
+        let field = |(field, formula): &(Name, _)| {
+            let formula: &playbook::Formula = formula;
+            Some((Name::clone(field), to_value(formula.scalar(&inputs)?)))
+        };
+        // Omit missing values; the fulfilment system decides whether they are required.
+        let data = template.data.iter().filter_map(field).collect();
+        let adapter = playbook.adapter(&template.to);
+        let timeout_ms = adapter.map_or(CONTACT_TTL_MS, |adapter| adapter.give_up_after_ms);
+        let key = xxhash_rust::xxh3::xxh3_128(format!("{}\n{order}", cause.key).as_bytes());
+        let mut order = Order {
+            key: format!("o-{key:032x}").into(),
+            order: Name::clone(order),
+            channel: Name::clone(&template.to),
+            offer: offer_id.cloned(),
+            decision_id: cause.terms.map(|terms| Name::clone(&terms.decision_id)),
+            journey: cause.journey,
+            line: cause.terms.and_then(|terms| terms.line.clone()),
+            data,
+            created_at: turn.now,
+            state: OrderState::Waiting,
+            changed_at: turn.now,
+            reason: None,
+            code: None,
+            attempts: 0,
+            next_at: Some(turn.now),
+            give_up_at: turn.now.plus_ms(timeout_ms),
+            report_within_ms: match template.done_when {
+                DoneWhen::Accepted => None,
+                DoneWhen::Reported { within_ms } => Some(within_ms),
+            },
+            reported_at: None,
+            is_doubtful: false,
+            account: ClusterVersion::V2.is_active().then(|| Box::new(account)),
+        };
+        if let Some(bound) = exceeded {
+            order.settle(OrderState::Failed, Some(bound.detail().into()), turn.now);
+        }
+        Some(order)
+    }
+
+    /// Adds an order, to be sent at the end of the turn.
+    pub(crate) fn place_order(&mut self, order: Order, outcome: &mut Outcome) {
+        if let Some(at) = order.account.as_ref().and_then(|account| account.counted_at) {
+            self.billing.ledger.limit_uses.entry(Name::clone(&order.order)).or_default().push(at);
+        }
+        outcome.orders.push(order.clone());
+        self.billing.orders.add(order);
+    }
+
+    /// Dispatches due orders and ends expired ones.
+    pub(crate) fn process_due_orders(&mut self, turn: Turn<'_>, outcome: &mut Outcome) {
+        for _ in 0..ROUNDS_MAX {
+            let is_due = |order: &&Order| order.next_at.is_some_and(|at| at <= turn.now);
+            let due: Vec<Name> =
+                self.orders().all().iter().filter(is_due).map(|order| Name::clone(&order.key)).collect();
+            if due.is_empty() && !self.orders().all().iter().any(Order::has_new_result) {
+                return;
+            }
+            outcome.changed = true;
+            for key in due {
+                self.process_due_order(&key, turn, outcome);
+            }
+            self.apply_order_results(turn, outcome);
+        }
+    }
+
+    fn process_due_order(&mut self, key: &Name, turn: Turn<'_>, outcome: &mut Outcome) {
+        let customer = self.id.clone();
+        let address = self
+            .orders()
+            .get(key)
+            .and_then(|order| self.address(&order.channel, &turn.active.playbook, turn.now));
+        let Some(order) = self.billing.orders.get_mut(key) else { return };
+        let needs_address = turn.active.playbook.address_source(&order.channel).is_some();
+        let adapter = turn.active.playbook.adapter(&order.channel);
+        // Without a result, the system may have fulfilled the order.
+        let is_unanswered = order.account.as_ref().is_some_and(|account| account.is_in_flight);
+        order.is_doubtful |= is_unanswered || order.state == OrderState::Taken;
+        if let Some(adapter) = adapter
+            && order.state == OrderState::Waiting
+            && order.wait_if_paused(adapter, turn)
+        {
+            return;
+        }
+        let reason = match (order.state, adapter) {
+            (OrderState::Taken, _) => "no result was reported in time".to_owned(),
+            (_, Some(adapter)) if order.is_doubtful && adapter.is_at_most_once() => {
+                return self.end_doubtful_order(key, turn, outcome);
+            }
+            (_, None) => format!("channel {} has no adapter any more", order.channel),
+            (_, Some(adapter)) if turn.now < order.give_up_at => {
+                let message = order.start_attempt(customer, adapter, turn.now);
+                match address {
+                    // Retry later, since the address may still be supplied.
+                    None if needs_address => order.reason = Some(NO_ADDRESS.into()),
+                    _ => {
+                        // An at-most-once attempt is in doubt only once it is claimed.
+                        if let Some(account) = &mut order.account {
+                            account.is_in_flight = !adapter.is_at_most_once();
+                        }
+                        outcome.dispatches.push(OutboundMessage {
+                            to: address.map(|address| address.for_gateway()),
+                            ..message
+                        });
+                    }
+                }
+                return;
+            }
+            _ => {
+                let last_error = order.reason.as_deref().unwrap_or("no response was received");
+                format!("it was not accepted in time; {last_error}")
+            }
+        };
+        order.settle(OrderState::Failed, Some(reason.into()), turn.now);
+        outcome.orders.push(order.clone());
+    }
+
+    /// Records the result of an attempt to send an order. Returns `None` if the report is not for an order.
+    pub(crate) fn on_order_dispatched(&mut self, report: &DispatchReport, turn: Turn<'_>) -> Option<Outcome> {
+        let existing = self.orders().get(&report.contact_id)?;
+        let mut outcome = Outcome::unchanged(Reply::Dispatched { recorded: false });
+        let is_current = report.attempt == existing.attempts || report.result == DispatchResult::Sent;
+        if existing.state != OrderState::Waiting || !is_current {
+            return Some(outcome);
+        }
+        let order = self.billing.orders.get_mut(&report.contact_id)?;
+        let is_at_most_once = at_most_once::applies(&turn.active.playbook, &order.channel);
+        // The claim marked the order as doubtful; the actual result replaces that.
+        order.is_doubtful &= !is_at_most_once;
+        if let Some(account) = &mut order.account {
+            account.is_in_flight = false;
+        }
+        let has_changed_state = order.record_result(&report.result, turn.now);
+        if is_at_most_once && order.is_doubtful {
+            // Fail the order in this turn.
+            order.next_at = Some(turn.now);
+        }
+        outcome.changed = true;
+        outcome.reply = Reply::Dispatched { recorded: true };
+        if has_changed_state {
+            outcome.orders.push(order.clone());
+            self.apply_order_results(turn, &mut outcome);
+        }
+        Some(outcome)
+    }
+
+    /// Records an order's result. The latest timestamp wins, regardless of arrival order; a report without one counts only if
+    /// none is known.
+    pub(crate) fn on_order_reported(&mut self, report: &OrderReport, turn: Turn<'_>) -> Outcome {
+        let at = report.at.unwrap_or(turn.now);
+        if let Err(refusal) = check_timestamp("at", at, turn.now) {
+            return Outcome::unchanged(Reply::Refused(refusal));
+        }
+        let Some(existing) = self.orders().get(&report.order_id) else {
+            return Outcome::refused(
+                "unknown_order",
+                format!("this customer has no order {}", report.order_id),
+            );
+        };
+        let is_newer =
+            existing.reported_at.is_none_or(|previous_at| report.at.is_some_and(|at| at > previous_at));
+        let state = if report.is_done { OrderState::Done } else { OrderState::Failed };
+        let confirms_failure = !report.is_done && existing.is_doubtful;
+        let applied = is_newer && (existing.state != state || confirms_failure);
+        let mut outcome = Outcome::unchanged(Reply::OrderReported { applied, order: existing.into() });
+        if !is_newer {
+            return outcome;
+        }
+        let Some(order) = self.billing.orders.get_mut(&report.order_id) else { return outcome };
+        order.settle(state, report.reason.as_deref().map(truncate_error), at);
+        order.reported_at = Some(at);
+        if let Some(account) = &mut order.account {
+            account.has_new_result |= applied;
+        }
+        order.is_doubtful = false;
+        order.code = report.code.as_deref().map(Name::from).or(order.code.take()).filter(|_| report.is_done);
+        outcome.changed = true;
+        outcome.reply = Reply::OrderReported { applied, order: (&*order).into() };
+        if applied {
+            outcome.orders.push(order.clone());
+            self.apply_order_results(turn, &mut outcome);
+        }
+        self.take_doubtful(&report.order_id);
+        outcome
+    }
+}
+
+impl Order {
+    /// The bound that made the order fail as it was placed.
+    pub(crate) fn exceeded_bound(&self) -> Option<OrderBound> {
+        self.account.as_ref()?.exceeded
+    }
+
+    fn has_new_result(&self) -> bool {
+        self.account.as_ref().is_some_and(|account| account.has_new_result)
+    }
+
+    /// Returns whether a hold stops the order. Its time for attempts starts again when the hold ends.
+    fn wait_if_paused(&mut self, adapter: &Adapter, turn: Turn<'_>) -> bool {
+        let hold = turn.active.holds.find_blocking_order(&order_hold_attributes(self, &turn.active.playbook));
+        if hold.is_some() || self.is_paused() {
+            let next_at = hold.map_or(turn.now, |hold| hold.next_check_at(&self.key, turn.now));
+            self.next_at = Some(next_at);
+            self.give_up_at = next_at.plus_ms(adapter.give_up_after_ms);
+            self.reason = hold.map(|hold| hold.description().into());
+        }
+        if let Some(account) = &mut self.account {
+            account.is_paused = hold.is_some();
+        }
+        hold.is_some()
+    }
+
+    /// Starts an attempt, and schedules a retry in case no result arrives.
+    fn start_attempt(&mut self, customer: CustomerId, adapter: &Adapter, now: Timestamp) -> OutboundMessage {
+        self.attempts += 1;
+        self.next_at = Some(now.plus_ms(retry_delay_ms(&self.key, self.attempts, adapter)));
+        let subject = self.offer.as_ref().or(self.journey.as_ref().map(|journey_ref| &journey_ref.journey));
+        OutboundMessage {
+            customer,
+            contact_id: self.key.to_string(),
+            attempt: self.attempts,
+            channel: Name::clone(&self.channel),
+            purpose: ORDER.into(),
+            offer: Name::clone(subject.unwrap_or(&self.order)),
+            line: self.line.clone(),
+            content: Value::Null,
+            script: String::new(),
+            to: None,
+            instruction: None,
+            order: Some(Box::new(self.clone())),
+            hold_attributes: None,
+            traceparent: None,
+            is_at_most_once: adapter.is_at_most_once(),
+            dispatched_at: now,
+            begin_by: now.plus_ms(adapter.retry_first_ms - adapter.timeout_ms),
+            expires_at: self.give_up_at,
+        }
+    }
+
+    /// Records an attempt's result, and returns whether the order's state changed.
+    fn record_result(&mut self, result: &DispatchResult, now: Timestamp) -> bool {
+        match result {
+            DispatchResult::Sent => match self.report_within_ms {
+                None => self.settle(OrderState::Done, None, now),
+                Some(within_ms) => {
+                    (self.state, self.reason, self.changed_at) = (OrderState::Taken, None, now);
+                    self.next_at = Some(now.plus_ms(within_ms));
+                    self.data.clear();
+                }
+            },
+            DispatchResult::NotSent { reason, not_before } => {
+                self.reason = Some(truncate_error(reason));
+                self.next_at = self.next_at.max(*not_before);
+                return false;
+            }
+            DispatchResult::Doubtful { reason } => {
+                (self.reason, self.is_doubtful) = (Some(truncate_error(reason)), true);
+                return false;
+            }
+            DispatchResult::Refused { reason } => {
+                let reason = truncate_error(&format!("it was refused: {reason}"));
+                self.settle(OrderState::Failed, Some(reason), now);
+            }
+        }
+        true
+    }
+}
+
+/// The inputs of an order's data formulas: the customer, the accepted offer, and the journey's events.
+struct OrderInputs<'a> {
+    customer_inputs: JourneyInputs<'a>,
+    cause: &'a OrderCause<'a>,
+    offer: Option<&'a Offer>,
+}
+
+impl RuleInputs for OrderInputs<'_> {
+    fn tag(&self, tag: TagNumber) -> Option<&TagValue> {
+        self.customer_inputs.tag(tag)
+    }
+
+    fn context(&self, path: &str) -> Option<Scalar<'_>> {
+        let cause = self.cause;
+        match path {
+            "channel" => cause.terms?.channel.as_deref().map(Scalar::Name),
+            "line" => cause.terms?.line.as_deref().map(Scalar::Text),
+            "price" => cause.terms?.price.map(Scalar::Number),
+            "offer" => Some(Scalar::Name(&cause.terms?.offer)),
+            "volume" => Some(Scalar::Number(cause.terms?.plan.as_ref()?.volume)),
+            "unit" => Some(Scalar::Text(&cause.terms?.plan.as_ref()?.unit)),
+            "valid_to" => Some(Scalar::Time(cause.terms?.plan.as_ref()?.valid_to)),
+            "sum" => cause.target.map(|target| Scalar::Number(target.sum())),
+            "target" => cause.target.map(|target| Scalar::Number(target.at_least)),
+            "journey" => cause.journey.as_ref().map(|journey_ref| Scalar::Text(&journey_ref.journey)),
+            _ => {
+                let offer = self.offer?;
+                match path {
+                    "family" => Some(Scalar::Name(&offer.family)),
+                    "group" => Some(Scalar::Name(&offer.group)),
+                    "owner" => Some(Scalar::Name(&offer.owner)),
+                    "purpose" => Some(Scalar::Name(&offer.purpose)),
+                    "kind" => Some(Scalar::Name(offer.kind.as_str())),
+                    _ => None,
+                }
+            }
+        }
+    }
+
+    fn data(&self, path: &str) -> Option<Scalar<'_>> {
+        let (_, value) = self.cause.event.iter().find(|(field, _)| **field == *path)?;
+        Scalar::from_value(value)
+    }
+
+    fn owns(&self, product: &str) -> bool {
+        self.customer_inputs.owns(product)
+    }
+
+    fn responded(&self, past: &PastResponse) -> Option<bool> {
+        self.customer_inputs.responded(past)
+    }
+
+    fn zone(&self) -> Option<jiff::tz::TimeZone> {
+        self.customer_inputs.zone()
+    }
+
+    fn now(&self) -> Timestamp {
+        self.customer_inputs.now()
+    }
+}
+
+fn to_value(scalar: Scalar<'_>) -> Value {
+    match scalar {
+        Scalar::Bool(value) => Value::Bool(value),
+        Scalar::Int(value) => Value::Int(value),
+        Scalar::Number(value) => Value::Number(value),
+        Scalar::Text(text) | Scalar::Name(text) => Value::Text(text.to_owned()),
+        Scalar::Time(at) => Value::Text(at.to_string()),
+    }
+}

@@ -1,0 +1,142 @@
+//! An order's limit per customer, and its budget for all customers.
+//!
+//! A budget is a quota ([`crate::policy::totals`]) whose units are fractions of the currency.
+
+use super::OrderCause;
+use crate::policy::totals::Spending;
+use crate::policy::windows::calendar_window;
+use crate::state::Customer;
+use crate::state::orders::order::JourneyRef;
+use crate::state::orders::sales::{OrderAccount, OrderBound};
+use crate::state::policy::contact_history::Unit;
+use crate::turn::outcome::Turn;
+use playbook::Playbook;
+use playbook::base::arithmetic::Arithmetic;
+use playbook::base::timestamp::{DAY_MS, Timestamp};
+use playbook::base::value::Name;
+use playbook::contact_rules::CapWindow;
+use playbook::orders::{COST_MAX, OrderBudget, OrderLimit, OrderTemplate};
+
+/// Quota units per unit of the currency. Stored quotas depend on it, so it must never change.
+const BUDGET_SCALE: f64 = 10_000.0;
+/// How long after its end a limit's window admits orders. Older counts are dropped, so later orders are refused.
+const LATE_TRIGGER_MS: i64 = 92 * DAY_MS;
+/// Maximum stored times per limit, nine bytes each: enough for the largest daily limit. Further orders are refused.
+const LIMIT_USES_MAX: usize = 10_000;
+
+impl Customer {
+    /// The account of a new order. An order that exceeds a bound uses nothing of the others.
+    pub(super) fn open_account(
+        &self,
+        order: &Name,
+        template: &OrderTemplate,
+        cost: Option<f64>,
+        cause: &OrderCause<'_>,
+        turn: Turn<'_>,
+    ) -> OrderAccount {
+        let cost = cost.filter(|cost| (0.0..=COST_MAX).contains(cost));
+        let spending = template.budget.zip(cost).map(|(budget, cost)| to_spending(order, budget, cost, turn));
+        let exceeded = if template
+            .limit
+            .is_some_and(|limit| !self.is_within_limit(order, limit, cause.trigger.at, turn))
+        {
+            Some(OrderBound::Limit)
+        } else if template.budget.is_some()
+            && spending.as_ref().is_none_or(|spending| !self.is_within_budget(spending, turn))
+        {
+            Some(OrderBound::Budget)
+        } else {
+            self.orders().is_full().then_some(OrderBound::OpenOrders)
+        };
+        OrderAccount {
+            origin: cause.origin.clone(),
+            cost: cost.unwrap_or(0.0),
+            spending: spending.filter(|spending| exceeded.is_none() && spending.amount > 0),
+            counted_at: (exceeded.is_none() && template.limit.is_some()).then_some(cause.trigger.at),
+            exceeded,
+            release_on_failure: template.release_on_failure,
+            follows_result: cause.trigger.is_order_result,
+            ..OrderAccount::default()
+        }
+    }
+
+    /// Whether every window that contains `at` has room for another order.
+    fn is_within_limit(&self, order: &Name, limit: OrderLimit, at: Timestamp, turn: Turn<'_>) -> bool {
+        let uses = self.billing.ledger.limit_uses.get(order).map_or(&[][..], Vec::as_slice);
+        let has_room = |from: Timestamp, to: Timestamp| {
+            turn.now.since_ms(to) < LATE_TRIGGER_MS
+                && uses.len() < LIMIT_USES_MAX
+                && uses.iter().filter(|used_at| (from..to).contains(*used_at)).count() < limit.count
+        };
+        match limit.window {
+            CapWindow::Lifetime => uses.len() < limit.count,
+            CapWindow::Calendar(unit) => {
+                let (from, to) = calendar_window(unit, at, &self.zone(&turn.active.playbook, turn.now));
+                has_room(from, to)
+            }
+            CapWindow::Rolling { length_ms } => {
+                // The fullest window ends with this order, or with a later one that arrived before it.
+                let later =
+                    uses.iter().copied().filter(|used_at| (0..length_ms).contains(&used_at.since_ms(at)));
+                later.chain([at]).all(|last| has_room(last.plus_ms(1 - length_ms), last.plus_ms(1)))
+            }
+        }
+    }
+
+    /// Whether the budget covers this amount besides the turn's other orders.
+    fn is_within_budget(&self, spending: &Spending, turn: Turn<'_>) -> bool {
+        let name = spending.unit.name();
+        let low_quota = turn.units_left.iter().find(|quota| quota.name == name);
+        let available = low_quota.map_or(spending.limit, |quota| u64::from(quota.units));
+        let accounts = self.orders().all().iter().filter_map(|order| order.account.as_deref());
+        let unbooked = accounts
+            .filter(|account| account.booking.is_none())
+            .filter_map(|account| account.spending.as_ref());
+        let spent: u64 = unbooked.filter(|other| other.unit == spending.unit).map(|other| other.amount).sum();
+        spent + spending.amount <= available
+    }
+
+    /// Drops the sales that no order or journey needs, and the counts of windows that admit no more orders.
+    pub(crate) fn prune_sales_ledger(&mut self, playbook: &Playbook, now: Timestamp) {
+        if self.billing.ledger.is_empty() {
+            return;
+        }
+        let zone = self.zone(playbook, now);
+        let oldest_open = now.plus_ms(-LATE_TRIGGER_MS);
+        let running: Vec<JourneyRef> = self.journeys.running().map(JourneyRef::from).collect();
+        let mut ledger = self.billing.ledger.clone();
+        ledger.sales.retain(|sale| {
+            sale.order.as_ref().is_some_and(|key| self.orders().get(key).is_some())
+                || sale.journeys.iter().any(|instance| running.contains(instance))
+        });
+        ledger.limit_uses.retain(|order, uses| {
+            let retain_from = match playbook
+                .orders
+                .get(order)
+                .and_then(|template| template.limit)
+                .map(|limit| limit.window)
+            {
+                Some(CapWindow::Lifetime) => return !uses.is_empty(),
+                Some(CapWindow::Calendar(unit)) => calendar_window(unit, oldest_open, &zone).0,
+                Some(CapWindow::Rolling { length_ms }) => oldest_open.plus_ms(-length_ms),
+                None => oldest_open,
+            };
+            uses.retain(|used_at| *used_at >= retain_from);
+            !uses.is_empty()
+        });
+        if ledger != self.billing.ledger {
+            self.billing.ledger = ledger;
+        }
+    }
+}
+
+/// Rounds the cost up and the budget down, so that rounding never exceeds the budget.
+fn to_spending(order: &Name, budget: OrderBudget, cost: f64, turn: Turn<'_>) -> Spending {
+    let window = budget.period.map(|unit| calendar_window(unit, turn.now, &turn.active.playbook.tenant.zone));
+    let (from, to) = window.unzip();
+    Spending {
+        unit: Unit { cap: format!("order:{order}").into(), from, to },
+        limit: Arithmetic::Decimal.product(budget.amount, BUDGET_SCALE).floor() as u64,
+        amount: Arithmetic::Decimal.product(cost, BUDGET_SCALE).ceil() as u64,
+    }
+}

@@ -1,0 +1,16 @@
+//! The contact policy: whether a customer may be contacted, by caps, quiet hours, refusals, pauses and control groups.
+
+pub(crate) mod contact_policy;
+pub mod totals;
+pub mod windows;
+pub mod clearance;
+pub mod holdout;
+pub mod holds;
+pub(crate) mod off_limits;
+pub mod protection;
+pub mod blocklists;
+pub(crate) mod contact_capacity;
+pub(crate) mod overrides;
+pub mod external_contact;
+pub mod imported_response;
+pub(crate) mod suppression;

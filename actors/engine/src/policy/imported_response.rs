@@ -1,0 +1,54 @@
+//! Responses to offers that another tool made. They count in suppression rules and in `responded()`, at their own time.
+//!
+//! They have no contact, so they place no order, take no stock, move no journey, and enter no report or model.
+
+use crate::conversation::respond::ResponseOutcome;
+use crate::profile::tags::check_timestamp;
+use crate::state::Customer;
+use crate::state::policy::suppression::{Refusals, ResponseSubject, SuppressionInput};
+use crate::turn::Reply;
+use crate::turn::outcome::{Outcome, Turn};
+use playbook::base::nearest::suggest;
+use playbook::base::response::{ResponseBy, ResponseKind};
+use playbook::{Name, Timestamp};
+
+/// Since `ClusterVersion::V2`.
+#[derive(Clone, Debug, PartialEq, serde::Serialize, serde::Deserialize)]
+pub struct ImportedResponse {
+    pub offer: Name,
+    pub kind: ResponseKind,
+    pub by: ResponseBy,
+    pub at: Timestamp,
+}
+
+impl Customer {
+    /// A repeat changes nothing, and neither does a response that is too old to have an effect.
+    pub(crate) fn on_imported_response(&mut self, response: &ImportedResponse, turn: Turn<'_>) -> Outcome {
+        let playbook = &turn.active.playbook;
+        // A permanent refusal counts however old it is.
+        if let Err(refusal) = check_timestamp("at", response.at.max(turn.now), turn.now) {
+            return Outcome::unchanged(Reply::Refused(refusal));
+        }
+        let Some(offer) = playbook.offer(&response.offer) else {
+            let offers = playbook.offers.iter().map(|offer| &*offer.id);
+            let fix = suggest(&response.offer, offers, "publish it first, or map the name to an offer's id");
+            return Outcome::refused(
+                "unknown_offer",
+                format!("the playbook has no offer {}; {fix}", response.offer),
+            );
+        };
+        let input = SuppressionInput { kind: response.kind, by: response.by, at: response.at };
+        self.refusals.remove_expired(turn.now);
+        let before = Refusals::clone(&self.refusals);
+        if !self.refusals.contains(input, &offer.id) {
+            self.record_for_suppression(input, &ResponseSubject::from(offer), None, playbook);
+            self.refusals.remove_expired(turn.now);
+        }
+        let applied = *self.refusals != before;
+        if applied {
+            self.invalidate_recommendations();
+        }
+        let reply = Reply::Response(ResponseOutcome { applied, ..ResponseOutcome::default() });
+        Outcome { changed: applied, ..Outcome::unchanged(reply) }
+    }
+}

@@ -1,0 +1,66 @@
+//! Selects the responses that a suppression rule counts.
+
+use crate::state::Customer;
+use crate::state::policy::contact_history::{Contact, MESSAGE};
+use crate::state::policy::suppression::{JOURNEY_PREFIX, ResponseSubject, SuppressionInput};
+use playbook::base::case_folding::is_same_name;
+use playbook::base::version::ClusterVersion;
+use playbook::contact_rules::{SuppressScope, SuppressionRule};
+use playbook::vocabulary::OWN;
+use playbook::{Playbook, RuleInputs, Scalar, Timestamp};
+
+impl Customer {
+    /// Applies the playbook's suppression rules to a response. Returns what became suppressed, as `scope:id`.
+    pub(crate) fn record_for_suppression(
+        &mut self,
+        input: SuppressionInput,
+        subject: &ResponseSubject,
+        contact: Option<&Contact>,
+        playbook: &Playbook,
+    ) -> Vec<String> {
+        let is_upgraded = ClusterVersion::V2.is_active();
+        let is_message = contact.is_some_and(|contact| *contact.kind == *MESSAGE);
+        let mut subject = subject.clone();
+        if is_upgraded && is_message && playbook.offer(&subject.offer).is_some() {
+            subject.offer = format!("{JOURNEY_PREFIX}{}", subject.offer).into();
+        }
+        let is_counted = |rule: &SuppressionRule, subject: &ResponseSubject| {
+            if is_upgraded && rule.scope == SuppressScope::Partner && is_same_name(&subject.owner, OWN) {
+                return false;
+            }
+            // A removed offer has unknown fields, and its rejection must still count.
+            let inputs = SubjectInputs { subject, playbook, now: input.at };
+            rule.matches.as_ref().is_none_or(|matches| matches.holds(&inputs) != Some(false))
+        };
+        self.refusals.record(input, &subject, &playbook.suppress, &is_counted)
+    }
+}
+
+struct SubjectInputs<'a> {
+    subject: &'a ResponseSubject,
+    playbook: &'a Playbook,
+    now: Timestamp,
+}
+
+impl RuleInputs for SubjectInputs<'_> {
+    fn context(&self, path: &str) -> Option<Scalar<'_>> {
+        let id: &str = &self.subject.offer;
+        let journey = self.playbook.journeys.get(id.strip_prefix(JOURNEY_PREFIX).unwrap_or(id));
+        let name: &str = match (path, self.playbook.offer(id), journey) {
+            ("offer", ..) => id,
+            ("family", ..) => &self.subject.family,
+            ("group", ..) => &self.subject.group,
+            ("owner", ..) => &self.subject.owner,
+            ("purpose", Some(offer), _) => &offer.purpose,
+            ("purpose", None, Some(journey)) => &journey.purpose,
+            ("kind", Some(offer), _) => offer.kind.as_str(),
+            ("kind", None, Some(_)) => MESSAGE,
+            _ => return None,
+        };
+        Some(Scalar::Name(name))
+    }
+
+    fn now(&self) -> Timestamp {
+        self.now
+    }
+}

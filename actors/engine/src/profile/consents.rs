@@ -1,0 +1,203 @@
+//! Consent changes. Every entry point goes through this module.
+//!
+//! Records are normalised by [`playbook::vocabulary`]. An opt-out is always recorded, regardless of its timestamp and the rest of
+//! the request.
+
+use crate::profile::undated;
+use crate::state::fact::Fact;
+use crate::state::profile::consent::RECORDS_MAX;
+use crate::state::{Customer, facts};
+use crate::turn::Reply;
+use crate::turn::outcome::{Outcome, Turn};
+use playbook::Vocabulary;
+use playbook::base::command_error::CommandError;
+use playbook::base::consent::{CONSENT_AT_MS_MIN, ConsentRecord, ConsentState};
+use playbook::base::limits::FUTURE_MAX_MS;
+use playbook::base::timestamp::Timestamp;
+use playbook::base::version::ClusterVersion;
+
+impl Customer {
+    pub(crate) fn on_consents(&mut self, records: &[ConsentRecord], turn: Turn<'_>) -> Outcome {
+        let vocabulary = &turn.active.playbook.vocabulary;
+        let matched = !records.iter().any(|record| record.state.is_opt_out()) || self.is_known();
+        let candidates = self.unsubscribe_candidates(records, turn);
+        let mut recorded = 0;
+        let mut new_facts = Vec::new();
+        for record in records.iter().filter(|record| record.state.is_opt_out()) {
+            if let Some(id) = undated::retry_id(record) {
+                if self.recent.contains_response(id) {
+                    continue;
+                }
+                self.recent.record_response(id, turn.now);
+            }
+
+            recorded += usize::from(self.record_opt_out(
+                vocabulary.normalize_consent(record),
+                turn.now,
+                &mut new_facts,
+            ));
+            for interpretation in vocabulary.expand_opt_out(record, records) {
+                self.record_opt_out(interpretation, turn.now, &mut new_facts);
+            }
+        }
+        if let Some(fact) = new_facts.first_mut() {
+            self.attribute_unsubscribe(fact, &candidates, turn);
+        }
+        let mut others = records.iter().enumerate().filter(|(_, record)| !record.state.is_opt_out());
+        let result = match others.find_map(|(ix, record)| timestamp_error(ix, record, turn.now)) {
+            Some(refusal) => Err(refusal),
+            None => {
+                for record in records.iter().filter(|record| record.state == ConsentState::Unknown) {
+                    recorded += usize::from(
+                        self.record_consent(vocabulary.normalize_consent(record), &mut new_facts),
+                    );
+                }
+                self.record_grants(records, turn, &mut new_facts)
+            }
+        };
+        let reply = match result {
+            Ok((grant_count, prevailing_opt_outs)) => {
+                recorded += grant_count;
+                let is_superseded = ClusterVersion::V2.is_active()
+                    && records.iter().any(|record| {
+                        let mut readings = vocabulary.expand_opt_out(record, records);
+                        readings.push(vocabulary.normalize_consent(record));
+                        readings.iter().any(|reading| self.consents.is_superseded(reading))
+                    });
+                Reply::Consents { recorded, prevailing_opt_outs, matched, is_superseded }
+            }
+            Err(refusal) => Reply::Refused(refusal),
+        };
+        if new_facts.is_empty() {
+            return Outcome::unchanged(reply);
+        }
+        self.purge_location_data(&turn.active.playbook, turn.now);
+        self.purge_tags_without_basis(&turn.active.playbook, turn.now);
+        self.invalidate_recommendations();
+        Outcome { facts: new_facts, ..Outcome::changed(reply) }
+    }
+
+    /// Whether the customer has data other than opt-outs and is not an anonymous visitor. An opt-out for an unknown id may have been meant
+    /// for another customer.
+    pub fn is_known(&self) -> bool {
+        if self.is_visitor() {
+            return false;
+        }
+        *self.decision_count > 0
+            || self.consents.history().iter().any(|record| !record.state.is_opt_out())
+            || !self.tags.is_empty()
+            || !self.contacts.is_empty()
+            || !self.products.is_empty()
+            || !self.journeys.is_idle()
+            || self.ids().nth(1).is_some()
+    }
+
+    /// Returns whether the record is new. An opt-out that is undated or recent also ends grants that a fast clock has dated after it.
+    fn record_opt_out(
+        &mut self,
+        mut record: ConsentRecord,
+        now: Timestamp,
+        new_facts: &mut Vec<Fact>,
+    ) -> bool {
+        let is_dated = is_plausible(record.at, now);
+        record.at = opt_out_time(record.at, now);
+
+        let is_recent = now.since_ms(record.at) <= FUTURE_MAX_MS;
+        if !is_dated || is_recent && self.consents.is_new(&record) {
+            // A node of release 0.3 dates an undated opt-out by its own clock, so while there can be one, any recent time may be wrong.
+            let since = if ClusterVersion::V3.is_active() { now.max(record.at) } else { record.at };
+            record.at = self.consents.latest_grant_after(&record, since).unwrap_or(record.at);
+        }
+        self.record_consent(record, new_facts)
+    }
+
+    /// Records all grants or none. Returns how many were new, and the opt-outs that override a grant without a timestamp.
+    fn record_grants(
+        &mut self,
+        records: &[ConsentRecord],
+        turn: Turn<'_>,
+        new_facts: &mut Vec<Fact>,
+    ) -> Result<(usize, Vec<ConsentRecord>), CommandError> {
+        let vocabulary = &turn.active.playbook.vocabulary;
+        if let Some(refusal) =
+            records.iter().enumerate().find_map(|indexed_record| vocabulary_error(indexed_record, vocabulary))
+        {
+            return Err(refusal);
+        }
+        let (mut new_grants, mut prevailing_opt_outs): (Vec<ConsentRecord>, Vec<ConsentRecord>) =
+            Default::default();
+        for record in records.iter().filter(|record| record.state == ConsentState::Granted) {
+            let mut grant = vocabulary.normalize_consent(record);
+            if grant.at == ConsentRecord::undated() {
+                let opt_out = self.consents.prevailing_opt_out(&grant).cloned();
+                grant.at = opt_out.as_ref().map_or(turn.now, |opt_out| opt_out.at);
+                prevailing_opt_outs.extend(opt_out);
+            }
+            if self.consents.is_new(&grant) && !new_grants.contains(&grant) {
+                new_grants.push(grant);
+            }
+        }
+        if !new_grants.is_empty() && self.consents.history().len() + new_grants.len() > RECORDS_MAX {
+            let detail = format!(
+                "at most {RECORDS_MAX} consent records are kept for one customer; a denial or withdrawal is \
+                 always recorded"
+            );
+            return Err(CommandError { code: "too_many_consents", detail });
+        }
+        let count = new_grants.len();
+        new_facts.extend(new_grants.iter().map(facts::from_consent));
+        new_grants.into_iter().for_each(|grant| self.consents.add(grant));
+        Ok((count, prevailing_opt_outs))
+    }
+
+    /// Returns whether the record is new.
+    fn record_consent(&mut self, record: ConsentRecord, new_facts: &mut Vec<Fact>) -> bool {
+        let is_new = self.consents.is_new(&record);
+        if is_new {
+            new_facts.push(facts::from_consent(&record));
+            self.consents.add(record);
+        }
+        is_new
+    }
+}
+
+/// The effective time of an opt-out: its timestamp, or now if that is implausible. Small clock skew is accepted, so that retries are
+/// idempotent.
+pub(crate) fn opt_out_time(at: Timestamp, now: Timestamp) -> Timestamp {
+    if is_plausible(at, now) { at } else { now }
+}
+
+fn is_plausible(at: Timestamp, now: Timestamp) -> bool {
+    at.ms() > CONSENT_AT_MS_MIN && at.since_ms(now) <= FUTURE_MAX_MS
+}
+
+/// Checks a grant against the vocabulary. The error includes the record's index.
+fn vocabulary_error((ix, record): (usize, &ConsentRecord), vocabulary: &Vocabulary) -> Option<CommandError> {
+    let refusal = vocabulary.grant_error(record)?;
+    let detail = format!(
+        "[{ix}]: {}. No consent of this request is granted; its opt-outs are recorded",
+        refusal.detail
+    );
+    Some(CommandError { detail, ..refusal })
+}
+
+/// Rejects a consent that is implausibly old, lies in the future, or expires before it starts. The error includes the record's index.
+pub(crate) fn timestamp_error(ix: usize, record: &ConsentRecord, now: Timestamp) -> Option<CommandError> {
+    let refusal = |code, detail| Some(CommandError { code, detail: format!("[{ix}]: {detail}") });
+    if record.at.ms() < CONSENT_AT_MS_MIN {
+        let detail = format!("consent to {}: at {} is too far in the past", record.purpose, record.at);
+        return refusal("time_too_old", detail);
+    }
+    if record.at.since_ms(now) > FUTURE_MAX_MS {
+        let detail = format!(
+            "consent to {}: at {} is in the future; send when it was given",
+            record.purpose, record.at
+        );
+        return refusal("time_in_future", detail);
+    }
+    if record.expires_at.is_some_and(|end| end <= record.at) {
+        let detail = format!("consent to {} ends before it begins; correct expires_at", record.purpose);
+        return refusal("bad_consents", detail);
+    }
+    None
+}

@@ -1,0 +1,164 @@
+//! The inputs of a decision's rules: the customer's tags (if usable), the request context and the current offer.
+
+use crate::decision::Basis;
+use crate::state::Customer;
+use crate::state::policy::contact_history::{Contact, ContactEntry, EXTERNAL};
+use playbook::base::arithmetic::Arithmetic;
+use playbook::base::decision_request::DecisionRequest;
+use playbook::base::timestamp::Timestamp;
+use playbook::offer::Offer;
+use playbook::rules::PastResponse;
+use playbook::{Playbook, Rule, RuleInputs, Scalar, TagNumber, TagValue, Vocabulary};
+
+/// The data available to a decision's rules.
+#[derive(Clone, Copy)]
+pub struct DecisionInputs<'a> {
+    pub customer: &'a Customer,
+    /// Declares the tags.
+    pub playbook: &'a Playbook,
+    pub request: &'a DecisionRequest,
+    /// Without consent to profiling every tag is missing.
+    pub basis: Basis,
+    pub now: Timestamp,
+    /// The offer being evaluated, if the rule belongs to one.
+    pub offer: Option<&'a Offer>,
+}
+
+impl<'a> DecisionInputs<'a> {
+    /// The inputs of an offer's rules and texts, for which a notice needs no consent to profiling. Scoring and learning always do.
+    #[must_use]
+    pub fn for_rules_and_texts(self) -> Self {
+        if self.request.is_notice() { DecisionInputs { basis: Basis::Full, ..self } } else { self }
+    }
+
+    #[must_use]
+    pub fn with_offer<'b>(self, offer: &'b Offer) -> DecisionInputs<'b>
+    where
+        'a: 'b,
+    {
+        DecisionInputs { offer: Some(offer), ..self }
+    }
+}
+
+impl RuleInputs for DecisionInputs<'_> {
+    fn arithmetic(&self) -> Arithmetic {
+        self.customer.arithmetic
+    }
+
+    fn tag(&self, tag: TagNumber) -> Option<&TagValue> {
+        match self.basis {
+            Basis::Full => self.customer.fresh_tag(tag, self.playbook, self.now),
+            Basis::ContextOnly => None,
+        }
+    }
+
+    fn context(&self, path: &str) -> Option<Scalar<'_>> {
+        let text = |text| Some(Scalar::Text(text));
+        let identifier = |name| Some(Scalar::Name(name));
+        match path {
+            "channel" => identifier(&self.request.channel),
+            "placement" => self.request.placement.as_deref().and_then(text),
+            "direction" => identifier(self.request.direction.as_str()),
+            "purpose" => self
+                .offer
+                .map(|offer| &offer.purpose)
+                .or(self.request.purpose.as_ref())
+                .and_then(|purpose| identifier(purpose)),
+            "line" => self.request.line.as_deref().and_then(text),
+            "provider" => {
+                identifier(self.playbook.provider(&self.request.channel).unwrap_or(&self.request.channel))
+            }
+            "owner" => self.offer.and_then(|offer| identifier(&offer.owner)),
+            "offer" => self.offer.and_then(|offer| identifier(&offer.id)),
+            "family" => self.offer.and_then(|offer| identifier(&offer.family)),
+            "group" => self.offer.and_then(|offer| identifier(&offer.group)),
+            "kind" => self.offer.and_then(|offer| identifier(offer.kind.as_str())),
+            _ => self.request.context.at(path).and_then(Scalar::from_value),
+        }
+    }
+
+    fn owns(&self, product: &str) -> bool {
+        self.customer.owns(product)
+    }
+
+    fn responded(&self, past: &PastResponse) -> Option<bool> {
+        (self.basis == Basis::Full).then(|| self.customer.refusals.has_response(past, self.now))
+    }
+
+    fn zone(&self) -> Option<jiff::tz::TimeZone> {
+        Some(self.customer.zone(self.playbook, self.now))
+    }
+
+    fn now(&self) -> Timestamp {
+        self.now
+    }
+}
+
+/// The data that a rule may read about an earlier contact: its attributes, but not its recipient. If an external tool reported a channel or
+/// purpose that the playbook does not declare, that field is unknown.
+pub struct ContactInputs<'a> {
+    contact: &'a Contact,
+    vocabulary: &'a Vocabulary,
+    reserved_at: Timestamp,
+}
+
+impl<'a> ContactInputs<'a> {
+    pub fn new(contact: &'a Contact, vocabulary: &'a Vocabulary) -> Self {
+        ContactInputs::from_entry(&ContactEntry::from_contact(contact), vocabulary)
+    }
+
+    /// Like `new`, for a history entry, which may be packed.
+    pub fn from_entry(entry: &ContactEntry<'a>, vocabulary: &'a Vocabulary) -> Self {
+        ContactInputs { contact: entry.subject, vocabulary, reserved_at: entry.progress.reserved_at }
+    }
+
+    /// Whether a protective rule matches the contact, or might if its unknown fields were known.
+    pub fn may_match(&self, rule: &Rule) -> bool {
+        rule.holds(self).unwrap_or_else(|| self.has_unknown_fields())
+    }
+
+    /// Whether the contact's channel or purpose is not known.
+    pub fn has_unknown_fields(&self) -> bool {
+        self.lacks_channel() || self.lacks_purpose()
+    }
+
+    /// A field of the contact, by its name.
+    pub fn field(&self, path: &str) -> Option<Scalar<'a>> {
+        let text = |text| Some(Scalar::Text(text));
+        let identifier = |name| Some(Scalar::Name(name));
+        let contact = self.contact;
+        match path {
+            "channel" | "provider" if self.lacks_channel() => None,
+            "purpose" if self.lacks_purpose() => None,
+            "channel" => identifier(&contact.channel),
+            "direction" => identifier(contact.direction.as_str()),
+            "purpose" => identifier(&contact.purpose),
+            "line" => contact.line.as_deref().and_then(text),
+            "provider" => identifier(contact.provider()),
+            "owner" => identifier(&contact.owner),
+            "offer" => identifier(&contact.offer),
+            "family" => identifier(&contact.family),
+            "group" => identifier(&contact.group),
+            "kind" => identifier(&contact.kind),
+            _ => None,
+        }
+    }
+
+    fn lacks_channel(&self) -> bool {
+        *self.contact.kind == *EXTERNAL && self.vocabulary.channels.is_unknown(&self.contact.channel)
+    }
+
+    fn lacks_purpose(&self) -> bool {
+        *self.contact.kind == *EXTERNAL && self.vocabulary.purposes.is_unknown(&self.contact.purpose)
+    }
+}
+
+impl RuleInputs for ContactInputs<'_> {
+    fn context(&self, path: &str) -> Option<Scalar<'_>> {
+        self.field(path)
+    }
+
+    fn now(&self) -> Timestamp {
+        self.reserved_at
+    }
+}

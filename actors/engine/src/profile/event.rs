@@ -1,0 +1,426 @@
+//! Applies an event: the updates that its type declares, in order and atomically.
+
+use crate::orders::Trigger;
+use crate::profile::tags::check_timestamp;
+use crate::state::Customer;
+use crate::state::dedupe::IdHash;
+use crate::state::profile::derived_tags::dwell::{FENCES_MAX, LocationSample};
+use crate::state::profile::derived_tags::interval_join::JoinSide;
+use crate::state::profile::derived_tags::ledger::LedgerStep;
+use crate::state::profile::derived_tags::thresholds::ThresholdUnit;
+use crate::state::profile::derived_tags::{LocalNow, TagInput, value_hash};
+use crate::state::profile::tags::TagWrite;
+use crate::turn::outcome::{Outcome, Turn};
+use playbook::base::command_error::CommandError;
+use playbook::base::limits::FUTURE_MAX_MS;
+use playbook::base::timestamp::Timestamp;
+use playbook::base::value::{Name, Value};
+use playbook::base::value_map::ShortText;
+use playbook::dictionary::{tag_value, to_exact_int};
+use playbook::orders::RESULT_EVENT;
+use playbook::rules::PastResponse;
+use playbook::{
+    Derived, EventChange, EventType, FoldOp, Formula, Playbook, RuleInputs, Scalar, Tag, TagKind, TagNumber,
+    TagValue, Update, affinity,
+};
+
+/// The event data field in which an inventory summarises the customer's other products of the same offering: `still_owned`, whether any of
+/// them is still owned, and `as_of`, the time in milliseconds of the latest change to any of them.
+pub const INVENTORY: &str = "_inventory";
+/// The maximum length of a product name.
+const PRODUCT_BYTES_MAX: usize = 256;
+/// Larger amounts could overflow a sum.
+const AMOUNT_MAX: f64 = 1e200;
+
+impl Customer {
+    /// Applies one event. A rejected event's id is not recorded, so it can be corrected and resent.
+    pub(crate) fn on_event(&mut self, event: &Event, turn: Turn<'_>, outcome: &mut Outcome) -> EventOutcome {
+        let playbook = &turn.active.playbook;
+        let hash = IdHash::event(&event.source, &event.id);
+        if self.recent.contains_event(hash) {
+            return EventOutcome::Duplicate;
+        }
+        let at = event.at.unwrap_or(turn.now);
+        let checked = check_timestamp("time", at, turn.now).and_then(|()| checked_type(playbook, event));
+        let (source, event_type) = match checked {
+            Ok(declared) => declared,
+            Err(refusal) => return EventOutcome::Rejected(refusal),
+        };
+        let local_now = self.local_now(playbook, turn.now);
+        self.refresh_for_event(event_type, playbook, &local_now);
+        let applied_event = AppliedEvent { playbook, data: &event.data, at, local_now };
+        if let Err(refusal) = self.check_values(event_type, &applied_event) {
+            return EventOutcome::Rejected(refusal);
+        }
+        for update in &event_type.updates {
+            self.on_update(update, &applied_event, source);
+        }
+        self.advance_lifecycle(Some(&event.kind), &applied_event);
+        self.recent.record_event(hash, turn.now);
+        self.attribute_event(event, &applied_event, turn, outcome);
+        self.add_event_to_targets(event, &applied_event, turn);
+        outcome.trigger = Some(Trigger { at, is_order_result: event.kind.as_str() == RESULT_EVENT });
+        self.advance_journeys_on_event(&event.kind, &applied_event, turn, outcome);
+        outcome.trigger = None;
+        EventOutcome::Accepted
+    }
+
+    /// Validates the tag values and product names taken from the event's data, before anything is written.
+    fn check_values(&self, event_type: &EventType, event: &AppliedEvent<'_>) -> Result<(), CommandError> {
+        let inputs = event.rule_inputs(self);
+        let applies =
+            |update: &&Update| update.when.as_ref().is_none_or(|when| when.holds(&inputs) == Some(true));
+        for update in event_type.updates.iter().filter(applies) {
+            let (formula, expected) = match &update.change {
+                EventChange::Set(number, formula) => {
+                    let Some(tag) = event.playbook.tags.get(number) else { continue };
+                    let Some(Scalar::Text(text)) = formula.scalar(&inputs) else { continue };
+                    let parsed = tag_value(&event.playbook.dictionary, tag, &Value::Text(text.to_owned()));
+                    (formula, parsed.err().map(|expected| format!("tag {} takes {expected}", tag.id)))
+                }
+                EventChange::Own(formula) => {
+                    let Some(Scalar::Text(text)) = formula.scalar(&inputs) else { continue };
+                    let is_too_long = text.len() > PRODUCT_BYTES_MAX;
+                    (
+                        formula,
+                        is_too_long
+                            .then(|| format!("a product's name has at most {PRODUCT_BYTES_MAX} bytes")),
+                    )
+                }
+                _ => continue,
+            };
+            if let Some(expected) = expected {
+                let detail = format!("{} of this event does not fit: {expected}", formula.text());
+                return Err(CommandError { code: "bad_event_data", detail });
+            }
+        }
+        Ok(())
+    }
+
+    /// Applies one update. Skips it if its formula lacks an input, or if the tag may not be stored.
+    fn on_update(&mut self, update: &Update, event: &AppliedEvent<'_>, source: &Name) {
+        if update
+            .change
+            .target_tag()
+            .is_some_and(|tag| !self.may_write_tag(tag, event.playbook, event.local_now.now))
+        {
+            return;
+        }
+        let holds = |rule: &playbook::Rule| rule.holds(&event.rule_inputs(self)) == Some(true);
+        if !update.when.as_ref().is_none_or(holds) {
+            return;
+        }
+        let eval_number = |formula: &Formula| formula.value(&event.rule_inputs(self));
+        let eval_hash = |formula: &Formula| formula.scalar(&event.rule_inputs(self)).map(value_hash);
+        match &update.change {
+            EventChange::Set(tag, formula) => {
+                if let Some(value) = self.value_for(*tag, formula, event) {
+                    self.set_from_event(*tag, value, event, source);
+                }
+            }
+            EventChange::Fold(tag, op, formula) => {
+                if let Some(amount) = eval_number(formula) {
+                    self.fold_into_tag(*tag, *op, amount, event, source);
+                }
+            }
+            EventChange::Amount(tag, formula) => {
+                if let Some(amount) = eval_number(formula).filter(is_plausible) {
+                    self.record_tag_input(*tag, TagInput::Amount(amount), event);
+                }
+            }
+            EventChange::Distinct(tag, formula) => {
+                if let Some(hash) = eval_hash(formula) {
+                    self.record_tag_input(*tag, TagInput::DistinctValue(hash), event);
+                }
+            }
+            EventChange::Crosses { tag, amount, percent_of } => {
+                if let Some(amount) = eval_number(amount).filter(is_plausible) {
+                    let unit = match percent_of {
+                        Some(full) => ThresholdUnit::PercentOf(eval_number(full)),
+                        None => ThresholdUnit::Amount,
+                    };
+                    self.record_tag_input(*tag, TagInput::ThresholdAmount(amount, unit), event);
+                }
+            }
+            EventChange::Near { tag, key } | EventChange::Cause { tag, key } => {
+                let side = match &update.change {
+                    EventChange::Cause { .. } => JoinSide::Cause,
+                    _ => JoinSide::Counted,
+                };
+                if let Some(key) = key.as_ref().map_or(Some(0), eval_hash) {
+                    self.record_tag_input(*tag, TagInput::Near(side, key), event);
+                }
+            }
+            EventChange::Location { tag, lat, lon } => {
+                if let (Some(lat), Some(lon)) = (eval_number(lat), eval_number(lon)) {
+                    self.record_location(*tag, lat, lon, event);
+                }
+            }
+            EventChange::Unset(tag) => {
+                if let Some(tag) = event.playbook.tags.get(tag)
+                    && self.unset(tag, event.at, &event.local_now) == TagWrite::Changed
+                {
+                    self.record_tag_change(tag.number, event.playbook);
+                }
+            }
+            EventChange::Own(formula) | EventChange::Disown(formula) => {
+                let product = match formula.scalar(&event.rule_inputs(self)) {
+                    Some(Scalar::Text(text)) => Name::from(text),
+                    _ => return,
+                };
+                let inventory = |field: &str| event.data.at(INVENTORY)?.at(field);
+                let owned = matches!(update.change, EventChange::Own(_));
+                let at = match inventory("as_of") {
+                    Some(Value::Int(ms)) => {
+                        Timestamp::from_ms(*ms).min(event.local_now.now.plus_ms(FUTURE_MAX_MS)).max(event.at)
+                    }
+                    _ => event.at,
+                };
+                if owned || !matches!(inventory("still_owned"), Some(Value::Bool(true))) {
+                    self.record_product(product, owned, at);
+                }
+            }
+        }
+    }
+
+    /// Records the geofences that contain the customer. Needs consent to `location` and valid coordinates.
+    fn record_location(&mut self, number: TagNumber, lat: f64, lon: f64, event: &AppliedEvent<'_>) {
+        let Some(tag) = event.playbook.tags.get(&number) else { return };
+        let Some(Derived::Dwell { group, .. }) = &tag.derived else { return };
+        if lat.abs() > 90.0
+            || lon.abs() > 180.0
+            || !self.consents.permits_location(&event.playbook.default_bases, event.local_now.now)
+        {
+            return;
+        }
+        let mut sample = LocationSample::default();
+        for nearby in event.playbook.fences.find_nearby(lat, lon, group.as_deref()).iter().take(FENCES_MAX) {
+            let side = if nearby.inside { &mut sample.inside } else { &mut sample.near };
+            side.push(Name::clone(&nearby.fence.id));
+        }
+        self.record_tag_input(number, TagInput::Location(sample), event);
+    }
+
+    /// The latest timestamp wins, regardless of arrival order.
+    fn record_product(&mut self, product: Name, owned: bool, at: Timestamp) {
+        if !self.derivations.tombstones.record_product(&product, at) {
+            return;
+        }
+        let changed = if owned { self.products.insert(product) } else { self.products.remove(&product) };
+        if changed {
+            self.invalidate_recommendations();
+            self.pending_changes.products = true;
+        }
+    }
+
+    fn value_for(&self, tag: TagNumber, formula: &Formula, event: &AppliedEvent<'_>) -> Option<TagValue> {
+        let tag = event.playbook.tags.get(&tag)?;
+        let inputs = event.rule_inputs(self);
+        let value = match (formula.scalar(&inputs)?, tag.kind) {
+            (Scalar::Time(at), TagKind::Time) => return Some(TagValue::Time(at)),
+            (Scalar::Number(number), TagKind::Int) => return Some(TagValue::Int(number.round() as i64)),
+            (Scalar::Bool(bool), _) => Value::Bool(bool),
+            (Scalar::Int(int), _) => Value::Int(int),
+            (Scalar::Number(number), _) => Value::Number(number),
+            (Scalar::Text(text) | Scalar::Name(text), _) => Value::Text(text.to_owned()),
+            (Scalar::Time(at), _) => Value::Text(at.to_string()),
+        };
+        tag_value(&event.playbook.dictionary, tag, &value).ok()
+    }
+
+    fn set_from_event(
+        &mut self,
+        number: TagNumber,
+        value: TagValue,
+        event: &AppliedEvent<'_>,
+        source: &Name,
+    ) {
+        let Some(tag) = event.playbook.tags.get(&number) else { return };
+        let write = self.write_tag(tag, value, event.at, source, &event.local_now);
+        if write != TagWrite::Ignored && tag.derived.is_none() {
+            self.tags.isolate(number);
+        }
+        if write == TagWrite::Changed {
+            self.record_tag_change(number, event.playbook);
+        }
+    }
+
+    /// Folds an amount into a numeric tag. The order of events does not matter unless something else changes the tag.
+    fn fold_into_tag(
+        &mut self,
+        number: TagNumber,
+        op: FoldOp,
+        amount: f64,
+        event: &AppliedEvent<'_>,
+        source: &Name,
+    ) {
+        let Some(tag) = event.playbook.tags.get(&number) else { return };
+        let step = match op {
+            FoldOp::Add => LedgerStep::Add(amount),
+            FoldOp::Max => LedgerStep::Max(amount),
+            FoldOp::Min => LedgerStep::Min(amount),
+            FoldOp::Take => LedgerStep::Take(amount),
+        };
+        if tag.derived == Some(Derived::Ledger) {
+            self.record_tag_input(number, TagInput::LedgerEntry(step), event);
+            return;
+        }
+        if self.derivations.tombstones.supersedes(number, event.at) {
+            return;
+        }
+        let entry = self.tags.get(number);
+        let as_of = entry.map_or(event.at, |entry| entry.as_of.max(event.at));
+        let Some(folded) = step.apply_to(entry.and_then(|entry| affinity::tag_as_f64(&entry.value))) else {
+            return;
+        };
+        let value = match tag.kind {
+            TagKind::Int => TagValue::Int(folded.round() as i64),
+            _ => TagValue::Number(folded),
+        };
+        let changed = entry.map(|entry| &entry.value) != Some(&value);
+        self.tags.put(number, value, as_of, source);
+        self.tags.isolate(number);
+        if changed {
+            self.record_tag_change(number, event.playbook);
+        }
+    }
+
+    /// Adds the event's value to a derived tag and computes the tag again.
+    fn record_tag_input(&mut self, number: TagNumber, input: TagInput, event: &AppliedEvent<'_>) {
+        let Some(tag) = event.playbook.tags.get(&number) else { return };
+        if self.update_derived_tag(tag, input, event.at, &event.local_now) {
+            self.record_tag_change(number, event.playbook);
+        }
+    }
+
+    /// Returns whether the tag's value changed.
+    pub(crate) fn update_derived_tag(
+        &mut self,
+        tag: &Tag,
+        input: TagInput,
+        at: Timestamp,
+        local_now: &LocalNow,
+    ) -> bool {
+        let Some(derived) = &tag.derived else { return false };
+        let existing = self.tags.get(tag.number);
+        let current = existing.and_then(|entry| Some((affinity::tag_as_f64(&entry.value)?, entry.as_of)));
+        self.derivations.record(tag.number, derived, input, at, || current, local_now)
+            && self.refresh_derived(tag, local_now)
+    }
+}
+
+fn is_plausible(amount: &f64) -> bool {
+    amount.abs() <= AMOUNT_MAX
+}
+
+/// Looks up the event's declared type and its name, and validates the event's data against it.
+fn checked_type<'a>(
+    playbook: &'a Playbook,
+    event: &Event,
+) -> Result<(&'a Name, &'a EventType), CommandError> {
+    let Some((name, event_type)) = playbook.events.get_key_value(event.kind.as_str()) else {
+        return Err(CommandError::new(
+            "unknown_event_type",
+            format!("event type {} is not declared in the active playbook", event.kind),
+        ));
+    };
+    for (field, declared) in &event_type.data {
+        let is_valid = match event.data.at(field) {
+            None | Some(Value::Null) => declared.optional,
+            Some(value) => matches_type(declared.kind, value),
+        };
+        if !is_valid {
+            let found = event.data.at(field).map_or("nothing", Value::kind);
+            return Err(CommandError::new(
+                "bad_event_data",
+                format!("data.{field} of {} must be {}, found {found}", event.kind, declared.kind.as_str()),
+            ));
+        }
+    }
+    Ok((name, event_type))
+}
+
+fn matches_type(kind: TagKind, value: &Value) -> bool {
+    match (kind, value) {
+        (TagKind::Int | TagKind::Number, Value::Int(_)) | (TagKind::Bool, Value::Bool(_)) => true,
+        (TagKind::Number, Value::Number(number)) => number.is_finite(),
+        (TagKind::Int, Value::Number(number)) => to_exact_int(*number).is_some(),
+        (TagKind::Text | TagKind::Enum, Value::Text(_)) => true,
+        (TagKind::Time, Value::Text(text)) => Timestamp::parse(text).is_some(),
+        _ => false,
+    }
+}
+
+pub(crate) struct AppliedEvent<'a> {
+    pub(crate) playbook: &'a Playbook,
+    pub(crate) data: &'a Value,
+    pub(crate) at: Timestamp,
+    pub(crate) local_now: LocalNow,
+}
+
+impl AppliedEvent<'_> {
+    pub(crate) fn rule_inputs<'a>(&'a self, customer: &'a Customer) -> EventInputs<'a> {
+        EventInputs { event: self, customer }
+    }
+}
+
+/// The inputs of an update's rules: the event, and the customer after the preceding updates.
+pub(crate) struct EventInputs<'a> {
+    event: &'a AppliedEvent<'a>,
+    customer: &'a Customer,
+}
+
+impl RuleInputs for EventInputs<'_> {
+    fn tag(&self, tag: TagNumber) -> Option<&TagValue> {
+        self.customer.fresh_tag(tag, self.event.playbook, self.event.local_now.now)
+    }
+
+    fn data(&self, path: &str) -> Option<Scalar<'_>> {
+        Scalar::from_value(self.event.data.at(path)?)
+    }
+
+    fn event_time(&self) -> Option<Timestamp> {
+        Some(self.event.at)
+    }
+
+    fn owns(&self, product: &str) -> bool {
+        self.customer.owns(product)
+    }
+
+    fn responded(&self, past: &PastResponse) -> Option<bool> {
+        Some(self.customer.refusals.has_response(past, self.now()))
+    }
+
+    fn zone(&self) -> Option<jiff::tz::TimeZone> {
+        Some(self.customer.zone(self.event.playbook, self.now()))
+    }
+
+    fn now(&self) -> Timestamp {
+        self.event.local_now.now
+    }
+}
+
+/// An incoming customer event.
+#[derive(Clone, Debug, PartialEq, serde::Serialize, serde::Deserialize)]
+pub struct Event {
+    /// Identifies the event, together with `source`.
+    pub id: ShortText,
+    /// The sender.
+    pub source: ShortText,
+    /// The event type, as declared in the playbook.
+    pub kind: ShortText,
+    /// When the event happened. Defaults to the time of arrival.
+    pub at: Option<Timestamp>,
+    pub data: Value,
+}
+
+/// The result of applying one event.
+#[derive(Clone, Debug, PartialEq, serde::Serialize, serde::Deserialize)]
+pub enum EventOutcome {
+    /// Applied.
+    Accepted,
+    /// Already applied; ignored.
+    Duplicate,
+    /// Not applied.
+    Rejected(CommandError),
+}

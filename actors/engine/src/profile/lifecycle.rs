@@ -1,0 +1,68 @@
+//! Life cycle transitions, triggered by events and tag changes.
+
+use crate::profile::event::AppliedEvent;
+use crate::state::Customer;
+use crate::state::profile::tags::TagWrite;
+use playbook::{StageTransition, TagValue};
+
+impl Customer {
+    /// Applies the transitions triggered by an event of this type or, if `event` is `None`, by a tag change.
+    pub(crate) fn advance_lifecycle(&mut self, event: Option<&str>, applied_event: &AppliedEvent<'_>) {
+        // Transitions may depend on model scores, and models on the stage.
+        self.rescore(applied_event.playbook, applied_event.local_now.now);
+        let Some(lifecycle) = &applied_event.playbook.life_cycle else { return };
+        let before = self.lifecycle.stage();
+        if before.is_none() {
+            self.lifecycle.begin(lifecycle, applied_event.at);
+        }
+        let holds = |customer: &Customer, transition: &&StageTransition| {
+            transition
+                .when
+                .as_ref()
+                .is_none_or(|when| when.holds(&applied_event.rule_inputs(customer)) == Some(true))
+        };
+        let fires = |transition: &&StageTransition| {
+            transition.on.is_some() && transition.on.as_deref() == event && holds(self, transition)
+        };
+        let fired: Vec<&StageTransition> = lifecycle.transitions.iter().filter(fires).collect();
+        if !fired.is_empty() {
+            self.lifecycle.record_transitions(lifecycle, fired.into_iter(), applied_event.at);
+        }
+        // Bounded by the number of stages, so that a cycle of conditions terminates.
+        for _ in 0..lifecycle.stages.len() {
+            let Some(current) = self.lifecycle.stage() else { break };
+            let ix = lifecycle.stages.iter().position(|stage| stage.name == current.name);
+            let applies = |transition: &&StageTransition| {
+                let from_here =
+                    transition.from.is_empty() || ix.is_some_and(|ix| transition.from.contains(&ix));
+                transition.on.is_none() && from_here && Some(transition.to) != ix && holds(self, transition)
+            };
+            let Some(next) = lifecycle.transitions.iter().find(applies) else { break };
+            let at = applied_event.at.max(current.since);
+            self.lifecycle.record_transitions(lifecycle, std::iter::once(next), at);
+            if self.lifecycle.stage().as_ref() == Some(&current) {
+                break;
+            }
+        }
+        self.write_stage_tag(lifecycle, applied_event.playbook);
+        self.rescore(applied_event.playbook, applied_event.local_now.now);
+    }
+
+    /// Sets the stage from an external source.
+    pub(crate) fn set_stage(
+        &mut self,
+        value: &TagValue,
+        applied_event: &AppliedEvent<'_>,
+    ) -> Option<TagWrite> {
+        let lifecycle = applied_event.playbook.life_cycle.as_ref()?;
+        let TagValue::Enum(value) = value else { return None };
+        let stage = lifecycle.stages.iter().find(|stage| stage.value == *value)?;
+        let before = self.lifecycle.stage();
+        if !self.lifecycle.set(&stage.name, applied_event.at) {
+            return Some(TagWrite::Ignored);
+        }
+        self.write_stage_tag(lifecycle, applied_event.playbook);
+        let is_same_stage = before.map(|stage| stage.name) == self.lifecycle.stage().map(|stage| stage.name);
+        Some(if is_same_stage { TagWrite::Refreshed } else { TagWrite::Changed })
+    }
+}

@@ -1,0 +1,45 @@
+//! Segment membership: a rule evaluated on the customer alone, without an offer or request context.
+
+use crate::decision::Basis;
+use crate::profile::context::DecisionInputs;
+use crate::state::Customer;
+use playbook::base::decision_request::{DecisionRequest, Direction};
+use playbook::base::timestamp::Timestamp;
+use playbook::base::value::Name;
+use playbook::{Playbook, Rule};
+
+/// The rule that selects a campaign's customers.
+#[derive(Clone, Copy)]
+pub struct CampaignSegment<'a> {
+    /// `None` selects everybody.
+    pub rule: Option<&'a Rule>,
+    pub channel: &'a Name,
+    /// A notice needs no consent to profiling.
+    pub is_notice: bool,
+}
+
+impl CampaignSegment<'_> {
+    /// `None` if the rule may not read the customer's tags.
+    pub fn contains(self, customer: &Customer, playbook: &Playbook, now: Timestamp) -> Option<bool> {
+        let Some(rule) = self.rule else { return Some(true) };
+        let may_read_tags =
+            self.is_notice || customer.consents.permits_profiling(self.channel, &playbook.default_bases, now);
+        let basis = if may_read_tags { Basis::Full } else { Basis::ContextOnly };
+        let request = DecisionRequest::new(Name::clone(self.channel), Direction::Outbound);
+        let inputs = DecisionInputs { customer, playbook, request: &request, basis, now, offer: None };
+        let is_member = rule.holds(&inputs) == Some(true);
+        (is_member || may_read_tags || !rule.is_profiling()).then_some(is_member)
+    }
+}
+
+/// Whether the rule is true for the customer. Without consent to profiling in the channel, a rule that needs a tag is false.
+pub fn is_member(
+    rule: &Rule,
+    customer: &Customer,
+    playbook: &Playbook,
+    channel: &Name,
+    now: Timestamp,
+) -> bool {
+    CampaignSegment { rule: Some(rule), channel, is_notice: false }.contains(customer, playbook, now)
+        == Some(true)
+}

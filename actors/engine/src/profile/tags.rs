@@ -1,0 +1,344 @@
+//! Tag patches: validated as a whole, then written with their timestamp.
+
+use crate::profile::event::AppliedEvent;
+use crate::state::Customer;
+use crate::state::profile::derived_tags::ledger::LedgerStep;
+use crate::state::profile::derived_tags::{LocalNow, TagInput};
+use crate::state::profile::tags::TagWrite;
+use crate::turn::Reply;
+use crate::turn::outcome::{Outcome, Turn};
+use playbook::affinity::tag_as_f64;
+use playbook::base::command_error::CommandError;
+use playbook::base::limits::{FUTURE_MAX_MS, PAST_MAX_MS};
+use playbook::base::timestamp::Timestamp;
+use playbook::base::value::{Name, Value};
+use playbook::base::version::ClusterVersion;
+use playbook::base::zones::find_zone;
+use playbook::dictionary::tag_value;
+use playbook::{Derived, Playbook, Tag, TagNumber, TagValue};
+
+/// One tag of a patch or a row, before validation.
+pub(crate) struct TagChange<'a> {
+    pub id: &'a str,
+    /// `None`: the playbook does not declare it.
+    pub tag: Option<&'a Tag>,
+    /// `None` removes it.
+    pub value: Option<&'a Value>,
+}
+
+impl Customer {
+    pub(crate) fn on_patch(&mut self, patch: &TagPatch, turn: Turn<'_>) -> Outcome {
+        let set = patch.set.iter().map(|(id, value)| (id, Some(value)));
+        let changes: Vec<TagChange<'_>> = set
+            .chain(patch.unset.iter().map(|id| (id, None)))
+            .map(|(id, value)| TagChange { id, tag: turn.active.playbook.tag(id), value })
+            .collect();
+        self.change_tags(&changes, &patch.source, patch.as_of, turn)
+    }
+
+    /// Validates and writes tag changes. Reports the first error by tag id, values before removals, so that column order does not matter.
+    pub(crate) fn change_tags(
+        &mut self,
+        changes: &[TagChange<'_>],
+        source: &str,
+        as_of: Option<Timestamp>,
+        turn: Turn<'_>,
+    ) -> Outcome {
+        let playbook = &turn.active.playbook;
+        let as_of = as_of.unwrap_or(turn.now);
+        if let Err(refusal) = check_timestamp("as_of", as_of, turn.now) {
+            return Outcome::unchanged(Reply::Refused(refusal));
+        }
+        let mut plain = Vec::with_capacity(changes.len());
+        let mut others = Vec::new();
+        let mut failed: Option<(&TagChange<'_>, CommandError)> = None;
+        for change in changes {
+            if let Some((first, _)) = &failed
+                && (first.value.is_none(), first.id) <= (change.value.is_none(), change.id)
+            {
+                continue;
+            }
+            match self.check_change(change, turn) {
+                Ok((tag, Some(value))) if self.is_plain(tag, playbook) => plain.push((tag.number, value)),
+                Ok(other) => others.push(other),
+                Err(refusal) => failed = Some((change, refusal)),
+            }
+        }
+        if let Some((change, refusal)) = failed {
+            let rejected_tag = change.value.and(change.tag).map(|tag| tag.number);
+            return Outcome { rejected_tag, ..Outcome::unchanged(Reply::Refused(refusal)) };
+        }
+        let source: Name = source.into();
+        let mut writes = self.tags.merge(plain, as_of, &source);
+        // The plain tags may include the billing day and the zone.
+        let local_now = self.local_now(playbook, turn.now);
+        let applied_event = AppliedEvent { playbook, data: &Value::Null, at: as_of, local_now };
+        for (tag, value) in others {
+            let write = match value {
+                None => self.unset(tag, as_of, &applied_event.local_now),
+                Some(value) => {
+                    let special_write = if is_stage(playbook, tag) {
+                        self.set_stage(&value, &applied_event)
+                    } else {
+                        self.import_month(tag, &value, &applied_event)
+                    };
+                    special_write.unwrap_or_else(|| {
+                        self.write_tag(tag, value, as_of, &source, &applied_event.local_now)
+                    })
+                }
+            };
+            writes.push((tag.number, write));
+        }
+        let mut outcome = PatchOutcome::default();
+        let mut affects_decisions = false;
+        let mut refreshed = false;
+        for (number, write) in writes {
+            if write == TagWrite::Changed {
+                outcome.changed += 1;
+                affects_decisions = affects_decisions || playbook.read_tags.contains(&number);
+                self.notify_journeys(number, playbook);
+            } else {
+                outcome.unchanged += 1;
+                refreshed |= write == TagWrite::Refreshed;
+                outcome.is_older =
+                    outcome.is_older || write == TagWrite::Ignored && self.has_newer_state(number, as_of);
+            }
+        }
+        outcome.is_older &= ClusterVersion::V2.is_active();
+        if outcome.changed > 0 {
+            self.advance_lifecycle(None, &applied_event);
+        }
+        if affects_decisions {
+            self.invalidate_recommendations();
+        }
+        let changed = outcome.changed > 0 || refreshed;
+        let mut outcome = Outcome { changed, ..Outcome::unchanged(Reply::Tags(outcome)) };
+        self.reschedule_date_waits(turn, &mut outcome);
+        self.advance_journeys(turn, &mut outcome);
+        outcome
+    }
+
+    fn has_newer_state(&self, tag: TagNumber, as_of: Timestamp) -> bool {
+        self.tags
+            .get(tag)
+            .map_or_else(|| self.derivations.tombstones.supersedes(tag, as_of), |entry| entry.as_of > as_of)
+    }
+
+    fn check_change<'a>(
+        &self,
+        change: &TagChange<'a>,
+        turn: Turn<'_>,
+    ) -> Result<(&'a Tag, Option<TagValue>), CommandError> {
+        let playbook = &turn.active.playbook;
+        let tag = change.tag.ok_or_else(|| unknown_tag(change.id))?;
+        let Some(value) = change.value else { return check_removable(playbook, tag).map(|()| (tag, None)) };
+        let value = parse_tag_value(playbook, tag, value)?;
+        self.check_lawful_basis(tag, turn.now)?;
+        Ok((tag, Some(value)))
+    }
+
+    /// Whether writing the tag changes nothing but the tag vector.
+    fn is_plain(&self, tag: &Tag, playbook: &Playbook) -> bool {
+        tag.derived.is_none()
+            && !tag.is_accumulated
+            && !is_stage(playbook, tag)
+            && self.derivations.tombstones.reset_at(tag.number).is_none()
+    }
+
+    /// Writes a tag unless a newer value exists. A derived tag restarts from the value.
+    pub(crate) fn write_tag(
+        &mut self,
+        tag: &Tag,
+        value: TagValue,
+        as_of: Timestamp,
+        source: &Name,
+        local_now: &LocalNow,
+    ) -> TagWrite {
+        if self.derivations.tombstones.supersedes(tag.number, as_of) {
+            return TagWrite::Ignored;
+        }
+        let Some(derived) = &tag.derived else {
+            let write = self.tags.write(tag.number, value, as_of, source);
+            match (write, tag.is_accumulated) {
+                (TagWrite::Ignored, _) => {}
+                (_, true) => {
+                    self.derivations.tombstones.record_reset(tag.number, as_of);
+                }
+                (_, false) if self.derivations.tombstones.reset_at(tag.number).is_some() => {
+                    self.derivations.tombstones.remove(tag.number);
+                }
+                (_, false) => {}
+            }
+            return write;
+        };
+        let amount = match value {
+            TagValue::Int(int) => int as f64,
+            TagValue::Number(number) => number,
+            _ => return TagWrite::Ignored,
+        };
+        if *derived == Derived::Ledger {
+            let before = self.derivations.newest(tag.number);
+            return if self.update_derived_tag(
+                tag,
+                TagInput::LedgerEntry(LedgerStep::Set(amount)),
+                as_of,
+                local_now,
+            ) {
+                TagWrite::Changed
+            } else if self.derivations.newest(tag.number) != before {
+                TagWrite::Refreshed
+            } else {
+                TagWrite::Ignored
+            };
+        }
+        if self.derivations.newest(tag.number).is_some_and(|newest| newest >= as_of) {
+            return TagWrite::Ignored;
+        }
+        self.derivations.restart(tag.number, derived, amount, as_of, local_now);
+        self.refresh_derived(tag, local_now);
+        TagWrite::Changed
+    }
+
+    /// Removes a tag as of a time. A newer value stays, and an older write that arrives late is ignored.
+    pub(crate) fn unset(&mut self, tag: &Tag, at: Timestamp, local_now: &LocalNow) -> TagWrite {
+        self.remove_int_value(tag);
+        let is_recorded = match &tag.derived {
+            Some(Derived::Ledger) => {
+                let before = self.derivations.newest(tag.number);
+                if self.update_derived_tag(tag, TagInput::LedgerEntry(LedgerStep::Unset), at, local_now) {
+                    return TagWrite::Changed;
+                }
+                self.derivations.newest(tag.number) != before
+            }
+            _ if self.derivations.tombstones.reset_at(tag.number) >= Some(at) => false,
+            Some(derived) => {
+                let is_recorded = self.derivations.discard_before(tag.number, derived, at, local_now);
+                if self.refresh_derived(tag, local_now) {
+                    return TagWrite::Changed;
+                }
+                is_recorded
+            }
+            None if self
+                .tags
+                .get(tag.number)
+                .is_some_and(|entry| entry.as_of > at && !tag.is_accumulated) =>
+            {
+                false
+            }
+            None => {
+                let is_recorded = self.derivations.tombstones.record_reset(tag.number, at);
+                if self.tags.remove(tag.number, at) {
+                    return TagWrite::Changed;
+                }
+                is_recorded
+            }
+        };
+        if is_recorded { TagWrite::Refreshed } else { TagWrite::Ignored }
+    }
+}
+
+/// Rejects a time that is further ahead than clock skew explains, or so old that its unit must be wrong. The error names `field`.
+pub fn check_timestamp(field: &str, at: Timestamp, now: Timestamp) -> Result<(), CommandError> {
+    if at.since_ms(now) > FUTURE_MAX_MS {
+        return Err(CommandError::new(
+            "time_in_future",
+            format!("{field} {at} is in the future; send when it happened"),
+        ));
+    }
+    if now.since_ms(at) > PAST_MAX_MS {
+        return Err(CommandError::new(
+            "time_too_old",
+            format!("{field} {at} is more than three years ago; check the unit"),
+        ));
+    }
+    Ok(())
+}
+
+pub fn declared_tag<'a>(playbook: &'a Playbook, id: &str) -> Result<&'a Tag, CommandError> {
+    playbook.tag(id).ok_or_else(|| unknown_tag(id))
+}
+
+fn unknown_tag(id: &str) -> CommandError {
+    CommandError::new(
+        "unknown_tag",
+        format!("tag {id} is not declared in the active playbook; declare it under tags"),
+    )
+}
+
+/// Whether the tag holds the lifecycle stage, which can be changed but not removed.
+fn is_stage(playbook: &Playbook, tag: &Tag) -> bool {
+    playbook.life_cycle.as_ref().is_some_and(|lifecycle| lifecycle.tag == tag.number)
+}
+
+fn check_removable(playbook: &Playbook, tag: &Tag) -> Result<(), CommandError> {
+    let id = &tag.id;
+    if is_stage(playbook, tag) {
+        let detail = format!("tag {id} is the lifecycle stage and can't be removed; set another stage");
+        return Err(CommandError { code: "derived_tag", detail });
+    }
+    Ok(())
+}
+
+/// Converts a value to the tag's type, and checks it against the tag's declaration.
+pub fn parse_tag_value(playbook: &Playbook, tag: &Tag, value: &Value) -> Result<TagValue, CommandError> {
+    let id = &tag.id;
+    if let Some(
+        Derived::Distinct { .. } | Derived::Crosses { .. } | Derived::Near { .. } | Derived::Dwell { .. },
+    ) = tag.derived
+    {
+        let detail =
+            format!("tag {id} is derived from events and can't be set; unset it, or send the events");
+        return Err(CommandError { code: "derived_tag", detail });
+    }
+    let value = tag_value(&playbook.dictionary, tag, value).map_err(|expected| {
+        CommandError::new("bad_tag_value", format!("tag {id} takes {expected}, not {}", describe(value)))
+    })?;
+    if let Some(range) = tag.range().filter(|range| !range.contains(&value)) {
+        let value = tag_as_f64(&value).unwrap_or_default();
+        let detail = format!("tag {id} takes {range}, not {value}");
+        return Err(CommandError { code: "bad_tag_value", detail });
+    }
+    if let TagValue::Text(zone) = &value
+        && playbook.tenant.zone_tag == Some(tag.number)
+        && find_zone(zone).is_none()
+    {
+        // Quiet hours depend on it.
+        let detail = format!("tag {id} takes a time zone such as Europe/Berlin or +01:00, not {zone:?}");
+        return Err(CommandError { code: "bad_tag_value", detail });
+    }
+    Ok(value)
+}
+
+/// Describes a value for an error message. Short strings are quoted.
+fn describe(value: &Value) -> String {
+    match value {
+        Value::Text(text) if text.chars().count() <= 40 => format!("{text:?}"),
+        Value::Text(text) => format!("{} bytes of text", text.len()),
+        other => other.kind().to_owned(),
+    }
+}
+
+/// A timestamped set of tag changes from an external source.
+#[derive(Clone, Debug, PartialEq, serde::Serialize, serde::Deserialize)]
+pub struct TagPatch {
+    /// At most 64 bytes.
+    pub source: String,
+    /// The time at which the values were valid. Defaults to the time of arrival.
+    pub as_of: Option<Timestamp>,
+    /// Tags to set by id. An older `as_of` than the tag's own changes nothing.
+    pub set: Vec<(String, Value)>,
+    /// Tags to remove by id.
+    pub unset: Vec<String>,
+}
+
+/// The numbers of tags that a patch changed and left unchanged.
+#[derive(Clone, Debug, PartialEq, Eq, Default, serde::Serialize, serde::Deserialize)]
+pub struct PatchOutcome {
+    pub changed: usize,
+    /// Tags left alone because a newer (or the same) value was there.
+    #[serde(rename = "kept")]
+    pub unchanged: usize,
+    /// Whether any tag was left alone because the stored state is newer. Since `ClusterVersion::V2`.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_older: bool,
+}

@@ -1,0 +1,44 @@
+//! Opt-outs without a time, on their way to the customer's turn, which dates them after every grant that they end.
+//!
+//! An entry point gives them the time [`ConsentRecord::undated`]. The router replaces that with a *marker*: a time in the first
+//! millennium whose value identifies the request. That needs no new field, and has two effects:
+//!
+//! * The turn recognises the router's retry.
+//! * An owner of release 0.3 dates it like any time before 1900. It would store `ConsentRecord::undated` itself, which every grant overrides.
+
+use crate::state::dedupe::IdHash;
+use crate::turn::Command;
+use playbook::base::consent::ConsentRecord;
+use playbook::base::timestamp::Timestamp;
+use std::ops::Range;
+
+/// The years 227 to 784, in which no database has its value for "no date".
+const MARKERS_MS: Range<i64> = -55_000_000_000_000..-37_400_000_000_000;
+
+/// The marker of one request's undated opt-outs, from a random number.
+pub fn marker(random: u64) -> Timestamp {
+    let offset = random % MARKERS_MS.end.abs_diff(MARKERS_MS.start);
+    Timestamp::from_ms(MARKERS_MS.start.saturating_add_unsigned(offset))
+}
+
+/// Whether this is an opt-out that has neither a time nor a marker.
+pub fn needs_marker(record: &ConsentRecord) -> bool {
+    record.state.is_opt_out() && record.at == ConsentRecord::undated()
+}
+
+/// The id by which a retry of this opt-out is recognised, or `None` if it has no marker.
+pub(crate) fn retry_id(record: &ConsentRecord) -> Option<IdHash> {
+    let is_marked = record.state.is_opt_out() && MARKERS_MS.contains(&record.at.ms());
+    is_marked.then(|| IdHash::opt_out(record))
+}
+
+impl Command {
+    /// Gives each undated opt-out the marker of its request. Call this once, before the first attempt.
+    pub fn mark_undated_opt_outs(&mut self, random: fn() -> u64) {
+        let Command::PutConsents(records) = self else { return };
+        let at = marker(random());
+        for record in records.iter_mut().filter(|record| needs_marker(record)) {
+            record.at = at;
+        }
+    }
+}

@@ -1,0 +1,44 @@
+//! Carries the values of an `int` tag over when a playbook declares it as a `number`.
+//!
+//! The value is copied, so that a rollback still finds it. Whatever removes the copy must remove the original too.
+
+use crate::decision::Revision;
+use crate::state::Customer;
+use playbook::{Name, Playbook, Tag, TagValue, Timestamp};
+
+impl Customer {
+    /// Copies each `int` value and aggregation state that is newer than its tag's own. Idempotent.
+    pub(crate) fn widen_tags(&mut self, playbook: &Playbook, revision: Revision) {
+        if revision < Revision::R2 {
+            return;
+        }
+        for (&from, &to) in &playbook.widened_tags {
+            let is_derived = playbook.tags.get(&to).is_some_and(|tag| tag.derived.is_some());
+            if is_derived
+                && let Some(at) = self.derivations.newest(from)
+                && self.derivations.newest(to) < Some(at)
+                && !self.derivations.tombstones.supersedes(to, at)
+            {
+                self.derivations.copy_state(from, to);
+            }
+            if let Some(entry) = self.tags.get(from)
+                && let TagValue::Int(int) = entry.value
+                && self.tags.transient_entry(from).is_none()
+                && self.tags.get(to).is_none_or(|current| current.as_of < entry.as_of)
+                && !self.derivations.tombstones.supersedes(to, entry.as_of)
+            {
+                let as_of = entry.as_of;
+                let source = Name::clone(self.tags.source(entry));
+                self.tags.put(to, TagValue::Number(int as f64), as_of, &source);
+            }
+        }
+    }
+
+    /// Removes the value that the tag had as an `int`.
+    pub(crate) fn remove_int_value(&mut self, tag: &Tag) {
+        if let Some(number) = tag.int_number {
+            self.derivations.remove(number);
+            self.tags.remove(number, Timestamp::MAX);
+        }
+    }
+}

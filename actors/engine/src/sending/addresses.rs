@@ -1,0 +1,117 @@
+//! A turn's address lookups, and the addresses to which it sends.
+//!
+//! A turn is a pure function and can't read the store. It records the addresses that it needs; the shard looks them up and applies the
+//! command again.
+
+use crate::policy::blocklists::{AddressCheck, BlocklistStatus};
+use crate::policy::clearance::Objection;
+use crate::state::Customer;
+use crate::state::policy::contact_history::Contact;
+use crate::state::sending::addresses::UsedAddress;
+use crate::turn::outcome::{Outcome, Turn};
+use playbook::addresses::SUPPRESSION;
+use playbook::base::value::Name;
+use std::cell::RefCell;
+
+/// The addresses that were looked up for a turn.
+#[derive(Debug, Default)]
+pub struct AddressLookups {
+    results: Vec<(String, AddressCheck)>,
+    missing: RefCell<Vec<String>>,
+}
+
+impl AddressLookups {
+    /// Takes the addresses that the turn needed but that were not looked up. If there are any, its outcome must be discarded.
+    pub fn take_missing(&mut self) -> Vec<String> {
+        self.missing.take()
+    }
+
+    /// Adds a lookup result. `None` means that the lookup failed.
+    pub fn insert(&mut self, address: String, status: Option<BlocklistStatus>) {
+        self.results.push((address, status.map_or(AddressCheck::Failed, AddressCheck::Found)));
+    }
+
+    fn get(&self, address: String) -> AddressCheck {
+        if let Some((_, check)) = self.results.iter().find(|(other, _)| *other == address) {
+            return check.clone();
+        }
+        let mut missing = self.missing.borrow_mut();
+        if !missing.contains(&address) {
+            missing.push(address);
+        }
+        AddressCheck::Failed
+    }
+}
+
+impl Turn<'_> {
+    /// Whether the turn needs an address that has not been looked up yet.
+    pub(crate) fn has_missing_lookups(&self) -> bool {
+        self.addresses.is_some_and(|lookups| !lookups.missing.borrow().is_empty())
+    }
+}
+
+/// How a turn changes the index from addresses to customers.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum RecipientChange {
+    /// The customer is now the latest recipient at this address.
+    SentTo(String),
+    /// The address was dropped from the customer's state, so the index must no longer map it to the customer.
+    Forgotten(String),
+}
+
+impl Customer {
+    /// Checks the customer's address against the blocklists. Returns `None` if the channel has no `to`.
+    pub(crate) fn check_address(&self, channel: &Name, turn: Turn<'_>) -> Option<AddressCheck> {
+        let playbook = &turn.active.playbook;
+        let Some(lookups) = turn.addresses else {
+            return AddressCheck::without_lookup(self, channel, playbook, turn.now);
+        };
+        playbook.address_source(channel)?;
+        Some(match self.address(channel, playbook, turn.now) {
+            None => AddressCheck::Missing,
+            Some(address) => self.apply_resubscription(lookups.get(address.raw), channel),
+        })
+    }
+
+    /// A STOP from an address no longer blocks the customer who wrote it and has consented again since.
+    fn apply_resubscription(&self, mut check: AddressCheck, channel: &str) -> AddressCheck {
+        if let AddressCheck::Found(status) = &mut check
+            && status.stopped_at.take().is_some_and(|at| self.consents.has_resubscribed(channel, at))
+        {
+            status.lists.retain(|list| **list != *SUPPRESSION);
+        }
+        check
+    }
+
+    /// The reason, if any, why the contact can't be sent to its address now.
+    pub(crate) fn address_objection(&self, contact: &Contact, turn: Turn<'_>) -> Option<Objection> {
+        let playbook = &turn.active.playbook;
+        let check = self.check_address(&contact.channel, turn)?;
+        let exclusion = check.exclusion(&contact.channel, &contact.purpose, playbook)?;
+        Some(Objection {
+            code: exclusion.code(),
+            detail: exclusion.detail(playbook),
+            until: None,
+            on_hit: None,
+        })
+    }
+
+    /// Records that a contact goes to the customer's current address, and returns the address in the form sent to the gateway.
+    pub(crate) fn use_address(
+        &mut self,
+        contact: &Contact,
+        turn: Turn<'_>,
+        outcome: &mut Outcome,
+    ) -> Option<String> {
+        let channel = Name::clone(&contact.channel);
+        let since = contact.reserved_at;
+        let address = self.address(&channel, &turn.active.playbook, turn.now)?;
+        if self.addresses.for_contact(&channel, since) != Some(&address.normalized) {
+            let dropped =
+                self.addresses.add(UsedAddress { channel, address: address.normalized.clone(), since });
+            outcome.recipients.extend(dropped.into_iter().map(RecipientChange::Forgotten));
+        }
+        outcome.recipients.push(RecipientChange::SentTo(address.normalized.clone()));
+        Some(address.for_gateway())
+    }
+}

@@ -1,0 +1,240 @@
+//! The per-customer side of a campaign run: the cost of the message, and what happens when the run is held or has ended.
+//!
+//! A budget is a global cap: the turn that decides or defers a message takes one unit per message part, or is discarded
+//! ([`crate::policy::totals`]). For scheduling, see `node_campaigns`.
+
+use crate::decision::experiments::reference::best_priority;
+use crate::decision::reasons::main_reason::main_reason;
+use crate::decision::stages::offer_checks::DecisionContext;
+use crate::decision::{Decision, DecisionEffects, DecisionEnv};
+use crate::policy::holds::CODE;
+use crate::policy::totals::TakenUnit;
+use crate::rendering::links::{NO_LINKS_URL, NO_LINKS_URL_DETAIL, lacks_links_url, parts_sent};
+use crate::rendering::localiser::Localiser;
+use crate::sending::spreading::PausedWork;
+use crate::state::Customer;
+use crate::state::policy::contact_history::Unit;
+use crate::state::sending::outbox::DeferredRequest;
+use crate::turn::outcome::{Outcome, Turn};
+use learning::active::PlaybookState;
+use playbook::base::command_error::CommandError;
+use playbook::base::decision_request::{DecisionRequest, Delivery, RunParams};
+use playbook::base::hold::{Hold, HoldAttributes};
+use playbook::base::timestamp::Timestamp;
+use playbook::base::value::{Name, Value};
+use playbook::base::word::InternedStr;
+use playbook::contact_rules::OnQuiet;
+
+/// The run's budget can't pay for the message.
+pub const OVER_BUDGET: InternedStr = "budget";
+/// The channel's queue is full, so the turn was discarded. The run or the timer retries it.
+pub const CHANNEL_BUSY: InternedStr = "channel_busy";
+/// A message was cancelled because its run has ended.
+pub const RUN_ENDED: InternedStr = "run_ended";
+/// The human-readable detail for [`RUN_ENDED`].
+pub(crate) const RUN_ENDED_DETAIL: &str = "cancelled: its campaign run ends before it can be sent";
+
+/// A run's expected result for a customer, now or when a deferral ends.
+#[derive(Clone, Debug, PartialEq)]
+pub struct Forecast {
+    /// The best offer's priority, even in a control group, or the reason code if there is no offer.
+    pub priority: Result<f64, String>,
+    /// The number of message parts; 0 if nothing would be sent.
+    pub parts: u32,
+    /// Whether the message could not be sent for want of a `links_url`.
+    pub lacks_links_url: bool,
+}
+
+/// The message that a run would send to a customer.
+#[derive(Clone, Debug)]
+pub struct ExpectedMessage {
+    pub channel: Name,
+    pub content: Value,
+    /// The language of the translation; `None` for the original text.
+    pub language: Option<Name>,
+    pub parts: u32,
+    /// Whether it waits for the end of quiet hours, or for the customer's best hour.
+    pub is_deferred: bool,
+}
+
+impl Customer {
+    /// Evaluates a run's request without recording a decision. Ignores blocklists and quotas.
+    pub fn forecast(&self, request: &DecisionRequest, active: &PlaybookState, now: Timestamp) -> Forecast {
+        let turn = Turn { active, now, before: &[], units_left: &[], addresses: None };
+        let (request, decision, env) = &self.decide_when_due(request, turn);
+        let playbook = &*active.playbook;
+        let best =
+            self.find_in_channels(request, playbook, &|request| best_priority(self, playbook, request, env));
+        let priority =
+            best.map(|(_, priority)| priority).or(decision.items.first().map(|item| item.priority));
+        Forecast {
+            priority: priority.ok_or_else(|| main_reason(&decision.withheld, decision.basis).to_owned()),
+            parts: message_parts(
+                decision,
+                request.run.as_ref().map_or(0, |params| params.link_chars),
+                active,
+            ),
+            lacks_links_url: is_unsendable(decision, active),
+        }
+    }
+
+    /// Renders the message for a run's request without recording a decision. Ignores quotas.
+    ///
+    /// # Errors
+    /// The code of the reason why the customer gets nothing.
+    pub fn expected_message(
+        &self,
+        request: &DecisionRequest,
+        turn: Turn<'_>,
+    ) -> Result<ExpectedMessage, String> {
+        let (request, decision, env) = self.decide_when_due(request, turn);
+        let item = decision
+            .items
+            .first()
+            .ok_or_else(|| main_reason(&decision.withheld, decision.basis).to_owned())?;
+        let playbook = &*turn.active.playbook;
+        let request = DecisionRequest { channel: Name::clone(&decision.channel), ..request };
+        let cx = DecisionContext::new(self, playbook, &request, &env);
+        let language = playbook.offer(&item.offer).and_then(|offer| {
+            Localiser::new(&cx.inputs, cx.revision)
+                .content(&offer.content, offer.variants(), &request.channel)?
+                .1
+        });
+        let link_chars = request.run.as_ref().map_or(0, |params| params.link_chars);
+        Ok(ExpectedMessage {
+            channel: Name::clone(&decision.channel),
+            content: item.content.clone(),
+            language: language.map(Name::from),
+            parts: message_parts(&decision, link_chars, turn.active),
+            is_deferred: env.now > turn.now,
+        })
+    }
+
+    /// Decides a request now, or when its deferral ends. Also returns the request and the environment of that decision.
+    fn decide_when_due(
+        &self,
+        request: &DecisionRequest,
+        turn: Turn<'_>,
+    ) -> (DecisionRequest, Decision, DecisionEnv) {
+        let decide = |request: &DecisionRequest, now| {
+            let turn = Turn { now, ..turn };
+            let mut env = self.decision_env(turn);
+            (self.decide_across_channels(request, turn, &mut env).1, env)
+        };
+        let mut request = request.clone();
+        let (mut effects, mut env) = decide(&request, turn.now);
+        if let Some(until) = deferred_until(&effects) {
+            request.delivery = Delivery::OutboxNow;
+            (effects, env) = decide(&request, until);
+        }
+        (request, effects.decision, env)
+    }
+
+    /// Charges a decision to the run's budgets, and returns the updated run parameters and the units taken. A deferred request is charged
+    /// its forecast now, and any excess later.
+    ///
+    /// # Errors
+    /// [`OVER_BUDGET`]; `held` for a first request that a hold would leave without a message, and [`NO_LINKS_URL`]. The run repeats
+    /// both.
+    pub(crate) fn charge_run(
+        &self,
+        request: &DecisionRequest,
+        params: &RunParams,
+        effects: &DecisionEffects,
+        turn: Turn<'_>,
+    ) -> Result<(RunParams, Vec<TakenUnit>), CommandError> {
+        if params.parts_charged == 0
+            && let Some(hold) = self.blocking_run_hold(request, &params.run, &effects.decision, turn.active)
+        {
+            return Err(CommandError { code: CODE, detail: hold.description() });
+        }
+        let (parts, lacks_links_url) = match deferred_until(effects) {
+            Some(_) if params.parts_charged == 0 => {
+                let forecast = self.forecast(request, turn.active, turn.now);
+                (forecast.parts.max(1), forecast.lacks_links_url)
+            }
+            _ => (
+                message_parts(&effects.decision, params.link_chars, turn.active),
+                is_unsendable(&effects.decision, turn.active),
+            ),
+        };
+        if lacks_links_url {
+            return Err(CommandError {
+                code: NO_LINKS_URL,
+                detail: format!("the message is not sent: {NO_LINKS_URL_DETAIL}"),
+            });
+        }
+        let parts_due = parts.saturating_sub(params.parts_charged);
+        let mut units = Vec::new();
+        for (total, limit) in &params.budgets {
+            let unit = Unit { cap: Name::clone(total), from: None, to: None };
+            if turn.units_left.iter().any(|left| left.units < parts_due && left.name == unit.name()) {
+                let detail = format!("the budget of run {} is used up", params.run);
+                return Err(CommandError { code: OVER_BUDGET, detail });
+            }
+            units.extend(std::iter::repeat_n(TakenUnit { unit, limit: *limit }, parts_due as usize));
+        }
+        Ok((RunParams { parts_charged: params.parts_charged + parts_due, ..params.clone() }, units))
+    }
+
+    /// The hold that blocks this request. A hold on an offer counts only if the run names its offers; other runs use the remaining ones.
+    fn blocking_run_hold<'a>(
+        &self,
+        request: &DecisionRequest,
+        run: &str,
+        decision: &'a Decision,
+        active: &'a PlaybookState,
+    ) -> Option<&'a Hold> {
+        let run_hold = active.holds.on_run(run);
+        if run_hold.is_some() || active.holds.is_empty() || !decision.items.is_empty() {
+            return run_hold;
+        }
+        let channels = self.channels_for(request, &active.playbook);
+        let channel_hold = channels
+            .iter()
+            .find_map(|channel| active.holds.find_blocking(&HoldAttributes::for_channel(channel)));
+        let is_offer_held = request.offer_filter.is_some()
+            && decision.withheld.iter().any(|withheld| *withheld.code == *CODE);
+        channel_hold.or(decision.holds.first().filter(|_| is_offer_held))
+    }
+
+    /// Cancels a deferred request whose run has ended, defers one whose run is held, and returns any other.
+    pub(crate) fn apply_run_state(
+        &mut self,
+        deferred: DeferredRequest,
+        turn: Turn<'_>,
+        outcome: &mut Outcome,
+    ) -> Option<DeferredRequest> {
+        let Some(params) = &deferred.request.run else { return Some(deferred) };
+        let holds = &turn.active.holds;
+        if holds.deadline(&params.run).is_some_and(|deadline| deadline.at <= turn.now) {
+            self.abandon_request(&deferred.request, RUN_ENDED, RUN_ENDED_DETAIL, turn, outcome);
+            return None;
+        }
+        let Some(hold) = holds.on_run(&params.run).filter(|_| turn.now < deferred.give_up_at) else {
+            return Some(deferred);
+        };
+        let paused = PausedWork::for_request(self.id(), &deferred.request, deferred.give_up_at);
+        let next_at = self.next_pause_check(hold, paused, turn);
+        self.outbox.defer(DeferredRequest { next_at, ..deferred });
+        None
+    }
+}
+
+fn deferred_until(effects: &DecisionEffects) -> Option<Timestamp> {
+    let quiet_hold = effects
+        .quiet_hold
+        .filter(|quiet_hold| quiet_hold.on_hit == OnQuiet::Defer && effects.decision.items.is_empty());
+    quiet_hold.map(|quiet_hold| quiet_hold.until)
+}
+
+fn is_unsendable(decision: &Decision, active: &PlaybookState) -> bool {
+    let playbook = &active.playbook;
+    playbook.has_unsubscribe_links
+        && decision.items.first().is_some_and(|item| lacks_links_url(&item.content, playbook))
+}
+
+fn message_parts(decision: &Decision, link_chars: u16, active: &PlaybookState) -> u32 {
+    let first = decision.items.first();
+    first.map_or(0, |item| parts_sent(&decision.channel, &item.content, &item.offer, link_chars, active))
+}

@@ -1,0 +1,318 @@
+//! Handles a decision request: decides, reserves, records and logs in one turn.
+
+use crate::decision::experiments::open_experiment::experiment_states;
+use crate::decision::log::LoggedDecision;
+use crate::decision::objectives::trial::Trial;
+use crate::decision::objectives::{best_hour, central};
+use crate::decision::reasons::main_reason::main_reason;
+use crate::decision::reserve::contact_id;
+use crate::decision::{Decision, DecisionEffects, DecisionEnv, QuietHold, Revision, decide};
+use crate::offers::presented_price::record_prices;
+use crate::policy::blocklists::{BLOCKLISTED, NO_ADDRESS};
+use crate::policy::totals::{CONTACT_CAPACITY, UnitChanges, UnitsLeft};
+use crate::sending::regulatory::MissedMessage;
+use crate::sending::send_and_retry::PendingRequest;
+use crate::state::dedupe::{FingerprintMatch, IdHash};
+use crate::state::policy::contact_history::ContactHistory;
+use crate::state::snapshot::logged::decision_inputs;
+use crate::state::{Customer, facts, idempotency};
+use crate::turn::Reply;
+use crate::turn::outcome::{Outcome, Turn};
+use playbook::base::decision_request::{DecisionRequest, Delivery, Direction};
+use playbook::base::origin::Origin;
+use playbook::base::timestamp::Timestamp;
+use playbook::base::version::ClusterVersion;
+use playbook::base::zones::active_tzdb_version;
+use playbook::channels::PREFERRED;
+use playbook::contact_rules::OnQuiet;
+use std::sync::Arc;
+
+impl Customer {
+    pub(crate) fn on_decide(&mut self, request: &DecisionRequest, turn: Turn<'_>) -> Outcome {
+        let dedupe_key = request
+            .request_id
+            .as_deref()
+            .map(|id| (id, IdHash::request(id), idempotency::request_fingerprint(request)));
+        if let Some((id, hash, fingerprint)) = dedupe_key
+            && let Some(decision_id) = self.recent.decision_for(hash)
+        {
+            if self.recent.compare_fingerprint(hash, fingerprint) == FingerprintMatch::Different {
+                return idempotency::id_taken("request_id", id);
+            }
+            let decision_id = decision_id.to_owned();
+            return Outcome::unchanged(Reply::DecidedBefore { decision_id });
+        }
+        let mut request = match turn.active.playbook.vocabulary.normalize_request(request) {
+            Ok(request) => request,
+            Err(vocabulary_error) => {
+                let refusal = self.check_delivery_channel(request, &turn.active.playbook);
+                return Outcome::unchanged(Reply::Refused(refusal.unwrap_or(vocabulary_error)));
+            }
+        };
+        if let Some(refusal) = self.check_delivery_channel(&request, &turn.active.playbook) {
+            return Outcome::unchanged(Reply::Refused(refusal));
+        }
+        if request.direction == Direction::Outbound {
+            // Request the address lookup first, to avoid computing the decision twice.
+            self.check_address(&request.channel, turn);
+            if turn.has_missing_lookups() {
+                return Outcome::unchanged(Reply::TimerFired { next_at: None });
+            }
+        }
+        if let Some(origin) = self.run_from_request_id(&request) {
+            request.to_mut().explicit_origin = Some(Box::new(origin));
+        }
+        let pending = PendingRequest { request: &request, since: turn.now, give_up_at: None };
+        let outcome = self.decide_and_reserve(&pending, turn.before, turn);
+        if let Some((_, hash, fingerprint)) = dedupe_key {
+            self.recent.record_fingerprint(hash, fingerprint, turn.now);
+        }
+        outcome
+    }
+
+    /// Decides, reserves cap slots, and queues any message in the outbox. `before` is the customer's current encoded state.
+    pub(crate) fn decide_and_reserve(
+        &mut self,
+        pending: &PendingRequest<'_>,
+        before: &[u8],
+        turn: Turn<'_>,
+    ) -> Outcome {
+        self.free_contact_capacity(turn);
+        let mut env = self.decision_env(turn);
+        let (request, effects) = self.decide_across_channels(pending.request, turn, &mut env);
+        self.record_decision(pending, request, effects, env, before, turn)
+    }
+
+    /// The environment of the customer's next decision.
+    pub(crate) fn decision_env(&self, turn: Turn<'_>) -> DecisionEnv {
+        let is_full = !self.has_contact_capacity(turn.active);
+        let no_capacity = is_full.then(|| UnitsLeft { name: CONTACT_CAPACITY.into(), units: 0 });
+        DecisionEnv {
+            now: turn.now,
+            decision_id: self.next_decision_id(turn.now),
+            learning_since: turn.active.learning_since,
+            units_left: turn
+                .units_left
+                .iter()
+                .cloned()
+                .chain(no_capacity)
+                .chain(experiment_states(turn.active))
+                .collect(),
+            priors: Arc::clone(&turn.active.priors),
+            holds: Arc::clone(&turn.active.holds),
+            address: None,
+            revision: Revision::active(),
+        }
+    }
+
+    /// Records a decision's cap slots, top recommendation and outbound messages.
+    pub(crate) fn record_decision(
+        &mut self,
+        pending: &PendingRequest<'_>,
+        request: DecisionRequest,
+        effects: DecisionEffects,
+        env: DecisionEnv,
+        before: &[u8],
+        turn: Turn<'_>,
+    ) -> Outcome {
+        // A resent notice has run parameters, but belongs to no run.
+        let Some(params) =
+            pending.request.run.as_ref().filter(|_| pending.request.origin() != Origin::Resend)
+        else {
+            return self.record_effects(pending, request, effects, env, before, turn);
+        };
+        let (params, units) = match self.charge_run(pending.request, params, &effects, turn) {
+            Ok(charged) => charged,
+            Err(refusal) if params.parts_charged == 0 => return Outcome::unchanged(Reply::Refused(refusal)),
+            Err(refusal) => {
+                let mut outcome = Outcome::changed(Reply::Refused(refusal.clone()));
+                self.abandon_request(pending.request, refusal.code, &refusal.detail, turn, &mut outcome);
+                return outcome;
+            }
+        };
+        let parts = params.parts_charged;
+        let run = Some(Box::new(params));
+        let charged_request = DecisionRequest { run: run.clone(), ..pending.request.clone() };
+        let pending = PendingRequest { request: &charged_request, ..*pending };
+        let mut outcome =
+            self.record_effects(&pending, DecisionRequest { run, ..request }, effects, env, before, turn);
+        outcome.units.taken.extend(units);
+        if let Reply::Decision(decision) = &outcome.reply {
+            outcome.reply = Reply::RunDecision { decision: Arc::clone(decision), parts };
+        }
+        outcome
+    }
+
+    fn record_effects(
+        &mut self,
+        pending: &PendingRequest<'_>,
+        request: DecisionRequest,
+        mut effects: DecisionEffects,
+        env: DecisionEnv,
+        before: &[u8],
+        turn: Turn<'_>,
+    ) -> Outcome {
+        let playbook = &turn.active.playbook;
+        record_prices(&mut effects, playbook);
+        let origin = self.attribute_contacts(&mut effects, &request, turn);
+        // Must run before the decision changes the customer.
+        let trial = Trial::from_decision(self, playbook, &request, &env, &effects);
+        let counts = self.record_decision_exposures(&effects.decision, pending, &env, turn);
+        *self.decision_count += 1;
+        if ClusterVersion::TEST.is_active() {
+            *self.test_release = true;
+        }
+        for contact in &effects.contacts {
+            self.contacts.add(contact.clone());
+        }
+        if let Some(recommendation) = effects.top_recommendation {
+            self.set_recommendation(recommendation);
+        }
+        self.present_plans(&effects.decision);
+        self.set_targets(&effects.decision, &request, turn);
+        if let Some(hash) = request.request_id.as_deref().map(IdHash::request) {
+            self.recent.record_request(hash, &env.decision_id, turn.now);
+        }
+        let decision = Arc::new(effects.decision);
+        let contact_summary = effects.contact_summary.map(ContactHistory::from_summary);
+        // A decision for later display is not an impression yet.
+        let is_shown = request.delivery != Delivery::Prefetch;
+        let count_change = if is_shown {
+            self.record_inbound_impression(&decision, env.priors.learned_name(), playbook)
+        } else {
+            None
+        };
+        let reserved =
+            effects.contacts.iter().map(|contact| facts::from_contact(contact, "reserved", turn.now));
+        let mut decision_fact = facts::from_decision(&decision, &request);
+        decision_fact.body = facts::with_origin(decision_fact.body, Some(&origin));
+        // A request that waits is recorded when it is given up.
+        let may_wait = pending.give_up_at.is_some()
+            || effects.quiet_hold.is_some_and(|hold| hold.on_hit == OnQuiet::Defer);
+        let is_withheld = request.delivery.uses_outbox() && decision.items.is_empty() && !may_wait;
+        let code = is_withheld.then(|| main_reason(&decision.withheld, decision.basis));
+        let missed_messages = Vec::from_iter(code.map(|code| MissedMessage::from_request(&request, code)));
+        decision_fact.body =
+            decision_fact.body.with_optional_field("code", code.filter(|_| ClusterVersion::V2.is_active()));
+        if self.repeats_offer(pending, &decision) {
+            // Cancelling the earlier message took its impression back.
+            let impressions = ClusterVersion::V2.is_active().then_some(1.0);
+            decision_fact.body =
+                decision_fact.body.with("state", "repeated").with_optional_field("impressions", impressions);
+        }
+        let window_ms = playbook.objective.window_ms().unwrap_or(0);
+        let trial = trial.filter(|trial| {
+            self.experiments.results.open_trials.try_start(&trial.offer, turn.now, window_ms)
+        });
+        if let Some(trial) = &trial {
+            let group = if trial.is_treated { "treated" } else { "untreated" };
+            decision_fact.body = decision_fact.body.with("trial", group).with("trial_offer", &trial.offer);
+        }
+        let new_facts = std::iter::once(decision_fact.with_counts(counts)).chain(reserved).collect();
+        let required =
+            decision.items.iter().flat_map(|item| self.stock_units(&item.offer, &request, turn)).collect();
+        let logged = LoggedDecision {
+            decision: Arc::clone(&decision),
+            request,
+            snapshot: decision_inputs(before, contact_summary.as_ref()),
+            learning_since: turn.active.learning_since,
+            evidence: env.priors.counts_table_id().cloned(),
+            units_left: env.units_left,
+            time_zones: Some(active_tzdb_version().into()),
+            interactions: env.priors.learned_name().cloned(),
+            fallback: env.priors.fallback_text(),
+            address: env.address,
+            trial,
+            revision: env.revision.0,
+            inputs_expired: false,
+        };
+        let mut outcome = Outcome {
+            facts: new_facts,
+            missed_messages,
+            contacts: effects.contacts,
+            decisions: vec![logged],
+            count_changes: count_change.into_iter().collect(),
+            units: UnitChanges { taken: effects.taken_units, required, ..UnitChanges::default() },
+            ..Outcome::changed(Reply::Decision(Arc::clone(&decision)))
+        };
+        if pending.request.delivery.uses_outbox() {
+            self.enqueue_decision(pending, &decision, effects.quiet_hold, turn, &mut outcome);
+        } else if let Some(contact) =
+            outcome.contacts.first().filter(|contact| contact.direction == Direction::Outbound).cloned()
+        {
+            // The caller sends it.
+            self.use_address(&contact, turn, &mut outcome);
+        }
+        outcome
+    }
+
+    /// Whether a queued message was cancelled to be decided again, and has the same offer as before.
+    fn repeats_offer(&self, pending: &PendingRequest<'_>, decision: &Decision) -> bool {
+        let Some(first) = decision.items.first().filter(|_| pending.give_up_at.is_some()) else {
+            return false;
+        };
+        let mut same_offer = self.contacts.filter_by_subject(|contact| contact.offer == first.offer);
+        same_offer
+            .any(|contact| contact.progress.reserved_at == pending.since && !contact.progress.holds_slot())
+    }
+
+    /// Tries channels in order, where the request or quiet hours allow a fallback. Returns the effective request, which the log
+    /// replays with the address left in `env`.
+    pub(crate) fn decide_across_channels(
+        &self,
+        original: &DecisionRequest,
+        turn: Turn<'_>,
+        env: &mut DecisionEnv,
+    ) -> (DecisionRequest, DecisionEffects) {
+        let playbook = &*turn.active.playbook;
+        let mut channels = self.channels_for(original, playbook).into_iter();
+        let mut empty_results = Vec::new();
+        let mut may_switch = *original.channel != *PREFERRED;
+        let contact_key = original.contact_key.map(|key| self.unused_contact_key(key));
+        while let Some(channel) = channels.next() {
+            let request = DecisionRequest { channel, contact_key, ..original.clone() };
+            let is_outbound = request.direction == Direction::Outbound;
+            env.address = is_outbound.then(|| self.check_address(&request.channel, turn)).flatten();
+            let effects = decide(self, playbook, &request, env);
+            let should_switch =
+                effects.quiet_hold.is_some_and(|quiet_hold| quiet_hold.on_hit == OnQuiet::SwitchChannel);
+            if may_switch && should_switch {
+                channels = self.channels_instead_of(&request.channel, playbook).into_iter();
+                may_switch = false;
+            }
+            let awaits_best_hour =
+                effects.decision.withheld.iter().any(|withheld| &*withheld.code == best_hour::CODE);
+            if awaits_best_hour
+                || central::silence_reason(&effects.decision).is_some()
+                || !effects.decision.items.is_empty()
+            {
+                return (request, effects);
+            }
+            empty_results.push((request, effects, env.address.take()));
+        }
+        // Return the first channel's result, but prefer one that awaits a blocklist, and rank unreachable channels last.
+        let rank = |decision: &Decision| {
+            let is_unreachable =
+                decision.withheld.iter().any(|withheld| [NO_ADDRESS, BLOCKLISTED].contains(&&*withheld.code));
+            (QuietHold::for_blocklist(decision).is_none(), is_unreachable)
+        };
+        let first = empty_results.into_iter().min_by_key(|(_, effects, _)| rank(&effects.decision));
+        let (request, effects, address) = first.expect("a request has at least one channel");
+        env.address = address;
+        (request, effects)
+    }
+
+    /// A request that is decided again, after its contact was cancelled or failed, takes the next key of a fixed sequence.
+    fn unused_contact_key(&self, mut key: u64) -> u64 {
+        while self.contacts.get(&contact_id(key)).is_some() {
+            key = key.wrapping_add(1);
+        }
+        key
+    }
+
+    /// Unique: no two decisions of a customer share both count and time, even after an erasure.
+    pub(crate) fn next_decision_id(&self, now: Timestamp) -> String {
+        let text = format!("{}\n{}\n{}", self.id.as_str(), *self.decision_count, now.ms());
+        format!("d-{:032x}", xxhash_rust::xxh3::xxh3_128(text.as_bytes()))
+    }
+}

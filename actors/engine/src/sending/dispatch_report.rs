@@ -1,0 +1,246 @@
+//! Handles an adapter's result of a send attempt.
+
+use crate::policy::blocklists::{BLOCKLISTED, NO_ADDRESS};
+use crate::rendering::links::{NO_LINKS_URL, NO_LINKS_URL_DETAIL, lacks_links_url};
+use crate::sending::at_most_once::{self, DOUBTFUL};
+use crate::sending::send_and_retry::{MessageToSend, PendingRequest};
+use crate::state::Customer;
+use crate::state::policy::contact_history::Contact;
+use crate::state::sending::outbox::{DeliveryState, OutboundContent, UnsentMessage};
+use crate::turn::Reply;
+use crate::turn::outcome::{Outcome, Turn};
+use playbook::base::decision_request::DecisionRequest;
+use playbook::base::limits::SEND_ERROR_BYTES_MAX;
+use playbook::base::response::ResponseKind;
+use playbook::base::timestamp::Timestamp;
+use playbook::base::value::Name;
+use playbook::contact_rules::OnQuiet;
+
+impl Customer {
+    /// Records an attempt's result. A message with a response counts as delivered, whatever the gateway reports.
+    pub(crate) fn on_dispatched(&mut self, report: &DispatchReport, turn: Turn<'_>) -> Outcome {
+        if let Some(outcome) = self.on_billing_dispatched(report, turn) {
+            return outcome;
+        }
+        if let Some(outcome) = self.on_order_dispatched(report, turn) {
+            return outcome;
+        }
+        let mut outcome = Outcome::unchanged(Reply::Dispatched { recorded: false });
+        let id = &report.contact_id;
+        if report.result == DispatchResult::Sent && self.outbox.abandoned(id).is_some() {
+            self.record_contact_status(id, ResponseKind::Sent, report.at, turn, &mut outcome);
+            return Outcome { changed: true, reply: Reply::Dispatched { recorded: true }, ..outcome };
+        }
+        let Some(message) = self.outbox.message(id) else { return outcome };
+        let attempts = message.attempts;
+        let state = message.state;
+        if report.result == DispatchResult::Sent {
+            self.outbox.take(id);
+            self.record_contact_status(id, ResponseKind::Sent, report.at, turn, &mut outcome);
+        } else if self.contacts.get(id).is_some_and(Contact::has_arrived) {
+            self.outbox.take(id);
+        } else if report.attempt == attempts {
+            self.record_failure(report, state, turn, &mut outcome);
+        } else {
+            return outcome;
+        }
+        self.recheck_blocked_messages(turn.now);
+        outcome.changed = true;
+        outcome.reply = Reply::Dispatched { recorded: true };
+        outcome
+    }
+
+    fn record_failure(
+        &mut self,
+        report: &DispatchReport,
+        state: DeliveryState,
+        turn: Turn<'_>,
+        outcome: &mut Outcome,
+    ) {
+        let Some(message) = self.outbox.message_mut(&report.contact_id) else { return };
+        let not_sent_state = if state == DeliveryState::InFlight { DeliveryState::NotSent } else { state };
+        match &report.result {
+            DispatchResult::Sent => {}
+            DispatchResult::NotSent { reason, not_before } => {
+                message.state = not_sent_state;
+                message.last_error = Some(truncate_error(reason));
+                let give_up_at = message.give_up_at;
+                message.next_at = message.next_at.max(not_before.unwrap_or(message.next_at)).min(give_up_at);
+            }
+            DispatchResult::Doubtful { reason } => {
+                message.state = DeliveryState::Doubtful;
+                message.last_error = Some(truncate_error(reason));
+                self.record_maybe_presented(&report.contact_id, report.at, turn);
+                let contact = self.contacts.get(&report.contact_id);
+                if contact
+                    .is_some_and(|contact| at_most_once::applies(&turn.active.playbook, &contact.channel))
+                {
+                    let detail = at_most_once::detail(Some(&*truncate_error(reason)));
+                    self.end_message(&report.contact_id, DOUBTFUL, detail, turn, outcome);
+                }
+            }
+            DispatchResult::Refused { reason } => {
+                message.state = not_sent_state;
+                // Such a message is refused before it reaches the gateway.
+                let (code, detail) = if lacks_links_url(&message.content, &turn.active.playbook) {
+                    (NO_LINKS_URL, NO_LINKS_URL_DETAIL.to_owned())
+                } else {
+                    ("failed", format!("the gateway refused it: {}", truncate_error(reason)))
+                };
+                self.end_message(&report.contact_id, code, detail, turn, outcome);
+            }
+        }
+    }
+
+    /// Abandons a message, and releases its slot unless it may have been sent. After a channel failure, tries the next channel.
+    pub(crate) fn end_message(
+        &mut self,
+        contact_id: &str,
+        code: &str,
+        detail: String,
+        turn: Turn<'_>,
+        outcome: &mut Outcome,
+    ) {
+        let Some(message) = self.outbox.take(contact_id) else { return };
+        self.recheck_blocked_messages(turn.now);
+        let Some(contact) = self.contacts.get(contact_id).filter(|contact| contact.sent_at.is_none()) else {
+            return;
+        };
+        let fallback_channels = match code {
+            "failed" | "expired" | "no_adapter" | NO_LINKS_URL | NO_ADDRESS | BLOCKLISTED
+                if !message.is_doubtful() =>
+            {
+                message.fallback_channels.clone()
+            }
+            _ => Vec::new(),
+        };
+        let unsent = UnsentMessage::from_message(message, contact, code, detail, turn.now);
+        if !unsent.doubtful {
+            let kind = match code {
+                "expired" => ResponseKind::Expired,
+                "failed" | NO_LINKS_URL => ResponseKind::Failed,
+                _ => ResponseKind::Cancelled,
+            };
+            self.record_contact_status(contact_id, kind, turn.now, turn, outcome);
+        }
+        let is_replaced = self.with_released_units(contact_id, turn, outcome, |customer, turn, outcome| {
+            customer.send_on_fallback_channel(&unsent, &fallback_channels, turn, outcome)
+        });
+        if !is_replaced {
+            self.record_not_sent(unsent, outcome);
+        }
+    }
+
+    /// Resends a failed message as a new contact, on the first of these channels that passes consent, caps and quiet hours.
+    /// Returns whether one did.
+    fn send_on_fallback_channel(
+        &mut self,
+        failed: &UnsentMessage,
+        fallback_channels: &[Name],
+        turn: Turn<'_>,
+        outcome: &mut Outcome,
+    ) -> bool {
+        for (ix, channel) in fallback_channels.iter().enumerate() {
+            let Some(sent) = self.resend_on_channel(channel, failed, turn) else { continue };
+            for contact in &sent.contacts {
+                if let Some(message) = self.outbox.message_mut(&contact.id) {
+                    message.fallback_channels = fallback_channels[ix + 1..].to_vec();
+                }
+            }
+            outcome.absorb(sent);
+            return true;
+        }
+        false
+    }
+
+    /// Resends on one channel. Returns `None`, changing nothing, if that is not allowed. A journey's offer is never replaced by another.
+    fn resend_on_channel(
+        &mut self,
+        channel: &Name,
+        failed: &UnsentMessage,
+        turn: Turn<'_>,
+    ) -> Option<Outcome> {
+        let playbook = &turn.active.playbook;
+        match failed.payload.as_deref()? {
+            OutboundContent::Request(original) => {
+                let channel = Name::clone(channel);
+                let rerouted = DecisionRequest { request_id: None, channel, ..original.clone() };
+                if self.check_delivery_channel(&rerouted, playbook).is_some() {
+                    return None;
+                }
+                let mut env = self.decision_env(turn);
+                let (request, effects) = self.decide_across_channels(&rerouted, turn, &mut env);
+                let is_deferred =
+                    effects.quiet_hold.as_ref().is_some_and(|quiet_hold| quiet_hold.on_hit == OnQuiet::Defer);
+                if request.channel != rerouted.channel || (effects.decision.items.is_empty() && !is_deferred)
+                {
+                    return None;
+                }
+                let failed_offer = Name::clone(&self.contacts.get(failed.contact_id.as_deref()?)?.offer);
+                let is_same = effects.decision.items.first().is_some_and(|first| first.offer == failed_offer);
+                if self.journeys.offers(&failed_offer) && !is_same {
+                    return None;
+                }
+                let before = self.encode();
+                let pending = PendingRequest { request: &rerouted, since: turn.now, give_up_at: None };
+                Some(self.record_decision(&pending, request, effects, env, &before, turn))
+            }
+            OutboundContent::Message { content, purpose, subject } => {
+                let failed_id = failed.contact_id.as_deref()?;
+                let message = MessageToSend {
+                    key: format!("instead\n{failed_id}"),
+                    channel: Some(Name::clone(channel)),
+                    purpose: Name::clone(purpose),
+                    subject: Name::clone(subject),
+                    content: content.clone(),
+                    origin: self.contacts.get(failed_id)?.origin.clone(),
+                };
+                let step = self.outbox.draft(failed_id).and_then(|draft| draft.step.clone());
+                self.send_step_message(&message, step.as_ref(), turn).ok()
+            }
+        }
+    }
+}
+
+pub(crate) fn truncate_error(reason: &str) -> Name {
+    let mut end = reason.len().min(SEND_ERROR_BYTES_MAX);
+    while !reason.is_char_boundary(end) {
+        end -= 1;
+    }
+    reason[..end].into()
+}
+
+/// The result of one attempt to send a contact.
+#[derive(Clone, Debug, PartialEq, serde::Serialize, serde::Deserialize)]
+pub struct DispatchReport {
+    pub contact_id: String,
+    /// The attempt number, starting at 1.
+    pub attempt: u32,
+    pub result: DispatchResult,
+    pub at: Timestamp,
+}
+
+/// The outcome of a send attempt, as reported by the adapter.
+#[derive(Clone, Debug, PartialEq, serde::Serialize, serde::Deserialize)]
+pub enum DispatchResult {
+    /// The gateway accepted the message.
+    Sent,
+    /// The message was definitely not sent; a retry may succeed.
+    NotSent {
+        /// Truncated to [`playbook::base::limits::SEND_ERROR_BYTES_MAX`] bytes when stored.
+        #[serde(rename = "why")]
+        reason: String,
+        /// The earliest time for a retry.
+        not_before: Option<Timestamp>,
+    },
+    /// The result is unknown. It is retried under the same key, unless the channel delivers at most once.
+    Doubtful {
+        #[serde(rename = "why")]
+        reason: String,
+    },
+    /// The gateway rejected the message permanently.
+    Refused {
+        #[serde(rename = "why")]
+        reason: String,
+    },
+}

@@ -1,0 +1,279 @@
+//! Puts a message that needs no decision into the outbox: chooses its channel, then reserves its contact or defers it.
+//!
+//! From there it takes the same path as an offer; see [`super::send_and_retry`].
+
+use crate::decision::QuietHold;
+use crate::decision::reasons::reason::CONTACTS_FULL;
+use crate::policy::blocklists::retry_after_ms;
+use crate::policy::clearance::{Objection, caps_matched, message_quota_units, quiet_hold, send_objections};
+use crate::policy::holds::find_blocking_hold;
+use crate::policy::totals::{TakenUnit, UnitsLeft};
+use crate::sending::send_and_retry::{MessageToSend, PendingRequest, deferred_until};
+use crate::sending::spreading::PausedWork;
+use crate::sending::unit_reuse::unit_limits;
+use crate::state::journey::SENDING_DELAY_MS_MAX;
+use crate::state::policy::contact_history::{Contact, ContactSubject, MESSAGE, Reservation};
+use crate::state::sending::outbox::drafts::{MessageDraft, MessageStepRef};
+use crate::state::sending::outbox::{DeferredMessage, DeferredRequest, DeliveryState, WaitingMessage};
+use crate::state::{Customer, facts};
+use crate::turn::Reply;
+use crate::turn::outcome::{Outcome, Turn};
+use playbook::base::decision_request::{DecisionRequest, Delivery, Direction};
+use playbook::base::limits::CONTACT_TTL_MS;
+use playbook::base::timestamp::Timestamp;
+use playbook::base::value::Name;
+use playbook::base::version::ClusterVersion;
+
+/// The channel on which a message may be sent, and any delay there.
+pub(crate) struct MessageRoute {
+    /// Not reserved yet.
+    pub contact: Contact,
+    units: Vec<TakenUnit>,
+    fallback_channels: Vec<Name>,
+    give_up_at: Timestamp,
+    quiet_hold: Option<QuietHold>,
+    /// When to check again, if a sending pause stops every usable channel.
+    pub pause_check_at: Option<Timestamp>,
+}
+
+impl Customer {
+    /// Queues or defers a message. Idempotent by its key.
+    ///
+    /// # Errors
+    /// The objection that prevents sending. Nothing is changed.
+    pub fn send_message(&mut self, message: &MessageToSend, turn: Turn<'_>) -> Result<Outcome, Objection> {
+        self.send_step_message(message, None, turn)
+    }
+
+    /// Like [`Customer::send_message`], and keeps the step's template inputs while the message waits.
+    pub(crate) fn send_step_message(
+        &mut self,
+        message: &MessageToSend,
+        step: Option<&MessageStepRef>,
+        turn: Turn<'_>,
+    ) -> Result<Outcome, Objection> {
+        if self.has_message(&message.key) {
+            return Ok(Outcome::unchanged(Reply::TimerFired { next_at: None }));
+        }
+        let channels = self.message_channels(message, turn);
+        let route = self.route_message(message, &channels, turn)?;
+        self.queue_message(message, step, route, None, turn)
+    }
+
+    /// Checks a deferred message again, and queues, defers or abandons it.
+    pub(crate) fn send_deferred_message(
+        &mut self,
+        pending: &PendingRequest<'_>,
+        deferred: Box<DeferredMessage>,
+        turn: Turn<'_>,
+        outcome: &mut Outcome,
+    ) {
+        let request = pending.request;
+        let message = MessageToSend {
+            key: deferred.key.clone(),
+            channel: Some(Name::clone(&request.channel)),
+            purpose: request.purpose.clone().unwrap_or_default(),
+            subject: Name::clone(&deferred.journey),
+            content: deferred.content.clone(),
+            origin: request.explicit_origin.as_deref().cloned(),
+        };
+        let channels = Vec::from_iter(message.channel.iter().chain(&deferred.fallback_channels).cloned());
+        let route = self.route_message(&message, &channels, turn);
+        if let Some(check_at) = route.as_ref().ok().and_then(|route| route.pause_check_at) {
+            // It waits as long as a step that meets the pause before creating its message.
+            let give_up_at = pending.since.plus_ms(SENDING_DELAY_MS_MAX);
+            return self.outbox.defer(DeferredRequest {
+                request: request.clone(),
+                since: pending.since,
+                next_at: check_at,
+                give_up_at: pending.give_up_at.map_or(give_up_at, |at| at.max(give_up_at)),
+                awaits_blocklist: false,
+                message: Some(deferred),
+            });
+        }
+        let step = deferred.step.as_ref();
+        match route.and_then(|route| self.queue_message(&message, step, route, Some(pending), turn)) {
+            Ok(queued) => outcome.absorb(queued),
+            Err(objection) => self.abandon_request(request, objection.code, &objection.detail, turn, outcome),
+        }
+    }
+
+    /// Whether a message with this key was already reserved or deferred.
+    pub(crate) fn has_message(&self, key: &str) -> bool {
+        let mut deferred = self.outbox.deferred().filter_map(|deferred| deferred.message.as_ref());
+        deferred.any(|message| message.key == key) || self.contacts.get(&self.message_id(key)).is_some()
+    }
+
+    pub(crate) fn message_channels(&self, message: &MessageToSend, turn: Turn<'_>) -> Vec<Name> {
+        match &message.channel {
+            Some(channel) => vec![Name::clone(channel)],
+            None => self.preferred_channels(&turn.active.playbook),
+        }
+    }
+
+    /// Selects the first channel whose only objections are deferring quiet hours, preferring one that is not paused.
+    pub(crate) fn route_message(
+        &mut self,
+        message: &MessageToSend,
+        channels: &[Name],
+        turn: Turn<'_>,
+    ) -> Result<MessageRoute, Objection> {
+        let playbook = &turn.active.playbook;
+        let objection =
+            |code, detail: &str| Objection { code, detail: detail.to_owned(), until: None, on_hit: None };
+        if self.outbox.is_full() {
+            return Err(objection("outbox_full", "too many messages are already queued for this customer"));
+        }
+        self.free_contact_capacity(turn);
+        if !self.has_contact_capacity(turn.active) {
+            return Err(objection(CONTACTS_FULL, "too many contacts of this customer are still needed"));
+        }
+        let id = self.message_id(&message.key);
+        let mut last_objection = objection("no_adapter", "none of its candidate channels has an adapter");
+        let mut delayed = None;
+        for (ix, channel) in channels.iter().enumerate() {
+            let Some(adapter) = playbook.adapter(channel) else { continue };
+            let mut contact = self.contact_for(&id, message, channel, turn);
+            let mut objections = send_objections(&contact, self, playbook, turn.now);
+            // A message that only awaits a blocklist is queued anyway.
+            let address_objection = self.address_objection(&contact, turn);
+            objections.extend(address_objection.filter(|objection| retry_after_ms(objection.code).is_none()));
+            let units = message_quota_units(&contact, self, playbook, turn.now);
+            objections.extend(quota_objection(&units, turn.units_left));
+            let quiet_hold =
+                deferred_until(&objections).and_then(|_| quiet_hold(&contact, self, playbook, turn.now));
+            if !objections.is_empty() && quiet_hold.is_none() {
+                let decisive = objections.iter().position(|objection| objection.on_hit.is_none());
+                last_objection = objections.swap_remove(decisive.unwrap_or(0));
+                continue;
+            }
+            contact.units = units.iter().map(|taken| taken.unit.clone()).collect();
+            let pause = find_blocking_hold(&contact, self, playbook, &turn.active.holds);
+            let paused = PausedWork::for_step(&id, &message.purpose, turn.now);
+            let route = MessageRoute {
+                give_up_at: contact.expires_at.min(turn.now.plus_ms(adapter.give_up_after_ms)),
+                pause_check_at: pause.map(|pause| self.next_pause_check(pause, paused, turn)),
+                fallback_channels: channels[ix + 1..].to_vec(),
+                contact,
+                units,
+                quiet_hold,
+            };
+            let would_expire = quiet_hold.is_some_and(|hold| hold.until >= turn.now.plus_ms(hold.expire_ms));
+            if route.pause_check_at.is_none() && !would_expire {
+                return Ok(route);
+            }
+            delayed.get_or_insert(route);
+        }
+        delayed.ok_or(last_objection)
+    }
+
+    /// Reserves the message's contact, or defers it in quiet hours. `earlier` is set if it has been deferred before.
+    pub(crate) fn queue_message(
+        &mut self,
+        message: &MessageToSend,
+        step: Option<&MessageStepRef>,
+        route: MessageRoute,
+        earlier: Option<&PendingRequest<'_>>,
+        turn: Turn<'_>,
+    ) -> Result<Outcome, Objection> {
+        let mut outcome = Outcome::changed(Reply::TimerFired { next_at: None });
+        let MessageRoute { contact, fallback_channels, .. } = route;
+        if let Some(quiet_hold) = route.quiet_hold {
+            let request = DecisionRequest {
+                purpose: Some(Name::clone(&message.purpose)),
+                delivery: Delivery::OutboxNow,
+                explicit_origin: message.origin.clone().map(Box::new),
+                ..DecisionRequest::new(Name::clone(&contact.channel), Direction::Outbound)
+            };
+            let pending = PendingRequest {
+                request: &request,
+                since: earlier.map_or(turn.now, |earlier| earlier.since),
+                give_up_at: earlier.and_then(|earlier| earlier.give_up_at),
+            };
+            let mut deferred = self.plan_deferral(&pending, quiet_hold, turn.now)?;
+            // Until then the message waits with a contact, which lasts a day.
+            if ClusterVersion::V2.is_active() {
+                deferred.message = Some(Box::new(DeferredMessage {
+                    key: message.key.clone(),
+                    journey: Name::clone(&message.subject),
+                    content: message.content.clone(),
+                    step: step.cloned(),
+                    fallback_channels,
+                }));
+                self.outbox.defer(deferred);
+                return Ok(outcome);
+            }
+        }
+        self.outbox.enqueue(WaitingMessage {
+            contact_id: contact.id.clone(),
+            content: message.content.clone(),
+            script: String::new(),
+            attempts: 0,
+            next_at: route.quiet_hold.map(|hold| hold.until).max(route.pause_check_at).unwrap_or(turn.now),
+            give_up_at: route.give_up_at,
+            state: DeliveryState::NotSent,
+            last_error: None,
+            request: None,
+            fallback_channels,
+        });
+        if step.is_some() {
+            self.outbox.insert_draft(MessageDraft {
+                contact_id: contact.id.clone(),
+                playbook: Name::clone(&turn.active.playbook.id),
+                step: step.cloned(),
+                unit_limits: unit_limits(&contact, &turn.active.playbook),
+            });
+        }
+        self.contacts.add(contact.clone());
+        outcome.emit(facts::from_contact(&contact, "reserved", turn.now));
+        outcome.contacts.push(contact);
+        outcome.units.taken = route.units;
+        Ok(outcome)
+    }
+
+    /// The contact id for a message key.
+    pub(crate) fn message_id(&self, key: &str) -> String {
+        format!("m-{:032x}", xxhash_rust::xxh3::xxh3_128(format!("{}\n{key}", self.id()).as_bytes()))
+    }
+
+    fn contact_for(&self, id: &str, message: &MessageToSend, channel: &Name, turn: Turn<'_>) -> Contact {
+        let playbook = &turn.active.playbook;
+        let reservation = Reservation {
+            id: id.to_owned(),
+            decision_id: String::new(),
+            channel: Name::clone(channel),
+            line: None,
+            provider: playbook.provider(channel).cloned(),
+            direction: Direction::Outbound,
+            at: turn.now,
+            expires_at: turn.now.plus_ms(CONTACT_TTL_MS),
+            matched_caps: Vec::new(),
+            units: Vec::new(),
+            response_window_ms: None,
+        };
+        let subject = ContactSubject {
+            offer: Name::clone(&message.subject),
+            family: "".into(),
+            group: "".into(),
+            owner: "own".into(),
+            kind: MESSAGE.into(),
+            purpose: Name::clone(&message.purpose),
+        };
+        let mut contact = Contact::reserve(reservation, subject);
+        contact.origin.clone_from(&message.origin);
+        contact.charge = Some(self.charge_for(&contact, &message.content, turn));
+        contact.matched_caps = caps_matched(&contact, self, playbook, turn.now);
+        contact
+    }
+}
+
+/// An objection if a quota is exhausted.
+fn quota_objection(units: &[TakenUnit], units_left: &[UnitsLeft]) -> Option<Objection> {
+    let is_full = |taken: &&TakenUnit| {
+        units_left.iter().any(|quota| quota.units == 0 && quota.name == taken.unit.name())
+    };
+    let full = units.iter().find(is_full)?;
+    let cap = full.unit.cap.split('/').next().unwrap_or_default();
+    let detail = format!("the shared cap {cap} is used up by other customers");
+    Some(Objection { code: "cap", detail, until: full.unit.to, on_hit: None })
+}

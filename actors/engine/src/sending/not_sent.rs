@@ -1,0 +1,174 @@
+//! Records messages that are not sent: in the customer's list, and as `delivery` facts, which reports count by origin and code.
+//!
+//! An entry that turns out to be wrong, such as a doubtful message that arrives after all, is retracted by another fact.
+
+use crate::sending::at_most_once::DOUBTFUL;
+use crate::sending::regulatory::MissedMessage;
+use crate::state::Customer;
+use crate::state::fact::{Fact, FactFields, FactKind};
+use crate::state::facts::with_origin;
+use crate::state::journey::JourneyInstance;
+use crate::state::policy::contact_history::Contact;
+use crate::state::sending::outbox::{OutboundContent, UnsentMessage, WaitingMessage};
+use crate::turn::outcome::{Outcome, Turn};
+use playbook::base::decision_request::DecisionRequest;
+use playbook::base::origin::Origin;
+use playbook::base::timestamp::Timestamp;
+use playbook::base::value::Name;
+
+/// The code of a contact that was cancelled so that its request could be decided again.
+pub(crate) const DECIDED_AGAIN: &str = "decided_again";
+/// The code of messages that were waiting when their customer was erased.
+const ERASED: &str = "erased";
+
+impl Customer {
+    pub(crate) fn record_not_sent(&mut self, unsent: UnsentMessage, outcome: &mut Outcome) {
+        let contact = unsent.contact_id.as_ref().and_then(|id| self.contacts.get(id));
+        let purpose = contact.map(|contact| Name::clone(&contact.purpose));
+        outcome.missed_messages.push(MissedMessage::from_unsent(&unsent, purpose));
+        outcome.emit(unsent.fact());
+        self.outbox.push_unsent(unsent);
+    }
+
+    /// Abandons a request that has no contact.
+    pub(crate) fn abandon_request(
+        &mut self,
+        request: &DecisionRequest,
+        code: &str,
+        detail: &str,
+        turn: Turn<'_>,
+        outcome: &mut Outcome,
+    ) {
+        self.record_not_sent(UnsentMessage::from_request(request, code, detail, turn.now), outcome);
+    }
+
+    /// Corrects the entry of an abandoned message after a receipt. An undelivered message stays listed and can be resent.
+    pub(crate) fn revise_not_sent(&mut self, contact: &Contact, now: Timestamp, outcome: &mut Outcome) {
+        let is_outdated = |unsent: &UnsentMessage| contact.sent_at.is_some() || unsent.doubtful;
+        if !self.outbox.abandoned(&contact.id).is_some_and(is_outdated) {
+            return;
+        }
+        let Some(unsent) = self.outbox.take_unsent(&contact.id) else { return };
+        outcome.emit(unsent.retraction(now));
+        if contact.sent_at.is_none() {
+            let detail = format!("it was in doubt, and then reported as {}", contact.state(now));
+            let failed = UnsentMessage { code: "failed".into(), detail, doubtful: false, ..unsent };
+            self.record_not_sent(failed, outcome);
+        }
+    }
+
+    /// Replaces the result of an offer step's earlier attempt, so that each visit to the step counts once. `latest` is `None` if the offer
+    /// was sent.
+    pub(crate) fn revise_withheld(
+        &mut self,
+        instance: &JourneyInstance,
+        latest: Option<UnsentMessage>,
+        now: Timestamp,
+        outcome: &mut Outcome,
+    ) {
+        let earlier = self.outbox.take_withheld(&instance.origin(), instance.since);
+        if earlier.as_ref().map(|unsent| &unsent.code) != latest.as_ref().map(|unsent| &unsent.code) {
+            outcome.facts.extend(earlier.map(|unsent| unsent.retraction(now)));
+            outcome.facts.extend(latest.as_ref().map(UnsentMessage::fact));
+            outcome
+                .missed_messages
+                .extend(latest.as_ref().map(|unsent| MissedMessage::from_unsent(unsent, None)));
+        }
+        if let Some(latest) = latest {
+            self.outbox.push_unsent(latest);
+        }
+    }
+
+    /// Empties the queue before an erasure. Only the facts remain, without their customer.
+    pub(crate) fn abandon_queue(&mut self, now: Timestamp, outcome: &mut Outcome) {
+        let before = self.queue_state();
+        let requests = self
+            .outbox
+            .deferred()
+            .map(|deferred| UnsentMessage::from_request(&deferred.request, ERASED, "", now));
+        let messages = self.outbox.waiting().filter_map(|message| {
+            let contact =
+                self.contacts.get(&message.contact_id).filter(|contact| contact.sent_at.is_none())?;
+            Some(UnsentMessage::from_message(message.clone(), contact, ERASED, String::new(), now))
+        });
+        requests.chain(messages).for_each(|unsent| outcome.emit(unsent.fact()));
+        self.outbox.clear_pending();
+        self.count_waiting(&before, now, outcome);
+    }
+}
+
+impl UnsentMessage {
+    /// The code used in reports. `doubtful` takes precedence over the reason for abandoning the message.
+    pub fn counted_code(&self) -> &str {
+        if self.doubtful { DOUBTFUL } else { &self.code }
+    }
+
+    pub(crate) fn from_message(
+        message: WaitingMessage,
+        contact: &Contact,
+        code: &str,
+        detail: String,
+        at: Timestamp,
+    ) -> Self {
+        UnsentMessage {
+            contact_id: Some(contact.id.clone()),
+            channel: Name::clone(&contact.channel),
+            code: code.into(),
+            detail,
+            at,
+            attempts: message.attempts,
+            doubtful: message.is_doubtful(),
+            payload: Some(Box::new(match message.request {
+                Some(request) => OutboundContent::Request(*request),
+                None => OutboundContent::Message {
+                    content: message.content,
+                    purpose: Name::clone(&contact.purpose),
+                    subject: Name::clone(&contact.offer),
+                },
+            })),
+            origin: contact.origin.clone(),
+        }
+    }
+
+    /// A message that was never queued, and took no cap slot.
+    pub(crate) fn withheld(origin: Origin, channel: &Name, code: &str, detail: &str, at: Timestamp) -> Self {
+        UnsentMessage {
+            contact_id: None,
+            channel: Name::clone(channel),
+            code: code.into(),
+            detail: detail.to_owned(),
+            at,
+            attempts: 0,
+            doubtful: false,
+            payload: None,
+            origin: Some(origin),
+        }
+    }
+
+    fn from_request(request: &DecisionRequest, code: &str, detail: &str, at: Timestamp) -> Self {
+        let payload = Some(Box::new(OutboundContent::Request(request.clone())));
+        UnsentMessage {
+            payload,
+            ..UnsentMessage::withheld(request.origin(), &request.channel, code, detail, at)
+        }
+    }
+
+    fn fact(&self) -> Fact {
+        let body = FactFields::new()
+            .with("state", if self.is_withheld() { "withheld" } else { "not_sent" })
+            .with("code", self.counted_code())
+            .with("channel", &self.channel);
+        let personal = FactFields::new().with_optional_field("contact_id", self.contact_id.as_ref());
+        Fact {
+            kind: FactKind::Delivery,
+            at: self.at,
+            body: with_origin(body, self.origin.as_ref()),
+            personal,
+        }
+    }
+
+    fn retraction(&self, at: Timestamp) -> Fact {
+        let Fact { kind, body, personal, .. } = self.fact();
+        Fact { kind, at, body: body.with("retracted", true), personal }
+    }
+}

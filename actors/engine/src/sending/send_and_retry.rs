@@ -1,0 +1,468 @@
+//! Message delivery: from a decision through the outbox and clearance to the channel's adapter, with retries until a result or
+//! expiry.
+//!
+//! The shard dispatches an [`OutboundMessage`] after the save. The contact id is its idempotency key at the gateway. Clearance is
+//! rechecked before every attempt ([`crate::policy::clearance`]). A contact that meets quiet hours is decided again when they
+//! end. A held contact keeps its slot and polls for release ([`playbook::base::hold`]). A message for the preferred channel falls
+//! back to the next one on failure. For ordering, see `super::sending_order`; for the times of deferred and held messages, `super::spreading`.
+
+use crate::conversation::respond::Response;
+use crate::decision::objectives::best_hour;
+use crate::decision::reasons::main_reason::main_reason;
+use crate::decision::{Decision, QuietHold};
+use crate::policy::blocklists::retry_after_ms;
+use crate::policy::clearance::{Objection, arrival_deadline, send_objections};
+use crate::policy::holds::{contact_hold_attributes, customer_keys, find_blocking_hold};
+use crate::policy::protection::is_service;
+use crate::sending::at_most_once::{self, DOUBTFUL};
+use crate::sending::campaign::RUN_ENDED;
+use crate::sending::dispatch_report::truncate_error;
+use crate::sending::not_sent::DECIDED_AGAIN;
+use crate::sending::spreading::PausedWork;
+use crate::sending::unit_reuse::unit_limits;
+use crate::sending::waiting::DelayReason;
+use crate::state::Customer;
+use crate::state::orders::billing::Instruction;
+use crate::state::orders::order::Order;
+use crate::state::sending::outbox::drafts::MessageDraft;
+use crate::state::sending::outbox::{
+    DeferredRequest, DeliveryState, OpenResponseWindow, UnsentMessage, WaitingMessage,
+};
+use crate::state::sending::trace::TraceEvent;
+use crate::turn::outcome::{Outcome, Turn};
+use playbook::base::customer_id::CustomerId;
+use playbook::base::decision_request::{DecisionRequest, Delivery};
+use playbook::base::hold::HoldAttributes;
+use playbook::base::origin::Origin;
+use playbook::base::response::ResponseKind;
+use playbook::base::timestamp::{HOUR_MS, MINUTE_MS, Timestamp};
+use playbook::base::value::{Name, Value};
+use playbook::contact_rules::OnQuiet;
+use playbook::{Adapter, Destination};
+
+/// One attempt to send a contact, dispatched to its channel's adapter once the turn is saved.
+#[derive(Clone, Debug, PartialEq, serde::Serialize, serde::Deserialize)]
+pub struct OutboundMessage {
+    pub customer: CustomerId,
+    /// The idempotency key, shared by all attempts.
+    pub contact_id: String,
+    /// The attempt number, starting at 1.
+    pub attempt: u32,
+    pub channel: Name,
+    pub purpose: Name,
+    pub offer: Name,
+    /// The target line, or `None` for any line.
+    pub line: Option<Name>,
+    /// The customer's address, if the channel has `to`.
+    pub to: Option<String>,
+    /// The rendered content, or a [reference](crate::rendering::large_content) to it.
+    pub content: Value,
+    /// The script for an agent.
+    pub script: String,
+    /// For billing: the ledger entry.
+    pub instruction: Option<Box<Instruction>>,
+    /// For a system that carries out orders: the order.
+    pub order: Option<Box<Order>>,
+    /// The attributes that holds match on; `None`: exempt from holds.
+    #[serde(rename = "marks")]
+    pub hold_attributes: Option<HoldAttributes>,
+    /// Whether the attempt must be [claimed](super::at_most_once) before it is sent.
+    pub is_at_most_once: bool,
+    #[serde(rename = "handed_at")]
+    pub dispatched_at: Timestamp,
+    /// The deadline for starting the attempt. After it, the contact must be cleared again.
+    pub begin_by: Timestamp,
+    /// The message must not be sent at or after this time.
+    pub expires_at: Timestamp,
+    /// The W3C trace context of the request whose turn dispatched the message.
+    pub traceparent: Option<Name>,
+}
+
+impl OutboundMessage {
+    /// Whether it is marketing or part of a campaign run, so that nobody is waiting for it.
+    pub fn is_bulk(&self) -> bool {
+        self.hold_attributes
+            .as_ref()
+            .is_some_and(|attributes| attributes.run.is_some() || !is_service(&self.purpose))
+    }
+}
+
+/// A message sent without a decision, such as by a journey step.
+#[derive(Clone, Debug, PartialEq)]
+pub struct MessageToSend {
+    /// The idempotency key, from which the contact id is derived.
+    pub key: String,
+    /// `None` selects the customer's preferred channel.
+    pub channel: Option<Name>,
+    pub purpose: Name,
+    /// The id recorded as the contact's offer, such as the journey's.
+    pub subject: Name,
+    /// The rendered content.
+    pub content: Value,
+    /// `None` when replacing a contact that has no origin.
+    pub origin: Option<Origin>,
+}
+
+impl Customer {
+    /// Queues a decision's message. It is sent at the end of the turn if it is next in line. If quiet hours block everything, the
+    /// request is deferred until they end.
+    pub(crate) fn enqueue_decision(
+        &mut self,
+        pending: &PendingRequest<'_>,
+        decision: &Decision,
+        quiet_hold: Option<QuietHold>,
+        turn: Turn<'_>,
+        outcome: &mut Outcome,
+    ) {
+        let playbook = &turn.active.playbook;
+        let first = decision.items.first().and_then(|item| Some((item, item.contact_id.clone()?)));
+        let Some((item, contact_id)) = first else {
+            if let Some(quiet_hold) = quiet_hold.filter(|quiet_hold| quiet_hold.on_hit == OnQuiet::Defer) {
+                self.defer(pending, quiet_hold, decision, turn, outcome);
+            } else if pending.give_up_at.is_some() {
+                // The caller of the first decision expects a message, so record that none is sent.
+                let code = main_reason(&decision.withheld, decision.basis);
+                let detail = "when it was decided again after waiting, no offer could be sent";
+                self.abandon_request(pending.request, code, detail, turn, outcome);
+            }
+            return;
+        };
+        let Some(adapter) = playbook.adapter(&decision.channel) else { return };
+        let Some(contact) = self.contacts.get(&contact_id) else { return };
+        let draft = MessageDraft {
+            contact_id: contact_id.clone(),
+            playbook: Name::clone(&playbook.id),
+            step: None,
+            unit_limits: unit_limits(contact, playbook),
+        };
+        let message = WaitingMessage {
+            give_up_at: contact.expires_at.min(turn.now.plus_ms(adapter.give_up_after_ms)),
+            contact_id,
+            content: item.stored_content().clone(),
+            script: item.script.clone(),
+            attempts: 0,
+            next_at: turn.now,
+            state: DeliveryState::NotSent,
+            last_error: None,
+            request: Some(Box::new(pending.request.clone())),
+            fallback_channels: self.channels_after(&decision.channel, pending.request, playbook),
+        };
+        self.outbox.enqueue(message);
+        self.outbox.insert_draft(draft);
+    }
+
+    fn defer(
+        &mut self,
+        pending: &PendingRequest<'_>,
+        quiet_hold: QuietHold,
+        decision: &Decision,
+        turn: Turn<'_>,
+        outcome: &mut Outcome,
+    ) {
+        let delivery = Delivery::OutboxNow;
+        let request = DecisionRequest { request_id: None, delivery, ..pending.request.clone() };
+        match self.plan_deferral(&PendingRequest { request: &request, ..*pending }, quiet_hold, turn.now) {
+            Ok(deferred) => {
+                let awaits_blocklist = QuietHold::for_blocklist(decision).is_some();
+                let mut latest = deferred.give_up_at;
+                if decision.withheld.iter().any(|withheld| *withheld.code == *best_hour::CODE) {
+                    let zone = self.zone(&turn.active.playbook, turn.now);
+                    let minute = zone.to_datetime(deferred.next_at.to_jiff()).minute();
+                    latest = latest.min(deferred.next_at.plus_ms(HOUR_MS - i64::from(minute) * MINUTE_MS));
+                }
+                self.defer_in_slot(DeferredRequest { awaits_blocklist, ..deferred }, latest, turn);
+            }
+            Err(objection) => {
+                self.abandon_request(&request, objection.code, &objection.detail, turn, outcome);
+            }
+        }
+    }
+
+    /// The outbox entry with which an offer or a message waits for the end of quiet hours, unless it would expire first.
+    pub(crate) fn plan_deferral(
+        &self,
+        pending: &PendingRequest<'_>,
+        quiet_hold: QuietHold,
+        now: Timestamp,
+    ) -> Result<DeferredRequest, Objection> {
+        let give_up_at = pending.give_up_at.unwrap_or_else(|| now.plus_ms(quiet_hold.expire_ms));
+        if quiet_hold.until >= give_up_at || self.outbox.is_full() {
+            let detail = "quiet hours last longer than it may wait".to_owned();
+            return Err(Objection { code: "expired", detail, until: None, on_hit: None });
+        }
+        Ok(DeferredRequest {
+            request: pending.request.clone(),
+            since: pending.since,
+            next_at: quiet_hold.until,
+            give_up_at,
+            awaits_blocklist: false,
+            message: None,
+        })
+    }
+
+    /// Decides deferred requests that are due, and records missing responses whose window has closed.
+    pub(crate) fn settle_due_requests(&mut self, turn: Turn<'_>, outcome: &mut Outcome) {
+        if self.outbox.next_at().is_none_or(|next| next > turn.now) {
+            return;
+        }
+        outcome.changed = true;
+        for deferred in self.outbox.take_due_requests(turn.now) {
+            if let Some(deferred) = self.apply_run_state(deferred, turn, outcome) {
+                self.decide_again(deferred, turn, outcome);
+            }
+        }
+        for OpenResponseWindow { contact_id, until } in self.outbox.take_closed_windows(turn.now) {
+            self.record_contact_status(&contact_id, ResponseKind::Ignored, until, turn, outcome);
+        }
+    }
+
+    /// Rechecks clearance, then dispatches or abandons the message. One decided in this turn is already cleared.
+    pub(crate) fn check_and_send(&mut self, contact_id: &str, turn: Turn<'_>, outcome: &mut Outcome) {
+        let playbook = &turn.active.playbook;
+        let Some(message) = self.outbox.message(contact_id) else { return };
+        let Some(contact) = self.contacts.get(contact_id) else {
+            self.outbox.take(contact_id);
+            return;
+        };
+        if !matches!(contact.state(turn.now), "reserved" | "expired") {
+            // A receipt arrived before the adapter's result.
+            if let Some(message) = self.outbox.take(contact_id).filter(|_| contact.sent_at.is_none()) {
+                let state = contact.state(turn.now);
+                let detail = format!("it was reported as {state} while it was queued");
+                let unsent = UnsentMessage::from_message(message, contact, state, detail, turn.now);
+                self.record_not_sent(UnsentMessage { doubtful: false, ..unsent }, outcome);
+            }
+            return;
+        }
+        if message.is_doubtful() && at_most_once::applies(playbook, &contact.channel) {
+            let detail = at_most_once::detail(message.last_error.as_deref());
+            let at = turn.now;
+            self.record_maybe_presented(contact_id, at, turn);
+            return self.end_message(contact_id, DOUBTFUL, detail, turn, outcome);
+        }
+        let deadline = message.run().and_then(|run| turn.active.holds.deadline(run));
+        if let Some(cancellation) = deadline.and_then(|deadline| deadline.cancellation.as_ref()) {
+            return self.end_message(contact_id, RUN_ENDED, cancellation.reason.to_string(), turn, outcome);
+        }
+        if turn.now >= message.give_up_at {
+            let last_error = message.last_error.as_deref().unwrap_or("no response was received");
+            let detail = format!("it was not sent in time; {last_error}");
+            return self.end_message(contact_id, "expired", detail, turn, outcome);
+        }
+        let is_decided_now =
+            message.request.is_some() && outcome.contacts.iter().any(|other| other.id == *contact_id);
+        let mut objections = Vec::new();
+        if !is_decided_now {
+            objections = send_objections(contact, self, playbook, turn.now);
+            let address_objection = self.address_objection(contact, turn);
+            match address_objection.as_ref().and_then(|objection| retry_after_ms(objection.code)) {
+                Some(after_ms) if objections.is_empty() => {
+                    return self.await_blocklist(contact_id, turn.now.plus_ms(after_ms));
+                }
+                Some(_) => {}
+                None => objections.extend(address_objection),
+            }
+        }
+        let hold = find_blocking_hold(contact, self, playbook, &turn.active.holds);
+        if let Some(hold) = hold.filter(|_| objections.is_empty()) {
+            let paused = PausedWork {
+                key: contact_id,
+                request: message.request.as_deref(),
+                purpose: Some(&contact.purpose),
+                give_up_at: message.give_up_at,
+            };
+            let next_at = self.next_pause_check(hold, paused, turn);
+            if let Some(message) = self.outbox.message_mut(contact_id) {
+                message.next_at = next_at;
+                message.last_error = Some(truncate_error(&hold.description()));
+            }
+            return;
+        }
+        let Some(first) = objections.first() else {
+            let Some(adapter) = playbook.adapter(&contact.channel) else {
+                let detail = format!("channel {} has no adapter any more", contact.channel);
+                return self.end_message(contact_id, "no_adapter", detail, turn, outcome);
+            };
+            if self.refresh_message_text(contact_id, turn, outcome) {
+                self.send_to_adapter(contact_id, adapter, turn, outcome);
+            }
+            return;
+        };
+        match deferred_until(&objections) {
+            Some(until) => self.defer_for_quiet_hours(contact_id, until, turn, outcome),
+            None => {
+                let code = first.code;
+                let detail = first.detail.clone();
+                self.end_message(contact_id, code, detail, turn, outcome);
+            }
+        }
+    }
+
+    fn await_blocklist(&mut self, contact_id: &str, until: Timestamp) {
+        if let Some(message) = self.outbox.message_mut(contact_id) {
+            message.next_at = until.min(message.give_up_at);
+            message.last_error = Some(DelayReason::Blocklist.as_str().into());
+        }
+    }
+
+    /// Handles quiet hours that began before the message was sent. A definitely unsent message releases its slot and is decided again; one
+    /// that may have been sent waits, keeping its key.
+    fn defer_for_quiet_hours(
+        &mut self,
+        contact_id: &str,
+        until: Timestamp,
+        turn: Turn<'_>,
+        outcome: &mut Outcome,
+    ) {
+        let Some(message) = self.outbox.message_mut(contact_id) else { return };
+        if message.request.is_some() && !message.is_doubtful() && until < message.give_up_at {
+            if let Some(deferred) = self.cancel_and_recover_request(contact_id, until, turn, outcome) {
+                let latest = deferred.give_up_at;
+                self.defer_in_slot(deferred, latest, turn);
+            }
+            return;
+        }
+        message.next_at = until.min(message.give_up_at);
+    }
+
+    /// Releases the slot of a message that was certainly not sent, and recovers its request for a later decision.
+    pub(crate) fn cancel_and_recover_request(
+        &mut self,
+        contact_id: &str,
+        next_at: Timestamp,
+        turn: Turn<'_>,
+        outcome: &mut Outcome,
+    ) -> Option<DeferredRequest> {
+        let since = self.contacts.get(contact_id).map_or(turn.now, |contact| contact.reserved_at);
+        let message = self.outbox.take(contact_id)?;
+        self.record_contact_status(contact_id, ResponseKind::Cancelled, turn.now, turn, outcome);
+        let note = format!("{DECIDED_AGAIN}: quiet hours began or the playbook changed while it waited");
+        self.feedback.trace.record(contact_id, TraceEvent::Abandoned, turn.now, Some(&note));
+        let request = *message.request?;
+        Some(DeferredRequest {
+            request,
+            since,
+            next_at,
+            give_up_at: message.give_up_at,
+            awaits_blocklist: false,
+            message: None,
+        })
+    }
+
+    pub(crate) fn decide_again(&mut self, deferred: DeferredRequest, turn: Turn<'_>, outcome: &mut Outcome) {
+        let DeferredRequest { request, since, give_up_at, message, .. } = deferred;
+        if turn.now >= give_up_at {
+            return self.abandon_request(&request, "expired", "it waited too long", turn, outcome);
+        }
+        let pending = PendingRequest { request: &request, since, give_up_at: Some(give_up_at) };
+        if let Some(message) = message {
+            return self.send_deferred_message(&pending, message, turn, outcome);
+        }
+        if let Some(refusal) = self.check_delivery_channel(&request, &turn.active.playbook) {
+            return self.abandon_request(&request, refusal.code, &refusal.detail, turn, outcome);
+        }
+        self.free_contact_capacity(turn);
+        let before = self.encode();
+        let mut env = self.decision_env(turn);
+        let (effective_request, effects) = self.decide_across_channels(&request, turn, &mut env);
+        if let Some(hold) = effects.decision.holds.first().filter(|_| effects.decision.items.is_empty()) {
+            let next_at =
+                self.next_pause_check(hold, PausedWork::for_request(self.id(), &request, give_up_at), turn);
+            return self.outbox.defer(DeferredRequest {
+                request,
+                since,
+                next_at,
+                give_up_at,
+                awaits_blocklist: false,
+                message: None,
+            });
+        }
+        if let Some(wait) = QuietHold::for_blocklist(&effects.decision) {
+            let next_at = wait.until.min(give_up_at);
+            return self.outbox.defer(DeferredRequest {
+                request,
+                since,
+                next_at,
+                give_up_at,
+                awaits_blocklist: true,
+                message: None,
+            });
+        }
+        outcome.absorb(self.record_decision(&pending, effective_request, effects, env, &before, turn));
+    }
+
+    fn send_to_adapter(
+        &mut self,
+        contact_id: &str,
+        adapter: &Adapter,
+        turn: Turn<'_>,
+        outcome: &mut Outcome,
+    ) {
+        let Some(contact) = self.contacts.get(contact_id).cloned() else { return };
+        let customer = self.id.clone();
+        let to = self.use_address(&contact, turn, outcome);
+        let playbook = &turn.active.playbook;
+        let hold_attributes = contact_hold_attributes(&contact, self, playbook);
+        let hold_attributes = HoldAttributes { customer: customer_keys(self, playbook), ..hold_attributes };
+        // An SMSC keeps a text until the phone is switched on, which may be at night.
+        let is_store_and_forward = matches!(adapter.destination, Some(Destination::Smpp(_)));
+        let expires_at = if is_store_and_forward {
+            arrival_deadline(&contact, self, playbook, turn.now)
+        } else {
+            contact.expires_at
+        };
+        let Some(message) = self.outbox.message_mut(contact_id) else { return };
+        message.start_attempt(adapter, turn.now);
+        outcome.changed = true;
+        outcome.dispatches.push(OutboundMessage {
+            customer,
+            contact_id: contact.id,
+            attempt: message.attempts,
+            channel: contact.channel,
+            purpose: contact.purpose,
+            offer: contact.offer,
+            line: contact.line,
+            to,
+            content: message.content.clone(),
+            script: message.script.clone(),
+            instruction: None,
+            order: None,
+            hold_attributes: Some(hold_attributes),
+            traceparent: None,
+            is_at_most_once: adapter.is_at_most_once(),
+            dispatched_at: turn.now,
+            begin_by: turn.now.plus_ms(adapter.retry_first_ms - adapter.timeout_ms).min(message.give_up_at),
+            expires_at,
+        });
+    }
+
+    /// Updates the contact's status as a receipt would.
+    pub(crate) fn record_contact_status(
+        &mut self,
+        contact_id: &str,
+        kind: ResponseKind,
+        at: Timestamp,
+        turn: Turn<'_>,
+        outcome: &mut Outcome,
+    ) {
+        outcome.absorb(self.on_response(&Response::to_contact(contact_id, kind, at), turn));
+    }
+}
+
+/// A decision request in progress.
+pub(crate) struct PendingRequest<'a> {
+    /// The request as received.
+    pub request: &'a DecisionRequest,
+    /// When the request was first received.
+    pub since: Timestamp,
+    /// Until when it may wait; `None`: the first quiet hours that delay it set the limit.
+    pub give_up_at: Option<Timestamp>,
+}
+
+/// When all objections end, if they are all quiet hours that defer.
+pub(crate) fn deferred_until(objections: &[Objection]) -> Option<Timestamp> {
+    let deferral_end =
+        |objection: &Objection| objection.until.filter(|_| objection.on_hit == Some(OnQuiet::Defer));
+    let until: Option<Vec<Timestamp>> = objections.iter().map(deferral_end).collect();
+    until?.into_iter().max()
+}

@@ -1,0 +1,193 @@
+//! The text of a message step: in the customer's language and experiment arm, for sending or for a preview.
+
+use crate::decision::experiments::open_experiment::{assign, experiment_states};
+use crate::decision::{Basis, Revision, Treatment};
+use crate::forecast::sample::{MessageSample, no_profiling};
+use crate::journeys::message::StepTextError;
+use crate::journeys::steps::JourneyInputs;
+use crate::profile::context::DecisionInputs;
+use crate::rendering::filters::Operand;
+use crate::rendering::localiser::Localiser;
+use crate::rendering::renderer::Renderer;
+use crate::rendering::template::{MissingValuePolicy, RenderError};
+use crate::sending::send_and_retry::MessageToSend;
+use crate::state::Customer;
+use crate::state::sending::outbox::drafts::MessageStepRef;
+use crate::turn::outcome::Turn;
+use playbook::arms::AssignedArm;
+use playbook::base::decision_request::{DecisionRequest, Direction};
+use playbook::base::word::InternedStr;
+use playbook::contents::ANY_CHANNEL;
+use playbook::experiments::step_key;
+use playbook::journeys::{Action, MessageStep};
+use playbook::{Contents, Journey, Name, Value};
+
+impl Customer {
+    /// Renders a step's text as it is stored. Also returns the customer's arm, if an experiment tests this text.
+    pub(crate) fn render_step_text(
+        &self,
+        journey: &Name,
+        step_ref: &MessageStepRef,
+        purpose: &Name,
+        channel: &str,
+        turn: Turn<'_>,
+    ) -> Result<(Value, Option<Treatment>), StepTextError> {
+        let (journey, message) =
+            find_message_step(journey, step_ref, turn).ok_or(StepTextError::StepRemoved)?;
+        let request = DecisionRequest::new(channel, Direction::Outbound);
+        let inputs = self.step_inputs(journey, purpose, &request, turn);
+        check_only_while(message, &inputs)?;
+        let key = step_key(&journey.id, &step_ref.step);
+        let default_contents = Contents::new([(ANY_CHANNEL, &message.content)]);
+        let renderer = renderer(message, &inputs, &step_ref.event);
+        let localiser = renderer.localiser;
+        let content = localiser
+            .content(&default_contents, &message.variants, channel)
+            .ok_or(StepTextError::StepRemoved)?;
+        let rendered = renderer.content(content).map_err(StepTextError::Unrenderable)?;
+        if rendered.content.is_blank() {
+            return Err(StepTextError::Unrenderable(RenderError::Missing));
+        }
+        let arm_content = |arm| localiser.arm_content(arm, &key, &message.variants, channel);
+        let assignment = assigned_arm(&inputs, turn)
+            .filter(|assignment| assignment.experiment.arms.iter().any(|arm| arm_content(arm).is_some()));
+        // The step's own text decides who gets a message, so that all arms reach the same customers.
+        let arm_text = assignment.and_then(|assignment| renderer.content(arm_content(assignment.arm)?).ok());
+        let rendered = arm_text.filter(|text| !text.content.is_blank()).unwrap_or(rendered);
+        Ok((
+            rendered.reference.unwrap_or(rendered.content),
+            assignment.as_ref().map(Treatment::from_assignment),
+        ))
+    }
+
+    /// Renders a step's message for a preview. There is no triggering event, so event fields are labelled but not reported as missing.
+    pub(crate) fn preview_step(
+        &self,
+        key: &str,
+        request: &DecisionRequest,
+        arm: Option<AssignedArm<'_>>,
+        turn: Turn<'_>,
+    ) -> Option<MessageSample> {
+        let (journey, _, message) = turn.active.playbook.message_step(key)?;
+        let inputs = self.step_inputs(journey, &message.purpose, request, turn);
+        let renderer = renderer(message, &inputs, &[]);
+        let default_contents = Contents::new([(ANY_CHANNEL, &message.content)]);
+        let sample = |content| {
+            let (content, mut missing) = renderer.preview(content);
+            missing.retain(|name| name.starts_with("t."));
+            MessageSample { content, script: String::new(), missing }
+        };
+        let default_sample =
+            sample(renderer.localiser.content(&default_contents, &message.variants, &request.channel)?);
+        let assignment = arm.or_else(|| {
+            assigned_arm(&inputs, turn).filter(|_| self.is_known() && default_sample.missing.is_empty())
+        });
+        let arm_content = assignment.and_then(|assignment| {
+            renderer.localiser.arm_content(assignment.arm, key, &message.variants, &request.channel)
+        });
+        Some(
+            arm_content
+                .map(sample)
+                .filter(|arm_sample| arm.is_some() || arm_sample.missing.is_empty())
+                .unwrap_or(default_sample),
+        )
+    }
+
+    /// Why the step would withhold its message if the customer reached it now.
+    pub(crate) fn step_withholding_reason(
+        &self,
+        key: &str,
+        request: &DecisionRequest,
+        turn: Turn<'_>,
+    ) -> Option<(InternedStr, String)> {
+        let (journey, _, step) = turn.active.playbook.message_step(key)?;
+        let inputs = self.step_inputs(journey, &step.purpose, request, turn);
+        let MessageSample { content, missing, .. } = self.preview_step(key, request, None, turn)?;
+        let error = match (check_only_while(step, &inputs), missing.into_iter().next()) {
+            (Err(error), _) => error,
+            (_, Some(_)) if inputs.basis == Basis::ContextOnly => return Some(no_profiling()),
+            (_, Some(name)) => StepTextError::Unrenderable(RenderError::Unknown(name)),
+            _ if content.is_blank() => StepTextError::Unrenderable(RenderError::Missing),
+            _ => {
+                let channel = Some(request.channel.clone());
+                let purpose = step.purpose.clone();
+                let subject = journey.id.clone();
+                let message =
+                    MessageToSend { key: key.to_owned(), channel, purpose, subject, content, origin: None };
+                return self
+                    .clone()
+                    .send_message(&message, turn)
+                    .err()
+                    .map(|objection| (objection.code, objection.detail));
+            }
+        };
+        Some((error.code(), error.detail()))
+    }
+
+    /// A service journey may use the customer's tags whatever the message's purpose.
+    fn step_inputs<'a>(
+        &'a self,
+        journey: &Journey,
+        purpose: &str,
+        request: &'a DecisionRequest,
+        turn: Turn<'a>,
+    ) -> DecisionInputs<'a> {
+        let purpose = if journey.is_service() { &*journey.purpose } else { purpose };
+        let may_read_tags = JourneyInputs::for_purpose(purpose, self, None, turn).may_read_tags;
+        DecisionInputs {
+            basis: if may_read_tags { Basis::Full } else { Basis::ContextOnly },
+            ..self.decision_rule_inputs(request, turn)
+        }
+    }
+}
+
+fn check_only_while(message: &MessageStep, inputs: &DecisionInputs<'_>) -> Result<(), StepTextError> {
+    let Some(rule) = message.only_while.as_ref().filter(|rule| rule.holds(inputs) != Some(true)) else {
+        return Ok(());
+    };
+    // A tag may have become private since this version of the journey was published.
+    let text = rule.public_text();
+    let mut tags = rule.reads_tags().filter_map(|number| inputs.playbook.tags.get(&number));
+    let names_private_tag = tags.any(|tag| tag.private && text.contains(&format!("t.{}", tag.id)));
+    Err(StepTextError::Obsolete(if names_private_tag { "its condition holds" } else { text }.to_owned()))
+}
+
+fn assigned_arm<'a>(inputs: &DecisionInputs<'a>, turn: Turn<'_>) -> Option<AssignedArm<'a>> {
+    assign(inputs, &Vec::from_iter(turn.units_left.iter().cloned().chain(experiment_states(turn.active))))
+}
+
+fn renderer<'a>(
+    message: &'a MessageStep,
+    inputs: &'a DecisionInputs<'a>,
+    event: &'a [(Name, Value)],
+) -> Renderer<'a, impl Fn(&str, &Localiser<'_>) -> Option<Operand> + use<'a>> {
+    let localiser = Localiser::new(inputs, Revision::active());
+    let fields = move |name: &str, localiser: &Localiser<'_>| {
+        let field = name.strip_prefix("event.").unwrap_or(name);
+        Operand::from_event_field(&event.iter().find(|(key, _)| **key == *field)?.1, localiser)
+    };
+    Renderer {
+        inputs: *inputs,
+        event,
+        localiser,
+        conditions: &message.conditions,
+        fields,
+        on_missing: MissingValuePolicy::RenderNothing,
+    }
+}
+
+/// The step from the active playbook or, if removed there, from the customer's version.
+fn find_message_step<'a>(
+    journey: &Name,
+    step_ref: &MessageStepRef,
+    turn: Turn<'a>,
+) -> Option<(&'a Journey, &'a MessageStep)> {
+    let active_journey = turn.active.playbook.journeys.get(journey);
+    let customer_version = turn.active.journey(journey, &step_ref.version);
+    active_journey.into_iter().chain(customer_version).find_map(|journey| {
+        match &journey.step(&step_ref.step)?.action {
+            Action::Message(message) => Some((&**journey, message)),
+            _ => None,
+        }
+    })
+}

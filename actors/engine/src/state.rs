@@ -1,0 +1,460 @@
+//! The state of one customer: its encoding, time-dependent updates and merging.
+//!
+//! For commands, see [`crate::turn`]; for the scheduling of turns, see `actors::serving`.
+
+pub mod journey;
+pub mod fact;
+pub mod schedule;
+pub mod dedupe;
+pub mod section;
+pub mod snapshot;
+pub(crate) mod revision;
+pub(crate) mod decision;
+pub(crate) mod facts;
+pub(crate) mod idempotency;
+
+/// The sections that [`crate::profile`] changes.
+pub mod profile {
+    pub mod tags;
+    pub(crate) mod derived_tags;
+    pub(crate) mod lifecycle;
+    pub mod consent;
+    pub mod retirements;
+    pub(crate) mod identity;
+    pub mod alias;
+    pub(crate) mod merges;
+}
+
+/// The sections that [`crate::policy`] changes.
+pub mod policy {
+    pub mod contact_history;
+    pub mod suppression;
+    pub mod overrides;
+}
+
+/// The sections that [`crate::offers`] changes.
+pub mod offers {
+    pub mod recommendations;
+    pub mod plans;
+    pub mod targets;
+}
+
+/// The sections that [`crate::measurement`] changes.
+pub mod measurement {
+    pub(crate) mod exposure;
+    pub(crate) mod hours;
+    pub mod experiments;
+    pub mod results;
+}
+
+/// The sections that [`crate::sending`] changes.
+pub mod sending {
+    pub mod outbox;
+    pub mod addresses;
+    pub mod trace;
+    pub mod feedback;
+}
+
+/// The sections that [`crate::orders`] changes.
+pub mod orders {
+    pub mod order;
+    pub mod billing;
+    pub mod sales;
+}
+
+/// Encodings that several sections share.
+pub(crate) mod encoding {
+    pub(crate) mod packed;
+    pub(crate) mod packed_msgpack;
+    pub(crate) mod log_chain;
+    pub(crate) mod compact;
+}
+
+pub use crate::state::profile::identity::ANONYMOUS_IDS_MAX;
+
+use crate::decision::Revision;
+use crate::state::encoding::log_chain;
+use crate::state::measurement::exposure::InboundImpressions;
+use crate::state::measurement::hours::EngagementHours;
+use crate::state::measurement::results::ExperimentsWithResults;
+use crate::state::offers::plans::Plans;
+use crate::state::offers::recommendations::{TopRecommendation, TopRecommendations};
+use crate::state::offers::targets;
+use crate::state::orders::order::{BillingWithOrders, Orders};
+use crate::state::policy::contact_history::ContactHistory;
+use crate::state::policy::overrides::Overrides;
+use crate::state::policy::suppression::Refusals;
+use crate::state::profile::consent::Consents;
+use crate::state::profile::derived_tags::calendar::Calendar;
+use crate::state::profile::derived_tags::{Derivations, DerivedValue, LocalNow};
+use crate::state::profile::identity::Identity;
+use crate::state::profile::lifecycle::StageHistory;
+use crate::state::profile::retirements;
+use crate::state::profile::tags::{DERIVED_SOURCE, TagVector};
+use crate::state::sending::addresses;
+use crate::state::sending::feedback::Feedback;
+use crate::state::sending::outbox::drafts::OutboxWithDrafts;
+use dedupe::RecentIds;
+use journey::{ChangedTags, Journeys};
+use playbook::base::arithmetic::Arithmetic;
+use playbook::base::customer_id::CustomerId;
+use playbook::base::identity::LinkState;
+use playbook::base::limits::{CLOCK_STEP_MS_MAX, CONTACT_RETENTION_MS_MIN, CONTACT_TTL_MS};
+use playbook::base::timestamp::{DAY_MS, MINUTE_MS, Timestamp};
+use playbook::base::value::Name;
+use playbook::base::zones::find_zone;
+use playbook::contact_rules::CapWindow;
+use playbook::{Derived, EventType, Playbook, Tag, TagKind, TagNumber, TagValue, Update};
+use section::Section;
+use std::collections::BTreeSet;
+
+/// Maximum number of current top recommendations: one per requested purpose, and one for requests without a purpose.
+const RECOMMENDATIONS_MAX: usize = 4;
+
+/// The complete state of one customer.
+#[derive(Clone, Debug, PartialEq)]
+pub struct Customer {
+    pub(crate) id: CustomerId,
+    pub tags: Section<TagVector>,
+    /// The aggregation state behind derived tags.
+    pub derivations: Section<Derivations>,
+    pub consents: Section<Consents>,
+    pub contacts: Section<ContactHistory>,
+    pub refusals: Section<Refusals>,
+    /// Products owned.
+    pub products: Section<BTreeSet<Name>>,
+    /// Recently received ids, for deduplication.
+    pub recent: Section<RecentIds>,
+    /// Current top recommendations and presented offers.
+    pub recommendations: Section<TopRecommendations>,
+    /// Number of decisions so far; makes decision ids unique.
+    pub decision_count: Section<u64>,
+    /// Agents' feedback on offers.
+    pub feedback: Section<Feedback>,
+    /// Life-cycle stage transitions.
+    pub lifecycle: Section<StageHistory>,
+    /// The day (since 1970, UTC) on which expired data was last removed.
+    pub swept_on: Section<i64>,
+    /// Other ids of the same customer.
+    pub identity: Section<Identity>,
+    /// Inbound impressions of top recommendations.
+    pub impressions: Section<InboundImpressions>,
+    /// Price plans presented and issued.
+    pub plans: Section<Plans>,
+    pub outbox: Section<OutboxWithDrafts>,
+    /// Unacknowledged billing events, and orders to other systems.
+    pub billing: Section<BillingWithOrders>,
+    /// Experiment outcomes and report memberships.
+    pub experiments: Section<ExperimentsWithResults>,
+    pub overrides: Section<Overrides>,
+    /// Running and past journeys.
+    pub journeys: Section<Journeys>,
+    /// Engagement counts by hour of the day.
+    pub hours: Section<EngagementHours>,
+    /// The addresses that messages went to.
+    pub addresses: Section<addresses::UsedAddresses>,
+    /// Progress towards offers that are accepted through events.
+    pub targets: Section<targets::Targets>,
+    /// The base against which the next logged decision is delta-encoded.
+    pub(crate) log_chain: Section<log_chain::LogChain>,
+    /// Since `ClusterVersion::V2`.
+    pub retirements: Section<retirements::Retirements>,
+    /// Since `ClusterVersion::TEST`.
+    pub(crate) test_release: Section<bool>,
+    /// Changes in this turn that may trigger journeys. Not stored.
+    pub(crate) pending_changes: ChangedTags,
+    /// For rules and for tags that are summed when read. Not stored; a replay sets that of its revision.
+    pub(crate) arithmetic: Arithmetic,
+}
+
+impl Customer {
+    pub fn id(&self) -> &str {
+        self.id.as_str()
+    }
+
+    pub fn customer_id(&self) -> &CustomerId {
+        &self.id
+    }
+
+    /// All ids of the customer, its own first. Excludes aliases that are being removed.
+    pub fn ids(&self) -> impl Iterator<Item = CustomerId> + '_ {
+        let links = self.identity.links(&self.id).filter(|link| link.state != LinkState::Ending);
+        std::iter::once(self.id.clone()).chain(links.map(|link| link.alias))
+    }
+
+    /// Advances all time-dependent state to `now`. Idempotent.
+    pub fn refresh(&mut self, playbook: &Playbook, now: Timestamp) {
+        self.refresh_under(Revision::active(), playbook, now);
+    }
+
+    /// Like [`Customer::refresh`], for the replay of a decision of this revision.
+    pub(crate) fn refresh_under(&mut self, revision: Revision, playbook: &Playbook, now: Timestamp) {
+        self.widen_tags(playbook, revision);
+        self.sweep_once_a_day(playbook, now);
+        self.refresh_consents_and_tags(playbook, now);
+    }
+
+    /// Like [`Customer::refresh`], for a scan that only evaluates rules or looks up recent ids. Other expired data stays in place, so
+    /// that its sections are not decoded.
+    pub fn refresh_tags(&mut self, playbook: &Playbook, now: Timestamp) {
+        self.widen_tags(playbook, Revision::active());
+        if self.swept_on != now.ms().div_euclid(DAY_MS) {
+            self.recent.remove_expired(now);
+        }
+        self.refresh_consents_and_tags(playbook, now);
+    }
+
+    fn refresh_consents_and_tags(&mut self, playbook: &Playbook, now: Timestamp) {
+        let implied = self.consents.missing_implied_opt_outs(&playbook.vocabulary);
+        if !implied.is_empty() {
+            self.consents.absorb(implied.iter());
+        }
+        self.purge_location_data(playbook, now);
+        self.purge_tags_without_basis(playbook, now);
+        self.refresh_time_dependent(playbook, now);
+        for model in &playbook.models {
+            self.score(model, playbook, now);
+        }
+    }
+
+    fn refresh_time_dependent(&mut self, playbook: &Playbook, now: Timestamp) {
+        let time_dependent = self.derivations.time_dependent_tags();
+        if time_dependent.is_empty() {
+            return;
+        }
+        let local_now = self.local_now(playbook, now);
+        for number in time_dependent {
+            if let Some(tag) = playbook.tags.get(&number) {
+                self.refresh_derived(tag, &local_now);
+            }
+        }
+    }
+
+    /// Whether any location-derived tag has state. Looks only at tag numbers.
+    pub(crate) fn may_have_location_data(&self, playbook: &Playbook) -> bool {
+        let is_location_tag = |tag: &Tag| matches!(tag.derived, Some(Derived::Dwell { .. }));
+        self.derivations.tags().any(|number| playbook.tags.get(&number).is_some_and(is_location_tag))
+    }
+
+    /// Deletes all location data unless `location` is permitted.
+    pub(crate) fn purge_location_data(&mut self, playbook: &Playbook, now: Timestamp) {
+        let location_tags = self.derivations.location_tags();
+        if location_tags.is_empty() || self.consents.permits_location(&playbook.default_bases, now) {
+            return;
+        }
+        for tag in location_tags {
+            self.derivations.remove(tag);
+            self.tags.remove(tag, Timestamp::from_ms(i64::MAX));
+        }
+    }
+
+    /// Refreshes the time-dependent tags that this event type reads or writes.
+    pub(crate) fn refresh_for_event(
+        &mut self,
+        event_type: &EventType,
+        playbook: &Playbook,
+        local_now: &LocalNow,
+    ) {
+        for number in event_type.updates.iter().flat_map(Update::tags) {
+            let derived = playbook.tags.get(&number).filter(|tag| tag.derived.is_some());
+            if let Some(tag) = derived.filter(|tag| self.derivations.is_time_dependent(tag.number)) {
+                self.refresh_derived(tag, local_now);
+            }
+        }
+    }
+
+    pub(crate) fn sweep_once_a_day(&mut self, playbook: &Playbook, now: Timestamp) {
+        let today = now.ms().div_euclid(DAY_MS);
+        if self.swept_on != today {
+            self.sweep(playbook, now);
+            self.purge_location_data(playbook, now);
+            self.purge_tags_without_basis(playbook, now);
+            *self.swept_on = today;
+        }
+    }
+
+    /// Removes expired data. Readers ignore it anyway, so once a day is enough and most turns skip the work.
+    fn sweep(&mut self, playbook: &Playbook, now: Timestamp) {
+        self.recent.remove_expired(now);
+        Section::update(&mut self.refusals, |refusals| refusals.remove_expired(now));
+        self.contacts.remove_expired(contact_retention_ms(playbook), now);
+        self.remove_unneeded_impressions(playbook, now);
+        self.recommendations.remove_expired(now);
+        let local_now = self.local_now(playbook, now);
+        let declared =
+            |number| playbook.tags.get(&playbook.current_number(number)).map(|tag| tag.derived.as_ref());
+        self.derivations.remove_expired(declared, &local_now);
+        if !self.impressions.is_empty() {
+            self.impressions.remove_expired(now);
+        }
+        if self.overrides.in_effect(now).count() < self.overrides.all().len() {
+            self.overrides.remove_expired(now);
+        }
+        if self.targets.has_expired(now) {
+            self.targets.remove_expired(now);
+        }
+        if self.log_chain.frames > 0 && now.ms() > self.log_chain.first_ms + log_chain::CHAIN_SPAN_MS {
+            self.end_log_chain();
+        }
+        if self.plans.has_expired(now) {
+            self.plans.remove_expired(now);
+        }
+        if self.outbox.has_expired(now) {
+            self.outbox.remove_expired(now);
+        }
+        if self.orders().has_expired(now) {
+            self.billing.orders.remove_expired(now);
+        }
+        self.prune_sales_ledger(playbook, now);
+    }
+
+    /// The tag's value if rules may use it: declared, present, not stale, and with a valid lawful basis.
+    pub fn fresh_tag(&self, number: TagNumber, playbook: &Playbook, now: Timestamp) -> Option<&TagValue> {
+        let Some(tag) = playbook.tags.get(&number) else { return self.list_tag(number, playbook) };
+        self.declared_tag(tag, now)
+    }
+
+    /// Like [`Customer::fresh_tag`], for a caller that already has the tag's declaration.
+    #[inline]
+    pub(crate) fn declared_tag(&self, tag: &playbook::Tag, now: Timestamp) -> Option<&TagValue> {
+        let entry = self.tags.get(tag.number)?;
+        (!is_stale(tag.age_max_ms, entry.as_of, now) && self.may_use(tag, now)).then_some(&entry.value)
+    }
+
+    /// Whether a monthly tag covers a month without events, which may mean either no usage or missing data.
+    pub fn has_empty_month(&self, number: TagNumber, playbook: &Playbook, now: Timestamp) -> bool {
+        let derived = playbook.tags.get(&number).and_then(|tag| tag.derived.as_ref());
+        derived.is_some_and(|derived| {
+            matches!(derived, Derived::Months(_))
+                && self.derivations.has_empty_month(number, derived, &self.local_now(playbook, now))
+        })
+    }
+
+    /// Orders to other systems.
+    pub fn orders(&self) -> &Orders {
+        &self.billing.orders
+    }
+
+    pub fn owns(&self, product: &str) -> bool {
+        self.products.contains(product)
+    }
+
+    /// The zone of the customer's calendar: the customer's own, else the tenant's.
+    pub fn zone(&self, playbook: &Playbook, now: Timestamp) -> jiff::tz::TimeZone {
+        let zone_tag = playbook.tenant.zone_tag.and_then(|number| self.fresh_tag(number, playbook, now));
+        let zone = match zone_tag {
+            Some(TagValue::Text(name)) => find_zone(name),
+            _ => None,
+        };
+        zone.unwrap_or_else(|| playbook.tenant.zone.clone())
+    }
+
+    /// `now` with the customer's calendar, which is looked up only if a derived tag needs it.
+    pub(crate) fn local_now(&self, playbook: &Playbook, now: Timestamp) -> LocalNow {
+        if !playbook.has_calendar_tags {
+            return LocalNow { now, calendar: Calendar::default(), arithmetic: self.arithmetic };
+        }
+        LocalNow { now, calendar: self.calendar(playbook, now), arithmetic: self.arithmetic }
+    }
+
+    /// The customer's zone and billing day.
+    pub(crate) fn calendar(&self, playbook: &Playbook, now: Timestamp) -> Calendar {
+        let bill_day = playbook.tenant.bill_day_tag.and_then(|number| self.fresh_tag(number, playbook, now));
+        let bill_day = match bill_day {
+            Some(TagValue::Int(day)) => (*day).clamp(1, 31) as i8,
+            _ => 1,
+        };
+        Calendar { zone: self.zone(playbook, now), bill_day }
+    }
+
+    /// Invalidates top recommendations that were only shown, because a decision input has changed.
+    pub(crate) fn invalidate_recommendations(&mut self) {
+        if !self.recommendations.is_empty() {
+            self.recommendations.clear();
+        }
+    }
+
+    pub(crate) fn set_recommendation(&mut self, recommendation: TopRecommendation) {
+        let is_retained = |other: &TopRecommendation| {
+            other.requested_purpose != recommendation.requested_purpose
+                && recommendation.at < other.expires_at
+        };
+        self.recommendations.retain(is_retained);
+        self.recommendations.push(recommendation);
+        if self.recommendations.len() > RECOMMENDATIONS_MAX {
+            self.recommendations.remove(0);
+        }
+    }
+
+    /// Updates or removes a derived tag in the tag vector. Returns whether its value changed.
+    pub(crate) fn refresh_derived(&mut self, tag: &Tag, local_now: &LocalNow) -> bool {
+        let Some(derived) = &tag.derived else { return false };
+        let Some((derived_value, as_of)) = self.derivations.value(tag.number, derived, local_now) else {
+            let existed = self.tags.get(tag.number).is_some();
+            if existed {
+                self.tags.remove(tag.number, Timestamp::from_ms(i64::MAX));
+            }
+            return existed;
+        };
+        let value = match (derived_value, tag.kind) {
+            (DerivedValue::Number(number), TagKind::Int) => TagValue::Int(number.round() as i64),
+            (DerivedValue::Number(number), _) => TagValue::Number(number),
+            (DerivedValue::Stay { fence, .. }, TagKind::Text) => TagValue::Text((*fence).into()),
+            (DerivedValue::Stay { since, .. }, TagKind::Time) => TagValue::Time(since),
+            (DerivedValue::Stay { .. }, TagKind::Bool) => TagValue::Bool(true),
+            (DerivedValue::Stay { duration_ms, .. }, TagKind::Int) => TagValue::Int(duration_ms / MINUTE_MS),
+            (DerivedValue::Stay { duration_ms, .. }, _) => TagValue::Number((duration_ms / MINUTE_MS) as f64),
+        };
+        let before = match derived {
+            Derived::Ledger => self.tags.get(tag.number),
+            _ => self.tags.transient_entry(tag.number),
+        };
+        let changed = before.is_none_or(|entry| entry.value != value);
+        if changed || before.is_none_or(|entry| entry.as_of != as_of) {
+            match derived {
+                // A ledger's value does not depend on time.
+                Derived::Ledger => {
+                    self.tags.put(tag.number, value, as_of, &DERIVED_SOURCE);
+                    self.tags.isolate(tag.number);
+                }
+                _ => Section::transient_mut(&mut self.tags).set_transient(tag.number, value, as_of),
+            }
+        }
+        changed
+    }
+
+    pub(crate) fn record_tag_change(&mut self, number: TagNumber, playbook: &Playbook) {
+        if playbook.read_tags.contains(&number) {
+            self.invalidate_recommendations();
+        }
+        self.notify_journeys(number, playbook);
+    }
+
+    /// Records a tag change for journeys to evaluate later in this turn.
+    pub(crate) fn notify_journeys(&mut self, number: TagNumber, playbook: &Playbook) {
+        if playbook.journeys.listens_to(number) || !self.journeys.is_idle() {
+            self.pending_changes.tags.push(number);
+        }
+    }
+}
+
+/// Whether a value is too old to be used. A stale tag is a missing tag.
+pub fn is_stale(age_max_ms: Option<i64>, as_of: Timestamp, now: Timestamp) -> bool {
+    age_max_ms.is_some_and(|age_max_ms| now.since_ms(as_of) > age_max_ms)
+}
+
+/// Contact retention: the longest cap window or off-limits period.
+pub(crate) fn contact_retention_ms(playbook: &Playbook) -> i64 {
+    let windows = playbook.caps.iter().map(|cap| match cap.window {
+        CapWindow::Rolling { length_ms } => window_retention_ms(length_ms),
+        CapWindow::Calendar(_) | CapWindow::Lifetime => CONTACT_RETENTION_MS_MIN,
+    });
+    let off_limits =
+        playbook.off_limits.iter().map(|rule| window_retention_ms(rule.duration_ms.max(rule.engaged_for_ms)));
+    windows.chain(off_limits).max().unwrap_or(0).max(CONTACT_RETENTION_MS_MIN)
+}
+
+/// Contact retention for a window of this length, allowing for late sending and clock steps.
+pub(crate) fn window_retention_ms(length_ms: i64) -> i64 {
+    length_ms.saturating_add(CONTACT_TTL_MS + CLOCK_STEP_MS_MAX)
+}

@@ -1,0 +1,261 @@
+//! Builds the facts that a turn emits, with one function per kind ([`crate::state::fact`]).
+//!
+//! Names and fields are part of the public API ([reference](../../../docs/reference/facts.md)).
+
+use crate::conversation::respond::Response;
+use crate::decision::Decision;
+use crate::profile::event::Event;
+use crate::state::fact::{Fact, FactFields, FactKind};
+use crate::state::journey::JourneyInstance;
+use crate::state::offers::plans::LedgerEntry;
+use crate::state::orders::order::{Order, OrderState};
+use crate::state::policy::contact_history::Contact;
+use crate::state::policy::overrides::Override;
+use crate::turn::outcome::Outcome;
+use playbook::base::consent::ConsentRecord;
+use playbook::base::decision_request::DecisionRequest;
+use playbook::base::origin::Origin;
+use playbook::base::response::{ResponseBy, ResponseKind};
+use playbook::base::timestamp::Timestamp;
+use playbook::base::value::Name;
+use playbook::base::word::InternedStr;
+use playbook::outcomes::OutcomeDefinition;
+
+impl Outcome {
+    /// Emits a fact, which also makes the turn save.
+    pub(crate) fn emit(&mut self, fact: Fact) {
+        self.changed = true;
+        self.facts.push(fact);
+    }
+}
+
+/// Adds the fields of an origin to a fact's body.
+pub(crate) fn with_origin(body: FactFields, origin: Option<&Origin>) -> FactFields {
+    let run = origin.and_then(Origin::run);
+    body.with_optional_field("origin", origin.map(Origin::to_string).as_ref())
+        .with_optional_field("campaign", run.map(|run_round| &run_round.run))
+        .with_optional_field(
+            "round",
+            run.filter(|run_round| run_round.round > 0).map(|run_round| f64::from(run_round.round)),
+        )
+}
+
+pub(crate) fn from_decision(decision: &Decision, request: &DecisionRequest) -> Fact {
+    let offers = decision.items.iter().map(|item| {
+        FactFields::new()
+            .with("offer", &item.offer)
+            .with("propensity", item.propensity)
+            .with("shown_probability", item.shown_probability)
+            .with_optional_field("price", item.price)
+    });
+    let experiment = decision.experiment.as_ref();
+    let body = FactFields::new()
+        .with("channel", &decision.channel)
+        .with("direction", decision.direction.as_str())
+        .with_optional_field("placement", request.placement.as_ref())
+        .with_optional_field("purpose", request.purpose.as_ref())
+        .with("playbook", &decision.playbook)
+        .with("arm", decision.arm.as_str())
+        .with("basis", decision.basis.as_str())
+        .with_optional_field("experiment", experiment.map(|treatment| &treatment.experiment))
+        .with_optional_field("experiment_arm", experiment.map(|treatment| &treatment.arm))
+        .with_optional_field("withheld_offer", decision.counterfactual.as_ref())
+        .with("offers", offers.collect::<Vec<_>>())
+        .with(
+            "withheld",
+            decision.withheld.iter().map(|withheld| Name::clone(&withheld.code)).collect::<Vec<_>>(),
+        );
+    let first_contact_id = decision.items.first().and_then(|item| item.contact_id.as_ref());
+    let personal = FactFields::new()
+        .with("decision_id", &decision.decision_id)
+        .with_optional_field("contact_id", first_contact_id)
+        .with_optional_field("request_id", request.request_id.as_ref())
+        .with_optional_field("line", decision.line.as_ref());
+    Fact { kind: FactKind::Decision, at: decision.at, body, personal }
+}
+
+/// A contact's state change: `reserved`, or the status of a receipt.
+pub(crate) fn from_contact(contact: &Contact, state: InternedStr, at: Timestamp) -> Fact {
+    let body = FactFields::new()
+        .with("state", state)
+        .with("offer", &contact.offer)
+        .with("kind", &contact.kind)
+        .with("channel", &contact.channel)
+        .with("purpose", &contact.purpose)
+        .with("direction", contact.direction.as_str());
+    let body = with_origin(body, contact.origin.as_ref());
+    let personal = FactFields::new()
+        .with("contact_id", &contact.id)
+        .with_optional_field("decision_id", Some(&contact.decision_id))
+        .with_optional_field("line", contact.line.as_ref());
+    Fact { kind: FactKind::Contact, at, body, personal }
+}
+
+/// A response to an offer. Delivery receipts are contact facts instead. `code` says why an acceptance had no effect.
+pub(crate) fn from_response(
+    response: &Response,
+    offer: &Name,
+    contact: Option<&Contact>,
+    at: Timestamp,
+    code: Option<InternedStr>,
+) -> Fact {
+    let is_offer_response =
+        matches!(response.kind, ResponseKind::Accepted | ResponseKind::Rejected | ResponseKind::Ignored);
+    if let Some(contact) = contact.filter(|_| !is_offer_response) {
+        return from_contact(contact, response.kind.as_str(), at);
+    }
+    let body = FactFields::new()
+        .with("response", response.kind.as_str())
+        .with("offer", offer)
+        .with_optional_field("channel", contact.map(|contact| &contact.channel))
+        .with("by", response.by.as_str())
+        .with("applied", code.is_none())
+        .with_optional_field("code", code)
+        .with_optional_field(
+            "reason_code",
+            response.reason.as_deref().filter(|_| response.by == ResponseBy::Agent).map(reason_code),
+        );
+    let body = with_origin(body, contact.and_then(|contact| contact.origin.as_ref()));
+    let decision_id = contact.map(|contact| &contact.decision_id).or(response.decision_id.as_ref());
+    let personal = FactFields::new()
+        .with_optional_field("decision_id", decision_id)
+        .with_optional_field("contact_id", contact.map(|contact| &contact.id))
+        .with_optional_field("response_id", response.response_id.as_ref())
+        .with_optional_field("reason", response.reason.as_ref());
+    Fact { kind: FactKind::Response, at, body, personal }
+}
+
+/// Reduces an agent's reason to a short code that may outlive an erasure. Free text may name people, so it becomes `other`.
+fn reason_code(reason: &str) -> &str {
+    const BYTES_MAX: usize = 32;
+    let is_code = reason.bytes().all(|byte| byte.is_ascii_lowercase() || b"_- ".contains(&byte));
+    if is_code && reason.len() <= BYTES_MAX { reason } else { "other" }
+}
+
+pub(crate) fn from_consent(record: &ConsentRecord) -> Fact {
+    let body = FactFields::new()
+        .with("purpose", &record.purpose)
+        .with("channel", &record.channel)
+        .with("state", record.state.as_str())
+        .with_optional_field("expires_at", record.expires_at)
+        .with_optional_field(
+            "zone_shift_ms",
+            (record.zone_shift_ms != 0).then(|| f64::from(record.zone_shift_ms)),
+        );
+    let personal = FactFields::new()
+        .with_optional_field("basis", record.basis.as_ref())
+        .with_optional_field("source", record.source.as_ref())
+        .with_optional_field("text_version", record.text_version.as_ref());
+    Fact { kind: FactKind::Consent, at: record.at, body, personal }
+}
+
+/// A transition of a journey instance.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum JourneyEvent<'a> {
+    /// The instance reached its current step. Reaching the first step is the entry.
+    Step,
+    /// The instance moved to the same step in another version of the journey.
+    Migrated,
+    Goal(&'a Name),
+    End(&'a Name),
+}
+
+pub(crate) fn from_journey(instance: &JourneyInstance, event: JourneyEvent<'_>, at: Timestamp) -> Fact {
+    let (event_name, goal, reason) = match event {
+        JourneyEvent::Step if instance.step_count <= 1 => ("entered", None, None),
+        JourneyEvent::Step | JourneyEvent::Migrated => ("step", None, None),
+        JourneyEvent::Goal(goal) => ("goal", Some(goal), None),
+        JourneyEvent::End(reason) => ("ended", None, Some(reason)),
+    };
+    let body = FactFields::new()
+        .with("journey", &instance.journey)
+        .with("event", event_name)
+        .with("step", &instance.step)
+        .with_optional_field("migrated", matches!(event, JourneyEvent::Migrated).then_some(true))
+        .with_optional_field("goal", goal)
+        .with_optional_field("reason", reason);
+    let personal = FactFields::new().with_optional_field("key", instance.key.as_ref());
+    Fact { kind: FactKind::Journey, at, body, personal }
+}
+
+/// A trigger that met the entry rule, but started no instance.
+pub(crate) fn from_missed_entry(journey: &Name, reason: InternedStr, at: Timestamp) -> Fact {
+    let body = FactFields::new().with("journey", journey).with("event", "missed").with("reason", reason);
+    Fact { kind: FactKind::Journey, at, body, personal: FactFields::new() }
+}
+
+pub(crate) fn from_override(offer_override: &Override) -> Fact {
+    let body = FactFields::new()
+        .with("offer", &offer_override.offer)
+        .with("action", offer_override.action.as_str())
+        .with("expires_at", offer_override.expires_at);
+    let personal = FactFields::new().with("reason", &offer_override.reason).with("by", &offer_override.by);
+    Fact { kind: FactKind::Override, at: offer_override.at, body, personal }
+}
+
+pub(crate) fn from_override_removal(offer: &str, at: Timestamp) -> Fact {
+    let body = FactFields::new().with("offer", offer).with("action", "remove");
+    Fact { kind: FactKind::Override, at, body, personal: FactFields::new() }
+}
+
+pub(crate) fn from_plan(entry: &LedgerEntry) -> Fact {
+    let (body, personal) = match entry {
+        LedgerEntry::Issued(issued) => {
+            let terms = &issued.terms;
+            let body = FactFields::new()
+                .with("event", "issued")
+                .with("plan", &terms.plan)
+                .with("offer", &terms.offer)
+                .with("price", terms.price())
+                .with("currency", &terms.currency);
+            let personal = FactFields::new().with("instance", &terms.instance);
+            (body, personal.with_optional_field("line", terms.line.as_ref()))
+        }
+        LedgerEntry::Cancelled(cancelled) => {
+            let personal = FactFields::new().with("instance", &cancelled.instance);
+            let body = FactFields::new().with("event", "cancelled");
+            (body, personal.with_optional_field("reason", cancelled.reason.as_ref()))
+        }
+    };
+    Fact { kind: FactKind::Plan, at: entry.at(), body, personal }
+}
+
+/// Carries changes to report counts that belong to no other fact. Returns `None` if there are none.
+pub(crate) fn from_assignment(counts: Vec<FactFields>, at: Timestamp) -> Option<Fact> {
+    let fact = Fact { kind: FactKind::Assignment, at, body: FactFields::new(), personal: FactFields::new() };
+    (!counts.is_empty()).then(|| fact.with_counts(counts))
+}
+
+/// An event that counts as an outcome, with its amount and worth.
+pub(crate) fn from_outcome(
+    rule: &OutcomeDefinition,
+    [amount, worth]: [Option<f64>; 2],
+    event: &Event,
+    at: Timestamp,
+) -> Fact {
+    let body = FactFields::new()
+        .with("outcome", &rule.id)
+        .with("event", &*event.kind)
+        .with_optional_field("amount", amount)
+        .with_optional_field("worth", worth);
+    let personal = FactFields::new().with("event_id", &*event.id).with("event_source", &*event.source);
+    Fact { kind: FactKind::Outcome, at, body, personal }
+}
+
+/// An order's state after a change.
+pub(crate) fn from_order(order: &Order) -> Fact {
+    let body = FactFields::new()
+        .with("state", order.state.as_str())
+        .with("order", &order.order)
+        .with_optional_field("doubtful", (order.state == OrderState::Failed).then_some(order.is_doubtful))
+        .with("channel", &order.channel)
+        .with_optional_field("offer", order.offer.as_ref())
+        .with_optional_field("journey", order.journey.as_ref().map(|instance| &instance.journey));
+    let personal = FactFields::new()
+        .with("order_id", &order.key)
+        .with_optional_field("decision_id", order.decision_id.as_ref())
+        .with_optional_field("line", order.line.as_ref())
+        .with_optional_field("code", order.code.as_ref())
+        .with_optional_field("reason", order.reason.as_ref());
+    Fact { kind: FactKind::Order, at: order.changed_at, body, personal }
+}

@@ -1,0 +1,462 @@
+//! The customer's report memberships: each offer, campaign, use case, journey and experiment that it was exposed to, with its group and
+//! later outcomes.
+//!
+//! A customer counts once, from its exposure. Tracking that here makes a report a sum over facts, without customer lookups. For
+//! exposure, see `command::assignment`; for attribution, see [`crate::measurement::results`].
+
+mod open_trials;
+mod membership;
+mod programme;
+mod rounds;
+
+pub(crate) use membership::ReportMembership;
+pub use open_trials::{LATE_OUTCOME_MS, OpenTrials};
+pub use programme::period_id;
+pub use rounds::{NET_SERIES, ROUNDS_SERIES, amount_series};
+
+use crate::state::fact::FactFields;
+use crate::state::measurement::experiments::ExperimentTallies;
+use crate::state::section::{SectionBytes, SectionFormat, read_with_extension};
+use playbook::base::day::TimeZone;
+use playbook::base::msgpack;
+use playbook::base::origin::RunRound;
+use playbook::base::timestamp::Timestamp;
+use playbook::base::unreadable::Unreadable;
+use playbook::base::value::Name;
+use playbook::base::version::ClusterVersion;
+use serde::{Deserialize, Serialize};
+use std::ops::{Deref, DerefMut};
+
+/// Maximum memberships per customer, about 70 bytes each. The least recently decided is evicted, those in uncompared groups first.
+pub const MEMBERSHIPS_MAX: usize = 64;
+/// Rounds retained per run, for late events.
+const ROUNDS_MAX: usize = 3;
+/// Credited events kept for deduplication regardless of age, eight bytes each.
+const EVENTS_MAX: usize = 64;
+
+/// The group that is compared with a control group.
+pub const OPTIMISED: &str = "optimised";
+/// The group of an offer that exploration ranked first.
+pub const TEST: &str = "test";
+/// The group of an offer that was accepted or clicked although another ranked first.
+pub const LISTED: &str = "listed";
+/// The group of an offer that ranked first only because of earlier marketing, which a control group never gets.
+pub const FOLLOW_UP: &str = "follow_up";
+/// A campaign run's own control group.
+pub const RUN_CONTROL: &str = "campaign_control";
+/// The groups that have no counterpart in a control group.
+pub const UNCOMPARED: [&str; 3] = [TEST, LISTED, FOLLOW_UP];
+
+playbook::string_enum! {
+    /// The subject of a report.
+    #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+    pub enum ReportKind {
+        /// An entry of `use_cases`.
+        #[serde(rename = "u")]
+        UseCase = "use_case",
+        #[serde(rename = "o")]
+        Offer = "offer",
+        /// An entry of the calendar that offers belong to.
+        #[serde(rename = "c")]
+        Campaign = "campaign",
+        #[serde(rename = "j")]
+        Journey = "journey",
+        /// An experiment, or a control group.
+        #[serde(rename = "e")]
+        Experiment = "experiment",
+    }
+}
+
+/// The group to which a customer was assigned in a report.
+#[derive(Clone, Debug, PartialEq)]
+pub struct AssignedGroup {
+    pub kind: ReportKind,
+    pub id: Name,
+    pub group: Name,
+    /// The assignment probability; 0 if unknown.
+    pub probability: f64,
+    /// The round of a recurring run; 0 for the first one, and for everything else.
+    pub round: u32,
+}
+
+impl AssignedGroup {
+    /// A group outside any campaign run.
+    pub fn new(kind: ReportKind, id: &Name, group: Name, probability: f64) -> Self {
+        AssignedGroup { kind, id: Name::clone(id), group, probability, round: 0 }
+    }
+}
+
+/// A customer's report memberships.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+pub struct ReportMemberships {
+    #[serde(rename = "p", default, skip_serializing_if = "Vec::is_empty")]
+    memberships: Vec<ReportMembership>,
+    /// Hashes of events that counted, oldest first.
+    #[serde(rename = "e", default, skip_serializing_if = "Vec::is_empty")]
+    events: Vec<u64>,
+    /// For each universal holdout, one membership for all time since the assignment, and one per open calendar period.
+    #[serde(rename = "w", default, skip_serializing_if = "Vec::is_empty")]
+    programme: Vec<ReportMembership>,
+    /// Holdouts under which the customer has been treated or held out. Until then both of their groups have the same history.
+    #[serde(rename = "h", default, skip_serializing_if = "Vec::is_empty")]
+    diverged: Vec<Name>,
+    /// The products that the customer owned before first being treated or held out.
+    #[serde(rename = "b", default, skip_serializing_if = "Vec::is_empty")]
+    baseline_products: Vec<Name>,
+    #[serde(rename = "o", default, skip_serializing_if = "OpenTrials::is_empty")]
+    pub(crate) open_trials: OpenTrials,
+}
+
+/// When and where a customer is exposed.
+#[derive(Clone, Copy, Debug)]
+pub struct ExposureContext<'a> {
+    pub at: Timestamp,
+    /// Empty if there is no channel.
+    pub channel: &'a Name,
+    /// The tenant's time zone, which defines days.
+    pub zone: &'a TimeZone,
+    /// Decisions at most this far apart belong to the same streak.
+    pub gap_ms: i64,
+    /// The segments that the customer is in.
+    pub segments: &'a [Name],
+}
+
+/// A result to be credited to an exposure.
+#[derive(Clone, Copy, Debug)]
+pub struct ReportOutcome<'a> {
+    /// `accepted`, `clicked`, or a kind and name such as `outcome:purchase`.
+    pub metric: &'a Name,
+    /// The quantity, in the metric's own unit.
+    pub amount: Option<f64>,
+    /// Whether the amount is an answer to a survey: a customer's answers are averaged, not added.
+    pub is_score: bool,
+    /// The gain in the tenant's currency; negative for a cost.
+    pub worth: f64,
+}
+
+impl<'a> ReportOutcome<'a> {
+    /// An outcome without an amount or worth.
+    pub fn new(metric: &'a Name) -> Self {
+        ReportOutcome { metric, amount: None, is_score: false, worth: 0.0 }
+    }
+}
+
+impl ReportMemberships {
+    /// Whether [`ReportMemberships::expose`] would count the customer.
+    pub fn is_new(&self, assignment: &AssignedGroup) -> bool {
+        let existing = self
+            .memberships
+            .iter()
+            .find(|membership| membership.matches(assignment.kind, &assignment.id, assignment.round));
+        existing.is_none_or(|existing| existing.is_superseded_by(assignment))
+    }
+
+    /// Whether the customer counts in a group that is compared.
+    pub fn is_compared(&self, kind: ReportKind, id: &str) -> bool {
+        self.memberships.iter().any(|membership| membership.matches(kind, id, 0) && membership.is_compared())
+    }
+
+    /// Records an exposure and returns the changes to the counts. Only the first exposure counts, unless the customer moves from an
+    /// uncompared group to a compared one.
+    pub fn expose(&mut self, assignment: &AssignedGroup, exposure: ExposureContext<'_>) -> Vec<FactFields> {
+        let existing = self
+            .memberships
+            .iter()
+            .position(|membership| membership.matches(assignment.kind, &assignment.id, assignment.round));
+        if let Some(existing) = existing.filter(|ix| !self.memberships[*ix].is_superseded_by(assignment)) {
+            self.memberships[existing].record_repeat(exposure);
+            return Vec::new();
+        }
+        let mut membership = ReportMembership::new(assignment, exposure);
+        let mut counts = Vec::new();
+        if let Some(former) = existing.map(|ix| self.memberships.remove(ix)) {
+            counts = former.retraction();
+            membership.add_tallies_from(&former, &|metric| !is_outcome(metric));
+        }
+        if assignment.round > 0 {
+            self.end_rounds_before(&mut membership);
+        }
+        counts.extend(membership.entries());
+        self.evict_down_to(MEMBERSHIPS_MAX - 1);
+        self.memberships.push(membership);
+        counts
+    }
+
+    /// A new round ends the outcome window of the one before, so that no outcome counts twice.
+    fn end_rounds_before(&mut self, next: &mut ReportMembership) {
+        let kind = next.kind;
+        let id = Name::clone(&next.id);
+        let is_same_run = |membership: &ReportMembership| membership.kind == kind && membership.id == id;
+        if let Some(last) = self
+            .memberships
+            .iter_mut()
+            .filter(|membership| is_same_run(membership))
+            .max_by_key(|membership| membership.since)
+        {
+            next.follow(last);
+        }
+        let repeats = next.repeats as usize;
+        let is_retained = |membership: &ReportMembership| membership.repeats as usize + ROUNDS_MAX > repeats;
+        if ClusterVersion::V2.is_active() {
+            next.earlier_totals = next.dropped_totals.clone();
+            for earlier in self.memberships.iter().filter(|membership| is_same_run(membership)) {
+                next.earlier_totals.add(earlier.series_values());
+                if !is_retained(earlier) {
+                    next.dropped_totals.add(earlier.series_values());
+                }
+            }
+        }
+        self.memberships.retain(|membership| !is_same_run(membership) || is_retained(membership));
+    }
+
+    fn evict_down_to(&mut self, len_max: usize) {
+        while self.memberships.len() > len_max {
+            let rank =
+                |membership: &ReportMembership| (membership.is_compared(), membership.last_decided_at());
+            let first = (0..self.memberships.len()).min_by_key(|ix| rank(&self.memberships[*ix]));
+            first.map(|ix| self.memberships.remove(ix));
+        }
+    }
+
+    /// The customer's membership for this round of a run, or for the nearest retained round.
+    pub(crate) fn run_membership_mut(&mut self, run_round: &RunRound) -> Option<&mut ReportMembership> {
+        let rounds = self
+            .memberships
+            .iter_mut()
+            .filter(|membership| membership.kind == ReportKind::Campaign && membership.id == run_round.run);
+        rounds.min_by_key(|membership| membership.round.max(1).abs_diff(run_round.round))
+    }
+
+    /// All memberships except those of universal holdouts.
+    pub(crate) fn memberships_mut(&mut self) -> impl Iterator<Item = &mut ReportMembership> {
+        self.memberships.iter_mut()
+    }
+
+    /// The experiment and arm with the latest decision in the `within_ms` before `at`.
+    pub fn experiment_at(
+        &self,
+        at: Timestamp,
+        within_ms: i64,
+        predicate: impl Fn(&str) -> bool,
+    ) -> Option<(&Name, &Name)> {
+        let candidates = self.memberships.iter().filter(|membership| {
+            membership.kind == ReportKind::Experiment
+                && membership.has_decision_within(at, within_ms)
+                && predicate(&membership.id)
+        });
+        let last = candidates.max_by_key(|membership| membership.last_decided_at())?;
+        Some((&last.id, &last.group))
+    }
+
+    /// Records an event. Returns whether it is new.
+    pub fn record_event(&mut self, event: u64) -> bool {
+        if self.events.contains(&event) {
+            return false;
+        }
+        if self.events.len() >= EVENTS_MAX {
+            self.events.remove(0);
+        }
+        self.events.push(event);
+        true
+    }
+
+    /// The group in which the customer counts.
+    pub fn group(&self, kind: ReportKind, id: &str) -> Option<&Name> {
+        self.memberships
+            .iter()
+            .find(|membership| membership.matches(kind, id, 0))
+            .map(|membership| &membership.group)
+    }
+
+    /// The customer's count of a metric in one report.
+    pub fn count(&self, kind: ReportKind, id: &str, metric: &str) -> u32 {
+        self.memberships
+            .iter()
+            .find(|membership| membership.matches(kind, id, 0))
+            .map_or(0, |membership| membership.count(metric))
+    }
+
+    /// Whether the customer has been treated or held out under this holdout.
+    pub fn has_diverged(&self, holdout: &str) -> bool {
+        self.diverged.iter().any(|id| **id == *holdout)
+    }
+
+    /// Records that the customer is treated or held out under this holdout from now on.
+    pub fn record_divergence<'a>(&mut self, holdout: &Name, products: impl Iterator<Item = &'a Name>) {
+        if self.diverged.is_empty() {
+            self.baseline_products = products.cloned().collect();
+        }
+        if !self.has_diverged(holdout) {
+            self.diverged.push(Name::clone(holdout));
+        }
+    }
+
+    /// The products that the customer owned before the first treatment.
+    pub fn baseline_products(&self) -> &[Name] {
+        &self.baseline_products
+    }
+
+    /// Merges another customer's memberships, and returns the corrections that make the two count once. In each report the earlier exposure
+    /// survives, and inherits the other's outcomes if its window `within_ms` is still open.
+    pub fn absorb(
+        &mut self,
+        other: &ReportMemberships,
+        now: Timestamp,
+        within_ms: &dyn Fn(&str) -> i64,
+    ) -> Vec<FactFields> {
+        let mut counts = self.absorb_programme(other);
+        for membership in &other.memberships {
+            let Some(survivor) = self
+                .memberships
+                .iter_mut()
+                .find(|existing| existing.matches(membership.kind, &membership.id, membership.round))
+            else {
+                self.memberships.push(membership.clone());
+                continue;
+            };
+            let rank = |membership: &ReportMembership| (!membership.is_compared(), membership.since);
+            let dropped = if rank(survivor) <= rank(membership) {
+                membership.clone()
+            } else {
+                std::mem::replace(survivor, membership.clone())
+            };
+            let age_ms = now.since_ms(survivor.since);
+            counts.extend(
+                survivor.replace(&dropped, &|metric| !is_outcome(metric) || age_ms <= within_ms(metric)),
+            );
+        }
+        self.evict_down_to(MEMBERSHIPS_MAX);
+        for event in &other.events {
+            self.record_event(*event);
+        }
+        for holdout in &other.diverged {
+            self.record_divergence(holdout, other.baseline_products.iter());
+        }
+        counts
+    }
+
+    /// After an unmerge, the survivor keeps the memberships and this customer starts without any.
+    pub fn clear_after_unmerge(&mut self) {
+        self.memberships.clear();
+        self.programme.clear();
+    }
+
+    pub fn is_empty(&self) -> bool {
+        self.memberships.is_empty()
+            && self.events.is_empty()
+            && self.programme.is_empty()
+            && self.diverged.is_empty()
+            && self.open_trials.is_empty()
+    }
+}
+
+fn is_outcome(metric: &str) -> bool {
+    metric.starts_with("outcome:")
+}
+
+/// The section that holds experiment outcomes and report memberships.
+#[derive(Clone, Debug, Default, PartialEq)]
+pub struct ExperimentsWithResults {
+    experiments: ExperimentTallies,
+    pub results: ReportMemberships,
+}
+
+impl Deref for ExperimentsWithResults {
+    type Target = ExperimentTallies;
+
+    fn deref(&self) -> &ExperimentTallies {
+        &self.experiments
+    }
+}
+
+impl DerefMut for ExperimentsWithResults {
+    fn deref_mut(&mut self) -> &mut ExperimentTallies {
+        &mut self.experiments
+    }
+}
+
+impl SectionFormat for ExperimentsWithResults {
+    fn encode_section(&self, out: &mut Vec<u8>) {
+        self.experiments.encode_section(out);
+        if !self.results.is_empty() {
+            // Named fields, so that later releases can add some.
+            msgpack::write_named(out, &self.results);
+        }
+    }
+
+    fn decode_section(section: &SectionBytes) -> Result<Self, Unreadable> {
+        let (experiments, results) = read_with_extension(section, ["trials", "results"])?;
+        Ok(ExperimentsWithResults { experiments, results })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use playbook::base::timestamp::DAY_MS;
+    use std::sync::Arc;
+
+    fn day(day: i64) -> Timestamp {
+        Timestamp::from_ms(1_766_404_800_000 + day * DAY_MS)
+    }
+
+    fn expose(results: &mut ReportMemberships, id: &str, at: Timestamp) -> bool {
+        let group = AssignedGroup::new(ReportKind::Offer, &id.into(), OPTIMISED.into(), 0.9);
+        let channel = "app".into();
+        let zone = TimeZone::UTC;
+        let exposure =
+            ExposureContext { at, channel: &channel, zone: &zone, gap_ms: 30 * DAY_MS, segments: &[] };
+        !results.expose(&group, exposure).is_empty()
+    }
+
+    #[test]
+    fn later_decisions_do_not_extend_the_outcome_window() {
+        let mut results = ReportMemberships::default();
+        assert!(expose(&mut results, "xl", day(0)));
+        assert!((1..60).all(|at| !expose(&mut results, "xl", day(at))));
+        let is_observed = |at| results.memberships[0].is_in_window(day(at), 30 * DAY_MS);
+        assert_eq!([-1, 0, 30, 31, 59].map(is_observed), [false, true, true, false, false]);
+        assert!(
+            results.memberships[0].has_decision_within(day(80), 30 * DAY_MS),
+            "time series use the latest decision"
+        );
+    }
+
+    #[test]
+    fn memberships_are_bounded_and_an_event_counts_once() {
+        let mut results = ReportMemberships::default();
+        for n in 0..100 {
+            assert!(expose(&mut results, &format!("offer {n}"), day(n)));
+        }
+        assert_eq!(results.memberships.len(), MEMBERSHIPS_MAX);
+        assert_eq!(results.group(ReportKind::Offer, "offer 99").map(|group| &**group), Some("optimised"));
+        assert_eq!(results.group(ReportKind::Offer, "offer 35"), None);
+        assert!(results.record_event(7) && !results.record_event(7));
+    }
+
+    #[test]
+    fn nodes_of_two_releases_read_each_others_experiment_outcomes() {
+        let read = |bytes: &[u8]| {
+            let snapshot: Arc<[u8]> = bytes.into();
+            ExperimentsWithResults::decode_section(&SectionBytes::new(&snapshot, 0..bytes.len()))
+        };
+        let mut legacy_bytes = Vec::new();
+        let mut encoded = Vec::new();
+        ExperimentTallies::default().encode_section(&mut legacy_bytes);
+        let mut section = ExperimentsWithResults::default();
+        section.encode_section(&mut encoded);
+        assert_eq!(encoded, legacy_bytes, "without results, the encoding is unchanged");
+        expose(&mut section.results, "xl", day(0));
+        let metric = "outcome:purchase".into();
+        section.results.memberships[0]
+            .credit(ReportOutcome { amount: Some(5.0), ..ReportOutcome::new(&metric) });
+        encoded.clear();
+        section.encode_section(&mut encoded);
+        assert_eq!(read(&encoded), Ok(section));
+        assert_eq!(
+            rmp_serde::from_slice::<ExperimentTallies>(&encoded).ok(),
+            Some(ExperimentTallies::default())
+        );
+        assert!(encoded.len() < 160, "{}", encoded.len());
+    }
+}

@@ -1,0 +1,123 @@
+//! Stores each packed contact as its difference from the one before. Since `ClusterVersion::V2`.
+//!
+//! The impressions of one decision differ only in kind and id, and the id follows from the decision's id and the rank. Each after the first
+//! therefore takes two bytes.
+//!
+//! Format: the record count; for each record, its kind with [`HAS_DECISION_ID`], a byte of rank and changed fields, and what those call for.
+//! The kinds and the unpacked contacts follow as [packed MessagePack](crate::state::encoding::packed_msgpack).
+
+use super::{
+    ContactKind, DIGITS, KIND, LIFETIME_MS, PackedContacts, RECEIPTS, RECORD_BYTES, RESERVED_AT, Record,
+    SENT_AFTER_MS, kind, read_uint, write_uint,
+};
+use crate::state::encoding::compact::{Input, put_count, put_signed};
+use crate::state::encoding::packed_msgpack::{pack_if_large, unpack_if_packed};
+use crate::state::policy::contact_history::Contact;
+use playbook::base::msgpack;
+use playbook::base::unreadable::Unreadable;
+use std::ops::Range;
+use std::sync::OnceLock;
+use xxhash_rust::xxh3::xxh3_64_with_seed;
+
+/// Where a record has the digits of generated ids. Other ids are restored just as exactly.
+const ID: Range<usize> = DIGITS.start..DIGITS.start + 8;
+const DECISION_ID: Range<usize> = ID.end..DIGITS.end;
+/// The numbers that are written only if they differ from the record before. Each has a bit above the rank.
+const FIELDS: [Range<usize>; 4] = [RECEIPTS, RESERVED_AT, LIFETIME_MS, SENT_AFTER_MS];
+const HAS_DECISION_ID: usize = 1;
+const RANK_BITS: usize = 4;
+/// Rank 0 means that the contact's id is written.
+const RANK_MAX: u8 = (1 << RANK_BITS) - 1;
+
+impl PackedContacts {
+    pub fn write_deltas(&self, newer: &[Contact], out: &mut Vec<u8>) {
+        put_count(out, self.len());
+        let mut previous = &[0; RECORD_BYTES];
+        let mut decision = DecisionId::from_record(previous);
+        let mut rank = 0;
+        for record in &self.records {
+            let is_new_decision = record[DECISION_ID] != previous[DECISION_ID];
+            put_count(out, kind(record) << 1 | usize::from(is_new_decision));
+            if is_new_decision {
+                out.extend_from_slice(&record[DECISION_ID]);
+                decision = DecisionId::from_record(record);
+                rank = 0;
+            }
+            let mut ranks = (rank..rank + RANK_MAX).map(|before| before % RANK_MAX + 1);
+            rank = ranks.find(|rank| decision.contact_id(*rank) == record[ID]).unwrap_or(0);
+            let head = out.len();
+            out.push(rank);
+            if rank == 0 {
+                out.extend_from_slice(&record[ID]);
+            }
+            for (ix, field) in FIELDS.into_iter().enumerate() {
+                let difference =
+                    read_uint(&record[field.clone()]) as i64 - read_uint(&previous[field]) as i64;
+                if difference != 0 {
+                    out[head] |= 1 << (RANK_BITS + ix);
+                    put_signed(out, difference);
+                }
+            }
+            previous = record;
+        }
+        let start = out.len();
+        let contacts = self.kinds.iter().map(|kind| &kind.template).chain(newer);
+        msgpack::write(out, &(self.kinds.len(), Vec::from_iter(contacts)));
+        pack_if_large(out, start);
+    }
+
+    /// Reads the output of [`PackedContacts::write_deltas`].
+    pub fn read_deltas(bytes: &[u8], format_name: &'static str) -> Result<(Self, Vec<Contact>), Unreadable> {
+        let mut input = Input::new(bytes, format_name);
+        let count = input.count()?;
+        let mut records = Vec::with_capacity(count);
+        let mut record = [0; RECORD_BYTES];
+        let mut decision = DecisionId::from_record(&record);
+        for _ in 0..count {
+            let kind = input.index()?;
+            write_uint(&mut record[KIND], (kind >> 1) as i64).ok_or_else(|| input.corrupt_error())?;
+            if kind & HAS_DECISION_ID != 0 {
+                record[DECISION_ID].copy_from_slice(input.take(DECISION_ID.len())?);
+                decision = DecisionId::from_record(&record);
+            }
+            let head = input.byte()?;
+            match head & RANK_MAX {
+                0 => record[ID].copy_from_slice(input.take(ID.len())?),
+                rank => record[ID].copy_from_slice(&decision.contact_id(rank)),
+            }
+            for (ix, field) in FIELDS.into_iter().enumerate() {
+                if head & 1 << (RANK_BITS + ix) != 0 {
+                    let number = (read_uint(&record[field.clone()]) as i64).wrapping_add(input.signed()?);
+                    write_uint(&mut record[field], number).ok_or_else(|| input.corrupt_error())?;
+                }
+            }
+            records.push(record);
+        }
+        let (kind_count, mut contacts): (usize, Vec<Contact>) =
+            msgpack::from_slice(&unpack_if_packed(input.rest())?)
+                .map_err(|error| Unreadable::new(format_name, error))?;
+        if kind_count > contacts.len() || records.iter().any(|record| kind(record) >= kind_count) {
+            return Err(input.corrupt_error());
+        }
+        let newer = contacts.split_off(kind_count);
+        let kinds = contacts.into_iter().map(ContactKind::new).collect();
+        Ok((PackedContacts { kinds, records, unpacked: OnceLock::new() }, newer))
+    }
+}
+
+/// `d-` and 32 hex digits.
+struct DecisionId([u8; 34]);
+
+impl DecisionId {
+    fn from_record(record: &Record) -> Self {
+        let mut text = [b'-'; 34];
+        text[0] = b'd';
+        hex::encode_to_slice(&record[DECISION_ID], &mut text[2..]).expect("two digits per byte");
+        DecisionId(text)
+    }
+
+    /// Predicts the id that `decision::reserve` gives an item's contact. This copy is part of the stored format, and never changes.
+    fn contact_id(&self, rank: u8) -> [u8; 8] {
+        xxh3_64_with_seed(&self.0, rank.into()).to_be_bytes()
+    }
+}

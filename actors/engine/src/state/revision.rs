@@ -1,0 +1,45 @@
+//! Revisions of the decision logic. See "Change a decision" in CONTRIBUTING.md.
+
+use playbook::base::arithmetic::Arithmetic;
+use playbook::base::version::ClusterVersion;
+
+/// Selects the logic of a decision. It is logged with the decision, and a replay uses the logged one.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Revision(pub u8);
+
+impl Revision {
+    /// Release 0.2. It added withholding per offer and the exploration floor, and stopped deferring a run's holdouts.
+    pub const R1: Revision = Revision(1);
+    /// Release 0.3. Suppressions spare regulatory offers, and service offers unless their scope is the offer.
+    ///
+    /// The texts of an offer that is presented again show its original price.
+    /// Texts have Liquid's `unless`, `comment` and operators, plain digits in links, and all of CLDR's regions. A `number` tag reads
+    /// the values that were stored while it was an `int`.
+    /// Exploration below `kind: nothing` samples only marketing offers, and so gets its full share.
+    pub const R2: Revision = Revision(2);
+    /// Release 0.4. It decides like `R2`.
+    pub const R3: Revision = Revision(3);
+
+    /// The revision of new decisions. Decision logic reads [`crate::decision::DecisionEnv::revision`] instead.
+    #[inline]
+    pub fn active() -> Revision {
+        Revision::for_version(ClusterVersion::active())
+    }
+
+    /// Since `R2`, rules, formulas and windowed sums are exact for decimal amounts.
+    pub fn arithmetic(self) -> Arithmetic {
+        if self >= Revision::R2 { Arithmetic::Decimal } else { Arithmetic::Binary }
+    }
+
+    /// The newest revision that all nodes of a cluster at this version implement.
+    #[inline]
+    pub fn for_version(version: ClusterVersion) -> Revision {
+        if version >= ClusterVersion::V3 {
+            Revision::R3
+        } else if version >= ClusterVersion::V2 {
+            Revision::R2
+        } else {
+            Revision::R1
+        }
+    }
+}

@@ -1,0 +1,161 @@
+//! The inputs from which queued messages were rendered, so that they can be sent with the active playbook's texts.
+//!
+//! Drafts are stored after the outbox. A message without one is sent as first rendered.
+
+use super::Outbox;
+use crate::state::orders::order::JourneyRef;
+use crate::state::section::{SectionBytes, SectionFormat};
+use playbook::base::msgpack;
+use playbook::base::unreadable::Unreadable;
+use playbook::base::value::{Name, Value};
+use serde::{Deserialize, Serialize};
+use std::ops::{Deref, DerefMut};
+
+/// The inputs from which a message was rendered.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct MessageDraft {
+    pub contact_id: String,
+    /// The playbook that supplied the text.
+    pub playbook: Name,
+    /// The journey step that defines the text; `None` if the offer does.
+    pub step: Option<MessageStepRef>,
+    /// The limit under which each of the contact's units was taken.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub unit_limits: Vec<u32>,
+}
+
+/// A journey's message step, with its event data.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct MessageStepRef {
+    /// The journey version that the customer followed.
+    pub version: Name,
+    pub step: Name,
+    /// Saved fields of the triggering events.
+    pub event: Vec<(Name, Value)>,
+    /// The instance that sends the message. Since `ClusterVersion::V2`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub instance: Option<JourneyRef>,
+}
+
+/// An outbox and the drafts of its messages.
+#[derive(Clone, Debug, Default, PartialEq)]
+pub struct OutboxWithDrafts {
+    outbox: Outbox,
+    drafts: Vec<MessageDraft>,
+}
+
+impl OutboxWithDrafts {
+    pub fn draft(&self, contact_id: &str) -> Option<&MessageDraft> {
+        self.drafts.iter().find(|draft| draft.contact_id == contact_id)
+    }
+
+    /// Keeps a draft while its message is queued or can be resent.
+    pub fn insert_draft(&mut self, draft: MessageDraft) {
+        self.drafts.retain(|existing| {
+            existing.contact_id != draft.contact_id && self.outbox.contains(&existing.contact_id)
+        });
+        self.drafts.push(draft);
+    }
+
+    /// Like [`Outbox::absorb`], including the drafts.
+    pub fn absorb(&mut self, other: &OutboxWithDrafts) {
+        self.outbox.absorb(&other.outbox);
+        for draft in &other.drafts {
+            if self.draft(&draft.contact_id).is_none() {
+                self.insert_draft(draft.clone());
+            }
+        }
+    }
+}
+
+impl Deref for OutboxWithDrafts {
+    type Target = Outbox;
+
+    fn deref(&self) -> &Outbox {
+        &self.outbox
+    }
+}
+
+impl DerefMut for OutboxWithDrafts {
+    fn deref_mut(&mut self) -> &mut Outbox {
+        &mut self.outbox
+    }
+}
+
+impl SectionFormat for OutboxWithDrafts {
+    fn encode_section(&self, out: &mut Vec<u8>) {
+        self.outbox.encode_section(out);
+        let drafts: Vec<&MessageDraft> =
+            self.drafts.iter().filter(|draft| self.outbox.contains(&draft.contact_id)).collect();
+        if !drafts.is_empty() {
+            msgpack::write(out, &drafts);
+        }
+    }
+
+    fn decode_section(section: &SectionBytes) -> Result<Self, Unreadable> {
+        let mut input = msgpack::Reader::new(section);
+        let outbox = Outbox::deserialize(&mut input).map_err(|error| Unreadable::new("outbox", error))?;
+        // If the drafts are missing or in an unknown format, the messages are sent as they are.
+        let drafts = Vec::deserialize(&mut input).unwrap_or_default();
+        Ok(OutboxWithDrafts { outbox, drafts })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::state::sending::outbox::{DeliveryState, WaitingMessage};
+    use playbook::base::timestamp::Timestamp;
+    use std::sync::Arc;
+
+    fn read(bytes: Vec<u8>) -> OutboxWithDrafts {
+        let snapshot: Arc<[u8]> = bytes.into();
+        let end = snapshot.len();
+        OutboxWithDrafts::decode_section(&SectionBytes::new(&snapshot, 0..end)).expect("readable")
+    }
+
+    #[test]
+    fn nodes_of_two_releases_read_each_others_outbox() {
+        let mut outbox = OutboxWithDrafts::default();
+        outbox.enqueue(WaitingMessage {
+            contact_id: "m-1".into(),
+            content: Value::Text("hello".into()),
+            script: String::new(),
+            attempts: 0,
+            next_at: Timestamp::from_ms(5),
+            give_up_at: Timestamp::from_ms(9),
+            state: DeliveryState::NotSent,
+            last_error: None,
+            request: None,
+            fallback_channels: Vec::new(),
+        });
+        let draft = |contact_id: &str| {
+            let step = MessageStepRef {
+                version: "v".into(),
+                step: "tell".into(),
+                event: Vec::new(),
+                instance: None,
+            };
+            MessageDraft {
+                contact_id: contact_id.into(),
+                playbook: "p".into(),
+                step: Some(step),
+                unit_limits: vec![9],
+            }
+        };
+        outbox.insert_draft(draft("m-1"));
+        let mut encoded = Vec::new();
+        outbox.encode_section(&mut encoded);
+        assert_eq!(read(encoded.clone()), outbox);
+        let legacy: Outbox = rmp_serde::from_slice(&encoded).expect("readable");
+        assert_eq!(legacy, *outbox);
+        let without_drafts = read(rmp_serde::to_vec(&legacy).expect("written"));
+        assert_eq!((without_drafts.draft("m-1"), &*without_drafts), (None, &legacy));
+
+        outbox.insert_draft(draft("m-2"));
+        outbox.take("m-1");
+        let mut encoded = Vec::new();
+        outbox.encode_section(&mut encoded);
+        assert_eq!(read(encoded).drafts, [], "drafts of sent messages are dropped");
+    }
+}

@@ -1,0 +1,208 @@
+//! The data export: the customer view plus all other stored state.
+//!
+//! The customer is destructured exhaustively, so a new field does not compile until the export handles it.
+
+use crate::rendering::large_content::expand;
+use crate::state::Customer;
+use crate::state::dedupe::RecentIds;
+use crate::state::journey::Journeys;
+use crate::state::measurement::experiments::ExperimentTallies;
+use crate::state::measurement::exposure::InboundImpressions;
+use crate::state::measurement::hours::EngagementHours;
+use crate::state::measurement::results::ReportMemberships;
+use crate::state::offers::plans::Plans;
+use crate::state::offers::recommendations::{PresentedOffer, TopRecommendation};
+use crate::state::offers::targets::Targets;
+use crate::state::orders::billing::Billing;
+use crate::state::orders::order::Orders;
+use crate::state::orders::sales::SalesLedger;
+use crate::state::policy::overrides::Overrides;
+use crate::state::policy::suppression::Refusals;
+use crate::state::profile::derived_tags::Derivations;
+use crate::state::profile::identity::Identity;
+use crate::state::profile::lifecycle::StageHistory;
+use crate::state::profile::retirements::Retirements;
+use crate::state::sending::addresses::UsedAddresses;
+use crate::state::sending::outbox::Outbox;
+use crate::state::sending::trace::Trace;
+use crate::turn::view::CustomerView;
+use playbook::base::consent::ConsentRecord;
+use playbook::base::timestamp::Timestamp;
+use playbook::base::value::Name;
+use playbook::{Playbook, TagNumber, TagValue};
+use serde::Serialize;
+use std::borrow::Cow;
+
+/// All exported data of a customer.
+#[derive(Clone, Debug, PartialEq)]
+pub struct Export {
+    /// The human-readable profile.
+    pub view: CustomerView,
+    /// The remaining state, as stored.
+    pub state: ExportPayload,
+}
+
+/// The stored state that the view omits, in structured or serialised form.
+#[derive(Clone, Debug, PartialEq)]
+pub enum ExportPayload {
+    /// Produced on this node.
+    Local(Box<ExportState>),
+    /// Already serialised by the owning node.
+    Serialized(String),
+}
+
+/// The stored state that the view omits. The format is internal and may change between releases.
+#[derive(Clone, Debug, PartialEq, Serialize)]
+pub struct ExportState {
+    /// Tags that the active playbook does not declare, by number.
+    pub undeclared_tags: Vec<UndeclaredTag>,
+    /// The underlying state of windowed, decaying and monthly tags.
+    pub derivations: Derivations,
+    /// Consents that turned out to have been given by another person.
+    #[serde(rename = "consents_given_back")]
+    pub deactivated_consents: Vec<ConsentRecord>,
+    /// Refusals, and the responses that count towards one.
+    pub refusals: Refusals,
+    /// Deduplication hashes of events, responses and requests.
+    pub recent: RecentIds,
+    /// Current top recommendations.
+    #[serde(rename = "standing")]
+    pub recommendations: Vec<TopRecommendation>,
+    /// Presented offers whose response window is open.
+    #[serde(rename = "told", skip_serializing_if = "Vec::is_empty")]
+    pub presented: Vec<PresentedOffer>,
+    /// Decisions taken so far.
+    pub decision_count: u64,
+    /// The history of lifecycle stages.
+    #[serde(rename = "life")]
+    pub lifecycle: StageHistory,
+    /// Aliases and merges, with their progress.
+    pub identity: Identity,
+    /// Impressions of top recommendations that await a response.
+    #[serde(rename = "exposures")]
+    pub impressions: InboundImpressions,
+    /// Presented and issued price plans. The ledger is separate.
+    pub plans: Plans,
+    /// Queued and abandoned messages.
+    pub outbox: Outbox,
+    /// Instructions that billing has not acknowledged.
+    pub billing: Billing,
+    /// Orders to other systems.
+    pub orders: Orders,
+    /// Outcome counts per experiment.
+    pub trials: ExperimentTallies,
+    /// The customer's exposures and groups in reports.
+    #[serde(skip_serializing_if = "ReportMemberships::is_empty")]
+    pub results: ReportMemberships,
+    pub overrides: Overrides,
+    /// Active and past journeys.
+    pub journeys: Journeys,
+    /// The hours of the day at which the customer engages with messages.
+    pub hours: EngagementHours,
+    /// The addresses that messages went to.
+    #[serde(skip_serializing_if = "UsedAddresses::is_empty")]
+    pub addresses: UsedAddresses,
+    /// Progress towards offers that are accepted through events.
+    #[serde(skip_serializing_if = "Targets::is_empty")]
+    pub targets: Targets,
+    /// The delivery history of recent weeks' messages.
+    #[serde(skip_serializing_if = "Trace::is_empty")]
+    pub trace: Trace,
+    /// The ids and addresses that were taken from the customer. Since `ClusterVersion::V2`.
+    #[serde(default, skip_serializing_if = "Retirements::is_empty")]
+    pub retirements: Retirements,
+    /// The acceptances behind the orders, and the use of their limits. Since `ClusterVersion::V2`.
+    #[serde(default, skip_serializing_if = "SalesLedger::is_empty")]
+    pub sales: SalesLedger,
+}
+
+/// A tag that the active playbook does not declare.
+#[derive(Clone, Debug, PartialEq, Serialize)]
+pub struct UndeclaredTag {
+    pub number: TagNumber,
+    pub value: TagValue,
+    /// The time at which the value was valid.
+    pub as_of: Timestamp,
+    pub source: Name,
+}
+
+impl Customer {
+    pub(crate) fn export(&self, playbook: &Playbook, now: Timestamp) -> Export {
+        // The view already has all contacts, products and agent feedback. `swept_on` is not customer data, and `log_chain` adds nothing to
+        // the logged decisions.
+        let Customer {
+            id: _,
+            tags,
+            derivations,
+            consents,
+            contacts: _,
+            refusals,
+            products: _,
+            recent,
+            recommendations,
+            decision_count,
+            feedback,
+            lifecycle,
+            swept_on: _,
+            identity,
+            impressions,
+            plans,
+            outbox,
+            billing,
+            experiments,
+            overrides,
+            journeys,
+            hours,
+            addresses,
+            targets,
+            retirements,
+            log_chain: _,
+            test_release: _,
+            pending_changes: _,
+            arithmetic: _,
+        } = self;
+        let undeclared = tags.iter().filter(|entry| {
+            !playbook.tags.contains_key(&entry.number) && !playbook.is_list_tag(entry.number)
+        });
+        let undeclared_tags = undeclared.map(|entry| UndeclaredTag {
+            number: entry.number,
+            value: entry.value.clone(),
+            as_of: entry.as_of,
+            source: Name::clone(tags.source(entry)),
+        });
+        let mut outbox = Outbox::clone(outbox);
+        for message in outbox.waiting_mut() {
+            if let Some(content) = expand(&message.content, playbook).map(Cow::into_owned) {
+                message.content = content;
+            }
+        }
+        let state = ExportState {
+            undeclared_tags: undeclared_tags.collect(),
+            derivations: (**derivations).clone(),
+            deactivated_consents: consents.deactivated().to_vec(),
+            refusals: (**refusals).clone(),
+            recent: (**recent).clone(),
+            recommendations: recommendations.to_vec(),
+            presented: recommendations.presented(now).cloned().collect(),
+            decision_count: **decision_count,
+            lifecycle: (**lifecycle).clone(),
+            identity: (**identity).clone(),
+            impressions: (**impressions).clone(),
+            plans: (**plans).clone(),
+            outbox,
+            billing: Billing::clone(billing),
+            orders: billing.orders.clone(),
+            sales: billing.ledger.clone(),
+            trials: ExperimentTallies::clone(experiments),
+            results: experiments.results.clone(),
+            overrides: (**overrides).clone(),
+            journeys: (**journeys).clone(),
+            hours: (**hours).clone(),
+            addresses: (**addresses).clone(),
+            targets: (**targets).clone(),
+            trace: feedback.trace.clone(),
+            retirements: (**retirements).clone(),
+        };
+        Export { view: self.view(playbook, now), state: ExportPayload::Local(Box::new(state)) }
+    }
+}
