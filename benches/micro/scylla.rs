@@ -8,11 +8,11 @@
 
 use compiler::compile::compile;
 use criterion::{BenchmarkId, Criterion, Throughput, criterion_group, criterion_main};
-use engine::profile::event::Event;
+use engine::inputs::Turn;
+use engine::inputs::event::Event;
 use engine::profile::tags::TagPatch;
 use engine::state::Customer;
 use engine::turn::Command;
-use engine::turn::outcome::Turn;
 use learning::active::PlaybookState;
 use playbook::base::customer_id::CustomerId;
 use playbook::base::splitmix::SplitMix64;

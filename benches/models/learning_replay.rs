@@ -9,11 +9,11 @@
 //! showing it.
 
 use compiler::compile::compile;
-use engine::decision::log::LoggedDecision;
+use engine::effects::logged_decision::LoggedDecision;
+use engine::inputs::Turn;
 use engine::profile::tags::TagPatch;
 use engine::state::Customer;
 use engine::turn::Command;
-use engine::turn::outcome::Turn;
 use learning::active::PlaybookState;
 use learning::sampling::TAGS_MAX;
 use learning::schedule::{self, TRAINING_INTERVAL_MIN};

@@ -16,8 +16,8 @@ use cluster::handle::{DriverQueue, ResultCallback, Shared};
 use cluster::placement::policy::Policy;
 use cluster::{Epoch, Handle, Lease, OperatorRequest, Refusal, ShardId, View};
 use compiler::compile::compile;
-use engine::conversation::respond::Response;
-use engine::profile::event::Event;
+use engine::inputs::event::Event;
+use engine::inputs::response::Response;
 use engine::state::Customer;
 use engine::state::dedupe::RecentIds;
 use engine::turn::export::{Export, ExportPayload};
@@ -347,7 +347,7 @@ pub fn remembered(number: u64) -> Op {
     *KNOWN.lock().unwrap().entry(number).or_insert_with(|| {
         let active = PlaybookState::new(Arc::clone(&PLAYBOOK), Timestamp::from_ms(0));
         let mut customer = Customer::new(&id(0));
-        let turn = engine::turn::outcome::Turn {
+        let turn = engine::inputs::Turn {
             active: &active,
             now: Timestamp::from_ms(0),
             before: &[],

@@ -7,11 +7,11 @@
 //! offer would be accepted and the worth with it, then the tags. Prints the offer's number or -1, and the arm.
 
 use compiler::compile::compile;
-use engine::decision::log::LoggedDecision;
+use engine::effects::logged_decision::LoggedDecision;
+use engine::inputs::Turn;
 use engine::profile::tags::TagPatch;
 use engine::state::Customer;
 use engine::turn::Command;
-use engine::turn::outcome::Turn;
 use learning::TrainingExample;
 use learning::active::PlaybookState;
 use learning::supplement::TableSupplement;

@@ -8,7 +8,6 @@ pub(crate) mod item;
 pub mod script;
 pub(crate) mod targets;
 pub mod log;
-pub mod examples;
 pub mod fallback;
 pub(crate) mod channels;
 pub(crate) mod preferred_channels;
@@ -58,9 +57,9 @@ pub mod reasons {
 }
 
 use crate::decision::item::ItemWriter;
+use crate::decision::objectives::best_hour;
 use crate::decision::objectives::central::{self, SendPolicyChoice};
 use crate::decision::objectives::incremental::{SteeredChoice, choose_and_steer};
-use crate::decision::objectives::{best_hour, trial};
 use crate::decision::ranking::arbitration::{self, Lead, RankedList, ScoredOffer};
 use crate::decision::ranking::exploration::ExplorationSampler;
 use crate::decision::ranking::kernel::Kernel;
@@ -70,11 +69,15 @@ use crate::decision::reasons::withheld::WithheldCounts;
 use crate::decision::reserve::reserve;
 use crate::decision::stages::offer_checks::DecisionContext;
 use crate::decision::stages::trigger;
-use crate::policy::totals::{TakenUnit, UnitsLeft};
-use crate::policy::{blocklists, holds};
+pub use crate::effects::decision::{Basis, CapUse, Decision, Item, Lineage, ReasonText, Treatment, Withheld};
+use crate::effects::logged_decision::Trial;
+use crate::effects::units::TakenUnit;
+use crate::inputs::UnitsLeft;
+use crate::inputs::addresses::AddressCheck;
+use crate::policy::contact_policy::QuietHold;
+use crate::policy::holds;
 use crate::rendering::localiser::Localiser;
 use crate::state::Customer;
-pub use crate::state::decision::{Basis, CapUse, Decision, Item, Lineage, ReasonText, Treatment, Withheld};
 pub use crate::state::offers::plans::PlanTerms;
 use crate::state::offers::recommendations::{PresentedOffer, RecommendationKey, TopRecommendation};
 use crate::state::policy::contact_history::{Contact, ContactSummary};
@@ -83,7 +86,7 @@ use learning::PriorTable;
 pub use playbook::arms::Arm;
 use playbook::base::decision_request::{DecisionRequest, Delivery, Direction};
 use playbook::base::hold::Holds;
-use playbook::base::limits::{CONTACT_TTL_MS, DECISION_TTL_MS, ITEMS_MAX};
+use playbook::base::limits::{DECISION_TTL_MS, ITEMS_MAX};
 use playbook::base::sort::SharedSort;
 use playbook::base::timestamp::Timestamp;
 use playbook::base::value::Name;
@@ -109,7 +112,7 @@ pub struct DecisionEnv {
     pub priors: Arc<PriorTable>,
     pub holds: Arc<Holds>,
     /// The result of checking the customer's address on the request's channel; `None` if it was not looked up.
-    pub address: Option<blocklists::AddressCheck>,
+    pub address: Option<AddressCheck>,
     pub revision: Revision,
 }
 
@@ -128,36 +131,7 @@ pub struct DecisionEffects {
     /// A summary of the customer's contact history, if the history is too long to log.
     pub contact_summary: Option<ContactSummary>,
     /// The randomised trial that presented or withheld an offer, under the incremental objective.
-    pub trial: Option<trial::Trial>,
-}
-
-/// Current quiet hours, and how a contact is handled during them.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct QuietHold {
-    pub on_hit: OnQuiet,
-    /// When the quiet hours end.
-    pub until: Timestamp,
-    /// How long a deferred contact may wait altogether.
-    pub expire_ms: i64,
-}
-
-impl QuietHold {
-    /// The hold for a decision that withheld its offers because a blocklist was stale or unavailable.
-    pub(crate) fn for_blocklist(decision: &Decision) -> Option<Self> {
-        let after_ms =
-            decision.withheld.iter().find_map(|withheld| blocklists::retry_after_ms(&withheld.code))?;
-        let hold = QuietHold {
-            on_hit: OnQuiet::Defer,
-            until: decision.at.plus_ms(after_ms),
-            expire_ms: CONTACT_TTL_MS,
-        };
-        decision.items.is_empty().then_some(hold)
-    }
-
-    /// Defers a contact to a better hour, from which it has the normal lifetime.
-    fn for_best_hour(until: Timestamp, now: Timestamp) -> Self {
-        QuietHold { on_hit: OnQuiet::Defer, until, expire_ms: until.since_ms(now) + CONTACT_TTL_MS }
-    }
+    pub trial: Option<Trial>,
 }
 
 /// The result of screening and arbitration: the best [`ITEMS_MAX`] offers, even if fewer were requested.

@@ -16,4 +16,6 @@ pub mod decision;
 pub mod rendering;
 pub mod policy;
 pub mod profile;
+pub mod effects;
+pub mod inputs;
 pub mod state;

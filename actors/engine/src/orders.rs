@@ -9,20 +9,21 @@ pub mod booking;
 pub(crate) mod billing;
 pub mod plans;
 
-use crate::journeys::steps::JourneyInputs;
+use crate::effects::outbound::{ORDER, OutboundMessage};
+use crate::inputs::event::check_timestamp;
+use crate::inputs::{Trigger, Turn};
 use crate::policy::blocklists::NO_ADDRESS;
 use crate::policy::holds::order_hold_attributes;
-use crate::profile::tags::check_timestamp;
+use crate::profile::journey_inputs::JourneyInputs;
 use crate::sending::at_most_once;
 use crate::sending::dispatch_report::{DispatchReport, DispatchResult, truncate_error};
-use crate::sending::send_and_retry::OutboundMessage;
 use crate::state::Customer;
 use crate::state::offers::targets::Target;
 use crate::state::orders::order::{JourneyRef, Order, OrderState};
 use crate::state::orders::sales::{AcceptedTerms, OrderBound};
 use crate::state::sending::outbox::retry_delay_ms;
 use crate::turn::Reply;
-use crate::turn::outcome::{Outcome, Turn};
+use crate::turn::outcome::Outcome;
 use playbook::base::customer_id::CustomerId;
 use playbook::base::limits::CONTACT_TTL_MS;
 use playbook::base::origin::Origin;
@@ -34,8 +35,6 @@ use playbook::orders::{DoneWhen, OrderTemplate};
 use playbook::rules::PastResponse;
 use playbook::{Adapter, RuleInputs, Scalar, TagNumber, TagValue};
 
-/// The purpose of an outbound message that carries an order.
-pub const ORDER: &str = "order";
 /// Maximum rounds per turn in which a failed order makes a journey place another. The rest run in the next turn.
 const ROUNDS_MAX: usize = 4;
 
@@ -79,20 +78,6 @@ impl From<&Order> for OrderReceipt {
             reason: order.reason.clone(),
             code: order.code.clone(),
         }
-    }
-}
-
-/// The event or acceptance that leads to an order.
-#[derive(Clone, Copy, Debug)]
-pub struct Trigger {
-    /// Its own time, by which limits count.
-    pub at: Timestamp,
-    pub is_order_result: bool,
-}
-
-impl Trigger {
-    pub(crate) fn new(at: Timestamp) -> Self {
-        Trigger { at, is_order_result: false }
     }
 }
 

@@ -15,3 +15,5 @@ pub mod lawful_basis;
 pub(crate) mod scores;
 pub(crate) mod widened_tags;
 pub mod tag_quality;
+pub(crate) mod journey_inputs;
+pub(crate) mod refresh;

@@ -12,7 +12,6 @@ pub mod dispatch_report;
 pub(crate) mod manual_resend;
 pub(crate) mod unit_reuse;
 pub(crate) mod not_sent;
-pub mod regulatory;
 pub mod waiting;
 pub(crate) mod waiting_counts;
 pub mod at_most_once;

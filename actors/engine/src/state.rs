@@ -9,9 +9,6 @@ pub mod dedupe;
 pub mod section;
 pub mod snapshot;
 pub(crate) mod revision;
-pub(crate) mod decision;
-pub(crate) mod facts;
-pub(crate) mod idempotency;
 
 /// The sections that [`crate::profile`] changes.
 pub mod profile {
@@ -72,13 +69,12 @@ pub(crate) mod encoding {
 
 pub use crate::state::profile::identity::ANONYMOUS_IDS_MAX;
 
-use crate::decision::Revision;
 use crate::state::encoding::log_chain;
 use crate::state::measurement::exposure::InboundImpressions;
 use crate::state::measurement::hours::EngagementHours;
 use crate::state::measurement::results::ExperimentsWithResults;
 use crate::state::offers::plans::Plans;
-use crate::state::offers::recommendations::{TopRecommendation, TopRecommendations};
+use crate::state::offers::recommendations::TopRecommendations;
 use crate::state::offers::targets;
 use crate::state::orders::order::{BillingWithOrders, Orders};
 use crate::state::policy::contact_history::ContactHistory;
@@ -86,30 +82,28 @@ use crate::state::policy::overrides::Overrides;
 use crate::state::policy::suppression::Refusals;
 use crate::state::profile::consent::Consents;
 use crate::state::profile::derived_tags::calendar::Calendar;
-use crate::state::profile::derived_tags::{Derivations, DerivedValue, LocalNow};
+use crate::state::profile::derived_tags::{Derivations, LocalNow};
 use crate::state::profile::identity::Identity;
 use crate::state::profile::lifecycle::StageHistory;
 use crate::state::profile::retirements;
-use crate::state::profile::tags::{DERIVED_SOURCE, TagVector};
+use crate::state::profile::tags::TagVector;
 use crate::state::sending::addresses;
 use crate::state::sending::feedback::Feedback;
 use crate::state::sending::outbox::drafts::OutboxWithDrafts;
 use dedupe::RecentIds;
 use journey::{ChangedTags, Journeys};
+use playbook::audiences::NOT_A_MEMBER;
 use playbook::base::arithmetic::Arithmetic;
 use playbook::base::customer_id::CustomerId;
 use playbook::base::identity::LinkState;
 use playbook::base::limits::{CLOCK_STEP_MS_MAX, CONTACT_RETENTION_MS_MIN, CONTACT_TTL_MS};
-use playbook::base::timestamp::{DAY_MS, MINUTE_MS, Timestamp};
+use playbook::base::timestamp::Timestamp;
 use playbook::base::value::Name;
 use playbook::base::zones::find_zone;
 use playbook::contact_rules::CapWindow;
-use playbook::{Derived, EventType, Playbook, Tag, TagKind, TagNumber, TagValue, Update};
+use playbook::{Derived, Playbook, Tag, TagNumber, TagValue};
 use section::Section;
 use std::collections::BTreeSet;
-
-/// Maximum number of current top recommendations: one per requested purpose, and one for requests without a purpose.
-const RECOMMENDATIONS_MAX: usize = 4;
 
 /// The complete state of one customer.
 #[derive(Clone, Debug, PartialEq)]
@@ -182,132 +176,6 @@ impl Customer {
         std::iter::once(self.id.clone()).chain(links.map(|link| link.alias))
     }
 
-    /// Advances all time-dependent state to `now`. Idempotent.
-    pub fn refresh(&mut self, playbook: &Playbook, now: Timestamp) {
-        self.refresh_under(Revision::active(), playbook, now);
-    }
-
-    /// Like [`Customer::refresh`], for the replay of a decision of this revision.
-    pub(crate) fn refresh_under(&mut self, revision: Revision, playbook: &Playbook, now: Timestamp) {
-        self.widen_tags(playbook, revision);
-        self.sweep_once_a_day(playbook, now);
-        self.refresh_consents_and_tags(playbook, now);
-    }
-
-    /// Like [`Customer::refresh`], for a scan that only evaluates rules or looks up recent ids. Other expired data stays in place, so
-    /// that its sections are not decoded.
-    pub fn refresh_tags(&mut self, playbook: &Playbook, now: Timestamp) {
-        self.widen_tags(playbook, Revision::active());
-        if self.swept_on != now.ms().div_euclid(DAY_MS) {
-            self.recent.remove_expired(now);
-        }
-        self.refresh_consents_and_tags(playbook, now);
-    }
-
-    fn refresh_consents_and_tags(&mut self, playbook: &Playbook, now: Timestamp) {
-        let implied = self.consents.missing_implied_opt_outs(&playbook.vocabulary);
-        if !implied.is_empty() {
-            self.consents.absorb(implied.iter());
-        }
-        self.purge_location_data(playbook, now);
-        self.purge_tags_without_basis(playbook, now);
-        self.refresh_time_dependent(playbook, now);
-        for model in &playbook.models {
-            self.score(model, playbook, now);
-        }
-    }
-
-    fn refresh_time_dependent(&mut self, playbook: &Playbook, now: Timestamp) {
-        let time_dependent = self.derivations.time_dependent_tags();
-        if time_dependent.is_empty() {
-            return;
-        }
-        let local_now = self.local_now(playbook, now);
-        for number in time_dependent {
-            if let Some(tag) = playbook.tags.get(&number) {
-                self.refresh_derived(tag, &local_now);
-            }
-        }
-    }
-
-    /// Whether any location-derived tag has state. Looks only at tag numbers.
-    pub(crate) fn may_have_location_data(&self, playbook: &Playbook) -> bool {
-        let is_location_tag = |tag: &Tag| matches!(tag.derived, Some(Derived::Dwell { .. }));
-        self.derivations.tags().any(|number| playbook.tags.get(&number).is_some_and(is_location_tag))
-    }
-
-    /// Deletes all location data unless `location` is permitted.
-    pub(crate) fn purge_location_data(&mut self, playbook: &Playbook, now: Timestamp) {
-        let location_tags = self.derivations.location_tags();
-        if location_tags.is_empty() || self.consents.permits_location(&playbook.default_bases, now) {
-            return;
-        }
-        for tag in location_tags {
-            self.derivations.remove(tag);
-            self.tags.remove(tag, Timestamp::from_ms(i64::MAX));
-        }
-    }
-
-    /// Refreshes the time-dependent tags that this event type reads or writes.
-    pub(crate) fn refresh_for_event(
-        &mut self,
-        event_type: &EventType,
-        playbook: &Playbook,
-        local_now: &LocalNow,
-    ) {
-        for number in event_type.updates.iter().flat_map(Update::tags) {
-            let derived = playbook.tags.get(&number).filter(|tag| tag.derived.is_some());
-            if let Some(tag) = derived.filter(|tag| self.derivations.is_time_dependent(tag.number)) {
-                self.refresh_derived(tag, local_now);
-            }
-        }
-    }
-
-    pub(crate) fn sweep_once_a_day(&mut self, playbook: &Playbook, now: Timestamp) {
-        let today = now.ms().div_euclid(DAY_MS);
-        if self.swept_on != today {
-            self.sweep(playbook, now);
-            self.purge_location_data(playbook, now);
-            self.purge_tags_without_basis(playbook, now);
-            *self.swept_on = today;
-        }
-    }
-
-    /// Removes expired data. Readers ignore it anyway, so once a day is enough and most turns skip the work.
-    fn sweep(&mut self, playbook: &Playbook, now: Timestamp) {
-        self.recent.remove_expired(now);
-        Section::update(&mut self.refusals, |refusals| refusals.remove_expired(now));
-        self.contacts.remove_expired(contact_retention_ms(playbook), now);
-        self.remove_unneeded_impressions(playbook, now);
-        self.recommendations.remove_expired(now);
-        let local_now = self.local_now(playbook, now);
-        let declared =
-            |number| playbook.tags.get(&playbook.current_number(number)).map(|tag| tag.derived.as_ref());
-        self.derivations.remove_expired(declared, &local_now);
-        if !self.impressions.is_empty() {
-            self.impressions.remove_expired(now);
-        }
-        if self.overrides.in_effect(now).count() < self.overrides.all().len() {
-            self.overrides.remove_expired(now);
-        }
-        if self.targets.has_expired(now) {
-            self.targets.remove_expired(now);
-        }
-        if self.log_chain.frames > 0 && now.ms() > self.log_chain.first_ms + log_chain::CHAIN_SPAN_MS {
-            self.end_log_chain();
-        }
-        if self.plans.has_expired(now) {
-            self.plans.remove_expired(now);
-        }
-        if self.outbox.has_expired(now) {
-            self.outbox.remove_expired(now);
-        }
-        if self.orders().has_expired(now) {
-            self.billing.orders.remove_expired(now);
-        }
-        self.prune_sales_ledger(playbook, now);
-    }
-
     /// The tag's value if rules may use it: declared, present, not stale, and with a valid lawful basis.
     pub fn fresh_tag(&self, number: TagNumber, playbook: &Playbook, now: Timestamp) -> Option<&TagValue> {
         let Some(tag) = playbook.tags.get(&number) else { return self.list_tag(number, playbook) };
@@ -374,67 +242,36 @@ impl Customer {
         }
     }
 
-    pub(crate) fn set_recommendation(&mut self, recommendation: TopRecommendation) {
-        let is_retained = |other: &TopRecommendation| {
-            other.requested_purpose != recommendation.requested_purpose
-                && recommendation.at < other.expires_at
-        };
-        self.recommendations.retain(is_retained);
-        self.recommendations.push(recommendation);
-        if self.recommendations.len() > RECOMMENDATIONS_MAX {
-            self.recommendations.remove(0);
-        }
-    }
-
-    /// Updates or removes a derived tag in the tag vector. Returns whether its value changed.
-    pub(crate) fn refresh_derived(&mut self, tag: &Tag, local_now: &LocalNow) -> bool {
-        let Some(derived) = &tag.derived else { return false };
-        let Some((derived_value, as_of)) = self.derivations.value(tag.number, derived, local_now) else {
-            let existed = self.tags.get(tag.number).is_some();
-            if existed {
-                self.tags.remove(tag.number, Timestamp::from_ms(i64::MAX));
-            }
-            return existed;
-        };
-        let value = match (derived_value, tag.kind) {
-            (DerivedValue::Number(number), TagKind::Int) => TagValue::Int(number.round() as i64),
-            (DerivedValue::Number(number), _) => TagValue::Number(number),
-            (DerivedValue::Stay { fence, .. }, TagKind::Text) => TagValue::Text((*fence).into()),
-            (DerivedValue::Stay { since, .. }, TagKind::Time) => TagValue::Time(since),
-            (DerivedValue::Stay { .. }, TagKind::Bool) => TagValue::Bool(true),
-            (DerivedValue::Stay { duration_ms, .. }, TagKind::Int) => TagValue::Int(duration_ms / MINUTE_MS),
-            (DerivedValue::Stay { duration_ms, .. }, _) => TagValue::Number((duration_ms / MINUTE_MS) as f64),
-        };
-        let before = match derived {
-            Derived::Ledger => self.tags.get(tag.number),
-            _ => self.tags.transient_entry(tag.number),
-        };
-        let changed = before.is_none_or(|entry| entry.value != value);
-        if changed || before.is_none_or(|entry| entry.as_of != as_of) {
-            match derived {
-                // A ledger's value does not depend on time.
-                Derived::Ledger => {
-                    self.tags.put(tag.number, value, as_of, &DERIVED_SOURCE);
-                    self.tags.isolate(tag.number);
-                }
-                _ => Section::transient_mut(&mut self.tags).set_transient(tag.number, value, as_of),
-            }
-        }
-        changed
-    }
-
-    pub(crate) fn record_tag_change(&mut self, number: TagNumber, playbook: &Playbook) {
-        if playbook.read_tags.contains(&number) {
-            self.invalidate_recommendations();
-        }
-        self.notify_journeys(number, playbook);
-    }
-
     /// Records a tag change for journeys to evaluate later in this turn.
     pub(crate) fn notify_journeys(&mut self, number: TagNumber, playbook: &Playbook) {
         if playbook.journeys.listens_to(number) || !self.journeys.is_idle() {
             self.pending_changes.tags.push(number);
         }
+    }
+
+    /// The number of the list's last load that included the customer, or `None` for a non-member.
+    pub fn membership_load(&self, tag: TagNumber) -> Option<i64> {
+        self.list_load(tag).filter(|load| *load > 0)
+    }
+
+    /// A list's tag as stored: negative while the customer is only staged.
+    pub fn list_load(&self, tag: TagNumber) -> Option<i64> {
+        match self.tags.get(tag)?.value {
+            TagValue::Int(load) => Some(load),
+            _ => None,
+        }
+    }
+
+    /// A list's tag as rules read it. It is never missing, so membership is unknown only where tags may not be read.
+    pub(crate) fn list_tag(&self, tag: TagNumber, playbook: &Playbook) -> Option<&TagValue> {
+        let entry = self.membership_load(tag).and_then(|_| self.tags.get(tag));
+        playbook.is_list_tag(tag).then(|| entry.map_or(&NOT_A_MEMBER, |entry| &entry.value))
+    }
+
+    /// Whether the tag currently has its lawful basis.
+    pub fn may_use(&self, tag: &Tag, now: Timestamp) -> bool {
+        let consent = tag.basis.as_deref().and_then(|basis| basis.consent.as_deref());
+        consent.is_none_or(|purpose| self.consents.permits_use(purpose, now))
     }
 }
 

@@ -1,7 +1,7 @@
 //! Address lookups for shards. The node implements them over the store.
 
 use async_trait::async_trait;
-use engine::policy::blocklists::BlocklistStatus;
+use engine::inputs::addresses::BlocklistStatus;
 use playbook::base::customer_id::CustomerId;
 use playbook::{Playbook, Timestamp};
 use std::fmt::Debug;

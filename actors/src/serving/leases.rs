@@ -5,7 +5,9 @@
 //! oversold. For how a turn uses units, see [`super::shard`].
 
 use crate::serving::options::Uptime;
-use engine::policy::totals::{Spending, TakenUnit, UnitChanges, UnitsLeft};
+use engine::effects::units::{TakenUnit, UnitChanges};
+use engine::inputs::UnitsLeft;
+use engine::state::orders::sales::Spending;
 use engine::state::policy::contact_history::Unit;
 use futures_util::future::join_all;
 use parking_lot::{Mutex, MutexGuard};

@@ -3,7 +3,7 @@
 use crate::serving::address_book::AddressBook;
 use crate::serving::backlog::Backlog;
 use crate::serving::shard::definitions::DefinitionSource;
-use engine::sending::send_and_retry::OutboundMessage;
+use engine::effects::outbound::OutboundMessage;
 use playbook::base::timestamp::Timestamp;
 use std::fmt;
 use std::sync::Arc;

@@ -2,9 +2,9 @@
 
 use crate::fixture::{Subject, map, playbook_of, request, response};
 use compiler::compile::compile;
-use engine::conversation::respond::Response;
 use engine::decision::Decision;
-use engine::profile::event::Event;
+use engine::inputs::event::Event;
+use engine::inputs::response::Response;
 use engine::sending::dispatch_report::{DispatchReport, DispatchResult};
 use engine::turn::Command;
 use engine::turn::outcome::Outcome;

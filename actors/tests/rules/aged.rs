@@ -3,14 +3,14 @@
 use crate::fixture::{ExplainExactly, Subject, map, playbook_after, playbook_of, request, response};
 use crate::replays::ReplayRng;
 use crate::sample_playbook::telco_without_exploring;
-use engine::conversation::respond::Response;
-use engine::decision::log::LoggedDecision;
 use engine::decision::{Decision, PlanTerms};
-use engine::profile::event::Event;
+use engine::effects::logged_decision::LoggedDecision;
+use engine::inputs::Turn;
+use engine::inputs::event::Event;
+use engine::inputs::response::Response;
 use engine::profile::tags::TagPatch;
 use engine::state::Customer;
 use engine::state::section::{Section, SectionFormat};
-use engine::turn::outcome::Turn;
 use engine::turn::{Command, Reply};
 use learning::active::PlaybookState;
 use playbook::Playbook;

@@ -2,10 +2,11 @@
 
 use crate::delivery::{CHANNELS, to_deliver};
 use crate::fixture::{PLAYBOOK, Subject, playbook_of, request, response};
-use engine::conversation::respond::{Response, ResponseOutcome};
-use engine::conversation::text_reply::{TextOutcome, TextReply};
+use engine::conversation::respond::ResponseOutcome;
+use engine::conversation::text_reply::TextOutcome;
+use engine::effects::outbound::OutboundMessage;
+use engine::inputs::response::{Response, TextReply};
 use engine::sending::dispatch_report::{DispatchReport, DispatchResult};
-use engine::sending::send_and_retry::OutboundMessage;
 use engine::turn::{Command, Reply};
 use playbook::Playbook;
 use playbook::base::consent::ConsentState;

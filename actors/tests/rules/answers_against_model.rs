@@ -7,12 +7,11 @@
 use crate::answers::playbook_with;
 use crate::delivery::to_deliver;
 use crate::fixture::{Subject, detects_failure, map, response};
-use engine::conversation::respond::Response;
-use engine::conversation::text_reply::TextReply;
+use engine::effects::outbound::OutboundMessage;
+use engine::inputs::event::Event;
+use engine::inputs::response::{Response, TextReply};
 use engine::policy::windows::calendar_window;
-use engine::profile::event::Event;
 use engine::sending::dispatch_report::{DispatchReport, DispatchResult};
-use engine::sending::send_and_retry::OutboundMessage;
 use engine::turn::outcome::Outcome;
 use engine::turn::{Command, Reply};
 use playbook::base::consent::ConsentState;

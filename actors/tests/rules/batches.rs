@@ -6,7 +6,7 @@ use actors::serving::call::{CallPriority, CallResponse, CustomerCall};
 use actors::serving::error::TurnError;
 use actors::serving::options::RegionOptions;
 use cluster::Epoch;
-use engine::profile::event::EventOutcome;
+use engine::inputs::event::EventOutcome;
 use engine::turn::Reply;
 use playbook::base::value::Value;
 use proptest::prelude::*;

@@ -2,8 +2,8 @@
 
 use crate::delivery::{to_deliver, with_channels};
 use crate::fixture::{Subject, at, response};
-use engine::conversation::respond::Response;
 use engine::decision::{Decision, DecisionEnv, Revision, decide};
+use engine::inputs::response::Response;
 use engine::turn::outcome::Outcome;
 use engine::turn::{Command, Reply};
 use learning::PriorTable;

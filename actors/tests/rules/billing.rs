@@ -1,10 +1,10 @@
 //! Billing receives every ledger entry at least once, under a stable key, and in order per customer.
 
 use crate::fixture::{Subject, at, playbook_of, request, response};
-use engine::conversation::respond::Response;
+use engine::effects::outbound::OutboundMessage;
+use engine::inputs::response::Response;
 use engine::orders::plans::PlanCancel;
 use engine::sending::dispatch_report::{DispatchReport, DispatchResult};
-use engine::sending::send_and_retry::OutboundMessage;
 use engine::state::offers::plans::LedgerEntry;
 use engine::turn::outcome::Outcome;
 use engine::turn::{Command, Reply};

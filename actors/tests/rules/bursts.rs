@@ -5,7 +5,7 @@ use crate::timers::{Alone, Bench};
 use actors::serving::backlog::{Backlog, BacklogEntry};
 use actors::serving::options::{MessageSink, RegionOptions};
 use cluster::Epoch;
-use engine::profile::event::Event;
+use engine::inputs::event::Event;
 use engine::turn::{Command, Reply};
 use playbook::base::decision_request::{DecisionRequest, Delivery, Direction, RunParams};
 use playbook::base::hold::{Hold, HoldScope, Holds, RunDeadline};

@@ -5,7 +5,7 @@ use ::playbook::Timestamp;
 use ::playbook::base::decision_request::Direction;
 use ::playbook::base::response::ResponseKind;
 use ::playbook::base::timestamp::{DAY_MS, HOUR_MS, MINUTE_MS};
-use engine::conversation::respond::Response;
+use engine::inputs::response::Response;
 use jiff::tz::TimeZone;
 use proptest::prelude::*;
 use std::collections::BTreeMap;

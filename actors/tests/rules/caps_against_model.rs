@@ -4,8 +4,8 @@
 use crate::caps_model::{CAPS, CapQuery, Defect, Model, ModelCap, Sent};
 use crate::fixture::{Subject, at, detects_failure, request, response};
 use compiler::compile::compile;
-use engine::conversation::respond::Response;
 use engine::decision::{CapUse, Decision};
+use engine::inputs::response::Response;
 use engine::turn::view::CustomerView;
 use engine::turn::{Command, Reply};
 use jiff::tz::TimeZone;

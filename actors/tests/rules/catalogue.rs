@@ -2,7 +2,7 @@
 
 use crate::fixture::{Subject, request, response};
 use compiler::compile::compile_stored;
-use engine::policy::totals::UnitsLeft;
+use engine::inputs::UnitsLeft;
 use engine::profile::tags::TagPatch;
 use engine::state::policy::overrides::{Override, OverrideAction};
 use engine::turn::Command;
@@ -581,7 +581,7 @@ pub fn advance_history(rng: &mut SeededRng, subject: &mut Subject, request: Deci
         let kind =
             [ResponseKind::Rejected, ResponseKind::Ignored, ResponseKind::Clicked, ResponseKind::Accepted]
                 [rng.below(4) as usize];
-        subject.respond(engine::conversation::respond::Response {
+        subject.respond(engine::inputs::response::Response {
             decision_id: Some(decision.decision_id.clone()),
             offer: Some(item.offer.to_string()),
             at: Some(subject.now),
@@ -606,7 +606,7 @@ pub fn advance_history(rng: &mut SeededRng, subject: &mut Subject, request: Deci
         && rng.happens_percent(40)
     {
         let kind = [ResponseKind::Sent, ResponseKind::Seen][rng.below(2) as usize];
-        subject.respond(engine::conversation::respond::Response {
+        subject.respond(engine::inputs::response::Response {
             decision_id: Some(decision.decision_id.clone()),
             offer: Some(item.offer.to_string()),
             at: Some(subject.now),

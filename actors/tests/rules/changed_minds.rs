@@ -4,8 +4,8 @@ use crate::answers::playbook_with;
 use crate::delivery::to_deliver;
 use crate::fixture::Subject;
 use crate::journeys::advance_time;
+use engine::effects::outbound::OutboundMessage;
 use engine::sending::dispatch_report::{DispatchReport, DispatchResult};
-use engine::sending::send_and_retry::OutboundMessage;
 use engine::turn::Command;
 use engine::turn::outcome::Outcome;
 use playbook::Playbook;
@@ -98,7 +98,7 @@ fn input_unavailable_at_dispatch_blocks_nothing() {
 #[test]
 fn a_journey_that_is_gone_or_back_in_draft_stops_sending() {
     let usage = |ann: &mut Subject, n: i64| {
-        let event = engine::profile::event::Event {
+        let event = engine::inputs::event::Event {
             id: format!("usage {n}").into(),
             source: "/test".into(),
             kind: "usage".into(),

@@ -8,7 +8,7 @@ use ::playbook::base::response::ResponseKind;
 use ::playbook::base::timestamp::{DAY_MS, HOUR_MS};
 use ::playbook::base::value::Value;
 use ::playbook::lawful::DefaultBases;
-use engine::conversation::respond::Response;
+use engine::inputs::response::Response;
 use engine::policy::clearance::Objection;
 use engine::turn::{Command, Reply};
 use proptest::prelude::*;

@@ -8,8 +8,8 @@ use ::playbook::base::decision_request::DecisionRequest;
 use ::playbook::base::timestamp::{DAY_MS, HOUR_MS};
 use ::playbook::base::value::Value;
 use cluster::Epoch;
-use engine::decision::log::LoggedDecision;
-use engine::profile::event::Event;
+use engine::effects::logged_decision::LoggedDecision;
+use engine::inputs::event::Event;
 use engine::profile::tags::TagPatch;
 use engine::state::Customer;
 use engine::turn::{Command, Reply};
@@ -62,7 +62,7 @@ fn a_chain_of_frames_decodes_to_the_decisions_that_were_taken() {
                 _ => Command::Decide(Box::new(DecisionRequest { request_id, ..random_request(&mut rng) })),
             };
             let mut customer = ann.customer();
-            let turn = engine::turn::outcome::Turn {
+            let turn = engine::inputs::Turn {
                 active: &ann.active,
                 now: ann.now,
                 before: &ann.snapshot,

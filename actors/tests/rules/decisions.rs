@@ -5,9 +5,9 @@ use crate::fixture::{Subject, map, playbook, playbook_with, request};
 use ::playbook::base::decision_request::{DecisionRequest, Direction};
 use ::playbook::base::timestamp::{DAY_MS, HOUR_MS};
 use ::playbook::base::value::Value;
-use engine::decision::log::LoggedDecision;
 use engine::decision::reasons::explanation::DecisionStage;
 use engine::decision::{Arm, Decision};
+use engine::effects::logged_decision::LoggedDecision;
 use engine::turn::{Command, Reply};
 use proptest::prelude::*;
 

@@ -2,9 +2,10 @@
 
 use crate::fixture::ExplainExactly;
 use crate::fixture::{Subject, at, map, playbook_with, request, response};
-use engine::conversation::respond::Response;
+use engine::effects::outbound::OutboundMessage;
+use engine::inputs::response::Response;
 use engine::sending::dispatch_report::{DispatchReport, DispatchResult};
-use engine::sending::send_and_retry::{MessageToSend, OutboundMessage};
+use engine::sending::send_and_retry::MessageToSend;
 use engine::state::fact::FactKind;
 use engine::turn::outcome::Outcome;
 use engine::turn::{Command, Reply};

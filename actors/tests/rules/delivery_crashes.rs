@@ -4,9 +4,9 @@
 
 use crate::delivery::{to_deliver, with_channels};
 use crate::fixture::Subject;
+use engine::effects::outbound::OutboundMessage;
 use engine::policy::windows::calendar_window;
 use engine::sending::dispatch_report::{DispatchReport, DispatchResult};
-use engine::sending::send_and_retry::OutboundMessage;
 use engine::turn::Command;
 use engine::turn::outcome::Outcome;
 use playbook::Timestamp;

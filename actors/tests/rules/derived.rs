@@ -2,7 +2,7 @@
 
 use crate::fixture::{Subject, at, map};
 use compiler::compile::compile;
-use engine::profile::event::{Event, EventOutcome};
+use engine::inputs::event::{Event, EventOutcome};
 use engine::profile::tags::TagPatch;
 use engine::state::section::SectionFormat;
 use engine::turn::{Command, Reply};

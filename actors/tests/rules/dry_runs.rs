@@ -2,8 +2,8 @@
 
 use crate::fixture::ExplainExactly;
 use crate::fixture::{Subject, playbook_with, request, response};
-use engine::conversation::respond::Response;
-use engine::decision::log::LoggedDecision;
+use engine::effects::logged_decision::LoggedDecision;
+use engine::inputs::response::Response;
 use engine::turn::{Command, Reply};
 use playbook::base::decision_request::{DecisionRequest, Direction};
 use playbook::base::response::ResponseKind;

@@ -4,7 +4,7 @@ use crate::fixture::{Subject, at, map, playbook};
 use ::playbook::base::command_error::CommandError;
 use ::playbook::base::timestamp::{DAY_MS, HOUR_MS};
 use ::playbook::base::value::Value;
-use engine::profile::event::{Event, EventOutcome};
+use engine::inputs::event::{Event, EventOutcome};
 use engine::profile::tags::TagPatch;
 use engine::turn::{Command, Reply};
 

@@ -2,8 +2,8 @@
 
 use crate::fixture::ExplainExactly;
 use crate::fixture::{Subject, playbook_of, playbook_with};
-use engine::conversation::respond::Response;
 use engine::decision::{Arm, Decision, Treatment};
+use engine::inputs::response::Response;
 use playbook::Playbook;
 use playbook::base::decision_request::{DecisionRequest, Direction};
 use playbook::base::response::ResponseKind;

@@ -1,7 +1,7 @@
 //! A turn emits one fact per change, with stable names, and none if nothing changed.
 
 use crate::fixture::{Subject, playbook_with};
-use engine::conversation::respond::Response;
+use engine::inputs::response::Response;
 use engine::state::fact::{Fact, decode, encode};
 use engine::state::policy::overrides::{Override, OverrideAction};
 use engine::turn::Command;

@@ -1,18 +1,18 @@
 //! A playbook small enough to verify manually, and a test customer.
 
 use compiler::compile::compile;
-use engine::conversation::respond::{Response, ResponseOutcome};
+use engine::conversation::respond::ResponseOutcome;
 use engine::decision::Decision;
-use engine::decision::log::LoggedDecision;
 use engine::decision::reasons::explanation::Explanation;
-use engine::offers::response_window::Presentation;
+use engine::effects::logged_decision::LoggedDecision;
+use engine::inputs::event::{Event, EventOutcome};
+use engine::inputs::response::{Presentation, Response};
+use engine::inputs::{Turn, UnitsLeft};
 use engine::policy::clearance::Objection;
-use engine::policy::totals::UnitsLeft;
-use engine::profile::event::{Event, EventOutcome};
 use engine::profile::tags::TagPatch;
 use engine::sending::send_and_retry::MessageToSend;
 use engine::state::Customer;
-use engine::turn::outcome::{Outcome, Turn};
+use engine::turn::outcome::Outcome;
 use engine::turn::{Command, Reply};
 use learning::PriorTable;
 use learning::active::PlaybookState;

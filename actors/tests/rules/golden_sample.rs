@@ -59,13 +59,13 @@ pub fn with_history() -> Subject {
     ann.receipt(&contact, ResponseKind::Delivered);
     ann.receipt(&contact, ResponseKind::Rejected);
     ann.consent("marketing", "email", ConsentState::Withdrawn);
-    ann.respond(engine::conversation::respond::Response {
+    ann.respond(engine::inputs::response::Response {
         decision_id: Some(first.decision_id.clone()),
         offer: Some("data-s".into()),
         response_id: Some("r-1".into()),
         ..response(ResponseKind::Ignored)
     });
-    ann.respond(engine::conversation::respond::Response {
+    ann.respond(engine::inputs::response::Response {
         decision_id: Some(first.decision_id),
         offer: Some("phone".into()),
         shown: Some(vec!["phone".into()]),

@@ -16,7 +16,7 @@ use cluster::placement::policy::Policy;
 use cluster::state::{Refusal, State};
 use cluster::view::{JoinState, View};
 use cluster::{Epoch, Handle, Incarnation, Lease, NodeId, ShardCount, ShardId};
-use engine::profile::event::Event;
+use engine::inputs::event::Event;
 use engine::turn::{Command, Reply};
 use futures_util::future::join;
 use learning::active::{ActivePlaybook, PlaybookState};

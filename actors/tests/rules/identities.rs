@@ -12,7 +12,7 @@ use actors::serving::identity::{
 use actors::serving::options::RegionOptions;
 use actors::serving::region::Region;
 use cluster::{Epoch, Handle, Lease, NodeId, Placement, ShardCount};
-use engine::profile::event::{Event, EventOutcome};
+use engine::inputs::event::{Event, EventOutcome};
 use engine::state::snapshot::Snapshot;
 use engine::turn::entry::StoredEntry;
 use engine::turn::view::CustomerView;

@@ -2,7 +2,7 @@
 
 use crate::decimal_sums::number;
 use crate::fixture::{Subject, at, map, playbook_of};
-use engine::profile::event::Event;
+use engine::inputs::event::Event;
 use engine::profile::tags::TagPatch;
 use engine::turn::Command;
 use playbook::base::value::Value;

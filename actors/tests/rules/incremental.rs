@@ -2,7 +2,7 @@
 
 use crate::fixture::{ExplainExactly, Subject, playbook_of, request};
 use engine::decision::Decision;
-use engine::decision::log::LoggedDecision;
+use engine::effects::logged_decision::LoggedDecision;
 use engine::turn::Command;
 use learning::active::PlaybookState;
 use learning::uplift::{EffectModel, TrialExample, with_effects};

@@ -76,7 +76,7 @@ pub fn respond_to(ann: &mut Subject, offer: &str, kind: ResponseKind) {
     let decision = ann.decide("app", Direction::Inbound);
     let shown = decision.items.iter().any(|item| &*item.offer == offer);
     assert!(shown, "{offer} is not offered: {:?}", decision.items);
-    ann.respond(engine::conversation::respond::Response {
+    ann.respond(engine::inputs::response::Response {
         decision_id: Some(decision.decision_id),
         offer: Some(offer.into()),
         by: ResponseBy::Customer,
@@ -183,14 +183,14 @@ fn each_key_enters_once_and_each_waits_for_its_own() {
 fn record_past_event(ann: &mut Subject, ago_ms: i64, kind: &str, data: &[(&str, Value)]) {
     let id = format!("{kind} of {ago_ms} ago");
     let at = Some(ann.now.plus_ms(-ago_ms));
-    let event = engine::profile::event::Event {
+    let event = engine::inputs::event::Event {
         id: id.into(),
         source: "/past".into(),
         kind: kind.into(),
         at,
         data: map(data),
     };
-    assert_eq!(ann.record(event), engine::profile::event::EventOutcome::Accepted);
+    assert_eq!(ann.record(event), engine::inputs::event::EventOutcome::Accepted);
 }
 
 #[test]
@@ -249,7 +249,7 @@ fn a_rule_that_time_alone_makes_true_is_waited_for() {
 fn a_journey_missed_at_the_instance_limit_is_reported() {
     let mut ann = consenting(JOURNEYS);
     let trip = |ann: &mut Subject, n: usize| {
-        let outcome = ann.apply(&Command::Events(vec![engine::profile::event::Event {
+        let outcome = ann.apply(&Command::Events(vec![engine::inputs::event::Event {
             id: format!("trip {n}").into(),
             source: "/test".into(),
             kind: "trip".into(),

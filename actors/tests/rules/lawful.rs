@@ -2,7 +2,7 @@
 
 use crate::fixture::ExplainExactly;
 use crate::fixture::{Subject, playbook_with, request};
-use engine::profile::event::EventOutcome;
+use engine::inputs::event::EventOutcome;
 use engine::profile::tags::TagPatch;
 use engine::turn::{Command, Reply};
 use playbook::Playbook;

@@ -1,7 +1,7 @@
 //! Geofences, life-cycle stages, and offers that pause while the customer has a problem.
 
 use crate::fixture::{Subject, at, map, playbook_with, request};
-use engine::profile::event::{Event, EventOutcome};
+use engine::inputs::event::{Event, EventOutcome};
 use engine::profile::tags::TagPatch;
 use engine::turn::{Command, Reply};
 use playbook::Playbook;

@@ -2,8 +2,8 @@
 
 use crate::fixture::{Subject, playbook_of, request, response};
 use compiler::compile::compile;
-use engine::conversation::respond::Response;
 use engine::decision::{Basis, Revision};
+use engine::inputs::response::Response;
 use engine::state::policy::suppression::{Refusals, ResponseSubject, SuppressionInput};
 use playbook::base::decision_request::{DecisionRequest, Direction, RunParams};
 use playbook::base::response::{ResponseBy, ResponseKind};

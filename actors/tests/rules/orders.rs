@@ -4,10 +4,11 @@ mod sales;
 
 use crate::fixture::{Subject, id, playbook_of, request, response};
 use compiler::compile::compile;
-use engine::conversation::respond::{Response, ResponseOutcome};
+use engine::conversation::respond::ResponseOutcome;
+use engine::effects::outbound::OutboundMessage;
+use engine::inputs::response::Response;
 use engine::orders::OrderReport;
 use engine::sending::dispatch_report::{DispatchReport, DispatchResult};
-use engine::sending::send_and_retry::OutboundMessage;
 use engine::state::fact::FactFields;
 use engine::state::orders::order::{OPEN_MAX, Order, OrderState};
 use engine::turn::outcome::Outcome;

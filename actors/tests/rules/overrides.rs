@@ -2,8 +2,8 @@
 
 use crate::fixture::ExplainExactly;
 use crate::fixture::{Subject, playbook_with, response};
-use engine::conversation::respond::Response;
 use engine::decision::{Arm, Decision};
+use engine::inputs::response::Response;
 use engine::state::policy::overrides::{OVERRIDES_MAX, Override, OverrideAction, Overrides};
 use engine::turn::{Command, Reply};
 use playbook::Playbook;

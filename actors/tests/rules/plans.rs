@@ -3,8 +3,8 @@
 use crate::fixture::ExplainExactly;
 use crate::fixture::{Subject, at, playbook_of, request, response};
 use actors::serving::history::committed_plan;
-use engine::conversation::respond::Response;
 use engine::decision::{Decision, Item, PlanTerms};
+use engine::inputs::response::Response;
 use engine::orders::plans::PlanCancel;
 use engine::state::offers::plans::{
     IssuedPlan, IssuedPlans, LedgerEntry, NoPlan, Rate, issued_from_ledger, rates,

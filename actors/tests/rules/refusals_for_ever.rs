@@ -1,7 +1,7 @@
 //! Permanent refusals survive time, other channels, later responses and new offers of the same kind.
 
 use crate::fixture::{Subject, detects_failure, playbook_with, request, response};
-use engine::conversation::respond::Response;
+use engine::inputs::response::Response;
 use playbook::base::decision_request::Direction;
 use playbook::base::response::ResponseKind;
 use playbook::base::timestamp::DAY_MS;

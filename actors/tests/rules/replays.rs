@@ -3,9 +3,9 @@
 use crate::fixture::ExplainExactly;
 use crate::fixture::{Subject, playbook_of, request};
 use crate::many_contacts::contacted;
-use engine::decision::log::LoggedDecision;
 use engine::decision::{Arm, Decision, Revision, Treatment, Withheld};
-use engine::policy::totals::UnitsLeft;
+use engine::effects::logged_decision::LoggedDecision;
+use engine::inputs::UnitsLeft;
 use engine::state::policy::overrides::{Override, OverrideAction};
 use engine::turn::Command;
 use playbook::Playbook;

@@ -5,8 +5,8 @@ use ::playbook::base::decision_request::Direction;
 use ::playbook::base::response::{ResponseBy, ResponseKind};
 use ::playbook::base::timestamp::DAY_MS;
 use ::playbook::base::value::Value;
-use engine::conversation::respond::Response;
-use engine::turn::outcome::Turn;
+use engine::inputs::Turn;
+use engine::inputs::response::Response;
 use engine::turn::{Command, Reply};
 use proptest::prelude::*;
 

@@ -2,9 +2,9 @@
 
 use crate::fixture::ExplainExactly;
 use crate::fixture::{Subject, playbook_with, response};
-use engine::conversation::respond::Response;
-use engine::policy::totals::UnitsLeft;
-use engine::profile::event::Event;
+use engine::inputs::UnitsLeft;
+use engine::inputs::event::Event;
+use engine::inputs::response::Response;
 use engine::state::fact::{Fact, decode, encode};
 use engine::state::measurement::results::ReportKind;
 use engine::state::policy::contact_history::Charge;

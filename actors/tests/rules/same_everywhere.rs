@@ -8,8 +8,8 @@ use ::playbook::base::decision_request::{DecisionRequest, Direction};
 use ::playbook::base::response::ResponseKind;
 use ::playbook::base::timestamp::{DAY_MS, HOUR_MS, MINUTE_MS};
 use ::playbook::base::value::Value;
-use engine::conversation::respond::Response;
 use engine::decision::Decision;
+use engine::inputs::response::Response;
 use learning::active::PlaybookState;
 use proptest::prelude::*;
 

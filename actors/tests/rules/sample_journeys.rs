@@ -4,12 +4,12 @@
 use crate::fixture::{Subject, map, response};
 use crate::journeys::{assert_at_step, ended, positions, tag};
 use crate::sample_playbook::telco_without_exploring;
-use engine::conversation::respond::Response;
+use engine::effects::outbound::OutboundMessage;
+use engine::inputs::UnitsLeft;
+use engine::inputs::event::Event;
+use engine::inputs::response::Response;
 use engine::orders::OrderReport;
-use engine::policy::totals::UnitsLeft;
-use engine::profile::event::Event;
 use engine::sending::dispatch_report::{DispatchReport, DispatchResult};
-use engine::sending::send_and_retry::OutboundMessage;
 use engine::turn::outcome::Outcome;
 use engine::turn::{Command, Reply};
 use playbook::base::consent::ConsentState;
@@ -68,7 +68,7 @@ impl Scenario {
         let outcome = self.apply(&Command::Events(vec![event]));
         assert_eq!(
             outcome.reply,
-            Reply::Events(vec![engine::profile::event::EventOutcome::Accepted]),
+            Reply::Events(vec![engine::inputs::event::EventOutcome::Accepted]),
             "{kind}"
         );
         self.advance_time(0);

@@ -2,8 +2,9 @@
 
 use crate::delivery::{CHANNELS, to_deliver, with_channels};
 use crate::fixture::{PLAYBOOK, Subject, at, playbook_of};
+use engine::effects::outbound::OutboundMessage;
 use engine::sending::dispatch_report::{DispatchReport, DispatchResult};
-use engine::sending::send_and_retry::{MessageToSend, OutboundMessage};
+use engine::sending::send_and_retry::MessageToSend;
 use engine::sending::waiting::WaitReason;
 use engine::turn::Command;
 use engine::turn::outcome::Outcome;
@@ -205,7 +206,7 @@ fn a_message_that_became_pointless_is_dropped_by_its_rule() {
           content: \"100\"}, then: end}]}\n  - {id: notice,";
     let text = PLAYBOOK.replace("holdouts: []", &CHANNELS.replace("  - {id: notice,", journeys));
     let called = |ann: &mut Subject, times: usize| {
-        let event = |n: usize| engine::profile::event::Event {
+        let event = |n: usize| engine::inputs::event::Event {
             id: format!("{} {n}", ann.now).into(),
             source: "/test".into(),
             kind: "usage".into(),

@@ -5,7 +5,7 @@ use crate::turns::{Bench, bench_with, unavailable, usage};
 use actors::serving::call::{CallPriority, CustomerCall};
 use actors::serving::error::TurnError;
 use actors::serving::options::RegionOptions;
-use engine::profile::event::EventOutcome::{self, Accepted, Duplicate};
+use engine::inputs::event::EventOutcome::{self, Accepted, Duplicate};
 use engine::turn::{Command, Reply};
 use futures_util::future::join_all;
 use playbook::base::limits::EVENTS_PER_TURN_MAX;

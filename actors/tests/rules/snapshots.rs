@@ -6,7 +6,7 @@
 
 use crate::fixture::{Subject, at, id, map};
 use crate::golden_sample::{golden_playbook, with_history};
-use engine::profile::event::{Event, EventOutcome};
+use engine::inputs::event::{Event, EventOutcome};
 use engine::state::Customer;
 use engine::state::policy::overrides::OverrideAction;
 use engine::state::snapshot::{SECTIONS, Snapshot, VERSION};

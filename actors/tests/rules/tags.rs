@@ -7,7 +7,7 @@ use ::playbook::base::value::Value;
 use ::playbook::dictionary::Declaration;
 use ::playbook::{Dictionary, Playbook, TagKind, TagValue};
 use compiler::compile::compile;
-use engine::profile::event::EventOutcome;
+use engine::inputs::event::EventOutcome;
 use engine::profile::tag_quality::TagQuality;
 use engine::profile::tag_row::{TagColumns, TagRow};
 use engine::profile::tags::{PatchOutcome, TagPatch};

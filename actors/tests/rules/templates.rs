@@ -2,7 +2,7 @@
 
 use crate::fixture::{Subject, playbook_of, request};
 use compiler::compile::{compile, compile_stored};
-use engine::decision::log::LoggedDecision;
+use engine::effects::logged_decision::LoggedDecision;
 use engine::rendering::large_content::expand;
 use engine::rendering::plain_text::with_plain_text;
 use engine::turn::{Command, Reply};

@@ -2,7 +2,8 @@
 
 use crate::delivery::{to_deliver, with_channels};
 use crate::fixture::{Subject, playbook_with};
-use engine::conversation::text_reply::{TextOutcome, TextReply};
+use engine::conversation::text_reply::TextOutcome;
+use engine::inputs::response::TextReply;
 use engine::sending::dispatch_report::{DispatchReport, DispatchResult};
 use engine::sending::send_and_retry::MessageToSend;
 use engine::turn::{Command, Reply};

@@ -3,8 +3,8 @@
 use crate::fixture::ExplainExactly;
 use crate::fixture::{Subject, request};
 use compiler::compile::compile;
-use engine::decision::log::LoggedDecision;
 use engine::decision::{DecisionEnv, Revision, decide};
+use engine::effects::logged_decision::LoggedDecision;
 use learning::active::{ActivePlaybook, PlaybookState};
 use learning::binary_features::{BinaryFeature, TagTest};
 use learning::challenger::ChallengerResult;

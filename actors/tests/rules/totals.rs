@@ -2,9 +2,10 @@
 
 use crate::fixture::ExplainExactly;
 use crate::fixture::{Subject, at, playbook_with, request, response};
-use engine::conversation::respond::Response;
 use engine::decision::{Arm, Decision};
-use engine::policy::totals::{UnitChanges, UnitsLeft};
+use engine::effects::units::UnitChanges;
+use engine::inputs::UnitsLeft;
+use engine::inputs::response::Response;
 use engine::turn::Command;
 use playbook::base::decision_request::Direction;
 use playbook::base::response::ResponseKind;

@@ -6,7 +6,7 @@ use actors::serving::error::TurnError;
 use actors::serving::options::RegionOptions;
 use actors::serving::region::Region;
 use cluster::{Epoch, Handle, Lease, NodeId, Placement, ShardCount};
-use engine::conversation::respond::Response;
+use engine::inputs::response::Response;
 use engine::turn::{Command, Reply};
 use learning::active::{ActivePlaybook, PlaybookState};
 use playbook::Timestamp;

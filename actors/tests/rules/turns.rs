@@ -10,7 +10,7 @@ use actors::serving::error::TurnError;
 use actors::serving::options::RegionOptions;
 use actors::serving::region::{Region, run_turns_on_current_thread};
 use cluster::{Epoch, Handle, Lease, NodeId, Placement, ShardCount};
-use engine::profile::event::{Event, EventOutcome};
+use engine::inputs::event::{Event, EventOutcome};
 use engine::turn::{Command, Reply};
 use futures_util::future::join_all;
 use learning::active::{ActivePlaybook, PlaybookState};

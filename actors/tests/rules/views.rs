@@ -2,7 +2,7 @@
 
 use crate::fixture::{Subject, playbook_of, playbook_with, response};
 use crate::journeys::advance_time;
-use engine::conversation::respond::Response;
+use engine::inputs::response::Response;
 use engine::state::sending::trace::{row_with_steps, view_from_row};
 use engine::turn::view::CustomerView;
 use engine::turn::{Command, Reply};

@@ -2,11 +2,11 @@
 
 use compiler::compile::compile;
 use engine::decision::{DecisionEnv, Revision};
+use engine::inputs::Turn;
 use engine::profile::tags::TagPatch;
 use engine::state::Customer;
 use engine::state::snapshot::Snapshot;
 use engine::turn::Command;
-use engine::turn::outcome::Turn;
 use learning::active::PlaybookState;
 use playbook::base::consent::{ConsentRecord, ConsentState};
 use playbook::base::customer_id::CustomerId;

@@ -2,7 +2,7 @@
 
 use crate::catalogue::Catalogue;
 use engine::decision::DecisionEnv;
-use engine::decision::examples::training_tags;
+use engine::turn::examples::training_tags;
 use learning::central::{CentralPolicy, OutboundDecision, PolicyOption, TRANSITIONS_MIN};
 use learning::challenger::ChallengerResult;
 use learning::drift::Drift;

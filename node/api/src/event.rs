@@ -4,7 +4,7 @@ use crate::enums::ErrorCode;
 use crate::limits::{FieldError, ID_BYTES_MAX};
 use crate::strict;
 use base64::prelude::{BASE64_STANDARD, Engine};
-use engine::profile::event::Event;
+use engine::inputs::event::Event;
 use playbook::base::customer_id::CustomerId;
 use playbook::base::value_map::ShortText;
 use playbook::{Timestamp, Value};

@@ -4,7 +4,7 @@ use crate::origin::OriginAnswer;
 use crate::plan::LedgerEntryAnswer;
 use crate::time::Time;
 use crate::value;
-use engine::sending::send_and_retry::OutboundMessage;
+use engine::effects::outbound::OutboundMessage;
 use engine::state::orders::billing::Instruction;
 use engine::state::sending::outbox::{DeferredRequest, Outbox, UnsentMessage, WaitingMessage};
 use playbook::Name;

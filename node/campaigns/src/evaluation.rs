@@ -6,9 +6,9 @@
 use super::audience::Member;
 use super::run::{CampaignRun, RunCounts};
 use engine::decision::Decision;
-use engine::decision::log::LoggedDecision;
 use engine::decision::objectives::best_hour;
 use engine::decision::reasons::main_reason::main_reason;
+use engine::effects::logged_decision::LoggedDecision;
 use engine::policy::blocklists::retry_after_ms;
 use engine::turn::{Command, Reply};
 use node_api::campaign::CampaignReject;

@@ -2,7 +2,7 @@
 
 use crate::audience::{offers_of, validate_spec};
 use crate::run::RunSpec;
-use engine::policy::protection::is_service;
+use engine::state::profile::consent::is_service;
 use playbook::base::decision_request::OfferFilter;
 use playbook::offer::Offer;
 use playbook::{Playbook, Rule};

@@ -6,7 +6,7 @@
 use crate::history::explain_logged;
 use crate::scans::waiting_dispatches;
 use actix_web::{HttpRequest, web};
-use engine::decision::log::LoggedDecision;
+use engine::effects::logged_decision::LoggedDecision;
 use engine::state::Customer;
 use engine::state::policy::contact_history::{Contact, MESSAGE};
 use engine::state::sending::trace::{TraceStep, read_row_with_steps};

@@ -7,7 +7,7 @@ use crate::history::contact_response;
 use crate::identity::ids_of;
 use actix_web::{HttpResponse, web};
 use bytes::Bytes;
-use engine::decision::log::LoggedDecision;
+use engine::effects::logged_decision::LoggedDecision;
 use engine::turn::export::ExportPayload;
 use engine::turn::{Command, Reply};
 use futures_util::stream;

@@ -8,8 +8,8 @@ use crate::decisions::{DecisionReply, normalised_names, request_decision, with_t
 use crate::metrics;
 use actix_web::{rt, web};
 use actors::serving::error::TurnError;
-use engine::conversation::respond::Response;
 use engine::decision::fallback::FALLBACK_ID_PREFIX;
+use engine::inputs::response::Response;
 use engine::turn::Command;
 use engine::turn::dry_run::DRY_RUN_ID_PREFIX;
 use node_api::decision::DecisionAnswer;

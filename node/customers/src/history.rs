@@ -3,7 +3,7 @@
 use crate::decisions::{find_decision, with_titles};
 use actix_web::{HttpRequest, web};
 use actors::serving::outcome_counts::load_outcome_counts;
-use engine::decision::log::LoggedDecision;
+use engine::effects::logged_decision::LoggedDecision;
 use engine::state::sending::trace::view_from_row;
 use learning::PriorTable;
 use learning::priors::LearnedTiers;

@@ -3,8 +3,8 @@
 //! Current rates come from the customer's state. For times that the state no longer covers, the same function is applied to the ledger.
 
 use actix_web::web;
-use engine::orders::plans::expected_ledger_entries;
 use engine::state::offers::plans::{IssuedPlans, issued_from_ledger, rates};
+use engine::turn::entry::expected_ledger_entries;
 use engine::turn::{Command, Reply};
 use node_api::cursor::{read_scan_cursor, write_scan_cursor};
 use node_api::plan::{

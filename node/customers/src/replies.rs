@@ -5,7 +5,8 @@
 use crate::{metrics, recycled_numbers, sms_text};
 use actix_web::web;
 use actors::serving::address_book::AddressBook;
-use engine::conversation::text_reply::{TextOutcome, TextReply};
+use engine::conversation::text_reply::TextOutcome;
+use engine::inputs::response::TextReply;
 use engine::turn::{Command, Reply};
 use node_api::limits::check_name;
 use node_api::text_reply::{ReplyAnswer, ReplyReport};

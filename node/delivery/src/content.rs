@@ -2,7 +2,7 @@
 
 use crate::gateway::Gateway;
 use engine::decision::Decision;
-use engine::decision::log::LoggedDecision;
+use engine::effects::logged_decision::LoggedDecision;
 use engine::rendering::large_content::{expand, playbook_of};
 use engine::rendering::links::{has_unsigned_link, with_signed_link};
 use node_playbooks::Playbooks;

@@ -24,7 +24,7 @@ use crate::vouchers::VoucherPools;
 use actors::serving::backlog::{Backlog, BacklogEntry};
 use actors::serving::options::{Clock, MessageSink};
 use channel_queue::ChannelQueue;
-use engine::sending::send_and_retry::OutboundMessage;
+use engine::effects::outbound::OutboundMessage;
 use futures_util::StreamExt;
 use futures_util::stream::FuturesUnordered;
 use health::{GatewayChange, GatewayHealth, GatewayStatus};

@@ -1,7 +1,7 @@
 //! The ids that gateways assign to messages, for matching receipts that carry nothing else. Any node can look them up, and an erasure
 //! deletes them.
 
-use engine::sending::send_and_retry::OutboundMessage;
+use engine::effects::outbound::OutboundMessage;
 use node_api::limits::ID_BYTES_MAX;
 use node_web::Core;
 use node_web::personal_rows::{self, RowWrites, digest};

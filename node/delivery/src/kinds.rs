@@ -7,8 +7,8 @@ mod file;
 mod http;
 
 use crate::gateway::QueuedMessage;
+use engine::effects::outbound::OutboundMessage;
 use engine::sending::dispatch_report::DispatchResult;
-use engine::sending::send_and_retry::OutboundMessage;
 use futures_util::future::LocalBoxFuture;
 use node_api::order::OrderBody;
 use node_api::outbound::{InstructionBody, MessageBody};

@@ -10,7 +10,7 @@ use crate::recent_events::RecentEvents;
 use crate::retirements::{RETIRED_EVENT, retire};
 use actix_web::http::header::{ALLOW, HeaderName, HeaderValue};
 use actix_web::{HttpRequest, HttpResponse, web};
-use engine::profile::event::{Event, EventOutcome};
+use engine::inputs::event::{Event, EventOutcome};
 use engine::turn::{Command, Reply};
 use node_runtime::routing::Priority;
 use node_web::access::caller::Caller;

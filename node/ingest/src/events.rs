@@ -16,7 +16,7 @@ use crate::retirements::{RETIRED_EVENT, retire};
 use crate::sources::EventStatus;
 use actix_web::{HttpRequest, web};
 use bytes::Bytes;
-use engine::profile::event::{Event, EventOutcome};
+use engine::inputs::event::{Event, EventOutcome};
 use engine::turn::{Command, Reply};
 use futures_util::{StreamExt, stream};
 use node_api::event::{CloudEvent, EventsAnswer, RejectedEvent};

@@ -3,7 +3,7 @@
 //! Such an event changes identities, which takes turns on several entries ([`actors::serving::identity`]) instead of one
 //! customer's turn. It is idempotent, and a duplicate never affects the id's next owner.
 
-use engine::profile::event::{Event, EventOutcome};
+use engine::inputs::event::{Event, EventOutcome};
 use engine::turn::Reply;
 use node_customers::identity::unlink_alias;
 use node_runtime::call_error::CallError;

@@ -28,7 +28,7 @@ mod assigned_partition;
 mod reader;
 
 use actors::serving::options::Clock;
-use engine::profile::event::Event;
+use engine::inputs::event::Event;
 use futures_util::future::LocalBoxFuture;
 use health::SourceHealth;
 use node_api::limits::FieldError;

@@ -18,7 +18,7 @@ mod tests;
 use bind::{Bind, State};
 use binds::{Binds, POLL_INTERVAL};
 use bytes::Bytes;
-use engine::sending::send_and_retry::OutboundMessage;
+use engine::effects::outbound::OutboundMessage;
 use futures_util::future::LocalBoxFuture;
 use node_delivery::gateway_ids;
 use node_delivery::kinds::{ChannelKind, Outgoing, Probe, SendOutcome};

@@ -5,10 +5,10 @@
 use crate::simulator::Simulator;
 use crate::timeline::{RecordKind, SentMessage};
 use actix_web::{HttpRequest, web};
-use engine::conversation::respond::Response;
+use engine::inputs::event::{Event, EventOutcome};
+use engine::inputs::response::Response;
 use engine::journeys::entry::RunEntry;
 use engine::orders::OrderReport;
-use engine::profile::event::{Event, EventOutcome};
 use engine::profile::tags::TagPatch;
 use engine::state::Customer;
 use engine::state::journey::Journeys;

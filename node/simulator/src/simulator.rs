@@ -10,11 +10,11 @@ mod recording;
 pub use gateways::GatewayBehaviour;
 
 use crate::timeline::{Record, RecordKind};
-use engine::policy::totals::UnitsLeft;
+use engine::inputs::{Turn, UnitsLeft};
 use engine::state::Customer;
 use engine::state::snapshot::Snapshot;
 use engine::turn::entry::{EntryUpdate, StoredEntry};
-use engine::turn::outcome::{Outcome, Turn};
+use engine::turn::outcome::Outcome;
 use engine::turn::{Command, Reply};
 use gateways::Gateways;
 use learning::active::PlaybookState;

@@ -1,7 +1,7 @@
 //! The records of a simulation, and their descriptions.
 
-use engine::decision::log::LoggedDecision;
 use engine::decision::reasons::main_reason::main_reason;
+use engine::effects::logged_decision::LoggedDecision;
 use engine::state::orders::order::Order;
 use node_api::code_labels;
 use node_api::value::to_json;

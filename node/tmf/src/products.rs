@@ -13,7 +13,7 @@ use super::resource_store::{
 };
 use super::{ids, offerings, responses};
 use actix_web::{HttpRequest, web};
-use engine::profile::tags::check_timestamp;
+use engine::inputs::event::check_timestamp;
 use node_api::merge_patch::merged;
 use node_web::Core;
 use node_web::access::caller::Caller;

@@ -10,7 +10,7 @@ use super::resource_store::{RECOMMENDATIONS, Resource, check_size, is_customer, 
 use super::{ids, responses};
 use actix_web::{HttpRequest, rt, web};
 use engine::decision::Decision;
-use engine::decision::log::LoggedDecision;
+use engine::effects::logged_decision::LoggedDecision;
 use node_api::decision::{DecisionAnswer, DecisionQuestion};
 use node_api::event::EventData;
 use node_api::time::Time;

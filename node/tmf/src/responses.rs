@@ -9,7 +9,7 @@ use actix_web::dev::ServiceResponse;
 use actix_web::http::StatusCode;
 use actix_web::http::header::{CONTENT_LENGTH, CONTENT_TYPE, HeaderName, HeaderValue, LINK, LOCATION};
 use bytes::Bytes;
-use engine::profile::tags::check_timestamp;
+use engine::inputs::event::check_timestamp;
 use node_api::limits::ID_BYTES_MAX;
 use node_web::error::Problem;
 use node_web::reply::{self, ApiResult, JsonResponse};

@@ -4,7 +4,7 @@
 
 use crate::error::Problem;
 use actors::serving::history;
-use engine::decision::log::LoggedDecision;
+use engine::effects::logged_decision::LoggedDecision;
 use engine::state::offers::plans::LedgerEntry;
 use engine::turn::view::CustomerView;
 use playbook::Timestamp;

@@ -8,7 +8,7 @@ use actors::serving::call::{CallPriority, CustomerCall};
 use actors::serving::options::{Clock, RegionOptions};
 use actors::serving::region::Region;
 use cluster::{ClusterOptions, Epoch, Handle, Lease, NodeId, Placement, ShardCount};
-use engine::profile::event::{Event, EventOutcome};
+use engine::inputs::event::{Event, EventOutcome};
 use engine::turn::export::ExportPayload;
 use engine::turn::{Command, Reply};
 use learning::active::ActivePlaybook;

@@ -13,7 +13,7 @@ use actors::serving::options::RegionOptions;
 use actors::serving::region::Region;
 use cluster::{Epoch, Handle, Lease, NodeId, Placement, ShardCount};
 use compiler::compile::compile;
-use engine::conversation::respond::Response;
+use engine::inputs::response::Response;
 use engine::state::policy::contact_history::Contact;
 use engine::state::sending::trace::read_row_with_steps;
 use engine::state::{Customer, fact};

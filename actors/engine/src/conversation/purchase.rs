@@ -1,15 +1,16 @@
 //! Acceptances that place an order, directly or through `on_accept`. Such an acceptance has its whole effect, or is refused.
 
-use crate::conversation::respond::{Response, ResponseTarget};
+use crate::inputs::response::{Response, ResponseTarget};
+use crate::inputs::{Trigger, Turn};
 use crate::measurement::attribution::acceptance_cost;
 use crate::offers::response_window::REPEATED;
-use crate::orders::{OrderCause, Trigger, find_template};
+use crate::orders::{OrderCause, find_template};
 use crate::state::Customer;
 use crate::state::offers::plans::LedgerEntry;
 use crate::state::offers::targets::Target;
 use crate::state::orders::order::{JourneyRef, OrderState};
 use crate::state::orders::sales::{AcceptedTerms, OrderBound, Sale};
-use crate::turn::outcome::{Outcome, Turn};
+use crate::turn::outcome::Outcome;
 use playbook::Journey;
 use playbook::base::decision_request::{DecisionRequest, Direction};
 use playbook::base::origin::Origin;

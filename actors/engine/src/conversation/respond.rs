@@ -2,16 +2,20 @@
 
 use crate::conversation::purchase::{PLAN_NOT_ISSUED, Purchase, refusal_detail};
 use crate::decision::objectives::best_hour::local_hour;
+use crate::effects::facts;
+use crate::effects::units::UnitChanges;
+use crate::inputs::event::check_timestamp;
+use crate::inputs::response::{Response, ResponseTarget};
+use crate::inputs::{Trigger, Turn, idempotency};
 use crate::measurement::outcome_counting::{
     inbound_maturity, is_learning_channel, no_response_at, outbound_maturity, outcome_change,
 };
 use crate::measurement::results::REACHED;
-use crate::offers::response_window::{EXPIRED, Presentation, REPEATED};
+use crate::offers::response_window::{EXPIRED, REPEATED};
 use crate::offers::stock::OUT_OF_STOCK;
 use crate::offers::targets::NEEDS_EVENT;
-use crate::orders::{OrderReceipt, Trigger};
-use crate::policy::totals::UnitChanges;
-use crate::profile::tags::check_timestamp;
+use crate::orders::OrderReceipt;
+use crate::state::Customer;
 use crate::state::dedupe::{FingerprintMatch, IdHash};
 use crate::state::fact::{Fact, FactKind};
 use crate::state::offers::plans::{Acceptance, LedgerEntry};
@@ -22,9 +26,8 @@ use crate::state::policy::contact_history::{Contact, ReceiptEffect, Unit};
 use crate::state::policy::suppression::{ResponseSubject, SuppressionInput};
 use crate::state::sending::feedback::AgentFeedback;
 use crate::state::sending::outbox::Outbox;
-use crate::state::{Customer, facts, idempotency};
 use crate::turn::Reply;
-use crate::turn::outcome::{Outcome, Turn};
+use crate::turn::outcome::Outcome;
 use learning::impressions::Impression;
 use learning::{OutcomeChange, Outcomes};
 use playbook::Playbook;
@@ -362,16 +365,6 @@ impl Customer {
         self.orders().for_acceptance(decision_id, &target.subject.offer).map(OrderReceipt::from)
     }
 
-    /// The decision whose offer the response is about.
-    pub(crate) fn response_decision_id<'a>(
-        &'a self,
-        response: &'a Response,
-        target: &ResponseTarget,
-    ) -> Option<&'a str> {
-        let contact_decision_id = || Some(self.contacts.get(target.contact.as_ref()?)?.decision_id.as_str());
-        response.decision_id.as_deref().or_else(contact_decision_id)
-    }
-
     /// The response's change to the outcome counts: an outbound contact's transition, or a new response to an inbound top
     /// recommendation.
     fn count_response_outcome(
@@ -537,53 +530,6 @@ fn not_applied_detail(code: InternedStr) -> String {
         _ => refusal_detail(code).unwrap_or("received before"),
     };
     detail.to_owned()
-}
-
-/// The contact and offer that a response refers to.
-pub(crate) struct ResponseTarget {
-    /// The contact's id, if there is one.
-    pub contact: Option<String>,
-    pub subject: ResponseSubject,
-}
-
-/// A delivery receipt for a contact, or a reaction to an offer.
-#[derive(Clone, Debug, PartialEq, serde::Serialize, serde::Deserialize)]
-pub struct Response {
-    pub contact_id: Option<String>,
-    pub decision_id: Option<String>,
-    /// Defaults to the contact's offer.
-    pub offer: Option<String>,
-    pub kind: ResponseKind,
-    /// Defaults to the time of arrival.
-    pub at: Option<Timestamp>,
-    /// The idempotency key.
-    pub response_id: Option<String>,
-    /// The reason given by the customer or agent.
-    pub reason: Option<String>,
-    pub by: ResponseBy,
-    /// The decision's offers from the log, best first; `None`: not looked up yet.
-    pub shown: Option<Vec<Name>>,
-    /// When and where they were shown, from the log.
-    #[serde(default)]
-    pub presentation: Option<Presentation>,
-}
-
-impl Response {
-    /// A response to a contact that the node itself observed.
-    pub fn to_contact(contact_id: &str, kind: ResponseKind, at: Timestamp) -> Response {
-        Response {
-            contact_id: Some(contact_id.to_owned()),
-            decision_id: None,
-            offer: None,
-            kind,
-            at: Some(at),
-            response_id: None,
-            reason: None,
-            by: ResponseBy::Customer,
-            shown: None,
-            presentation: None,
-        }
-    }
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Default, serde::Serialize, serde::Deserialize)]

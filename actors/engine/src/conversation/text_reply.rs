@@ -5,15 +5,15 @@
 mod opt_out;
 mod sales;
 
-use crate::conversation::respond::Response;
+use crate::inputs::event::{Event, EventOutcome, check_timestamp};
+use crate::inputs::response::{Response, TextReply};
+use crate::inputs::{Turn, idempotency};
 use crate::offers::response_window::REPEATED;
-use crate::profile::event::{Event, EventOutcome};
-use crate::profile::tags::check_timestamp;
+use crate::state::Customer;
 use crate::state::dedupe::{FingerprintMatch, IdHash};
 use crate::state::policy::contact_history::Contact;
-use crate::state::{Customer, idempotency};
 use crate::turn::Reply;
-use crate::turn::outcome::{Outcome, Turn};
+use crate::turn::outcome::Outcome;
 use playbook::base::case_folding::is_same_name;
 use playbook::base::decision_request::Direction;
 use playbook::base::limits::FUTURE_MAX_MS;
@@ -292,27 +292,6 @@ impl Customer {
             _ => None,
         }
     }
-}
-
-/// A customer's text reply to a message.
-#[derive(Clone, Debug, PartialEq, serde::Serialize, serde::Deserialize)]
-pub struct TextReply {
-    /// The gateway's id for the reply, used for deduplication.
-    pub reply_id: String,
-    /// The channel on which the reply arrived.
-    pub channel: Name,
-    /// The sender's normalised address. Defaults to the customer's address on that channel.
-    pub address: Option<String>,
-    /// The verbatim text.
-    pub text: String,
-    /// Defaults to the time of arrival.
-    pub at: Option<Timestamp>,
-    /// The contact being replied to. Defaults to the channel's latest.
-    pub contact_id: Option<String>,
-    /// Defaults to the customer's language.
-    pub language: Option<Name>,
-    /// The sending line, or `None` for any line.
-    pub line: Option<Name>,
 }
 
 /// The result of processing a text reply.

@@ -8,13 +8,11 @@ use crate::decision::ranking::arbitration::Lead;
 use crate::decision::ranking::full_scan::{FullScan, rank};
 use crate::decision::ranking::presented::{present_again, price_in_texts};
 use crate::decision::stages::offer_checks::DecisionContext;
-use crate::decision::{
-    Arm, Decision, DecisionEnv, Item, LeadingOffer, ListedOffer, Withheld, ends_at, lineage,
-    recommendation_key,
-};
-use crate::policy::protection::is_service;
+use crate::decision::{Arm, DecisionEnv, LeadingOffer, ListedOffer, ends_at, lineage, recommendation_key};
+use crate::effects::decision::{Decision, Item, Withheld};
 use crate::rendering::localiser::Localiser;
 use crate::state::Customer;
+use crate::state::profile::consent::is_service;
 use playbook::Playbook;
 use playbook::base::customer_id::CustomerId;
 use playbook::base::decision_request::{DecisionRequest, Direction};

@@ -3,8 +3,8 @@
 use crate::decision::objectives::incremental;
 use crate::decision::stages::offer_checks::DecisionContext;
 use crate::decision::{ListedOffer, Ranker, price_plan, script};
+use crate::effects::decision::Item;
 use crate::rendering::localiser::Localiser;
-use crate::state::decision::Item;
 use crate::state::offers::plans::PlanTerms;
 use playbook::base::decision_request::Direction;
 use playbook::base::value::Name;

@@ -2,9 +2,10 @@
 
 use crate::decision::stages::offer_checks::DecisionContext;
 use crate::decision::{ListedOffer, ends_at};
+use crate::effects::decision::Decision;
+use crate::effects::units::TakenUnit;
 use crate::policy::contact_policy;
-use crate::policy::totals::{TakenUnit, is_quota};
-use crate::state::decision::Decision;
+use crate::policy::totals::is_quota;
 use crate::state::policy::contact_history::{Contact, Reservation};
 use playbook::base::decision_request::Direction;
 use playbook::base::limits::CONTACT_TTL_MS;

@@ -4,7 +4,8 @@
 
 use crate::decision::stages::offer_checks::DecisionContext;
 use crate::decision::targets::target_of;
-use crate::decision::{PlanTerms, Ranker, ReasonText};
+use crate::decision::{PlanTerms, Ranker};
+use crate::effects::decision::ReasonText;
 use crate::profile::context::DecisionInputs;
 use crate::rendering::filters::Operand;
 use crate::rendering::large_content::RenderedContent;

@@ -4,8 +4,9 @@
 //! differs. Exploration allows off-policy evaluation ([`playbook::statistics::off_policy`]). Repeated, pinned and control-group
 //! decisions involved no choice, so they are compared but not evaluated.
 
-use crate::decision::log::LoggedDecision;
-use crate::decision::{Arm, Decision, Item};
+use crate::decision::Arm;
+use crate::effects::decision::{Decision, Item};
+use crate::effects::logged_decision::LoggedDecision;
 use learning::active::PlaybookState;
 use learning::{InteractionTable, OutcomeCountsTable};
 use playbook::arms::{explore_share, shown_probability};

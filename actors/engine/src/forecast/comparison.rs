@@ -3,7 +3,7 @@
 //! Each customer gets a decision in every channel, as in a preflight. Exploration is ignored.
 
 use crate::decision::ranking::arbitration::value_from_inputs;
-use crate::decision::{Decision, Item};
+use crate::effects::decision::{Decision, Item};
 use crate::forecast::coverage::Coverage;
 use crate::forecast::preflight::channels;
 use crate::profile::context::DecisionInputs;

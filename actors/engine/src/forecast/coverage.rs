@@ -4,10 +4,11 @@
 
 use crate::decision::reasons::main_reason::{NO_OFFER, PROFILING, main_reason};
 use crate::decision::reasons::reason::ExclusionReason;
-use crate::decision::{Basis, Decision, DecisionEnv, decide};
+use crate::decision::{DecisionEnv, decide};
+use crate::effects::decision::{Basis, Decision};
 use crate::forecast::reach::{ReachEvaluator, simulated_env};
-use crate::policy::protection::is_service;
 use crate::state::Customer;
+use crate::state::profile::consent::is_service;
 use learning::active::PlaybookState;
 use playbook::affinity::tag_as_f64;
 use playbook::base::decision_request::{DecisionRequest, Direction};

@@ -1,6 +1,6 @@
 //! The impact of a playbook change: customers who gain or lose eligibility for an offer, or are at a changed journey step.
 
-use crate::decision::Basis;
+use crate::effects::decision::Basis;
 use crate::forecast::preflight::passes_offer_rules;
 use crate::profile::context::DecisionInputs;
 use crate::state::Customer;

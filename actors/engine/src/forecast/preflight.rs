@@ -5,13 +5,15 @@
 use crate::decision::ranking::arbitration::value_from_inputs;
 use crate::decision::reasons::reason::ExclusionReason;
 use crate::decision::stages::{extras, relations};
-use crate::decision::{Basis, DecisionEnv, Revision, decide};
+use crate::decision::{DecisionEnv, decide};
+use crate::effects::decision::Basis;
 use crate::forecast::calendar::{CalendarOverlap, CalendarOverlaps};
 use crate::forecast::coverage::{Coverage, CoverageReport};
 use crate::forecast::reach::{OfferReach, ReachEvaluator, request_for, sending_channels, simulated_env};
-use crate::policy::protection::is_service;
 use crate::profile::context::DecisionInputs;
 use crate::state::Customer;
+use crate::state::profile::consent::is_service;
+use crate::state::revision::Revision;
 use learning::active::PlaybookState;
 use playbook::base::decision_request::{DecisionRequest, Direction};
 use playbook::base::sort::SharedSort;

@@ -4,26 +4,18 @@ use crate::decision::item::ItemWriter;
 use crate::decision::ranking::arbitration::ScoredOffer;
 use crate::decision::ranking::full_scan::FullScan;
 use crate::decision::reasons::explanation::explain;
-use crate::decision::reasons::main_reason::PROFILING;
 use crate::decision::reasons::reason::NO_TEXT;
 use crate::decision::stages::offer_checks::DecisionContext;
-use crate::decision::{Basis, DecisionEnv, ListedOffer, decide, script};
+use crate::decision::{DecisionEnv, ListedOffer, decide, script};
+use crate::effects::decision::Basis;
+use crate::inputs::Turn;
 use crate::rendering::localiser::Localiser;
+use crate::sending::step_text::{MessageSample, no_profiling};
 use crate::state::Customer;
-use crate::turn::outcome::Turn;
+use playbook::Name;
 use playbook::arms::AssignedArm;
 use playbook::base::decision_request::{DecisionRequest, OfferFilter};
 use playbook::base::word::InternedStr;
-use playbook::{Name, Value};
-
-/// A rendered message, regardless of whether the customer may receive it.
-pub struct MessageSample {
-    /// Missing values appear as `[label]`.
-    pub content: Value,
-    pub script: String,
-    /// The placeholders whose values are missing.
-    pub missing: Vec<String>,
-}
 
 impl Customer {
     /// `subject` is an offer or a [step key](playbook::experiments::step_key); `None` if it is neither. `arm` replaces the
@@ -85,11 +77,4 @@ impl Customer {
             _ => (result.code, result.code.replace('_', " ")),
         })
     }
-}
-
-pub(crate) fn no_profiling() -> (InternedStr, String) {
-    (
-        PROFILING,
-        "it needs the customer's attributes, which may not be used without consent to profiling".into(),
-    )
 }

@@ -3,9 +3,10 @@
 //! This covers cases that the journey's `migrate` did not foresee. The customer enters the target step afresh, so its wait
 //! restarts.
 
+use crate::inputs::Turn;
 use crate::state::Customer;
 use crate::turn::Reply;
-use crate::turn::outcome::{Outcome, Turn};
+use crate::turn::outcome::Outcome;
 use playbook::base::value::Name;
 use playbook::journeys::StepTarget;
 use std::collections::BTreeMap;

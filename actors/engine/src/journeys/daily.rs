@@ -1,9 +1,9 @@
 //! Selects the journeys that a customer enters through `entry.daily`. It only reads, so customers who enter none need no turn.
 
+use crate::inputs::Turn;
 use crate::journeys::entry::RunEntry;
-use crate::journeys::steps::JourneyInputs;
+use crate::profile::journey_inputs::JourneyInputs;
 use crate::state::Customer;
-use crate::turn::outcome::Turn;
 use learning::active::PlaybookState;
 use playbook::{Name, Timestamp};
 

@@ -4,17 +4,19 @@
 //! expected value, or none if already in one. A historical event triggers no entry, but the tags it changes may, since they
 //! describe the present.
 
-use crate::journeys::steps::JourneyInputs;
+use crate::effects::facts;
+use crate::inputs::Turn;
 use crate::profile::event::AppliedEvent;
+use crate::profile::journey_inputs::{CurrentEvent, JourneyInputs};
+use crate::state::Customer;
 use crate::state::journey::{JourneyInstance, MissedJourney};
-use crate::state::{Customer, facts};
 use crate::turn::Reply;
-use crate::turn::outcome::{Outcome, Turn};
+use crate::turn::outcome::Outcome;
 use learning::active::PlaybookState;
 use playbook::arms::is_in_run_control;
 use playbook::base::origin::RunRound;
 use playbook::base::timestamp::{DAY_MS, Timestamp};
-use playbook::base::value::{Name, Value};
+use playbook::base::value::Name;
 use playbook::base::version::ClusterVersion;
 use playbook::journeys::Reentry;
 use playbook::{Journey, Scalar};
@@ -284,13 +286,6 @@ fn record_missed_entry(journey: &Journey, reason: &'static str, now: Timestamp, 
     if ClusterVersion::V2.is_active() {
         outcome.emit(facts::from_missed_entry(&journey.id, reason, now));
     }
-}
-
-/// The event being evaluated by journeys.
-pub(crate) struct CurrentEvent<'a> {
-    pub kind: &'a str,
-    pub data: &'a Value,
-    pub at: Timestamp,
 }
 
 /// The instance key; `None`: the journey requires one and the event has none.

@@ -2,15 +2,16 @@
 //!
 //! Their queued messages are cancelled. Their orders continue, since the other system may already have them.
 
-use super::entry::{CurrentEvent, instance_key};
+use super::entry::instance_key;
 use super::queued::Sender;
-use super::steps::JourneyInputs;
 use super::waits::is_for_other_instance;
+use crate::inputs::Turn;
+use crate::profile::journey_inputs::{CurrentEvent, JourneyInputs};
 use crate::state::Customer;
 use crate::state::journey::JourneyInstance;
 use crate::state::orders::order::{JourneyRef, Order};
 use crate::turn::Reply;
-use crate::turn::outcome::{Outcome, Turn};
+use crate::turn::outcome::Outcome;
 use playbook::Journey;
 use playbook::base::value::Name;
 use playbook::journeys::ExitCondition;

@@ -5,50 +5,22 @@
 
 use super::queued::{TOO_LATE, TOO_LATE_DETAIL};
 use super::steps::NextStep;
-use crate::decision::reasons::reason::{CONTACTS_FULL, NO_TEXT};
-use crate::rendering::template::RenderError;
+use crate::decision::reasons::reason::CONTACTS_FULL;
+use crate::effects::facts;
+use crate::inputs::Turn;
 use crate::sending::send_and_retry::MessageToSend;
+use crate::state::Customer;
 use crate::state::journey::{JourneyInstance, PausedMessage, SENDING_DELAY_MS_MAX};
 use crate::state::orders::order::JourneyRef;
 use crate::state::sending::outbox::UnsentMessage;
 use crate::state::sending::outbox::drafts::MessageStepRef;
-use crate::state::{Customer, facts};
-use crate::turn::outcome::{Outcome, Turn};
+use crate::turn::outcome::Outcome;
 use playbook::base::value::Name;
 use playbook::base::version::ClusterVersion;
 use playbook::base::word::InternedStr;
 use playbook::channels::PREFERRED;
 use playbook::contact_rules::OnQuiet;
 use playbook::journeys::MessageStep;
-
-/// The reason why a step produces no message.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum StepTextError {
-    /// The step no longer exists.
-    StepRemoved,
-    /// The text can't be rendered.
-    Unrenderable(RenderError),
-    /// The message is obsolete: this rule no longer holds.
-    Obsolete(String),
-}
-
-impl StepTextError {
-    /// The code shown in the list of unsent messages.
-    pub fn code(&self) -> InternedStr {
-        match self {
-            StepTextError::StepRemoved | StepTextError::Unrenderable(_) => NO_TEXT,
-            StepTextError::Obsolete(_) => "not_applicable",
-        }
-    }
-
-    pub fn detail(&self) -> String {
-        match self {
-            StepTextError::StepRemoved => "its step is no longer in the playbook".into(),
-            StepTextError::Unrenderable(error) => error.detail(),
-            StepTextError::Obsolete(rule) => format!("it is sent only while {rule}"),
-        }
-    }
-}
 
 impl Customer {
     /// Queues the step's message, waits until it may, or records why it is withheld.

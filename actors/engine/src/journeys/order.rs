@@ -2,15 +2,16 @@
 
 use super::message::message_key;
 use super::steps::NextStep;
-use crate::orders::{OrderCause, Trigger};
+use crate::inputs::{Trigger, Turn};
+use crate::orders::OrderCause;
 use crate::policy::holdout::MarketingAction;
-use crate::policy::protection::is_service;
 use crate::state::Customer;
 use crate::state::journey::JourneyInstance;
 use crate::state::orders::order::{JourneyRef, Order, OrderState};
 use crate::state::orders::sales::OrderBound;
+use crate::state::profile::consent::is_service;
 use crate::state::sending::outbox::UnsentMessage;
-use crate::turn::outcome::{Outcome, Turn};
+use crate::turn::outcome::Outcome;
 use playbook::Journey;
 use playbook::base::response::{ResponseBy, ResponseKind};
 use playbook::base::timestamp::{MINUTE_MS, Timestamp};

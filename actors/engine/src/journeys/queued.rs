@@ -4,12 +4,13 @@
 
 use super::message::message_key;
 use super::steps::NextStep;
+use crate::inputs::Turn;
 use crate::state::Customer;
 use crate::state::journey::JourneyInstance;
 use crate::state::orders::order::JourneyRef;
 use crate::state::sending::outbox::drafts::MessageStepRef;
 use crate::state::sending::outbox::{DeferredRequest, DeliveryState, WaitingMessage};
-use crate::turn::outcome::{Outcome, Turn};
+use crate::turn::outcome::Outcome;
 use playbook::Journey;
 use playbook::base::origin::Origin;
 use playbook::base::timestamp::Timestamp;

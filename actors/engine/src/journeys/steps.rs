@@ -3,28 +3,27 @@
 //! A journey advances until a step waits for a time, an event, a condition or a response. The compiler guarantees that it reaches
 //! such a step.
 
-use super::entry::CurrentEvent;
 use super::offer::withheld_offer;
 use crate::decision::DecisionEnv;
 use crate::decision::reasons::reason::ExclusionReason;
 use crate::decision::stages::offer_checks::DecisionContext;
+use crate::effects::facts::{self, JourneyEvent};
+use crate::inputs::Turn;
 use crate::policy::holdout::MarketingAction;
-use crate::policy::protection::is_service;
 use crate::profile::event::AppliedEvent;
+use crate::profile::journey_inputs::JourneyInputs;
 use crate::state::Customer;
-use crate::state::facts::{self, JourneyEvent};
 use crate::state::journey::JourneyInstance;
 use crate::state::profile::tags::TagWrite;
 use crate::state::sending::outbox::OpenResponseWindow;
-use crate::turn::outcome::{Outcome, Turn};
+use crate::turn::outcome::Outcome;
 use playbook::base::decision_request::{DecisionRequest, Direction};
 use playbook::base::response::ResponseKind;
 use playbook::base::timestamp::{HOUR_MS, MINUTE_MS, Timestamp};
 use playbook::base::value::{Name, Value};
 use playbook::journeys::{Action, OfferStep, StepTarget};
 use playbook::offer::Offer;
-use playbook::rules::PastResponse;
-use playbook::{Journey, Playbook, Rule, RuleInputs, Scalar, TagNumber, TagValue};
+use playbook::{Journey, Playbook, Rule, TagNumber, TagValue};
 use std::sync::Arc;
 
 /// The limit per journey; remaining steps run a minute later. A safeguard only, since the compiler detects cycles.
@@ -33,83 +32,6 @@ const STEPS_PER_TURN_MAX: usize = 128;
 pub(super) const DEFINITION_RETRY_MS: i64 = HOUR_MS;
 /// The source recorded for tags that steps set.
 const SOURCE: &str = "journey";
-
-/// The inputs of a journey's rules.
-pub(crate) struct JourneyInputs<'a> {
-    customer: &'a Customer,
-    playbook: &'a Playbook,
-    event: Option<&'a CurrentEvent<'a>>,
-    /// The fields that an instance saved from its events. They are read when there is no current event.
-    saved_fields: &'a [(Name, Value)],
-    now: Timestamp,
-    pub(crate) may_read_tags: bool,
-}
-
-impl<'a> JourneyInputs<'a> {
-    /// Without consent to profiling, all tags read as missing, except in service journeys.
-    pub fn new(
-        customer: &'a Customer,
-        journey: &Journey,
-        event: Option<&'a CurrentEvent<'a>>,
-        turn: Turn<'a>,
-    ) -> Self {
-        JourneyInputs::for_purpose(&journey.purpose, customer, event, turn)
-    }
-
-    /// Uses the given purpose instead of the journey's.
-    pub fn for_purpose(
-        purpose: &str,
-        customer: &'a Customer,
-        event: Option<&'a CurrentEvent<'a>>,
-        turn: Turn<'a>,
-    ) -> Self {
-        let may_read_tags = is_service(purpose)
-            || customer.consents.permits_profiling("any", &turn.active.playbook.default_bases, turn.now);
-        JourneyInputs {
-            customer,
-            playbook: &turn.active.playbook,
-            event,
-            saved_fields: &[],
-            now: turn.now,
-            may_read_tags,
-        }
-    }
-}
-
-impl RuleInputs for JourneyInputs<'_> {
-    fn tag(&self, tag: TagNumber) -> Option<&TagValue> {
-        // The instance's version may be older than a change of the tag's type.
-        let tag = self.playbook.current_number(tag);
-        if self.may_read_tags { self.customer.fresh_tag(tag, self.playbook, self.now) } else { None }
-    }
-
-    fn data(&self, path: &str) -> Option<Scalar<'_>> {
-        Scalar::from_value(match self.event {
-            Some(event) => event.data.at(path)?,
-            None => &self.saved_fields.iter().find(|(name, _)| **name == *path)?.1,
-        })
-    }
-
-    fn event_time(&self) -> Option<Timestamp> {
-        self.event.map(|event| event.at)
-    }
-
-    fn owns(&self, product: &str) -> bool {
-        self.customer.owns(product)
-    }
-
-    fn responded(&self, past: &PastResponse) -> Option<bool> {
-        self.may_read_tags.then(|| self.customer.refusals.has_response(past, self.now))
-    }
-
-    fn zone(&self) -> Option<jiff::tz::TimeZone> {
-        Some(self.customer.zone(self.playbook, self.now))
-    }
-
-    fn now(&self) -> Timestamp {
-        self.now
-    }
-}
 
 /// The transition that a step selects.
 pub(super) enum NextStep {
@@ -426,10 +348,7 @@ impl Customer {
                 self.evaluate_wait(instance, journey, wait, turn)
             }
             Action::Branch(branches) => {
-                let inputs = JourneyInputs {
-                    saved_fields: &instance.event,
-                    ..JourneyInputs::new(self, journey, None, turn)
-                };
+                let inputs = JourneyInputs::new(self, journey, None, turn).with_saved_fields(&instance.event);
                 let holds = |when: &Rule| when.holds(&inputs) == Some(true);
                 let taken = branches.iter().find(|(when, _)| when.as_ref().is_none_or(holds));
                 NextStep::To(taken.and_then(|(_, then)| *then))

@@ -2,11 +2,13 @@
 //!
 //! For other steps, see [`super::steps`].
 
-use super::entry::{CurrentEvent, instance_key};
-use super::steps::{JourneyInputs, NextStep};
+use super::entry::instance_key;
+use super::steps::NextStep;
+use crate::inputs::Turn;
+use crate::profile::journey_inputs::{CurrentEvent, JourneyInputs};
 use crate::state::Customer;
 use crate::state::journey::JourneyInstance;
-use crate::turn::outcome::{Outcome, Turn};
+use crate::turn::outcome::Outcome;
 use playbook::base::timestamp::{DAY_MS, Timestamp};
 use playbook::journeys::{Action, Wait, WaitCondition};
 use playbook::{Derived, Journey, Name, Rule, Tag, TagNumber, TagValue};

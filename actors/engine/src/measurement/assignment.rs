@@ -5,20 +5,23 @@
 //! reference decision (`decision::reference`) can expose it. For attribution, see [`super::results`].
 
 use crate::decision::experiments::reference::{History, best_offer, eligible_offers};
-use crate::decision::{Arm, Decision, DecisionEnv, Revision, Treatment};
+use crate::decision::{Arm, DecisionEnv};
+use crate::effects::decision::{Decision, Treatment};
+use crate::effects::facts;
+use crate::inputs::Turn;
 use crate::journeys::entry::RunEntry;
 use crate::measurement::results::OFFERED;
 use crate::policy::holdout::{MarketingAction, ordered_holdouts, withholding_run};
 use crate::profile::context::DecisionInputs;
 use crate::rendering::localiser::Localiser;
 use crate::sending::send_and_retry::PendingRequest;
+use crate::state::Customer;
 use crate::state::fact::{Fact, FactFields};
 use crate::state::journey::JourneyInstance;
 use crate::state::measurement::results::{
     AssignedGroup, ExposureContext, FOLLOW_UP, OPTIMISED, RUN_CONTROL, ReportKind, ReportOutcome, TEST,
 };
-use crate::state::{Customer, facts};
-use crate::turn::outcome::Turn;
+use crate::state::revision::Revision;
 use playbook::arms::{BUCKETS, is_in_holdout, is_in_run_control};
 use playbook::base::decision_request::{DecisionRequest, Direction};
 use playbook::base::origin::{Origin, RunRound};

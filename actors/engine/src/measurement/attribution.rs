@@ -2,10 +2,10 @@
 
 use crate::decision::DecisionEffects;
 use crate::decision::experiments::open_experiment::is_budget;
+use crate::inputs::Turn;
 use crate::rendering::links::{link_chars, parts_sent};
 use crate::state::Customer;
 use crate::state::policy::contact_history::{Charge, Contact};
-use crate::turn::outcome::Turn;
 use playbook::Playbook;
 use playbook::base::decision_request::{DecisionRequest, Direction};
 use playbook::base::origin::{Origin, RunRound};

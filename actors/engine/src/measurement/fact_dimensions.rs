@@ -2,13 +2,14 @@
 //!
 //! They are stored in the fact, so that past counts are unaffected when a price or rule changes.
 
+use crate::inputs::Turn;
 use crate::measurement::attribution::acceptance_cost;
 use crate::measurement::results::{REACHED, is_holdout_report};
 use crate::profile::context::DecisionInputs;
 use crate::state::Customer;
 use crate::state::fact::{Fact, FactFields, FactKind};
 use crate::state::policy::contact_history::{Charge, Contact};
-use crate::turn::outcome::{Outcome, Turn};
+use crate::turn::outcome::Outcome;
 use learning::active::PlaybookState;
 use playbook::base::consent::ANY_CHANNEL;
 use playbook::base::decision_request::{DecisionRequest, Direction};

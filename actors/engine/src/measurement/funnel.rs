@@ -1,10 +1,10 @@
 //! Adds the fields to a receipt or response by which reports match it with its impression.
 
-use crate::conversation::respond::Response;
+use crate::inputs::Turn;
+use crate::inputs::response::Response;
 use crate::state::Customer;
 use crate::state::fact::FactFields;
 use crate::state::policy::contact_history::{Contact, EXTERNAL, MESSAGE};
-use crate::turn::outcome::Turn;
 use playbook::base::day::Day;
 use playbook::base::decision_request::Direction;
 use playbook::base::response::ResponseKind;

@@ -2,11 +2,12 @@
 
 use crate::decision::experiments::open_experiment::{assign, experiment_states};
 use crate::decision::ranking::propensity::affinities;
-use crate::decision::{Basis, Decision};
+use crate::effects::decision::{Basis, Decision};
+use crate::inputs::Turn;
 use crate::profile::context::DecisionInputs;
 use crate::state::Customer;
 use crate::state::policy::contact_history::Contact;
-use crate::turn::outcome::{Outcome, Turn};
+use crate::turn::outcome::Outcome;
 use learning::impressions::Impression;
 use learning::prediction_counts::LoggedPrediction;
 use learning::{OutcomeChange, Outcomes};

@@ -3,22 +3,24 @@
 //! They are credited to the customer's report groups in the turn's own facts, so any consumer computes exact sums. For exposure,
 //! see `command::assignment`.
 
-use crate::conversation::respond::Response;
-use crate::decision::Basis;
 use crate::decision::ranking::arbitration;
+use crate::effects::decision::Basis;
+use crate::effects::facts;
+use crate::inputs::Turn;
+use crate::inputs::event::Event;
+use crate::inputs::response::Response;
 use crate::measurement::assignment::offer_reports;
 use crate::measurement::attribution::acceptance_cost;
-use crate::orders::booking::ORDER_PLACED;
 use crate::policy::holdout::MarketingAction;
 use crate::profile::context::DecisionInputs;
-use crate::profile::event::{AppliedEvent, Event};
+use crate::profile::event::AppliedEvent;
+use crate::state::Customer;
 use crate::state::fact::{Fact, FactFields};
 use crate::state::measurement::results::{LISTED, ReportKind, ReportMembership, ReportOutcome};
 use crate::state::orders::order::Order;
 use crate::state::orders::sales::Sale;
 use crate::state::policy::contact_history::{Charge, Contact, EXTERNAL, MESSAGE};
-use crate::state::{Customer, facts};
-use crate::turn::outcome::{Outcome, Turn};
+use crate::turn::outcome::Outcome;
 use playbook::Formula;
 use playbook::base::day::Day;
 use playbook::base::decision_request::{DecisionRequest, Direction};
@@ -400,3 +402,12 @@ fn days(at: Timestamp, turn: Turn<'_>) -> [Day; 2] {
 fn is_plausible(amount: &f64) -> bool {
     amount.abs() <= AMOUNT_MAX
 }
+
+/// The metric that counts placed orders.
+pub const ORDER_PLACED: &str = "order:placed";
+
+/// The metric that counts failures, including those that [`ORDER_RESTORED`] takes back.
+pub const ORDER_FAILED: &str = "order:failed";
+
+/// The metric that counts failed orders that were done after all.
+pub const ORDER_RESTORED: &str = "order:restored";

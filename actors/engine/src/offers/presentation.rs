@@ -3,11 +3,11 @@
 //! An offer is presented when it is passed to a gateway, or read out by an agent or a voice menu. Appearing in a list does not
 //! count. For the effect on later decisions, see `crate::decision::ranking::presented`.
 
-use crate::conversation::respond::{Response, ResponseTarget};
+use crate::inputs::Turn;
+use crate::inputs::response::{Response, ResponseTarget};
 use crate::state::Customer;
 use crate::state::offers::recommendations::{ChannelPresentation, PresentedOffer, TopRecommendation};
 use crate::state::policy::suppression::ResponseSubject;
-use crate::turn::outcome::Turn;
 use playbook::arms::Arm;
 use playbook::base::decision_request::Direction;
 use playbook::base::response::{ResponseBy, ResponseKind};
@@ -188,4 +188,19 @@ impl Customer {
             .iter()
             .any(|kind| responders.iter().any(|by| self.refusals.received_after(after, (*kind, *by), offer)))
     }
+
+    pub(crate) fn set_recommendation(&mut self, recommendation: TopRecommendation) {
+        let is_retained = |other: &TopRecommendation| {
+            other.requested_purpose != recommendation.requested_purpose
+                && recommendation.at < other.expires_at
+        };
+        self.recommendations.retain(is_retained);
+        self.recommendations.push(recommendation);
+        if self.recommendations.len() > RECOMMENDATIONS_MAX {
+            self.recommendations.remove(0);
+        }
+    }
 }
+
+/// Maximum number of current top recommendations: one per requested purpose, and one for requests without a purpose.
+pub(crate) const RECOMMENDATIONS_MAX: usize = 4;

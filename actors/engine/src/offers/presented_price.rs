@@ -2,8 +2,9 @@
 //!
 //! A response is resolved through a contact, a top recommendation, a target or the decision log, so each of them carries the price.
 
-use crate::conversation::respond::{Response, ResponseTarget};
-use crate::decision::{Decision, DecisionEffects};
+use crate::decision::DecisionEffects;
+use crate::effects::decision::Decision;
+use crate::inputs::response::{Response, ResponseTarget};
 use crate::state::Customer;
 use crate::state::offers::recommendations::PresentedPrice;
 use playbook::Playbook;

@@ -2,8 +2,8 @@
 //!
 //! A rejection counts towards suppression whenever it arrives. For the effects of a response, see [`crate::conversation::respond`].
 
-use crate::conversation::respond::{Response, ResponseTarget};
-use crate::decision::log::LoggedDecision;
+use crate::effects::logged_decision::LoggedDecision;
+use crate::inputs::response::{Presentation, Response, ResponseTarget};
 use crate::state::Customer;
 use crate::state::offers::recommendations::{PresentedPrice, TopRecommendation};
 use playbook::Playbook;
@@ -96,26 +96,22 @@ impl Customer {
         });
         response.presentation.clone().or(from_state)
     }
+
+    /// The decision whose offer the response is about.
+    pub(crate) fn response_decision_id<'a>(
+        &'a self,
+        response: &'a Response,
+        target: &ResponseTarget,
+    ) -> Option<&'a str> {
+        let contact_decision_id = || Some(self.contacts.get(target.contact.as_ref()?)?.decision_id.as_str());
+        response.decision_id.as_deref().or_else(contact_decision_id)
+    }
 }
 
 /// An offer's response window.
 pub(crate) struct ResponseWindow {
     pub(crate) from: Timestamp,
     pub(crate) until: Timestamp,
-}
-
-/// When and where a decision was shown.
-#[derive(Clone, Debug, PartialEq, serde::Serialize, serde::Deserialize)]
-pub struct Presentation {
-    /// When the decision was made.
-    pub at: Timestamp,
-    pub channel: Name,
-    pub direction: Direction,
-    /// The response deadline of a decision that was made ahead of its display.
-    pub ends_at: Option<Timestamp>,
-    /// The offers with their prices. Since `ClusterVersion::V2`.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub shown: Option<Vec<(Name, PresentedPrice)>>,
 }
 
 impl From<&LoggedDecision> for Presentation {

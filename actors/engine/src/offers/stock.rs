@@ -1,14 +1,15 @@
 //! Caps with `counts: accepted`: a global or household stock from which each acceptance takes a unit. Presenting the offer takes none, and
 //! stops when the stock is exhausted.
 
-use crate::conversation::respond::{Response, ResponseTarget};
-use crate::decision::Basis;
+use crate::effects::decision::Basis;
+use crate::effects::units::TakenUnit;
+use crate::inputs::Turn;
+use crate::inputs::response::{Response, ResponseTarget};
 use crate::policy::contact_policy::{SendingSpan, is_capped};
-use crate::policy::totals::{TakenUnit, required_quota_units};
+use crate::policy::totals::required_quota_units;
 use crate::profile::context::DecisionInputs;
 use crate::state::Customer;
 use crate::state::policy::contact_history::ReceiptEffect;
-use crate::turn::outcome::Turn;
 use playbook::base::decision_request::{DecisionRequest, Direction};
 use playbook::base::response::ResponseKind;
 use playbook::base::timestamp::Timestamp;

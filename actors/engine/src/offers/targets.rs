@@ -1,20 +1,21 @@
 //! Offers accepted through events (`accepted_by`): a decision sets the target, a receipt starts its window, events add to it, and reaching
 //! it is an acceptance like any other ([`crate::conversation::respond`]).
 
-use crate::conversation::respond::{Response, ResponseTarget};
-use crate::decision::Decision;
 use crate::decision::targets::{AMOUNT_MAX, target_of};
+use crate::effects::decision::Decision;
+use crate::inputs::event::Event;
+use crate::inputs::response::{Presentation, Response, ResponseTarget};
+use crate::inputs::{Trigger, Turn};
 use crate::offers::presented_price::price_to_store;
-use crate::offers::response_window::Presentation;
-use crate::orders::{OrderCause, Trigger};
+use crate::orders::OrderCause;
 use crate::profile::context::DecisionInputs;
-use crate::profile::event::{AppliedEvent, Event};
+use crate::profile::event::AppliedEvent;
 use crate::state::Customer;
 use crate::state::offers::targets::{Amount, Target, TargetState};
 use crate::state::orders::order::Order;
 use crate::state::orders::sales::AcceptedTerms;
 use crate::turn::Reply;
-use crate::turn::outcome::{Outcome, Turn};
+use crate::turn::outcome::Outcome;
 use playbook::base::decision_request::{DecisionRequest, Delivery, Direction};
 use playbook::base::response::ResponseKind;
 use playbook::base::timestamp::Timestamp;

@@ -1,13 +1,14 @@
 //! Sends ledger entries to billing in order, retrying each until it is acknowledged.
 
+use crate::effects::outbound::OutboundMessage;
+use crate::inputs::Turn;
 use crate::sending::dispatch_report::{DispatchReport, DispatchResult, truncate_error};
-use crate::sending::send_and_retry::OutboundMessage;
 use crate::state::Customer;
 use crate::state::offers::plans::LedgerEntry;
 use crate::state::orders::billing::{Instruction, NO_BILLING_RETRY_MS, PendingInstruction};
 use crate::state::sending::outbox::retry_delay_ms;
 use crate::turn::Reply;
-use crate::turn::outcome::{Outcome, Turn};
+use crate::turn::outcome::Outcome;
 use playbook::Adapter;
 use playbook::base::customer_id::CustomerId;
 use playbook::base::timestamp::Timestamp;

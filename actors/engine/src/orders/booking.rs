@@ -2,20 +2,16 @@
 //!
 //! Each fact carries only the change, so any consumer computes exact sums.
 
+use crate::effects::facts;
+use crate::inputs::Turn;
+use crate::measurement::results::{ORDER_FAILED, ORDER_PLACED, ORDER_RESTORED};
+use crate::state::Customer;
 use crate::state::fact::Fact;
 use crate::state::measurement::results::ReportOutcome;
 use crate::state::orders::order::{Order, OrderState};
 use crate::state::orders::sales::Booking;
-use crate::state::{Customer, facts};
-use crate::turn::outcome::{Outcome, Turn};
+use crate::turn::outcome::Outcome;
 use playbook::base::value::Name;
-
-/// The metric that counts placed orders.
-pub const ORDER_PLACED: &str = "order:placed";
-/// The metric that counts failures, including those that [`ORDER_RESTORED`] takes back.
-pub const ORDER_FAILED: &str = "order:failed";
-/// The metric that counts failed orders that were done after all.
-pub const ORDER_RESTORED: &str = "order:restored";
 
 impl Customer {
     /// Emits the facts of the turn's orders, and charges new ones to their budgets. An order's last fact carries the changes to reports.

@@ -3,13 +3,12 @@
 //! A budget is a quota ([`crate::policy::totals`]) whose units are fractions of the currency.
 
 use super::OrderCause;
-use crate::policy::totals::Spending;
+use crate::inputs::Turn;
 use crate::policy::windows::calendar_window;
 use crate::state::Customer;
 use crate::state::orders::order::JourneyRef;
-use crate::state::orders::sales::{OrderAccount, OrderBound};
+use crate::state::orders::sales::{OrderAccount, OrderBound, Spending};
 use crate::state::policy::contact_history::Unit;
-use crate::turn::outcome::Turn;
 use playbook::Playbook;
 use playbook::base::arithmetic::Arithmetic;
 use playbook::base::timestamp::{DAY_MS, Timestamp};

@@ -1,13 +1,14 @@
 //! The consequences of an order's result: a definite failure releases what the sale holds, a later success restores it, and journeys
 //! react. For reports, see [`super::booking`].
 
-use crate::profile::event::Event;
+use crate::inputs::Turn;
+use crate::inputs::event::Event;
 use crate::state::Customer;
 use crate::state::offers::plans::{CancelledPlan, LedgerEntry};
 use crate::state::orders::order::{Order, OrderState};
 use crate::state::orders::sales::Sale;
 use crate::turn::Reply;
-use crate::turn::outcome::{Outcome, Turn};
+use crate::turn::outcome::Outcome;
 use playbook::base::value::{Name, Value};
 use playbook::orders::RESULT_EVENT;
 

@@ -1,14 +1,14 @@
 //! Address checks: an address may be missing, blocklisted or temporarily unverifiable.
 //!
-//! The lookup is an input of the turn ([`crate::sending::addresses`]), and is logged with the decision.
+//! The lookup is an input of the turn ([`crate::inputs::addresses`]), and is logged with the decision.
 
+use crate::inputs::addresses::{AddressCheck, BlocklistStatus};
 use crate::state::Customer;
 use playbook::Playbook;
 use playbook::addresses::SUPPRESSION;
 use playbook::base::timestamp::{MINUTE_MS, Timestamp};
 use playbook::base::value::Name;
 use playbook::lawful::needs_consent;
-use serde::{Deserialize, Serialize};
 
 /// The customer has no address on the channel.
 pub const NO_ADDRESS: &str = "no_address";
@@ -18,31 +18,6 @@ pub const BLOCKLISTED: &str = "blocklisted";
 pub const BLOCKLIST_STALE: &str = "blocklist_stale";
 /// The lookup failed.
 pub const BLOCKLIST_UNAVAILABLE: &str = "blocklist_unavailable";
-
-/// The result of looking up a customer's address on one channel.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum AddressCheck {
-    /// The customer has no address on the channel.
-    Missing,
-    /// The store lookup failed.
-    Failed,
-    /// The lookup succeeded.
-    Found(BlocklistStatus),
-}
-
-/// The blocklist status of an address.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct BlocklistStatus {
-    /// The lists that contain the address.
-    pub lists: Vec<Name>,
-    /// Whether the address has hard-bounced, which blocks even service messages.
-    pub has_bounced: bool,
-    /// The lists that are older than their `max_age`.
-    pub stale: Vec<Name>,
-    /// When the latest STOP was received, if that is why it is on the built-in list. The turn resolves it, so it is not logged.
-    #[serde(skip)]
-    pub stopped_at: Option<Timestamp>,
-}
 
 /// The reason why a message cannot be sent to an address.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

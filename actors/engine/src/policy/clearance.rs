@@ -3,19 +3,20 @@
 //!
 //! Invariant I5: no contact is dispatched without valid consent.
 
-use crate::decision::QuietHold;
+use crate::effects::units::TakenUnit;
 use crate::policy::contact_policy::{
-    RequestedSlot, SendingSpan, find_cap_filled_by_others, is_capped, is_evaluated_on_reservation,
+    QuietHold, RequestedSlot, SendingSpan, find_cap_filled_by_others, is_capped, is_evaluated_on_reservation,
 };
 use crate::policy::holdout;
 use crate::policy::off_limits::off_limits_until;
-use crate::policy::protection::{active_pauses, blocking_campaign, exclusive_campaigns, is_service};
-use crate::policy::totals::{TakenUnit, is_quota, required_quota_units};
+use crate::policy::protection::{active_pauses, blocking_campaign, exclusive_campaigns};
+use crate::policy::totals::{is_quota, required_quota_units};
 use crate::policy::windows::{next_quiet_start, quiet_until, quiet_until_all};
 use crate::profile::context::ContactInputs;
 use crate::state::Customer;
 use crate::state::policy::contact_history::{Contact, EXTERNAL, MESSAGE};
 use crate::state::policy::overrides::OverrideAction;
+use crate::state::profile::consent::is_service;
 use playbook::base::timestamp::Timestamp;
 use playbook::base::value::Name;
 use playbook::base::word::InternedStr;

@@ -4,13 +4,13 @@
 //! capacity, unneeded contacts are evicted; their rows stay in the store. If all are needed, the new one is refused. Impressions are far more
 //! numerous than messages, so unneeded ones are dropped every day.
 
+use crate::inputs::Turn;
 use crate::policy::contact_policy::counts_against;
 use crate::policy::totals::is_quota;
 use crate::state::journey::Journeys;
 use crate::state::offers::recommendations::TopRecommendation;
 use crate::state::policy::contact_history::ContactEntry;
 use crate::state::{Customer, window_retention_ms};
-use crate::turn::outcome::Turn;
 use learning::active::PlaybookState;
 use playbook::Playbook;
 use playbook::base::decision_request::Direction;

@@ -1,13 +1,15 @@
 //! Contacts reported by other tools. They count in caps at their own time and suspend our marketing for a while. Conversely, this
 //! module computes how long our own contacts keep a customer engaged.
 
+use crate::effects::facts;
+use crate::inputs::Turn;
+use crate::inputs::event::check_timestamp;
 use crate::policy::clearance::caps_matched;
-use crate::profile::tags::check_timestamp;
 use crate::state::journey::JourneyInstance;
 use crate::state::policy::contact_history::{Charge, Contact, ContactSubject, EXTERNAL, Reservation};
-use crate::state::{Customer, contact_retention_ms, facts};
+use crate::state::{Customer, contact_retention_ms};
 use crate::turn::Reply;
-use crate::turn::outcome::{Outcome, Turn};
+use crate::turn::outcome::Outcome;
 use playbook::Playbook;
 use playbook::base::case_folding::is_same_name;
 use playbook::base::decision_request::Direction;

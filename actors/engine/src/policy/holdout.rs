@@ -4,8 +4,8 @@
 //! groups.
 
 use crate::policy::clearance::Objection;
-use crate::policy::protection::is_service;
 use crate::state::policy::contact_history::{Contact, EXTERNAL, MESSAGE};
+use crate::state::profile::consent::is_service;
 use playbook::arms::{BUCKETS, is_in_holdout, is_in_run_control};
 use playbook::base::decision_request::DecisionRequest;
 use playbook::base::timestamp::Timestamp;

@@ -3,11 +3,12 @@
 //! They have no contact, so they place no order, take no stock, move no journey, and enter no report or model.
 
 use crate::conversation::respond::ResponseOutcome;
-use crate::profile::tags::check_timestamp;
+use crate::inputs::Turn;
+use crate::inputs::event::check_timestamp;
 use crate::state::Customer;
 use crate::state::policy::suppression::{Refusals, ResponseSubject, SuppressionInput};
 use crate::turn::Reply;
-use crate::turn::outcome::{Outcome, Turn};
+use crate::turn::outcome::Outcome;
 use playbook::base::nearest::suggest;
 use playbook::base::response::{ResponseBy, ResponseKind};
 use playbook::{Name, Timestamp};

@@ -1,9 +1,11 @@
 //! Manual pins and blocks of offers.
 
+use crate::effects::facts;
+use crate::inputs::Turn;
+use crate::state::Customer;
 use crate::state::policy::overrides::{OVERRIDE_DURATION_MS_MAX, OVERRIDES_MAX, Override};
-use crate::state::{Customer, facts};
 use crate::turn::Reply;
-use crate::turn::outcome::{Outcome, Turn};
+use crate::turn::outcome::Outcome;
 
 impl Customer {
     pub(crate) fn on_override(&mut self, requested: &Override, turn: Turn<'_>) -> Outcome {

@@ -2,15 +2,11 @@
 //!
 //! Checked at the decision ([`crate::decision::stages::offer_checks`]) and again before dispatch ([`super::clearance`]).
 
+use crate::state::profile::consent::is_service;
 use playbook::base::timestamp::Timestamp;
 use playbook::base::value::Name;
 use playbook::contact_rules::CalendarEntry;
 use playbook::{Pause, Playbook, RuleInputs};
-
-/// Service and regulatory messages are exempt from control groups, exclusive campaigns and off-limits periods.
-pub fn is_service(purpose: &str) -> bool {
-    matches!(purpose, "service" | "regulatory")
-}
 
 /// The campaigns that currently have exclusive use of the customer.
 pub fn exclusive_campaigns<'a>(

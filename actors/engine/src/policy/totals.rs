@@ -4,7 +4,8 @@
 //! global balance: its input, which is logged, lists the quotas that are locally low or exhausted. For how units are allocated,
 //! see `actors::serving::shard`.
 
-use crate::decision::CapUse;
+use crate::effects::decision::CapUse;
+use crate::inputs::UnitsLeft;
 use crate::policy::contact_policy::SendingSpan;
 use crate::policy::windows::calendar_window;
 use crate::state::Customer;
@@ -14,70 +15,9 @@ use playbook::TagValue;
 use playbook::base::timestamp::Timestamp;
 use playbook::base::value::Name;
 use playbook::contact_rules::{Cap, CapSubject, CapWindow};
-use serde::{Deserialize, Serialize};
-
-/// The remaining units of a quota in one window, as given to a decision.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct UnitsLeft {
-    /// Identifies the quota and the window; see [`Unit::name`].
-    pub name: Name,
-    /// The number of units available to this decision.
-    pub units: u32,
-}
 
 /// Passed with the quotas when the customer has no room for another contact. Their names contain `@`, so none collides.
 pub const CONTACT_CAPACITY: &str = "contacts";
-
-/// A unit that a decision takes, with the limit of its quota.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct TakenUnit {
-    pub unit: Unit,
-    pub limit: u32,
-}
-
-/// Many units of one quota, which are taken together or not at all. Since `ClusterVersion::V2`.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Spending {
-    pub unit: Unit,
-    pub limit: u64,
-    pub amount: u64,
-}
-
-/// The units that a turn takes and releases.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct UnitChanges {
-    /// Units taken by new contacts. The turn may commit only if they are available.
-    pub taken: Vec<TakenUnit>,
-    /// Units that accepting the decision would take. The turn may commit only if their quotas are not exhausted.
-    pub required: Vec<TakenUnit>,
-    /// Units released by contacts that were not sent, or were sent in another window.
-    pub released: Vec<Unit>,
-    /// Units retaken by abandoned contacts that were delivered after all. They are charged even if none are left.
-    pub owed: Vec<Unit>,
-    /// Amounts that new orders take from their budgets. The turn may commit only if they are available.
-    pub spent: Vec<Spending>,
-}
-
-impl UnitChanges {
-    pub fn merge(&mut self, other: UnitChanges) {
-        self.taken.extend(other.taken);
-        self.required.extend(other.required);
-        self.released.extend(other.released);
-        self.owed.extend(other.owed);
-        self.spent.extend(other.spent);
-    }
-
-    /// Cancels out a unit that the turn both releases and takes, so that it need not be leased.
-    pub fn reuse(&mut self, unit: &Unit) {
-        let taken_ix = self.taken.iter().position(|other| other.unit == *unit);
-        if let Some((taken_ix, released_ix)) =
-            taken_ix.zip(self.released.iter().position(|other| other == unit))
-        {
-            self.taken.remove(taken_ix);
-            self.released.remove(released_ix);
-        }
-    }
-}
 
 /// Whether a cap is counted across customers.
 pub fn is_quota(cap: &Cap) -> bool {

@@ -3,14 +3,15 @@
 //! A member's tag holds the number of the last load that included the customer. The number is negative while the membership awaits that
 //! load's commit.
 
+use crate::inputs::Turn;
 use crate::profile::event::AppliedEvent;
 use crate::state::Customer;
 use crate::turn::Reply;
-use crate::turn::outcome::{Outcome, Turn};
-use playbook::audiences::{Audience, NOT_A_MEMBER};
+use crate::turn::outcome::Outcome;
+use playbook::audiences::Audience;
 use playbook::base::timestamp::Timestamp;
 use playbook::base::value::{Name, Value};
-use playbook::{Playbook, TagNumber, TagValue};
+use playbook::{Playbook, TagValue};
 use serde::{Deserialize, Serialize};
 
 /// A change of a customer's membership.
@@ -52,19 +53,6 @@ impl MembershipChange {
 }
 
 impl Customer {
-    /// The number of the list's last load that included the customer, or `None` for a non-member.
-    pub fn membership_load(&self, tag: TagNumber) -> Option<i64> {
-        self.list_load(tag).filter(|load| *load > 0)
-    }
-
-    /// A list's tag as stored: negative while the customer is only staged.
-    pub fn list_load(&self, tag: TagNumber) -> Option<i64> {
-        match self.tags.get(tag)?.value {
-            TagValue::Int(load) => Some(load),
-            _ => None,
-        }
-    }
-
     /// The ids of the lists that the customer is on.
     pub fn lists(&self, playbook: &Playbook) -> Vec<Name> {
         let is_member =
@@ -75,12 +63,6 @@ impl Customer {
             .filter(|(_, audience)| is_member(audience))
             .map(|(id, _)| id.clone())
             .collect()
-    }
-
-    /// A list's tag as rules read it. It is never missing, so membership is unknown only where tags may not be read.
-    pub(crate) fn list_tag(&self, tag: TagNumber, playbook: &Playbook) -> Option<&TagValue> {
-        let entry = self.membership_load(tag).and_then(|_| self.tags.get(tag));
-        playbook.is_list_tag(tag).then(|| entry.map_or(&NOT_A_MEMBER, |entry| &entry.value))
     }
 
     pub(crate) fn on_membership(&mut self, membership: &Membership, turn: Turn<'_>) -> Outcome {

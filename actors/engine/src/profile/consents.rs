@@ -3,12 +3,14 @@
 //! Records are normalised by [`playbook::vocabulary`]. An opt-out is always recorded, regardless of its timestamp and the rest of
 //! the request.
 
+use crate::effects::facts;
+use crate::inputs::Turn;
 use crate::profile::undated;
+use crate::state::Customer;
 use crate::state::fact::Fact;
 use crate::state::profile::consent::RECORDS_MAX;
-use crate::state::{Customer, facts};
 use crate::turn::Reply;
-use crate::turn::outcome::{Outcome, Turn};
+use crate::turn::outcome::Outcome;
 use playbook::Vocabulary;
 use playbook::base::command_error::CommandError;
 use playbook::base::consent::{CONSENT_AT_MS_MIN, ConsentRecord, ConsentState};

@@ -1,6 +1,6 @@
 //! The inputs of a decision's rules: the customer's tags (if usable), the request context and the current offer.
 
-use crate::decision::Basis;
+use crate::effects::decision::Basis;
 use crate::state::Customer;
 use crate::state::policy::contact_history::{Contact, ContactEntry, EXTERNAL};
 use playbook::base::arithmetic::Arithmetic;

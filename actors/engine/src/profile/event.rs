@@ -1,7 +1,7 @@
 //! Applies an event: the updates that its type declares, in order and atomically.
 
-use crate::orders::Trigger;
-use crate::profile::tags::check_timestamp;
+use crate::inputs::event::{Event, EventOutcome, check_timestamp};
+use crate::inputs::{Trigger, Turn};
 use crate::state::Customer;
 use crate::state::dedupe::IdHash;
 use crate::state::profile::derived_tags::dwell::{FENCES_MAX, LocationSample};
@@ -10,12 +10,11 @@ use crate::state::profile::derived_tags::ledger::LedgerStep;
 use crate::state::profile::derived_tags::thresholds::ThresholdUnit;
 use crate::state::profile::derived_tags::{LocalNow, TagInput, value_hash};
 use crate::state::profile::tags::TagWrite;
-use crate::turn::outcome::{Outcome, Turn};
+use crate::turn::outcome::Outcome;
 use playbook::base::command_error::CommandError;
 use playbook::base::limits::FUTURE_MAX_MS;
 use playbook::base::timestamp::Timestamp;
 use playbook::base::value::{Name, Value};
-use playbook::base::value_map::ShortText;
 use playbook::dictionary::{tag_value, to_exact_int};
 use playbook::orders::RESULT_EVENT;
 use playbook::rules::PastResponse;
@@ -398,29 +397,4 @@ impl RuleInputs for EventInputs<'_> {
     fn now(&self) -> Timestamp {
         self.event.local_now.now
     }
-}
-
-/// An incoming customer event.
-#[derive(Clone, Debug, PartialEq, serde::Serialize, serde::Deserialize)]
-pub struct Event {
-    /// Identifies the event, together with `source`.
-    pub id: ShortText,
-    /// The sender.
-    pub source: ShortText,
-    /// The event type, as declared in the playbook.
-    pub kind: ShortText,
-    /// When the event happened. Defaults to the time of arrival.
-    pub at: Option<Timestamp>,
-    pub data: Value,
-}
-
-/// The result of applying one event.
-#[derive(Clone, Debug, PartialEq, serde::Serialize, serde::Deserialize)]
-pub enum EventOutcome {
-    /// Applied.
-    Accepted,
-    /// Already applied; ignored.
-    Duplicate,
-    /// Not applied.
-    Rejected(CommandError),
 }

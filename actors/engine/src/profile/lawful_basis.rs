@@ -8,12 +8,6 @@ use playbook::base::timestamp::Timestamp;
 use playbook::{Playbook, Tag, TagNumber};
 
 impl Customer {
-    /// Whether the tag currently has its lawful basis.
-    pub fn may_use(&self, tag: &Tag, now: Timestamp) -> bool {
-        let consent = tag.basis.as_deref().and_then(|basis| basis.consent.as_deref());
-        consent.is_none_or(|purpose| self.consents.permits_use(purpose, now))
-    }
-
     /// Rejects a direct write to a tag that lacks its lawful basis.
     pub(crate) fn check_lawful_basis(&self, tag: &Tag, now: Timestamp) -> Result<(), CommandError> {
         match &tag.basis {

@@ -3,6 +3,8 @@
 use crate::profile::event::AppliedEvent;
 use crate::state::Customer;
 use crate::state::profile::tags::TagWrite;
+use playbook::LifeCycle;
+use playbook::Playbook;
 use playbook::{StageTransition, TagValue};
 
 impl Customer {
@@ -65,4 +67,22 @@ impl Customer {
         let is_same_stage = before.map(|stage| stage.name) == self.lifecycle.stage().map(|stage| stage.name);
         Some(if is_same_stage { TagWrite::Refreshed } else { TagWrite::Changed })
     }
+
+    /// Writes the stage into its tag.
+    pub(crate) fn write_stage_tag(&mut self, lifecycle: &LifeCycle, playbook: &Playbook) {
+        let Some(current) = self.lifecycle.stage() else { return };
+        let Some(stage) = lifecycle.stages.iter().find(|stage| stage.name == current.name) else { return };
+        let value = TagValue::Enum(stage.value);
+        let existing = self.tags.get(lifecycle.tag);
+        let changed = existing.is_none_or(|entry| entry.value != value);
+        if changed || existing.is_none_or(|entry| entry.as_of != current.since) {
+            self.tags.put(lifecycle.tag, value, current.since, &SOURCE.into());
+        }
+        if changed {
+            self.record_tag_change(lifecycle.tag, playbook);
+        }
+    }
 }
+
+/// The source recorded for the stage tag.
+pub(crate) const SOURCE: &str = "lifecycle";

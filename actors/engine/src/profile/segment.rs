@@ -1,6 +1,6 @@
 //! Segment membership: a rule evaluated on the customer alone, without an offer or request context.
 
-use crate::decision::Basis;
+use crate::effects::decision::Basis;
 use crate::profile::context::DecisionInputs;
 use crate::state::Customer;
 use playbook::base::decision_request::{DecisionRequest, Direction};

@@ -2,9 +2,10 @@
 //!
 //! It is validated and written like any patch ([`super::tags`]).
 
+use crate::inputs::Turn;
 use crate::profile::tags::TagChange;
 use crate::state::Customer;
-use crate::turn::outcome::{Outcome, Turn};
+use crate::turn::outcome::Outcome;
 use playbook::base::timestamp::Timestamp;
 use playbook::base::value::Value;
 use playbook::{Playbook, Tag, TagNumber};

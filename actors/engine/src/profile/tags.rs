@@ -1,15 +1,16 @@
 //! Tag patches: validated as a whole, then written with their timestamp.
 
+use crate::inputs::Turn;
+use crate::inputs::event::check_timestamp;
 use crate::profile::event::AppliedEvent;
 use crate::state::Customer;
 use crate::state::profile::derived_tags::ledger::LedgerStep;
 use crate::state::profile::derived_tags::{LocalNow, TagInput};
 use crate::state::profile::tags::TagWrite;
 use crate::turn::Reply;
-use crate::turn::outcome::{Outcome, Turn};
+use crate::turn::outcome::Outcome;
 use playbook::affinity::tag_as_f64;
 use playbook::base::command_error::CommandError;
-use playbook::base::limits::{FUTURE_MAX_MS, PAST_MAX_MS};
 use playbook::base::timestamp::Timestamp;
 use playbook::base::value::{Name, Value};
 use playbook::base::version::ClusterVersion;
@@ -235,23 +236,6 @@ impl Customer {
         };
         if is_recorded { TagWrite::Refreshed } else { TagWrite::Ignored }
     }
-}
-
-/// Rejects a time that is further ahead than clock skew explains, or so old that its unit must be wrong. The error names `field`.
-pub fn check_timestamp(field: &str, at: Timestamp, now: Timestamp) -> Result<(), CommandError> {
-    if at.since_ms(now) > FUTURE_MAX_MS {
-        return Err(CommandError::new(
-            "time_in_future",
-            format!("{field} {at} is in the future; send when it happened"),
-        ));
-    }
-    if now.since_ms(at) > PAST_MAX_MS {
-        return Err(CommandError::new(
-            "time_too_old",
-            format!("{field} {at} is more than three years ago; check the unit"),
-        ));
-    }
-    Ok(())
 }
 
 pub fn declared_tag<'a>(playbook: &'a Playbook, id: &str) -> Result<&'a Tag, CommandError> {

@@ -7,7 +7,6 @@
 //! * An owner of release 0.3 dates it like any time before 1900. It would store `ConsentRecord::undated` itself, which every grant overrides.
 
 use crate::state::dedupe::IdHash;
-use crate::turn::Command;
 use playbook::base::consent::ConsentRecord;
 use playbook::base::timestamp::Timestamp;
 use std::ops::Range;
@@ -30,15 +29,4 @@ pub fn needs_marker(record: &ConsentRecord) -> bool {
 pub(crate) fn retry_id(record: &ConsentRecord) -> Option<IdHash> {
     let is_marked = record.state.is_opt_out() && MARKERS_MS.contains(&record.at.ms());
     is_marked.then(|| IdHash::opt_out(record))
-}
-
-impl Command {
-    /// Gives each undated opt-out the marker of its request. Call this once, before the first attempt.
-    pub fn mark_undated_opt_outs(&mut self, random: fn() -> u64) {
-        let Command::PutConsents(records) = self else { return };
-        let at = marker(random());
-        for record in records.iter_mut().filter(|record| needs_marker(record)) {
-            record.at = at;
-        }
-    }
 }

@@ -1,11 +1,11 @@
 //! Attributes an opt-out to the message that caused it, so that reports can count the unsubscribes of each origin and offer.
 
+use crate::effects::facts::with_origin;
+use crate::inputs::Turn;
 use crate::profile::consents::opt_out_time;
 use crate::state::Customer;
 use crate::state::fact::Fact;
-use crate::state::facts::with_origin;
 use crate::state::policy::contact_history::Contact;
-use crate::turn::outcome::Turn;
 use playbook::base::consent::{ConsentRecord, ConsentState};
 use playbook::base::decision_request::Direction;
 use playbook::base::timestamp::DAY_MS;

@@ -2,8 +2,8 @@
 //!
 //! The value is copied, so that a rollback still finds it. Whatever removes the copy must remove the original too.
 
-use crate::decision::Revision;
 use crate::state::Customer;
+use crate::state::revision::Revision;
 use playbook::{Name, Playbook, Tag, TagValue, Timestamp};
 
 impl Customer {

@@ -3,11 +3,11 @@
 //! `context.language`, such as an agent's, overrides the customer's language. An offer never mixes languages: without a
 //! translation, its text, numbers and reasons all use the playbook's default.
 
-use crate::decision::Revision;
 use crate::profile::context::DecisionInputs;
 use crate::rendering::filters::{Operand, TimeValue};
 use crate::rendering::template::NumberStyle;
 use crate::state::Customer;
+use crate::state::revision::Revision;
 use jiff::tz::TimeZone;
 use playbook::base::value::Name;
 use playbook::conditions::Syntax;

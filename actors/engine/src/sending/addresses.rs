@@ -1,63 +1,15 @@
-//! A turn's address lookups, and the addresses to which it sends.
-//!
-//! A turn is a pure function and can't read the store. It records the addresses that it needs; the shard looks them up and applies the
-//! command again.
+//! The addresses to which a turn sends, and their blocklist status. For the lookups, see [`crate::inputs::addresses`].
 
-use crate::policy::blocklists::{AddressCheck, BlocklistStatus};
+use crate::effects::RecipientChange;
+use crate::inputs::Turn;
+use crate::inputs::addresses::AddressCheck;
 use crate::policy::clearance::Objection;
 use crate::state::Customer;
 use crate::state::policy::contact_history::Contact;
 use crate::state::sending::addresses::UsedAddress;
-use crate::turn::outcome::{Outcome, Turn};
+use crate::turn::outcome::Outcome;
 use playbook::addresses::SUPPRESSION;
 use playbook::base::value::Name;
-use std::cell::RefCell;
-
-/// The addresses that were looked up for a turn.
-#[derive(Debug, Default)]
-pub struct AddressLookups {
-    results: Vec<(String, AddressCheck)>,
-    missing: RefCell<Vec<String>>,
-}
-
-impl AddressLookups {
-    /// Takes the addresses that the turn needed but that were not looked up. If there are any, its outcome must be discarded.
-    pub fn take_missing(&mut self) -> Vec<String> {
-        self.missing.take()
-    }
-
-    /// Adds a lookup result. `None` means that the lookup failed.
-    pub fn insert(&mut self, address: String, status: Option<BlocklistStatus>) {
-        self.results.push((address, status.map_or(AddressCheck::Failed, AddressCheck::Found)));
-    }
-
-    fn get(&self, address: String) -> AddressCheck {
-        if let Some((_, check)) = self.results.iter().find(|(other, _)| *other == address) {
-            return check.clone();
-        }
-        let mut missing = self.missing.borrow_mut();
-        if !missing.contains(&address) {
-            missing.push(address);
-        }
-        AddressCheck::Failed
-    }
-}
-
-impl Turn<'_> {
-    /// Whether the turn needs an address that has not been looked up yet.
-    pub(crate) fn has_missing_lookups(&self) -> bool {
-        self.addresses.is_some_and(|lookups| !lookups.missing.borrow().is_empty())
-    }
-}
-
-/// How a turn changes the index from addresses to customers.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub enum RecipientChange {
-    /// The customer is now the latest recipient at this address.
-    SentTo(String),
-    /// The address was dropped from the customer's state, so the index must no longer map it to the customer.
-    Forgotten(String),
-}
 
 impl Customer {
     /// Checks the customer's address against the blocklists. Returns `None` if the channel has no `to`.

@@ -4,11 +4,12 @@
 //! attempts in flight in doubt. Such an attempt is never repeated: it is listed as unsent with the code [`DOUBTFUL`], until a receipt or an
 //! operator reports its result.
 
+use crate::inputs::Turn;
 use crate::state::Customer;
 use crate::state::orders::order::{Order, OrderState};
 use crate::state::sending::outbox::{DeliveryState, UnsentMessage};
 use crate::turn::Reply;
-use crate::turn::outcome::{Outcome, Turn};
+use crate::turn::outcome::Outcome;
 use playbook::base::value::Name;
 use playbook::{Adapter, Playbook};
 

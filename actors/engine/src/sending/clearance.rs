@@ -1,10 +1,11 @@
 //! Lets a channel check whether a contact may be sent now.
 
+use crate::inputs::Turn;
 use crate::policy::clearance::send_objections;
 use crate::policy::holds::{find_blocking_hold, objection};
 use crate::state::Customer;
 use crate::turn::Reply;
-use crate::turn::outcome::{Outcome, Turn};
+use crate::turn::outcome::Outcome;
 
 impl Customer {
     pub(crate) fn on_clearance(&self, contact_id: &str, turn: Turn<'_>) -> Outcome {

@@ -1,23 +1,28 @@
 //! Handles a decision request: decides, reserves, records and logs in one turn.
 
 use crate::decision::experiments::open_experiment::experiment_states;
-use crate::decision::log::LoggedDecision;
-use crate::decision::objectives::trial::Trial;
 use crate::decision::objectives::{best_hour, central};
 use crate::decision::reasons::main_reason::main_reason;
 use crate::decision::reserve::contact_id;
-use crate::decision::{Decision, DecisionEffects, DecisionEnv, QuietHold, Revision, decide};
+use crate::decision::{DecisionEffects, DecisionEnv, decide};
+use crate::effects::decision::Decision;
+use crate::effects::facts;
+use crate::effects::logged_decision::{LoggedDecision, Trial};
+use crate::effects::regulatory::MissedMessage;
+use crate::effects::units::UnitChanges;
+use crate::inputs::{Turn, UnitsLeft, idempotency};
 use crate::offers::presented_price::record_prices;
 use crate::policy::blocklists::{BLOCKLISTED, NO_ADDRESS};
-use crate::policy::totals::{CONTACT_CAPACITY, UnitChanges, UnitsLeft};
-use crate::sending::regulatory::MissedMessage;
+use crate::policy::contact_policy::QuietHold;
+use crate::policy::totals::CONTACT_CAPACITY;
 use crate::sending::send_and_retry::PendingRequest;
+use crate::state::Customer;
 use crate::state::dedupe::{FingerprintMatch, IdHash};
 use crate::state::policy::contact_history::ContactHistory;
+use crate::state::revision::Revision;
 use crate::state::snapshot::logged::decision_inputs;
-use crate::state::{Customer, facts, idempotency};
 use crate::turn::Reply;
-use crate::turn::outcome::{Outcome, Turn};
+use crate::turn::outcome::Outcome;
 use playbook::base::decision_request::{DecisionRequest, Delivery, Direction};
 use playbook::base::origin::Origin;
 use playbook::base::timestamp::Timestamp;

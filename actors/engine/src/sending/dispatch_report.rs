@@ -1,5 +1,6 @@
 //! Handles an adapter's result of a send attempt.
 
+use crate::inputs::Turn;
 use crate::policy::blocklists::{BLOCKLISTED, NO_ADDRESS};
 use crate::rendering::links::{NO_LINKS_URL, NO_LINKS_URL_DETAIL, lacks_links_url};
 use crate::sending::at_most_once::{self, DOUBTFUL};
@@ -8,7 +9,7 @@ use crate::state::Customer;
 use crate::state::policy::contact_history::Contact;
 use crate::state::sending::outbox::{DeliveryState, OutboundContent, UnsentMessage};
 use crate::turn::Reply;
-use crate::turn::outcome::{Outcome, Turn};
+use crate::turn::outcome::Outcome;
 use playbook::base::decision_request::DecisionRequest;
 use playbook::base::limits::SEND_ERROR_BYTES_MAX;
 use playbook::base::response::ResponseKind;

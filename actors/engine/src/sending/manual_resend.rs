@@ -1,11 +1,12 @@
 //! Resends an abandoned message at an operator's request.
 
+use crate::inputs::Turn;
 use crate::policy::holds::CODE;
 use crate::sending::send_and_retry::{MessageToSend, PendingRequest};
 use crate::state::Customer;
 use crate::state::sending::outbox::OutboundContent;
 use crate::turn::Reply;
-use crate::turn::outcome::{Outcome, Turn};
+use crate::turn::outcome::Outcome;
 use playbook::base::decision_request::{DecisionRequest, RunParams};
 use playbook::base::hold::HoldAttributes;
 use playbook::base::origin::Origin;

@@ -3,9 +3,10 @@
 //! The playbook may change while a message waits for quiet hours, a hold or its gateway. A journey's message is then rendered
 //! again, and an offer is decided again, since it was never presented. A message that may have been sent keeps its text and key.
 
-use crate::journeys::message::StepTextError;
+use crate::inputs::Turn;
+use crate::sending::step_text::StepTextError;
 use crate::state::Customer;
-use crate::turn::outcome::{Outcome, Turn};
+use crate::turn::outcome::Outcome;
 
 impl Customer {
     /// Refreshes a message's text. Returns whether it should still be sent.

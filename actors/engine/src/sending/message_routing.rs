@@ -2,22 +2,24 @@
 //!
 //! From there it takes the same path as an offer; see [`super::send_and_retry`].
 
-use crate::decision::QuietHold;
 use crate::decision::reasons::reason::CONTACTS_FULL;
+use crate::effects::facts;
+use crate::effects::units::TakenUnit;
+use crate::inputs::{Turn, UnitsLeft};
 use crate::policy::blocklists::retry_after_ms;
 use crate::policy::clearance::{Objection, caps_matched, message_quota_units, quiet_hold, send_objections};
+use crate::policy::contact_policy::QuietHold;
 use crate::policy::holds::find_blocking_hold;
-use crate::policy::totals::{TakenUnit, UnitsLeft};
 use crate::sending::send_and_retry::{MessageToSend, PendingRequest, deferred_until};
 use crate::sending::spreading::PausedWork;
 use crate::sending::unit_reuse::unit_limits;
+use crate::state::Customer;
 use crate::state::journey::SENDING_DELAY_MS_MAX;
 use crate::state::policy::contact_history::{Contact, ContactSubject, MESSAGE, Reservation};
 use crate::state::sending::outbox::drafts::{MessageDraft, MessageStepRef};
 use crate::state::sending::outbox::{DeferredMessage, DeferredRequest, DeliveryState, WaitingMessage};
-use crate::state::{Customer, facts};
 use crate::turn::Reply;
-use crate::turn::outcome::{Outcome, Turn};
+use crate::turn::outcome::Outcome;
 use playbook::base::decision_request::{DecisionRequest, Delivery, Direction};
 use playbook::base::limits::CONTACT_TTL_MS;
 use playbook::base::timestamp::Timestamp;

@@ -2,15 +2,16 @@
 //!
 //! An entry that turns out to be wrong, such as a doubtful message that arrives after all, is retracted by another fact.
 
+use crate::effects::facts::with_origin;
+use crate::effects::regulatory::MissedMessage;
+use crate::inputs::Turn;
 use crate::sending::at_most_once::DOUBTFUL;
-use crate::sending::regulatory::MissedMessage;
 use crate::state::Customer;
 use crate::state::fact::{Fact, FactFields, FactKind};
-use crate::state::facts::with_origin;
 use crate::state::journey::JourneyInstance;
 use crate::state::policy::contact_history::Contact;
 use crate::state::sending::outbox::{OutboundContent, UnsentMessage, WaitingMessage};
-use crate::turn::outcome::{Outcome, Turn};
+use crate::turn::outcome::Outcome;
 use playbook::base::decision_request::DecisionRequest;
 use playbook::base::origin::Origin;
 use playbook::base::timestamp::Timestamp;

@@ -6,14 +6,16 @@
 //! end. A held contact keeps its slot and polls for release ([`playbook::base::hold`]). A message for the preferred channel falls
 //! back to the next one on failure. For ordering, see `super::sending_order`; for the times of deferred and held messages, `super::spreading`.
 
-use crate::conversation::respond::Response;
 use crate::decision::objectives::best_hour;
 use crate::decision::reasons::main_reason::main_reason;
-use crate::decision::{Decision, QuietHold};
+use crate::effects::decision::Decision;
+use crate::effects::outbound::OutboundMessage;
+use crate::inputs::Turn;
+use crate::inputs::response::Response;
 use crate::policy::blocklists::retry_after_ms;
 use crate::policy::clearance::{Objection, arrival_deadline, send_objections};
+use crate::policy::contact_policy::QuietHold;
 use crate::policy::holds::{contact_hold_attributes, customer_keys, find_blocking_hold};
-use crate::policy::protection::is_service;
 use crate::sending::at_most_once::{self, DOUBTFUL};
 use crate::sending::campaign::RUN_ENDED;
 use crate::sending::dispatch_report::truncate_error;
@@ -22,15 +24,12 @@ use crate::sending::spreading::PausedWork;
 use crate::sending::unit_reuse::unit_limits;
 use crate::sending::waiting::DelayReason;
 use crate::state::Customer;
-use crate::state::orders::billing::Instruction;
-use crate::state::orders::order::Order;
 use crate::state::sending::outbox::drafts::MessageDraft;
 use crate::state::sending::outbox::{
     DeferredRequest, DeliveryState, OpenResponseWindow, UnsentMessage, WaitingMessage,
 };
 use crate::state::sending::trace::TraceEvent;
-use crate::turn::outcome::{Outcome, Turn};
-use playbook::base::customer_id::CustomerId;
+use crate::turn::outcome::Outcome;
 use playbook::base::decision_request::{DecisionRequest, Delivery};
 use playbook::base::hold::HoldAttributes;
 use playbook::base::origin::Origin;
@@ -39,53 +38,6 @@ use playbook::base::timestamp::{HOUR_MS, MINUTE_MS, Timestamp};
 use playbook::base::value::{Name, Value};
 use playbook::contact_rules::OnQuiet;
 use playbook::{Adapter, Destination};
-
-/// One attempt to send a contact, dispatched to its channel's adapter once the turn is saved.
-#[derive(Clone, Debug, PartialEq, serde::Serialize, serde::Deserialize)]
-pub struct OutboundMessage {
-    pub customer: CustomerId,
-    /// The idempotency key, shared by all attempts.
-    pub contact_id: String,
-    /// The attempt number, starting at 1.
-    pub attempt: u32,
-    pub channel: Name,
-    pub purpose: Name,
-    pub offer: Name,
-    /// The target line, or `None` for any line.
-    pub line: Option<Name>,
-    /// The customer's address, if the channel has `to`.
-    pub to: Option<String>,
-    /// The rendered content, or a [reference](crate::rendering::large_content) to it.
-    pub content: Value,
-    /// The script for an agent.
-    pub script: String,
-    /// For billing: the ledger entry.
-    pub instruction: Option<Box<Instruction>>,
-    /// For a system that carries out orders: the order.
-    pub order: Option<Box<Order>>,
-    /// The attributes that holds match on; `None`: exempt from holds.
-    #[serde(rename = "marks")]
-    pub hold_attributes: Option<HoldAttributes>,
-    /// Whether the attempt must be [claimed](super::at_most_once) before it is sent.
-    pub is_at_most_once: bool,
-    #[serde(rename = "handed_at")]
-    pub dispatched_at: Timestamp,
-    /// The deadline for starting the attempt. After it, the contact must be cleared again.
-    pub begin_by: Timestamp,
-    /// The message must not be sent at or after this time.
-    pub expires_at: Timestamp,
-    /// The W3C trace context of the request whose turn dispatched the message.
-    pub traceparent: Option<Name>,
-}
-
-impl OutboundMessage {
-    /// Whether it is marketing or part of a campaign run, so that nobody is waiting for it.
-    pub fn is_bulk(&self) -> bool {
-        self.hold_attributes
-            .as_ref()
-            .is_some_and(|attributes| attributes.run.is_some() || !is_service(&self.purpose))
-    }
-}
 
 /// A message sent without a decision, such as by a journey step.
 #[derive(Clone, Debug, PartialEq)]

@@ -4,13 +4,14 @@
 //! retry or restart reorders them. A message delayed by quiet hours or a hold does not block the others. For a single message,
 //! see [`super::send_and_retry`].
 
+use crate::inputs::Turn;
 use crate::policy::holds::find_blocking_hold;
-use crate::policy::protection::is_service;
 use crate::sending::waiting::DelayReason;
 use crate::state::Customer;
 use crate::state::policy::contact_history::Contact;
+use crate::state::profile::consent::is_service;
 use crate::state::sending::outbox::{DeliveryState, WaitingMessage};
-use crate::turn::outcome::{Outcome, Turn};
+use crate::turn::outcome::Outcome;
 use playbook::base::limits::OUTBOX_MAX;
 use playbook::base::timestamp::Timestamp;
 

@@ -3,11 +3,11 @@
 //! A run's messages get slots at the run's rate, or closer together if they would otherwise be too late. A paused message is checked in
 //! its slot, which also bounds the cost of a long pause. For a channel's backpressure, see `actors::serving::backlog`.
 
-use crate::policy::protection::is_service;
+use crate::inputs::Turn;
 use crate::policy::windows::next_quiet_start;
 use crate::state::Customer;
+use crate::state::profile::consent::is_service;
 use crate::state::sending::outbox::DeferredRequest;
-use crate::turn::outcome::Turn;
 use playbook::base::decision_request::{DecisionRequest, OfferFilter};
 use playbook::base::hold::Hold;
 use playbook::base::send_slots::SlotRequest;

@@ -1,19 +1,20 @@
 //! The text of a message step: in the customer's language and experiment arm, for sending or for a preview.
 
 use crate::decision::experiments::open_experiment::{assign, experiment_states};
-use crate::decision::{Basis, Revision, Treatment};
-use crate::forecast::sample::{MessageSample, no_profiling};
-use crate::journeys::message::StepTextError;
-use crate::journeys::steps::JourneyInputs;
+use crate::decision::reasons::main_reason::PROFILING;
+use crate::decision::reasons::reason::NO_TEXT;
+use crate::effects::decision::{Basis, Treatment};
+use crate::inputs::Turn;
 use crate::profile::context::DecisionInputs;
+use crate::profile::journey_inputs::JourneyInputs;
 use crate::rendering::filters::Operand;
 use crate::rendering::localiser::Localiser;
 use crate::rendering::renderer::Renderer;
 use crate::rendering::template::{MissingValuePolicy, RenderError};
 use crate::sending::send_and_retry::MessageToSend;
 use crate::state::Customer;
+use crate::state::revision::Revision;
 use crate::state::sending::outbox::drafts::MessageStepRef;
-use crate::turn::outcome::Turn;
 use playbook::arms::AssignedArm;
 use playbook::base::decision_request::{DecisionRequest, Direction};
 use playbook::base::word::InternedStr;
@@ -190,4 +191,49 @@ fn find_message_step<'a>(
             _ => None,
         }
     })
+}
+
+/// The reason why a step produces no message.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) enum StepTextError {
+    /// The step no longer exists.
+    StepRemoved,
+    /// The text can't be rendered.
+    Unrenderable(RenderError),
+    /// The message is obsolete: this rule no longer holds.
+    Obsolete(String),
+}
+
+impl StepTextError {
+    /// The code shown in the list of unsent messages.
+    pub fn code(&self) -> InternedStr {
+        match self {
+            StepTextError::StepRemoved | StepTextError::Unrenderable(_) => NO_TEXT,
+            StepTextError::Obsolete(_) => "not_applicable",
+        }
+    }
+
+    pub fn detail(&self) -> String {
+        match self {
+            StepTextError::StepRemoved => "its step is no longer in the playbook".into(),
+            StepTextError::Unrenderable(error) => error.detail(),
+            StepTextError::Obsolete(rule) => format!("it is sent only while {rule}"),
+        }
+    }
+}
+
+/// A rendered message, regardless of whether the customer may receive it.
+pub struct MessageSample {
+    /// Missing values appear as `[label]`.
+    pub content: Value,
+    pub script: String,
+    /// The placeholders whose values are missing.
+    pub missing: Vec<String>,
+}
+
+pub(crate) fn no_profiling() -> (InternedStr, String) {
+    (
+        PROFILING,
+        "it needs the customer's attributes, which may not be used without consent to profiling".into(),
+    )
 }

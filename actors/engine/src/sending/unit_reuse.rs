@@ -2,9 +2,10 @@
 //!
 //! Units are returned only after the save. Without this, the replacement would find a stock used up by its own predecessor.
 
+use crate::inputs::Turn;
 use crate::state::Customer;
 use crate::state::policy::contact_history::{Contact, Unit};
-use crate::turn::outcome::{Outcome, Turn};
+use crate::turn::outcome::Outcome;
 use playbook::Playbook;
 
 /// The cap limit for each of a contact's units; 0 if the unit belongs to no cap.

@@ -2,7 +2,7 @@
 //!
 //! Reads only the stored customer. The node knows whether a gateway is down, and reports that in place of [`WaitReason::Retry`].
 
-use crate::orders::ORDER;
+use crate::effects::outbound::ORDER;
 use crate::policy::clearance::send_objections;
 use crate::policy::holds::CODE;
 use crate::policy::windows::quiet_until;

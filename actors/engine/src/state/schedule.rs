@@ -1,9 +1,9 @@
 //! Computes a customer's next timer from the sections that schedule work.
 
-use crate::policy::protection::is_service;
 use crate::state::Customer;
 use crate::state::journey::{JourneyInstance, Journeys};
 use crate::state::orders::order::BillingWithOrders;
+use crate::state::profile::consent::is_service;
 use crate::state::section::Section;
 use crate::state::sending::outbox::drafts::OutboxWithDrafts;
 use crate::state::sending::outbox::{Outbox, WaitingMessage};

@@ -3,10 +3,11 @@
 //! It runs on a copy of the customer. The decision's inputs are returned to the caller instead of logged, so it can still be
 //! explained.
 
-use crate::policy::totals::UnitChanges;
+use crate::effects::units::UnitChanges;
+use crate::inputs::Turn;
 use crate::state::Customer;
 use crate::turn::Reply;
-use crate::turn::outcome::{Outcome, Turn};
+use crate::turn::outcome::Outcome;
 use playbook::base::decision_request::DecisionRequest;
 
 /// The id prefix of dry runs. Decisions use `d-`.

@@ -3,11 +3,12 @@
 //! An alias belongs to a shard just as a customer does, with the same ownership, fencing and turn order. Its first byte
 //! distinguishes it from a snapshot. For a customer's list of aliases, see `crate::state::profile::identity`.
 
+use crate::inputs::Turn;
 use crate::state::Customer;
 use crate::state::profile::alias::{ALIAS_VERSION, Alias, Merged};
 use crate::state::schedule::{Timer, TimerClass};
 use crate::state::snapshot::Snapshot;
-use crate::turn::outcome::{Outcome, Turn};
+use crate::turn::outcome::Outcome;
 use crate::turn::timer::TimerChanges;
 use crate::turn::{Command, Reply};
 use playbook::base::customer_id::CustomerId;
@@ -16,6 +17,7 @@ use playbook::base::identity::{
     UnfinishedStage,
 };
 use playbook::base::timestamp::Timestamp;
+use playbook::base::unreadable::Unreadable;
 use serde_bytes::ByteBuf;
 use std::sync::Arc;
 
@@ -290,5 +292,20 @@ impl Alias {
         (self.line, self.link_number) = (pointer.line.clone(), pointer.link_number);
         let snapshot = self.encode();
         (Outcome { changed: true, ..done }, EntryUpdate::Save(snapshot))
+    }
+}
+
+/// The number of ledger entries expected under an id, according to the live or merged customer stored there.
+///
+/// # Errors
+/// [`Unreadable`] if the entry is corrupt or from a newer version.
+pub fn expected_ledger_entries(id: &CustomerId, stored: &Arc<[u8]>) -> Result<u64, Unreadable> {
+    let snapshot = Snapshot::check_entry(Arc::clone(stored))?;
+    match StoredEntry::open(id, &snapshot) {
+        StoredEntry::Customer(customer) => Ok(customer.plans.ledger_entry_count()),
+        StoredEntry::Alias(alias) => match alias.pre_merge_state() {
+            Some(bytes) => Ok(Customer::decode(id, bytes)?.plans.ledger_entry_count()),
+            None => Ok(0),
+        },
     }
 }

@@ -7,10 +7,11 @@ mod retire;
 mod visitor;
 pub(crate) mod union;
 
+use crate::inputs::Turn;
 use crate::state::Customer;
 use crate::state::profile::identity::{ALIASES_MAX, AliasLink};
 use crate::turn::Reply;
-use crate::turn::outcome::{Outcome, Turn};
+use crate::turn::outcome::Outcome;
 use playbook::base::customer_id::CustomerId;
 use playbook::base::identity::{
     AliasRoute, AliasTarget, IdKind, IdentityRedirect, IdentityReply, IdentityStep, Link, LinkState,

@@ -3,12 +3,13 @@
 //! Only a turn writes facts. Those without a customer are written by a few reserved entries, stored as aliases so that scans skip
 //! them. For replay, see `node_recovery`.
 
+use crate::inputs::Turn;
 use crate::state::Customer;
 use crate::state::fact::{Fact, FactFields, FactKind};
 use crate::state::profile::alias::Alias;
 use crate::turn::Reply;
 use crate::turn::entry::{EntryUpdate, StoredEntry};
-use crate::turn::outcome::{Outcome, Turn};
+use crate::turn::outcome::Outcome;
 use playbook::base::customer_id::CustomerId;
 use playbook::base::identity::IdentityReply;
 use playbook::base::timestamp::Timestamp;

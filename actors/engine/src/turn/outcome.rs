@@ -1,11 +1,12 @@
 //! The context and the outcome of a turn.
 
-use crate::decision::log::{Frame, LoggedDecision};
-use crate::orders::Trigger;
-use crate::policy::totals::{UnitChanges, UnitsLeft};
-use crate::sending::addresses::{AddressLookups, RecipientChange};
-use crate::sending::regulatory::MissedMessage;
-use crate::sending::send_and_retry::OutboundMessage;
+use crate::decision::log::Frame;
+use crate::effects::RecipientChange;
+use crate::effects::logged_decision::LoggedDecision;
+use crate::effects::outbound::OutboundMessage;
+use crate::effects::regulatory::MissedMessage;
+use crate::effects::units::UnitChanges;
+use crate::inputs::Trigger;
 use crate::state::fact::Fact;
 use crate::state::offers::plans::LedgerEntry;
 use crate::state::orders::order::Order;
@@ -14,23 +15,8 @@ use crate::state::sending::trace::TraceStep;
 use crate::turn::Reply;
 use crate::turn::timer::TimerChanges;
 use learning::OutcomeChange;
-use learning::active::PlaybookState;
 use playbook::TagNumber;
 use playbook::base::command_error::CommandError;
-use playbook::base::timestamp::Timestamp;
-
-/// A turn's inputs besides the customer and the command.
-#[derive(Clone, Copy, Debug)]
-pub struct Turn<'a> {
-    pub active: &'a PlaybookState,
-    pub now: Timestamp,
-    /// The customer's encoded state before the turn; empty for a new customer.
-    pub before: &'a [u8],
-    /// Quotas that are nearly or fully exhausted. All others are assumed to suffice.
-    pub units_left: &'a [UnitsLeft],
-    /// Blocklist lookups for the customer's addresses. `None` where nothing is sent; the blocklists then count as empty.
-    pub addresses: Option<&'a AddressLookups>,
-}
 
 /// The reply and side effects of a command.
 #[derive(Debug)]

@@ -3,10 +3,11 @@
 //! Timers have no state of their own: each section reports its next due time. The store holds one row per customer, at the
 //! earliest of them, and [`TimerChanges`] describes how a turn moves it. For the scheduler, see `actors::serving::timers`.
 
+use crate::inputs::Turn;
 use crate::state::Customer;
 use crate::state::schedule::{Timer, TimerClass};
 use crate::turn::Reply;
-use crate::turn::outcome::{Outcome, Turn};
+use crate::turn::outcome::Outcome;
 use playbook::base::timestamp::Timestamp;
 
 /// How a turn moves its customer's row in the due index.

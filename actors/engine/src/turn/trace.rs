@@ -2,13 +2,14 @@
 //!
 //! Runs after a command, and does not affect its result.
 
+use crate::inputs::Turn;
 use crate::offers::response_window::EXPIRED;
 use crate::sending::dispatch_report::DispatchResult;
 use crate::sending::waiting::DelayReason;
 use crate::state::Customer;
 use crate::state::policy::contact_history::MESSAGE;
 use crate::state::sending::trace::{TraceEvent, summarize_content};
-use crate::turn::outcome::{ContactTrace, Outcome, Turn};
+use crate::turn::outcome::{ContactTrace, Outcome};
 use crate::turn::{Command, Reply};
 use playbook::base::response::ResponseKind;
 use playbook::base::timestamp::Timestamp;

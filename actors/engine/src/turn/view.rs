@@ -1,7 +1,7 @@
 //! The human-readable view of a customer. The node serialises it as JSON.
 
-use crate::decision::CapUse;
 use crate::decision::script::external_value;
+use crate::effects::decision::CapUse;
 use crate::policy::contact_policy::{RequestedSlot, SendingSpan, cap_use};
 use crate::policy::totals::is_quota;
 use crate::state::Customer;

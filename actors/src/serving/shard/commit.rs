@@ -11,7 +11,8 @@ use crate::serving::shard::turn::{
 };
 use crate::serving::shard::{Shard, list_index};
 use crate::serving::span::TraceSpan;
-use engine::decision::log::{CHAIN_SPAN_MS, Frame, LoggedDecision};
+use engine::decision::log::{CHAIN_SPAN_MS, Frame};
+use engine::effects::logged_decision::LoggedDecision;
 use engine::state::fact;
 use engine::state::policy::contact_history::Contact;
 use engine::state::sending::trace::row_with_steps;

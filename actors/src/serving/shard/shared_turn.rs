@@ -6,7 +6,7 @@
 use crate::serving::call::{CallPriority, CallResponse, CustomerCall};
 use crate::serving::error::TurnError;
 use crate::serving::shard::{QueuedCall, Shard};
-use engine::profile::event::Event;
+use engine::inputs::event::Event;
 use engine::turn::{Command, Reply};
 use playbook::base::limits::EVENTS_PER_TURN_MAX;
 use std::iter::once;

@@ -3,9 +3,8 @@
 use super::{accept, acceptance, dispatched, fire_timer, last, only, outcome_of, report, shown};
 use crate::fixture::{Subject, playbook_of, response};
 use compiler::compile::compile;
-use engine::conversation::respond::Response;
-use engine::offers::response_window::Presentation;
-use engine::policy::totals::UnitsLeft;
+use engine::inputs::UnitsLeft;
+use engine::inputs::response::{Presentation, Response};
 use engine::sending::dispatch_report::DispatchResult;
 use engine::state::offers::plans::LedgerEntry;
 use engine::state::orders::order::OrderState;

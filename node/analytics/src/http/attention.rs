@@ -3,7 +3,7 @@
 use crate::results::counts::Activity;
 use crate::results::rows::read_activity;
 use actix_web::{HttpRequest, web};
-use engine::sending::regulatory::CANCELLATION_CODES;
+use engine::effects::regulatory::CANCELLATION_CODES;
 use futures_util::future::try_join_all;
 use node_api::attention::{AttentionAnswer, AttentionItem};
 use node_delivery::gateway::holds::run_key;

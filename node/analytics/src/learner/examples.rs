@@ -5,7 +5,7 @@
 use super::offer_events::{load_decision, turn_at};
 use super::sample::{Entry, Pointer, Stratum};
 use super::sources::{LOOKUP_CONCURRENCY, SampledDecision, sources_of};
-use engine::decision::examples::ScoredExample;
+use engine::turn::examples::ScoredExample;
 use futures_util::future::try_join_all;
 use learning::active::PlaybookState;
 use learning::sampling::{TAGS_MAX, oversampling};

@@ -1,6 +1,6 @@
 //! Reads the learner's inputs: offer-related facts, and decision rows.
 
-use engine::decision::log::LoggedDecision;
+use engine::effects::logged_decision::LoggedDecision;
 use engine::state::fact::{DecodedFact, decode};
 use playbook::base::customer_id::CustomerId;
 use playbook::base::decision_request::Direction;

@@ -7,7 +7,7 @@ use super::offer_events::{
 };
 use super::predictions::CountedResponse;
 use super::sample::{Candidate, Pointer, Stratum};
-use engine::decision::log::LoggedDecision;
+use engine::effects::logged_decision::LoggedDecision;
 use engine::state::fact::{DecodedFact, decode, outcome_changes};
 use futures_util::{StreamExt, TryStreamExt, stream};
 use learning::OutcomeChange;

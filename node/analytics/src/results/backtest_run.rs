@@ -5,7 +5,7 @@
 //! [`engine::forecast::backtest`].
 
 use actors::serving::outcome_counts::load_outcome_counts;
-use engine::decision::log::LoggedDecision;
+use engine::effects::logged_decision::LoggedDecision;
 use engine::forecast::backtest::{Backtest, BacktestResult};
 use engine::state::fact::decode;
 use learning::active::PlaybookState;

@@ -5,8 +5,7 @@
 
 use crate::results::counts::{GroupCounts, ResultCount};
 use crate::results::rows::GroupsByDay;
-use engine::measurement::results::{LATE_COST, OFFERED};
-use engine::orders::booking::{ORDER_FAILED, ORDER_PLACED, ORDER_RESTORED};
+use engine::measurement::results::{LATE_COST, OFFERED, ORDER_FAILED, ORDER_PLACED, ORDER_RESTORED};
 use engine::state::measurement::results::{
     NET_SERIES, OPTIMISED, RUN_CONTROL, ReportKind, UNCOMPARED, amount_series,
 };

@@ -1,9 +1,8 @@
 //! Small cases whose figures can be worked out by hand.
 
 use crate::tenant::{Person, Tenant, active, day, group};
-use engine::conversation::respond::Response;
 use engine::forecast::backtest::Backtest;
-use engine::offers::response_window::Presentation;
+use engine::inputs::response::{Presentation, Response};
 use engine::state::fact::{Fact, FactFields, FactKind, encode};
 use engine::state::measurement::results::ReportKind::{Campaign, Experiment, Journey, Offer};
 use engine::turn::Command;

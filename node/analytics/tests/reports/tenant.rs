@@ -1,16 +1,16 @@
 //! A tenant without a node: customers, a clock, and a store with their facts.
 
 use compiler::compile::compile;
-use engine::conversation::respond::Response;
-use engine::decision::log::LoggedDecision;
-use engine::offers::response_window::Presentation;
-use engine::profile::event::Event;
+use engine::effects::logged_decision::LoggedDecision;
+use engine::inputs::Turn;
+use engine::inputs::event::Event;
+use engine::inputs::response::{Presentation, Response};
 use engine::profile::tags::TagPatch;
 use engine::sending::dispatch_report::{DispatchReport, DispatchResult};
 use engine::state::Customer;
 use engine::state::fact::encode;
 use engine::state::measurement::results::ReportKind;
-use engine::turn::outcome::{Outcome, Turn};
+use engine::turn::outcome::Outcome;
 use engine::turn::{Command, Reply};
 use learning::active::PlaybookState;
 use node_analytics::counting::{delta::Submission, merger::Merger, progress::Progress};

@@ -17,7 +17,7 @@ use crate::playbook::message;
 use crate::{numbers, ui};
 use actix_web::HttpResponse;
 use actix_web::http::Method;
-use engine::policy::protection::is_service;
+use engine::state::profile::consent::is_service;
 use maud::{Markup, html};
 use node_api::campaign_draft::message_draft_id;
 use node_api::draft::{DraftAnswer, DraftEdit, DraftsAnswer};

@@ -8,7 +8,7 @@ use crate::page_context::PageContext;
 use crate::{numbers, rules};
 use compiler::compile::span_minutes;
 use engine::policy::holdout::MarketingAction;
-use engine::policy::protection::is_service;
+use engine::state::profile::consent::is_service;
 use maud::{Markup, html};
 use node_api::campaign::{CampaignAnswer, CampaignBody, part_cost};
 use node_api::limits::NAME_BYTES_MAX;

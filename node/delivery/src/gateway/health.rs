@@ -5,8 +5,8 @@
 //! of waiting messages is in the customers' outboxes.
 
 use crate::gateway::breaker::FAILURES_MAX;
+use engine::effects::outbound::OutboundMessage;
 use engine::sending::dispatch_report::DispatchResult;
-use engine::sending::send_and_retry::OutboundMessage;
 use engine::state::sending::outbox::retry_delay_ms;
 use parking_lot::{Mutex, MutexGuard};
 use playbook::base::timestamp::Timestamp;

@@ -6,8 +6,8 @@
 pub mod targets;
 pub mod token;
 
+use engine::effects::outbound::OutboundMessage;
 use engine::rendering::links::{PATH, ShortenedUrls, with_links};
-use engine::sending::send_and_retry::OutboundMessage;
 use learning::active::PlaybookState;
 use node_runtime::options::NodeOptions;
 use node_runtime::store::secret_key::{self, SecretKey};

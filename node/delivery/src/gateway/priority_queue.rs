@@ -3,7 +3,7 @@
 //! Each level has its own capacity, so a campaign can neither delay nor crowd out a service message.
 
 use super::QueuedMessage;
-use engine::policy::protection::is_service;
+use engine::state::profile::consent::is_service;
 use tokio::sync::mpsc;
 
 /// The sending half of the queue.
@@ -62,7 +62,7 @@ fn is_high_priority(queued: &QueuedMessage) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use engine::sending::send_and_retry::OutboundMessage;
+    use engine::effects::outbound::OutboundMessage;
     use playbook::base::customer_id::CustomerId;
     use playbook::{Timestamp, Value};
 

@@ -2,8 +2,8 @@
 
 use crate::metrics;
 use actors::serving::options::Clock;
+use engine::effects::outbound::OutboundMessage;
 use engine::sending::dispatch_report::{DispatchReport, DispatchResult};
-use engine::sending::send_and_retry::OutboundMessage;
 use engine::sending::waiting::DelayReason;
 use engine::turn::Command;
 use futures_util::StreamExt;

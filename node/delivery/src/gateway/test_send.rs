@@ -5,8 +5,8 @@
 
 use super::priority_queue::QueueSender;
 use super::{Gateway, QueuedMessage};
+use engine::effects::outbound::OutboundMessage;
 use engine::sending::dispatch_report::DispatchResult;
-use engine::sending::send_and_retry::OutboundMessage;
 use futures_util::{StreamExt, stream};
 use node_runtime::jobs::{self, Job};
 use node_runtime::routing::Router;

@@ -13,7 +13,7 @@ use actix_web::http::header::{
     ACCEPT_LANGUAGE, CACHE_CONTROL, CONTENT_SECURITY_POLICY, CONTENT_TYPE, LOCATION, REFERRER_POLICY,
 };
 use actix_web::{HttpMessage, HttpRequest, HttpResponse, rt, web};
-use engine::conversation::respond::Response;
+use engine::inputs::response::Response;
 use engine::profile::unsubscribes::in_reply_to;
 use engine::rendering::links::PATH;
 use engine::turn::Command;

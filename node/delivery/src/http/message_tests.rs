@@ -9,15 +9,15 @@ use crate::gateway::Gateway;
 use actix_web::http::StatusCode;
 use actix_web::{HttpRequest, web};
 use actors::serving::error::TurnError;
-use engine::forecast::sample::MessageSample;
+use engine::effects::outbound::OutboundMessage;
+use engine::inputs::Turn;
+use engine::inputs::addresses::AddressLookups;
 use engine::rendering::links::{
     NO_LINKS_URL, NO_LINKS_URL_DETAIL, has_unsigned_link, link_chars, parts_sent, with_signed_link,
 };
 use engine::rendering::plain_text::with_plain_text;
-use engine::sending::addresses::AddressLookups;
-use engine::sending::send_and_retry::OutboundMessage;
+use engine::sending::step_text::MessageSample;
 use engine::state::Customer;
-use engine::turn::outcome::Turn;
 use learning::active::PlaybookState;
 use node_api::message_test::{
     BLANK_CUSTOMER, MessagePreview, MessagePreviewAnswer, MessageTest, MessageTestAnswer, NotSent,

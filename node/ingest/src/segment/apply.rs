@@ -11,7 +11,7 @@ use crate::recent_events::RecentEvents;
 use crate::sources::EventStatus;
 use actix_web::http::StatusCode;
 use actors::serving::identity::{link_previous_id, sign_in};
-use engine::profile::event::Event;
+use engine::inputs::event::Event;
 use engine::profile::tags::TagPatch;
 use engine::turn::{Command, Reply};
 use node_api::limits::{FieldError, elide_middle};

@@ -2,8 +2,7 @@
 
 use super::values::{NameIndex, coerce, normalise_name, parse_text, parse_time, tag_value};
 use super::{SharedFields, consent};
-use engine::profile::event::Event;
-use engine::profile::tags::check_timestamp;
+use engine::inputs::event::{Event, check_timestamp};
 use node_api::limits::{FieldError, ID_BYTES_MAX, elide_middle};
 use node_api::strict;
 use node_web::access::write_key::SiteSecret;

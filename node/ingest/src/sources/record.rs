@@ -4,7 +4,7 @@
 //! record therefore yields the same event. Independent of the Kafka client.
 
 use crate::sources::progress::PartitionRecord;
-use engine::profile::event::Event;
+use engine::inputs::event::Event;
 use node_api::event::{CloudEvent, EventData, is_json};
 use node_api::limits::FieldError;
 use node_api::strict;

@@ -6,7 +6,7 @@ use crate::events::apply_each;
 use crate::metrics;
 use crate::recent_events::RecentEvents;
 use crate::retirements::RETIRED_EVENT;
-use engine::profile::event::Event;
+use engine::inputs::event::Event;
 use engine::turn::{Command, Reply};
 use node_api::limits::FieldError;
 use node_runtime::call_error::CallError;

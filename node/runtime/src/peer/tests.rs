@@ -14,7 +14,7 @@ use bytes::Bytes;
 use cluster::id::ClusterId;
 use cluster::view::View;
 use cluster::{Epoch, Lease, NodeId, Placement, ShardCount};
-use engine::profile::event::Event;
+use engine::inputs::event::Event;
 use engine::turn::{Command, Reply};
 use futures_util::future::BoxFuture;
 use futures_util::{SinkExt, StreamExt};

@@ -383,7 +383,7 @@ mod tests {
     use super::*;
     use crate::routing::test_node;
     use actors::serving::options::Clock;
-    use engine::profile::event::Event;
+    use engine::inputs::event::Event;
     use playbook::base::consent::{ConsentRecord, ConsentState};
     use playbook::base::decision_request::{DecisionRequest, Direction};
     use playbook::{Timestamp, Value};

@@ -3,7 +3,7 @@
 use super::GatewayBehaviour;
 use super::fields::{Field, Parsed};
 use super::reader::{Reader, parse_id};
-use engine::profile::event::Event;
+use engine::inputs::event::Event;
 use node_api::campaign::CampaignBody;
 use node_api::consent::ConsentBody;
 use node_api::decision::DecisionQuestion;

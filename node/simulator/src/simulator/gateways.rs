@@ -2,12 +2,12 @@
 
 use super::Simulator;
 use crate::timeline::{RecordKind, SentMessage};
+use engine::effects::outbound::OutboundMessage;
 use engine::orders::OrderReport;
 use engine::rendering::large_content::expand;
 use engine::rendering::plain_text::with_plain_text;
 use engine::sending::at_most_once::AttemptClaim;
 use engine::sending::dispatch_report::{DispatchReport, DispatchResult};
-use engine::sending::send_and_retry::OutboundMessage;
 use engine::sending::waiting::DelayReason;
 use engine::turn::{Command, Reply};
 use node_api::value::to_json;

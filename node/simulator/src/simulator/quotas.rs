@@ -1,6 +1,7 @@
 //! Stocks, budgets and other quotas, counted exactly. A node leases their units from its store instead.
 
-use engine::policy::totals::{UnitChanges, UnitsLeft};
+use engine::effects::units::UnitChanges;
+use engine::inputs::UnitsLeft;
 use playbook::Name;
 use playbook::base::command_error::CommandError;
 use std::collections::BTreeMap;

@@ -2,13 +2,15 @@
 //!
 //! Other customers at that address are left to the suppression list, which the node updates after the turn.
 
-use super::{TextOutcome, TextReply};
+use super::TextOutcome;
+use crate::inputs::Turn;
+use crate::inputs::response::TextReply;
 use crate::profile::unsubscribes::in_reply_to;
 use crate::state::Customer;
 use crate::state::policy::contact_history::Contact;
 use crate::state::profile::consent::REPLY_SOURCE;
 use crate::turn::Reply;
-use crate::turn::outcome::{Outcome, Turn};
+use crate::turn::outcome::Outcome;
 use playbook::base::consent::{ConsentRecord, ConsentState, MARKETING};
 use playbook::lawful::needs_consent;
 use playbook::replies::ReplyIntent;

@@ -1,7 +1,8 @@
 //! Keeps a YES from buying an offer that it does not answer, and informs a customer whose YES is refused.
 
-use super::TextReply;
 use crate::conversation::purchase::refusal_detail;
+use crate::inputs::Turn;
+use crate::inputs::response::TextReply;
 use crate::offers::response_window::EXPIRED;
 use crate::offers::stock::OUT_OF_STOCK;
 use crate::sending::send_and_retry::MessageToSend;
@@ -9,7 +10,7 @@ use crate::state::Customer;
 use crate::state::dedupe::IdHash;
 use crate::state::policy::contact_history::Contact;
 use crate::state::sending::outbox::UnsentMessage;
-use crate::turn::outcome::{Outcome, Turn};
+use crate::turn::outcome::Outcome;
 use playbook::base::origin::Origin;
 use playbook::base::value::Value;
 use playbook::journeys::Action;

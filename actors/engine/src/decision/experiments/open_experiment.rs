@@ -3,7 +3,8 @@
 //! For arm assignment, see [`playbook::arms`].
 
 use crate::decision::experiments::experiment_holdouts::is_excluded;
-use crate::policy::totals::{TakenUnit, UnitsLeft};
+use crate::effects::units::TakenUnit;
+use crate::inputs::UnitsLeft;
 use crate::profile::context::DecisionInputs;
 use crate::state::policy::contact_history::Unit;
 use learning::active::PlaybookState;

@@ -6,8 +6,9 @@
 //! which the writer recognises by a 64-bit hash. Tags and derived tags are deltas from those of the frame before.
 
 use super::items::{ItemLayout, put_items, take_items};
-use super::{LoggedDecision, withheld};
-use crate::decision::{Decision, Item};
+use super::withheld;
+use crate::effects::decision::{Decision, Item};
+use crate::effects::logged_decision::LoggedDecision;
 use crate::state::Customer;
 use crate::state::encoding::compact::{Input, put_bytes, put_count, put_signed, put_text};
 use crate::state::encoding::log_chain::{CHAIN_SPAN_MS, LogChain};

@@ -3,7 +3,7 @@
 //! An item whose offer, terms and texts appear in the previous frame is stored as a reference. Any other is delta-encoded against
 //! its neighbour, which usually shares part of its price, wording and reasons.
 
-use crate::decision::{Item, ReasonText};
+use crate::effects::decision::{Item, ReasonText};
 use crate::state::encoding::compact::{Input, Trend, finite, put_bytes, put_count, put_number, put_text};
 use playbook::base::msgpack;
 use playbook::base::unreadable::Unreadable;

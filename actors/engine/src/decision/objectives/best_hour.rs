@@ -5,8 +5,8 @@
 
 use crate::decision::ends_at;
 use crate::decision::stages::offer_checks::DecisionContext;
+use crate::effects::decision::Basis;
 use crate::policy::protection::{blocking_campaign, exclusive_campaigns};
-use crate::state::decision::Basis;
 use jiff::tz::TimeZone;
 use playbook::RuleInputs;
 use playbook::base::decision_request::Delivery;

@@ -6,16 +6,17 @@
 //! [`learning::uplift`].
 
 use crate::decision::objectives::central::{self, SendPolicyChoice};
-use crate::decision::objectives::trial::Trial;
 use crate::decision::ranking::arbitration::{Lead, ScoredOffer, value};
 use crate::decision::ranking::full_scan::screen_all;
 use crate::decision::reasons::reason::ExclusionReason;
 use crate::decision::stages::offer_checks::DecisionContext;
 use crate::decision::{
-    Arm, Choice, DecisionEnv, LeadingOffer, ListedOffer, Ranker, Revision, Selection, explore_or_choose,
+    Arm, Choice, DecisionEnv, LeadingOffer, ListedOffer, Ranker, Selection, explore_or_choose,
 };
+use crate::effects::logged_decision::Trial;
 use crate::policy::holdout::MarketingAction;
-use crate::policy::protection::is_service;
+use crate::state::profile::consent::is_service;
+use crate::state::revision::Revision;
 use playbook::arms;
 use playbook::base::decision_request::Direction;
 use playbook::offer::{Offer, OfferKind};

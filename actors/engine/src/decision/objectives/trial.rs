@@ -4,38 +4,21 @@
 //! treated customers, whom caps and refusals later exclude, the same weight as controls. A control group supplies trials only if no other
 //! marketing is withheld from it. For the randomisation, see [`super::incremental`].
 
-use crate::decision::log::LoggedDecision;
 use crate::decision::objectives::incremental::{choose_and_steer, is_marketing};
 use crate::decision::ranking::arbitration::ScoredOffer;
 use crate::decision::ranking::kernel::Kernel;
 use crate::decision::reasons::reason::ExclusionReason;
 use crate::decision::stages::offer_checks::DecisionContext;
 use crate::decision::{DecisionEffects, DecisionEnv, LeadingOffer, Ranker, recommendation_key};
+use crate::effects::logged_decision::Trial;
 use crate::policy::holdout::{MarketingAction, withholding_run};
-use crate::policy::protection::is_service;
 use crate::state::Customer;
-use learning::uplift::TrialExample;
+use crate::state::profile::consent::is_service;
 use playbook::arms::{self, BUCKETS};
-use playbook::base::customer_id::CustomerId;
 use playbook::base::decision_request::{DecisionRequest, Delivery, OfferFilter};
-use playbook::base::unreadable::Unreadable;
 use playbook::base::value::Name;
 use playbook::offer::Offer;
 use playbook::{Playbook, Timestamp};
-use serde::{Deserialize, Serialize};
-
-/// A decision randomised between an offer and no offer. Fields are serialised by position: add new ones at the end.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-pub struct Trial {
-    /// The offer that was presented or withheld.
-    pub offer: Name,
-    /// The offer's propensity times its value.
-    pub expected: f64,
-    /// The probability of treatment, among the customers who supply such trials.
-    pub probability: f64,
-    /// Whether the offer was presented.
-    pub is_treated: bool,
-}
 
 impl Trial {
     pub(crate) fn new(offer: &Offer, scored: &ScoredOffer, probability: f64, is_treated: bool) -> Trial {
@@ -93,37 +76,6 @@ impl Trial {
         let last_at = customer.experiments.results.open_trials.last_at(&trial.offer);
         let is_first = last_at.is_none_or(|at| period(at) < period(env.now));
         (is_first && trial.probability > 0.0 && trial.probability < 1.0).then_some(trial)
-    }
-}
-
-impl LoggedDecision {
-    /// The decision's trial, if any, as a training example without an outcome yet.
-    ///
-    /// # Errors
-    /// [`Unreadable`] if the logged customer state cannot be decoded.
-    pub fn trial_example(
-        &self,
-        id: &CustomerId,
-        playbook: &Playbook,
-    ) -> Result<Option<TrialExample>, Unreadable> {
-        let Some(trial) = &self.trial else { return Ok(None) };
-        // A removed offer still provides data on the effect of contacts.
-        let [group, family] =
-            playbook.offer(&trial.offer).map_or([&trial.offer; 2], |offer| [&offer.group, &offer.family]);
-        Ok(Some(TrialExample {
-            customer: CustomerId::hash_of(id.as_str()),
-            at: self.decision.at,
-            channel: Name::clone(&self.decision.channel),
-            pools: [group, family, &trial.offer].map(Name::clone),
-            tags: self.features(id, playbook)?,
-            expected: trial.expected,
-            probability: trial.probability,
-            is_treated: trial.is_treated,
-            cost: playbook.results.contact_cost(&self.decision.channel, self.decision.direction),
-            worth: 0.0,
-            has_outcome: false,
-            weight: 1.0,
-        }))
     }
 }
 

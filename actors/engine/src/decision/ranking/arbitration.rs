@@ -2,11 +2,11 @@
 //!
 //! The order is exact and total; nothing is sampled.
 
-use crate::decision::CapUse;
 use crate::decision::price_plan::PlanInputs;
 use crate::decision::reasons::reason::ExclusionReason;
 use crate::decision::stages::offer_checks::{DecisionContext, reserves_last_slot};
 use crate::decision::stages::{place, relations};
+use crate::effects::decision::CapUse;
 use crate::policy::contact_policy::{is_capped, protective_rule_applies};
 use crate::profile::context::DecisionInputs;
 use learning::scoring_time::RESCORED_MAX;

@@ -5,9 +5,10 @@
 //! is tried more often, and so is one with far fewer outcomes than the others. One sample in ten is uniform over all eligible
 //! offers. Sampling is seeded by the decision id, so it can be replayed.
 
+use crate::decision::Selection;
 use crate::decision::ranking::arbitration::ScoredOffer;
 use crate::decision::stages::offer_checks::DecisionContext;
-use crate::decision::{Revision, Selection};
+use crate::state::revision::Revision;
 use learning::OfferModel;
 use playbook::arms;
 use playbook::base::limits::ITEMS_MAX;

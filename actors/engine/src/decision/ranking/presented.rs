@@ -3,20 +3,20 @@
 //! Only eligibility and protective rules are rechecked, not suitability, triggers, places, weights or value. Resending it is a
 //! new contact, subject to all contact limits. A journey may still send another offer.
 
-use crate::decision::Revision;
 use crate::decision::objectives::incremental::rescore_by_effect;
 use crate::decision::ranking::arbitration::{ScoredOffer, active_weights, score};
 use crate::decision::ranking::propensity::PropensityModel;
 use crate::decision::reasons::reason::ExclusionReason;
 use crate::decision::stages::offer_checks::DecisionContext;
 use crate::decision::stages::relations;
-use crate::policy::protection::is_service;
+use crate::effects::decision::Item;
 use crate::policy::totals::is_quota;
 use crate::profile::context::DecisionInputs;
 use crate::rendering::localiser::Localiser;
 use crate::state::Customer;
-use crate::state::decision::Item;
 use crate::state::offers::recommendations::PresentedOffer;
+use crate::state::profile::consent::is_service;
+use crate::state::revision::Revision;
 use playbook::base::decision_request::Direction;
 use playbook::contact_rules::{Cap, CountedContacts};
 use playbook::layers::Layer;

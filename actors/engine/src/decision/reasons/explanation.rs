@@ -9,9 +9,8 @@ use crate::decision::reasons::talking_points::talking_points;
 use crate::decision::reasons::withheld::WithheldCounts;
 use crate::decision::script::check_text;
 use crate::decision::stages::offer_checks::DecisionContext;
-use crate::decision::{
-    CapUse, Decision, DecisionEnv, LeadingOffer, Selection, choose, price_plan, recommendation_key,
-};
+use crate::decision::{DecisionEnv, LeadingOffer, Selection, choose, price_plan, recommendation_key};
+use crate::effects::decision::{CapUse, Decision};
 use crate::rendering::localiser::Localiser;
 use crate::state::Customer;
 use playbook::base::decision_request::{DecisionRequest, OfferFilter};

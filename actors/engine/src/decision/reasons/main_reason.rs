@@ -4,7 +4,7 @@
 
 use crate::decision::reasons::explanation::DecisionStage;
 use crate::decision::reasons::reason::{ExclusionReason, NO_TEXT};
-use crate::decision::{Basis, Withheld};
+use crate::effects::decision::{Basis, Withheld};
 use crate::policy::blocklists::AddressExclusion;
 use playbook::base::timestamp::Timestamp;
 use playbook::layers::Layer;

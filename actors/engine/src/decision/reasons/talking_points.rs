@@ -4,8 +4,8 @@
 //! never named. For excluded offers, see [`super::explanation`].
 
 use crate::decision::stages::offer_checks::DecisionContext;
+use crate::effects::decision::Item;
 use crate::rendering::localiser::Localiser;
-use crate::state::decision::Item;
 use playbook::extras::TriggerTime;
 use playbook::offer::Offer;
 use playbook::{Rule, RuleInputs, TagNumber, TagValue};

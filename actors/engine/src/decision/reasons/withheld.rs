@@ -2,9 +2,9 @@
 //!
 //! Both rankers fill it, one offer at a time or in bulk, so they report the same.
 
-use crate::decision::Withheld;
 use crate::decision::reasons::reason::ExclusionReason;
 use crate::decision::stages::offer_checks::DecisionContext;
+use crate::effects::decision::Withheld;
 use playbook::base::timestamp::Timestamp;
 use playbook::offer::Offer;
 use smallvec::SmallVec;

@@ -3,28 +3,33 @@
 //! The order is fixed: validity, consent, calendar, eligible, applicable, suitable, refusals, caps, quiet hours, holdout. Reasons
 //! are small values without text, so that scanning all offers is cheap.
 
+use crate::decision::DecisionEnv;
 use crate::decision::experiments::open_experiment;
 use crate::decision::ranking::arbitration::includes;
 use crate::decision::ranking::propensity::{AffinityModel, LearnedModel, PropensityInput, TopTier};
 use crate::decision::reasons::reason::ExclusionReason;
 use crate::decision::script::check_text;
 use crate::decision::stages::{extras, trigger};
-use crate::decision::{Basis, CapUse, DecisionEnv, QuietHold, Revision};
-use crate::policy::blocklists::{AddressCheck, AddressExclusion};
+use crate::effects::decision::{Basis, CapUse};
+use crate::effects::units::TakenUnit;
+use crate::inputs::addresses::AddressCheck;
+use crate::policy::blocklists::AddressExclusion;
 use crate::policy::contact_policy::{
-    RequestedSlot, SendingSpan, cap_use, is_capped, protective_rule_applies,
+    QuietHold, RequestedSlot, SendingSpan, cap_use, is_capped, protective_rule_applies,
 };
 use crate::policy::holdout::{MarketingAction, withholding_run};
 use crate::policy::holds::offer_hold_attributes;
 use crate::policy::off_limits::off_limits_until;
-use crate::policy::protection::{active_pauses, blocking_campaign, exclusive_campaigns, is_service};
-use crate::policy::totals::{CONTACT_CAPACITY, TakenUnit, is_quota, required_quota_units, total_use};
+use crate::policy::protection::{active_pauses, blocking_campaign, exclusive_campaigns};
+use crate::policy::totals::{CONTACT_CAPACITY, is_quota, required_quota_units, total_use};
 use crate::policy::windows::{quiet_until, quiet_until_all};
 use crate::profile::context::DecisionInputs;
 use crate::rendering::localiser::Localiser;
 use crate::state::Customer;
 use crate::state::policy::contact_history::Unit;
 use crate::state::policy::overrides::{Override, OverrideAction};
+use crate::state::profile::consent::is_service;
+use crate::state::revision::Revision;
 use jiff::tz::TimeZone;
 use learning::PriorTable;
 use learning::offer_model::CustomerFeatures;

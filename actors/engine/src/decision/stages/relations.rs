@@ -2,8 +2,8 @@
 //!
 //! An owned component is never sold again, in a bundle or beside one. For how relations are declared, see [`playbook`].
 
-use crate::decision::Basis;
 use crate::decision::reasons::reason::ExclusionReason;
+use crate::effects::decision::Basis;
 use crate::profile::context::DecisionInputs;
 use playbook::extras::Relations;
 use playbook::offer::Offer;

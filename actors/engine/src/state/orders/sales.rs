@@ -2,7 +2,6 @@
 //!
 //! For how they change, see `crate::orders`.
 
-use crate::policy::totals::Spending;
 use crate::state::offers::plans::PlanTerms;
 use crate::state::orders::order::JourneyRef;
 use crate::state::policy::contact_history::Unit;
@@ -150,4 +149,12 @@ impl SalesLedger {
             self.limit_uses.entry(Name::clone(order)).or_default().extend(times);
         }
     }
+}
+
+/// Many units of one quota, which are taken together or not at all. Since `ClusterVersion::V2`.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Spending {
+    pub unit: Unit,
+    pub limit: u64,
+    pub amount: u64,
 }

@@ -2,9 +2,9 @@
 //!
 //! A refused offer is never made again. Only erasing the customer removes a permanent refusal.
 
-use crate::decision::Revision;
-use crate::policy::protection::is_service;
 use crate::state::policy::contact_history::{Contact, MESSAGE};
+use crate::state::profile::consent::is_service;
+use crate::state::revision::Revision;
 use playbook::Playbook;
 use playbook::base::case_folding::is_same_name;
 use playbook::base::limits::{RESPONSE_RETENTION_MS, RESPONSES_MAX};

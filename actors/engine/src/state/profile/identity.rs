@@ -4,7 +4,9 @@
 //! does, so every record that points here is listed. Calls through an unlisted alias are refused. For alias records, see
 //! [`crate::turn::entry`]; for the protocol, see `actors::serving::identity`.
 
+use crate::state::Customer;
 use crate::state::profile::merges::{Merge, MergeStage};
+use crate::state::section::Section;
 use playbook::base::customer_id::CustomerId;
 use playbook::base::identity::{AliasRoute, AliasTarget, IdentityRedirect, Link, LinkState};
 use playbook::base::timestamp::Timestamp;
@@ -152,3 +154,12 @@ impl Identity {
         self.merges.iter().map(|merge| merge.depth).max().unwrap_or(0)
     }
 }
+
+impl Customer {
+    pub(crate) fn is_visitor(&self) -> bool {
+        Section::stored_bytes(&self.identity) <= VISITOR_IDENTITY_BYTES_MAX && self.identity.anonymous
+    }
+}
+
+/// A visitor has no links, so its identity section is smaller than this. Larger ones need not be decoded in every turn.
+pub(crate) const VISITOR_IDENTITY_BYTES_MAX: usize = 16;

@@ -3,11 +3,10 @@
 //! A transition triggered by an event has the event's time, so late events are ordered correctly. One triggered by a condition
 //! has the time at which the condition was first seen to hold.
 
-use crate::state::Customer;
 use crate::state::profile::derived_tags::reorder_buffer::{OrderedStep, ReorderBuffer};
 use playbook::base::timestamp::Timestamp;
 use playbook::base::value::Name;
-use playbook::{LifeCycle, Playbook, StageTransition, TagValue};
+use playbook::{LifeCycle, StageTransition};
 use serde::{Deserialize, Serialize};
 
 /// Size of the reorder buffer.
@@ -118,26 +117,6 @@ impl StageHistory {
 
     fn record(&mut self, transition: StageMove, at: Timestamp) -> bool {
         self.0.get_or_insert_with(|| ReorderBuffer::new(None, None)).record(at, transition, TRANSITIONS_MAX)
-    }
-}
-
-/// The source recorded for the stage tag.
-const SOURCE: &str = "lifecycle";
-
-impl Customer {
-    /// Writes the stage into its tag.
-    pub(crate) fn write_stage_tag(&mut self, lifecycle: &LifeCycle, playbook: &Playbook) {
-        let Some(current) = self.lifecycle.stage() else { return };
-        let Some(stage) = lifecycle.stages.iter().find(|stage| stage.name == current.name) else { return };
-        let value = TagValue::Enum(stage.value);
-        let existing = self.tags.get(lifecycle.tag);
-        let changed = existing.is_none_or(|entry| entry.value != value);
-        if changed || existing.is_none_or(|entry| entry.as_of != current.since) {
-            self.tags.put(lifecycle.tag, value, current.since, &SOURCE.into());
-        }
-        if changed {
-            self.record_tag_change(lifecycle.tag, playbook);
-        }
     }
 }
 

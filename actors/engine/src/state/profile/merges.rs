@@ -1,6 +1,6 @@
 //! The survivor's records of merges.
 
-use crate::turn::identity::union::MergeUndo;
+use playbook::base::consent::ConsentRecord;
 use playbook::base::customer_id::CustomerId;
 use playbook::base::identity::{
     AliasTarget, IdentityRedirect, Link, LinkState, MergeRef, UnfinishedMerge, UnfinishedStage,
@@ -8,6 +8,8 @@ use playbook::base::identity::{
 use playbook::base::timestamp::Timestamp;
 use playbook::base::value::Name;
 use serde::{Deserialize, Serialize};
+use serde_bytes::ByteBuf;
+use std::collections::BTreeSet;
 
 /// Maximum merges per survivor, and maximum undone merges remembered.
 pub const MERGES_MAX: usize = 32;
@@ -74,4 +76,21 @@ impl Merge {
         };
         Link { alias: self.from.clone(), pointer, since: self.since, state, merged: true }
     }
+}
+
+/// The undo record of a merge.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+pub(crate) struct MergeUndo {
+    /// The merged tags, aggregation state and life cycle, encoded as an otherwise empty customer.
+    #[serde(rename = "taken")]
+    pub merged: ByteBuf,
+    /// The survivor's previous values of the same.
+    pub replaced: ByteBuf,
+    /// Products that only the merged customer owned.
+    pub products: BTreeSet<Name>,
+    /// All products of the merged customer.
+    pub owned: BTreeSet<Name>,
+    /// Consents that only the merged customer gave, before the merge or under its own ids since.
+    #[serde(default)]
+    pub grants: Vec<ConsentRecord>,
 }

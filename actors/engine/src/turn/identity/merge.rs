@@ -4,12 +4,12 @@
 //! other customer resumes only after an abort or release here. So despite repeated or late steps, state is absorbed once, and
 //! never while its customer is live.
 
+use crate::inputs::Turn;
 use crate::state::Customer;
 use crate::state::profile::identity::AliasLink;
-use crate::state::profile::merges::{MERGES_MAX, Merge, MergeStage};
+use crate::state::profile::merges::{MERGES_MAX, Merge, MergeStage, MergeUndo};
 use crate::turn::identity::identity_outcome;
-use crate::turn::identity::union::MergeUndo;
-use crate::turn::outcome::{Outcome, Turn};
+use crate::turn::outcome::Outcome;
 use crate::turn::{Command, Reply};
 use playbook::base::consent::{ConsentRecord, ConsentState};
 use playbook::base::customer_id::CustomerId;

@@ -3,11 +3,12 @@
 //! The customer keeps its data under its other ids. The retired id no longer resolves, no channel uses it as the customer's
 //! address, and pending messages to it are cancelled. For the order of steps, see `actors::serving::identity`.
 
+use crate::inputs::Turn;
 use crate::state::Customer;
 use crate::state::profile::merges::{MERGES_MAX, MergeStage};
 use crate::turn::Reply;
 use crate::turn::identity::identity_outcome;
-use crate::turn::outcome::{Outcome, Turn};
+use crate::turn::outcome::Outcome;
 use playbook::base::customer_id::CustomerId;
 use playbook::base::decision_request::Direction;
 use playbook::base::identity::{IdentityReply, Link, LinkState};

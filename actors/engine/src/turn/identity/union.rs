@@ -7,6 +7,7 @@
 
 use crate::state::Customer;
 use crate::state::profile::derived_tags::LocalNow;
+use crate::state::profile::merges::MergeUndo;
 use crate::state::profile::tags::TagVector;
 use crate::state::sending::feedback::Feedback;
 use playbook::base::arithmetic::Arithmetic;
@@ -15,7 +16,6 @@ use playbook::base::customer_id::CustomerId;
 use playbook::base::timestamp::Timestamp;
 use playbook::base::value::Name;
 use playbook::{FoldOp, Playbook, Tag, TagNumber, TagValue};
-use serde::{Deserialize, Serialize};
 use serde_bytes::ByteBuf;
 use std::collections::BTreeSet;
 
@@ -265,23 +265,6 @@ impl Customer {
         }
         self.derivations.copy_tag_from(&other.derivations, tag);
     }
-}
-
-/// The undo record of a merge.
-#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
-pub(crate) struct MergeUndo {
-    /// The merged tags, aggregation state and life cycle, encoded as an otherwise empty customer.
-    #[serde(rename = "taken")]
-    merged: ByteBuf,
-    /// The survivor's previous values of the same.
-    replaced: ByteBuf,
-    /// Products that only the merged customer owned.
-    products: BTreeSet<Name>,
-    /// All products of the merged customer.
-    owned: BTreeSet<Name>,
-    /// Consents that only the merged customer gave, before the merge or under its own ids since.
-    #[serde(default)]
-    grants: Vec<ConsentRecord>,
 }
 
 impl MergeUndo {

@@ -3,12 +3,12 @@
 //! A record created by an anonymous id is a visitor until it is addressed by a `userId` or through an entry point other than Segment's.
 //! Records stored by earlier releases count as known. For the order of steps, see `actors::serving::identity`.
 
+use crate::inputs::Turn;
 use crate::state::Customer;
 use crate::state::profile::identity::ANONYMOUS_IDS_MAX;
 use crate::state::profile::merges::MergeStage;
-use crate::state::section::Section;
 use crate::turn::identity::identity_outcome;
-use crate::turn::outcome::{Outcome, Turn};
+use crate::turn::outcome::Outcome;
 use crate::turn::{Command, Reply};
 use playbook::base::case_folding::is_same_name;
 use playbook::base::command_error::CommandError;
@@ -16,9 +16,6 @@ use playbook::base::consent::{ConsentRecord, ConsentState};
 use playbook::base::decision_request::Direction;
 use playbook::base::identity::{IdKind, IdentityReply, IdentityStep, LinkState, SEGMENT_SOURCE};
 use std::borrow::Cow;
-
-/// A visitor has no links, so its identity section is smaller than this. Larger ones need not be decoded in every turn.
-const VISITOR_IDENTITY_BYTES_MAX: usize = 16;
 
 impl Customer {
     pub(super) fn record_id_kind(&mut self, kind: IdKind, turn: Turn<'_>) -> Outcome {
@@ -99,10 +96,6 @@ impl Customer {
             is_from_segment(record) && last.is_some_and(|existing| existing.state == record.state)
         };
         records.iter().filter(|record| !is_repeat(record)).cloned().collect()
-    }
-
-    pub(crate) fn is_visitor(&self) -> bool {
-        Section::stored_bytes(&self.identity) <= VISITOR_IDENTITY_BYTES_MAX && self.identity.anonymous
     }
 }
 

@@ -1,12 +1,12 @@
 //! Lookalikes: compares a segment or list with a sample of all customers. For the method, see [`learning::lookalike`].
 
 use actix_web::web;
-use engine::decision::examples::training_tags;
 use engine::decision::script::external_value;
 use engine::profile::segment::is_member;
 use engine::state::Customer;
 use engine::state::snapshot::Snapshot;
 use engine::turn::entry::StoredEntry;
+use engine::turn::examples::training_tags;
 use learning::binary_features::TagTest;
 use learning::lookalike::{LookalikeExample, LookalikeModel, SEEDS_MIN};
 use node_api::lookalike::{AlikeAnswer, AlikeQuestion};

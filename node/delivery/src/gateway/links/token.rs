@@ -4,7 +4,7 @@
 //! successful one merely unsubscribes one customer.
 
 use base64::prelude::{BASE64_URL_SAFE_NO_PAD, Engine};
-use engine::sending::send_and_retry::OutboundMessage;
+use engine::effects::outbound::OutboundMessage;
 use node_outbound::signature::hmac_sha256;
 use playbook::base::customer_id::CustomerId;
 use subtle::ConstantTimeEq;

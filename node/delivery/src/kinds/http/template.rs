@@ -1,6 +1,6 @@
 //! Fills the templates of an HTTP channel. Each value is escaped for its context, so it never changes the structure of a request.
 
-use engine::sending::send_and_retry::OutboundMessage;
+use engine::effects::outbound::OutboundMessage;
 use node_api::value::{at_path, plain_text};
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use playbook::Timestamp;

@@ -13,7 +13,7 @@ use crate::lines::Line;
 use crate::metrics;
 use crate::sources::{EventStatus, subjects};
 use actix_web::web;
-use engine::profile::event::Event;
+use engine::inputs::event::Event;
 use node_tables::TableError;
 use node_tables::column_plan::TableSchema;
 use node_tables::folder::{NO_ID, parse_source_mapping};

@@ -21,11 +21,11 @@ fn context(customers: &Arc<Customers>, store: &Arc<Memory>) -> SourceContext {
     let customers = Arc::clone(customers);
     let apply =
         move |_: &EventSource,
-              events: Vec<(playbook::base::customer_id::CustomerId, engine::profile::event::Event)>| {
+              events: Vec<(playbook::base::customer_id::CustomerId, engine::inputs::event::Event)>| {
             let is_away = customers
                 .away_for
                 .fetch_update(Ordering::AcqRel, Ordering::Acquire, |left| left.checked_sub(1));
-            let outcome = |(_, event): &(_, engine::profile::event::Event)| match event.data.at("n") {
+            let outcome = |(_, event): &(_, engine::inputs::event::Event)| match event.data.at("n") {
                 _ if is_away.is_ok() => EventStatus::Retry("nobody is there".to_owned()),
                 Some(playbook::Value::Int(n)) => {
                     customers.applied.lock().expect("a list").push(*n);

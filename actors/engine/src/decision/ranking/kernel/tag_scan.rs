@@ -1,8 +1,8 @@
 //! One pass over the customer's tags.
 
 use super::{ActiveFeature, Scratch};
-use crate::decision::Basis;
 use crate::decision::stages::offer_checks::DecisionContext;
+use crate::effects::decision::Basis;
 use crate::state::is_stale;
 use playbook::index::OfferIndex;
 use playbook::index::rules::apply_shared;

@@ -1,11 +1,12 @@
 //! The kernel's memory: it is sized by the catalogue, once.
 
 use super::*;
-use crate::decision::{DecisionEnv, Revision, decide};
+use crate::decision::{DecisionEnv, decide};
+use crate::inputs::Turn;
 use crate::profile::tags::TagPatch;
 use crate::state::Customer;
+use crate::state::revision::Revision;
 use crate::turn::Command;
-use crate::turn::outcome::Turn;
 use compiler::compile::compile;
 use learning::active::PlaybookState;
 use playbook::Dictionary;

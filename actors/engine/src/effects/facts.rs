@@ -2,9 +2,9 @@
 //!
 //! Names and fields are part of the public API ([reference](../../../docs/reference/facts.md)).
 
-use crate::conversation::respond::Response;
-use crate::decision::Decision;
-use crate::profile::event::Event;
+use crate::effects::decision::Decision;
+use crate::inputs::event::Event;
+use crate::inputs::response::Response;
 use crate::state::fact::{Fact, FactFields, FactKind};
 use crate::state::journey::JourneyInstance;
 use crate::state::offers::plans::LedgerEntry;

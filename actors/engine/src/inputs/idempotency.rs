@@ -3,8 +3,7 @@
 //! A retry may carry a new time. Reusing an id for different content is refused, since the old result would pass for the new one.
 //! For retention, see [`crate::state::dedupe`].
 
-use crate::conversation::respond::{Response, ResponseTarget};
-use crate::conversation::text_reply::TextReply;
+use crate::inputs::response::{Response, ResponseTarget, TextReply};
 use crate::state::dedupe::CallFingerprint;
 use crate::turn::outcome::Outcome;
 use playbook::base::case_folding::fold_name;

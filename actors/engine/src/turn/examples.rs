@@ -1,15 +1,17 @@
 //! Turns a logged decision and its outcome into a training example.
 
-use crate::decision::log::LoggedDecision;
 use crate::decision::ranking::propensity::{
     LearnedModel, PropensityInput, PropensityModel, affinities, probability,
 };
-use crate::decision::{Basis, Item, Revision};
+use crate::effects::decision::{Basis, Item};
+use crate::effects::logged_decision::LoggedDecision;
 use crate::profile::context::DecisionInputs;
 use crate::state::Customer;
 use crate::state::profile::tags::TagEntry;
+use crate::state::revision::Revision;
 use learning::active::PlaybookState;
 use learning::prediction_counts::LoggedPrediction;
+use learning::uplift::TrialExample;
 use learning::{OfferModel, TrainingExample};
 use playbook::affinity::logit;
 use playbook::base::customer_id::CustomerId;
@@ -146,5 +148,36 @@ impl DecisionInputs<'_> {
         let tag =
             self.playbook.tags.get(&tag).filter(|tag| self.basis == Basis::Full && tag.is_learnable())?;
         self.customer.declared_tag(tag, self.now)
+    }
+}
+
+impl LoggedDecision {
+    /// The decision's trial, if any, as a training example without an outcome yet.
+    ///
+    /// # Errors
+    /// [`Unreadable`] if the logged customer state cannot be decoded.
+    pub fn trial_example(
+        &self,
+        id: &CustomerId,
+        playbook: &Playbook,
+    ) -> Result<Option<TrialExample>, Unreadable> {
+        let Some(trial) = &self.trial else { return Ok(None) };
+        // A removed offer still provides data on the effect of contacts.
+        let [group, family] =
+            playbook.offer(&trial.offer).map_or([&trial.offer; 2], |offer| [&offer.group, &offer.family]);
+        Ok(Some(TrialExample {
+            customer: CustomerId::hash_of(id.as_str()),
+            at: self.decision.at,
+            channel: Name::clone(&self.decision.channel),
+            pools: [group, family, &trial.offer].map(Name::clone),
+            tags: self.features(id, playbook)?,
+            expected: trial.expected,
+            probability: trial.probability,
+            is_treated: trial.is_treated,
+            cost: playbook.results.contact_cost(&self.decision.channel, self.decision.direction),
+            worth: 0.0,
+            has_outcome: false,
+            weight: 1.0,
+        }))
     }
 }

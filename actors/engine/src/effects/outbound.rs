@@ -1,0 +1,60 @@
+//! A message, order or billing instruction on its way to an adapter.
+
+use crate::state::orders::billing::Instruction;
+use crate::state::orders::order::Order;
+use crate::state::profile::consent::is_service;
+use playbook::base::customer_id::CustomerId;
+use playbook::base::hold::HoldAttributes;
+use playbook::base::timestamp::Timestamp;
+use playbook::base::value::Name;
+use playbook::base::value::Value;
+
+/// One attempt to send a contact, dispatched to its channel's adapter once the turn is saved.
+#[derive(Clone, Debug, PartialEq, serde::Serialize, serde::Deserialize)]
+pub struct OutboundMessage {
+    pub customer: CustomerId,
+    /// The idempotency key, shared by all attempts.
+    pub contact_id: String,
+    /// The attempt number, starting at 1.
+    pub attempt: u32,
+    pub channel: Name,
+    pub purpose: Name,
+    pub offer: Name,
+    /// The target line, or `None` for any line.
+    pub line: Option<Name>,
+    /// The customer's address, if the channel has `to`.
+    pub to: Option<String>,
+    /// The rendered content, or a [reference](crate::rendering::large_content) to it.
+    pub content: Value,
+    /// The script for an agent.
+    pub script: String,
+    /// For billing: the ledger entry.
+    pub instruction: Option<Box<Instruction>>,
+    /// For a system that carries out orders: the order.
+    pub order: Option<Box<Order>>,
+    /// The attributes that holds match on; `None`: exempt from holds.
+    #[serde(rename = "marks")]
+    pub hold_attributes: Option<HoldAttributes>,
+    /// Whether the attempt must be [claimed](super::at_most_once) before it is sent.
+    pub is_at_most_once: bool,
+    #[serde(rename = "handed_at")]
+    pub dispatched_at: Timestamp,
+    /// The deadline for starting the attempt. After it, the contact must be cleared again.
+    pub begin_by: Timestamp,
+    /// The message must not be sent at or after this time.
+    pub expires_at: Timestamp,
+    /// The W3C trace context of the request whose turn dispatched the message.
+    pub traceparent: Option<Name>,
+}
+
+impl OutboundMessage {
+    /// Whether it is marketing or part of a campaign run, so that nobody is waiting for it.
+    pub fn is_bulk(&self) -> bool {
+        self.hold_attributes
+            .as_ref()
+            .is_some_and(|attributes| attributes.run.is_some() || !is_service(&self.purpose))
+    }
+}
+
+/// The purpose of an outbound message that carries an order.
+pub const ORDER: &str = "order";

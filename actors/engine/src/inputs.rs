@@ -1,0 +1,50 @@
+//! What a turn reads besides the customer's state: the playbook, the time, quotas and lookups, and the events and responses that
+//! several areas handle.
+
+pub mod addresses;
+pub mod event;
+pub mod response;
+pub(crate) mod idempotency;
+
+use crate::inputs::addresses::AddressLookups;
+use learning::active::PlaybookState;
+use playbook::base::timestamp::Timestamp;
+use playbook::base::value::Name;
+use serde::Deserialize;
+use serde::Serialize;
+
+/// A turn's inputs besides the customer and the command.
+#[derive(Clone, Copy, Debug)]
+pub struct Turn<'a> {
+    pub active: &'a PlaybookState,
+    pub now: Timestamp,
+    /// The customer's encoded state before the turn; empty for a new customer.
+    pub before: &'a [u8],
+    /// Quotas that are nearly or fully exhausted. All others are assumed to suffice.
+    pub units_left: &'a [UnitsLeft],
+    /// Blocklist lookups for the customer's addresses. `None` where nothing is sent; the blocklists then count as empty.
+    pub addresses: Option<&'a AddressLookups>,
+}
+
+/// The event or acceptance that leads to an order.
+#[derive(Clone, Copy, Debug)]
+pub struct Trigger {
+    /// Its own time, by which limits count.
+    pub at: Timestamp,
+    pub is_order_result: bool,
+}
+
+impl Trigger {
+    pub(crate) fn new(at: Timestamp) -> Self {
+        Trigger { at, is_order_result: false }
+    }
+}
+
+/// The remaining units of a quota in one window, as given to a decision.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct UnitsLeft {
+    /// Identifies the quota and the window; see [`Unit::name`].
+    pub name: Name,
+    /// The number of units available to this decision.
+    pub units: u32,
+}

@@ -1,0 +1,103 @@
+//! The inputs of a journey's rules, which the texts and orders of its steps also read.
+
+use crate::inputs::Turn;
+use crate::state::Customer;
+use crate::state::profile::consent::is_service;
+use playbook::Journey;
+use playbook::Playbook;
+use playbook::RuleInputs;
+use playbook::Scalar;
+use playbook::TagNumber;
+use playbook::TagValue;
+use playbook::base::timestamp::Timestamp;
+use playbook::base::value::Name;
+use playbook::base::value::Value;
+use playbook::rules::PastResponse;
+
+/// The inputs of a journey's rules.
+pub(crate) struct JourneyInputs<'a> {
+    customer: &'a Customer,
+    playbook: &'a Playbook,
+    event: Option<&'a CurrentEvent<'a>>,
+    /// The fields that an instance saved from its events. They are read when there is no current event.
+    saved_fields: &'a [(Name, Value)],
+    now: Timestamp,
+    pub(crate) may_read_tags: bool,
+}
+
+impl<'a> JourneyInputs<'a> {
+    /// Without consent to profiling, all tags read as missing, except in service journeys.
+    pub fn new(
+        customer: &'a Customer,
+        journey: &Journey,
+        event: Option<&'a CurrentEvent<'a>>,
+        turn: Turn<'a>,
+    ) -> Self {
+        JourneyInputs::for_purpose(&journey.purpose, customer, event, turn)
+    }
+
+    pub fn with_saved_fields(self, saved_fields: &'a [(Name, Value)]) -> Self {
+        JourneyInputs { saved_fields, ..self }
+    }
+
+    /// Uses the given purpose instead of the journey's.
+    pub fn for_purpose(
+        purpose: &str,
+        customer: &'a Customer,
+        event: Option<&'a CurrentEvent<'a>>,
+        turn: Turn<'a>,
+    ) -> Self {
+        let may_read_tags = is_service(purpose)
+            || customer.consents.permits_profiling("any", &turn.active.playbook.default_bases, turn.now);
+        JourneyInputs {
+            customer,
+            playbook: &turn.active.playbook,
+            event,
+            saved_fields: &[],
+            now: turn.now,
+            may_read_tags,
+        }
+    }
+}
+
+impl RuleInputs for JourneyInputs<'_> {
+    fn tag(&self, tag: TagNumber) -> Option<&TagValue> {
+        // The instance's version may be older than a change of the tag's type.
+        let tag = self.playbook.current_number(tag);
+        if self.may_read_tags { self.customer.fresh_tag(tag, self.playbook, self.now) } else { None }
+    }
+
+    fn data(&self, path: &str) -> Option<Scalar<'_>> {
+        Scalar::from_value(match self.event {
+            Some(event) => event.data.at(path)?,
+            None => &self.saved_fields.iter().find(|(name, _)| **name == *path)?.1,
+        })
+    }
+
+    fn event_time(&self) -> Option<Timestamp> {
+        self.event.map(|event| event.at)
+    }
+
+    fn owns(&self, product: &str) -> bool {
+        self.customer.owns(product)
+    }
+
+    fn responded(&self, past: &PastResponse) -> Option<bool> {
+        self.may_read_tags.then(|| self.customer.refusals.has_response(past, self.now))
+    }
+
+    fn zone(&self) -> Option<jiff::tz::TimeZone> {
+        Some(self.customer.zone(self.playbook, self.now))
+    }
+
+    fn now(&self) -> Timestamp {
+        self.now
+    }
+}
+
+/// The event being evaluated by journeys.
+pub(crate) struct CurrentEvent<'a> {
+    pub kind: &'a str,
+    pub data: &'a Value,
+    pub at: Timestamp,
+}

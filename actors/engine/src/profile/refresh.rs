@@ -1,0 +1,121 @@
+//! Recomputes the consents and tags that depend on the time or on the playbook, and passes tag changes on.
+
+use crate::state::Customer;
+use crate::state::profile::derived_tags::{DerivedValue, LocalNow};
+use crate::state::profile::tags::DERIVED_SOURCE;
+use crate::state::section::Section;
+use playbook::Derived;
+use playbook::EventType;
+use playbook::Playbook;
+use playbook::Tag;
+use playbook::TagKind;
+use playbook::TagNumber;
+use playbook::TagValue;
+use playbook::Update;
+use playbook::base::timestamp::MINUTE_MS;
+use playbook::base::timestamp::Timestamp;
+
+impl Customer {
+    pub(crate) fn refresh_consents_and_tags(&mut self, playbook: &Playbook, now: Timestamp) {
+        let implied = self.consents.missing_implied_opt_outs(&playbook.vocabulary);
+        if !implied.is_empty() {
+            self.consents.absorb(implied.iter());
+        }
+        self.purge_location_data(playbook, now);
+        self.purge_tags_without_basis(playbook, now);
+        self.refresh_time_dependent(playbook, now);
+        for model in &playbook.models {
+            self.score(model, playbook, now);
+        }
+    }
+
+    fn refresh_time_dependent(&mut self, playbook: &Playbook, now: Timestamp) {
+        let time_dependent = self.derivations.time_dependent_tags();
+        if time_dependent.is_empty() {
+            return;
+        }
+        let local_now = self.local_now(playbook, now);
+        for number in time_dependent {
+            if let Some(tag) = playbook.tags.get(&number) {
+                self.refresh_derived(tag, &local_now);
+            }
+        }
+    }
+
+    /// Whether any location-derived tag has state. Looks only at tag numbers.
+    pub(crate) fn may_have_location_data(&self, playbook: &Playbook) -> bool {
+        let is_location_tag = |tag: &Tag| matches!(tag.derived, Some(Derived::Dwell { .. }));
+        self.derivations.tags().any(|number| playbook.tags.get(&number).is_some_and(is_location_tag))
+    }
+
+    /// Deletes all location data unless `location` is permitted.
+    pub(crate) fn purge_location_data(&mut self, playbook: &Playbook, now: Timestamp) {
+        let location_tags = self.derivations.location_tags();
+        if location_tags.is_empty() || self.consents.permits_location(&playbook.default_bases, now) {
+            return;
+        }
+        for tag in location_tags {
+            self.derivations.remove(tag);
+            self.tags.remove(tag, Timestamp::from_ms(i64::MAX));
+        }
+    }
+
+    /// Refreshes the time-dependent tags that this event type reads or writes.
+    pub(crate) fn refresh_for_event(
+        &mut self,
+        event_type: &EventType,
+        playbook: &Playbook,
+        local_now: &LocalNow,
+    ) {
+        for number in event_type.updates.iter().flat_map(Update::tags) {
+            let derived = playbook.tags.get(&number).filter(|tag| tag.derived.is_some());
+            if let Some(tag) = derived.filter(|tag| self.derivations.is_time_dependent(tag.number)) {
+                self.refresh_derived(tag, local_now);
+            }
+        }
+    }
+
+    /// Updates or removes a derived tag in the tag vector. Returns whether its value changed.
+    pub(crate) fn refresh_derived(&mut self, tag: &Tag, local_now: &LocalNow) -> bool {
+        let Some(derived) = &tag.derived else { return false };
+        let Some((derived_value, as_of)) = self.derivations.value(tag.number, derived, local_now) else {
+            let existed = self.tags.get(tag.number).is_some();
+            if existed {
+                self.tags.remove(tag.number, Timestamp::from_ms(i64::MAX));
+            }
+            return existed;
+        };
+        let value = match (derived_value, tag.kind) {
+            (DerivedValue::Number(number), TagKind::Int) => TagValue::Int(number.round() as i64),
+            (DerivedValue::Number(number), _) => TagValue::Number(number),
+            (DerivedValue::Stay { fence, .. }, TagKind::Text) => TagValue::Text((*fence).into()),
+            (DerivedValue::Stay { since, .. }, TagKind::Time) => TagValue::Time(since),
+            (DerivedValue::Stay { .. }, TagKind::Bool) => TagValue::Bool(true),
+            (DerivedValue::Stay { duration_ms, .. }, TagKind::Int) => TagValue::Int(duration_ms / MINUTE_MS),
+            (DerivedValue::Stay { duration_ms, .. }, _) => TagValue::Number((duration_ms / MINUTE_MS) as f64),
+        };
+        let before = match derived {
+            Derived::Ledger => self.tags.get(tag.number),
+            _ => self.tags.transient_entry(tag.number),
+        };
+        let changed = before.is_none_or(|entry| entry.value != value);
+        if changed || before.is_none_or(|entry| entry.as_of != as_of) {
+            match derived {
+                // A ledger's value does not depend on time.
+                Derived::Ledger => {
+                    self.tags.put(tag.number, value, as_of, &DERIVED_SOURCE);
+                    self.tags.isolate(tag.number);
+                }
+                _ => Section::transient_mut(&mut self.tags).set_transient(tag.number, value, as_of),
+            }
+        }
+        changed
+    }
+
+    pub(crate) fn record_tag_change(&mut self, number: TagNumber, playbook: &Playbook) {
+        if playbook.read_tags.contains(&number) {
+            self.invalidate_recommendations();
+        }
+        self.notify_journeys(number, playbook);
+    }
+}

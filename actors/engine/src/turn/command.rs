@@ -1,0 +1,170 @@
+//! The commands that a customer accepts.
+
+use crate::effects::outbound::OutboundMessage;
+use crate::inputs::event::Event;
+use crate::inputs::response::{Response, TextReply};
+use crate::journeys::change_version::JourneyMigration;
+use crate::journeys::entry::RunEntry;
+use crate::orders::OrderReport;
+use crate::orders::plans::PlanCancel;
+use crate::policy::external_contact::ExternalContact;
+use crate::policy::imported_response;
+use crate::profile::tags::TagPatch;
+use crate::profile::{audiences, tag_row, undated};
+use crate::sending::at_most_once::AttemptClaim;
+use crate::sending::dispatch_report::DispatchReport;
+use crate::state::policy::overrides::Override;
+use crate::turn::journal::{ErasureRequestChange, JournalRecord};
+use playbook::base::consent::ConsentRecord;
+use playbook::base::decision_request::DecisionRequest;
+use playbook::base::identity::IdentityStep;
+use playbook::base::timestamp::Timestamp;
+use playbook::base::value::Name;
+use playbook::base::version::ClusterVersion;
+
+/// An operation on one customer.
+#[derive(Clone, Debug, PartialEq, serde::Serialize, serde::Deserialize)]
+pub enum Command {
+    /// Apply events in order, in one turn.
+    Events(Vec<Event>),
+    /// Decide the next best action.
+    Decide(Box<DecisionRequest>),
+    /// Preview a decision without recording it.
+    #[serde(rename = "Look")]
+    DryRun(Box<DecisionRequest>),
+    /// Record a response to a contact or an offer.
+    Respond(Response),
+    /// Process a text reply to a message.
+    #[serde(rename = "HearText")]
+    ReceiveText(Box<TextReply>),
+    /// Record consents.
+    PutConsents(Vec<ConsentRecord>),
+    /// Set and unset tags.
+    PatchTags(TagPatch),
+    /// Set and unset tags from a row of an imported table.
+    ImportRow(tag_row::TagRow),
+    /// Join or leave a list audience. Creates no customer.
+    SetMembership(audiences::Membership),
+    /// Pin or block an offer.
+    PutOverride(Override),
+    /// Remove an offer's override.
+    RemoveOverride(Name),
+    /// Cancel a plan that was issued.
+    CancelPlan(PlanCancel),
+    /// Show the plans that were issued.
+    Plans,
+    /// Check whether the contact with this id may be sent now.
+    Clearance(String),
+    /// Record a contact that another tool made.
+    #[serde(rename = "NoteContact")]
+    RecordExternalContact(Box<ExternalContact>),
+    /// Record the adapter's result of a send attempt.
+    Dispatched(DispatchReport),
+    /// Record another system's result of an order.
+    ReportOrder(OrderReport),
+    /// Migrate the customer from an older version of a journey.
+    MoveJourney(Box<JourneyMigration>),
+    /// Resend an abandoned message, given its contact id.
+    #[serde(rename = "SendAnew")]
+    SendAgain(String),
+    /// Return the customer view.
+    View,
+    /// Export all stored data.
+    Export,
+    /// Erase the customer. If it has aliases, the reply lists those to remove first.
+    Erase,
+    /// One step of an alias change, merge or split.
+    Identity(Box<IdentityStep>),
+    /// Run the work that is due. Sent by the node itself for the timer row with this time.
+    #[serde(rename = "Wake")]
+    Timer(Timestamp),
+    /// Write a fact that belongs to no customer. Addressed to the record's [entry](JournalRecord::entry).
+    Journal(Box<JournalRecord>),
+    /// Emit the fact for an erasure request.
+    LogErasureRequest(Box<ErasureRequestChange>),
+    /// Enter a journey, for a campaign run.
+    EnterJourney(Box<RunEntry>),
+    /// Record that a send attempt is about to start, under `delivery: at_most_once`. The reply is [`Reply::Dispatched`].
+    ClaimAttempt(AttemptClaim),
+    /// Queue a message on the node that owns the called id, which names a session with a gateway. No customer is read.
+    /// The number is the epoch of the owner that dispatched it.
+    Relay(Box<OutboundMessage>, u64),
+    /// Record a response to an offer that another tool made. Since `ClusterVersion::V2`.
+    ImportResponse(imported_response::ImportedResponse),
+    /// Remove the customer from the journey with this id. Since `ClusterVersion::V2`.
+    LeaveJourney(Name),
+}
+
+impl Command {
+    /// Whether the command is safe to retry when its result is unknown: it is read-only, or idempotent through its ids, its
+    /// timestamps or its place in a protocol.
+    pub fn is_idempotent(&self) -> bool {
+        match self {
+            Command::Events(_) | Command::Identity(_) => true,
+            // An owner of release 0.3 would record an undated opt-out again.
+            Command::PutConsents(records) => {
+                ClusterVersion::V3.is_active()
+                    || records.iter().all(|record| undated::retry_id(record).is_none())
+            }
+            Command::Decide(request) => request.request_id.is_some(),
+            Command::Respond(response) => response.response_id.is_some(),
+            Command::PatchTags(patch) => patch.as_of.is_some(),
+            Command::ImportRow(row) => row.as_of.is_some(),
+            Command::SetMembership(_) | Command::ImportResponse(_) => true,
+            Command::DryRun(_)
+            | Command::Clearance(_)
+            | Command::View
+            | Command::Export
+            | Command::Plans
+            | Command::Timer(_) => true,
+            // Keyed by offer, so a repeat changes nothing.
+            Command::PutOverride(_) | Command::RemoveOverride(_) => true,
+            // Applying the fact twice is harmless.
+            Command::Journal(_) | Command::LogErasureRequest(_) => true,
+            // Deduplicated by message id.
+            Command::ReceiveText(_) => true,
+            // Deduplicated by source and external id.
+            Command::RecordExternalContact(_) => true,
+            // A retry finds no instance left in an older version.
+            Command::MoveJourney(_) => true,
+            // A retry finds that the customer has already entered.
+            Command::EnterJourney(_) => true,
+            // A retry finds no instance left.
+            Command::LeaveJourney(_) => true,
+            // A retry would find no abandoned message.
+            Command::SendAgain(_) => false,
+            // A second claim is refused, and a second copy would be sent.
+            Command::ClaimAttempt(_) | Command::Relay(..) => false,
+            // Keyed by order; the later timestamp wins.
+            Command::ReportOrder(_) => true,
+            // Deduplicated by attempt number.
+            Command::Dispatched(_) => true,
+            Command::CancelPlan(cancel) => cancel.at.is_some(),
+            // A retry's receipt would report that nothing was removed.
+            Command::Erase => false,
+        }
+    }
+
+    /// Whether the command changes nothing that a caller can see, whatever its reply.
+    pub fn is_read_only(&self) -> bool {
+        match self {
+            Command::DryRun(_) | Command::Clearance(_) | Command::View | Command::Export | Command::Plans => {
+                true
+            }
+            Command::Identity(step) => matches!(
+                **step,
+                IdentityStep::CheckExists | IdentityStep::FindMerge { .. } | IdentityStep::FindRetirement(_)
+            ),
+            _ => false,
+        }
+    }
+
+    /// Gives each undated opt-out the marker of its request. Call this once, before the first attempt.
+    pub fn mark_undated_opt_outs(&mut self, random: fn() -> u64) {
+        let Command::PutConsents(records) = self else { return };
+        let at = undated::marker(random());
+        for record in records.iter_mut().filter(|record| undated::needs_marker(record)) {
+            record.at = at;
+        }
+    }
+}

@@ -1,0 +1,78 @@
+//! Advances the state to the time of a turn: the daily sweep of expired data, and the tags that change with time.
+
+use crate::state::encoding::log_chain;
+use crate::state::revision::Revision;
+use crate::state::section::Section;
+use crate::state::{Customer, contact_retention_ms};
+use playbook::Playbook;
+use playbook::base::timestamp::DAY_MS;
+use playbook::base::timestamp::Timestamp;
+
+impl Customer {
+    /// Advances all time-dependent state to `now`. Idempotent.
+    pub fn refresh(&mut self, playbook: &Playbook, now: Timestamp) {
+        self.refresh_under(Revision::active(), playbook, now);
+    }
+
+    /// Like [`Customer::refresh`], for the replay of a decision of this revision.
+    pub(crate) fn refresh_under(&mut self, revision: Revision, playbook: &Playbook, now: Timestamp) {
+        self.widen_tags(playbook, revision);
+        self.sweep_once_a_day(playbook, now);
+        self.refresh_consents_and_tags(playbook, now);
+    }
+
+    /// Like [`Customer::refresh`], for a scan that only evaluates rules or looks up recent ids. Other expired data stays in place, so
+    /// that its sections are not decoded.
+    pub fn refresh_tags(&mut self, playbook: &Playbook, now: Timestamp) {
+        self.widen_tags(playbook, Revision::active());
+        if self.swept_on != now.ms().div_euclid(DAY_MS) {
+            self.recent.remove_expired(now);
+        }
+        self.refresh_consents_and_tags(playbook, now);
+    }
+
+    pub(crate) fn sweep_once_a_day(&mut self, playbook: &Playbook, now: Timestamp) {
+        let today = now.ms().div_euclid(DAY_MS);
+        if self.swept_on != today {
+            self.sweep(playbook, now);
+            self.purge_location_data(playbook, now);
+            self.purge_tags_without_basis(playbook, now);
+            *self.swept_on = today;
+        }
+    }
+
+    /// Removes expired data. Readers ignore it anyway, so once a day is enough and most turns skip the work.
+    fn sweep(&mut self, playbook: &Playbook, now: Timestamp) {
+        self.recent.remove_expired(now);
+        Section::update(&mut self.refusals, |refusals| refusals.remove_expired(now));
+        self.contacts.remove_expired(contact_retention_ms(playbook), now);
+        self.remove_unneeded_impressions(playbook, now);
+        self.recommendations.remove_expired(now);
+        let local_now = self.local_now(playbook, now);
+        let declared =
+            |number| playbook.tags.get(&playbook.current_number(number)).map(|tag| tag.derived.as_ref());
+        self.derivations.remove_expired(declared, &local_now);
+        if !self.impressions.is_empty() {
+            self.impressions.remove_expired(now);
+        }
+        if self.overrides.in_effect(now).count() < self.overrides.all().len() {
+            self.overrides.remove_expired(now);
+        }
+        if self.targets.has_expired(now) {
+            self.targets.remove_expired(now);
+        }
+        if self.log_chain.frames > 0 && now.ms() > self.log_chain.first_ms + log_chain::CHAIN_SPAN_MS {
+            self.end_log_chain();
+        }
+        if self.plans.has_expired(now) {
+            self.plans.remove_expired(now);
+        }
+        if self.outbox.has_expired(now) {
+            self.outbox.remove_expired(now);
+        }
+        if self.orders().has_expired(now) {
+            self.billing.orders.remove_expired(now);
+        }
+        self.prune_sales_ledger(playbook, now);
+    }
+}

@@ -1,0 +1,142 @@
+//! Replays a logged decision on the customer as the turn saw it.
+
+use crate::decision::experiments::open_experiment::stopped_marker;
+use crate::decision::reasons::explanation::{Explanation, explain};
+use crate::decision::{DecisionEnv, decide};
+use crate::effects::decision::{Decision, Item};
+use crate::effects::logged_decision::LoggedDecision;
+use crate::state::Customer;
+use crate::state::revision::Revision;
+use learning::PriorTable;
+use learning::active::PlaybookState;
+use playbook::Playbook;
+use playbook::arms::is_in_holdout;
+use playbook::base::customer_id::CustomerId;
+use playbook::base::decision_request::DecisionRequest;
+use playbook::base::hold::Holds;
+use playbook::base::limits::ITEMS_MAX;
+use playbook::base::unreadable::Unreadable;
+use std::sync::Arc;
+
+impl LoggedDecision {
+    /// Replays the decision with its playbook and outcome counts, and explains the result for every offer.
+    ///
+    /// # Errors
+    /// [`Unreadable`] when the logged customer can't be read, or the priors are from other outcome counts.
+    pub fn explain(
+        &self,
+        customer: &CustomerId,
+        playbook: &Playbook,
+        priors: &Arc<PriorTable>,
+    ) -> Result<Explanation, Unreadable> {
+        if priors.counts_table_id() != self.evidence.as_ref() {
+            let expected = self.evidence.as_deref().unwrap_or("none");
+            return Err(Unreadable::new(
+                "priors",
+                format!("the decision was taken with evidence {expected}"),
+            ));
+        }
+        if priors.learned_name() != self.interactions.as_ref() {
+            let expected = self.interactions.as_deref().unwrap_or("none");
+            let detail = format!("the decision was taken with the interaction model {expected}");
+            return Err(Unreadable::new("priors", detail));
+        }
+        let (customer, env) = self.restore_inputs(customer, playbook, priors)?;
+        let replayed = decide(&customer, playbook, &self.request, &env).decision;
+        let replay_matches = is_same_choice(&replayed, &self.decision);
+        let explanation =
+            explain(&customer, playbook, &self.request, &env, (*self.decision).clone(), replay_matches);
+        Ok(Explanation { fallback: self.fallback.clone(), ..explanation })
+    }
+
+    /// Replays the decision. The release that logged it produces the same bytes (invariant I11).
+    ///
+    /// # Errors
+    /// [`Unreadable`] when the logged customer can't be read.
+    pub fn replay(
+        &self,
+        customer: &CustomerId,
+        playbook: &Playbook,
+        priors: &Arc<PriorTable>,
+    ) -> Result<Decision, Unreadable> {
+        let (customer, env) = self.restore_inputs(customer, playbook, priors)?;
+        Ok(decide(&customer, playbook, &self.request, &env).decision)
+    }
+
+    /// Replays the decision under another playbook, and returns all items however few were requested. A top recommendation is
+    /// kept only by the playbook that chose it, so it is dropped here for every playbook alike.
+    ///
+    /// # Errors
+    /// [`Unreadable`] when the logged customer can't be read.
+    pub fn replay_under(
+        &self,
+        customer: &CustomerId,
+        active: &PlaybookState,
+    ) -> Result<Decision, Unreadable> {
+        let (mut customer, mut env) = self.restore_inputs(customer, &active.playbook, &active.priors)?;
+        env.revision = Revision::active();
+        customer.arithmetic = env.revision.arithmetic();
+        if !active.playbook.widened_tags.is_empty() {
+            customer.refresh(&active.playbook, self.decision.at);
+        }
+        customer.invalidate_recommendations();
+        let request = DecisionRequest { limit: ITEMS_MAX, ..self.request.clone() };
+        Ok(decide(&customer, &active.playbook, &request, &env).decision)
+    }
+
+    pub(crate) fn restore_inputs(
+        &self,
+        id: &CustomerId,
+        playbook: &Playbook,
+        priors: &Arc<PriorTable>,
+    ) -> Result<(Customer, DecisionEnv), Unreadable> {
+        let mut units_left = self.units_left.clone();
+        // Earlier releases excluded the members of any holdout from all experiments.
+        if self.decision.experiment.is_none()
+            && self.decision.playbook == playbook.id
+            && playbook.holdouts.iter().any(|holdout| is_in_holdout(holdout, id.as_str()))
+        {
+            units_left.extend(playbook.experiments.iter().map(stopped_marker));
+        }
+        let env = DecisionEnv {
+            now: self.decision.at,
+            decision_id: self.decision.decision_id.clone(),
+            learning_since: self.learning_since,
+            units_left,
+            priors: Arc::clone(priors),
+            holds: Arc::new(Holds::new(self.decision.holds.clone())),
+            address: self.address.clone(),
+            revision: Revision(self.revision),
+        };
+        Ok((self.customer(id, playbook)?, env))
+    }
+
+    pub(crate) fn customer(&self, id: &CustomerId, playbook: &Playbook) -> Result<Customer, Unreadable> {
+        if self.inputs_expired {
+            return Err(Unreadable::new("logged decision", "its inputs have expired (decision_inputs_days)"));
+        }
+        let mut customer =
+            if self.snapshot.is_empty() { Customer::new(id) } else { Customer::decode(id, &self.snapshot)? };
+        customer.arithmetic = Revision(self.revision).arithmetic();
+        customer.refresh_under(Revision(self.revision), playbook, self.decision.at);
+        Ok(customer)
+    }
+}
+
+/// Whether two decisions agree in arm, offers, ranks, priorities, probabilities and prices.
+///
+/// Texts, expiry and the list of withheld offers are left out: they may change between releases without changing the choice.
+pub(crate) fn is_same_choice(decision: &Decision, other: &Decision) -> bool {
+    let figures = |item: &Item| {
+        let scores = [item.priority, item.propensity, item.shown_probability].map(f64::to_bits);
+        (item.rank, scores, item.price.map(f64::to_bits))
+    };
+    decision.arm == other.arm
+        && decision.experiment == other.experiment
+        && decision.items.len() == other.items.len()
+        && decision
+            .items
+            .iter()
+            .zip(&other.items)
+            .all(|(a, b)| a.offer == b.offer && figures(a) == figures(b))
+}
