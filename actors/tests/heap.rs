@@ -15,6 +15,7 @@ use playbook::base::consent::{ConsentRecord, ConsentState};
 use playbook::base::customer_id::CustomerId;
 use playbook::base::decision_request::{DecisionRequest, Direction};
 use playbook::base::value::Value;
+use playbook::base::version::ClusterVersion;
 use playbook::{Dictionary, Timestamp};
 use std::sync::Arc;
 
@@ -66,11 +67,7 @@ fn sample_customer(active: &PlaybookState) -> (Customer, DecisionEnv) {
         zone_shift_ms: 0,
     };
     for command in [Command::PutConsents(vec![profiling]), Command::PatchTags(patch)] {
-        assert!(
-            customer
-                .apply(&command, Turn { active, now, before: &[], units_left: &[], addresses: None })
-                .changed
-        );
+        assert!(customer.apply(&command, Turn::new(active, now, ClusterVersion::active())).changed);
     }
     let moment = DecisionEnv {
         units_left: Vec::new(),

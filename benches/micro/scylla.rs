@@ -16,6 +16,7 @@ use engine::turn::Command;
 use learning::active::PlaybookState;
 use playbook::base::customer_id::CustomerId;
 use playbook::base::splitmix::SplitMix64;
+use playbook::base::version::ClusterVersion;
 use playbook::{Dictionary, Timestamp, Value};
 use scylla::client::session::Session;
 use scylla::client::session_builder::SessionBuilder;
@@ -393,10 +394,7 @@ fn snapshot_history() -> Vec<Arc<[u8]>> {
     let patch = TagPatch { source: "lake".into(), as_of: Some(at(0)), set, unset: vec![] };
     assert!(
         customer
-            .apply(
-                &Command::PatchTags(patch),
-                Turn { active: &active, now: at(0), before: &[], units_left: &[], addresses: None }
-            )
+            .apply(&Command::PatchTags(patch), Turn::new(&active, at(0), ClusterVersion::active()))
             .changed
     );
     let mut snapshots: Vec<Arc<[u8]>> = vec![customer.encode().into()];
@@ -410,8 +408,7 @@ fn snapshot_history() -> Vec<Arc<[u8]>> {
             at: Some(at(7 * n)),
             data: Value::Map([("mb".to_owned(), Value::Number(n as f64 * 3.7))].into()),
         };
-        let turn =
-            Turn { active: &active, now: at(7 * n), before: &before, units_left: &[], addresses: None };
+        let turn = Turn { before: &before, ..Turn::new(&active, at(7 * n), ClusterVersion::active()) };
         assert!(customer.apply(&Command::Events(vec![event]), turn).changed);
         snapshots.push(customer.encode().into());
     }

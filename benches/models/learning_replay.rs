@@ -25,6 +25,7 @@ use learning::{
 use playbook::base::consent::{ConsentRecord, ConsentState};
 use playbook::base::customer_id::CustomerId;
 use playbook::base::decision_request::{DecisionRequest, Direction};
+use playbook::base::version::ClusterVersion;
 use playbook::{Dictionary, Timestamp, Value};
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -107,7 +108,7 @@ impl Node {
             zone_shift_ms: 0,
         };
         let id = CustomerId::new(&format!("c{number}")).expect("an id");
-        let turn = Turn { active: &self.active, now, before: &[], units_left: &[], addresses: None };
+        let turn = Turn::new(&self.active, now, ClusterVersion::active());
         let mut customer = Customer::new(&id);
         let patch = TagPatch { source: "bench".into(), as_of: None, set, unset: Vec::new() };
         for command in [
@@ -115,18 +116,18 @@ impl Node {
             Command::PatchTags(patch),
         ] {
             let outcome = customer.apply(&command, turn);
-            assert!(outcome.changed, "{:?}", outcome.reply);
+            assert!(outcome.effects.changed, "{:?}", outcome.reply);
         }
         let request = DecisionRequest { limit: 1, ..DecisionRequest::new("app", Direction::Inbound) };
         let snapshot = customer.snapshot();
         let command = Command::Decide(Box::new(request));
         let mut outcome = customer.apply(&command, Turn { before: snapshot.bytes(), ..turn });
-        let logged = outcome.decisions.pop().expect("a decision");
+        let logged = outcome.effects.decisions.pop().expect("a decision");
         let item = &logged.decision.items[0];
         let offer: usize = item.offer[1..].parse().expect("offers are named o0, o1 and so on");
         let accepted = accepts.as_bytes()[offer] == b'1';
         println!("{offer} {} {}", item.propensity, item.shown_probability);
-        for change in outcome.count_changes {
+        for change in outcome.effects.count_changes {
             self.counts.add(&change);
             if accepted {
                 self.counts.add(&OutcomeChange { outcomes: Outcomes::new(0, 0, 1), ..change });

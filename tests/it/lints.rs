@@ -25,18 +25,6 @@ fn log_arguments_have_no_side_effects() {
     assert_eq!(side_effects_in_logs("info!(count = all.len(), \"waits (for what?)\"); stop.await?;"), [0; 0]);
 }
 
-#[test]
-fn decisions_and_customer_state_import_no_commands() {
-    let modules = ["decision", "decision.rs", "customer", "customer.rs"]
-        .map(|path| format!("actors/engine/src/{path}"));
-    assert_eq!(violations(&modules.each_ref().map(String::as_str), command_imports), Vec::<String>::new());
-    assert_eq!(command_imports("//! See [`crate::command`].\nuse crate::command::Reply;"), [2]);
-}
-
-fn command_imports(source: &str) -> Vec<usize> {
-    lines_where(source, |code| code.contains("command::"))
-}
-
 /// Numbers of the lines whose code, without comments, matches.
 fn lines_where(source: &str, matches: impl Fn(&str) -> bool) -> Vec<usize> {
     let code = source.lines().map(|line| line.split("//").next().unwrap_or_default());

@@ -27,6 +27,7 @@ use playbook::base::customer_id::CustomerId;
 use playbook::base::decision_request::{DecisionRequest, Delivery, Direction};
 use playbook::base::response::ResponseKind;
 use playbook::base::value::Value;
+use playbook::base::version::ClusterVersion;
 use playbook::{Dictionary, Playbook, Timestamp};
 use std::collections::BTreeMap;
 use std::sync::{Arc, LazyLock, Mutex};
@@ -347,15 +348,9 @@ pub fn remembered(number: u64) -> Op {
     *KNOWN.lock().unwrap().entry(number).or_insert_with(|| {
         let active = PlaybookState::new(Arc::clone(&PLAYBOOK), Timestamp::from_ms(0));
         let mut customer = Customer::new(&id(0));
-        let turn = engine::inputs::Turn {
-            active: &active,
-            now: Timestamp::from_ms(0),
-            before: &[],
-            units_left: &[],
-            addresses: None,
-        };
+        let turn = engine::inputs::Turn::new(&active, Timestamp::from_ms(0), ClusterVersion::active());
         let outcome = customer.apply(&Command::Events(vec![event(0, number)]), turn);
-        assert!(outcome.changed, "it heard the event");
+        assert!(outcome.effects.changed, "it heard the event");
         applied_events(&customer.recent)[0]
     })
 }

@@ -23,6 +23,7 @@ use playbook::base::customer_id::CustomerId;
 use playbook::base::decision_request::{DecisionRequest, Direction};
 use playbook::base::timestamp::{MINUTE_MS, Timestamp};
 use playbook::base::value::Value;
+use playbook::base::version::ClusterVersion;
 use std::collections::VecDeque;
 use std::sync::Arc;
 
@@ -91,8 +92,7 @@ fn main() {
             |text: &str| text.parse().map_or_else(|_| Value::Bool(text == "True"), Value::Number);
         let set = tag_ids.iter().zip(tags).map(|(id, text)| ((*id).to_owned(), parse_value(text))).collect();
         let id = CustomerId::new(&format!("c{number}")).expect("an id");
-        let logged =
-            decide(&id, set, Turn { active: &active, now, before: &[], units_left: &[], addresses: None });
+        let logged = decide(&id, set, Turn::new(&active, now, ClusterVersion::active()));
         let offer = logged
             .decision
             .items
@@ -126,5 +126,5 @@ fn decide(id: &CustomerId, set: Vec<(String, Value)>, turn: Turn<'_>) -> LoggedD
     let request = DecisionRequest { limit: 1, ..DecisionRequest::new("sms", Direction::Outbound) };
     let before = customer.encode();
     let mut outcome = customer.apply(&Command::Decide(Box::new(request)), Turn { before: &before, ..turn });
-    outcome.decisions.pop().expect("a decision")
+    outcome.effects.decisions.pop().expect("a decision")
 }

@@ -2,4 +2,4 @@
 
 pub mod respond;
 pub mod text_reply;
-pub(crate) mod purchase;
+pub(crate) mod targets;

@@ -7,6 +7,52 @@ pub(crate) mod facts;
 pub(crate) mod decision;
 pub mod logged_decision;
 
+use crate::effects::logged_decision::LoggedDecision;
+use crate::effects::outbound::OutboundMessage;
+use crate::effects::regulatory::MissedMessage;
+use crate::effects::units::UnitChanges;
+use crate::state::fact::Fact;
+use crate::state::offers::plans::LedgerEntry;
+use crate::state::orders::order::Order;
+use crate::state::policy::contact_history::Contact;
+use learning::OutcomeChange;
+use playbook::TagNumber;
+
+/// What a turn causes once it is saved.
+#[derive(Debug, Default)]
+pub struct Effects {
+    /// Whether the customer has to be saved.
+    pub changed: bool,
+    /// Contacts made or changed.
+    pub contacts: Vec<Contact>,
+    pub decisions: Vec<LoggedDecision>,
+    /// Entries for the outbound event log.
+    pub facts: Vec<Fact>,
+    /// Changes to the outcome counts, saved with the facts.
+    pub count_changes: Vec<OutcomeChange>,
+    /// Units of quotas taken and released.
+    pub units: UnitChanges,
+    /// Ledger entries for plans issued and cancelled.
+    pub plans: Vec<LedgerEntry>,
+    /// A copy of an order for each state change: created, accepted, done or failed.
+    pub orders: Vec<Order>,
+    /// Messages to dispatch to channel adapters.
+    pub dispatches: Vec<OutboundMessage>,
+    /// Updates to the address index, written before any message is dispatched.
+    pub recipients: Vec<RecipientChange>,
+    pub metrics: TurnMetrics,
+}
+
+/// What only the node's metrics count.
+#[derive(Debug, Default)]
+pub struct TurnMetrics {
+    pub missed_messages: Vec<MissedMessage>,
+    /// The reason for each missed journey entry.
+    pub missed_entries: Vec<&'static str>,
+    /// The tag for which a value was rejected.
+    pub rejected_tag: Option<TagNumber>,
+}
+
 /// How a turn changes the index from addresses to customers.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum RecipientChange {
@@ -14,4 +60,37 @@ pub enum RecipientChange {
     SentTo(String),
     /// The address was dropped from the customer's state, so the index must no longer map it to the customer.
     Forgotten(String),
+}
+
+impl Effects {
+    /// A change of the state, and nothing else.
+    pub(crate) fn changed() -> Self {
+        Effects { changed: true, ..Effects::default() }
+    }
+
+    /// Emits a fact, which also makes the turn save.
+    pub(crate) fn emit(&mut self, fact: Fact) {
+        self.changed = true;
+        self.facts.push(fact);
+    }
+
+    /// Merges in the effects of another part of the same turn.
+    pub(crate) fn absorb(&mut self, other: Effects) {
+        self.changed |= other.changed;
+        for contact in other.contacts {
+            // Keep only the latest state of a contact that changed twice.
+            self.contacts.retain(|existing| existing.id != contact.id);
+            self.contacts.push(contact);
+        }
+        self.decisions.extend(other.decisions);
+        self.count_changes.extend(other.count_changes);
+        self.units.merge(other.units);
+        self.plans.extend(other.plans);
+        self.metrics.missed_messages.extend(other.metrics.missed_messages);
+        self.dispatches.extend(other.dispatches);
+        self.recipients.extend(other.recipients);
+        self.facts.extend(other.facts);
+        self.orders.extend(other.orders);
+        self.metrics.missed_entries.extend(other.metrics.missed_entries);
+    }
 }

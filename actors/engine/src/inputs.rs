@@ -7,9 +7,11 @@ pub mod response;
 pub(crate) mod idempotency;
 
 use crate::inputs::addresses::AddressLookups;
+use crate::state::policy::contact_history::Unit;
 use learning::active::PlaybookState;
 use playbook::base::timestamp::Timestamp;
 use playbook::base::value::Name;
+use playbook::base::version::ClusterVersion;
 use serde::Deserialize;
 use serde::Serialize;
 
@@ -24,6 +26,22 @@ pub struct Turn<'a> {
     pub units_left: &'a [UnitsLeft],
     /// Blocklist lookups for the customer's addresses. `None` where nothing is sent; the blocklists then count as empty.
     pub addresses: Option<&'a AddressLookups>,
+    /// The cluster version, which selects the formats that the turn writes and the revision of its decisions.
+    pub version: ClusterVersion,
+    /// The event or response that journeys are reacting to. The engine sets it.
+    pub trigger: Option<Trigger>,
+}
+
+impl<'a> Turn<'a> {
+    /// A turn of a new customer, with enough of every quota and empty blocklists.
+    pub fn new(active: &'a PlaybookState, now: Timestamp, version: ClusterVersion) -> Self {
+        Turn { active, now, before: &[], units_left: &[], addresses: None, version, trigger: None }
+    }
+
+    /// Whether this unit's quota has none left.
+    pub(crate) fn is_exhausted(&self, unit: &Unit) -> bool {
+        self.units_left.iter().any(|quota| quota.units == 0 && quota.name == unit.name())
+    }
 }
 
 /// The event or acceptance that leads to an order.

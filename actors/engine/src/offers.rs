@@ -5,4 +5,4 @@ pub(crate) mod presented_price;
 pub mod response_window;
 pub(crate) mod targets;
 pub(crate) mod stock;
-pub(crate) mod plans;
+pub mod plans;

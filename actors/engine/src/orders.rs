@@ -7,8 +7,10 @@ pub(crate) mod bounds;
 pub(crate) mod settlement;
 pub mod booking;
 pub(crate) mod billing;
-pub mod plans;
+pub(crate) mod purchase;
+pub(crate) mod doubtful;
 
+use crate::effects::Effects;
 use crate::effects::outbound::{ORDER, OutboundMessage};
 use crate::inputs::event::check_timestamp;
 use crate::inputs::{Trigger, Turn};
@@ -22,8 +24,7 @@ use crate::state::offers::targets::Target;
 use crate::state::orders::order::{JourneyRef, Order, OrderState};
 use crate::state::orders::sales::{AcceptedTerms, OrderBound};
 use crate::state::sending::outbox::retry_delay_ms;
-use crate::turn::Reply;
-use crate::turn::outcome::Outcome;
+use playbook::base::command_error::CommandError;
 use playbook::base::customer_id::CustomerId;
 use playbook::base::limits::CONTACT_TTL_MS;
 use playbook::base::origin::Origin;
@@ -34,9 +35,6 @@ use playbook::offer::Offer;
 use playbook::orders::{DoneWhen, OrderTemplate};
 use playbook::rules::PastResponse;
 use playbook::{Adapter, RuleInputs, Scalar, TagNumber, TagValue};
-
-/// Maximum rounds per turn in which a failed order makes a journey place another. The rest run in the next turn.
-const ROUNDS_MAX: usize = 4;
 
 /// A fulfilment system's report of an order's result.
 #[derive(Clone, Debug, PartialEq, serde::Serialize, serde::Deserialize)]
@@ -159,32 +157,43 @@ impl Customer {
     }
 
     /// Adds an order, to be sent at the end of the turn.
-    pub(crate) fn place_order(&mut self, order: Order, outcome: &mut Outcome) {
+    pub(crate) fn place_order(&mut self, order: Order, effects: &mut Effects) {
         if let Some(at) = order.account.as_ref().and_then(|account| account.counted_at) {
             self.billing.ledger.limit_uses.entry(Name::clone(&order.order)).or_default().push(at);
         }
-        outcome.orders.push(order.clone());
+        effects.orders.push(order.clone());
         self.billing.orders.add(order);
     }
 
-    /// Dispatches due orders and ends expired ones.
-    pub(crate) fn process_due_orders(&mut self, turn: Turn<'_>, outcome: &mut Outcome) {
-        for _ in 0..ROUNDS_MAX {
-            let is_due = |order: &&Order| order.next_at.is_some_and(|at| at <= turn.now);
-            let due: Vec<Name> =
-                self.orders().all().iter().filter(is_due).map(|order| Name::clone(&order.key)).collect();
-            if due.is_empty() && !self.orders().all().iter().any(Order::has_new_result) {
-                return;
-            }
-            outcome.changed = true;
-            for key in due {
-                self.process_due_order(&key, turn, outcome);
-            }
-            self.apply_order_results(turn, outcome);
+    /// Dispatches due orders and ends expired ones. Returns false if none is due, and none has a new result.
+    pub(crate) fn attempt_due_orders(&mut self, turn: Turn<'_>, effects: &mut Effects) -> bool {
+        let is_due = |order: &&Order| order.next_at.is_some_and(|at| at <= turn.now);
+        let due: Vec<Name> =
+            self.orders().all().iter().filter(is_due).map(|order| Name::clone(&order.key)).collect();
+        if due.is_empty() && !self.orders().all().iter().any(Order::has_new_result) {
+            return false;
+        }
+
+        effects.changed = true;
+        for key in due {
+            self.process_due_order(&key, turn, effects);
+        }
+        true
+    }
+
+    /// Makes a journey instance await the order.
+    pub(crate) fn assign_to_journey(&mut self, key: &str, instance: JourneyRef) {
+        if let Some(order) = self.billing.orders.get_mut(key) {
+            order.journey = Some(instance);
         }
     }
 
-    fn process_due_order(&mut self, key: &Name, turn: Turn<'_>, outcome: &mut Outcome) {
+    /// Makes the order the one that fulfils the sale with this index.
+    pub(crate) fn assign_to_sale(&mut self, order: &Order, sale_ix: usize) {
+        self.billing.ledger.sales[sale_ix].order = Some(Name::clone(&order.key));
+    }
+
+    fn process_due_order(&mut self, key: &Name, turn: Turn<'_>, effects: &mut Effects) {
         let customer = self.id.clone();
         let address = self
             .orders()
@@ -205,7 +214,7 @@ impl Customer {
         let reason = match (order.state, adapter) {
             (OrderState::Taken, _) => "no result was reported in time".to_owned(),
             (_, Some(adapter)) if order.is_doubtful && adapter.is_at_most_once() => {
-                return self.end_doubtful_order(key, turn, outcome);
+                return self.end_doubtful_order(key, turn, effects);
             }
             (_, None) => format!("channel {} has no adapter any more", order.channel),
             (_, Some(adapter)) if turn.now < order.give_up_at => {
@@ -218,7 +227,7 @@ impl Customer {
                         if let Some(account) = &mut order.account {
                             account.is_in_flight = !adapter.is_at_most_once();
                         }
-                        outcome.dispatches.push(OutboundMessage {
+                        effects.dispatches.push(OutboundMessage {
                             to: address.map(|address| address.for_gateway()),
                             ..message
                         });
@@ -232,16 +241,21 @@ impl Customer {
             }
         };
         order.settle(OrderState::Failed, Some(reason.into()), turn.now);
-        outcome.orders.push(order.clone());
+        effects.orders.push(order.clone());
     }
 
-    /// Records the result of an attempt to send an order. Returns `None` if the report is not for an order.
-    pub(crate) fn on_order_dispatched(&mut self, report: &DispatchReport, turn: Turn<'_>) -> Option<Outcome> {
+    /// Records the result of an attempt to send an order. Returns whether it was current; `None` if the report is not for an order.
+    pub(crate) fn on_order_dispatched(
+        &mut self,
+        report: &DispatchReport,
+        turn: Turn<'_>,
+        effects: &mut Effects,
+    ) -> Option<bool> {
         let existing = self.orders().get(&report.contact_id)?;
-        let mut outcome = Outcome::unchanged(Reply::Dispatched { recorded: false });
+
         let is_current = report.attempt == existing.attempts || report.result == DispatchResult::Sent;
         if existing.state != OrderState::Waiting || !is_current {
-            return Some(outcome);
+            return Some(false);
         }
         let order = self.billing.orders.get_mut(&report.contact_id)?;
         let is_at_most_once = at_most_once::applies(&turn.active.playbook, &order.channel);
@@ -255,38 +269,41 @@ impl Customer {
             // Fail the order in this turn.
             order.next_at = Some(turn.now);
         }
-        outcome.changed = true;
-        outcome.reply = Reply::Dispatched { recorded: true };
+        effects.changed = true;
+
         if has_changed_state {
-            outcome.orders.push(order.clone());
-            self.apply_order_results(turn, &mut outcome);
+            effects.orders.push(order.clone());
         }
-        Some(outcome)
+        Some(true)
     }
 
     /// Records an order's result. The latest timestamp wins, regardless of arrival order; a report without one counts only if
     /// none is known.
-    pub(crate) fn on_order_reported(&mut self, report: &OrderReport, turn: Turn<'_>) -> Outcome {
+    /// Returns whether its state changed, and the order afterwards.
+    pub(crate) fn on_order_reported(
+        &mut self,
+        report: &OrderReport,
+        turn: Turn<'_>,
+        effects: &mut Effects,
+    ) -> Result<(bool, OrderReceipt), CommandError> {
         let at = report.at.unwrap_or(turn.now);
-        if let Err(refusal) = check_timestamp("at", at, turn.now) {
-            return Outcome::unchanged(Reply::Refused(refusal));
-        }
+        check_timestamp("at", at, turn.now)?;
         let Some(existing) = self.orders().get(&report.order_id) else {
-            return Outcome::refused(
+            return Err(CommandError::new(
                 "unknown_order",
                 format!("this customer has no order {}", report.order_id),
-            );
+            ));
         };
         let is_newer =
             existing.reported_at.is_none_or(|previous_at| report.at.is_some_and(|at| at > previous_at));
         let state = if report.is_done { OrderState::Done } else { OrderState::Failed };
         let confirms_failure = !report.is_done && existing.is_doubtful;
         let applied = is_newer && (existing.state != state || confirms_failure);
-        let mut outcome = Outcome::unchanged(Reply::OrderReported { applied, order: existing.into() });
         if !is_newer {
-            return outcome;
+            return Ok((false, existing.into()));
         }
-        let Some(order) = self.billing.orders.get_mut(&report.order_id) else { return outcome };
+
+        let order = self.billing.orders.get_mut(&report.order_id).expect("the order was found above");
         order.settle(state, report.reason.as_deref().map(truncate_error), at);
         order.reported_at = Some(at);
         if let Some(account) = &mut order.account {
@@ -294,14 +311,12 @@ impl Customer {
         }
         order.is_doubtful = false;
         order.code = report.code.as_deref().map(Name::from).or(order.code.take()).filter(|_| report.is_done);
-        outcome.changed = true;
-        outcome.reply = Reply::OrderReported { applied, order: (&*order).into() };
+        effects.changed = true;
+
         if applied {
-            outcome.orders.push(order.clone());
-            self.apply_order_results(turn, &mut outcome);
+            effects.orders.push(order.clone());
         }
-        self.take_doubtful(&report.order_id);
-        outcome
+        Ok((applied, (&*order).into()))
     }
 }
 

@@ -14,3 +14,4 @@ pub(crate) mod overrides;
 pub mod external_contact;
 pub mod imported_response;
 pub(crate) mod suppression;
+pub(crate) mod contacts;

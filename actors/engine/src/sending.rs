@@ -17,3 +17,4 @@ pub(crate) mod waiting_counts;
 pub mod at_most_once;
 pub mod addresses;
 pub(crate) mod clearance;
+pub(crate) mod receipts;

@@ -242,13 +242,6 @@ impl Customer {
         }
     }
 
-    /// Records a tag change for journeys to evaluate later in this turn.
-    pub(crate) fn notify_journeys(&mut self, number: TagNumber, playbook: &Playbook) {
-        if playbook.journeys.listens_to(number) || !self.journeys.is_idle() {
-            self.pending_changes.tags.push(number);
-        }
-    }
-
     /// The number of the list's last load that included the customer, or `None` for a non-member.
     pub fn membership_load(&self, tag: TagNumber) -> Option<i64> {
         self.list_load(tag).filter(|load| *load > 0)

@@ -1,10 +1,9 @@
-//! The commands that a customer accepts and their replies, with one file per command.
+//! A turn: a function from a customer, a command and its inputs to a reply and effects.
 //!
-//! All are pure functions of customer, command, playbook and time. For routing, scheduling and persistence, see
-//! `actors::serving`.
+//! This area alone changes a whole [`Customer`]: it runs the command through the areas below, and then the steps that every command
+//! shares. For routing, scheduling and persistence, see `actors::serving`.
 
 pub mod outcome;
-pub mod dry_run;
 pub mod journal;
 pub mod timer;
 pub mod view;
@@ -17,12 +16,15 @@ mod reply;
 mod refresh;
 mod replay;
 pub mod examples;
+mod execute;
+mod events;
+mod deliveries;
+pub mod decision_request;
 
-use crate::effects::facts;
+use crate::effects::{Effects, facts};
 use crate::inputs::Turn;
-use crate::inputs::event::EventOutcome;
+use crate::sending::waiting_counts::QueueState;
 use crate::state::Customer;
-use crate::state::revision::Revision;
 use crate::state::section::Section;
 use crate::turn::outcome::Outcome;
 pub use command::Command;
@@ -30,109 +32,83 @@ use playbook::base::identity::IdentityStep;
 pub use playbook::base::word::InternedStr;
 pub use reply::{Receipt, Reply};
 
+/// The parts of the state before a command that the later steps compare with.
+struct TurnStart {
+    swept_on: i64,
+    queue: QueueState,
+}
+
 impl Customer {
     /// Applies one command. [`Command::Erase`] is handled by [`entry`], since it leaves no customer.
     pub fn apply(&mut self, command: &Command, turn: Turn<'_>) -> Outcome {
-        let swept_on = *self.swept_on;
-        let queue = self.queue_state();
-        match command {
-            // An event refreshes only the tags that it reads. Models may read any tag, so they need a full refresh.
-            Command::Events(_) if turn.active.playbook.models.is_empty() => {
-                self.widen_tags(&turn.active.playbook, Revision::active());
-                self.sweep_once_a_day(&turn.active.playbook, turn.now);
-                if self.may_have_location_data(&turn.active.playbook) {
-                    self.purge_location_data(&turn.active.playbook, turn.now);
-                }
-            }
-            _ => self.refresh(&turn.active.playbook, turn.now),
-        }
-        let mut outcome = self.execute(command, turn);
-        self.promote_visitor(command, &mut outcome);
-        // Nothing is sent during a merge, which may still be aborted.
-        let may_send = !matches!(command, Command::Identity(_));
-        if may_send && outcome.changed && !self.targets.is_empty() {
-            self.settle_targets(turn, &mut outcome);
-        }
-        if may_send && outcome.changed && !Section::is_untouched(&self.billing) {
-            self.process_due_orders(turn, &mut outcome);
-        }
-        let has_journey_moved = !Section::is_untouched(&self.journeys) && !self.journeys.is_idle();
-        if may_send && outcome.changed && (has_journey_moved || !Section::is_untouched(&self.outbox)) {
-            self.send_and_resume_journeys(turn, &mut outcome);
-        }
-        outcome.facts.extend(outcome.plans.iter().map(facts::from_plan));
-        if !outcome.orders.is_empty() {
-            self.book_orders(turn, &mut outcome);
-        }
-        // Not in every turn: most events need not decode the results.
-        if outcome.changed
-            && (swept_on != *self.swept_on
-                || matches!(command, Command::PatchTags(_) | Command::ImportRow(_)))
-        {
-            let counts = self.assign_universal_holdouts(turn);
-            outcome.facts.extend(facts::from_assignment(counts, turn.now));
-        }
-        // The enrolment scan fires a timer for idle customers.
-        if matches!(command, Command::Timer(_))
-            && let Some(fact) = facts::from_assignment(self.enter_holdout_phases(turn), turn.now)
-        {
-            outcome.emit(fact);
-        }
-        // A merge only moves messages between customers.
-        if !matches!(command, Command::Identity(step) if !matches!(**step, IdentityStep::RetireAlias { .. }))
-        {
-            self.count_waiting(&queue, turn.now, &mut outcome);
-        }
-        self.add_journal_facts(turn, &mut outcome);
-        self.add_fact_dimensions(turn, &mut outcome);
-        self.record_experiment_outcomes(turn, &outcome);
-        self.trace_messages(command, turn, &mut outcome);
+        let start = TurnStart { swept_on: *self.swept_on, queue: self.queue_state() };
+        self.refresh_for(command, turn);
+
+        let mut effects = Effects::default();
+        let reply = self.execute(command, turn, &mut effects).unwrap_or_else(Reply::Refused);
+
+        let mut outcome = Outcome::new(reply, effects);
+        self.finish(command, &start, turn, &mut outcome);
         outcome
     }
 
-    fn execute(&mut self, command: &Command, turn: Turn<'_>) -> Outcome {
-        match command {
-            Command::Events(events) => {
-                let mut outcome = Outcome::unchanged(Reply::Events(Vec::new()));
-                let outcomes: Vec<EventOutcome> =
-                    events.iter().map(|event| self.on_event(event, turn, &mut outcome)).collect();
-                outcome.changed |= outcomes.contains(&EventOutcome::Accepted);
-                Outcome { reply: Reply::Events(outcomes), ..outcome }
+    /// The steps after every command. First come those that may cause more work, then those that only describe what has happened.
+    fn finish(&mut self, command: &Command, start: &TurnStart, turn: Turn<'_>, outcome: &mut Outcome) {
+        // 1. It may be the turn's only change, which the next steps ask about.
+        self.promote_visitor(command, outcome);
+        let effects = &mut outcome.effects;
+
+        // Nothing is sent during a merge, which may still be aborted. Sections that the command has not read stay encoded.
+        if effects.changed && !matches!(command, Command::Identity(_)) {
+            // 2. A reached target is an acceptance, which may place orders and queue messages.
+            if !self.targets.is_empty() {
+                self.settle_targets(turn, effects);
             }
-            Command::Decide(request) => self.on_decide(request, turn),
-            Command::DryRun(request) => self.on_dry_run(request, turn),
-            Command::Respond(response) => self.on_response(response, turn),
-            Command::ImportResponse(response) => self.on_imported_response(response, turn),
-            Command::ReceiveText(text) => self.on_text(text, turn),
-            Command::PutConsents(records) => self.on_consents(&self.without_sdk_repeats(records), turn),
-            Command::PatchTags(patch) => self.on_patch(patch, turn),
-            Command::ImportRow(row) => self.on_row(row, turn),
-            Command::SetMembership(membership) => self.on_membership(membership, turn),
-            Command::PutOverride(new_override) => self.on_override(new_override, turn),
-            Command::RemoveOverride(offer) => self.on_override_removed(offer, turn),
-            Command::CancelPlan(cancel) => self.on_plan_cancelled(cancel, turn),
-            Command::Plans => self.on_plans(),
-            Command::Clearance(contact_id) => self.on_clearance(contact_id, turn),
-            Command::RecordExternalContact(contact) => self.on_external(contact, turn),
-            Command::Dispatched(report) => self.on_dispatched(report, turn),
-            Command::ReportOrder(report) => self.on_order_reported(report, turn),
-            Command::MoveJourney(migration) => self.on_journey_move(migration, turn),
-            Command::EnterJourney(entry) => self.on_run_entry(entry, turn),
-            Command::LeaveJourney(journey) => self.on_journey_leave(journey, turn),
-            Command::SendAgain(contact_id) => self.resend_message(contact_id, turn),
-            Command::View => {
-                Outcome::unchanged(Reply::View(Box::new(self.view(&turn.active.playbook, turn.now))))
+
+            // 3. An order that fails at once moves its journey, which may queue a message.
+            if !Section::is_untouched(&self.billing) {
+                self.process_due_orders(turn, effects);
             }
-            Command::Export => {
-                Outcome::unchanged(Reply::Export(Box::new(self.export(&turn.active.playbook, turn.now))))
+
+            // 4. Messages leave last, so that a later step of the same turn can still cancel them.
+            let has_journey_moved = !Section::is_untouched(&self.journeys) && !self.journeys.is_idle();
+            if has_journey_moved || !Section::is_untouched(&self.outbox) {
+                self.send_and_resume_journeys(turn, effects);
             }
-            Command::Identity(step) => self.on_identity(step, turn),
-            Command::Timer(_) => self.on_timer(turn),
-            Command::LogErasureRequest(change) => change.write(turn),
-            Command::Journal(_) => unreachable!("StoredEntry::apply handles journal records"),
-            Command::ClaimAttempt(claim) => self.on_claim(claim),
-            Command::Relay(..) => unreachable!("the shard handles relayed messages"),
-            Command::Erase => Outcome::refused("erase_is_not_a_turn", "erasures are done by the shard"),
         }
+
+        // 5. Plans and orders are final now, so each order is booked once, in its last state.
+        effects.facts.extend(effects.plans.iter().map(facts::from_plan));
+        if !effects.orders.is_empty() {
+            self.book_orders(turn, effects);
+        }
+
+        // 6. Control groups are assigned on the day's first change and on imports, so that most events need not decode the results.
+        let is_import = matches!(command, Command::PatchTags(_) | Command::ImportRow(_));
+        if effects.changed && (is_import || start.swept_on != *self.swept_on) {
+            let counts = self.assign_universal_holdouts(turn);
+            effects.facts.extend(facts::from_assignment(counts, turn.now));
+        }
+
+        // 7. Idle customers enter a holdout's phase when the enrolment scan fires their timer.
+        if matches!(command, Command::Timer(_))
+            && let Some(fact) = facts::from_assignment(self.enter_holdout_phases(turn), turn.now)
+        {
+            effects.emit(fact);
+        }
+
+        // 8. The queue is final now. A merge only moves messages between customers, so it changes no count.
+        if !matches!(command, Command::Identity(step) if !matches!(**step, IdentityStep::RetireAlias { .. }))
+        {
+            self.count_waiting(&start.queue, turn.now, effects);
+        }
+
+        // 9. These add to the facts and counts of all steps above.
+        self.add_journal_facts(turn, effects);
+        self.add_fact_dimensions(turn, effects);
+        self.record_experiment_outcomes(turn, effects);
+
+        // 10. The trace is for display only, so nothing depends on it.
+        self.trace_messages(command, turn, outcome);
     }
 }

@@ -113,11 +113,11 @@ fn the_target_is_frozen_and_the_order_reads_the_event() {
     assert_eq!(text(&ann.decide("app", Direction::Inbound)), text(&decision));
     recharge(&mut ann, 10.0);
     let outcome = recharge(&mut ann, 6.0);
-    let data = &outcome.dispatches[0].order.as_ref().expect("an order").data;
+    let data = &outcome.effects.dispatches[0].order.as_ref().expect("an order").data;
     let expected = [("last", 6.0), ("sum", 16.0), ("target", 15.0)];
     assert_eq!(*data, expected.map(|(field, number)| (field.into(), Value::Number(number))));
-    assert_eq!(outcome.contacts[0].response(), Some("accepted"));
-    assert_eq!(outcome.count_changes.iter().map(|change| change.outcomes.accepted()).sum::<u64>(), 1);
+    assert_eq!(outcome.effects.contacts[0].response(), Some("accepted"));
+    assert_eq!(outcome.effects.count_changes.iter().map(|change| change.outcomes.accepted()).sum::<u64>(), 1);
 }
 
 #[test]

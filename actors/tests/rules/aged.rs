@@ -18,6 +18,7 @@ use playbook::base::decision_request::Direction;
 use playbook::base::response::ResponseKind;
 use playbook::base::timestamp::{DAY_MS, HOUR_MS, MINUTE_MS};
 use playbook::base::value::Value;
+use playbook::base::version::ClusterVersion;
 use std::sync::Arc;
 
 /// A customer whose every turn is checked: the stored state and the logged decisions decode to what the turn held.
@@ -44,11 +45,13 @@ impl Checked {
         let mut customer = self.subject.customer();
         let Subject { id, active, now, snapshot, logged, .. } = &mut self.subject;
         let outcome = customer
-            .apply(command, Turn { active, now: *now, before: snapshot, units_left: &[], addresses: None });
-        if !outcome.changed {
+            .apply(command, Turn { before: snapshot, ..Turn::new(active, *now, ClusterVersion::active()) });
+        if !outcome.effects.changed {
             return outcome.reply;
         }
-        for (frame, taken) in customer.log_decisions(&outcome.decisions).iter().zip(&outcome.decisions) {
+        for (frame, taken) in
+            customer.log_decisions(&outcome.effects.decisions).iter().zip(&outcome.effects.decisions)
+        {
             if frame.index == 0 {
                 self.chain.clear();
             }

@@ -48,7 +48,7 @@ fn ann() -> Subject {
 /// Decides and hands a message out; the gateway has not answered yet.
 fn dispatched(ann: &mut Subject, channel: &str) -> OutboundMessage {
     let outcome = ann.apply(&Command::Decide(Box::new(to_deliver(channel))));
-    let [message] = &outcome.dispatches[..] else { panic!("{outcome:?}") };
+    let [message] = &outcome.effects.dispatches[..] else { panic!("{outcome:?}") };
     message.clone()
 }
 
@@ -279,7 +279,7 @@ fn journey_waits_for_the_response_window_to_close() {
         ann.event("usage", &[("mb", Value::Int(1))]);
         let due = ann.customer().next_due().expect("the offer wants to be sent");
         let outcome = ann.apply(&Command::Timer(due));
-        report(&mut ann, &outcome.dispatches[0], DispatchResult::Sent);
+        report(&mut ann, &outcome.effects.dispatches[0], DispatchResult::Sent);
         advance_time(&mut ann, silent_after_days * DAY_MS - 1);
         assert_eq!(crate::journeys::ended(&ann), [], "{time}");
         advance_time(&mut ann, 1);

@@ -214,13 +214,13 @@ impl World<'_> {
         }
         let outcome = self.ann.apply(command);
         self.check(&outcome)?;
-        self.on_the_way.extend(outcome.dispatches);
+        self.on_the_way.extend(outcome.effects.dispatches);
         Ok(outcome.reply)
     }
 
     /// Nothing leaves, and nothing is offered, that must not.
     fn check(&self, outcome: &Outcome) -> Result<(), TestCaseError> {
-        for message in &outcome.dispatches {
+        for message in &outcome.effects.dispatches {
             let OutboundMessage { offer, channel, .. } = message;
             prop_assert!(!self.answered.contains(&**offer), "{offer} was sent again");
             prop_assert!(self.consented, "{offer} left without consent");
@@ -231,7 +231,7 @@ impl World<'_> {
             let is_known = playbook.offer(offer).is_some() || playbook.journeys.get(offer).is_some();
             prop_assert!(is_known && !is_draft, "{offer} left though the playbook took it back");
         }
-        for item in outcome.decisions.iter().flat_map(|logged| &logged.decision.items) {
+        for item in outcome.effects.decisions.iter().flat_map(|logged| &logged.decision.items) {
             prop_assert!(!self.answered.contains(&*item.offer), "{} was offered again", item.offer);
         }
         Ok(())

@@ -111,7 +111,7 @@ fn a_past_response_counts_for_its_days_and_only_with_consent_to_profiling() {
 fn a_list_creates_no_customer() {
     let outcome = Subject::new(playbook_of(PLAYBOOK)).apply(&join("vip", 1));
     assert_eq!(
-        (outcome.reply, outcome.changed),
+        (outcome.reply, outcome.effects.changed),
         (Reply::Membership { matched: false, changed: false }, false)
     );
 }

@@ -54,7 +54,11 @@ fn deliver(ann: &mut Subject) -> (Decision, Outcome) {
 fn waits_until(ann: &mut Subject) -> Option<String> {
     let (decision, outcome) = deliver(ann);
     let deferral = decision.withheld.iter().find(|withheld| &*withheld.code == "best_hour")?;
-    assert!(decision.items.is_empty() && outcome.dispatches.is_empty() && outcome.contacts.is_empty());
+    assert!(
+        decision.items.is_empty()
+            && outcome.effects.dispatches.is_empty()
+            && outcome.effects.contacts.is_empty()
+    );
     assert_eq!(
         (deferral.next_free_at, decision.next_free_at),
         (ann.customer().next_due(), deferral.next_free_at)
@@ -70,7 +74,7 @@ fn message_is_sent_in_the_customers_most_active_hour() {
     let due = ann.customer().next_due().expect("it waits");
     ann.now = due;
     let outcome = ann.apply(&Command::Timer(due));
-    assert_eq!((outcome.dispatches.len(), outcome.contacts.len()), (1, 1));
+    assert_eq!((outcome.effects.dispatches.len(), outcome.effects.contacts.len()), (1, 1));
 }
 
 #[test]
@@ -119,7 +123,7 @@ fn the_preferred_channel_waits_rather_than_the_next_one_being_taken() {
     let mut ann = ann_under(&RULE.replace("c.purpose == 'marketing'", "c.channel == 'push'"));
     let outcome = ann.apply(&Command::Decide(Box::new(to_deliver("preferred"))));
     let Reply::Decision(decision) = &outcome.reply else { panic!("{outcome:?}") };
-    assert_eq!((&*decision.channel, outcome.dispatches.len()), ("push", 0));
+    assert_eq!((&*decision.channel, outcome.effects.dispatches.len()), ("push", 0));
     assert!(decision.withheld.iter().any(|withheld| &*withheld.code == "best_hour"));
 }
 

@@ -3,7 +3,7 @@
 use crate::fixture::{Subject, at, playbook_of, request, response};
 use engine::effects::outbound::OutboundMessage;
 use engine::inputs::response::Response;
-use engine::orders::plans::PlanCancel;
+use engine::offers::plans::PlanCancel;
 use engine::sending::dispatch_report::{DispatchReport, DispatchResult};
 use engine::state::offers::plans::LedgerEntry;
 use engine::turn::outcome::Outcome;
@@ -81,7 +81,7 @@ fn entry_of(dispatch: &OutboundMessage) -> &LedgerEntry {
 }
 
 fn only(outcome: &Outcome) -> &OutboundMessage {
-    let [dispatch] = &outcome.dispatches[..] else { panic!("{:?}", outcome.dispatches) };
+    let [dispatch] = &outcome.effects.dispatches[..] else { panic!("{:?}", outcome.effects.dispatches) };
     dispatch
 }
 
@@ -130,7 +130,7 @@ fn no_plan_is_issued_while_the_billing_queue_is_full() {
     let mut entries = 1;
     loop {
         let outcome = if entries % 2 == 0 { accept(&mut ann) } else { cancel_last(&mut ann) };
-        if outcome.plans.is_empty() {
+        if outcome.effects.plans.is_empty() {
             let plan_reason = match outcome.reply {
                 Reply::Response(response_outcome) => response_outcome.plan.and_then(|plan| plan.reason),
                 Reply::Refused(refusal) => Some(refusal.code),
@@ -240,8 +240,8 @@ proptest! {
                 (Step::Timer, _) if ann.customer().next_due().is_some() => fire_timer(&mut ann),
                 _ => continue,
             };
-            ledger.extend(outcome.plans);
-            dispatched.extend(outcome.dispatches);
+            ledger.extend(outcome.effects.plans);
+            dispatched.extend(outcome.effects.dispatches);
         }
         // Billing is up again.
         let until: Timestamp = ann.now.plus_ms(30 * DAY_MS);

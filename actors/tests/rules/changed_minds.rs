@@ -33,7 +33,7 @@ fn ann() -> Subject {
 
 /// The gateway is down: the message waits.
 fn waits(ann: &mut Subject, outcome: &Outcome) -> OutboundMessage {
-    let [message] = &outcome.dispatches[..] else { panic!("{outcome:?}") };
+    let [message] = &outcome.effects.dispatches[..] else { panic!("{outcome:?}") };
     let result = DispatchResult::NotSent { reason: "connection refused".into(), not_before: None };
     let contact_id = message.contact_id.clone();
     let attempt = message.attempt;

@@ -21,7 +21,7 @@ fn reserved(subject: &mut Subject) -> String {
 
 pub fn objections(subject: &mut Subject, contact: &str) -> Vec<Objection> {
     let outcome = subject.apply(&Command::Clearance(contact.into()));
-    assert!(!outcome.changed, "asking changes nothing");
+    assert!(!outcome.effects.changed, "asking changes nothing");
     match outcome.reply {
         Reply::Clearance(objections) => objections,
         other => panic!("{other:?}"),

@@ -14,6 +14,7 @@ use engine::profile::tags::TagPatch;
 use engine::state::Customer;
 use engine::turn::{Command, Reply};
 use learning::active::PlaybookState;
+use playbook::base::version::ClusterVersion;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use storage::faulty::{Fault, Operation};
@@ -63,14 +64,13 @@ fn a_chain_of_frames_decodes_to_the_decisions_that_were_taken() {
             };
             let mut customer = ann.customer();
             let turn = engine::inputs::Turn {
-                active: &ann.active,
-                now: ann.now,
                 before: &ann.snapshot,
-                units_left: &[],
-                addresses: None,
+                ..engine::inputs::Turn::new(&ann.active, ann.now, ClusterVersion::active())
             };
             let outcome = customer.apply(&command, turn);
-            for (frame, taken) in customer.log_decisions(&outcome.decisions).iter().zip(&outcome.decisions) {
+            for (frame, taken) in
+                customer.log_decisions(&outcome.effects.decisions).iter().zip(&outcome.effects.decisions)
+            {
                 if frame.index == 0 {
                     chain.clear();
                     results.clear();
@@ -93,7 +93,7 @@ fn a_chain_of_frames_decodes_to_the_decisions_that_were_taken() {
                     taken.encode()
                 );
             }
-            if outcome.changed {
+            if outcome.effects.changed {
                 ann.snapshot = customer.encode();
             }
         }

@@ -55,7 +55,7 @@ fn deliver(subject: &mut Subject, channel: &str) -> Outcome {
 }
 
 fn sent_out(outcome: &Outcome) -> &OutboundMessage {
-    let [dispatch] = &outcome.dispatches[..] else { panic!("{:?}", outcome.dispatches) };
+    let [dispatch] = &outcome.effects.dispatches[..] else { panic!("{:?}", outcome.effects.dispatches) };
     dispatch
 }
 
@@ -182,7 +182,7 @@ fn expired_message_is_abandoned_with_a_reason() {
     loop {
         report(&mut ann, &dispatch, not_sent());
         let outcome = fire_timer(&mut ann);
-        match outcome.dispatches.into_iter().next() {
+        match outcome.effects.dispatches.into_iter().next() {
             Some(next) => dispatch = next,
             None => break,
         }
@@ -238,7 +238,7 @@ fn a_deferred_contact_is_decided_again_on_waking() {
     let mut ann = ann();
     ann.now = at("2026-11-10T22:00:00Z");
     let outcome = deliver(&mut ann, "sms");
-    assert!(outcome.dispatches.is_empty());
+    assert!(outcome.effects.dispatches.is_empty());
     assert_eq!(ann.customer().contacts.iter().count(), 0, "a deferred contact holds no slot");
     assert_eq!(ann.customer().next_due(), Some(at("2026-11-11T07:00:00Z")));
     // The night has changed what fits.
@@ -306,7 +306,7 @@ fn quiet_hours_of_one_channel_switch_to_the_next_permitted_one() {
         let mut ann = ann(quiet);
         ann.now = at("2026-11-10T22:00:00Z");
         let outcome = deliver(&mut ann, channel);
-        let by = outcome.dispatches.first().map(|dispatch| dispatch.channel.to_string());
+        let by = outcome.effects.dispatches.first().map(|dispatch| dispatch.channel.to_string());
         assert_eq!(by.as_deref(), expected, "{quiet} {channel}");
     };
     let sms = "{match: \"c.channel == 'sms'\", local: [\"21:00-08:00\"], on_hit: switch_channel}";
@@ -334,7 +334,7 @@ fn the_preferred_channel_is_the_customers_own_choice_then_the_playbooks_order() 
             ann.consent("marketing", channel, ConsentState::Withdrawn);
         }
         let outcome = deliver(&mut ann, "preferred");
-        let by = outcome.dispatches.first().map(|dispatch| dispatch.channel.to_string());
+        let by = outcome.effects.dispatches.first().map(|dispatch| dispatch.channel.to_string());
         assert_eq!(by.as_deref(), expected, "{reach:?} {no_consent:?}");
     };
     check(None, &[], Some("push"));
@@ -484,7 +484,8 @@ fn a_text_for_an_smsc_expires_when_the_next_quiet_hours_begin() {
 
 /// The codes of a turn's `delivery` facts, with a minus for a retraction.
 fn counted(outcome: &Outcome) -> Vec<String> {
-    let bodies = outcome.facts.iter().filter(|fact| fact.kind == FactKind::Delivery).map(|fact| &fact.body);
+    let bodies =
+        outcome.effects.facts.iter().filter(|fact| fact.kind == FactKind::Delivery).map(|fact| &fact.body);
     let sign = |is_retracted| if is_retracted { "-" } else { "" };
     bodies
         .filter_map(|body| Some(format!("{}{}", sign(body.flag("retracted")), body.text("code")?)))
@@ -567,7 +568,8 @@ fn a_journeys_queued_offer_is_not_replaced_by_a_better_one() {
 #[test]
 fn a_decision_is_marked_as_repeated_only_if_it_replaces_a_message_with_its_offer() {
     let is_repeated = |outcome: &Outcome| {
-        let decision = outcome.facts.iter().find(|fact| fact.kind == FactKind::Decision).expect("a decision");
+        let decision =
+            outcome.effects.facts.iter().find(|fact| fact.kind == FactKind::Decision).expect("a decision");
         decision.body.text("state").is_some_and(|state| **state == *"repeated")
     };
     let mut ann = ann();

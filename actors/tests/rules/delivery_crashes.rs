@@ -56,10 +56,10 @@ impl World {
     }
 
     fn record_outcome(&mut self, outcome: Outcome) {
-        for dispatch in &outcome.dispatches {
+        for dispatch in &outcome.effects.dispatches {
             assert!(self.consented, "{} left without consent", dispatch.contact_id);
         }
-        self.on_the_way.extend(outcome.dispatches);
+        self.on_the_way.extend(outcome.effects.dispatches);
         let unsent = self.ann.customer().outbox.unsent().to_vec();
         self.ended.extend(unsent.into_iter().filter_map(|message| message.contact_id));
     }

@@ -68,8 +68,16 @@ fn apply_activity(ann: &mut Subject, activity: &Activity) {
 
 fn dry_run(ann: &mut Subject, decision_request: &DecisionRequest) -> LoggedDecision {
     let outcome = ann.apply(&Command::DryRun(Box::new(decision_request.clone())));
-    assert!(!outcome.changed && outcome.contacts.is_empty() && outcome.decisions.is_empty());
-    assert!(outcome.count_changes.is_empty() && outcome.dispatches.is_empty() && outcome.plans.is_empty());
+    assert!(
+        !outcome.effects.changed
+            && outcome.effects.contacts.is_empty()
+            && outcome.effects.decisions.is_empty()
+    );
+    assert!(
+        outcome.effects.count_changes.is_empty()
+            && outcome.effects.dispatches.is_empty()
+            && outcome.effects.plans.is_empty()
+    );
     match outcome.reply {
         Reply::DryRun(looked) => *looked,
         other => panic!("{other:?}"),

@@ -4,6 +4,7 @@ use compiler::compile::compile;
 use engine::conversation::respond::ResponseOutcome;
 use engine::decision::Decision;
 use engine::decision::reasons::explanation::Explanation;
+use engine::effects::Effects;
 use engine::effects::logged_decision::LoggedDecision;
 use engine::inputs::event::{Event, EventOutcome};
 use engine::inputs::response::{Presentation, Response};
@@ -23,6 +24,7 @@ use playbook::base::identity::{IdentityReply, IdentityStep};
 use playbook::base::response::{ResponseBy, ResponseKind};
 use playbook::base::unreadable::Unreadable;
 use playbook::base::value::Value;
+use playbook::base::version::ClusterVersion;
 use playbook::{Dictionary, Playbook, Timestamp};
 use proptest::prelude::*;
 use proptest::test_runner::{Config, RngAlgorithm, TestRng, TestRunner};
@@ -150,32 +152,28 @@ impl Subject {
         let command = &self.with_logged_decision(command.clone());
         let mut customer = self.customer();
         let turn = Turn {
-            active: &self.active,
-            now: self.now,
             before: &self.snapshot,
             units_left: &self.left,
-            addresses: None,
+            ..Turn::new(&self.active, self.now, ClusterVersion::active())
         };
         let outcome = customer.apply(command, turn);
-        if outcome.changed {
+        if outcome.effects.changed {
             self.snapshot = customer.encode();
         }
-        self.logged.extend(outcome.decisions.iter().cloned());
+        self.logged.extend(outcome.effects.decisions.iter().cloned());
         outcome
     }
 
     /// Sends a message as a journey does, then dispatches the due messages as at the end of a turn.
-    pub fn send(&mut self, message: &MessageToSend) -> Result<Outcome, Objection> {
+    pub fn send(&mut self, message: &MessageToSend) -> Result<Effects, Objection> {
         let mut customer = self.customer();
         let turn = Turn {
-            active: &self.active,
-            now: self.now,
             before: &self.snapshot,
             units_left: &self.left,
-            addresses: None,
+            ..Turn::new(&self.active, self.now, ClusterVersion::active())
         };
-        let mut sent = customer.send_message(message, turn)?;
-        customer.send_due_messages(turn, &mut sent);
+        let mut sent = customer.as_sending().send_message(message, turn)?;
+        customer.as_sending().send_due_messages(turn, &mut sent);
         self.snapshot = customer.encode();
         Ok(sent)
     }

@@ -81,8 +81,8 @@ fn samples() -> Vec<(&'static str, Vec<u8>)> {
     for (channel, direction) in [("sms", Direction::Outbound), ("app", Direction::Inbound)] {
         ann.event("usage", &[("mb", Value::Int(7))]);
         let outcome = ann.apply(&Command::Decide(Box::new(request(channel, direction))));
-        let (mut bodies, personal) = fact::encode(&outcome.facts);
-        fact::append_outcome_changes(&mut bodies, &outcome.count_changes);
+        let (mut bodies, personal) = fact::encode(&outcome.effects.facts);
+        fact::append_outcome_changes(&mut bodies, &outcome.effects.count_changes);
         samples.extend([("facts", bodies), ("personal facts", personal)]);
     }
     let frames = ann.customer().log_decisions(&ann.logged);

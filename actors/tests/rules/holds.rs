@@ -44,7 +44,7 @@ fn release(subject: &mut Subject) {
 
 fn deliver(subject: &mut Subject) -> OutboundMessage {
     let outcome = subject.apply(&Command::Decide(Box::new(to_deliver("sms"))));
-    outcome.dispatches.into_iter().next().expect("a message")
+    outcome.effects.dispatches.into_iter().next().expect("a message")
 }
 
 /// The node's last look stopped the attempt.
@@ -178,7 +178,7 @@ fn a_preferred_channel_that_is_held_leaves_it_to_the_next() {
     let mut ann = ann();
     hold(&mut ann, &[(HoldScope::Channel, "push")]);
     let outcome = ann.apply(&Command::Decide(Box::new(to_deliver("preferred"))));
-    assert_eq!(&*outcome.dispatches[0].channel, "sms");
+    assert_eq!(&*outcome.effects.dispatches[0].channel, "sms");
 }
 
 #[test]

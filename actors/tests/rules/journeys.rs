@@ -257,7 +257,7 @@ fn a_journey_missed_at_the_instance_limit_is_reported() {
             data: map(&[("id", Value::Text(format!("t{n}")))]),
         }]));
         (
-            outcome.missed_entries.len(),
+            outcome.effects.metrics.missed_entries.len(),
             ann.customer().journeys.missed().map(|instance| instance.journey.to_string()),
         )
     };
@@ -426,7 +426,7 @@ fn a_repeated_timer_changes_nothing() {
     let before = ann.snapshot.clone();
     for _ in 0..3 {
         let outcome = ann.apply(&Command::Timer(ann.now));
-        assert!(!outcome.changed);
+        assert!(!outcome.effects.changed);
     }
     assert_eq!(ann.snapshot, before);
 }

@@ -136,7 +136,7 @@ fn fire_timer(ann: &mut Subject) -> Outcome {
 }
 
 fn contents(outcome: &Outcome) -> Vec<String> {
-    outcome.dispatches.iter().map(|sent| format!("{:?}", sent.content)).collect()
+    outcome.effects.dispatches.iter().map(|sent| format!("{:?}", sent.content)).collect()
 }
 
 #[test]

@@ -87,7 +87,7 @@ fn patch_without_a_lawful_basis_is_rejected_entirely() {
         })
     };
     let outcome = ann.apply(&patch(true));
-    assert!(!outcome.changed);
+    assert!(!outcome.effects.changed);
     match outcome.reply {
         Reply::Refused(refusal) => {
             assert_eq!(refusal.code, "no_lawful_basis");

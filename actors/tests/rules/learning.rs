@@ -44,8 +44,8 @@ impl Counted {
 
     fn apply(&mut self, command: &Command) -> Reply {
         let outcome = self.subject.apply(command);
-        for change in &outcome.count_changes {
-            assert!(outcome.changed, "evidence comes with a save");
+        for change in &outcome.effects.count_changes {
+            assert!(outcome.effects.changed, "evidence comes with a save");
             self.counts.add(change);
         }
         outcome.reply

@@ -80,7 +80,7 @@ fn accept(ann: &mut Subject) -> Outcome {
 }
 
 fn only(outcome: &Outcome) -> &OutboundMessage {
-    let [dispatch] = &outcome.dispatches[..] else { panic!("{:?}", outcome.dispatches) };
+    let [dispatch] = &outcome.effects.dispatches[..] else { panic!("{:?}", outcome.effects.dispatches) };
     dispatch
 }
 

@@ -81,7 +81,7 @@ fn only_a_reused_name_renews_the_budget() {
         let mut ann = Subject::consenting(changed(&[("ramp: 100", "contacts_max: 5")]));
         ann.active.phases = Arc::new(phases_after(variants));
         let outcome = ann.apply(&Command::Decide(Box::new(request("sms", Direction::Outbound))));
-        outcome.units.taken[0].unit.name()
+        outcome.effects.units.taken[0].unit.name()
     };
     assert_eq!(total_after(&[&[("New", "Newer")]]), total_after(&[]));
     assert_ne!(total_after(&[&[("id: test", "id: another")], &[]]), total_after(&[]));

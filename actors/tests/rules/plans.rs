@@ -5,7 +5,7 @@ use crate::fixture::{Subject, at, playbook_of, request, response};
 use actors::serving::history::committed_plan;
 use engine::decision::{Decision, Item, PlanTerms};
 use engine::inputs::response::Response;
-use engine::orders::plans::PlanCancel;
+use engine::offers::plans::PlanCancel;
 use engine::state::offers::plans::{
     IssuedPlan, IssuedPlans, LedgerEntry, NoPlan, Rate, issued_from_ledger, rates,
 };
@@ -120,7 +120,7 @@ impl Ledger {
         when: Timestamp,
     ) -> Option<(bool, Option<&'static str>)> {
         let outcome = subject.apply(&Command::Respond(accepted(decision_id, when)));
-        self.0.extend(outcome.plans);
+        self.0.extend(outcome.effects.plans);
         match outcome.reply {
             Reply::Response(response_outcome) => response_outcome.plan.map(|plan| (plan.issued, plan.reason)),
             other => panic!("{other:?}"),
@@ -131,7 +131,7 @@ impl Ledger {
         let cancel =
             PlanCancel { instance: instance.into(), at: Some(when), reason: None, by: ResponseBy::Agent };
         let outcome = subject.apply(&Command::CancelPlan(cancel));
-        self.0.extend(outcome.plans);
+        self.0.extend(outcome.effects.plans);
         outcome.reply
     }
 }
@@ -376,7 +376,7 @@ fn an_outbound_plan_is_accepted_by_its_contact() {
     let contact_id = decision.items[0].contact_id.clone().expect("a contact");
     let yes = Response { contact_id: Some(contact_id), ..response(ResponseKind::Accepted) };
     let outcome = subject.apply(&Command::Respond(yes));
-    assert_eq!(outcome.plans.len(), 1);
+    assert_eq!(outcome.effects.plans.len(), 1);
 }
 
 #[test]
@@ -391,7 +391,7 @@ fn unpresented_and_expired_plans_are_not_issued() {
     assert_eq!(late_outcome.plan.map(|plan| (plan.issued, plan.reason)), Some((false, Some("not_told"))));
     let plain = Response { offer: Some("plain".into()), ..accepted(&decision_id, subject.now) };
     let outcome = subject.apply(&Command::Respond(plain));
-    assert!(outcome.plans.is_empty());
+    assert!(outcome.effects.plans.is_empty());
     assert!(
         matches!(outcome.reply, Reply::Response(response_outcome) if response_outcome.plan.is_none()),
         "no plan, no word of one"
@@ -402,7 +402,7 @@ fn unpresented_and_expired_plans_are_not_issued() {
     assert_eq!(ledger.accept_at(&mut subject, &decision_id, late), Some((false, Some("too_late"))));
     let named = Response { response_id: Some("r1".into()), ..accepted(&decision_id, late.plus_ms(-1)) };
     let outcome = subject.apply(&Command::Respond(named));
-    assert_eq!(outcome.plans.len(), 1, "{outcome:?}");
+    assert_eq!(outcome.effects.plans.len(), 1, "{outcome:?}");
 }
 
 #[test]

@@ -8,6 +8,7 @@ use ::playbook::base::value::Value;
 use engine::inputs::Turn;
 use engine::inputs::response::Response;
 use engine::turn::{Command, Reply};
+use playbook::base::version::ClusterVersion;
 use proptest::prelude::*;
 
 fn reject(subject: &mut Subject, offer: &str) {
@@ -149,13 +150,13 @@ fn response_is_accepted_for_a_remembered_or_logged_decision() {
     let says = |response: Response| {
         let mut customer = ann.customer();
         let active = ann.active.clone();
-        let turn = Turn { active: &active, now: ann.now, before: &before, units_left: &[], addresses: None };
+        let turn = Turn { before: &before, ..Turn::new(&active, ann.now, ClusterVersion::active()) };
         let outcome = customer.apply(&Command::Respond(response), turn);
         match outcome.reply {
             Reply::Refused(refusal) => refusal.code,
             Reply::DecisionNotRemembered { customer_ids } => {
                 assert_eq!(customer_ids, [ann.id.clone()]);
-                assert!(!outcome.changed, "nothing happens before somebody has looked");
+                assert!(!outcome.effects.changed, "nothing happens before somebody has looked");
                 "look"
             }
             Reply::Response(outcome) if outcome.applied => "applied",

@@ -41,7 +41,7 @@ impl Scenario {
 
     fn apply(&mut self, command: &Command) -> Outcome {
         let mut outcome = self.who.apply(command);
-        let mut leaving = std::mem::take(&mut outcome.dispatches);
+        let mut leaving = std::mem::take(&mut outcome.effects.dispatches);
         while !leaving.is_empty() {
             let dispatch = leaving.remove(0);
             let report = DispatchReport {

@@ -294,7 +294,7 @@ proptest! {
                 }
                 _ => None,
             };
-            on_the_way.extend(outcome.into_iter().flat_map(|outcome| outcome.dispatches));
+            on_the_way.extend(outcome.into_iter().flat_map(|outcome| outcome.effects.dispatches));
         }
         for (channel, decided) in &taken.decided {
             prop_assert!(decided.is_sorted(), "{channel}: {decided:?}");

@@ -43,7 +43,7 @@ fn units(home: Option<&str>, window: &str) -> Vec<String> {
     let mut decision_request = request("sms", Direction::Outbound);
     decision_request.purpose = Some("marketing".into());
     let outcome = ann.apply(&Command::Decide(Box::new(decision_request)));
-    outcome.units.taken.iter().map(|taking| taking.unit.name().to_string()).collect()
+    outcome.effects.units.taken.iter().map(|taking| taking.unit.name().to_string()).collect()
 }
 
 #[test]

@@ -429,14 +429,16 @@ fn a_60_kb_mail_stores_less_than_1_kb_more_per_recipient() {
         let full = &decision.items[0].content;
         assert!(full.at("html").and_then(Value::as_text).is_some_and(|html| html.len() > rows * 100));
 
-        let frame = ann.customer().log_decisions(&outcome.decisions).remove(0);
+        let frame = ann.customer().log_decisions(&outcome.effects.decisions).remove(0);
         let logged = LoggedDecision::decode(&frame.bytes).expect("readable");
-        for stored in [&logged.decision.items[0].content, &outcome.dispatches[0].content] {
+        for stored in [&logged.decision.items[0].content, &outcome.effects.dispatches[0].content] {
             assert!(expand(stored, &ann.active.playbook).as_deref() == Some(full));
         }
         let replayed = logged.replay(&ann.id, &ann.active.playbook, &ann.active.priors).expect("replayed");
         assert!(replayed == **decision);
-        ann.snapshot.len() + frame.bytes.len() + format!("{:?}", (&outcome.facts, &outcome.contacts)).len()
+        ann.snapshot.len()
+            + frame.bytes.len()
+            + format!("{:?}", (&outcome.effects.facts, &outcome.effects.contacts)).len()
     };
     let short = stored_bytes(1);
     let long = stored_bytes(600);

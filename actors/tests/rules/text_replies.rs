@@ -33,7 +33,7 @@ fn ann() -> Subject {
 /// Decides and sends; the contact.
 fn sent(ann: &mut Subject, channel: &str) -> String {
     let outcome = ann.apply(&Command::Decide(Box::new(to_deliver(channel))));
-    let dispatch = outcome.dispatches.first().expect("sent").clone();
+    let dispatch = outcome.effects.dispatches.first().expect("sent").clone();
     let contact_id = dispatch.contact_id.clone();
     let attempt = dispatch.attempt;
     let report = DispatchReport { contact_id, attempt, result: DispatchResult::Sent, at: ann.now };
@@ -133,7 +133,7 @@ fn a_service_message_can_be_stopped_too_and_ends_marketing() {
         origin: None,
     };
     let outcome = ann.send(&message).expect("sent");
-    let id = outcome.dispatches[0].contact_id.clone();
+    let id = outcome.effects.dispatches[0].contact_id.clone();
     let named = TextReply { contact_id: Some(id.clone()), ..text("t1", "stop") };
     let text_outcome = receive_text(&mut ann, named).expect("heard");
     assert_eq!(text_outcome.withdrawn, Some(("marketing".into(), "sms".into())));

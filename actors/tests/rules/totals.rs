@@ -23,7 +23,7 @@ fn outbound(subject: &mut Subject) -> (Decision, UnitChanges) {
     let mut decision_request = request("sms", Direction::Outbound);
     decision_request.purpose = Some("marketing".into());
     let outcome = subject.apply(&Command::Decide(Box::new(decision_request)));
-    ((*outcome.decisions[0].decision).clone(), outcome.units)
+    ((*outcome.effects.decisions[0].decision).clone(), outcome.effects.units)
 }
 
 fn report_response(subject: &mut Subject, contact: &str, kind: ResponseKind) -> UnitChanges {
@@ -113,7 +113,11 @@ fn a_list_takes_no_more_units_than_there_are() {
         ann.tag("age", playbook::Value::Int(40));
         ann.left = vec![UnitsLeft { name: "stock@".into(), units: units as u32 }];
         let outcome = ann.apply(&Command::Decide(Box::new(request("app", Direction::Inbound))));
-        assert_eq!(outcome.units.taken.len(), units.min(3), "data-s, coupon and phone could be shown");
+        assert_eq!(
+            outcome.effects.units.taken.len(),
+            units.min(3),
+            "data-s, coupon and phone could be shown"
+        );
     }
 }
 
@@ -121,7 +125,7 @@ fn a_list_takes_no_more_units_than_there_are() {
 fn impression_takes_no_unit_unless_the_cap_counts_impressions() {
     let mut ann = with_total("", "reserved");
     let outcome = ann.apply(&Command::Decide(Box::new(request("app", Direction::Inbound))));
-    assert_eq!(outcome.units, UnitChanges::default());
+    assert_eq!(outcome.effects.units, UnitChanges::default());
 }
 
 #[test]

@@ -44,7 +44,7 @@ fn a_journeys_message_is_kept_with_its_text_channel_and_time() {
         ("sms", Some("thanks"), None)
     );
     assert_eq!(stored_contact.sent_at, Some(ann.now.plus_ms(-DAY_MS)));
-    let row = row_with_steps(&outcome.contacts[0], &outcome.traces[0].steps);
+    let row = row_with_steps(&outcome.effects.contacts[0], &outcome.traces[0].steps);
     assert_eq!(view_from_row(&row, ann.now).as_ref(), Ok(stored_contact), "its row tells the same for years");
     let journey = &view.journeys[0];
     assert_eq!((&*journey.step, &journey.offer), ("later", &None));

@@ -12,6 +12,7 @@ use playbook::base::consent::{ConsentRecord, ConsentState};
 use playbook::base::customer_id::CustomerId;
 use playbook::base::decision_request::{DecisionRequest, Direction};
 use playbook::base::splitmix::SplitMix64;
+use playbook::base::version::ClusterVersion;
 use playbook::index::OfferIndex;
 use playbook::offer::{Offer, OfferKind, Validity};
 use playbook::rules::Scope;
@@ -243,11 +244,7 @@ fn snapshot(
     for command in
         [Command::PutConsents(vec![consent("marketing"), consent("profiling")]), Command::PatchTags(patch)]
     {
-        assert!(
-            customer
-                .apply(&command, Turn { active, now, before: &[], units_left: &[], addresses: None })
-                .changed
-        );
+        assert!(customer.apply(&command, Turn::new(active, now, ClusterVersion::active())).changed);
     }
     customer.snapshot()
 }

@@ -12,7 +12,7 @@ use crate::{strict, value};
 use engine::decision::{Decision, Item, Lineage, ReasonText, Treatment, Withheld};
 use engine::policy::holds;
 use engine::state::offers::recommendations::ChannelPresentation;
-use engine::turn::dry_run::DRY_RUN_ID_PREFIX;
+use engine::turn::decision_request::DRY_RUN_ID_PREFIX;
 use playbook::base::customer_id::CustomerId;
 use playbook::base::decision_request::{DecisionRequest, Delivery, Direction, OfferFilter};
 use playbook::base::hold::Hold;

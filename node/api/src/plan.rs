@@ -6,7 +6,7 @@ use crate::limits::FieldError;
 use crate::response::ByWord;
 use crate::time::Time;
 use engine::decision::PlanTerms;
-use engine::orders::plans::PlanCancel;
+use engine::offers::plans::PlanCancel;
 use engine::state::offers::plans::{IssuedPlan, LedgerEntry, NoPlan, Rate};
 use engine::state::orders::billing::BillingState;
 use playbook::Name;

@@ -38,6 +38,7 @@ use node_web::request::Body;
 use node_web::sample::{SAMPLE_TIME, should_continue};
 use node_web::scan::{compile_active_segment, fold_page};
 use playbook::addresses::AddressSource;
+use playbook::base::version::ClusterVersion;
 use playbook::{Name, Playbook, TagNumber, Timestamp};
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -171,7 +172,7 @@ async fn sample(core: &Core, dry_run: &Arc<DryRun>, roundings: Roundings) -> Res
 impl Tally {
     fn add(&mut self, customer: &mut Customer, addresses: &AddressLookups, dry_run: &DryRun) {
         let DryRun { active, now, entry, .. } = dry_run;
-        let turn = Turn { active, now: *now, before: &[], units_left: &[], addresses: Some(addresses) };
+        let turn = Turn { addresses: Some(addresses), ..Turn::new(active, *now, ClusterVersion::active()) };
         let outcome = match entry {
             Some(entry) => {
                 customer.entry_refusal_code(entry, active, *now).map_or(Ok(None), |code| Err(code.to_owned()))

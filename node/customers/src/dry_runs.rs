@@ -1,6 +1,6 @@
 //! Dry runs: what a customer would get now and why, under the active playbook or a draft. Nothing is stored.
 //!
-//! With the active playbook, a dry run is a turn of the customer ([`engine::turn::dry_run`]). A draft exists only on this node,
+//! With the active playbook, a dry run is a turn of the customer ([`engine::turn::decision_request`]). A draft exists only on this node,
 //! so it is evaluated here on the last saved snapshot.
 
 use crate::decisions::{decision_priority, normalised_names, with_titles};
@@ -33,6 +33,7 @@ use node_web::reply::{self, ApiResult, ReplyOrigin};
 use node_web::request::{self, Body};
 use playbook::base::customer_id::CustomerId;
 use playbook::base::decision_request::DecisionRequest;
+use playbook::base::version::ClusterVersion;
 use playbook::{Playbook, Timestamp};
 use std::sync::Arc;
 use tokio::sync::Semaphore;
@@ -154,7 +155,7 @@ async fn dry_run_with_draft(
             None => Snapshot::empty(),
         };
         let active = as_if_active(draft, current, now);
-        let turn = Turn { active: &active, now, before: snapshot.bytes(), units_left: &[], addresses: None };
+        let turn = Turn { before: snapshot.bytes(), ..Turn::new(&active, now, ClusterVersion::active()) };
         let command = Command::DryRun(Box::new(request));
         let mut entry = StoredEntry::open(&customer, &snapshot);
         if let StoredEntry::Customer(copy) = &mut entry {

@@ -11,7 +11,7 @@ use actors::serving::error::TurnError;
 use engine::decision::fallback::FALLBACK_ID_PREFIX;
 use engine::inputs::response::Response;
 use engine::turn::Command;
-use engine::turn::dry_run::DRY_RUN_ID_PREFIX;
+use engine::turn::decision_request::DRY_RUN_ID_PREFIX;
 use node_api::decision::DecisionAnswer;
 use node_runtime::call_error::CallError;
 use node_runtime::routing::{Priority, TRACEPARENT};

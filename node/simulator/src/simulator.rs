@@ -25,6 +25,7 @@ use node_web::error::Problem;
 use playbook::base::customer_id::CustomerId;
 use playbook::base::hold::Holds;
 use playbook::base::identity::AliasRoute;
+use playbook::base::version::ClusterVersion;
 use playbook::{Name, Timestamp};
 use quotas::Quotas;
 use std::collections::{BTreeMap, BTreeSet};
@@ -157,7 +158,7 @@ impl Simulator {
         let mut units_left = self.quotas.sold_out();
         let (outcome, update) = loop {
             let (outcome, update) = self.evaluate(id, command, via, &units_left);
-            match self.quotas.settle(&outcome.units, &mut units_left) {
+            match self.quotas.settle(&outcome.effects.units, &mut units_left) {
                 Ok(true) => break (outcome, update),
                 Ok(false) => {}
                 Err(error) => return Reply::Refused(error),
@@ -173,7 +174,7 @@ impl Simulator {
         }
         self.timers.extend(outcome.timers.to_insert.map(|timer| (timer.at, id.clone())));
         self.record_outcome(id, &outcome);
-        self.gateways.queue.extend(outcome.dispatches);
+        self.gateways.queue.extend(outcome.effects.dispatches);
         outcome.reply
     }
 
@@ -204,8 +205,11 @@ impl Simulator {
         units_left: &[UnitsLeft],
     ) -> (Outcome, EntryUpdate) {
         let before = self.entries.get(id).cloned().unwrap_or_else(Snapshot::empty);
-        let turn =
-            Turn { active: &self.active, now: self.now, before: before.bytes(), units_left, addresses: None };
+        let turn = Turn {
+            before: before.bytes(),
+            units_left,
+            ..Turn::new(&self.active, self.now, ClusterVersion::active())
+        };
         StoredEntry::open(id, &before).apply(id, command, via, turn)
     }
 }

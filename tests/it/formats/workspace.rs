@@ -247,11 +247,10 @@ impl Collector<'_> {
         if let Some((_, items)) = &item.content {
             return self.workspace.add_module(Scope { module, ..self.scope.clone() }, items);
         }
-        let mut directory = self.scope.file.with_extension("");
-        if directory.ends_with("lib") {
-            directory.pop();
-        }
-        self.workspace.add_file(module, directory.join(format!("{}.rs", item.ident)));
+        let mut path = self.scope.file.ancestors().find(|path| path.ends_with("src")).unwrap().to_owned();
+        path.extend(module.split("::").skip(1));
+        let file = path.with_extension("rs");
+        self.workspace.add_file(module, if file.exists() { file } else { path.join("mod.rs") });
     }
 }
 

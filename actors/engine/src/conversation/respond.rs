@@ -1,245 +1,209 @@
-//! Applies a response: updates the contact, suppresses rejected offers, and ends an answered top recommendation.
+//! Judges a response: whether it is new and counts, and what an acceptance buys. For its record, see [`crate::sending::receipts`].
 
-use crate::conversation::purchase::{PLAN_NOT_ISSUED, Purchase, refusal_detail};
-use crate::decision::objectives::best_hour::local_hour;
-use crate::effects::facts;
-use crate::effects::units::UnitChanges;
+use crate::effects::units::TakenUnit;
+use crate::effects::{Effects, facts};
 use crate::inputs::event::check_timestamp;
 use crate::inputs::response::{Response, ResponseTarget};
 use crate::inputs::{Trigger, Turn, idempotency};
-use crate::measurement::outcome_counting::{
-    inbound_maturity, is_learning_channel, no_response_at, outbound_maturity, outcome_change,
-};
 use crate::measurement::results::REACHED;
 use crate::offers::response_window::{EXPIRED, REPEATED};
 use crate::offers::stock::OUT_OF_STOCK;
 use crate::offers::targets::NEEDS_EVENT;
 use crate::orders::OrderReceipt;
+use crate::orders::purchase::{PLAN_NOT_ISSUED, Purchase, refusal_detail};
+use crate::sending::receipts::{RecordedResponse, is_verdict};
 use crate::state::Customer;
-use crate::state::dedupe::{FingerprintMatch, IdHash};
+use crate::state::dedupe::{CallFingerprint, FingerprintMatch, IdHash};
 use crate::state::fact::{Fact, FactKind};
-use crate::state::offers::plans::{Acceptance, LedgerEntry};
+use crate::state::offers::plans::Acceptance;
 use crate::state::offers::recommendations::TopRecommendation;
 use crate::state::offers::targets::Target;
 use crate::state::orders::sales::OrderBound;
-use crate::state::policy::contact_history::{Contact, ReceiptEffect, Unit};
-use crate::state::policy::suppression::{ResponseSubject, SuppressionInput};
-use crate::state::sending::feedback::AgentFeedback;
-use crate::state::sending::outbox::Outbox;
-use crate::turn::Reply;
-use crate::turn::outcome::Outcome;
-use learning::impressions::Impression;
-use learning::{OutcomeChange, Outcomes};
+use crate::state::policy::contact_history::ReceiptEffect;
+use crate::state::policy::suppression::ResponseSubject;
 use playbook::Playbook;
 use playbook::base::command_error::CommandError;
-use playbook::base::decision_request::Direction;
+use playbook::base::customer_id::CustomerId;
 use playbook::base::response::{ResponseBy, ResponseKind};
-use playbook::base::timestamp::Timestamp;
-use playbook::base::value::Name;
 use playbook::base::word::InternedStr;
+use playbook::offer::Offer;
 
 impl Customer {
-    pub(crate) fn on_response(&mut self, response: &Response, turn: Turn<'_>) -> Outcome {
-        self.respond(response, None, turn)
-    }
-
     /// Applies a response. `reached_target` is set if events have accepted the offer.
     pub(crate) fn respond(
         &mut self,
         response: &Response,
         reached_target: Option<&Target>,
         turn: Turn<'_>,
-    ) -> Outcome {
+        effects: &mut Effects,
+    ) -> Result<ResponseOutcome, ResponseError> {
         let playbook = &turn.active.playbook;
         let at = response.at.unwrap_or(turn.now);
-        if let Err(refusal) = check_timestamp("at", at, turn.now) {
-            return Outcome::unchanged(Reply::Refused(refusal));
-        }
-        let target = match self.resolve_response_target(response, playbook) {
-            Ok(target) => target,
-            Err(reply) => return Outcome::unchanged(*reply),
-        };
-        let (by_id, by_content) = dedupe_keys(response, &target);
-        let fingerprint = idempotency::response_fingerprint(response, &target);
-        if let (Some(hash), Some(id)) = (by_id, &response.response_id)
-            && self.recent.contains_response(hash)
-            && self.recent.compare_fingerprint(hash, fingerprint) == FingerprintMatch::Different
-        {
-            return idempotency::id_taken("response_id", id);
-        }
-        let is_seen = |hash: &Option<IdHash>| hash.is_some_and(|hash| self.recent.contains_response(hash));
-        if is_seen(&by_id) || is_seen(&by_content) {
-            return Outcome::unchanged(Reply::Response(ResponseOutcome {
-                contact_state: self.contact_state(&target, turn),
-                code: Some(REPEATED),
-                detail: Some(not_applied_detail(REPEATED)),
+        check_timestamp("at", at, turn.now)?;
+        let target = self.resolve_response_target(response, playbook)?;
+
+        let keys = DedupeKeys::new(response, &target);
+        if self.is_repeated(response, &keys)? {
+            return Ok(ResponseOutcome {
                 plan: self.previous_acceptance(response, &target),
-                order: self.previous_order(response, &target),
-                ..ResponseOutcome::default()
-            }));
+                ..self.not_applied(response, &target, REPEATED, turn)
+            });
         }
-        let needs_event = response.kind == ResponseKind::Accepted
-            && turn
-                .active
-                .offer_or_removed(&target.subject.offer)
-                .is_some_and(|offer| offer.accepted_by().is_some());
+
+        // A purchase that events have proved has already happened, so nothing voids or refuses it.
         let purchase = self.find_purchase(response, &target, turn);
-        let void_reason = match reached_target {
-            Some(_) => None,
-            None if needs_event => Some(NEEDS_EVENT),
-            None => purchase
-                .as_ref()
-                .and_then(|purchase| self.find_repeat(purchase))
-                .or_else(|| self.ignored_response_reason(response, &target, at, playbook)),
-        };
-        // A purchase that events have proved has already happened.
-        let refusable = purchase.as_ref().filter(|_| void_reason.is_none() && reached_target.is_none());
+        let is_proved = reached_target.is_some();
+        let void_reason =
+            if is_proved { None } else { self.void_reason(response, &target, purchase.as_ref(), turn) };
+        let refusable = if is_proved || void_reason.is_some() { None } else { purchase.as_ref() };
         if let Some(code) = refusable.and_then(|purchase| self.recheck(purchase, turn)) {
-            return self.refuse_purchase(response, &target, code, turn);
+            return Ok(self.refuse_purchase(response, &target, code, turn, effects));
         }
+
         // Only running `on_accept` shows which order it places, so a refusal rolls back.
         let rollback = refusable.map(|_| self.clone());
+
+        // The id is not recorded: a retry must not get `repeated`, which would look like a success.
         let stock =
             if void_reason.is_none() { self.stock_taken_by(response, &target, turn) } else { Vec::new() };
-        // Do not record the id: a retry must not get `repeated`, which would look like a success.
-        if stock.iter().any(|taken| {
-            turn.units_left.iter().any(|total| total.units == 0 && total.name == taken.unit.name())
-        }) {
-            return self.on_void_acceptance(response, &target, at, OUT_OF_STOCK, turn);
+        if stock.iter().any(|taken| turn.is_exhausted(&taken.unit)) {
+            return Ok(self.on_void_acceptance(response, &target, OUT_OF_STOCK, turn, effects));
         }
-        if let Some(hash) = by_id {
+
+        if let Some(hash) = keys.by_id {
             self.recent.record_response(hash, turn.now);
-            self.recent.record_fingerprint(hash, fingerprint, turn.now);
+            self.recent.record_fingerprint(hash, keys.fingerprint, turn.now);
         }
-        if let Some(void_reason) = void_reason.filter(|_| response.kind == ResponseKind::Accepted) {
-            return self.on_void_acceptance(response, &target, at, void_reason, turn);
-        }
-        if let Some(hash) = by_content {
-            self.recent.record_response(hash, turn.now);
-        }
-        // Read the channel first, because the response ends the top recommendation that holds it.
-        let impression_channel =
-            self.presentation(response).map(|presentation| presentation.channel).unwrap_or_default();
-        let position = self.funnel_position(response, &target.subject.offer, target.contact.as_deref());
-        let contact = target.contact.as_ref().and_then(|id| self.contacts.get_mut(id));
-        let before = contact.as_ref().map(|contact| contact.outcomes());
-        let mut units = UnitChanges::default();
-        let (effect, updated_contact) = match contact {
-            Some(contact) => {
-                let held: Vec<Unit> = contact.units_held().cloned().collect();
-                let effect = contact.record(response.kind, at);
-                units.released.extend(
-                    held.iter()
-                        .filter(|unit| !contact.units_held().any(|still_held| still_held == *unit))
-                        .cloned(),
-                );
-                units.owed.extend(contact.units_held().filter(|unit| !held.contains(unit)).cloned());
-                (effect, Some(contact.clone()))
-            }
-            None => (ReceiptEffect::First, None),
-        };
-        let count_change =
-            self.count_response_outcome(response, &target, updated_contact.as_ref().zip(before), playbook);
-        let (plan, ledger_entry) =
-            self.issue_accepted_plan(response, &target, updated_contact.as_ref(), at, playbook);
-        let is_accepted = response.kind == ResponseKind::Accepted && effect == ReceiptEffect::First;
-        // If the plan was not issued, no order is placed either.
-        let is_accepted = is_accepted && plan.as_ref().is_none_or(|plan| plan.issued);
-        if is_accepted {
-            units.taken = stock;
-        }
-        let is_plan_refused = plan.as_ref().is_some_and(|plan| !plan.issued);
-        let purchase = purchase.filter(|_| is_accepted);
-        let is_new = effect != ReceiptEffect::Duplicate;
-        let updated_contact = updated_contact.filter(|_| is_new);
-        let releasable = purchase
-            .as_ref()
-            .and_then(Purchase::releasable_sale_id)
-            .map(|sale| (sale, self.refusals.begin_sale()));
-        // The same response to the same contact counts once, whatever its timestamp.
-        let suppressed = match effect {
-            ReceiptEffect::First => {
-                let input = SuppressionInput { kind: response.kind, by: response.by, at };
-                self.record_for_suppression(input, &target.subject, updated_contact.as_ref(), playbook)
-            }
-            ReceiptEffect::EarlierThanKnown | ReceiptEffect::Duplicate => Vec::new(),
-        };
-        if let Some((sale, earlier)) = releasable {
-            self.refusals.end_sale(sale, earlier);
-        }
-        let is_engagement =
-            matches!(response.kind, ResponseKind::Seen | ResponseKind::Clicked | ResponseKind::Accepted);
-        if is_engagement
-            && effect == ReceiptEffect::First
-            && response.by == ResponseBy::Customer
-            && playbook.best_hour.is_some()
+        if let Some(void_reason) = void_reason
+            && response.kind == ResponseKind::Accepted
         {
-            let hour = local_hour(at, &self.zone(playbook, turn.now));
-            self.hours.record(hour);
+            return Ok(self.on_void_acceptance(response, &target, void_reason, turn, effects));
         }
-        if is_new && (is_verdict(response.kind) || !suppressed.is_empty()) {
-            self.invalidate_recommendations();
+        if let Some(hash) = keys.by_content {
+            self.recent.record_response(hash, turn.now);
         }
-        if is_new {
-            self.record_presentation(response, &target, turn);
+
+        let judged = JudgedResponse { void_reason, purchase, reached_target, stock };
+        let (outcome, mut applied) = self.apply_response(response, &target, judged, turn);
+        applied.changed |= keys.by_id.or(keys.by_content).is_some();
+
+        if let Some(unchanged) = rollback {
+            let is_plan_refused = outcome.plan.as_ref().is_some_and(|plan| !plan.issued);
+            let exceeded = self.find_exceeded_bound(&applied).map(OrderBound::as_str);
+            if let Some(code) = is_plan_refused.then_some(PLAN_NOT_ISSUED).or(exceeded) {
+                *self = unchanged;
+                return Ok(self.refuse_purchase(response, &target, code, turn, effects));
+            }
         }
-        if is_new && response.by == ResponseBy::Agent {
-            let offer = Name::clone(&target.subject.offer);
-            let reason = response.reason.as_deref().map(Name::from);
-            self.feedback.record(AgentFeedback { offer, kind: response.kind, reason, at });
-        }
-        let code = if is_new { void_reason } else { Some(REPEATED) };
-        let reply = Reply::Response(ResponseOutcome {
+        effects.absorb(applied);
+        Ok(outcome)
+    }
+
+    /// Issues the plan, records the response and the sale, and moves the journeys that await it.
+    fn apply_response(
+        &mut self,
+        response: &Response,
+        target: &ResponseTarget,
+        judged: JudgedResponse<'_>,
+        turn: Turn<'_>,
+    ) -> (ResponseOutcome, Effects) {
+        let offer = &target.subject.offer;
+        let at = response.at.unwrap_or(turn.now);
+
+        let (plan, ledger_entry) = match self.response_decision_id(response, target) {
+            Some(decision_id) if response.kind == ResponseKind::Accepted => {
+                let decision_id = decision_id.to_owned();
+                self.accept_plan(&decision_id, offer, (at, response.by), &turn.active.playbook)
+            }
+            _ => (None, None),
+        };
+
+        // If the plan was not issued, no order is placed either.
+        let may_buy = response.kind == ResponseKind::Accepted && plan.as_ref().is_none_or(|plan| plan.issued);
+        let purchase = if may_buy { judged.purchase } else { None };
+        let sale_id = purchase.as_ref().and_then(Purchase::releasable_sale_id);
+        let RecordedResponse { effect, suppressed, mut effects } =
+            self.record_response(response, target, judged.void_reason, sale_id, turn);
+
+        let code = if effect == ReceiptEffect::Duplicate { Some(REPEATED) } else { judged.void_reason };
+        let mut outcome = ResponseOutcome {
             applied: code.is_none(),
-            contact_state: self.contact_state(&target, turn),
+            contact_state: self.contact_state(target, turn),
             suppressed,
             code,
             detail: code.map(not_applied_detail),
             plan,
             order: None,
-        });
-        let mut outcome = Outcome {
-            changed: is_new || by_id.or(by_content).is_some() || ledger_entry.is_some(),
-            count_changes: count_change.into_iter().collect(),
-            plans: ledger_entry.into_iter().collect(),
-            units,
-            ..Outcome::unchanged(reply)
         };
-        if let Some(contact) = updated_contact {
-            Outbox::set_response_deadline(&mut self.outbox, &contact.id, contact.ignored_at());
-            self.revise_not_sent(&contact, turn.now, &mut outcome);
-            outcome.contacts.push(contact);
+
+        effects.changed |= ledger_entry.is_some();
+        effects.plans.extend(ledger_entry);
+        self.enqueue_billing(turn, &mut effects);
+        if effect != ReceiptEffect::First {
+            return (outcome, effects);
         }
-        self.enqueue_billing(turn, &mut outcome);
-        if effect == ReceiptEffect::First {
-            let offer = &target.subject.offer;
-            let mut fact = self.attribute_response(
-                response,
-                (offer, &impression_channel),
-                outcome.contacts.first(),
-                code,
-                turn,
-            );
-            fact.body = position.add_to(fact.body, response, outcome.contacts.first(), turn);
-            outcome.emit(fact);
-            if let Some(purchase) = purchase {
-                self.record_sale(purchase, reached_target, turn, &mut outcome);
+
+        if may_buy {
+            effects.units.taken = judged.stock;
+        }
+        if let Some(purchase) = purchase {
+            self.record_sale(purchase, judged.reached_target, turn, &mut effects);
+        }
+        let trigger = may_buy.then_some(Trigger::new(at));
+        self.advance_journeys_on_response(offer, response.kind, Turn { trigger, ..turn }, &mut effects);
+
+        if may_buy {
+            outcome.order = self.previous_order(response, target);
+        }
+        (outcome, effects)
+    }
+
+    /// Whether the response was received before. Fails if its id was used for another.
+    fn is_repeated(&self, response: &Response, keys: &DedupeKeys) -> Result<bool, CommandError> {
+        if let (Some(hash), Some(id)) = (keys.by_id, &response.response_id)
+            && self.recent.contains_response(hash)
+        {
+            if self.recent.compare_fingerprint(hash, keys.fingerprint) == FingerprintMatch::Different {
+                return Err(idempotency::id_taken("response_id", id));
             }
-            outcome.trigger = is_accepted.then_some(Trigger::new(at));
-            self.advance_journeys_on_response(&target.subject.offer, response.kind, turn, &mut outcome);
-            outcome.trigger = None;
+            return Ok(true);
         }
-        if let Some(unchanged) = rollback {
-            let exceeded = self.find_exceeded_bound(&outcome).map(OrderBound::as_str);
-            if let Some(code) = is_plan_refused.then_some(PLAN_NOT_ISSUED).or(exceeded) {
-                *self = unchanged;
-                return self.refuse_purchase(response, &target, code, turn);
-            }
+        Ok(keys.by_content.is_some_and(|hash| self.recent.contains_response(hash)))
+    }
+
+    /// The reason why a response does not count, if any.
+    fn void_reason(
+        &self,
+        response: &Response,
+        target: &ResponseTarget,
+        purchase: Option<&Purchase>,
+        turn: Turn<'_>,
+    ) -> Option<InternedStr> {
+        if response.kind == ResponseKind::Accepted
+            && turn.active.offer_or_removed(&target.subject.offer).and_then(Offer::accepted_by).is_some()
+        {
+            return Some(NEEDS_EVENT);
         }
-        if is_accepted && let Reply::Response(reply) = &mut outcome.reply {
-            reply.order = self.previous_order(response, &target);
+
+        let at = response.at.unwrap_or(turn.now);
+        let repeat = purchase.and_then(|purchase| self.find_repeat(purchase));
+        repeat.or_else(|| self.ignored_response_reason(response, target, at, &turn.active.playbook))
+    }
+
+    fn not_applied(
+        &self,
+        response: &Response,
+        target: &ResponseTarget,
+        code: InternedStr,
+        turn: Turn<'_>,
+    ) -> ResponseOutcome {
+        ResponseOutcome {
+            contact_state: self.contact_state(target, turn),
+            code: Some(code),
+            detail: Some(not_applied_detail(code)),
+            order: self.previous_order(response, target),
+            ..ResponseOutcome::default()
         }
-        outcome
     }
 
     /// Refuses an acceptance that would place an order. Its id is not recorded, so a retry is judged again; the fact is emitted once.
@@ -249,18 +213,20 @@ impl Customer {
         target: &ResponseTarget,
         code: InternedStr,
         turn: Turn<'_>,
-    ) -> Outcome {
+        effects: &mut Effects,
+    ) -> ResponseOutcome {
         let at = response.at.unwrap_or(turn.now);
         let offer = &target.subject.offer;
-        let mut outcome = self.on_void_acceptance(response, target, at, code, turn);
+        let answer = self.on_void_acceptance(response, target, code, turn, effects);
+
         let decision_id = self.response_decision_id(response, target).unwrap_or_default();
         let hash = IdHash::response_without_id(decision_id, offer, code);
         if !self.recent.contains_response(hash) {
             self.recent.record_response(hash, turn.now);
             let contact = target.contact.as_ref().and_then(|id| self.contacts.get(id));
-            outcome.emit(facts::from_response(response, offer, contact, at, Some(code)));
+            effects.emit(facts::from_response(response, offer, contact, at, Some(code)));
         }
-        outcome
+        answer
     }
 
     /// A duplicate, late or refused acceptance only proves that the message arrived.
@@ -268,84 +234,53 @@ impl Customer {
         &mut self,
         response: &Response,
         target: &ResponseTarget,
-        at: Timestamp,
         void_reason: InternedStr,
         turn: Turn<'_>,
-    ) -> Outcome {
-        let contact = target.contact.as_ref();
-        let mut outcome = match contact {
-            Some(id) => {
-                let seen = Response::to_contact(id, ResponseKind::Seen, at);
-                self.on_response(&Response { by: response.by, ..seen }, turn)
-            }
-            None if void_reason == NEEDS_EVENT => {
-                self.update_target_windows(
-                    &Response { kind: ResponseKind::Seen, ..response.clone() },
-                    target,
-                    turn.now,
-                );
-                Outcome::changed(Reply::TimerFired { next_at: None })
-            }
-            None => Outcome::unchanged(Reply::TimerFired { next_at: None }),
-        };
+        effects: &mut Effects,
+    ) -> ResponseOutcome {
+        let at = response.at.unwrap_or(turn.now);
+        let mut proof = Effects::default();
+        if let Some(id) = &target.contact {
+            let seen = Response { by: response.by, ..Response::to_contact(id, ResponseKind::Seen, at) };
+            proof = self.record_response(&seen, target, None, None, turn).effects;
+        } else if void_reason == NEEDS_EVENT {
+            self.update_target_windows(
+                &Response { kind: ResponseKind::Seen, ..response.clone() },
+                target,
+                turn.now,
+            );
+            proof.changed = true;
+        }
+
         // Keep the implied `seen` fact only if it is the first proof of a delivery stage.
         let proves_new_stage =
             |fact: &Fact| fact.body.names(REACHED).is_some_and(|stages| !stages.is_empty());
-        outcome.facts.retain(|fact| proves_new_stage(fact) || fact.kind == FactKind::Delivery);
-        let late_contact =
-            contact.filter(|_| void_reason == EXPIRED).and_then(|id| self.contacts.get_mut(id));
-        if let Some(late_contact) = late_contact
-            && late_contact.record_late_acceptance()
+        proof.facts.retain(|fact| proves_new_stage(fact) || fact.kind == FactKind::Delivery);
+
+        if void_reason == EXPIRED
+            && let Some(id) = &target.contact
+            && let Some(contact) = self.record_late_acceptance(id)
         {
-            let mut fact = facts::from_response(
-                response,
-                &target.subject.offer,
-                Some(late_contact),
-                at,
-                Some(void_reason),
-            );
-            if let Some(seen) = outcome.facts.pop() {
+            let mut fact =
+                facts::from_response(response, &target.subject.offer, Some(&contact), at, Some(void_reason));
+            if let Some(seen) = proof.facts.pop() {
                 fact.body =
                     fact.body.with_fields_from(seen.body, &[REACHED, "counts", "decided_on", "impressions"]);
             }
-            outcome.emit(fact);
-            outcome.contacts = vec![late_contact.clone()];
+            proof.emit(fact);
+            proof.contacts = vec![contact];
         }
-        let plan = self
-            .previous_acceptance(response, target)
-            .filter(|_| void_reason != OUT_OF_STOCK && refusal_detail(void_reason).is_none());
-        let plan = plan.map(|acceptance| Acceptance {
-            reason: (!acceptance.issued).then_some("too_late"),
-            ..acceptance
-        });
-        outcome.changed |= response.response_id.is_some();
-        outcome.reply = Reply::Response(ResponseOutcome {
-            contact_state: self.contact_state(target, turn),
-            code: Some(void_reason),
-            detail: Some(not_applied_detail(void_reason)),
-            plan,
-            order: self.previous_order(response, target),
-            ..ResponseOutcome::default()
-        });
-        outcome
-    }
+        proof.changed |= response.response_id.is_some();
+        effects.absorb(proof);
 
-    /// An acceptance issues the plan presented with the offer.
-    fn issue_accepted_plan(
-        &mut self,
-        response: &Response,
-        target: &ResponseTarget,
-        contact: Option<&Contact>,
-        at: Timestamp,
-        playbook: &Playbook,
-    ) -> (Option<Acceptance>, Option<LedgerEntry>) {
-        let contact_decision_id = contact.map(|contact| contact.decision_id.as_str());
-        match response.decision_id.as_deref().or(contact_decision_id) {
-            Some(decision_id) if response.kind == ResponseKind::Accepted => {
-                self.accept_plan(decision_id, &target.subject.offer, (at, response.by), playbook)
-            }
-            _ => (None, None),
+        let mut outcome = self.not_applied(response, target, void_reason, turn);
+        if void_reason != OUT_OF_STOCK && refusal_detail(void_reason).is_none() {
+            outcome.plan = self.previous_acceptance(response, target).map(|acceptance| Acceptance {
+                reason: (!acceptance.issued).then_some("too_late"),
+                ..acceptance
+            });
         }
+        outcome
     }
 
     /// The plan's result from the original acceptance.
@@ -365,67 +300,14 @@ impl Customer {
         self.orders().for_acceptance(decision_id, &target.subject.offer).map(OrderReceipt::from)
     }
 
-    /// The response's change to the outcome counts: an outbound contact's transition, or a new response to an inbound top
-    /// recommendation.
-    fn count_response_outcome(
-        &mut self,
-        response: &Response,
-        target: &ResponseTarget,
-        contact: Option<(&Contact, Outcomes)>,
-        playbook: &Playbook,
-    ) -> Option<OutcomeChange> {
-        if let Some((contact, before)) =
-            contact.filter(|(contact, _)| contact.direction == Direction::Outbound)
-        {
-            let outcomes = contact.outcomes().since(before);
-            let is_learning = is_learning_channel(playbook, &contact.channel);
-            let change =
-                outcome_change(&contact.offer, &contact.channel, outcomes).filter(|_| is_learning)?;
-            let affinity_log_odds = match outcomes.signed()[0] {
-                0 => 0.0,
-                _ => self.affinity_log_odds(&contact.offer, &contact.channel, playbook, contact.reserved_at),
-            };
-            let impression = Impression {
-                logit_shift: affinity_log_odds,
-                window_closes_at: None,
-                decided_at: Some(contact.reserved_at),
-                is_outbound: true,
-                matures_at: outbound_maturity(contact),
-                prediction: None,
-            };
-            return Some(OutcomeChange { impression, ..change });
-        }
-        let contact_decision_id = contact.map(|(contact, _)| contact.decision_id.as_str());
-        let decision_id = response.decision_id.as_deref().or(contact_decision_id)?;
-        let offer = &target.subject.offer;
-        let is_positive = matches!(response.kind, ResponseKind::Clicked | ResponseKind::Accepted);
-        if !is_positive || !self.impressions.contains(offer) {
-            return None;
-        }
-        let (shown_at, window_ms) = self.impressions.window(offer, decision_id)?;
-        let (channel, outcomes) = self.impressions.record(offer, decision_id, response.kind)?;
-        let no_response_time = no_response_at(playbook, offer, &channel, shown_at);
-        let impression = Impression {
-            logit_shift: 0.0,
-            window_closes_at: no_response_time,
-            decided_at: Some(shown_at),
-            is_outbound: false,
-            matures_at: inbound_maturity(shown_at, window_ms),
-            prediction: None,
-        };
-        let change =
-            outcome_change(offer, &channel, outcomes).filter(|_| is_learning_channel(playbook, &channel))?;
-        Some(OutcomeChange { impression, ..change })
-    }
-
     /// Resolves the contact and offer that a response refers to. A decision id is trusted only if it is in the customer's state or was
     /// found in the log.
     fn resolve_response_target(
         &self,
         response: &Response,
         playbook: &Playbook,
-    ) -> Result<ResponseTarget, Box<Reply>> {
-        let refused = |code, detail: String| Err(Box::new(Reply::Refused(CommandError { code, detail })));
+    ) -> Result<ResponseTarget, ResponseError> {
+        let refused = |code, detail: String| Err(CommandError { code, detail }.into());
         let contact = match (&response.contact_id, &response.decision_id) {
             (Some(id), _) => match self.contacts.get(id) {
                 Some(contact) => Some(contact),
@@ -467,7 +349,7 @@ impl Customer {
                 let merged_ids =
                     self.identity.links(&self.id).filter(|link| link.merged).map(|link| link.alias);
                 let customer_ids = std::iter::once(self.id.clone()).chain(merged_ids).collect();
-                return Err(Box::new(Reply::DecisionNotRemembered { customer_ids }));
+                return Err(ResponseError::DecisionNotRemembered(customer_ids));
             }
             (None, Some(shown)) => match (response.offer.as_deref(), &shown[..]) {
                 (None, [only]) => only,
@@ -500,27 +382,6 @@ impl Customer {
     }
 }
 
-/// Whether the response gives the customer's verdict, so that the top recommendation may change. Receipts only report delivery,
-/// and a customer who clicks expects the same offer behind the link.
-fn is_verdict(kind: ResponseKind) -> bool {
-    matches!(kind, ResponseKind::Accepted | ResponseKind::Rejected | ResponseKind::Ignored)
-}
-
-/// A response's deduplication keys: its id and, without a contact, its kind, offer and decision. A receipt with an id uses only
-/// the id.
-fn dedupe_keys(response: &Response, target: &ResponseTarget) -> (Option<IdHash>, Option<IdHash>) {
-    let by_id = response.response_id.as_deref().map(IdHash::response);
-    let decision = response.decision_id.as_deref().filter(|_| target.contact.is_none());
-    let by_content = decision.filter(|_| by_id.is_none() || is_verdict(response.kind)).map(|decision| {
-        let kind_label = match response.by {
-            ResponseBy::Customer => response.kind.as_str().to_owned(),
-            ResponseBy::Agent => format!("{} by agent", response.kind.as_str()),
-        };
-        IdHash::response_without_id(decision, &target.subject.offer, &kind_label)
-    });
-    (by_id, by_content)
-}
-
 /// A human-readable explanation of why a response was not applied.
 fn not_applied_detail(code: InternedStr) -> String {
     let detail = match code {
@@ -551,4 +412,49 @@ pub struct ResponseOutcome {
     /// For an acceptance: the order that it placed.
     #[serde(default)]
     pub order: Option<OrderReceipt>,
+}
+
+/// A response's deduplication keys. A receipt with an id uses only the id.
+struct DedupeKeys {
+    by_id: Option<IdHash>,
+    /// Without a contact: its kind, offer and decision.
+    by_content: Option<IdHash>,
+    fingerprint: CallFingerprint,
+}
+
+impl DedupeKeys {
+    fn new(response: &Response, target: &ResponseTarget) -> Self {
+        let by_id = response.response_id.as_deref().map(IdHash::response);
+        let decision = response.decision_id.as_deref().filter(|_| target.contact.is_none());
+        let by_content = decision.filter(|_| by_id.is_none() || is_verdict(response.kind)).map(|decision| {
+            let kind_label = match response.by {
+                ResponseBy::Customer => response.kind.as_str().to_owned(),
+                ResponseBy::Agent => format!("{} by agent", response.kind.as_str()),
+            };
+            IdHash::response_without_id(decision, &target.subject.offer, &kind_label)
+        });
+        DedupeKeys { by_id, by_content, fingerprint: idempotency::response_fingerprint(response, target) }
+    }
+}
+
+/// A new response that has passed its checks.
+struct JudgedResponse<'a> {
+    void_reason: Option<InternedStr>,
+    purchase: Option<Purchase>,
+    reached_target: Option<&'a Target>,
+    /// The units that it takes if it is an acceptance.
+    stock: Vec<TakenUnit>,
+}
+
+/// Why a response changed nothing.
+pub(crate) enum ResponseError {
+    Refused(CommandError),
+    /// The decision may be in the log, under one of these ids.
+    DecisionNotRemembered(Vec<CustomerId>),
+}
+
+impl From<CommandError> for ResponseError {
+    fn from(refusal: CommandError) -> Self {
+        ResponseError::Refused(refusal)
+    }
 }

@@ -5,16 +5,17 @@
 mod opt_out;
 mod sales;
 
-use crate::inputs::event::{Event, EventOutcome, check_timestamp};
+use crate::conversation::respond::ResponseError;
+use crate::effects::Effects;
+use crate::inputs::event::{Event, check_timestamp};
 use crate::inputs::response::{Response, TextReply};
 use crate::inputs::{Turn, idempotency};
 use crate::offers::response_window::REPEATED;
 use crate::state::Customer;
 use crate::state::dedupe::{FingerprintMatch, IdHash};
 use crate::state::policy::contact_history::Contact;
-use crate::turn::Reply;
-use crate::turn::outcome::Outcome;
 use playbook::base::case_folding::is_same_name;
+use playbook::base::command_error::CommandError;
 use playbook::base::decision_request::Direction;
 use playbook::base::limits::FUTURE_MAX_MS;
 use playbook::base::response::ResponseKind;
@@ -32,7 +33,13 @@ const STOP_LOOKBACK_MS: i64 = 14 * DAY_MS;
 
 impl Customer {
     /// Processes a reply, once per id.
-    pub(crate) fn on_text(&mut self, text: &TextReply, turn: Turn<'_>) -> Outcome {
+    /// Also returns the reply as an event, which the caller applies.
+    pub(crate) fn on_text(
+        &mut self,
+        text: &TextReply,
+        turn: Turn<'_>,
+        effects: &mut Effects,
+    ) -> Result<(TextOutcome, Option<Event>), CommandError> {
         let playbook = &turn.active.playbook;
         let text =
             &TextReply { channel: playbook.vocabulary.channels.canonical(&text.channel), ..text.clone() };
@@ -43,7 +50,7 @@ impl Customer {
         let at = match check_timestamp("at", at, turn.now) {
             Ok(()) => at,
             Err(_) if meaning == ReplyIntent::Stop => turn.now,
-            Err(refusal) => return Outcome::unchanged(Reply::Refused(refusal)),
+            Err(refusal) => return Err(refusal),
         };
         let hash = IdHash::response(&format!("text\n{}", text.reply_id));
         let fingerprint = idempotency::text_fingerprint(text);
@@ -73,16 +80,16 @@ impl Customer {
                 detail: Some("received before".to_owned()),
                 ..TextOutcome::new(meaning, matched)
             };
-            return Outcome::unchanged(Reply::TextReceived(result));
+            return Ok((result, None));
         }
         // A STOP applies even if its id was already used.
         if is_seen && meaning != ReplyIntent::Stop {
-            return idempotency::id_taken("reply_id", &text.reply_id);
+            return Err(idempotency::id_taken("reply_id", &text.reply_id));
         }
         if let Some(id) =
             text.contact_id.as_ref().filter(|_| explicit_contact.is_none() && meaning != ReplyIntent::Stop)
         {
-            return Outcome::refused("unknown_contact", format!("this customer has no contact {id}"));
+            return Err(CommandError::new("unknown_contact", format!("this customer has no contact {id}")));
         }
         // A STOP or NO applies to every contact that it could refer to.
         let others = match (&explicit_contact, &contact) {
@@ -91,7 +98,7 @@ impl Customer {
         };
         self.recent.record_response(hash, turn.now);
         self.recent.record_fingerprint(hash, fingerprint, turn.now);
-        let mut outcome = Outcome::changed(Reply::TimerFired { next_at: None });
+        effects.changed = true;
         let contact_id = contact.as_ref().map(|contact| contact.id.clone());
         let detail =
             is_seen.then(|| format!("reply_id {} was used before; a STOP still counts", text.reply_id));
@@ -106,7 +113,7 @@ impl Customer {
                 let others = others.iter().filter(|other| Some(&other.purpose) != purpose).map(Some);
                 let same_channel = others.chain([contact.as_ref()]).map(|contact| (&text.channel, contact));
                 for scope in channels.iter().map(|channel| (channel, None)).chain(same_channel) {
-                    self.apply_stop(text, scope, at, turn, &mut result, &mut outcome);
+                    self.apply_stop(text, scope, at, turn, &mut result, effects);
                 }
                 if !self.is_followed_by_start(at, turn.now) {
                     result.address = address;
@@ -114,7 +121,7 @@ impl Customer {
             }
             ReplyIntent::Start => {
                 let channels = self.other_channels_to(address.as_deref(), &text.channel, turn);
-                self.apply_start(text, &channels, at, turn, &mut result, &mut outcome);
+                self.apply_start(text, &channels, at, turn, &mut result, effects);
                 result.address = address.filter(|_| !self.consents.has_stop_after(at));
             }
             ReplyIntent::Yes => self.respond_to_offer(
@@ -123,14 +130,14 @@ impl Customer {
                 at,
                 turn,
                 &mut result,
-                &mut outcome,
+                effects,
             ),
             ReplyIntent::No => {
                 let kind = ResponseKind::Rejected;
-                self.respond_to_offer(kind, contact.as_ref(), at, turn, &mut result, &mut outcome);
+                self.respond_to_offer(kind, contact.as_ref(), at, turn, &mut result, effects);
                 for other in &others {
                     let mut other_result = result.clone();
-                    self.respond_to_offer(kind, Some(other), at, turn, &mut other_result, &mut outcome);
+                    self.respond_to_offer(kind, Some(other), at, turn, &mut other_result, effects);
                     result = if other_result.applied { other_result } else { result };
                 }
             }
@@ -143,12 +150,9 @@ impl Customer {
             && let Some(code) = result.code
             && let Some(refusal_text) = playbook.replies.refusal_text(&text.text, language.as_deref())
         {
-            self.send_refusal_text(refusal_text, code, contact, turn, &mut outcome);
+            self.send_refusal_text(refusal_text, code, contact, turn, effects);
         }
-        result.is_event_applied =
-            self.apply_reply_event(text, meaning, contact.as_ref(), at, turn, &mut outcome);
-        outcome.reply = Reply::TextReceived(result);
-        outcome
+        Ok((result, self.reply_event(text, meaning, contact.as_ref(), at, turn)))
     }
 
     /// The channel's latest contact that a reply may refer to. YES and NO need an offer. A message without a gateway result qualifies,
@@ -223,39 +227,36 @@ impl Customer {
         at: Timestamp,
         turn: Turn<'_>,
         result: &mut TextOutcome,
-        outcome: &mut Outcome,
+        effects: &mut Effects,
     ) {
         let Some(contact) = contact.filter(|contact| !contact.decision_id.is_empty()) else {
             result.code = Some("no_offer");
             result.detail = Some("it answers no offer that this channel has sent".into());
             return;
         };
-        let mut response_outcome = self.on_response(&Response::to_contact(&contact.id, kind, at), turn);
-        match std::mem::replace(&mut response_outcome.reply, Reply::TimerFired { next_at: None }) {
-            Reply::Response(response) => {
+        match self.respond(&Response::to_contact(&contact.id, kind, at), None, turn, effects) {
+            Ok(response) => {
                 (result.applied, result.code, result.detail) =
                     (response.applied, response.code, response.detail);
             }
-            Reply::Refused(refusal) => {
+            Err(ResponseError::Refused(refusal)) => {
                 (result.code, result.detail) = (Some(refusal.code), Some(refusal.detail));
             }
-            _ => {}
+            Err(ResponseError::DecisionNotRemembered(_)) => unreachable!("the response names a contact"),
         }
-        outcome.absorb(response_outcome);
     }
 
-    /// Applies the reply as an event, for journeys and tags. False if the playbook does not declare the type.
-    fn apply_reply_event(
-        &mut self,
+    /// The reply as an event, for journeys and tags. `None` if the playbook does not declare the type.
+    fn reply_event(
+        &self,
         text: &TextReply,
         meaning: ReplyIntent,
         contact: Option<&Contact>,
         at: Timestamp,
         turn: Turn<'_>,
-        outcome: &mut Outcome,
-    ) -> bool {
+    ) -> Option<Event> {
         if !turn.active.playbook.events.contains_key(REPLY_EVENT) {
-            return false;
+            return None;
         }
         let to_value = |text: &str| Value::Text(text.to_owned());
         let offer = contact.map_or("", |contact| &contact.offer);
@@ -269,7 +270,7 @@ impl Customer {
         let is_used = self.recent.contains_event(IdHash::event(EVENT_SOURCE, &text.reply_id));
         let id =
             if is_used { format!("{} {}", text.reply_id, meaning.as_str()) } else { text.reply_id.clone() };
-        let event = Event {
+        Some(Event {
             id: id.into(),
             source: EVENT_SOURCE.into(),
             kind: REPLY_EVENT.into(),
@@ -277,8 +278,7 @@ impl Customer {
             data: Value::Map(
                 fields.into_iter().map(|(name, text)| (name.to_owned(), to_value(text))).collect(),
             ),
-        };
-        self.on_event(&event, turn, outcome) == EventOutcome::Accepted
+        })
     }
 
     /// The customer's language, from the playbook's language tag.

@@ -1,6 +1,6 @@
 //! The encoding of logged decisions.
 
-mod frames;
+pub(crate) mod frames;
 mod items;
 mod withheld;
 

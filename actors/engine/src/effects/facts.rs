@@ -11,7 +11,6 @@ use crate::state::offers::plans::LedgerEntry;
 use crate::state::orders::order::{Order, OrderState};
 use crate::state::policy::contact_history::Contact;
 use crate::state::policy::overrides::Override;
-use crate::turn::outcome::Outcome;
 use playbook::base::consent::ConsentRecord;
 use playbook::base::decision_request::DecisionRequest;
 use playbook::base::origin::Origin;
@@ -20,14 +19,6 @@ use playbook::base::timestamp::Timestamp;
 use playbook::base::value::Name;
 use playbook::base::word::InternedStr;
 use playbook::outcomes::OutcomeDefinition;
-
-impl Outcome {
-    /// Emits a fact, which also makes the turn save.
-    pub(crate) fn emit(&mut self, fact: Fact) {
-        self.changed = true;
-        self.facts.push(fact);
-    }
-}
 
 /// Adds the fields of an origin to a fact's body.
 pub(crate) fn with_origin(body: FactFields, origin: Option<&Origin>) -> FactFields {

@@ -1,7 +1,7 @@
 //! Counts the regulatory messages that a turn withheld or gave up, for their alert.
 
+use crate::effects::TurnMetrics;
 use crate::state::sending::outbox::{OutboundContent, UnsentMessage};
-use crate::turn::outcome::Outcome;
 use playbook::base::decision_request::DecisionRequest;
 use playbook::base::origin::Origin;
 use playbook::journeys::Action;
@@ -21,7 +21,7 @@ pub struct MissedMessage {
     origin: Option<Origin>,
 }
 
-impl Outcome {
+impl TurnMetrics {
     pub fn count_missed_regulatory(&self, playbook: &Playbook) -> usize {
         let is_intended = |code: &str| CANCELLATION_CODES.contains(&code) || RULE_CODES.contains(&code);
         let unintended = self.missed_messages.iter().filter(|missed| !is_intended(&missed.code));

@@ -5,17 +5,17 @@
 
 use crate::inputs::response::{Response, ResponseTarget, TextReply};
 use crate::state::dedupe::CallFingerprint;
-use crate::turn::outcome::Outcome;
 use playbook::base::case_folding::fold_name;
+use playbook::base::command_error::CommandError;
 use playbook::base::decision_request::{DecisionRequest, Delivery, OfferFilter};
 use playbook::base::response::ResponseBy;
 use playbook::base::timestamp::Timestamp;
 use playbook::base::value::Value;
 
 /// The refusal for an idempotency key that was already used with other content.
-pub(crate) fn id_taken(field: &str, id: &str) -> Outcome {
+pub(crate) fn id_taken(field: &str, id: &str) -> CommandError {
     let detail = format!("{field} {id} was used before, with other contents; send a new one");
-    Outcome::refused("id_taken", detail)
+    CommandError::new("id_taken", detail)
 }
 
 pub(crate) fn request_fingerprint(request: &DecisionRequest) -> CallFingerprint {

@@ -3,10 +3,10 @@
 //! This covers cases that the journey's `migrate` did not foresee. The customer enters the target step afresh, so its wait
 //! restarts.
 
+use crate::effects::Effects;
 use crate::inputs::Turn;
 use crate::state::Customer;
-use crate::turn::Reply;
-use crate::turn::outcome::Outcome;
+use playbook::base::command_error::CommandError;
 use playbook::base::value::Name;
 use playbook::journeys::StepTarget;
 use std::collections::BTreeMap;
@@ -17,10 +17,16 @@ const END: &str = "end";
 
 impl Customer {
     /// Moves the customer from the named steps of other versions to the given steps of the active version.
-    pub(crate) fn on_journey_move(&mut self, migration: &JourneyMigration, turn: Turn<'_>) -> Outcome {
+    /// Returns the number of instances moved.
+    pub(crate) fn on_journey_move(
+        &mut self,
+        migration: &JourneyMigration,
+        turn: Turn<'_>,
+        effects: &mut Effects,
+    ) -> Result<usize, CommandError> {
         let Some(newer) = turn.active.playbook.journeys.get(&migration.journey).map(Arc::clone) else {
             let detail = format!("the active playbook has no journey {}", migration.journey);
-            return Outcome::refused("unknown_journey", detail);
+            return Err(CommandError::new("unknown_journey", detail));
         };
         let mut targets: BTreeMap<&Name, StepTarget> = BTreeMap::new();
         for (from, to) in &migration.steps {
@@ -28,11 +34,11 @@ impl Customer {
             if ix.is_none() && **to != *END {
                 let detail =
                     format!("journey {} has no step {to}; name one of its steps, or end", migration.journey);
-                return Outcome::refused("unknown_step", detail);
+                return Err(CommandError::new("unknown_step", detail));
             }
             targets.insert(from, ix);
         }
-        let mut outcome = Outcome::unchanged(Reply::TimerFired { next_at: None });
+
         let mut moved = 0;
         let mut ix = 0;
         for _ in 0..self.journeys.running().count() {
@@ -42,17 +48,16 @@ impl Customer {
                 && instance.sending.end_reason.is_none();
             match targets.get(&instance.step).filter(|_| is_older) {
                 Some(target) => {
-                    self.switch_journey_version(ix, &newer, *target, turn, &mut outcome);
+                    self.switch_journey_version(ix, &newer, *target, turn, effects);
                     moved += 1;
                 }
                 None => ix += 1,
             }
         }
         if moved > 0 {
-            self.advance_journeys(turn, &mut outcome);
+            self.advance_journeys(turn, effects);
         }
-        outcome.reply = Reply::JourneyMoved { moved };
-        outcome
+        Ok(moved)
     }
 }
 

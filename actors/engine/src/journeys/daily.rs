@@ -5,6 +5,7 @@ use crate::journeys::entry::RunEntry;
 use crate::profile::journey_inputs::JourneyInputs;
 use crate::state::Customer;
 use learning::active::PlaybookState;
+use playbook::base::version::ClusterVersion;
 use playbook::{Name, Timestamp};
 
 impl Customer {
@@ -17,7 +18,7 @@ impl Customer {
         active: &PlaybookState,
         now: Timestamp,
     ) -> Vec<RunEntry> {
-        let turn = Turn { active, now, before: &[], units_left: &[], addresses: None };
+        let turn = Turn::new(active, now, ClusterVersion::active());
         let mut selected: Vec<(Option<&Name>, f64, RunEntry)> = Vec::new();
         let journeys = active.playbook.journeys.iter();
         for journey in journeys.filter(|journey| journey.entry.daily_minute == Some(minute)) {

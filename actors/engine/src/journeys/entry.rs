@@ -4,16 +4,14 @@
 //! expected value, or none if already in one. A historical event triggers no entry, but the tags it changes may, since they
 //! describe the present.
 
-use crate::effects::facts;
+use crate::effects::{Effects, facts};
 use crate::inputs::Turn;
-use crate::profile::event::AppliedEvent;
 use crate::profile::journey_inputs::{CurrentEvent, JourneyInputs};
 use crate::state::Customer;
 use crate::state::journey::{JourneyInstance, MissedJourney};
-use crate::turn::Reply;
-use crate::turn::outcome::Outcome;
 use learning::active::PlaybookState;
 use playbook::arms::is_in_run_control;
+use playbook::base::command_error::CommandError;
 use playbook::base::origin::RunRound;
 use playbook::base::timestamp::{DAY_MS, Timestamp};
 use playbook::base::value::Name;
@@ -52,44 +50,48 @@ pub struct RunEntry {
 
 impl Customer {
     /// Enters the journey, with the run replacing the entry event. The entry's `when` and `reentry` still apply.
-    pub(crate) fn on_run_entry(&mut self, entry: &RunEntry, turn: Turn<'_>) -> Outcome {
-        let reply = |refusal_code: Option<&str>| {
-            Outcome::unchanged(Reply::JourneyEntered { refusal_code: refusal_code.map(str::to_owned) })
-        };
+    /// Returns the reason code if the customer does not enter.
+    pub(crate) fn on_run_entry(
+        &mut self,
+        entry: &RunEntry,
+        turn: Turn<'_>,
+        effects: &mut Effects,
+    ) -> Result<Option<&'static str>, CommandError> {
         let Some(journey) = turn.active.playbook.journeys.get(&entry.journey) else {
-            return Outcome::refused(
+            return Err(CommandError::new(
                 "unknown_journey",
                 format!("the playbook has no journey {}", entry.journey),
-            );
+            ));
         };
         if turn.before.is_empty() {
             // Erased since the run read it: an entry would store it again.
-            return reply(Some("unknown_customer"));
+            return Ok(Some("unknown_customer"));
         }
         if self.has_entered_since(entry) {
-            return reply(None);
+            return Ok(None);
         }
         let checked = self.check_run_entry(entry, journey, turn);
         let refusal_code = checked.as_ref().err().copied();
         if matches!(refusal_code, Some(ENTRY_CONDITION | NOT_ROLLED_OUT)) {
-            return reply(refusal_code);
+            return Ok(refusal_code);
         }
-        let mut outcome = reply(refusal_code);
+
         // Count the exposure even if entry is refused for another reason: an earlier round can only have entered treated customers.
-        if let Some(exposure) =
-            facts::from_assignment(self.record_run_entry_exposure(entry, journey, turn), turn.now)
-        {
-            outcome.emit(exposure);
+        if let Some(run_round) = &entry.run {
+            let counts = self.record_run_entry_exposure(run_round, entry.control_buckets, journey, turn);
+            if let Some(exposure) = facts::from_assignment(counts, turn.now) {
+                effects.emit(exposure);
+            }
         }
         if let Ok(key) = checked {
             let instance = JourneyInstance {
                 entered_by: entry.run.clone(),
                 ..JourneyInstance::new(journey, key, turn.now)
             };
-            self.start_journey(instance, journey, turn, &mut outcome);
-            self.advance_journeys(turn, &mut outcome);
+            self.start_journey(instance, journey, turn, effects);
+            self.advance_journeys(turn, effects);
         }
-        outcome
+        Ok(refusal_code)
     }
 
     /// The reason code if a run could not enter the customer into the journey. The customer must be refreshed to `now`.
@@ -100,12 +102,7 @@ impl Customer {
         now: Timestamp,
     ) -> Option<&'static str> {
         let Some(journey) = active.playbook.journeys.get(&entry.journey) else { return Some("journey_gone") };
-        self.check_run_entry(
-            entry,
-            journey,
-            Turn { active, now, before: &[], units_left: &[], addresses: None },
-        )
-        .err()
+        self.check_run_entry(entry, journey, Turn::new(active, now, ClusterVersion::active())).err()
     }
 
     /// The key of the new instance, or the reason code if entry is refused.
@@ -143,41 +140,31 @@ impl Customer {
         running.chain(past).any(|(journey, at)| *journey == entry.journey && at >= entry.since)
     }
 
-    /// Resumes the journeys that wait for this event, and enters those that it triggers.
+    /// Resumes the journeys that wait for this event, and enters those of `triggered` whose rules hold.
     pub(crate) fn advance_journeys_on_event(
         &mut self,
-        kind: &str,
-        applied_event: &AppliedEvent<'_>,
+        event: &CurrentEvent<'_>,
+        triggered: &[&Arc<Journey>],
         turn: Turn<'_>,
-        outcome: &mut Outcome,
+        effects: &mut Effects,
     ) {
-        let subscribed = turn.active.playbook.journeys.on_event(kind);
-        let counted_until = applied_event.at.plus_ms(LATENESS_COUNTED_MS_MAX);
-        let journeys: Vec<&Arc<Journey>> =
-            subscribed.filter(|journey| !journey.entry.is_historical(counted_until, turn.now)).collect();
-        if journeys.is_empty() && self.pending_changes.is_empty() && self.journeys.is_idle() {
-            return;
-        }
-        // Journey rules may also read tags that change with time alone.
-        self.refresh(&turn.active.playbook, turn.now);
-        let event = CurrentEvent { kind, data: applied_event.data, at: applied_event.at };
-        self.apply_exit_conditions(Some(&event), turn, outcome);
-        self.resume_on_event(&event, turn, outcome);
-        self.enter_eligible(&journeys, Some(&event), turn, outcome);
-        self.advance_journeys(turn, outcome);
+        self.apply_exit_conditions(Some(event), turn, effects);
+        self.resume_on_event(event, turn, effects);
+        self.enter_eligible(triggered, Some(event), turn, effects);
+        self.advance_journeys(turn, effects);
     }
 
     /// Resumes and enters journeys after tags or products changed.
-    pub(crate) fn advance_journeys(&mut self, turn: Turn<'_>, outcome: &mut Outcome) {
+    pub(crate) fn advance_journeys(&mut self, turn: Turn<'_>, effects: &mut Effects) {
         for _ in 0..ROUNDS_MAX {
             if self.pending_changes.is_empty() {
                 return;
             }
             let changes = std::mem::take(&mut self.pending_changes);
-            self.apply_exit_conditions(None, turn, outcome);
-            self.resume_on_change(turn, outcome);
+            self.apply_exit_conditions(None, turn, effects);
+            self.resume_on_change(turn, effects);
             let journeys = turn.active.playbook.journeys.on_change(&changes.tags, changes.products);
-            self.enter_eligible(&journeys, None, turn, outcome);
+            self.enter_eligible(&journeys, None, turn, effects);
         }
         self.pending_changes = crate::state::journey::ChangedTags::default();
     }
@@ -187,7 +174,7 @@ impl Customer {
         journeys: &[&Arc<Journey>],
         event: Option<&CurrentEvent<'_>>,
         turn: Turn<'_>,
-        outcome: &mut Outcome,
+        effects: &mut Effects,
     ) {
         let mut candidates: Vec<(&Arc<Journey>, Option<Name>, f64)> = Vec::new();
         for journey in journeys {
@@ -208,7 +195,7 @@ impl Customer {
                 // A rule that stays true while its tags change is no new trigger.
                 Err(ALREADY_RUNNING | ENTERED_BEFORE | EXIT_CONDITION) if event.is_none() => continue,
                 Err(reason) => {
-                    record_missed_entry(journey, reason, turn.now, outcome);
+                    record_missed_entry(journey, reason, turn.now, effects);
                     continue;
                 }
             };
@@ -218,26 +205,26 @@ impl Customer {
                 .find(|(other, ..)| journey.group.is_some() && other.group == journey.group)
             {
                 Some(other) if worth > other.2 => {
-                    record_missed_entry(other.0, IN_GROUP, turn.now, outcome);
+                    record_missed_entry(other.0, IN_GROUP, turn.now, effects);
                     *other = (journey, key, worth);
                 }
-                Some(_) => record_missed_entry(journey, IN_GROUP, turn.now, outcome),
+                Some(_) => record_missed_entry(journey, IN_GROUP, turn.now, effects),
                 None => candidates.push((journey, key, worth)),
             }
         }
         for (journey, key, _) in candidates {
             if !self.journeys.has_room_for(&journey.id) && !self.is_running(journey, key.as_ref()) {
-                record_missed_entry(journey, TOO_MANY_JOURNEYS, turn.now, outcome);
+                record_missed_entry(journey, TOO_MANY_JOURNEYS, turn.now, effects);
                 let journey = Name::clone(&journey.id);
                 self.journeys.missed = Some(MissedJourney { journey, at: turn.now });
-                outcome.changed = true;
+                effects.changed = true;
                 continue;
             }
             let mut instance = JourneyInstance::new(journey, key, turn.now);
             if let Some(event) = event {
                 instance.save_event_fields(journey, event.data);
             }
-            self.start_journey(instance, journey, turn, outcome);
+            self.start_journey(instance, journey, turn, effects);
         }
     }
 
@@ -281,10 +268,10 @@ impl Customer {
     }
 }
 
-fn record_missed_entry(journey: &Journey, reason: &'static str, now: Timestamp, outcome: &mut Outcome) {
-    outcome.missed_entries.push(reason);
+fn record_missed_entry(journey: &Journey, reason: &'static str, now: Timestamp, effects: &mut Effects) {
+    effects.metrics.missed_entries.push(reason);
     if ClusterVersion::V2.is_active() {
-        outcome.emit(facts::from_missed_entry(&journey.id, reason, now));
+        effects.emit(facts::from_missed_entry(&journey.id, reason, now));
     }
 }
 
@@ -305,4 +292,11 @@ pub(super) fn instance_key(journey: &Journey, inputs: &JourneyInputs<'_>) -> Opt
     } else {
         format!("#{:032x}", xxhash_rust::xxh3::xxh3_128(text.as_bytes())).into()
     }))
+}
+
+/// The journeys that this event may start, or whose entry it has missed.
+pub(crate) fn triggered_journeys<'a>(event: &CurrentEvent<'a>, turn: Turn<'a>) -> Vec<&'a Arc<Journey>> {
+    let counted_until = event.at.plus_ms(LATENESS_COUNTED_MS_MAX);
+    let subscribed = turn.active.playbook.journeys.on_event(event.kind);
+    subscribed.filter(|journey| !journey.entry.is_historical(counted_until, turn.now)).collect()
 }

@@ -5,14 +5,14 @@
 use super::entry::instance_key;
 use super::queued::Sender;
 use super::waits::is_for_other_instance;
+use crate::effects::Effects;
 use crate::inputs::Turn;
 use crate::profile::journey_inputs::{CurrentEvent, JourneyInputs};
 use crate::state::Customer;
 use crate::state::journey::JourneyInstance;
 use crate::state::orders::order::{JourneyRef, Order};
-use crate::turn::Reply;
-use crate::turn::outcome::Outcome;
 use playbook::Journey;
+use playbook::base::command_error::CommandError;
 use playbook::base::value::Name;
 use playbook::journeys::ExitCondition;
 
@@ -21,28 +21,32 @@ const JOURNEY_EXITED: &str = "journey_exited";
 
 impl Customer {
     /// Ends all instances of a journey, which need not be in the active playbook. Also cancels the messages of those that have ended.
-    pub(crate) fn on_journey_leave(&mut self, journey: &Name, turn: Turn<'_>) -> Outcome {
-        let mut outcome = Outcome::unchanged(Reply::TimerFired { next_at: None });
+    /// Returns the numbers of instances and of messages.
+    pub(crate) fn on_journey_leave(
+        &mut self,
+        journey: &Name,
+        turn: Turn<'_>,
+        effects: &mut Effects,
+    ) -> Result<(usize, usize), CommandError> {
         let is_own = |_: &Customer, sender: &Sender<'_>| sender.journey == journey;
         let detail = "the customer was removed from the journey";
-        let cancelled = self.cancel_journey_messages(&is_own, JOURNEY_EXITED, detail, turn, &mut outcome);
+        let cancelled = self.cancel_journey_messages(&is_own, JOURNEY_EXITED, detail, turn, effects);
         let mut removed = 0;
         while let Some(ix) = self.journeys.running.iter().position(|instance| instance.journey == *journey) {
-            let instance = self.remove_instance(ix, &mut outcome);
-            self.end_journey(instance, "removed".into(), turn, &mut outcome);
+            let instance = self.remove_instance(ix, effects);
+            self.end_journey(instance, "removed".into(), turn, effects);
             removed += 1;
         }
-        if !outcome.changed
+        if !effects.changed
             && turn.active.playbook.journeys.get(journey).is_none()
             && self.journeys.past().all(|past| past.journey != *journey)
         {
-            return Outcome::refused(
+            return Err(CommandError::new(
                 "unknown_journey",
                 format!("the active playbook has no journey {journey}"),
-            );
+            ));
         }
-        outcome.reply = Reply::JourneyLeft { removed, cancelled };
-        outcome
+        Ok((removed, cancelled))
     }
 
     /// Ends the instances for which an exit condition holds.
@@ -50,7 +54,7 @@ impl Customer {
         &mut self,
         event: Option<&CurrentEvent<'_>>,
         turn: Turn<'_>,
-        outcome: &mut Outcome,
+        effects: &mut Effects,
     ) {
         for ix in (0..self.journeys.running.len()).rev() {
             let instance = &self.journeys.running[ix];
@@ -61,8 +65,8 @@ impl Customer {
                 !journey.exits.is_empty() && self.concerns_instance(event, instance, &journey, turn)
             });
             if let Some(exit) = self.find_exit(&journey, event, turn) {
-                let instance = self.remove_instance(ix, outcome);
-                self.take_exit(instance, exit, turn, outcome);
+                let instance = self.remove_instance(ix, effects);
+                self.take_exit(instance, exit, turn, effects);
             }
         }
     }
@@ -88,7 +92,7 @@ impl Customer {
         mut instance: JourneyInstance,
         exit: &ExitCondition,
         turn: Turn<'_>,
-        outcome: &mut Outcome,
+        effects: &mut Effects,
     ) {
         let is_own = |customer: &Customer, sender: &Sender<'_>| customer.is_sent_by(sender, &instance);
         self.cancel_journey_messages(
@@ -96,12 +100,12 @@ impl Customer {
             JOURNEY_EXITED,
             "an exit condition of its journey was met",
             turn,
-            outcome,
+            effects,
         );
         if let Some(goal) = &exit.goal {
-            self.record_goal(&mut instance, goal, turn, outcome);
+            self.record_goal(&mut instance, goal, turn, effects);
         }
-        self.end_journey(instance, "exit_on".into(), turn, outcome);
+        self.end_journey(instance, "exit_on".into(), turn, effects);
     }
 
     /// Makes a new instance the successor of the earlier one with its key. It adopts the open orders, so that its steps await them.
@@ -109,15 +113,15 @@ impl Customer {
         &mut self,
         successor: &mut JourneyInstance,
         turn: Turn<'_>,
-        outcome: &mut Outcome,
+        effects: &mut Effects,
     ) {
         if let Some(ix) =
             self.journeys.running.iter().position(|instance| instance.is_same_instance(successor))
         {
-            let instance = self.remove_instance(ix, outcome);
+            let instance = self.remove_instance(ix, effects);
             let is_own = |customer: &Customer, sender: &Sender<'_>| customer.is_sent_by(sender, &instance);
-            self.cancel_journey_messages(&is_own, JOURNEY_EXITED, "its journey was restarted", turn, outcome);
-            self.end_journey(instance, "restarted".into(), turn, outcome);
+            self.cancel_journey_messages(&is_own, JOURNEY_EXITED, "its journey was restarted", turn, effects);
+            self.end_journey(instance, "restarted".into(), turn, effects);
         }
         let Some(last_entry) = self.journeys.last_entry(&successor.journey, successor.key.as_ref()) else {
             return;
@@ -130,9 +134,7 @@ impl Customer {
             self.orders().all().iter().filter(is_adopted).map(|order| Name::clone(&order.key)),
         );
         for key in keys {
-            if let Some(order) = self.billing.orders.get_mut(&key) {
-                order.journey = Some(JourneyRef::from(&*successor));
-            }
+            self.assign_to_journey(&key, JourneyRef::from(&*successor));
         }
     }
 

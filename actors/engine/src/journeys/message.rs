@@ -6,7 +6,7 @@
 use super::queued::{TOO_LATE, TOO_LATE_DETAIL};
 use super::steps::NextStep;
 use crate::decision::reasons::reason::CONTACTS_FULL;
-use crate::effects::facts;
+use crate::effects::{Effects, facts};
 use crate::inputs::Turn;
 use crate::sending::send_and_retry::MessageToSend;
 use crate::state::Customer;
@@ -14,7 +14,6 @@ use crate::state::journey::{JourneyInstance, PausedMessage, SENDING_DELAY_MS_MAX
 use crate::state::orders::order::JourneyRef;
 use crate::state::sending::outbox::UnsentMessage;
 use crate::state::sending::outbox::drafts::MessageStepRef;
-use crate::turn::outcome::Outcome;
 use playbook::base::value::Name;
 use playbook::base::version::ClusterVersion;
 use playbook::base::word::InternedStr;
@@ -29,19 +28,19 @@ impl Customer {
         instance: &mut JourneyInstance,
         step: &MessageStep,
         turn: Turn<'_>,
-        outcome: &mut Outcome,
+        effects: &mut Effects,
     ) -> NextStep {
         if let Some(earlier) = self.queued_message(instance) {
             instance.sending.blocked_until = Some(earlier.next_at);
             return NextStep::Stay;
         }
-        let (code, detail) = match self.queue_step_message(instance, step, turn, outcome) {
+        let (code, detail) = match self.queue_step_message(instance, step, turn, effects) {
             Ok(next) => return next,
             Err(reason) => reason,
         };
         let channel = self.step_channel(step, turn);
         let withheld = UnsentMessage::withheld(instance.origin(), &channel, code, &detail, turn.now);
-        self.record_not_sent(withheld, outcome);
+        self.record_not_sent(withheld, effects);
         let Some(capped_branch) = step.capped.filter(|_| matches!(code, "cap" | CONTACTS_FULL)) else {
             return NextStep::To(step.otherwise);
         };
@@ -56,7 +55,7 @@ impl Customer {
         instance: &mut JourneyInstance,
         step: &MessageStep,
         turn: Turn<'_>,
-        outcome: &mut Outcome,
+        effects: &mut Effects,
     ) -> Result<NextStep, (InternedStr, String)> {
         let key = message_key(instance, instance.step_count);
         if self.has_message(&key) {
@@ -103,11 +102,11 @@ impl Customer {
             return Ok(NextStep::Stay);
         }
         let queued = self.queue_message(&message, Some(&step_ref), route, None, turn);
-        outcome.absorb(queued.map_err(|objection| (objection.code, objection.detail))?);
+        effects.absorb(queued.map_err(|objection| (objection.code, objection.detail))?);
         instance.sending.message_deadline = instance.sending.deadline;
         if let Some(treatment) = treatment {
             let counts = self.expose_to_arm(&treatment, &channel, 1, turn);
-            outcome.facts.extend(facts::from_assignment(counts, turn.now));
+            effects.facts.extend(facts::from_assignment(counts, turn.now));
         }
         Ok(NextStep::To(step.then))
     }

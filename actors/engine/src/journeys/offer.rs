@@ -8,6 +8,7 @@ use super::queued::{TOO_LATE, offer_key};
 use super::steps::DEFINITION_RETRY_MS;
 use crate::decision::reasons::main_reason::main_reason;
 use crate::decision::{Arm, DecisionEffects};
+use crate::effects::Effects;
 use crate::inputs::Turn;
 use crate::policy::holds::{self, offer_hold_attributes};
 use crate::sending::send_and_retry::PendingRequest;
@@ -15,7 +16,6 @@ use crate::sending::spreading::PausedWork;
 use crate::state::Customer;
 use crate::state::journey::{JourneyInstance, SENDING_DELAY_MS_MAX};
 use crate::state::sending::outbox::UnsentMessage;
-use crate::turn::outcome::Outcome;
 use playbook::base::decision_request::{DecisionRequest, Delivery, Direction, OfferFilter};
 use playbook::base::timestamp::{DAY_MS, Timestamp};
 use playbook::base::value::Name;
@@ -30,7 +30,7 @@ const EXPLORATION_ATTEMPTS_MAX: i64 = 8;
 
 impl Customer {
     /// Sends the offer of every journey step that is due.
-    pub(super) fn send_journey_offers(&mut self, turn: Turn<'_>, outcome: &mut Outcome) {
+    pub(super) fn send_journey_offers(&mut self, turn: Turn<'_>, effects: &mut Effects) {
         for ix in 0..self.journeys.running.len() {
             let Some(instance) = self.journeys.running.get(ix) else { return };
             let is_due = instance.next_attempt_at.is_some_and(|at| at <= turn.now);
@@ -42,19 +42,19 @@ impl Customer {
             let step = journey.as_ref().and_then(|journey| journey.step(&instance.step));
             match step.map(|step| &step.action) {
                 Some(Action::Offer(_)) if self.queued_message(&instance).is_some() => continue,
-                Some(Action::Offer(step)) => self.attempt_offer(&mut instance, step, turn, outcome),
+                Some(Action::Offer(step)) => self.attempt_offer(&mut instance, step, turn, effects),
                 _ => {
                     instance.next_attempt_at =
                         journey.is_none().then(|| turn.now.plus_ms(DEFINITION_RETRY_MS));
                 }
             }
             self.journeys.running[ix] = instance;
-            outcome.changed = true;
+            effects.changed = true;
         }
     }
 
     /// Records why a step that is about to be left makes no further attempt: a rejection, or a timeout before its first one.
-    pub(super) fn record_missed_attempts(&mut self, turn: Turn<'_>, outcome: &mut Outcome) {
+    pub(super) fn record_missed_attempts(&mut self, turn: Turn<'_>, effects: &mut Effects) {
         let is_due = |instance: &&JourneyInstance| instance.next_attempt_at.is_some_and(|at| at <= turn.now);
         for instance in Vec::from_iter(self.journeys.running().filter(is_due).cloned()) {
             let Some(journey) = turn.active.journey(&instance.journey, &instance.version).cloned() else {
@@ -68,7 +68,7 @@ impl Customer {
                 && self.response_deadline(&step.offer).is_none();
             if let Some(code) = self.rejection_code(step, turn).or(times_out.then_some("timed_out")) {
                 let withheld = withheld_offer(&instance, step, code, turn.now);
-                self.revise_withheld(&instance, withheld, turn.now, outcome);
+                self.revise_withheld(&instance, withheld, turn.now, effects);
             }
         }
     }
@@ -79,19 +79,19 @@ impl Customer {
         instance: &mut JourneyInstance,
         step: &OfferStep,
         turn: Turn<'_>,
-        outcome: &mut Outcome,
+        effects: &mut Effects,
     ) {
         // The steps come from the customer's version, but the active playbook decides whether they send.
         let active_journey = turn.active.playbook.journeys.get(&instance.journey);
         let (next, reason_code) = if instance.sending.deadline.is_some_and(|at| at <= turn.now) {
             (NextAttempt::Never, Some(Name::from(TOO_LATE)))
         } else if active_journey.is_some_and(|journey| journey.is_rolled_out_to(self.id())) {
-            self.try_send_offer(step, instance, turn, outcome)
+            self.try_send_offer(step, instance, turn, effects)
         } else {
             (NextAttempt::At(turn.now.plus_ms(RETRY_INTERVAL_MS)), Some("not_rolled_out".into()))
         };
         let withheld = reason_code.and_then(|code| withheld_offer(instance, step, &code, turn.now));
-        self.revise_withheld(instance, withheld, turn.now, outcome);
+        self.revise_withheld(instance, withheld, turn.now, effects);
         instance.next_attempt_at = None;
         match next {
             NextAttempt::Never => {}
@@ -127,7 +127,7 @@ impl Customer {
         step: &OfferStep,
         instance: &JourneyInstance,
         turn: Turn<'_>,
-        outcome: &mut Outcome,
+        effects: &mut Effects,
     ) -> (NextAttempt, Option<Name>) {
         let playbook = &turn.active.playbook;
         let (Some(channel), Some(offer)) = (&step.send, playbook.offer(&step.offer)) else {
@@ -147,27 +147,27 @@ impl Customer {
         if let Some(refusal) = self.check_delivery_channel(&step_request, playbook) {
             return (retry_later, Some(refusal.code.into()));
         }
-        let is_first = |effects: &DecisionEffects| {
-            effects.decision.items.first().is_some_and(|first| first.offer == step.offer)
+        let is_first = |decided: &DecisionEffects| {
+            decided.decision.items.first().is_some_and(|first| first.offer == step.offer)
         };
         let mut env = self.decision_env(turn);
-        let (mut request, mut effects) = self.decide_across_channels(&step_request, turn, &mut env);
+        let (mut request, mut decided) = self.decide_across_channels(&step_request, turn, &mut env);
         for attempt in 1..EXPLORATION_ATTEMPTS_MAX {
-            let was_exploring = effects.decision.arm == Arm::Test && effects.decision.lineage.is_none();
-            if is_first(&effects) || !was_exploring {
+            let was_exploring = decided.decision.arm == Arm::Test && decided.decision.lineage.is_none();
+            if is_first(&decided) || !was_exploring {
                 break;
             }
             // Exploration ranked another offer first by chance, so sample again.
             env.decision_id = self.next_decision_id(turn.now.plus_ms(attempt));
-            (request, effects) = self.decide_across_channels(&step_request, turn, &mut env);
+            (request, decided) = self.decide_across_channels(&step_request, turn, &mut env);
         }
-        if is_first(&effects) {
+        if is_first(&decided) {
             let before = self.encode();
             // If the message waits and is decided again, it must not turn into another offer.
             let step_request = DecisionRequest { offer_filter, ..step_request };
             let pending = PendingRequest { request: &step_request, since: turn.now, give_up_at: None };
-            let sent = self.record_decision(&pending, request, effects, env, &before, turn);
-            outcome.absorb(sent);
+            let sent = self.record_decision(&pending, request, decided, env, &before, turn);
+            effects.absorb(sent.effects);
             return (NextAttempt::Sent, None);
         }
         let hold_attributes = offer_hold_attributes(offer, &request.channel, self);
@@ -182,13 +182,13 @@ impl Customer {
             let resume_at = turn.now.plus_ms(capped.after_ms);
             return (NextAttempt::Capped { resume_at }, Some("cap".into()));
         }
-        let quiet_hold = effects.quiet_hold.filter(|quiet_hold| quiet_hold.on_hit == OnQuiet::Defer);
+        let quiet_hold = decided.quiet_hold.filter(|quiet_hold| quiet_hold.on_hit == OnQuiet::Defer);
         // Decide for this offer alone, because the decision's reasons cover all offers.
         let isolated = if step.arbitrates {
             let request = DecisionRequest { offer_filter, ..step_request };
             self.decide_across_channels(&request, turn, &mut env).1.decision
         } else {
-            effects.decision
+            decided.decision
         };
         let code = if isolated.items.is_empty() {
             main_reason(&isolated.withheld, isolated.basis)

@@ -2,6 +2,7 @@
 
 use super::message::message_key;
 use super::steps::NextStep;
+use crate::effects::Effects;
 use crate::inputs::{Trigger, Turn};
 use crate::orders::OrderCause;
 use crate::policy::holdout::MarketingAction;
@@ -11,7 +12,6 @@ use crate::state::orders::order::{JourneyRef, Order, OrderState};
 use crate::state::orders::sales::OrderBound;
 use crate::state::profile::consent::is_service;
 use crate::state::sending::outbox::UnsentMessage;
-use crate::turn::outcome::Outcome;
 use playbook::Journey;
 use playbook::base::response::{ResponseBy, ResponseKind};
 use playbook::base::timestamp::{MINUTE_MS, Timestamp};
@@ -25,8 +25,8 @@ const FOLLOWS_RESULT: &str = "order.follows_result";
 
 impl JourneyInstance {
     /// Saves what the journey's order steps need to know about the event or response that moves the instance.
-    pub(super) fn record_trigger(&mut self, journey: &Journey, trigger: Option<Trigger>, turn: Turn<'_>) {
-        let Some(trigger) = trigger else { return };
+    pub(super) fn record_trigger(&mut self, journey: &Journey, turn: Turn<'_>) {
+        let Some(trigger) = turn.trigger else { return };
         self.event.retain(|(field, _)| **field != *FOLLOWS_RESULT);
         for step in &journey.steps {
             let Action::Order(step) = &step.action else { continue };
@@ -59,13 +59,13 @@ impl Customer {
         journey: &Journey,
         step: &OrderStep,
         turn: Turn<'_>,
-        outcome: &mut Outcome,
+        effects: &mut Effects,
     ) -> NextStep {
         let journey_ref = JourneyRef::from(&*instance);
         let is_from_this_turn = |order: &Order| {
-            outcome.trigger.is_none_or(|trigger| !trigger.is_order_result)
+            turn.trigger.is_none_or(|trigger| !trigger.is_order_result)
                 && order.account.as_ref().is_none_or(|account| account.booking.is_none())
-                && outcome.orders.iter().any(|other| other.key == order.key)
+                && effects.orders.iter().any(|other| other.key == order.key)
         };
         let is_reusable = |order: &&Order| match &order.journey {
             Some(other) => *other == journey_ref && order.is_open(),
@@ -81,10 +81,10 @@ impl Customer {
         {
             return step.otherwise.map_or_else(|| NextStep::End("holdout".into()), NextStep::To);
         }
-        match existing_key.and_then(|key| self.billing.orders.get_mut(&key)) {
-            Some(order) => order.journey = Some(journey_ref),
+        match existing_key {
+            Some(key) => self.assign_to_journey(&key, journey_ref),
             None => {
-                if let Err(code) = self.place_step_order(instance, step, turn, outcome) {
+                if let Err(code) = self.place_step_order(instance, step, turn, effects) {
                     return step.otherwise.map_or_else(|| NextStep::End(code.into()), NextStep::To);
                 }
             }
@@ -98,7 +98,7 @@ impl Customer {
         instance: &mut JourneyInstance,
         step: &OrderStep,
         turn: Turn<'_>,
-        outcome: &mut Outcome,
+        effects: &mut Effects,
     ) -> Result<(), &'static str> {
         let journey_ref = JourneyRef::from(&*instance);
         let trigger = instance.take_trigger(&step.order, turn.now);
@@ -120,7 +120,7 @@ impl Customer {
         };
         let order = self.prepare_order(&step.order, cause, turn).ok_or("order_failed")?;
         if let Some(ix) = fulfilled_ix {
-            self.billing.ledger.sales[ix].order = Some(Name::clone(&order.key));
+            self.assign_to_sale(&order, ix);
         } else if let Some(bound @ (OrderBound::Limit | OrderBound::Budget)) = order.exceeded_bound() {
             let withheld = UnsentMessage::withheld(
                 instance.origin(),
@@ -129,10 +129,10 @@ impl Customer {
                 bound.detail(),
                 turn.now,
             );
-            self.record_not_sent(withheld, outcome);
+            self.record_not_sent(withheld, effects);
             return Err(bound.as_str());
         }
-        self.place_order(order, outcome);
+        self.place_order(order, effects);
         Ok(())
     }
 
@@ -152,15 +152,15 @@ impl Customer {
     }
 
     /// Resumes the journeys that wait for an order's result.
-    pub(crate) fn advance_journeys_on_orders(&mut self, turn: Turn<'_>, outcome: &mut Outcome) {
+    pub(crate) fn advance_journeys_on_orders(&mut self, turn: Turn<'_>, effects: &mut Effects) {
         if self.journeys.is_idle() {
             return;
         }
-        self.advance_each_instance(turn, outcome, |customer, instance, _, action| match action {
+        self.advance_each_instance(turn, effects, |customer, instance, _, action| match action {
             Action::Order(step) => customer.evaluate_order(instance, step, turn),
             _ => NextStep::Stay,
         });
-        self.advance_journeys(turn, outcome);
+        self.advance_journeys(turn, effects);
     }
 
     /// Chooses the next step from the order's state. An unknown order counts as failed.

@@ -4,13 +4,13 @@
 
 use super::message::message_key;
 use super::steps::NextStep;
+use crate::effects::Effects;
 use crate::inputs::Turn;
 use crate::state::Customer;
 use crate::state::journey::JourneyInstance;
 use crate::state::orders::order::JourneyRef;
 use crate::state::sending::outbox::drafts::MessageStepRef;
 use crate::state::sending::outbox::{DeferredRequest, DeliveryState, WaitingMessage};
-use crate::turn::outcome::Outcome;
 use playbook::Journey;
 use playbook::base::origin::Origin;
 use playbook::base::timestamp::Timestamp;
@@ -21,8 +21,6 @@ use playbook::journeys::{Action, WaitCondition};
 /// The code of a message that has missed the date of `wait.before`.
 pub(super) const TOO_LATE: &str = "too_late";
 pub(super) const TOO_LATE_DETAIL: &str = "the date that it was to precede has passed";
-/// Bounds the messages of one instance that fail, one after another, in a turn. The rest follow at the next timer.
-const ROUNDS_MAX: usize = 64;
 /// How far back to look for the step that queued a message: the length of the longest journey.
 const STEPS_BACK_MAX: usize = 64;
 
@@ -45,29 +43,22 @@ pub(super) struct QueuedMessage {
 }
 
 impl Customer {
-    /// Dispatches the due messages, and blocks or resumes the instances that send them.
-    pub(crate) fn send_and_resume_journeys(&mut self, turn: Turn<'_>, outcome: &mut Outcome) {
-        self.cancel_late_messages(turn, outcome);
-        for _ in 0..ROUNDS_MAX {
-            self.send_due_messages(turn, outcome);
-            let was_blocked = self.journeys.running().any(|instance| instance.sending.is_blocked());
-            if !was_blocked && self.journeys.running().all(|instance| self.queued_message(instance).is_none())
-            {
-                return;
-            }
-            let fact_count = outcome.facts.len();
-            self.advance_each_instance(turn, outcome, |customer, instance, journey, action| {
-                customer.follow_queued_message(instance, journey, action, turn)
-            });
-            self.advance_journeys(turn, outcome);
-            if was_blocked {
-                self.send_journey_offers(turn, outcome);
-            }
-            if outcome.facts.len() == fact_count {
-                return;
-            }
-            self.process_due_orders(turn, outcome);
+    /// Blocks or resumes the instances that send messages. Returns whether one took a step, which may have queued more.
+    pub(crate) fn follow_queued_messages(&mut self, turn: Turn<'_>, effects: &mut Effects) -> bool {
+        let was_blocked = self.journeys.running().any(|instance| instance.sending.is_blocked());
+        if !was_blocked && self.journeys.running().all(|instance| self.queued_message(instance).is_none()) {
+            return false;
         }
+
+        let fact_count = effects.facts.len();
+        self.advance_each_instance(turn, effects, |customer, instance, journey, action| {
+            customer.follow_queued_message(instance, journey, action, turn)
+        });
+        self.advance_journeys(turn, effects);
+        if was_blocked {
+            self.send_journey_offers(turn, effects);
+        }
+        effects.facts.len() != fact_count
     }
 
     /// `None` if the instance need not wait for a message. An attempt whose result was lost counts as sent.
@@ -100,7 +91,7 @@ impl Customer {
         code: &str,
         detail: &str,
         turn: Turn<'_>,
-        outcome: &mut Outcome,
+        effects: &mut Effects,
     ) -> usize {
         let customer = &*self;
         let is_match = |sender: Sender<'_>| is_selected(customer, &sender);
@@ -113,13 +104,9 @@ impl Customer {
             customer.outbox.deferred().filter(|deferred| deferred_sender(deferred).is_some_and(is_match));
         let requests = Vec::from_iter(deferred.cloned());
         for contact_id in &contact_ids {
-            self.end_message(contact_id, code, detail.to_owned(), turn, outcome);
+            self.end_message(contact_id, code, detail.to_owned(), turn, effects);
         }
-        if !requests.is_empty() {
-            for deferred in self.outbox.take_requests(|deferred| requests.contains(deferred)) {
-                self.abandon_request(&deferred.request, code, detail, turn, outcome);
-            }
-        }
+        self.abandon_requests(&|deferred| requests.contains(deferred), code, detail, turn, effects);
         contact_ids.len() + requests.len()
     }
 
@@ -140,12 +127,12 @@ impl Customer {
     }
 
     /// Cancels the messages that have missed the date of `wait.before`.
-    pub(super) fn cancel_late_messages(&mut self, turn: Turn<'_>, outcome: &mut Outcome) {
+    pub(crate) fn cancel_late_messages(&mut self, turn: Turn<'_>, effects: &mut Effects) {
         let is_late =
             |instance: &&JourneyInstance| instance.sending.message_deadline.is_some_and(|at| at <= turn.now);
         for instance in Vec::from_iter(self.journeys.running().filter(is_late).cloned()) {
             let is_own = |customer: &Customer, sender: &Sender<'_>| customer.is_sent_by(sender, &instance);
-            self.cancel_journey_messages(&is_own, TOO_LATE, TOO_LATE_DETAIL, turn, outcome);
+            self.cancel_journey_messages(&is_own, TOO_LATE, TOO_LATE_DETAIL, turn, effects);
         }
     }
 

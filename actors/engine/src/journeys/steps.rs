@@ -7,6 +7,7 @@ use super::offer::withheld_offer;
 use crate::decision::DecisionEnv;
 use crate::decision::reasons::reason::ExclusionReason;
 use crate::decision::stages::offer_checks::DecisionContext;
+use crate::effects::Effects;
 use crate::effects::facts::{self, JourneyEvent};
 use crate::inputs::Turn;
 use crate::policy::holdout::MarketingAction;
@@ -16,7 +17,6 @@ use crate::state::Customer;
 use crate::state::journey::JourneyInstance;
 use crate::state::profile::tags::TagWrite;
 use crate::state::sending::outbox::OpenResponseWindow;
-use crate::turn::outcome::Outcome;
 use playbook::base::decision_request::{DecisionRequest, Direction};
 use playbook::base::response::ResponseKind;
 use playbook::base::timestamp::{HOUR_MS, MINUTE_MS, Timestamp};
@@ -51,14 +51,14 @@ impl Customer {
         mut instance: JourneyInstance,
         journey: &Arc<Journey>,
         turn: Turn<'_>,
-        outcome: &mut Outcome,
+        effects: &mut Effects,
     ) {
-        outcome.changed = true;
+        effects.changed = true;
         instance.step_count = 0;
         if journey.entry.restarts {
-            self.replace_instance(&mut instance, turn, outcome);
+            self.replace_instance(&mut instance, turn, effects);
         }
-        self.run_steps(instance, journey, NextStep::To(Some(0)), turn, outcome);
+        self.run_steps(instance, journey, NextStep::To(Some(0)), turn, effects);
     }
 
     /// Advances the journeys that await a response to this offer.
@@ -67,7 +67,7 @@ impl Customer {
         offer: &str,
         kind: ResponseKind,
         turn: Turn<'_>,
-        outcome: &mut Outcome,
+        effects: &mut Effects,
     ) {
         // A receipt must not advance journeys: a step that cancels a message causes one.
         let is_response =
@@ -75,7 +75,7 @@ impl Customer {
         if !is_response || !self.journeys.offers(offer) {
             return;
         }
-        self.advance_each_instance(turn, outcome, |_, instance, _, action| match action {
+        self.advance_each_instance(turn, effects, |_, instance, _, action| match action {
             Action::Offer(step) if *step.offer == *offer => match kind {
                 ResponseKind::Accepted => NextStep::To(step.accept),
                 ResponseKind::Rejected => NextStep::To(step.reject),
@@ -84,19 +84,19 @@ impl Customer {
             },
             _ => NextStep::Stay,
         });
-        self.advance_journeys(turn, outcome);
+        self.advance_journeys(turn, effects);
     }
 
     /// Advances every instance whose timer is due or overdue.
-    pub(crate) fn advance_due_journeys(&mut self, turn: Turn<'_>, outcome: &mut Outcome) {
+    pub(crate) fn advance_due_journeys(&mut self, turn: Turn<'_>, effects: &mut Effects) {
         // The timer may be that of a queued message, which time alone has made obsolete.
-        self.apply_exit_conditions(None, turn, outcome);
-        self.cancel_late_messages(turn, outcome);
+        self.apply_exit_conditions(None, turn, effects);
+        self.cancel_late_messages(turn, effects);
         if self.journeys.next_at().is_none_or(|at| at > turn.now) {
             return;
         }
-        self.record_missed_attempts(turn, outcome);
-        self.advance_each_instance(turn, outcome, |customer, instance, journey, action| {
+        self.record_missed_attempts(turn, effects);
+        self.advance_each_instance(turn, effects, |customer, instance, journey, action| {
             if let Action::Offer(step) = action
                 && instance.next_attempt_at.is_some_and(|at| at <= turn.now)
                 && customer.rejection_code(step, turn).is_some()
@@ -130,15 +130,15 @@ impl Customer {
                 | Action::Exit { .. } => NextStep::Run,
             }
         });
-        self.advance_journeys(turn, outcome);
-        self.send_journey_offers(turn, outcome);
+        self.advance_journeys(turn, effects);
+        self.send_journey_offers(turn, effects);
     }
 
     /// Computes and takes the next step of each running journey. Migrations apply first; an instance whose version is not loaded stays.
     pub(super) fn advance_each_instance(
         &mut self,
         turn: Turn<'_>,
-        outcome: &mut Outcome,
+        effects: &mut Effects,
         next: impl Fn(&Customer, &mut JourneyInstance, &Journey, &Action) -> NextStep,
     ) {
         let mut ix = 0;
@@ -149,30 +149,30 @@ impl Customer {
             if let Some(reason) = instance.sending.end_reason.clone() {
                 let blocked_until = self.queued_message(&instance).map(|queued| queued.next_at);
                 if blocked_until.is_none() {
-                    self.remove_instance(ix, outcome);
-                    self.end_journey(instance, reason, turn, outcome);
+                    self.remove_instance(ix, effects);
+                    self.end_journey(instance, reason, turn, effects);
                     continue;
                 }
                 if blocked_until != instance.sending.blocked_until {
                     self.journeys.running[ix].sending.blocked_until = blocked_until;
-                    outcome.changed = true;
+                    effects.changed = true;
                 }
                 ix += 1;
                 continue;
             }
             if let Some((newer, target)) = migration_target(&instance, turn) {
-                self.switch_journey_version(ix, &newer, target, turn, outcome);
+                self.switch_journey_version(ix, &newer, target, turn, effects);
                 continue;
             }
             let Some(journey) = turn.active.journey(&instance.journey, &instance.version).cloned() else {
                 if instance.sending.blocked_until.is_some_and(|at| at <= turn.now) {
                     self.journeys.running[ix].sending.blocked_until =
                         Some(turn.now.plus_ms(DEFINITION_RETRY_MS));
-                    outcome.changed = true;
+                    effects.changed = true;
                 }
                 if instance.due_at.is_some_and(|at| at <= turn.now) {
                     self.journeys.running[ix].due_at = Some(turn.now.plus_ms(DEFINITION_RETRY_MS));
-                    outcome.changed = true;
+                    effects.changed = true;
                 }
                 ix += 1;
                 continue;
@@ -185,7 +185,7 @@ impl Customer {
                 NextStep::Stay => {
                     if self.journeys.running.get(ix) != Some(&instance) {
                         self.journeys.running[ix] = instance;
-                        outcome.changed = true;
+                        effects.changed = true;
                     }
                     ix += 1;
                 }
@@ -193,8 +193,8 @@ impl Customer {
                     if step.is_some_and(|step| matches!(step.action, Action::Offer(_))) {
                         instance.sending.deadline = None;
                     }
-                    self.remove_instance(ix, outcome);
-                    self.run_steps(instance, &journey, next_step, turn, outcome);
+                    self.remove_instance(ix, effects);
+                    self.run_steps(instance, &journey, next_step, turn, effects);
                 }
             }
         }
@@ -208,12 +208,12 @@ impl Customer {
         newer: &Arc<Journey>,
         target: StepTarget,
         turn: Turn<'_>,
-        outcome: &mut Outcome,
+        effects: &mut Effects,
     ) {
         let Some(mut instance) = self.journeys.running.get(ix).cloned() else { return };
-        self.remove_instance(ix, outcome);
+        self.remove_instance(ix, effects);
         let Some(step) = target.and_then(|ix| newer.steps.get(ix)) else {
-            return self.end_journey(instance, "migrated".into(), turn, outcome);
+            return self.end_journey(instance, "migrated".into(), turn, effects);
         };
         let former = turn.active.journey(&instance.journey, &instance.version);
         let former = former.and_then(|journey| journey.step(&instance.step)).map(|step| &step.action);
@@ -228,16 +228,16 @@ impl Customer {
         instance.version = Name::clone(&newer.version);
         let event = if instance.step == step.id { JourneyEvent::Migrated } else { JourneyEvent::Step };
         instance.move_to_step(&step.id, turn.now);
-        outcome.emit(facts::from_journey(&instance, event, turn.now));
+        effects.emit(facts::from_journey(&instance, event, turn.now));
         if former.is_some() {
             instance.since = since;
         }
-        let next = self.enter_step(&mut instance, newer, &step.action, turn, outcome);
+        let next = self.enter_step(&mut instance, newer, &step.action, turn, effects);
         let was_sent = matches!(former, Some(Action::Offer(former)) if former.send.is_some());
         if was_sent && instance.next_attempt_at.is_some() {
             instance.next_attempt_at = next_attempt_at;
         }
-        self.run_steps(instance, newer, next, turn, outcome);
+        self.run_steps(instance, newer, next, turn, effects);
     }
 
     /// Ends an instance after its last step. If its queued message may yet have to be cancelled, it runs until that has left.
@@ -247,13 +247,13 @@ impl Customer {
         journey: &Journey,
         reason: Name,
         turn: Turn<'_>,
-        outcome: &mut Outcome,
+        effects: &mut Effects,
     ) {
         let may_cancel = !journey.exits.is_empty()
             || journey.entry.restarts
             || instance.sending.message_deadline.is_some();
         let Some(queued) = may_cancel.then(|| self.queued_message(&instance)).flatten() else {
-            return self.end_journey(instance, reason, turn, outcome);
+            return self.end_journey(instance, reason, turn, effects);
         };
         instance.clear_step_state();
         instance.sending.blocked_until = Some(queued.next_at);
@@ -266,15 +266,15 @@ impl Customer {
         instance: JourneyInstance,
         reason: Name,
         turn: Turn<'_>,
-        outcome: &mut Outcome,
+        effects: &mut Effects,
     ) {
-        outcome.emit(facts::from_journey(&instance, JourneyEvent::End(&reason), turn.now));
+        effects.emit(facts::from_journey(&instance, JourneyEvent::End(&reason), turn.now));
         self.journeys.end(instance, reason, turn.now);
     }
 
-    pub(super) fn remove_instance(&mut self, ix: usize, outcome: &mut Outcome) -> JourneyInstance {
+    pub(super) fn remove_instance(&mut self, ix: usize, effects: &mut Effects) -> JourneyInstance {
         let instance = self.journeys.running.remove(ix);
-        outcome.changed = true;
+        effects.changed = true;
         if instance.offer.is_some() {
             // Another offer may be the top recommendation now.
             self.invalidate_recommendations();
@@ -289,43 +289,43 @@ impl Customer {
         journey: &Arc<Journey>,
         mut next: NextStep,
         turn: Turn<'_>,
-        outcome: &mut Outcome,
+        effects: &mut Effects,
     ) {
-        instance.record_trigger(journey, outcome.trigger, turn);
+        instance.record_trigger(journey, turn);
         for count in 0..2 * STEPS_PER_TURN_MAX {
             if let Some(exit) = self.find_exit(journey, None, turn) {
-                return self.take_exit(instance, exit, turn, outcome);
+                return self.take_exit(instance, exit, turn, effects);
             }
             let target = match next {
                 NextStep::Stay => return self.journeys.running.push(instance),
                 NextStep::End(reason) => {
-                    return self.finish_journey(instance, journey, reason, turn, outcome);
+                    return self.finish_journey(instance, journey, reason, turn, effects);
                 }
                 NextStep::To(target) => target,
                 NextStep::Run => {
                     instance.clear_step_state();
                     next = match journey.step(&instance.step) {
-                        Some(step) => self.enter_step(&mut instance, journey, &step.action, turn, outcome),
+                        Some(step) => self.enter_step(&mut instance, journey, &step.action, turn, effects),
                         None => NextStep::End("definition_gone".into()),
                     };
                     continue;
                 }
             };
             let Some(step) = target.and_then(|ix| journey.steps.get(ix)) else {
-                return self.finish_journey(instance, journey, "end".into(), turn, outcome);
+                return self.finish_journey(instance, journey, "end".into(), turn, effects);
             };
             instance.move_to_step(&step.id, turn.now);
             let counts = self.record_step_exposures(&instance, journey, &step.action, turn);
-            outcome.emit(facts::from_journey(&instance, JourneyEvent::Step, turn.now).with_counts(counts));
+            effects.emit(facts::from_journey(&instance, JourneyEvent::Step, turn.now).with_counts(counts));
             // For the other steps, a due timer means a timeout.
             let can_postpone = !matches!(step.action, Action::Wait(_) | Action::Offer(_) | Action::Order(_));
             if count >= STEPS_PER_TURN_MAX && can_postpone {
                 instance.due_at = Some(turn.now.plus_ms(MINUTE_MS));
                 return self.journeys.running.push(instance);
             }
-            next = self.enter_step(&mut instance, journey, &step.action, turn, outcome);
+            next = self.enter_step(&mut instance, journey, &step.action, turn, effects);
         }
-        self.end_journey(instance, "endless_loop".into(), turn, outcome);
+        self.end_journey(instance, "endless_loop".into(), turn, effects);
     }
 
     /// Runs a step's action on entry.
@@ -335,7 +335,7 @@ impl Customer {
         journey: &Journey,
         action: &Action,
         turn: Turn<'_>,
-        outcome: &mut Outcome,
+        effects: &mut Effects,
     ) -> NextStep {
         if matches!(action, Action::Wait(_) | Action::Order(_)) {
             instance.sending.deadline = None;
@@ -353,9 +353,9 @@ impl Customer {
                 let taken = branches.iter().find(|(when, _)| when.as_ref().is_none_or(holds));
                 NextStep::To(taken.and_then(|(_, then)| *then))
             }
-            Action::Offer(step) => self.enter_offer_step(instance, step, turn, outcome),
-            Action::Message(step) => self.enter_message_step(instance, step, turn, outcome),
-            Action::Order(step) => self.enter_order_step(instance, journey, step, turn, outcome),
+            Action::Offer(step) => self.enter_offer_step(instance, step, turn, effects),
+            Action::Message(step) => self.enter_message_step(instance, step, turn, effects),
+            Action::Order(step) => self.enter_order_step(instance, journey, step, turn, effects),
             Action::SetTag { tags, then } => {
                 for (number, value) in tags {
                     self.set_tag_from_step(*number, value.as_ref(), turn);
@@ -363,7 +363,7 @@ impl Customer {
                 NextStep::To(*then)
             }
             Action::Goal { name, then } => {
-                self.record_goal(instance, name, turn, outcome);
+                self.record_goal(instance, name, turn, effects);
                 NextStep::To(*then)
             }
             Action::Exit { reason } => NextStep::End(Name::clone(reason)),
@@ -375,12 +375,12 @@ impl Customer {
         instance: &mut JourneyInstance,
         goal: &Name,
         turn: Turn<'_>,
-        outcome: &mut Outcome,
+        effects: &mut Effects,
     ) {
         if !instance.goals.contains(goal) {
             instance.goals.push(Name::clone(goal));
             let counts = self.attribute_goal(&instance.journey, goal);
-            outcome
+            effects
                 .emit(facts::from_journey(instance, JourneyEvent::Goal(goal), turn.now).with_counts(counts));
         }
     }
@@ -399,12 +399,12 @@ impl Customer {
         instance: &mut JourneyInstance,
         step: &OfferStep,
         turn: Turn<'_>,
-        outcome: &mut Outcome,
+        effects: &mut Effects,
     ) -> NextStep {
         let playbook = &turn.active.playbook;
-        let mut withhold = |customer: &mut Customer, instance: &JourneyInstance, code: &str| {
+        let mut withhold = |journeys: &mut Self, instance: &JourneyInstance, code: &str| {
             if let Some(withheld) = withheld_offer(instance, step, code, turn.now) {
-                customer.record_not_sent(withheld, outcome);
+                journeys.record_not_sent(withheld, effects);
             }
         };
         let Some(offer) = playbook.offer(&step.offer) else {

@@ -4,11 +4,11 @@
 
 use super::entry::instance_key;
 use super::steps::NextStep;
+use crate::effects::Effects;
 use crate::inputs::Turn;
 use crate::profile::journey_inputs::{CurrentEvent, JourneyInputs};
 use crate::state::Customer;
 use crate::state::journey::JourneyInstance;
-use crate::turn::outcome::Outcome;
 use playbook::base::timestamp::{DAY_MS, Timestamp};
 use playbook::journeys::{Action, Wait, WaitCondition};
 use playbook::{Derived, Journey, Name, Rule, Tag, TagNumber, TagValue};
@@ -19,9 +19,9 @@ impl Customer {
         &mut self,
         event: &CurrentEvent<'_>,
         turn: Turn<'_>,
-        outcome: &mut Outcome,
+        effects: &mut Effects,
     ) {
-        self.advance_each_instance(turn, outcome, |customer, instance, journey, action| match action {
+        self.advance_each_instance(turn, effects, |customer, instance, journey, action| match action {
             Action::Wait(wait)
                 if instance.key.is_some() && matches!(wait.condition, WaitCondition::TimeInTag(_)) =>
             {
@@ -83,8 +83,8 @@ impl Customer {
     }
 
     /// After a change, resumes the waits whose condition now holds, and reschedules the waits for a date.
-    pub(super) fn resume_on_change(&mut self, turn: Turn<'_>, outcome: &mut Outcome) {
-        self.advance_each_instance(turn, outcome, |customer, instance, journey, action| match action {
+    pub(super) fn resume_on_change(&mut self, turn: Turn<'_>, effects: &mut Effects) {
+        self.advance_each_instance(turn, effects, |customer, instance, journey, action| match action {
             Action::Wait(wait)
                 if instance.key.is_none() && matches!(wait.condition, WaitCondition::TimeInTag(_)) =>
             {
@@ -99,11 +99,11 @@ impl Customer {
     }
 
     /// A tag load carries no instance key, so a keyed journey follows a changed date only if the instance is unambiguous.
-    pub(crate) fn reschedule_date_waits(&mut self, turn: Turn<'_>, outcome: &mut Outcome) {
+    pub(crate) fn reschedule_date_waits(&mut self, turn: Turn<'_>, effects: &mut Effects) {
         if self.pending_changes.is_empty() {
             return;
         }
-        self.advance_each_instance(turn, outcome, |customer, instance, journey, action| {
+        self.advance_each_instance(turn, effects, |customer, instance, journey, action| {
             let siblings = customer.journeys.running().filter(|other| other.journey == instance.journey);
             match action {
                 Action::Wait(wait)

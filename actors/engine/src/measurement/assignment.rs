@@ -9,12 +9,10 @@ use crate::decision::{Arm, DecisionEnv};
 use crate::effects::decision::{Decision, Treatment};
 use crate::effects::facts;
 use crate::inputs::Turn;
-use crate::journeys::entry::RunEntry;
 use crate::measurement::results::OFFERED;
 use crate::policy::holdout::{MarketingAction, ordered_holdouts, withholding_run};
 use crate::profile::context::DecisionInputs;
 use crate::rendering::localiser::Localiser;
-use crate::sending::send_and_retry::PendingRequest;
 use crate::state::Customer;
 use crate::state::fact::{Fact, FactFields};
 use crate::state::journey::JourneyInstance;
@@ -38,38 +36,36 @@ impl Customer {
     pub(crate) fn record_decision_exposures(
         &mut self,
         decision: &Decision,
-        pending: &PendingRequest<'_>,
+        request: &DecisionRequest,
         env: &DecisionEnv,
         turn: Turn<'_>,
     ) -> Vec<FactFields> {
         let playbook = &*turn.active.playbook;
         let mut counts = self.assign_universal_holdouts(turn);
-        counts.extend(self.expose_to_experiment(decision, pending.request, turn));
+        counts.extend(self.expose_to_experiment(decision, request, turn));
         if playbook.results.outcomes.is_empty() {
             return counts;
         }
         // Ignore the address check: a bounce or complaint may result from the treatment, and the check covers only the chosen channel.
         let env = &DecisionEnv { address: None, ..env.clone() };
         let first = decision.items.first().and_then(|item| playbook.offer(&item.offer));
-        counts.extend(self.expose_to_run(pending.request, env, turn));
-        if withholding_run(pending.request, self.id()).is_some() {
+        counts.extend(self.expose_to_run(request, env, turn));
+        if withholding_run(request, self.id()).is_some() {
             // It would count as treated in the offer's reports. The group is random, so leaving it out biases nothing.
             return counts;
         }
         // When a journey sends an offer, its step was the exposure, since no decision is made for the control group.
         let sender = first.and_then(|offer| self.journeys.offering(&offer.id));
-        let is_by_journey = pending.request.request_id.is_none()
-            && pending.request.delivery.uses_outbox()
+        let is_by_journey = request.request_id.is_none()
+            && request.delivery.uses_outbox()
             && sender.is_some_and(|instance| instance.next_attempt_at.is_some());
         // The same holds when a run's deferred request, which no longer has an id, is decided again.
-        let is_resumed = pending.request.run.is_some() && pending.request.request_id.is_none();
+        let is_resumed = request.run.is_some() && request.request_id.is_none();
         if !playbook.holdouts.is_empty() && !is_by_journey && !is_resumed {
             // An agent names the offer that the customer responded to. A control group makes no such choice, so it is no exposure.
-            let is_narrowed =
-                pending.request.direction == Direction::Inbound && pending.request.offer_filter.is_some();
-            let unrestricted =
-                is_narrowed.then(|| DecisionRequest { offer_filter: None, ..pending.request.clone() });
-            counts.extend(self.expose_to_best(unrestricted.as_ref().unwrap_or(pending.request), env, turn));
+            let is_narrowed = request.direction == Direction::Inbound && request.offer_filter.is_some();
+            let unrestricted = is_narrowed.then(|| DecisionRequest { offer_filter: None, ..request.clone() });
+            counts.extend(self.expose_to_best(unrestricted.as_ref().unwrap_or(request), env, turn));
         }
         if let Some(offer) = first {
             let has_holdout =
@@ -175,16 +171,17 @@ impl Customer {
     /// Exposes the customer to a run that enters a journey.
     pub(crate) fn record_run_entry_exposure(
         &mut self,
-        entry: &RunEntry,
+        run_round: &RunRound,
+        control_buckets: u16,
         journey: &Journey,
         turn: Turn<'_>,
     ) -> Vec<FactFields> {
         let playbook = &*turn.active.playbook;
-        let Some(run_round) = entry.run.as_ref().filter(|_| !playbook.results.outcomes.is_empty()) else {
+        if playbook.results.outcomes.is_empty() {
             return Vec::new();
-        };
+        }
         let steps: Vec<_> = journey_activities(journey, playbook, turn.now).collect();
-        let group = self.group_in_run(run_round, entry.control_buckets, &steps, playbook);
+        let group = self.group_in_run(run_round, control_buckets, &steps, playbook);
         self.record_exposures(&[group], &Name::default(), turn.now, turn)
     }
 

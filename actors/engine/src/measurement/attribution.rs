@@ -16,17 +16,17 @@ impl Customer {
     /// Sets the origin and cost of a decision's contacts, and returns the decision's origin.
     pub(crate) fn attribute_contacts(
         &self,
-        effects: &mut DecisionEffects,
+        decided: &mut DecisionEffects,
         request: &DecisionRequest,
         turn: Turn<'_>,
     ) -> Origin {
         let playbook = &*turn.active.playbook;
-        let Some(first) = effects.decision.items.first() else { return request.origin() };
-        for contact in &mut effects.contacts {
+        let Some(first) = decided.decision.items.first() else { return request.origin() };
+        for contact in &mut decided.contacts {
             contact.origin = Some(self.offer_origin(&contact.offer, request.origin(), playbook));
         }
         if let Some(message) =
-            effects.contacts.first_mut().filter(|contact| contact.direction == Direction::Outbound)
+            decided.contacts.first_mut().filter(|contact| contact.direction == Direction::Outbound)
         {
             let charge = if request.delivery.uses_outbox() {
                 self.charge_for(message, &first.content, turn)
@@ -39,10 +39,10 @@ impl Customer {
             message.charge = Some(Charge { offer_cost, ..charge });
             // The decision has charged an experiment's budget for one part.
             let units_per_part =
-                Vec::from_iter(effects.taken_units.iter().filter(|taken| is_budget(&taken.unit)).cloned());
+                Vec::from_iter(decided.taken_units.iter().filter(|taken| is_budget(&taken.unit)).cloned());
             for _ in 1..charge.parts {
                 message.units.extend(units_per_part.iter().map(|taken| taken.unit.clone()));
-                effects.taken_units.extend_from_slice(&units_per_part);
+                decided.taken_units.extend_from_slice(&units_per_part);
             }
         }
         self.offer_origin(&first.offer, request.origin(), playbook)

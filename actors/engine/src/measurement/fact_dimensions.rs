@@ -2,6 +2,7 @@
 //!
 //! They are stored in the fact, so that past counts are unaffected when a price or rule changes.
 
+use crate::effects::Effects;
 use crate::inputs::Turn;
 use crate::measurement::attribution::acceptance_cost;
 use crate::measurement::results::{REACHED, is_holdout_report};
@@ -9,7 +10,6 @@ use crate::profile::context::DecisionInputs;
 use crate::state::Customer;
 use crate::state::fact::{Fact, FactFields, FactKind};
 use crate::state::policy::contact_history::{Charge, Contact};
-use crate::turn::outcome::Outcome;
 use learning::active::PlaybookState;
 use playbook::base::consent::ANY_CHANNEL;
 use playbook::base::decision_request::{DecisionRequest, Direction};
@@ -20,12 +20,12 @@ use playbook::phases::parse_report_id;
 
 impl Customer {
     /// Adds dimensions to the turn's facts that reports count.
-    pub(crate) fn add_fact_dimensions(&self, turn: Turn<'_>, outcome: &mut Outcome) {
-        if !outcome.facts.iter().any(is_counted) {
+    pub(crate) fn add_fact_dimensions(&self, turn: Turn<'_>, effects: &mut Effects) {
+        if !effects.facts.iter().any(is_counted) {
             return;
         }
         let segments = self.segments(turn);
-        for fact in outcome.facts.iter_mut().filter(|fact| is_counted(fact)) {
+        for fact in effects.facts.iter_mut().filter(|fact| is_counted(fact)) {
             let mut body = std::mem::take(&mut fact.body);
             if !segments.is_empty() {
                 body = body.with("segments", segments.clone());

@@ -1,19 +1,24 @@
 //! A turn's contribution to the outcome counts of offers and experiments.
 
 use crate::decision::experiments::open_experiment::{assign, experiment_states};
+use crate::decision::objectives::best_hour::local_hour;
 use crate::decision::ranking::propensity::affinities;
+use crate::effects::Effects;
 use crate::effects::decision::{Basis, Decision};
+use crate::effects::logged_decision::Trial;
 use crate::inputs::Turn;
+use crate::inputs::response::{Response, ResponseTarget};
 use crate::profile::context::DecisionInputs;
 use crate::state::Customer;
 use crate::state::policy::contact_history::Contact;
-use crate::turn::outcome::Outcome;
 use learning::impressions::Impression;
 use learning::prediction_counts::LoggedPrediction;
 use learning::{OutcomeChange, Outcomes};
 use playbook::Playbook;
 use playbook::base::consent::ANY_CHANNEL;
 use playbook::base::decision_request::{DecisionRequest, Direction};
+use playbook::base::response::ResponseBy;
+use playbook::base::response::ResponseKind;
 use playbook::base::timestamp::Timestamp;
 use playbook::base::value::Name;
 use playbook::base::version::ClusterVersion;
@@ -80,9 +85,9 @@ impl Customer {
     }
 
     /// Credits this turn's outcome counts to the customer's experiment arm.
-    pub(crate) fn record_experiment_outcomes(&mut self, turn: Turn<'_>, outcome: &Outcome) {
+    pub(crate) fn record_experiment_outcomes(&mut self, turn: Turn<'_>, effects: &Effects) {
         let playbook = &turn.active.playbook;
-        if outcome.count_changes.is_empty() || playbook.experiments.is_empty() {
+        if effects.count_changes.is_empty() || playbook.experiments.is_empty() {
             return;
         }
         let request = DecisionRequest::new("", Direction::Inbound);
@@ -94,9 +99,79 @@ impl Customer {
         let Some(assignment) = assign(&inputs, &units_left) else { return };
         let id = turn.active.phases.report_id(&assignment.experiment.id);
         let arm = Name::clone(&assignment.arm.id);
-        for change in &outcome.count_changes {
+        for change in &effects.count_changes {
             self.experiments.record(&id, &arm, change.outcomes, turn.now);
         }
+    }
+
+    /// The response's change to the outcome counts: an outbound contact's transition, or a new response to an inbound top
+    /// recommendation.
+    pub(crate) fn count_response_outcome(
+        &mut self,
+        response: &Response,
+        target: &ResponseTarget,
+        contact: Option<(&Contact, Outcomes)>,
+        playbook: &Playbook,
+    ) -> Option<OutcomeChange> {
+        if let Some((contact, before)) =
+            contact.filter(|(contact, _)| contact.direction == Direction::Outbound)
+        {
+            let outcomes = contact.outcomes().since(before);
+            let is_learning = is_learning_channel(playbook, &contact.channel);
+            let change =
+                outcome_change(&contact.offer, &contact.channel, outcomes).filter(|_| is_learning)?;
+            let affinity_log_odds = match outcomes.signed()[0] {
+                0 => 0.0,
+                _ => self.affinity_log_odds(&contact.offer, &contact.channel, playbook, contact.reserved_at),
+            };
+            let impression = Impression {
+                logit_shift: affinity_log_odds,
+                window_closes_at: None,
+                decided_at: Some(contact.reserved_at),
+                is_outbound: true,
+                matures_at: outbound_maturity(contact),
+                prediction: None,
+            };
+            return Some(OutcomeChange { impression, ..change });
+        }
+        let contact_decision_id = contact.map(|(contact, _)| contact.decision_id.as_str());
+        let decision_id = response.decision_id.as_deref().or(contact_decision_id)?;
+        let offer = &target.subject.offer;
+        let is_positive = matches!(response.kind, ResponseKind::Clicked | ResponseKind::Accepted);
+        if !is_positive || !self.impressions.contains(offer) {
+            return None;
+        }
+        let (shown_at, window_ms) = self.impressions.window(offer, decision_id)?;
+        let (channel, outcomes) = self.impressions.record(offer, decision_id, response.kind)?;
+        let no_response_time = no_response_at(playbook, offer, &channel, shown_at);
+        let impression = Impression {
+            logit_shift: 0.0,
+            window_closes_at: no_response_time,
+            decided_at: Some(shown_at),
+            is_outbound: false,
+            matures_at: inbound_maturity(shown_at, window_ms),
+            prediction: None,
+        };
+        let change =
+            outcome_change(offer, &channel, outcomes).filter(|_| is_learning_channel(playbook, &channel))?;
+        Some(OutcomeChange { impression, ..change })
+    }
+
+    /// Notes the local hour at which the customer reacted, for the best hour to send.
+    pub(crate) fn record_engagement(&mut self, response: &Response, turn: Turn<'_>) {
+        let playbook = &turn.active.playbook;
+        let is_engagement =
+            matches!(response.kind, ResponseKind::Seen | ResponseKind::Clicked | ResponseKind::Accepted);
+        if is_engagement && response.by == ResponseBy::Customer && playbook.best_hour.is_some() {
+            let hour = local_hour(response.at.unwrap_or(turn.now), &self.zone(playbook, turn.now));
+            self.hours.record(hour);
+        }
+    }
+
+    /// Returns false if the trial may not start, because an earlier one is still open.
+    pub(crate) fn start_trial(&mut self, trial: &Trial, turn: Turn<'_>) -> bool {
+        let window_ms = turn.active.playbook.objective.window_ms().unwrap_or(0);
+        self.experiments.results.open_trials.try_start(&trial.offer, turn.now, window_ms)
     }
 }
 

@@ -5,7 +5,7 @@
 
 use crate::decision::ranking::arbitration;
 use crate::effects::decision::Basis;
-use crate::effects::facts;
+use crate::effects::{Effects, facts};
 use crate::inputs::Turn;
 use crate::inputs::event::Event;
 use crate::inputs::response::Response;
@@ -20,7 +20,6 @@ use crate::state::measurement::results::{LISTED, ReportKind, ReportMembership, R
 use crate::state::orders::order::Order;
 use crate::state::orders::sales::Sale;
 use crate::state::policy::contact_history::{Charge, Contact, EXTERNAL, MESSAGE};
-use crate::turn::outcome::Outcome;
 use playbook::Formula;
 use playbook::base::day::Day;
 use playbook::base::decision_request::{DecisionRequest, Direction};
@@ -284,7 +283,7 @@ impl Customer {
         event: &Event,
         applied_event: &AppliedEvent<'_>,
         turn: Turn<'_>,
-        outcome: &mut Outcome,
+        effects: &mut Effects,
     ) {
         let playbook = &*turn.active.playbook;
         for rule in playbook.results.outcomes.iter().filter(|rule| *rule.on == *event.kind) {
@@ -327,7 +326,7 @@ impl Customer {
                     fact.body = fact.body.with("trial_at", last_at).with("trials", trials);
                 }
             }
-            outcome.emit(fact.with_counts(counts));
+            effects.emit(fact.with_counts(counts));
         }
     }
 

@@ -1,13 +1,19 @@
 //! The price plans that a customer is shown, and issues by accepting.
 
+use crate::effects::Effects;
 use crate::effects::decision::Decision;
+use crate::inputs::Turn;
+use crate::inputs::event::check_timestamp;
 use crate::state::Customer;
-use crate::state::offers::plans::{Acceptance, LedgerEntry, OfferedPlan};
+use crate::state::offers::plans::{Acceptance, CancelledPlan, IssuedPlans, LedgerEntry, OfferedPlan};
+use crate::state::orders::sales::Sale;
 use crate::state::policy::contact_history::Contact;
 use playbook::Playbook;
+use playbook::base::command_error::CommandError;
 use playbook::base::decision_request::Direction;
 use playbook::base::response::ResponseBy;
 use playbook::base::timestamp::Timestamp;
+use playbook::base::value::Name;
 
 impl Customer {
     /// Stores the plans that a decision presented, so that they can be accepted. Top recommendations and sent offers outlast
@@ -69,4 +75,78 @@ impl Customer {
         }
         (Some(accepted), entry)
     }
+
+    pub(crate) fn issued_plans(&self) -> IssuedPlans {
+        let own_plans = self.plans.issued().iter().filter(|plan| self.owns_id(&plan.holder));
+        IssuedPlans {
+            issued: own_plans.cloned().collect(),
+            complete_since: self.plans.complete_since(),
+            billing: self.billing.state(),
+        }
+    }
+
+    /// Returns false if it was cancelled before.
+    pub(crate) fn on_plan_cancelled(
+        &mut self,
+        cancel: &PlanCancel,
+        turn: Turn<'_>,
+        effects: &mut Effects,
+    ) -> Result<bool, CommandError> {
+        let at = cancel.at.unwrap_or(turn.now);
+        check_timestamp("at", at, turn.now)?;
+        let issued = self.plans.issued().iter().find(|plan| plan.terms.instance == cancel.instance);
+        if !issued.is_some_and(|plan| self.owns_id(&plan.holder)) {
+            let detail = format!("no plan {} was issued to this customer", cancel.instance);
+            return Err(CommandError::new("unknown_plan", detail));
+        }
+        let instance = Name::clone(&cancel.instance);
+        let reason = cancel.reason.clone();
+        let mut plans = (*self.plans).clone();
+        let Some(entry) = plans.cancel(CancelledPlan { instance, at, reason, by: cancel.by }) else {
+            return Ok(false);
+        };
+        if self.is_billing_behind(&turn.active.playbook) {
+            let detail =
+                "too many plan instructions for this customer are queued for billing; try again later";
+            return Err(CommandError::new("billing_behind", detail));
+        }
+        *self.plans = plans;
+        effects.changed = true;
+        effects.plans.push(entry);
+        Ok(true)
+    }
+
+    /// Cancels the plan from its start. A plan that was cancelled for another reason is forgotten, so that it is never reissued.
+    pub(crate) fn cancel_sold_plan(&mut self, sale: &mut Sale) -> Option<LedgerEntry> {
+        let instance = sale.issued_plan.take()?;
+        let entry = self.plans.cancel(CancelledPlan {
+            instance: Name::clone(&instance),
+            at: sale.accepted_at,
+            reason: Some(PLAN_CANCELLATION_REASON.into()),
+            by: sale.by,
+        })?;
+        sale.issued_plan = Some(instance);
+        Some(entry)
+    }
+
+    pub(crate) fn reissue_sold_plan(&mut self, sale: &mut Sale) -> Option<LedgerEntry> {
+        let cancelled = sale.issued_plan.take()?;
+        let instance = Name::from(format!("p-{:032x}", xxhash_rust::xxh3::xxh3_128(cancelled.as_bytes())));
+        sale.issued_plan = Some(Name::clone(&instance));
+        self.plans.reissue(&cancelled, instance)
+    }
 }
+
+/// A plan to be cancelled.
+#[derive(Clone, Debug, PartialEq, serde::Serialize, serde::Deserialize)]
+pub struct PlanCancel {
+    /// The instance id from the plan's terms.
+    pub instance: Name,
+    /// The effective time. Defaults to the time of arrival.
+    pub at: Option<Timestamp>,
+    /// A code or free text.
+    pub reason: Option<Name>,
+    pub by: ResponseBy,
+}
+
+pub(crate) const PLAN_CANCELLATION_REASON: &str = "order_failed";

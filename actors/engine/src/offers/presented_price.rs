@@ -11,14 +11,14 @@ use playbook::Playbook;
 use playbook::base::version::ClusterVersion;
 
 /// Copies a decision's prices to its contacts and its top recommendation.
-pub(crate) fn record_prices(effects: &mut DecisionEffects, playbook: &Playbook) {
-    for contact in &mut effects.contacts {
-        contact.price = price_to_store(&effects.decision, &contact.offer, playbook);
+pub(crate) fn record_prices(decided: &mut DecisionEffects, playbook: &Playbook) {
+    for contact in &mut decided.contacts {
+        contact.price = price_to_store(&decided.decision, &contact.offer, playbook);
     }
-    if let Some(recommendation) = &mut effects.top_recommendation
-        && recommendation.decision_id == effects.decision.decision_id
+    if let Some(recommendation) = &mut decided.top_recommendation
+        && recommendation.decision_id == decided.decision.decision_id
     {
-        recommendation.price = price_to_store(&effects.decision, &recommendation.offer, playbook);
+        recommendation.price = price_to_store(&decided.decision, &recommendation.offer, playbook);
     }
 }
 

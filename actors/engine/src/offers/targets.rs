@@ -3,19 +3,14 @@
 
 use crate::decision::targets::{AMOUNT_MAX, target_of};
 use crate::effects::decision::Decision;
+use crate::inputs::Turn;
 use crate::inputs::event::Event;
-use crate::inputs::response::{Presentation, Response, ResponseTarget};
-use crate::inputs::{Trigger, Turn};
+use crate::inputs::response::{Response, ResponseTarget};
 use crate::offers::presented_price::price_to_store;
-use crate::orders::OrderCause;
 use crate::profile::context::DecisionInputs;
 use crate::profile::event::AppliedEvent;
 use crate::state::Customer;
 use crate::state::offers::targets::{Amount, Target, TargetState};
-use crate::state::orders::order::Order;
-use crate::state::orders::sales::AcceptedTerms;
-use crate::turn::Reply;
-use crate::turn::outcome::Outcome;
 use playbook::base::decision_request::{DecisionRequest, Delivery, Direction};
 use playbook::base::response::ResponseKind;
 use playbook::base::timestamp::Timestamp;
@@ -154,91 +149,37 @@ impl Customer {
         }
     }
 
-    /// Accepts the offers whose targets are reached, and handles reversals. Runs once per turn, so that a recharge and its reversal in
-    /// one batch accept nothing.
-    pub(crate) fn settle_targets(&mut self, turn: Turn<'_>, outcome: &mut Outcome) {
-        let is_unsent = |target: &Target| {
-            target.contact_id.as_ref().is_some_and(|id| self.outbox.is_definitely_unsent(id))
-        };
-        let unsent: Vec<usize> = (0..self.targets.0.len())
-            .filter(|ix| !self.targets.0[*ix].amounts.is_empty() && is_unsent(&self.targets.0[*ix]))
-            .collect();
-        for ix in unsent {
-            self.targets.0[ix].amounts.clear();
-        }
-        let is_due = |target: &Target| match target.state {
-            TargetState::Open => target.presented_at.is_some() && target.reached_at().is_some(),
-            TargetState::Accepted => target.reached_at().is_none(),
-            TargetState::Reversed => false,
-        };
-        // Terminates: each iteration changes one target's state, and any targets it adds have no amounts.
-        while let Some(ix) = self.targets.0.iter().position(is_due) {
-            let target = self.targets.0[ix].clone();
-            match target.reached_at() {
-                Some(at) => {
-                    self.targets.0[ix].state = TargetState::Accepted;
-                    self.targets.close(&target.offer);
-                    self.accept_target(&target, at, turn, outcome);
-                }
-                None => {
-                    self.targets.0[ix].state = TargetState::Reversed;
-                    self.order_reversal(&target, turn, outcome);
-                }
+    /// Events count for nothing while the offer's message has certainly not been sent.
+    pub(crate) fn discard_amounts_of_unsent(&mut self) {
+        for ix in 0..self.targets.0.len() {
+            let target = &self.targets.0[ix];
+            if !target.amounts.is_empty()
+                && target.contact_id.as_ref().is_some_and(|id| self.outbox.is_definitely_unsent(id))
+            {
+                self.targets.0[ix].amounts.clear();
             }
         }
     }
 
-    fn accept_target(&mut self, target: &Target, at: Timestamp, turn: Turn<'_>, outcome: &mut Outcome) {
-        let response = Response {
-            contact_id: target.contact_id.clone().filter(|id| self.contacts.get(id).is_some()),
-            decision_id: Some(target.decision_id.clone()),
-            offer: Some(target.offer.to_string()),
-            shown: Some(vec![Name::clone(&target.offer)]),
-            presentation: Some(Presentation {
-                at: target.decided_at,
-                channel: Name::clone(&target.channel),
-                direction: target.direction,
-                ends_at: None,
-                shown: target.price.map(|price| vec![(Name::clone(&target.offer), price)]),
-            }),
-            ..Response::to_contact("", ResponseKind::Accepted, at.max(target.decided_at.plus_ms(1)))
-        };
-        let accepted = self.respond(&response, Some(target), turn);
-        if !matches!(&accepted.reply, Reply::Response(reply) if reply.applied) {
-            // Out of stock: there is nothing to reverse.
-            self.targets
-                .0
-                .retain(|other| other.decision_id != target.decision_id || other.offer != target.offer);
+    /// Marks one target as accepted or reversed, and returns it as it was before.
+    pub(crate) fn settle_next_target(&mut self) -> Option<Target> {
+        let ix = self.targets.0.iter().position(|target| match target.state {
+            TargetState::Open => target.presented_at.is_some() && target.reached_at().is_some(),
+            TargetState::Accepted => target.reached_at().is_none(),
+            TargetState::Reversed => false,
+        })?;
+
+        let target = self.targets.0[ix].clone();
+        if target.reached_at().is_some() {
+            self.targets.0[ix].state = TargetState::Accepted;
+            self.targets.close(&target.offer);
+        } else {
+            self.targets.0[ix].state = TargetState::Reversed;
         }
-        outcome.absorb(accepted);
+        Some(target)
     }
 
-    fn order_reversal(&mut self, target: &Target, turn: Turn<'_>, outcome: &mut Outcome) {
-        let Some(offer) = turn.active.offer_or_removed(&target.offer) else { return };
-        let Some(order) = offer.accepted_by().and_then(|rule| rule.on_reversal.as_ref()) else { return };
-        let bonus = self.orders().for_acceptance(&target.decision_id, &offer.id);
-        if bonus.is_some_and(Order::has_definitely_failed) {
-            return;
-        }
-        let terms = AcceptedTerms {
-            offer: Name::clone(&offer.id),
-            decision_id: target.decision_id.as_str().into(),
-            channel: Some(Name::clone(&target.channel)),
-            line: bonus.and_then(|bonus| bonus.line.clone()),
-            price: target.price.map_or(offer.price, |price| price.amount),
-            plan: self.plans.presented_terms(&target.decision_id, &offer.id).cloned(),
-        };
-        let cause = OrderCause {
-            key: format!("{}\n{}\nreversed", target.decision_id, offer.id),
-            terms: Some(&terms),
-            origin: bonus.and_then(|bonus| bonus.account.as_ref()?.origin.clone()),
-            trigger: Trigger::new(target.amounts.last().map_or(turn.now, |amount| amount.at)),
-            journey: None,
-            event: &target.event,
-            target: Some(target),
-        };
-        if let Some(order) = self.prepare_order(order, cause, turn) {
-            self.place_order(order, outcome);
-        }
+    pub(crate) fn remove_target(&mut self, target: &Target) {
+        self.targets.0.retain(|other| other.decision_id != target.decision_id || other.offer != target.offer);
     }
 }

@@ -1,5 +1,6 @@
 //! Sends ledger entries to billing in order, retrying each until it is acknowledged.
 
+use crate::effects::Effects;
 use crate::effects::outbound::OutboundMessage;
 use crate::inputs::Turn;
 use crate::sending::dispatch_report::{DispatchReport, DispatchResult, truncate_error};
@@ -7,8 +8,6 @@ use crate::state::Customer;
 use crate::state::offers::plans::LedgerEntry;
 use crate::state::orders::billing::{Instruction, NO_BILLING_RETRY_MS, PendingInstruction};
 use crate::state::sending::outbox::retry_delay_ms;
-use crate::turn::Reply;
-use crate::turn::outcome::Outcome;
 use playbook::Adapter;
 use playbook::base::customer_id::CustomerId;
 use playbook::base::timestamp::Timestamp;
@@ -17,58 +16,58 @@ use playbook::channels::BILLING;
 
 impl Customer {
     /// Queues this turn's ledger entries for billing and starts sending them.
-    pub(crate) fn enqueue_billing(&mut self, turn: Turn<'_>, outcome: &mut Outcome) {
-        if outcome.plans.is_empty() || turn.active.playbook.billing.is_none() {
+    pub(crate) fn enqueue_billing(&mut self, turn: Turn<'_>, effects: &mut Effects) {
+        if effects.plans.is_empty() || turn.active.playbook.billing.is_none() {
             return;
         }
         let holder = self.id.clone();
-        for entry in &outcome.plans {
+        for entry in &effects.plans {
             self.billing.enqueue(Instruction { holder: holder.clone(), entry: entry.clone() }, turn.now);
         }
-        self.send_due_billing(turn, outcome);
+        self.send_due_billing(turn, effects);
     }
 
     /// Sends any billing instructions that are due.
-    pub(crate) fn send_due_billing(&mut self, turn: Turn<'_>, outcome: &mut Outcome) {
+    pub(crate) fn send_due_billing(&mut self, turn: Turn<'_>, effects: &mut Effects) {
         if self.billing.next_at().is_none_or(|next| next > turn.now) {
             return;
         }
-        outcome.changed = true;
+        effects.changed = true;
         let customer = self.id.clone();
         let Some(first) = self.billing.waiting.first_mut() else { return };
         match &turn.active.playbook.billing {
-            Some(adapter) => outcome.dispatches.push(first.start_attempt(customer, adapter, turn.now)),
+            Some(adapter) => effects.dispatches.push(first.start_attempt(customer, adapter, turn.now)),
             None => first.next_at = turn.now.plus_ms(NO_BILLING_RETRY_MS),
         }
     }
 
-    /// Records the result of a billing attempt. Returns `None` if the report is not for a billing instruction.
+    /// Records the result of a billing attempt. Returns whether it was current; `None` if the report is not for a billing instruction.
     pub(crate) fn on_billing_dispatched(
         &mut self,
         report: &DispatchReport,
         turn: Turn<'_>,
-    ) -> Option<Outcome> {
+        effects: &mut Effects,
+    ) -> Option<bool> {
         if self.billing.is_empty() {
             return None;
         }
         let ix = self.billing.position(&report.contact_id)?;
-        let mut outcome = Outcome::unchanged(Reply::Dispatched { recorded: false });
+
         if report.result == DispatchResult::Sent {
             self.billing.waiting.remove(ix);
             if let Some(next) = self.billing.waiting.first_mut().filter(|_| ix == 0) {
                 next.next_at = turn.now;
             }
-            self.send_due_billing(turn, &mut outcome);
+            self.send_due_billing(turn, effects);
         } else if self.billing.waiting[ix].attempts == report.attempt {
             let retry_max_ms =
                 turn.active.playbook.billing.as_ref().map_or(0, |adapter| adapter.retry_max_ms);
             self.billing.waiting[ix].record_failure(&report.result, turn.now.plus_ms(retry_max_ms));
         } else {
-            return Some(outcome);
+            return Some(false);
         }
-        outcome.changed = true;
-        outcome.reply = Reply::Dispatched { recorded: true };
-        Some(outcome)
+        effects.changed = true;
+        Some(true)
     }
 }
 

@@ -2,7 +2,7 @@
 //!
 //! Each fact carries only the change, so any consumer computes exact sums.
 
-use crate::effects::facts;
+use crate::effects::{Effects, facts};
 use crate::inputs::Turn;
 use crate::measurement::results::{ORDER_FAILED, ORDER_PLACED, ORDER_RESTORED};
 use crate::state::Customer;
@@ -10,20 +10,19 @@ use crate::state::fact::Fact;
 use crate::state::measurement::results::ReportOutcome;
 use crate::state::orders::order::{Order, OrderState};
 use crate::state::orders::sales::Booking;
-use crate::turn::outcome::Outcome;
 use playbook::base::value::Name;
 
 impl Customer {
     /// Emits the facts of the turn's orders, and charges new ones to their budgets. An order's last fact carries the changes to reports.
-    pub(crate) fn book_orders(&mut self, turn: Turn<'_>, outcome: &mut Outcome) {
-        for (ix, order) in outcome.orders.iter().enumerate() {
+    pub(crate) fn book_orders(&mut self, turn: Turn<'_>, effects: &mut Effects) {
+        for (ix, order) in effects.orders.iter().enumerate() {
             let mut fact = facts::from_order(order);
-            if !outcome.orders[ix + 1..].iter().any(|later| later.key == order.key) {
+            if !effects.orders[ix + 1..].iter().any(|later| later.key == order.key) {
                 let new_account = order.account.as_ref().filter(|account| account.booking.is_none());
-                outcome.units.spent.extend(new_account.and_then(|account| account.spending.clone()));
+                effects.units.spent.extend(new_account.and_then(|account| account.spending.clone()));
                 fact = self.book_order(order, fact, turn);
             }
-            outcome.facts.push(fact);
+            effects.facts.push(fact);
         }
         self.prune_sales_ledger(&turn.active.playbook, turn.now);
     }

@@ -1,17 +1,16 @@
 //! Contacts reported by other tools. They count in caps at their own time and suspend our marketing for a while. Conversely, this
 //! module computes how long our own contacts keep a customer engaged.
 
-use crate::effects::facts;
+use crate::effects::{Effects, facts};
 use crate::inputs::Turn;
 use crate::inputs::event::check_timestamp;
 use crate::policy::clearance::caps_matched;
 use crate::state::journey::JourneyInstance;
 use crate::state::policy::contact_history::{Charge, Contact, ContactSubject, EXTERNAL, Reservation};
 use crate::state::{Customer, contact_retention_ms};
-use crate::turn::Reply;
-use crate::turn::outcome::Outcome;
 use playbook::Playbook;
 use playbook::base::case_folding::is_same_name;
+use playbook::base::command_error::CommandError;
 use playbook::base::decision_request::Direction;
 use playbook::base::limits::REPORTED_CONTACTS_FACTOR;
 use playbook::base::origin::Origin;
@@ -21,13 +20,17 @@ use playbook::base::value::Name;
 
 impl Customer {
     /// Records an external contact at its own time, however late it is reported. Deduplicated by source and id.
-    pub(crate) fn on_external(&mut self, report: &ExternalContact, turn: Turn<'_>) -> Outcome {
+    /// Returns false for a duplicate, or a contact too old for any window.
+    pub(crate) fn on_external(
+        &mut self,
+        report: &ExternalContact,
+        turn: Turn<'_>,
+        effects: &mut Effects,
+    ) -> Result<bool, CommandError> {
         let playbook = &turn.active.playbook;
-        if let Err(refusal) = check_timestamp("at", report.at, turn.now) {
-            return Outcome::unchanged(Reply::Refused(refusal));
-        }
+        check_timestamp("at", report.at, turn.now)?;
         let id = external_contact_id(&report.source, &report.id);
-        let reply = |applied| Reply::ContactRecorded { contact_id: id.clone(), applied };
+
         // A contact older than every window has no effect.
         let is_too_old = turn.now.since_ms(report.at) > contact_retention_ms(playbook);
         if let Some(existing) = self.contacts.get(&id).filter(|existing| !is_same_contact(existing, report)) {
@@ -35,29 +38,29 @@ impl Customer {
                 "{} already reported a contact {} of campaign {} by {}; use a new id for this one",
                 report.source, report.id, existing.offer, existing.channel
             );
-            return Outcome::refused("id_taken", detail);
+            return Err(CommandError::new("id_taken", detail));
         }
         if is_too_old || self.contacts.get(&id).is_some() {
-            return Outcome::unchanged(reply(false));
+            return Ok(false);
         }
         self.free_contact_capacity(turn);
         let contacts_max = REPORTED_CONTACTS_FACTOR * turn.active.contacts_max;
         if self.contacts.len() >= contacts_max {
             let detail =
                 format!("at most {contacts_max} contacts are kept for one customer, and all are needed");
-            return Outcome::refused("too_many_contacts", detail);
+            return Err(CommandError::new("too_many_contacts", detail));
         }
-        let mut contact = to_contact(id.clone(), report, playbook);
+        let mut contact = to_contact(id, report, playbook);
         contact.origin = Some(Origin::External);
         contact.charge = Some(Charge::new(1, &contact.channel, playbook));
         contact.matched_caps = caps_matched(&contact, self, playbook, turn.now);
         contact.record(ResponseKind::Sent, report.at);
         self.contacts.insert_by_time(contact.clone());
         self.invalidate_recommendations();
-        let mut outcome = Outcome::changed(reply(true));
-        outcome.emit(facts::from_contact(&contact, "sent", report.at));
-        outcome.contacts.push(contact);
-        outcome
+
+        effects.emit(facts::from_contact(&contact, "sent", report.at));
+        effects.contacts.push(contact);
+        Ok(true)
     }
 
     /// Until when our own contacts keep the customer engaged, or `None` if not engaged. Service messages do not count.

@@ -2,13 +2,12 @@
 //!
 //! They have no contact, so they place no order, take no stock, move no journey, and enter no report or model.
 
-use crate::conversation::respond::ResponseOutcome;
+use crate::effects::Effects;
 use crate::inputs::Turn;
 use crate::inputs::event::check_timestamp;
 use crate::state::Customer;
 use crate::state::policy::suppression::{Refusals, ResponseSubject, SuppressionInput};
-use crate::turn::Reply;
-use crate::turn::outcome::Outcome;
+use playbook::base::command_error::CommandError;
 use playbook::base::nearest::suggest;
 use playbook::base::response::{ResponseBy, ResponseKind};
 use playbook::{Name, Timestamp};
@@ -24,19 +23,22 @@ pub struct ImportedResponse {
 
 impl Customer {
     /// A repeat changes nothing, and neither does a response that is too old to have an effect.
-    pub(crate) fn on_imported_response(&mut self, response: &ImportedResponse, turn: Turn<'_>) -> Outcome {
+    pub(crate) fn on_imported_response(
+        &mut self,
+        response: &ImportedResponse,
+        turn: Turn<'_>,
+        effects: &mut Effects,
+    ) -> Result<bool, CommandError> {
         let playbook = &turn.active.playbook;
         // A permanent refusal counts however old it is.
-        if let Err(refusal) = check_timestamp("at", response.at.max(turn.now), turn.now) {
-            return Outcome::unchanged(Reply::Refused(refusal));
-        }
+        check_timestamp("at", response.at.max(turn.now), turn.now)?;
         let Some(offer) = playbook.offer(&response.offer) else {
             let offers = playbook.offers.iter().map(|offer| &*offer.id);
             let fix = suggest(&response.offer, offers, "publish it first, or map the name to an offer's id");
-            return Outcome::refused(
+            return Err(CommandError::new(
                 "unknown_offer",
                 format!("the playbook has no offer {}; {fix}", response.offer),
-            );
+            ));
         };
         let input = SuppressionInput { kind: response.kind, by: response.by, at: response.at };
         self.refusals.remove_expired(turn.now);
@@ -49,7 +51,7 @@ impl Customer {
         if applied {
             self.invalidate_recommendations();
         }
-        let reply = Reply::Response(ResponseOutcome { applied, ..ResponseOutcome::default() });
-        Outcome { changed: applied, ..Outcome::unchanged(reply) }
+        effects.changed |= applied;
+        Ok(applied)
     }
 }

@@ -1,8 +1,9 @@
 //! Selects the responses that a suppression rule counts.
 
 use crate::state::Customer;
+use crate::state::orders::sales::Sale;
 use crate::state::policy::contact_history::{Contact, MESSAGE};
-use crate::state::policy::suppression::{JOURNEY_PREFIX, ResponseSubject, SuppressionInput};
+use crate::state::policy::suppression::{JOURNEY_PREFIX, Refusals, ResponseSubject, SuppressionInput};
 use playbook::base::case_folding::is_same_name;
 use playbook::base::version::ClusterVersion;
 use playbook::contact_rules::{SuppressScope, SuppressionRule};
@@ -33,6 +34,30 @@ impl Customer {
             rule.matches.as_ref().is_none_or(|matches| matches.holds(&inputs) != Some(false))
         };
         self.refusals.record(input, &subject, &playbook.suppress, &is_counted)
+    }
+
+    /// Like [`Self::record_for_suppression`], for an acceptance whose suppressions a failed order may lift.
+    pub(crate) fn record_releasable(
+        &mut self,
+        sale_id: u64,
+        input: SuppressionInput,
+        subject: &ResponseSubject,
+        contact: Option<&Contact>,
+        playbook: &Playbook,
+    ) -> Vec<String> {
+        let earlier = self.refusals.begin_sale();
+        let suppressed = self.record_for_suppression(input, subject, contact, playbook);
+        self.refusals.end_sale(sale_id, earlier);
+        suppressed
+    }
+
+    /// Removes and returns what a sale's acceptance suppressed.
+    pub(crate) fn lift_suppressions(&mut self, sale: &Sale) -> Refusals {
+        self.refusals.lift(sale.terms.sale_id(), &sale.terms.offer, sale.accepted_at)
+    }
+
+    pub(crate) fn restore_suppressions(&mut self, lifted: &Refusals) {
+        self.refusals.absorb(lifted);
     }
 }
 

@@ -3,12 +3,12 @@
 //! A member's tag holds the number of the last load that included the customer. The number is negative while the membership awaits that
 //! load's commit.
 
+use crate::effects::Effects;
 use crate::inputs::Turn;
 use crate::profile::event::AppliedEvent;
 use crate::state::Customer;
-use crate::turn::Reply;
-use crate::turn::outcome::Outcome;
 use playbook::audiences::Audience;
+use playbook::base::command_error::CommandError;
 use playbook::base::timestamp::Timestamp;
 use playbook::base::value::{Name, Value};
 use playbook::{Playbook, TagValue};
@@ -65,19 +65,25 @@ impl Customer {
             .collect()
     }
 
-    pub(crate) fn on_membership(&mut self, membership: &Membership, turn: Turn<'_>) -> Outcome {
+    /// Returns whether the customer joined or left. An unknown customer is not created.
+    pub(crate) fn on_membership(
+        &mut self,
+        membership: &Membership,
+        turn: Turn<'_>,
+        effects: &mut Effects,
+    ) -> Result<bool, CommandError> {
         let playbook = &turn.active.playbook;
         let Some(tag) = playbook.audiences.get(&membership.audience).and_then(Audience::list_tag) else {
             let detail = format!("the active playbook has no list audience {}", membership.audience);
-            return Outcome::refused("unknown_audience", detail);
+            return Err(CommandError::new("unknown_audience", detail));
         };
-        let matched = !turn.before.is_empty();
+
         let before = self.membership_load(tag);
-        let reply = |changed| Reply::Membership { matched, changed };
+
         let stored = self.list_load(tag);
         let after = membership.change.apply(stored);
-        if !matched || after == stored {
-            return Outcome::unchanged(reply(false));
+        if turn.before.is_empty() || after == stored {
+            return Ok(false);
         }
         if let Some(load) = after {
             // A merge keeps the newer value, and a staged one must not displace a membership.
@@ -87,7 +93,7 @@ impl Customer {
             self.tags.remove(tag, Timestamp::MAX);
         }
         let has_changed = before.is_some() != self.membership_load(tag).is_some();
-        let mut outcome = Outcome::changed(reply(has_changed));
+        effects.changed = true;
         if has_changed {
             if playbook.read_tags.contains(&tag) {
                 self.invalidate_recommendations();
@@ -98,9 +104,8 @@ impl Customer {
                 None,
                 &AppliedEvent { playbook, data: &Value::Null, at: turn.now, local_now },
             );
-            self.advance_journeys(turn, &mut outcome);
         }
-        outcome
+        Ok(has_changed)
     }
 }
 

@@ -3,14 +3,12 @@
 //! Records are normalised by [`playbook::vocabulary`]. An opt-out is always recorded, regardless of its timestamp and the rest of
 //! the request.
 
-use crate::effects::facts;
+use crate::effects::{Effects, facts};
 use crate::inputs::Turn;
 use crate::profile::undated;
 use crate::state::Customer;
 use crate::state::fact::Fact;
 use crate::state::profile::consent::RECORDS_MAX;
-use crate::turn::Reply;
-use crate::turn::outcome::Outcome;
 use playbook::Vocabulary;
 use playbook::base::command_error::CommandError;
 use playbook::base::consent::{CONSENT_AT_MS_MIN, ConsentRecord, ConsentState};
@@ -18,8 +16,22 @@ use playbook::base::limits::FUTURE_MAX_MS;
 use playbook::base::timestamp::Timestamp;
 use playbook::base::version::ClusterVersion;
 
+/// The fields of the reply to a call with consents.
+pub(crate) struct ConsentOutcome {
+    pub recorded: usize,
+    pub prevailing_opt_outs: Vec<ConsentRecord>,
+    pub matched: bool,
+    pub is_superseded: bool,
+}
+
 impl Customer {
-    pub(crate) fn on_consents(&mut self, records: &[ConsentRecord], turn: Turn<'_>) -> Outcome {
+    /// Opt-outs are recorded even if the call is refused.
+    pub(crate) fn on_consents(
+        &mut self,
+        records: &[ConsentRecord],
+        turn: Turn<'_>,
+        effects: &mut Effects,
+    ) -> Result<ConsentOutcome, CommandError> {
         let vocabulary = &turn.active.playbook.vocabulary;
         let matched = !records.iter().any(|record| record.state.is_opt_out()) || self.is_known();
         let candidates = self.unsubscribe_candidates(records, turn);
@@ -57,26 +69,30 @@ impl Customer {
                 self.record_grants(records, turn, &mut new_facts)
             }
         };
-        let reply = match result {
-            Ok((grant_count, prevailing_opt_outs)) => {
-                recorded += grant_count;
-                let is_superseded = ClusterVersion::V2.is_active()
-                    && records.iter().any(|record| {
-                        let mut readings = vocabulary.expand_opt_out(record, records);
-                        readings.push(vocabulary.normalize_consent(record));
-                        readings.iter().any(|reading| self.consents.is_superseded(reading))
-                    });
-                Reply::Consents { recorded, prevailing_opt_outs, matched, is_superseded }
-            }
-            Err(refusal) => Reply::Refused(refusal),
-        };
-        if new_facts.is_empty() {
-            return Outcome::unchanged(reply);
+        let result = result.map(|(grant_count, prevailing_opt_outs)| ConsentOutcome {
+            recorded: recorded + grant_count,
+            prevailing_opt_outs,
+            matched,
+            is_superseded: self.is_any_superseded(records, vocabulary),
+        });
+
+        if !new_facts.is_empty() {
+            self.purge_location_data(&turn.active.playbook, turn.now);
+            self.purge_tags_without_basis(&turn.active.playbook, turn.now);
+            self.invalidate_recommendations();
+            effects.changed = true;
+            effects.facts.append(&mut new_facts);
         }
-        self.purge_location_data(&turn.active.playbook, turn.now);
-        self.purge_tags_without_basis(&turn.active.playbook, turn.now);
-        self.invalidate_recommendations();
-        Outcome { facts: new_facts, ..Outcome::changed(reply) }
+        result
+    }
+
+    fn is_any_superseded(&self, records: &[ConsentRecord], vocabulary: &Vocabulary) -> bool {
+        ClusterVersion::V2.is_active()
+            && records.iter().any(|record| {
+                let mut readings = vocabulary.expand_opt_out(record, records);
+                readings.push(vocabulary.normalize_consent(record));
+                readings.iter().any(|reading| self.consents.is_superseded(reading))
+            })
     }
 
     /// Whether the customer has data other than opt-outs and is not an anonymous visitor. An opt-out for an unknown id may have been meant

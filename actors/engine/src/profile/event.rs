@@ -1,22 +1,19 @@
 //! Applies an event: the updates that its type declares, in order and atomically.
 
-use crate::inputs::event::{Event, EventOutcome, check_timestamp};
-use crate::inputs::{Trigger, Turn};
+use crate::inputs::Turn;
+use crate::inputs::event::{Event, check_timestamp};
 use crate::state::Customer;
-use crate::state::dedupe::IdHash;
 use crate::state::profile::derived_tags::dwell::{FENCES_MAX, LocationSample};
 use crate::state::profile::derived_tags::interval_join::JoinSide;
 use crate::state::profile::derived_tags::ledger::LedgerStep;
 use crate::state::profile::derived_tags::thresholds::ThresholdUnit;
 use crate::state::profile::derived_tags::{LocalNow, TagInput, value_hash};
 use crate::state::profile::tags::TagWrite;
-use crate::turn::outcome::Outcome;
 use playbook::base::command_error::CommandError;
 use playbook::base::limits::FUTURE_MAX_MS;
 use playbook::base::timestamp::Timestamp;
 use playbook::base::value::{Name, Value};
 use playbook::dictionary::{tag_value, to_exact_int};
-use playbook::orders::RESULT_EVENT;
 use playbook::rules::PastResponse;
 use playbook::{
     Derived, EventChange, EventType, FoldOp, Formula, Playbook, RuleInputs, Scalar, Tag, TagKind, TagNumber,
@@ -32,36 +29,27 @@ const PRODUCT_BYTES_MAX: usize = 256;
 const AMOUNT_MAX: f64 = 1e200;
 
 impl Customer {
-    /// Applies one event. A rejected event's id is not recorded, so it can be corrected and resent.
-    pub(crate) fn on_event(&mut self, event: &Event, turn: Turn<'_>, outcome: &mut Outcome) -> EventOutcome {
+    /// Applies the updates that the event's type declares: all of them, or none.
+    pub(crate) fn apply_event<'a>(
+        &mut self,
+        event: &'a Event,
+        turn: Turn<'a>,
+    ) -> Result<AppliedEvent<'a>, CommandError> {
         let playbook = &turn.active.playbook;
-        let hash = IdHash::event(&event.source, &event.id);
-        if self.recent.contains_event(hash) {
-            return EventOutcome::Duplicate;
-        }
         let at = event.at.unwrap_or(turn.now);
-        let checked = check_timestamp("time", at, turn.now).and_then(|()| checked_type(playbook, event));
-        let (source, event_type) = match checked {
-            Ok(declared) => declared,
-            Err(refusal) => return EventOutcome::Rejected(refusal),
-        };
+        check_timestamp("time", at, turn.now)?;
+        let (source, event_type) = checked_type(playbook, event)?;
+
         let local_now = self.local_now(playbook, turn.now);
         self.refresh_for_event(event_type, playbook, &local_now);
         let applied_event = AppliedEvent { playbook, data: &event.data, at, local_now };
-        if let Err(refusal) = self.check_values(event_type, &applied_event) {
-            return EventOutcome::Rejected(refusal);
-        }
+        self.check_values(event_type, &applied_event)?;
+
         for update in &event_type.updates {
             self.on_update(update, &applied_event, source);
         }
         self.advance_lifecycle(Some(&event.kind), &applied_event);
-        self.recent.record_event(hash, turn.now);
-        self.attribute_event(event, &applied_event, turn, outcome);
-        self.add_event_to_targets(event, &applied_event, turn);
-        outcome.trigger = Some(Trigger { at, is_order_result: event.kind.as_str() == RESULT_EVENT });
-        self.advance_journeys_on_event(&event.kind, &applied_event, turn, outcome);
-        outcome.trigger = None;
-        EventOutcome::Accepted
+        Ok(applied_event)
     }
 
     /// Validates the tag values and product names taken from the event's data, before anything is written.

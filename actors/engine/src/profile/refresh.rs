@@ -118,4 +118,11 @@ impl Customer {
         }
         self.notify_journeys(number, playbook);
     }
+
+    /// Records a tag change for journeys to evaluate later in this turn.
+    pub(crate) fn notify_journeys(&mut self, number: TagNumber, playbook: &Playbook) {
+        if playbook.journeys.listens_to(number) || !self.journeys.is_idle() {
+            self.pending_changes.tags.push(number);
+        }
+    }
 }

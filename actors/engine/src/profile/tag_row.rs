@@ -2,10 +2,11 @@
 //!
 //! It is validated and written like any patch ([`super::tags`]).
 
+use crate::effects::Effects;
 use crate::inputs::Turn;
-use crate::profile::tags::TagChange;
+use crate::profile::tags::{PatchOutcome, TagChange};
 use crate::state::Customer;
-use crate::turn::outcome::Outcome;
+use playbook::base::command_error::CommandError;
 use playbook::base::timestamp::Timestamp;
 use playbook::base::value::Value;
 use playbook::{Playbook, Tag, TagNumber};
@@ -59,7 +60,12 @@ impl Column {
 }
 
 impl Customer {
-    pub(crate) fn on_row(&mut self, row: &TagRow, turn: Turn<'_>) -> Outcome {
+    pub(crate) fn on_row(
+        &mut self,
+        row: &TagRow,
+        turn: Turn<'_>,
+        effects: &mut Effects,
+    ) -> Result<PatchOutcome, CommandError> {
         let mut changes = Vec::with_capacity(row.values.len());
         for column in &row.columns.columns {
             let value = match row.values.get(column.position) {
@@ -70,6 +76,6 @@ impl Customer {
             };
             changes.push(TagChange { id: &column.id, tag: column.tag(&turn.active.playbook), value });
         }
-        self.change_tags(&changes, &row.columns.source, row.as_of, turn)
+        self.change_tags(&changes, &row.columns.source, row.as_of, turn, effects)
     }
 }

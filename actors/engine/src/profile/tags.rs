@@ -1,5 +1,6 @@
 //! Tag patches: validated as a whole, then written with their timestamp.
 
+use crate::effects::Effects;
 use crate::inputs::Turn;
 use crate::inputs::event::check_timestamp;
 use crate::profile::event::AppliedEvent;
@@ -7,8 +8,6 @@ use crate::state::Customer;
 use crate::state::profile::derived_tags::ledger::LedgerStep;
 use crate::state::profile::derived_tags::{LocalNow, TagInput};
 use crate::state::profile::tags::TagWrite;
-use crate::turn::Reply;
-use crate::turn::outcome::Outcome;
 use playbook::affinity::tag_as_f64;
 use playbook::base::command_error::CommandError;
 use playbook::base::timestamp::Timestamp;
@@ -28,13 +27,18 @@ pub(crate) struct TagChange<'a> {
 }
 
 impl Customer {
-    pub(crate) fn on_patch(&mut self, patch: &TagPatch, turn: Turn<'_>) -> Outcome {
+    pub(crate) fn on_patch(
+        &mut self,
+        patch: &TagPatch,
+        turn: Turn<'_>,
+        effects: &mut Effects,
+    ) -> Result<PatchOutcome, CommandError> {
         let set = patch.set.iter().map(|(id, value)| (id, Some(value)));
         let changes: Vec<TagChange<'_>> = set
             .chain(patch.unset.iter().map(|id| (id, None)))
             .map(|(id, value)| TagChange { id, tag: turn.active.playbook.tag(id), value })
             .collect();
-        self.change_tags(&changes, &patch.source, patch.as_of, turn)
+        self.change_tags(&changes, &patch.source, patch.as_of, turn, effects)
     }
 
     /// Validates and writes tag changes. Reports the first error by tag id, values before removals, so that column order does not matter.
@@ -44,12 +48,11 @@ impl Customer {
         source: &str,
         as_of: Option<Timestamp>,
         turn: Turn<'_>,
-    ) -> Outcome {
+        effects: &mut Effects,
+    ) -> Result<PatchOutcome, CommandError> {
         let playbook = &turn.active.playbook;
         let as_of = as_of.unwrap_or(turn.now);
-        if let Err(refusal) = check_timestamp("as_of", as_of, turn.now) {
-            return Outcome::unchanged(Reply::Refused(refusal));
-        }
+        check_timestamp("as_of", as_of, turn.now)?;
         let mut plain = Vec::with_capacity(changes.len());
         let mut others = Vec::new();
         let mut failed: Option<(&TagChange<'_>, CommandError)> = None;
@@ -66,8 +69,8 @@ impl Customer {
             }
         }
         if let Some((change, refusal)) = failed {
-            let rejected_tag = change.value.and(change.tag).map(|tag| tag.number);
-            return Outcome { rejected_tag, ..Outcome::unchanged(Reply::Refused(refusal)) };
+            effects.metrics.rejected_tag = change.value.and(change.tag).map(|tag| tag.number);
+            return Err(refusal);
         }
         let source: Name = source.into();
         let mut writes = self.tags.merge(plain, as_of, &source);
@@ -90,33 +93,31 @@ impl Customer {
             };
             writes.push((tag.number, write));
         }
-        let mut outcome = PatchOutcome::default();
+        let mut patched = PatchOutcome::default();
         let mut affects_decisions = false;
         let mut refreshed = false;
         for (number, write) in writes {
             if write == TagWrite::Changed {
-                outcome.changed += 1;
+                patched.changed += 1;
                 affects_decisions = affects_decisions || playbook.read_tags.contains(&number);
                 self.notify_journeys(number, playbook);
             } else {
-                outcome.unchanged += 1;
+                patched.unchanged += 1;
                 refreshed |= write == TagWrite::Refreshed;
-                outcome.is_older =
-                    outcome.is_older || write == TagWrite::Ignored && self.has_newer_state(number, as_of);
+                patched.is_older =
+                    patched.is_older || write == TagWrite::Ignored && self.has_newer_state(number, as_of);
             }
         }
-        outcome.is_older &= ClusterVersion::V2.is_active();
-        if outcome.changed > 0 {
+        patched.is_older &= ClusterVersion::V2.is_active();
+        if patched.changed > 0 {
             self.advance_lifecycle(None, &applied_event);
         }
         if affects_decisions {
             self.invalidate_recommendations();
         }
-        let changed = outcome.changed > 0 || refreshed;
-        let mut outcome = Outcome { changed, ..Outcome::unchanged(Reply::Tags(outcome)) };
-        self.reschedule_date_waits(turn, &mut outcome);
-        self.advance_journeys(turn, &mut outcome);
-        outcome
+
+        effects.changed |= patched.changed > 0 || refreshed;
+        Ok(patched)
     }
 
     fn has_newer_state(&self, tag: TagNumber, as_of: Timestamp) -> bool {

@@ -1,13 +1,12 @@
 //! The addresses to which a turn sends, and their blocklist status. For the lookups, see [`crate::inputs::addresses`].
 
-use crate::effects::RecipientChange;
+use crate::effects::{Effects, RecipientChange};
 use crate::inputs::Turn;
 use crate::inputs::addresses::AddressCheck;
 use crate::policy::clearance::Objection;
 use crate::state::Customer;
 use crate::state::policy::contact_history::Contact;
 use crate::state::sending::addresses::UsedAddress;
-use crate::turn::outcome::Outcome;
 use playbook::addresses::SUPPRESSION;
 use playbook::base::value::Name;
 
@@ -53,7 +52,7 @@ impl Customer {
         &mut self,
         contact: &Contact,
         turn: Turn<'_>,
-        outcome: &mut Outcome,
+        effects: &mut Effects,
     ) -> Option<String> {
         let channel = Name::clone(&contact.channel);
         let since = contact.reserved_at;
@@ -61,9 +60,9 @@ impl Customer {
         if self.addresses.for_contact(&channel, since) != Some(&address.normalized) {
             let dropped =
                 self.addresses.add(UsedAddress { channel, address: address.normalized.clone(), since });
-            outcome.recipients.extend(dropped.into_iter().map(RecipientChange::Forgotten));
+            effects.recipients.extend(dropped.into_iter().map(RecipientChange::Forgotten));
         }
-        outcome.recipients.push(RecipientChange::SentTo(address.normalized.clone()));
+        effects.recipients.push(RecipientChange::SentTo(address.normalized.clone()));
         Some(address.for_gateway())
     }
 }

@@ -4,13 +4,8 @@
 //! attempts in flight in doubt. Such an attempt is never repeated: it is listed as unsent with the code [`DOUBTFUL`], until a receipt or an
 //! operator reports its result.
 
-use crate::inputs::Turn;
 use crate::state::Customer;
-use crate::state::orders::order::{Order, OrderState};
 use crate::state::sending::outbox::{DeliveryState, UnsentMessage};
-use crate::turn::Reply;
-use crate::turn::outcome::Outcome;
-use playbook::base::value::Name;
 use playbook::{Adapter, Playbook};
 
 /// The code of an unsent message or order that may have been sent.
@@ -35,44 +30,21 @@ pub(crate) fn detail(last_error: Option<&str>) -> String {
 }
 
 impl Customer {
-    /// Grants the claim if the attempt is the latest one and nothing has ended its message or order.
-    pub(crate) fn on_claim(&mut self, claim: &AttemptClaim) -> Outcome {
-        let id = &claim.contact_id;
-        let granted = Outcome::changed(Reply::Dispatched { recorded: true });
-        let is_open = |order: &&mut Order| order.state == OrderState::Waiting && !order.is_doubtful;
-        if self.outbox.is_definitely_unsent(id) {
-            if let Some(message) =
-                self.outbox.message_mut(id).filter(|message| message.attempts == claim.attempt)
-            {
-                (message.state, message.last_error) = (DeliveryState::InFlight, None);
-                return granted;
-            }
-        } else if let Some(order) = self.billing.orders.get_mut(id).filter(is_open)
-            && order.attempts == claim.attempt
-        {
-            (order.is_doubtful, order.reason) = (true, None);
-            return granted;
+    /// Grants the claim if the attempt is the latest one of a message that has certainly not been sent.
+    pub(crate) fn claim_message(&mut self, claim: &AttemptClaim) -> bool {
+        if !self.outbox.is_definitely_unsent(&claim.contact_id) {
+            return false;
         }
-        Outcome::unchanged(Reply::Dispatched { recorded: false })
+        let message = self.outbox.message_mut(&claim.contact_id);
+        let Some(message) = message.filter(|message| message.attempts == claim.attempt) else { return false };
+
+        message.state = DeliveryState::InFlight;
+        message.last_error = None;
+        true
     }
 
-    /// Fails an order that may have been fulfilled, and lists it as unsent.
-    pub(crate) fn end_doubtful_order(&mut self, key: &str, turn: Turn<'_>, outcome: &mut Outcome) {
-        let Some(order) = self.billing.orders.get_mut(key) else { return };
-        let detail = detail(order.reason.as_deref());
-        order.settle(OrderState::Failed, Some(detail.as_str().into()), turn.now);
-        outcome.orders.push(order.clone());
-        let unsent = UnsentMessage {
-            contact_id: Some(key.to_owned()),
-            channel: Name::clone(&order.channel),
-            code: DOUBTFUL.into(),
-            detail,
-            at: turn.now,
-            attempts: order.attempts,
-            doubtful: true,
-            payload: None,
-            origin: None,
-        };
+    /// Lists an order as unsent, because its result is unknown.
+    pub(crate) fn list_doubtful(&mut self, unsent: UnsentMessage) {
         self.outbox.push_unsent(unsent);
     }
 

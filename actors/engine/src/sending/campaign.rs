@@ -7,6 +7,7 @@ use crate::decision::experiments::reference::best_priority;
 use crate::decision::reasons::main_reason::main_reason;
 use crate::decision::stages::offer_checks::DecisionContext;
 use crate::decision::{DecisionEffects, DecisionEnv};
+use crate::effects::Effects;
 use crate::effects::decision::Decision;
 use crate::effects::units::TakenUnit;
 use crate::inputs::Turn;
@@ -17,13 +18,13 @@ use crate::sending::spreading::PausedWork;
 use crate::state::Customer;
 use crate::state::policy::contact_history::Unit;
 use crate::state::sending::outbox::DeferredRequest;
-use crate::turn::outcome::Outcome;
 use learning::active::PlaybookState;
 use playbook::base::command_error::CommandError;
 use playbook::base::decision_request::{DecisionRequest, Delivery, RunParams};
 use playbook::base::hold::{Hold, HoldAttributes};
 use playbook::base::timestamp::Timestamp;
 use playbook::base::value::{Name, Value};
+use playbook::base::version::ClusterVersion;
 use playbook::base::word::InternedStr;
 use playbook::contact_rules::OnQuiet;
 
@@ -62,7 +63,7 @@ pub struct ExpectedMessage {
 impl Customer {
     /// Evaluates a run's request without recording a decision. Ignores blocklists and quotas.
     pub fn forecast(&self, request: &DecisionRequest, active: &PlaybookState, now: Timestamp) -> Forecast {
-        let turn = Turn { active, now, before: &[], units_left: &[], addresses: None };
+        let turn = Turn::new(active, now, ClusterVersion::active());
         let (request, decision, env) = &self.decide_when_due(request, turn);
         let playbook = &*active.playbook;
         let best =
@@ -124,12 +125,12 @@ impl Customer {
             (self.decide_across_channels(request, turn, &mut env).1, env)
         };
         let mut request = request.clone();
-        let (mut effects, mut env) = decide(&request, turn.now);
-        if let Some(until) = deferred_until(&effects) {
+        let (mut decided, mut env) = decide(&request, turn.now);
+        if let Some(until) = deferred_until(&decided) {
             request.delivery = Delivery::OutboxNow;
-            (effects, env) = decide(&request, until);
+            (decided, env) = decide(&request, until);
         }
-        (request, effects.decision, env)
+        (request, decided.decision, env)
     }
 
     /// Charges a decision to the run's budgets, and returns the updated run parameters and the units taken. A deferred request is charged
@@ -142,22 +143,22 @@ impl Customer {
         &self,
         request: &DecisionRequest,
         params: &RunParams,
-        effects: &DecisionEffects,
+        decided: &DecisionEffects,
         turn: Turn<'_>,
     ) -> Result<(RunParams, Vec<TakenUnit>), CommandError> {
         if params.parts_charged == 0
-            && let Some(hold) = self.blocking_run_hold(request, &params.run, &effects.decision, turn.active)
+            && let Some(hold) = self.blocking_run_hold(request, &params.run, &decided.decision, turn.active)
         {
             return Err(CommandError { code: CODE, detail: hold.description() });
         }
-        let (parts, lacks_links_url) = match deferred_until(effects) {
+        let (parts, lacks_links_url) = match deferred_until(decided) {
             Some(_) if params.parts_charged == 0 => {
                 let forecast = self.forecast(request, turn.active, turn.now);
                 (forecast.parts.max(1), forecast.lacks_links_url)
             }
             _ => (
-                message_parts(&effects.decision, params.link_chars, turn.active),
-                is_unsendable(&effects.decision, turn.active),
+                message_parts(&decided.decision, params.link_chars, turn.active),
+                is_unsendable(&decided.decision, turn.active),
             ),
         };
         if lacks_links_url {
@@ -205,12 +206,12 @@ impl Customer {
         &mut self,
         deferred: DeferredRequest,
         turn: Turn<'_>,
-        outcome: &mut Outcome,
+        effects: &mut Effects,
     ) -> Option<DeferredRequest> {
         let Some(params) = &deferred.request.run else { return Some(deferred) };
         let holds = &turn.active.holds;
         if holds.deadline(&params.run).is_some_and(|deadline| deadline.at <= turn.now) {
-            self.abandon_request(&deferred.request, RUN_ENDED, RUN_ENDED_DETAIL, turn, outcome);
+            self.abandon_request(&deferred.request, RUN_ENDED, RUN_ENDED_DETAIL, turn, effects);
             return None;
         }
         let Some(hold) = holds.on_run(&params.run).filter(|_| turn.now < deferred.give_up_at) else {
@@ -223,10 +224,10 @@ impl Customer {
     }
 }
 
-fn deferred_until(effects: &DecisionEffects) -> Option<Timestamp> {
-    let quiet_hold = effects
+fn deferred_until(decided: &DecisionEffects) -> Option<Timestamp> {
+    let quiet_hold = decided
         .quiet_hold
-        .filter(|quiet_hold| quiet_hold.on_hit == OnQuiet::Defer && effects.decision.items.is_empty());
+        .filter(|quiet_hold| quiet_hold.on_hit == OnQuiet::Defer && decided.decision.items.is_empty());
     quiet_hold.map(|quiet_hold| quiet_hold.until)
 }
 

@@ -6,23 +6,22 @@ use crate::decision::reasons::main_reason::main_reason;
 use crate::decision::reserve::contact_id;
 use crate::decision::{DecisionEffects, DecisionEnv, decide};
 use crate::effects::decision::Decision;
-use crate::effects::facts;
 use crate::effects::logged_decision::{LoggedDecision, Trial};
 use crate::effects::regulatory::MissedMessage;
 use crate::effects::units::UnitChanges;
-use crate::inputs::{Turn, UnitsLeft, idempotency};
+use crate::effects::{Effects, TurnMetrics, facts};
+use crate::inputs::{Turn, UnitsLeft};
 use crate::offers::presented_price::record_prices;
 use crate::policy::blocklists::{BLOCKLISTED, NO_ADDRESS};
 use crate::policy::contact_policy::QuietHold;
 use crate::policy::totals::CONTACT_CAPACITY;
 use crate::sending::send_and_retry::PendingRequest;
 use crate::state::Customer;
-use crate::state::dedupe::{FingerprintMatch, IdHash};
+use crate::state::dedupe::IdHash;
 use crate::state::policy::contact_history::ContactHistory;
 use crate::state::revision::Revision;
 use crate::state::snapshot::logged::decision_inputs;
-use crate::turn::Reply;
-use crate::turn::outcome::Outcome;
+use playbook::base::command_error::CommandError;
 use playbook::base::decision_request::{DecisionRequest, Delivery, Direction};
 use playbook::base::origin::Origin;
 use playbook::base::timestamp::Timestamp;
@@ -32,60 +31,27 @@ use playbook::channels::PREFERRED;
 use playbook::contact_rules::OnQuiet;
 use std::sync::Arc;
 
-impl Customer {
-    pub(crate) fn on_decide(&mut self, request: &DecisionRequest, turn: Turn<'_>) -> Outcome {
-        let dedupe_key = request
-            .request_id
-            .as_deref()
-            .map(|id| (id, IdHash::request(id), idempotency::request_fingerprint(request)));
-        if let Some((id, hash, fingerprint)) = dedupe_key
-            && let Some(decision_id) = self.recent.decision_for(hash)
-        {
-            if self.recent.compare_fingerprint(hash, fingerprint) == FingerprintMatch::Different {
-                return idempotency::id_taken("request_id", id);
-            }
-            let decision_id = decision_id.to_owned();
-            return Outcome::unchanged(Reply::DecidedBefore { decision_id });
-        }
-        let mut request = match turn.active.playbook.vocabulary.normalize_request(request) {
-            Ok(request) => request,
-            Err(vocabulary_error) => {
-                let refusal = self.check_delivery_channel(request, &turn.active.playbook);
-                return Outcome::unchanged(Reply::Refused(refusal.unwrap_or(vocabulary_error)));
-            }
-        };
-        if let Some(refusal) = self.check_delivery_channel(&request, &turn.active.playbook) {
-            return Outcome::unchanged(Reply::Refused(refusal));
-        }
-        if request.direction == Direction::Outbound {
-            // Request the address lookup first, to avoid computing the decision twice.
-            self.check_address(&request.channel, turn);
-            if turn.has_missing_lookups() {
-                return Outcome::unchanged(Reply::TimerFired { next_at: None });
-            }
-        }
-        if let Some(origin) = self.run_from_request_id(&request) {
-            request.to_mut().explicit_origin = Some(Box::new(origin));
-        }
-        let pending = PendingRequest { request: &request, since: turn.now, give_up_at: None };
-        let outcome = self.decide_and_reserve(&pending, turn.before, turn);
-        if let Some((_, hash, fingerprint)) = dedupe_key {
-            self.recent.record_fingerprint(hash, fingerprint, turn.now);
-        }
-        outcome
-    }
+/// A decision that has been applied to the customer.
+pub(crate) struct RecordedDecision {
+    /// The error is the refusal of a run's request, which its budget or a hold stops.
+    pub result: Result<Arc<Decision>, CommandError>,
+    /// For a run's request: the message parts charged so far.
+    pub parts: Option<u32>,
+    pub effects: Effects,
+}
 
+impl Customer {
     /// Decides, reserves cap slots, and queues any message in the outbox. `before` is the customer's current encoded state.
     pub(crate) fn decide_and_reserve(
         &mut self,
         pending: &PendingRequest<'_>,
         before: &[u8],
         turn: Turn<'_>,
-    ) -> Outcome {
+    ) -> RecordedDecision {
         self.free_contact_capacity(turn);
         let mut env = self.decision_env(turn);
-        let (request, effects) = self.decide_across_channels(pending.request, turn, &mut env);
-        self.record_decision(pending, request, effects, env, before, turn)
+        let (request, decided) = self.decide_across_channels(pending.request, turn, &mut env);
+        self.record_decision(pending, request, decided, env, before, turn)
     }
 
     /// The environment of the customer's next decision.
@@ -115,71 +81,70 @@ impl Customer {
         &mut self,
         pending: &PendingRequest<'_>,
         request: DecisionRequest,
-        effects: DecisionEffects,
+        decided: DecisionEffects,
         env: DecisionEnv,
         before: &[u8],
         turn: Turn<'_>,
-    ) -> Outcome {
+    ) -> RecordedDecision {
         // A resent notice has run parameters, but belongs to no run.
         let Some(params) =
             pending.request.run.as_ref().filter(|_| pending.request.origin() != Origin::Resend)
         else {
-            return self.record_effects(pending, request, effects, env, before, turn);
+            return self.record_effects(pending, request, decided, env, before, turn);
         };
-        let (params, units) = match self.charge_run(pending.request, params, &effects, turn) {
+        let (params, units) = match self.charge_run(pending.request, params, &decided, turn) {
             Ok(charged) => charged,
-            Err(refusal) if params.parts_charged == 0 => return Outcome::unchanged(Reply::Refused(refusal)),
             Err(refusal) => {
-                let mut outcome = Outcome::changed(Reply::Refused(refusal.clone()));
-                self.abandon_request(pending.request, refusal.code, &refusal.detail, turn, &mut outcome);
-                return outcome;
+                let mut effects = Effects::default();
+                // A deferred request was accepted earlier, so its end is recorded.
+                if params.parts_charged > 0 {
+                    self.abandon_request(pending.request, refusal.code, &refusal.detail, turn, &mut effects);
+                }
+                return RecordedDecision { result: Err(refusal), parts: None, effects };
             }
         };
         let parts = params.parts_charged;
         let run = Some(Box::new(params));
         let charged_request = DecisionRequest { run: run.clone(), ..pending.request.clone() };
         let pending = PendingRequest { request: &charged_request, ..*pending };
-        let mut outcome =
-            self.record_effects(&pending, DecisionRequest { run, ..request }, effects, env, before, turn);
-        outcome.units.taken.extend(units);
-        if let Reply::Decision(decision) = &outcome.reply {
-            outcome.reply = Reply::RunDecision { decision: Arc::clone(decision), parts };
-        }
-        outcome
+        let mut recorded =
+            self.record_effects(&pending, DecisionRequest { run, ..request }, decided, env, before, turn);
+        recorded.effects.units.taken.extend(units);
+        RecordedDecision { parts: Some(parts), ..recorded }
     }
 
     fn record_effects(
         &mut self,
         pending: &PendingRequest<'_>,
         request: DecisionRequest,
-        mut effects: DecisionEffects,
+        mut decided: DecisionEffects,
         env: DecisionEnv,
         before: &[u8],
         turn: Turn<'_>,
-    ) -> Outcome {
+    ) -> RecordedDecision {
         let playbook = &turn.active.playbook;
-        record_prices(&mut effects, playbook);
-        let origin = self.attribute_contacts(&mut effects, &request, turn);
+        record_prices(&mut decided, playbook);
+        let origin = self.attribute_contacts(&mut decided, &request, turn);
         // Must run before the decision changes the customer.
-        let trial = Trial::from_decision(self, playbook, &request, &env, &effects);
-        let counts = self.record_decision_exposures(&effects.decision, pending, &env, turn);
+        let trial = Trial::from_decision(self, playbook, &request, &env, &decided);
+        let counts = self.record_decision_exposures(&decided.decision, pending.request, &env, turn);
         *self.decision_count += 1;
         if ClusterVersion::TEST.is_active() {
             *self.test_release = true;
         }
-        for contact in &effects.contacts {
-            self.contacts.add(contact.clone());
+        for contact in &decided.contacts {
+            self.reserve_contact(contact.clone());
         }
-        if let Some(recommendation) = effects.top_recommendation {
+        if let Some(recommendation) = decided.top_recommendation {
             self.set_recommendation(recommendation);
         }
-        self.present_plans(&effects.decision);
-        self.set_targets(&effects.decision, &request, turn);
+        self.present_plans(&decided.decision);
+        self.set_targets(&decided.decision, &request, turn);
         if let Some(hash) = request.request_id.as_deref().map(IdHash::request) {
             self.recent.record_request(hash, &env.decision_id, turn.now);
         }
-        let decision = Arc::new(effects.decision);
-        let contact_summary = effects.contact_summary.map(ContactHistory::from_summary);
+        let decision = Arc::new(decided.decision);
+        let contact_summary = decided.contact_summary.map(ContactHistory::from_summary);
         // A decision for later display is not an impression yet.
         let is_shown = request.delivery != Delivery::Prefetch;
         let count_change = if is_shown {
@@ -188,12 +153,12 @@ impl Customer {
             None
         };
         let reserved =
-            effects.contacts.iter().map(|contact| facts::from_contact(contact, "reserved", turn.now));
+            decided.contacts.iter().map(|contact| facts::from_contact(contact, "reserved", turn.now));
         let mut decision_fact = facts::from_decision(&decision, &request);
         decision_fact.body = facts::with_origin(decision_fact.body, Some(&origin));
         // A request that waits is recorded when it is given up.
         let may_wait = pending.give_up_at.is_some()
-            || effects.quiet_hold.is_some_and(|hold| hold.on_hit == OnQuiet::Defer);
+            || decided.quiet_hold.is_some_and(|hold| hold.on_hit == OnQuiet::Defer);
         let is_withheld = request.delivery.uses_outbox() && decision.items.is_empty() && !may_wait;
         let code = is_withheld.then(|| main_reason(&decision.withheld, decision.basis));
         let missed_messages = Vec::from_iter(code.map(|code| MissedMessage::from_request(&request, code)));
@@ -205,10 +170,7 @@ impl Customer {
             decision_fact.body =
                 decision_fact.body.with("state", "repeated").with_optional_field("impressions", impressions);
         }
-        let window_ms = playbook.objective.window_ms().unwrap_or(0);
-        let trial = trial.filter(|trial| {
-            self.experiments.results.open_trials.try_start(&trial.offer, turn.now, window_ms)
-        });
+        let trial = trial.filter(|trial| self.start_trial(trial, turn));
         if let Some(trial) = &trial {
             let group = if trial.is_treated { "treated" } else { "untreated" };
             decision_fact.body = decision_fact.body.with("trial", group).with("trial_offer", &trial.offer);
@@ -231,24 +193,24 @@ impl Customer {
             revision: env.revision.0,
             inputs_expired: false,
         };
-        let mut outcome = Outcome {
+        let mut effects = Effects {
             facts: new_facts,
-            missed_messages,
-            contacts: effects.contacts,
+            metrics: TurnMetrics { missed_messages, ..TurnMetrics::default() },
+            contacts: decided.contacts,
             decisions: vec![logged],
             count_changes: count_change.into_iter().collect(),
-            units: UnitChanges { taken: effects.taken_units, required, ..UnitChanges::default() },
-            ..Outcome::changed(Reply::Decision(Arc::clone(&decision)))
+            units: UnitChanges { taken: decided.taken_units, required, ..UnitChanges::default() },
+            ..Effects::changed()
         };
         if pending.request.delivery.uses_outbox() {
-            self.enqueue_decision(pending, &decision, effects.quiet_hold, turn, &mut outcome);
+            self.enqueue_decision(pending, &decision, decided.quiet_hold, turn, &mut effects);
         } else if let Some(contact) =
-            outcome.contacts.first().filter(|contact| contact.direction == Direction::Outbound).cloned()
+            effects.contacts.first().filter(|contact| contact.direction == Direction::Outbound).cloned()
         {
             // The caller sends it.
-            self.use_address(&contact, turn, &mut outcome);
+            self.use_address(&contact, turn, &mut effects);
         }
-        outcome
+        RecordedDecision { result: Ok(decision), parts: None, effects }
     }
 
     /// Whether a queued message was cancelled to be decided again, and has the same offer as before.
@@ -278,22 +240,22 @@ impl Customer {
             let request = DecisionRequest { channel, contact_key, ..original.clone() };
             let is_outbound = request.direction == Direction::Outbound;
             env.address = is_outbound.then(|| self.check_address(&request.channel, turn)).flatten();
-            let effects = decide(self, playbook, &request, env);
+            let decided = decide(self, playbook, &request, env);
             let should_switch =
-                effects.quiet_hold.is_some_and(|quiet_hold| quiet_hold.on_hit == OnQuiet::SwitchChannel);
+                decided.quiet_hold.is_some_and(|quiet_hold| quiet_hold.on_hit == OnQuiet::SwitchChannel);
             if may_switch && should_switch {
                 channels = self.channels_instead_of(&request.channel, playbook).into_iter();
                 may_switch = false;
             }
             let awaits_best_hour =
-                effects.decision.withheld.iter().any(|withheld| &*withheld.code == best_hour::CODE);
+                decided.decision.withheld.iter().any(|withheld| &*withheld.code == best_hour::CODE);
             if awaits_best_hour
-                || central::silence_reason(&effects.decision).is_some()
-                || !effects.decision.items.is_empty()
+                || central::silence_reason(&decided.decision).is_some()
+                || !decided.decision.items.is_empty()
             {
-                return (request, effects);
+                return (request, decided);
             }
-            empty_results.push((request, effects, env.address.take()));
+            empty_results.push((request, decided, env.address.take()));
         }
         // Return the first channel's result, but prefer one that awaits a blocklist, and rank unreachable channels last.
         let rank = |decision: &Decision| {
@@ -301,10 +263,10 @@ impl Customer {
                 decision.withheld.iter().any(|withheld| [NO_ADDRESS, BLOCKLISTED].contains(&&*withheld.code));
             (QuietHold::for_blocklist(decision).is_none(), is_unreachable)
         };
-        let first = empty_results.into_iter().min_by_key(|(_, effects, _)| rank(&effects.decision));
-        let (request, effects, address) = first.expect("a request has at least one channel");
+        let first = empty_results.into_iter().min_by_key(|(_, decided, _)| rank(&decided.decision));
+        let (request, decided, address) = first.expect("a request has at least one channel");
         env.address = address;
-        (request, effects)
+        (request, decided)
     }
 
     /// A request that is decided again, after its contact was cancelled or failed, takes the next key of a fixed sequence.

@@ -1,5 +1,6 @@
 //! Handles an adapter's result of a send attempt.
 
+use crate::effects::Effects;
 use crate::inputs::Turn;
 use crate::policy::blocklists::{BLOCKLISTED, NO_ADDRESS};
 use crate::rendering::links::{NO_LINKS_URL, NO_LINKS_URL_DETAIL, lacks_links_url};
@@ -8,8 +9,6 @@ use crate::sending::send_and_retry::{MessageToSend, PendingRequest};
 use crate::state::Customer;
 use crate::state::policy::contact_history::Contact;
 use crate::state::sending::outbox::{DeliveryState, OutboundContent, UnsentMessage};
-use crate::turn::Reply;
-use crate::turn::outcome::Outcome;
 use playbook::base::decision_request::DecisionRequest;
 use playbook::base::limits::SEND_ERROR_BYTES_MAX;
 use playbook::base::response::ResponseKind;
@@ -19,36 +18,35 @@ use playbook::contact_rules::OnQuiet;
 
 impl Customer {
     /// Records an attempt's result. A message with a response counts as delivered, whatever the gateway reports.
-    pub(crate) fn on_dispatched(&mut self, report: &DispatchReport, turn: Turn<'_>) -> Outcome {
-        if let Some(outcome) = self.on_billing_dispatched(report, turn) {
-            return outcome;
-        }
-        if let Some(outcome) = self.on_order_dispatched(report, turn) {
-            return outcome;
-        }
-        let mut outcome = Outcome::unchanged(Reply::Dispatched { recorded: false });
+    /// Returns false if the message is no longer pending, or a later attempt has started.
+    pub(crate) fn on_message_dispatched(
+        &mut self,
+        report: &DispatchReport,
+        turn: Turn<'_>,
+        effects: &mut Effects,
+    ) -> bool {
         let id = &report.contact_id;
         if report.result == DispatchResult::Sent && self.outbox.abandoned(id).is_some() {
-            self.record_contact_status(id, ResponseKind::Sent, report.at, turn, &mut outcome);
-            return Outcome { changed: true, reply: Reply::Dispatched { recorded: true }, ..outcome };
+            self.record_contact_status(id, ResponseKind::Sent, report.at, turn, effects);
+            effects.changed = true;
+            return true;
         }
-        let Some(message) = self.outbox.message(id) else { return outcome };
+        let Some(message) = self.outbox.message(id) else { return false };
         let attempts = message.attempts;
         let state = message.state;
         if report.result == DispatchResult::Sent {
             self.outbox.take(id);
-            self.record_contact_status(id, ResponseKind::Sent, report.at, turn, &mut outcome);
+            self.record_contact_status(id, ResponseKind::Sent, report.at, turn, effects);
         } else if self.contacts.get(id).is_some_and(Contact::has_arrived) {
             self.outbox.take(id);
         } else if report.attempt == attempts {
-            self.record_failure(report, state, turn, &mut outcome);
+            self.record_failure(report, state, turn, effects);
         } else {
-            return outcome;
+            return false;
         }
         self.recheck_blocked_messages(turn.now);
-        outcome.changed = true;
-        outcome.reply = Reply::Dispatched { recorded: true };
-        outcome
+        effects.changed = true;
+        true
     }
 
     fn record_failure(
@@ -56,7 +54,7 @@ impl Customer {
         report: &DispatchReport,
         state: DeliveryState,
         turn: Turn<'_>,
-        outcome: &mut Outcome,
+        effects: &mut Effects,
     ) {
         let Some(message) = self.outbox.message_mut(&report.contact_id) else { return };
         let not_sent_state = if state == DeliveryState::InFlight { DeliveryState::NotSent } else { state };
@@ -77,7 +75,7 @@ impl Customer {
                     .is_some_and(|contact| at_most_once::applies(&turn.active.playbook, &contact.channel))
                 {
                     let detail = at_most_once::detail(Some(&*truncate_error(reason)));
-                    self.end_message(&report.contact_id, DOUBTFUL, detail, turn, outcome);
+                    self.end_message(&report.contact_id, DOUBTFUL, detail, turn, effects);
                 }
             }
             DispatchResult::Refused { reason } => {
@@ -88,7 +86,7 @@ impl Customer {
                 } else {
                     ("failed", format!("the gateway refused it: {}", truncate_error(reason)))
                 };
-                self.end_message(&report.contact_id, code, detail, turn, outcome);
+                self.end_message(&report.contact_id, code, detail, turn, effects);
             }
         }
     }
@@ -100,7 +98,7 @@ impl Customer {
         code: &str,
         detail: String,
         turn: Turn<'_>,
-        outcome: &mut Outcome,
+        effects: &mut Effects,
     ) {
         let Some(message) = self.outbox.take(contact_id) else { return };
         self.recheck_blocked_messages(turn.now);
@@ -122,13 +120,13 @@ impl Customer {
                 "failed" | NO_LINKS_URL => ResponseKind::Failed,
                 _ => ResponseKind::Cancelled,
             };
-            self.record_contact_status(contact_id, kind, turn.now, turn, outcome);
+            self.record_contact_status(contact_id, kind, turn.now, turn, effects);
         }
-        let is_replaced = self.with_released_units(contact_id, turn, outcome, |customer, turn, outcome| {
-            customer.send_on_fallback_channel(&unsent, &fallback_channels, turn, outcome)
+        let is_replaced = self.with_released_units(contact_id, turn, effects, |sending, turn, effects| {
+            sending.send_on_fallback_channel(&unsent, &fallback_channels, turn, effects)
         });
         if !is_replaced {
-            self.record_not_sent(unsent, outcome);
+            self.record_not_sent(unsent, effects);
         }
     }
 
@@ -139,7 +137,7 @@ impl Customer {
         failed: &UnsentMessage,
         fallback_channels: &[Name],
         turn: Turn<'_>,
-        outcome: &mut Outcome,
+        effects: &mut Effects,
     ) -> bool {
         for (ix, channel) in fallback_channels.iter().enumerate() {
             let Some(sent) = self.resend_on_channel(channel, failed, turn) else { continue };
@@ -148,7 +146,7 @@ impl Customer {
                     message.fallback_channels = fallback_channels[ix + 1..].to_vec();
                 }
             }
-            outcome.absorb(sent);
+            effects.absorb(sent);
             return true;
         }
         false
@@ -160,7 +158,7 @@ impl Customer {
         channel: &Name,
         failed: &UnsentMessage,
         turn: Turn<'_>,
-    ) -> Option<Outcome> {
+    ) -> Option<Effects> {
         let playbook = &turn.active.playbook;
         match failed.payload.as_deref()? {
             OutboundContent::Request(original) => {
@@ -170,21 +168,21 @@ impl Customer {
                     return None;
                 }
                 let mut env = self.decision_env(turn);
-                let (request, effects) = self.decide_across_channels(&rerouted, turn, &mut env);
+                let (request, decided) = self.decide_across_channels(&rerouted, turn, &mut env);
                 let is_deferred =
-                    effects.quiet_hold.as_ref().is_some_and(|quiet_hold| quiet_hold.on_hit == OnQuiet::Defer);
-                if request.channel != rerouted.channel || (effects.decision.items.is_empty() && !is_deferred)
+                    decided.quiet_hold.as_ref().is_some_and(|quiet_hold| quiet_hold.on_hit == OnQuiet::Defer);
+                if request.channel != rerouted.channel || (decided.decision.items.is_empty() && !is_deferred)
                 {
                     return None;
                 }
                 let failed_offer = Name::clone(&self.contacts.get(failed.contact_id.as_deref()?)?.offer);
-                let is_same = effects.decision.items.first().is_some_and(|first| first.offer == failed_offer);
+                let is_same = decided.decision.items.first().is_some_and(|first| first.offer == failed_offer);
                 if self.journeys.offers(&failed_offer) && !is_same {
                     return None;
                 }
                 let before = self.encode();
                 let pending = PendingRequest { request: &rerouted, since: turn.now, give_up_at: None };
-                Some(self.record_decision(&pending, request, effects, env, &before, turn))
+                Some(self.record_decision(&pending, request, decided, env, &before, turn).effects)
             }
             OutboundContent::Message { content, purpose, subject } => {
                 let failed_id = failed.contact_id.as_deref()?;

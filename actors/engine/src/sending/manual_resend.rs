@@ -1,12 +1,12 @@
 //! Resends an abandoned message at an operator's request.
 
+use crate::effects::Effects;
 use crate::inputs::Turn;
 use crate::policy::holds::CODE;
 use crate::sending::send_and_retry::{MessageToSend, PendingRequest};
 use crate::state::Customer;
 use crate::state::sending::outbox::OutboundContent;
-use crate::turn::Reply;
-use crate::turn::outcome::Outcome;
+use playbook::base::command_error::CommandError;
 use playbook::base::decision_request::{DecisionRequest, RunParams};
 use playbook::base::hold::HoldAttributes;
 use playbook::base::origin::Origin;
@@ -14,26 +14,32 @@ use playbook::base::value::Name;
 
 impl Customer {
     /// Resends as a new contact. A request is decided again; a fixed message passes the pre-send checks again.
-    pub(crate) fn resend_message(&mut self, contact_id: &str, turn: Turn<'_>) -> Outcome {
+    /// Returns the new contact's id, unless nothing may be sent now.
+    pub(crate) fn resend_message(
+        &mut self,
+        contact_id: &str,
+        turn: Turn<'_>,
+        effects: &mut Effects,
+    ) -> Result<Option<String>, CommandError> {
         let Some(unsent) = self.outbox.abandoned(contact_id).cloned() else {
             let detail = format!("there is no unsent message {contact_id}, or it was already resent");
-            return Outcome::refused("unknown_message", detail);
+            return Err(CommandError::new("unknown_message", detail));
         };
         if unsent.doubtful {
             let detail = "it may have been sent, and counts as sent: it is not sent a second time";
-            return Outcome::refused("may_have_been_sent", detail);
+            return Err(CommandError::new("may_have_been_sent", detail));
         }
         let hold_attributes = HoldAttributes::for_channel(&unsent.channel);
         if let Some(hold) = turn.active.holds.find_blocking(&hold_attributes) {
-            return Outcome::refused(CODE, hold.description());
+            return Err(CommandError::new(CODE, hold.description()));
         }
         let payload = unsent.payload.map(|payload| *payload);
         let sent = match payload {
             None => {
-                return Outcome::refused(
+                return Err(CommandError::new(
                     "unknown_message",
                     "it was abandoned by a release that did not store message contents",
-                );
+                ));
             }
             Some(OutboundContent::Request(request)) => {
                 let request = DecisionRequest {
@@ -46,7 +52,7 @@ impl Customer {
                     ..request
                 };
                 if let Some(refusal) = self.check_delivery_channel(&request, &turn.active.playbook) {
-                    return Outcome::unchanged(Reply::Refused(refusal));
+                    return Err(refusal);
                 }
                 let before = self.encode();
                 self.decide_and_reserve(
@@ -54,6 +60,7 @@ impl Customer {
                     &before,
                     turn,
                 )
+                .effects
             }
             Some(OutboundContent::Message { content, purpose, subject }) => {
                 let key = format!("again\n{contact_id}");
@@ -63,13 +70,14 @@ impl Customer {
                 let step = self.outbox.draft(contact_id).and_then(|draft| draft.step.clone());
                 match self.send_step_message(&message, step.as_ref(), turn) {
                     Ok(sent) => sent,
-                    Err(objection) => return Outcome::refused(objection.code, objection.detail),
+                    Err(objection) => return Err(CommandError::new(objection.code, objection.detail)),
                 }
             }
         };
         self.outbox.take_unsent(contact_id);
         let contact_id = sent.contacts.first().map(|contact| contact.id.clone());
-        let reply = Reply::SentAgain { contact_id };
-        Outcome { reply, changed: true, ..sent }
+        effects.absorb(sent);
+        effects.changed = true;
+        Ok(contact_id)
     }
 }

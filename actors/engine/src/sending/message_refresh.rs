@@ -3,10 +3,10 @@
 //! The playbook may change while a message waits for quiet hours, a hold or its gateway. A journey's message is then rendered
 //! again, and an offer is decided again, since it was never presented. A message that may have been sent keeps its text and key.
 
+use crate::effects::Effects;
 use crate::inputs::Turn;
 use crate::sending::step_text::StepTextError;
 use crate::state::Customer;
-use crate::turn::outcome::Outcome;
 
 impl Customer {
     /// Refreshes a message's text. Returns whether it should still be sent.
@@ -14,7 +14,7 @@ impl Customer {
         &mut self,
         contact_id: &str,
         turn: Turn<'_>,
-        outcome: &mut Outcome,
+        effects: &mut Effects,
     ) -> bool {
         let is_unsent = self.outbox.message(contact_id).is_some_and(|message| !message.is_doubtful());
         let draft = self.outbox.draft(contact_id).filter(|_| is_unsent).cloned();
@@ -23,9 +23,9 @@ impl Customer {
             if draft.playbook == turn.active.playbook.id {
                 return true;
             }
-            if let Some(deferred) = self.cancel_and_recover_request(contact_id, turn.now, turn, outcome) {
-                self.with_released_units(contact_id, turn, outcome, |customer, turn, outcome| {
-                    customer.decide_again(deferred, turn, outcome);
+            if let Some(deferred) = self.cancel_and_recover_request(contact_id, turn.now, turn, effects) {
+                self.with_released_units(contact_id, turn, effects, |sending, turn, effects| {
+                    sending.decide_again(deferred, turn, effects);
                 });
             }
             return false;
@@ -33,9 +33,7 @@ impl Customer {
         match self.render_step_text(&contact.offer, step, &contact.purpose, &contact.channel, turn) {
             Ok((content, _)) => {
                 let charge = self.charge_for(contact, &content, turn);
-                if let Some(contact) = self.contacts.get_mut(contact_id) {
-                    contact.charge = Some(charge);
-                }
+                self.set_charge(contact_id, charge);
                 if let Some(message) = self.outbox.message_mut(contact_id) {
                     message.content = content;
                 }
@@ -43,7 +41,7 @@ impl Customer {
             }
             Err(StepTextError::StepRemoved) => true,
             Err(error) => {
-                self.end_message(contact_id, error.code(), error.detail(), turn, outcome);
+                self.end_message(contact_id, error.code(), error.detail(), turn, effects);
                 false
             }
         }

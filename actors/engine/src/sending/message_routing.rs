@@ -3,8 +3,8 @@
 //! From there it takes the same path as an offer; see [`super::send_and_retry`].
 
 use crate::decision::reasons::reason::CONTACTS_FULL;
-use crate::effects::facts;
 use crate::effects::units::TakenUnit;
+use crate::effects::{Effects, facts};
 use crate::inputs::{Turn, UnitsLeft};
 use crate::policy::blocklists::retry_after_ms;
 use crate::policy::clearance::{Objection, caps_matched, message_quota_units, quiet_hold, send_objections};
@@ -18,8 +18,6 @@ use crate::state::journey::SENDING_DELAY_MS_MAX;
 use crate::state::policy::contact_history::{Contact, ContactSubject, MESSAGE, Reservation};
 use crate::state::sending::outbox::drafts::{MessageDraft, MessageStepRef};
 use crate::state::sending::outbox::{DeferredMessage, DeferredRequest, DeliveryState, WaitingMessage};
-use crate::turn::Reply;
-use crate::turn::outcome::Outcome;
 use playbook::base::decision_request::{DecisionRequest, Delivery, Direction};
 use playbook::base::limits::CONTACT_TTL_MS;
 use playbook::base::timestamp::Timestamp;
@@ -43,19 +41,19 @@ impl Customer {
     ///
     /// # Errors
     /// The objection that prevents sending. Nothing is changed.
-    pub fn send_message(&mut self, message: &MessageToSend, turn: Turn<'_>) -> Result<Outcome, Objection> {
+    pub fn send_message(&mut self, message: &MessageToSend, turn: Turn<'_>) -> Result<Effects, Objection> {
         self.send_step_message(message, None, turn)
     }
 
-    /// Like [`Customer::send_message`], and keeps the step's template inputs while the message waits.
+    /// Like [`Self::send_message`], and keeps the step's template inputs while the message waits.
     pub(crate) fn send_step_message(
         &mut self,
         message: &MessageToSend,
         step: Option<&MessageStepRef>,
         turn: Turn<'_>,
-    ) -> Result<Outcome, Objection> {
+    ) -> Result<Effects, Objection> {
         if self.has_message(&message.key) {
-            return Ok(Outcome::unchanged(Reply::TimerFired { next_at: None }));
+            return Ok(Effects::default());
         }
         let channels = self.message_channels(message, turn);
         let route = self.route_message(message, &channels, turn)?;
@@ -68,7 +66,7 @@ impl Customer {
         pending: &PendingRequest<'_>,
         deferred: Box<DeferredMessage>,
         turn: Turn<'_>,
-        outcome: &mut Outcome,
+        effects: &mut Effects,
     ) {
         let request = pending.request;
         let message = MessageToSend {
@@ -95,8 +93,8 @@ impl Customer {
         }
         let step = deferred.step.as_ref();
         match route.and_then(|route| self.queue_message(&message, step, route, Some(pending), turn)) {
-            Ok(queued) => outcome.absorb(queued),
-            Err(objection) => self.abandon_request(request, objection.code, &objection.detail, turn, outcome),
+            Ok(queued) => effects.absorb(queued),
+            Err(objection) => self.abandon_request(request, objection.code, &objection.detail, turn, effects),
         }
     }
 
@@ -177,8 +175,8 @@ impl Customer {
         route: MessageRoute,
         earlier: Option<&PendingRequest<'_>>,
         turn: Turn<'_>,
-    ) -> Result<Outcome, Objection> {
-        let mut outcome = Outcome::changed(Reply::TimerFired { next_at: None });
+    ) -> Result<Effects, Objection> {
+        let mut effects = Effects::changed();
         let MessageRoute { contact, fallback_channels, .. } = route;
         if let Some(quiet_hold) = route.quiet_hold {
             let request = DecisionRequest {
@@ -203,7 +201,7 @@ impl Customer {
                     fallback_channels,
                 }));
                 self.outbox.defer(deferred);
-                return Ok(outcome);
+                return Ok(effects);
             }
         }
         self.outbox.enqueue(WaitingMessage {
@@ -226,11 +224,11 @@ impl Customer {
                 unit_limits: unit_limits(&contact, &turn.active.playbook),
             });
         }
-        self.contacts.add(contact.clone());
-        outcome.emit(facts::from_contact(&contact, "reserved", turn.now));
-        outcome.contacts.push(contact);
-        outcome.units.taken = route.units;
-        Ok(outcome)
+        self.reserve_contact(contact.clone());
+        effects.emit(facts::from_contact(&contact, "reserved", turn.now));
+        effects.contacts.push(contact);
+        effects.units.taken = route.units;
+        Ok(effects)
     }
 
     /// The contact id for a message key.

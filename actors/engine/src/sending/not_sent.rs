@@ -2,6 +2,7 @@
 //!
 //! An entry that turns out to be wrong, such as a doubtful message that arrives after all, is retracted by another fact.
 
+use crate::effects::Effects;
 use crate::effects::facts::with_origin;
 use crate::effects::regulatory::MissedMessage;
 use crate::inputs::Turn;
@@ -10,8 +11,7 @@ use crate::state::Customer;
 use crate::state::fact::{Fact, FactFields, FactKind};
 use crate::state::journey::JourneyInstance;
 use crate::state::policy::contact_history::Contact;
-use crate::state::sending::outbox::{OutboundContent, UnsentMessage, WaitingMessage};
-use crate::turn::outcome::Outcome;
+use crate::state::sending::outbox::{DeferredRequest, OutboundContent, UnsentMessage, WaitingMessage};
 use playbook::base::decision_request::DecisionRequest;
 use playbook::base::origin::Origin;
 use playbook::base::timestamp::Timestamp;
@@ -23,11 +23,11 @@ pub(crate) const DECIDED_AGAIN: &str = "decided_again";
 const ERASED: &str = "erased";
 
 impl Customer {
-    pub(crate) fn record_not_sent(&mut self, unsent: UnsentMessage, outcome: &mut Outcome) {
+    pub(crate) fn record_not_sent(&mut self, unsent: UnsentMessage, effects: &mut Effects) {
         let contact = unsent.contact_id.as_ref().and_then(|id| self.contacts.get(id));
         let purpose = contact.map(|contact| Name::clone(&contact.purpose));
-        outcome.missed_messages.push(MissedMessage::from_unsent(&unsent, purpose));
-        outcome.emit(unsent.fact());
+        effects.metrics.missed_messages.push(MissedMessage::from_unsent(&unsent, purpose));
+        effects.emit(unsent.fact());
         self.outbox.push_unsent(unsent);
     }
 
@@ -38,23 +38,23 @@ impl Customer {
         code: &str,
         detail: &str,
         turn: Turn<'_>,
-        outcome: &mut Outcome,
+        effects: &mut Effects,
     ) {
-        self.record_not_sent(UnsentMessage::from_request(request, code, detail, turn.now), outcome);
+        self.record_not_sent(UnsentMessage::from_request(request, code, detail, turn.now), effects);
     }
 
     /// Corrects the entry of an abandoned message after a receipt. An undelivered message stays listed and can be resent.
-    pub(crate) fn revise_not_sent(&mut self, contact: &Contact, now: Timestamp, outcome: &mut Outcome) {
+    pub(crate) fn revise_not_sent(&mut self, contact: &Contact, now: Timestamp, effects: &mut Effects) {
         let is_outdated = |unsent: &UnsentMessage| contact.sent_at.is_some() || unsent.doubtful;
         if !self.outbox.abandoned(&contact.id).is_some_and(is_outdated) {
             return;
         }
         let Some(unsent) = self.outbox.take_unsent(&contact.id) else { return };
-        outcome.emit(unsent.retraction(now));
+        effects.emit(unsent.retraction(now));
         if contact.sent_at.is_none() {
             let detail = format!("it was in doubt, and then reported as {}", contact.state(now));
             let failed = UnsentMessage { code: "failed".into(), detail, doubtful: false, ..unsent };
-            self.record_not_sent(failed, outcome);
+            self.record_not_sent(failed, effects);
         }
     }
 
@@ -65,13 +65,14 @@ impl Customer {
         instance: &JourneyInstance,
         latest: Option<UnsentMessage>,
         now: Timestamp,
-        outcome: &mut Outcome,
+        effects: &mut Effects,
     ) {
         let earlier = self.outbox.take_withheld(&instance.origin(), instance.since);
         if earlier.as_ref().map(|unsent| &unsent.code) != latest.as_ref().map(|unsent| &unsent.code) {
-            outcome.facts.extend(earlier.map(|unsent| unsent.retraction(now)));
-            outcome.facts.extend(latest.as_ref().map(UnsentMessage::fact));
-            outcome
+            effects.facts.extend(earlier.map(|unsent| unsent.retraction(now)));
+            effects.facts.extend(latest.as_ref().map(UnsentMessage::fact));
+            effects
+                .metrics
                 .missed_messages
                 .extend(latest.as_ref().map(|unsent| MissedMessage::from_unsent(unsent, None)));
         }
@@ -81,7 +82,7 @@ impl Customer {
     }
 
     /// Empties the queue before an erasure. Only the facts remain, without their customer.
-    pub(crate) fn abandon_queue(&mut self, now: Timestamp, outcome: &mut Outcome) {
+    pub(crate) fn abandon_queue(&mut self, now: Timestamp, effects: &mut Effects) {
         let before = self.queue_state();
         let requests = self
             .outbox
@@ -92,9 +93,27 @@ impl Customer {
                 self.contacts.get(&message.contact_id).filter(|contact| contact.sent_at.is_none())?;
             Some(UnsentMessage::from_message(message.clone(), contact, ERASED, String::new(), now))
         });
-        requests.chain(messages).for_each(|unsent| outcome.emit(unsent.fact()));
+        requests.chain(messages).for_each(|unsent| effects.emit(unsent.fact()));
         self.outbox.clear_pending();
-        self.count_waiting(&before, now, outcome);
+        self.count_waiting(&before, now, effects);
+    }
+
+    /// Abandons the selected deferred requests.
+    pub(crate) fn abandon_requests(
+        &mut self,
+        is_selected: &dyn Fn(&DeferredRequest) -> bool,
+        code: &str,
+        detail: &str,
+        turn: Turn<'_>,
+        effects: &mut Effects,
+    ) {
+        // Taking none would still mark the outbox as written.
+        if !self.outbox.deferred().any(is_selected) {
+            return;
+        }
+        for deferred in self.outbox.take_requests(is_selected) {
+            self.abandon_request(&deferred.request, code, detail, turn, effects);
+        }
     }
 }
 

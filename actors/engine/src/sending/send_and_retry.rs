@@ -8,10 +8,10 @@
 
 use crate::decision::objectives::best_hour;
 use crate::decision::reasons::main_reason::main_reason;
+use crate::effects::Effects;
 use crate::effects::decision::Decision;
 use crate::effects::outbound::OutboundMessage;
 use crate::inputs::Turn;
-use crate::inputs::response::Response;
 use crate::policy::blocklists::retry_after_ms;
 use crate::policy::clearance::{Objection, arrival_deadline, send_objections};
 use crate::policy::contact_policy::QuietHold;
@@ -29,7 +29,6 @@ use crate::state::sending::outbox::{
     DeferredRequest, DeliveryState, OpenResponseWindow, UnsentMessage, WaitingMessage,
 };
 use crate::state::sending::trace::TraceEvent;
-use crate::turn::outcome::Outcome;
 use playbook::base::decision_request::{DecisionRequest, Delivery};
 use playbook::base::hold::HoldAttributes;
 use playbook::base::origin::Origin;
@@ -64,18 +63,18 @@ impl Customer {
         decision: &Decision,
         quiet_hold: Option<QuietHold>,
         turn: Turn<'_>,
-        outcome: &mut Outcome,
+        effects: &mut Effects,
     ) {
         let playbook = &turn.active.playbook;
         let first = decision.items.first().and_then(|item| Some((item, item.contact_id.clone()?)));
         let Some((item, contact_id)) = first else {
             if let Some(quiet_hold) = quiet_hold.filter(|quiet_hold| quiet_hold.on_hit == OnQuiet::Defer) {
-                self.defer(pending, quiet_hold, decision, turn, outcome);
+                self.defer(pending, quiet_hold, decision, turn, effects);
             } else if pending.give_up_at.is_some() {
                 // The caller of the first decision expects a message, so record that none is sent.
                 let code = main_reason(&decision.withheld, decision.basis);
                 let detail = "when it was decided again after waiting, no offer could be sent";
-                self.abandon_request(pending.request, code, detail, turn, outcome);
+                self.abandon_request(pending.request, code, detail, turn, effects);
             }
             return;
         };
@@ -109,7 +108,7 @@ impl Customer {
         quiet_hold: QuietHold,
         decision: &Decision,
         turn: Turn<'_>,
-        outcome: &mut Outcome,
+        effects: &mut Effects,
     ) {
         let delivery = Delivery::OutboxNow;
         let request = DecisionRequest { request_id: None, delivery, ..pending.request.clone() };
@@ -125,7 +124,7 @@ impl Customer {
                 self.defer_in_slot(DeferredRequest { awaits_blocklist, ..deferred }, latest, turn);
             }
             Err(objection) => {
-                self.abandon_request(&request, objection.code, &objection.detail, turn, outcome);
+                self.abandon_request(&request, objection.code, &objection.detail, turn, effects);
             }
         }
     }
@@ -152,24 +151,27 @@ impl Customer {
         })
     }
 
-    /// Decides deferred requests that are due, and records missing responses whose window has closed.
-    pub(crate) fn settle_due_requests(&mut self, turn: Turn<'_>, outcome: &mut Outcome) {
+    /// Decides deferred requests that are due. Returns the response windows that have closed.
+    pub(crate) fn settle_due_requests(
+        &mut self,
+        turn: Turn<'_>,
+        effects: &mut Effects,
+    ) -> Vec<OpenResponseWindow> {
         if self.outbox.next_at().is_none_or(|next| next > turn.now) {
-            return;
+            return Vec::new();
         }
-        outcome.changed = true;
+
+        effects.changed = true;
         for deferred in self.outbox.take_due_requests(turn.now) {
-            if let Some(deferred) = self.apply_run_state(deferred, turn, outcome) {
-                self.decide_again(deferred, turn, outcome);
+            if let Some(deferred) = self.apply_run_state(deferred, turn, effects) {
+                self.decide_again(deferred, turn, effects);
             }
         }
-        for OpenResponseWindow { contact_id, until } in self.outbox.take_closed_windows(turn.now) {
-            self.record_contact_status(&contact_id, ResponseKind::Ignored, until, turn, outcome);
-        }
+        self.outbox.take_closed_windows(turn.now)
     }
 
     /// Rechecks clearance, then dispatches or abandons the message. One decided in this turn is already cleared.
-    pub(crate) fn check_and_send(&mut self, contact_id: &str, turn: Turn<'_>, outcome: &mut Outcome) {
+    pub(crate) fn check_and_send(&mut self, contact_id: &str, turn: Turn<'_>, effects: &mut Effects) {
         let playbook = &turn.active.playbook;
         let Some(message) = self.outbox.message(contact_id) else { return };
         let Some(contact) = self.contacts.get(contact_id) else {
@@ -182,7 +184,7 @@ impl Customer {
                 let state = contact.state(turn.now);
                 let detail = format!("it was reported as {state} while it was queued");
                 let unsent = UnsentMessage::from_message(message, contact, state, detail, turn.now);
-                self.record_not_sent(UnsentMessage { doubtful: false, ..unsent }, outcome);
+                self.record_not_sent(UnsentMessage { doubtful: false, ..unsent }, effects);
             }
             return;
         }
@@ -190,19 +192,19 @@ impl Customer {
             let detail = at_most_once::detail(message.last_error.as_deref());
             let at = turn.now;
             self.record_maybe_presented(contact_id, at, turn);
-            return self.end_message(contact_id, DOUBTFUL, detail, turn, outcome);
+            return self.end_message(contact_id, DOUBTFUL, detail, turn, effects);
         }
         let deadline = message.run().and_then(|run| turn.active.holds.deadline(run));
         if let Some(cancellation) = deadline.and_then(|deadline| deadline.cancellation.as_ref()) {
-            return self.end_message(contact_id, RUN_ENDED, cancellation.reason.to_string(), turn, outcome);
+            return self.end_message(contact_id, RUN_ENDED, cancellation.reason.to_string(), turn, effects);
         }
         if turn.now >= message.give_up_at {
             let last_error = message.last_error.as_deref().unwrap_or("no response was received");
             let detail = format!("it was not sent in time; {last_error}");
-            return self.end_message(contact_id, "expired", detail, turn, outcome);
+            return self.end_message(contact_id, "expired", detail, turn, effects);
         }
         let is_decided_now =
-            message.request.is_some() && outcome.contacts.iter().any(|other| other.id == *contact_id);
+            message.request.is_some() && effects.contacts.iter().any(|other| other.id == *contact_id);
         let mut objections = Vec::new();
         if !is_decided_now {
             objections = send_objections(contact, self, playbook, turn.now);
@@ -233,19 +235,19 @@ impl Customer {
         let Some(first) = objections.first() else {
             let Some(adapter) = playbook.adapter(&contact.channel) else {
                 let detail = format!("channel {} has no adapter any more", contact.channel);
-                return self.end_message(contact_id, "no_adapter", detail, turn, outcome);
+                return self.end_message(contact_id, "no_adapter", detail, turn, effects);
             };
-            if self.refresh_message_text(contact_id, turn, outcome) {
-                self.send_to_adapter(contact_id, adapter, turn, outcome);
+            if self.refresh_message_text(contact_id, turn, effects) {
+                self.send_to_adapter(contact_id, adapter, turn, effects);
             }
             return;
         };
         match deferred_until(&objections) {
-            Some(until) => self.defer_for_quiet_hours(contact_id, until, turn, outcome),
+            Some(until) => self.defer_for_quiet_hours(contact_id, until, turn, effects),
             None => {
                 let code = first.code;
                 let detail = first.detail.clone();
-                self.end_message(contact_id, code, detail, turn, outcome);
+                self.end_message(contact_id, code, detail, turn, effects);
             }
         }
     }
@@ -264,11 +266,11 @@ impl Customer {
         contact_id: &str,
         until: Timestamp,
         turn: Turn<'_>,
-        outcome: &mut Outcome,
+        effects: &mut Effects,
     ) {
         let Some(message) = self.outbox.message_mut(contact_id) else { return };
         if message.request.is_some() && !message.is_doubtful() && until < message.give_up_at {
-            if let Some(deferred) = self.cancel_and_recover_request(contact_id, until, turn, outcome) {
+            if let Some(deferred) = self.cancel_and_recover_request(contact_id, until, turn, effects) {
                 let latest = deferred.give_up_at;
                 self.defer_in_slot(deferred, latest, turn);
             }
@@ -283,11 +285,11 @@ impl Customer {
         contact_id: &str,
         next_at: Timestamp,
         turn: Turn<'_>,
-        outcome: &mut Outcome,
+        effects: &mut Effects,
     ) -> Option<DeferredRequest> {
         let since = self.contacts.get(contact_id).map_or(turn.now, |contact| contact.reserved_at);
         let message = self.outbox.take(contact_id)?;
-        self.record_contact_status(contact_id, ResponseKind::Cancelled, turn.now, turn, outcome);
+        self.record_contact_status(contact_id, ResponseKind::Cancelled, turn.now, turn, effects);
         let note = format!("{DECIDED_AGAIN}: quiet hours began or the playbook changed while it waited");
         self.feedback.trace.record(contact_id, TraceEvent::Abandoned, turn.now, Some(&note));
         let request = *message.request?;
@@ -301,23 +303,23 @@ impl Customer {
         })
     }
 
-    pub(crate) fn decide_again(&mut self, deferred: DeferredRequest, turn: Turn<'_>, outcome: &mut Outcome) {
+    pub(crate) fn decide_again(&mut self, deferred: DeferredRequest, turn: Turn<'_>, effects: &mut Effects) {
         let DeferredRequest { request, since, give_up_at, message, .. } = deferred;
         if turn.now >= give_up_at {
-            return self.abandon_request(&request, "expired", "it waited too long", turn, outcome);
+            return self.abandon_request(&request, "expired", "it waited too long", turn, effects);
         }
         let pending = PendingRequest { request: &request, since, give_up_at: Some(give_up_at) };
         if let Some(message) = message {
-            return self.send_deferred_message(&pending, message, turn, outcome);
+            return self.send_deferred_message(&pending, message, turn, effects);
         }
         if let Some(refusal) = self.check_delivery_channel(&request, &turn.active.playbook) {
-            return self.abandon_request(&request, refusal.code, &refusal.detail, turn, outcome);
+            return self.abandon_request(&request, refusal.code, &refusal.detail, turn, effects);
         }
         self.free_contact_capacity(turn);
         let before = self.encode();
         let mut env = self.decision_env(turn);
-        let (effective_request, effects) = self.decide_across_channels(&request, turn, &mut env);
-        if let Some(hold) = effects.decision.holds.first().filter(|_| effects.decision.items.is_empty()) {
+        let (effective_request, decided) = self.decide_across_channels(&request, turn, &mut env);
+        if let Some(hold) = decided.decision.holds.first().filter(|_| decided.decision.items.is_empty()) {
             let next_at =
                 self.next_pause_check(hold, PausedWork::for_request(self.id(), &request, give_up_at), turn);
             return self.outbox.defer(DeferredRequest {
@@ -329,7 +331,7 @@ impl Customer {
                 message: None,
             });
         }
-        if let Some(wait) = QuietHold::for_blocklist(&effects.decision) {
+        if let Some(wait) = QuietHold::for_blocklist(&decided.decision) {
             let next_at = wait.until.min(give_up_at);
             return self.outbox.defer(DeferredRequest {
                 request,
@@ -340,7 +342,8 @@ impl Customer {
                 message: None,
             });
         }
-        outcome.absorb(self.record_decision(&pending, effective_request, effects, env, &before, turn));
+        effects
+            .absorb(self.record_decision(&pending, effective_request, decided, env, &before, turn).effects);
     }
 
     fn send_to_adapter(
@@ -348,11 +351,11 @@ impl Customer {
         contact_id: &str,
         adapter: &Adapter,
         turn: Turn<'_>,
-        outcome: &mut Outcome,
+        effects: &mut Effects,
     ) {
         let Some(contact) = self.contacts.get(contact_id).cloned() else { return };
         let customer = self.id.clone();
-        let to = self.use_address(&contact, turn, outcome);
+        let to = self.use_address(&contact, turn, effects);
         let playbook = &turn.active.playbook;
         let hold_attributes = contact_hold_attributes(&contact, self, playbook);
         let hold_attributes = HoldAttributes { customer: customer_keys(self, playbook), ..hold_attributes };
@@ -365,8 +368,8 @@ impl Customer {
         };
         let Some(message) = self.outbox.message_mut(contact_id) else { return };
         message.start_attempt(adapter, turn.now);
-        outcome.changed = true;
-        outcome.dispatches.push(OutboundMessage {
+        effects.changed = true;
+        effects.dispatches.push(OutboundMessage {
             customer,
             contact_id: contact.id,
             attempt: message.attempts,
@@ -386,18 +389,6 @@ impl Customer {
             begin_by: turn.now.plus_ms(adapter.retry_first_ms - adapter.timeout_ms).min(message.give_up_at),
             expires_at,
         });
-    }
-
-    /// Updates the contact's status as a receipt would.
-    pub(crate) fn record_contact_status(
-        &mut self,
-        contact_id: &str,
-        kind: ResponseKind,
-        at: Timestamp,
-        turn: Turn<'_>,
-        outcome: &mut Outcome,
-    ) {
-        outcome.absorb(self.on_response(&Response::to_contact(contact_id, kind, at), turn));
     }
 }
 

@@ -4,6 +4,7 @@
 //! retry or restart reorders them. A message delayed by quiet hours or a hold does not block the others. For a single message,
 //! see [`super::send_and_retry`].
 
+use crate::effects::Effects;
 use crate::inputs::Turn;
 use crate::policy::holds::find_blocking_hold;
 use crate::sending::waiting::DelayReason;
@@ -11,7 +12,6 @@ use crate::state::Customer;
 use crate::state::policy::contact_history::Contact;
 use crate::state::profile::consent::is_service;
 use crate::state::sending::outbox::{DeliveryState, WaitingMessage};
-use crate::turn::outcome::Outcome;
 use playbook::base::limits::OUTBOX_MAX;
 use playbook::base::timestamp::Timestamp;
 
@@ -26,15 +26,15 @@ type SendingRank = (bool, Timestamp, usize);
 
 impl Customer {
     /// Dispatches every message that is due and not blocked by an earlier one.
-    pub fn send_due_messages(&mut self, turn: Turn<'_>, outcome: &mut Outcome) {
+    pub fn send_due_messages(&mut self, turn: Turn<'_>, effects: &mut Effects) {
         for _ in 0..CHECKS_MAX {
             let Some(contact_id) = self.first_due(turn.now) else { return };
-            outcome.changed = true;
+            effects.changed = true;
             match self.blocked_until(&contact_id, turn) {
                 Some(until) => self.mark_blocked(&contact_id, until),
                 None => {
                     self.clear_blocked(&contact_id);
-                    self.check_and_send(&contact_id, turn, outcome);
+                    self.check_and_send(&contact_id, turn, effects);
                 }
             }
         }

@@ -2,10 +2,10 @@
 //!
 //! Units are returned only after the save. Without this, the replacement would find a stock used up by its own predecessor.
 
+use crate::effects::Effects;
 use crate::inputs::Turn;
 use crate::state::Customer;
 use crate::state::policy::contact_history::{Contact, Unit};
-use crate::turn::outcome::Outcome;
 use playbook::Playbook;
 
 /// The cap limit for each of a contact's units; 0 if the unit belongs to no cap.
@@ -24,17 +24,17 @@ impl Customer {
         &mut self,
         contact_id: &str,
         turn: Turn<'_>,
-        outcome: &mut Outcome,
-        replace: impl FnOnce(&mut Customer, Turn<'_>, &mut Outcome) -> T,
+        effects: &mut Effects,
+        replace: impl FnOnce(&mut Self, Turn<'_>, &mut Effects) -> T,
     ) -> T {
         let mut reusable = self.units_within_limits(contact_id, &turn.active.playbook);
-        reusable.retain(|unit| outcome.units.released.contains(unit));
+        reusable.retain(|unit| effects.units.released.contains(unit));
         let mut units_left = turn.units_left.to_vec();
         for total in &mut units_left {
             total.units += u32::from(reusable.iter().any(|unit| unit.name() == total.name));
         }
-        let result = replace(self, Turn { units_left: &units_left, ..turn }, outcome);
-        reusable.iter().for_each(|unit| outcome.units.reuse(unit));
+        let result = replace(self, Turn { units_left: &units_left, ..turn }, effects);
+        reusable.iter().for_each(|unit| effects.units.reuse(unit));
         result
     }
 

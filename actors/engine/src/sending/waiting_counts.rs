@@ -3,13 +3,13 @@
 //! The queue is compared before and after a command, so the count is independent of how a message enters or leaves it. The
 //! difference becomes the field `waiting` of a fact that the turn emits anyway.
 
+use crate::effects::Effects;
 use crate::state::Customer;
 use crate::state::fact::{Fact, FactFields, FactKind};
 use crate::state::policy::contact_history::ContactHistory;
 use crate::state::section::Section;
 use crate::state::sending::outbox::Outbox;
 use crate::state::sending::outbox::drafts::OutboxWithDrafts;
-use crate::turn::outcome::Outcome;
 use playbook::base::origin::Origin;
 use playbook::base::timestamp::Timestamp;
 use playbook::base::value::Name;
@@ -31,8 +31,8 @@ impl Customer {
         waiting_origins(&self.outbox, &self.contacts).next().is_some()
     }
 
-    pub(crate) fn count_waiting(&self, before: &QueueState, now: Timestamp, outcome: &mut Outcome) {
-        if !outcome.changed || Section::is_untouched(&self.outbox) && outcome.contacts.is_empty() {
+    pub(crate) fn count_waiting(&self, before: &QueueState, now: Timestamp, effects: &mut Effects) {
+        if !effects.changed || Section::is_untouched(&self.outbox) && effects.contacts.is_empty() {
             return;
         }
         let mut changes = BTreeMap::<(Name, Option<&Name>), i32>::new();
@@ -48,13 +48,13 @@ impl Customer {
             let has_same_origin = |fact: &&mut Fact| {
                 fact.body.text("origin") == Some(&origin) && fact.body.text("campaign") == campaign
             };
-            if let Some(fact) = outcome.facts.iter_mut().rfind(has_same_origin) {
+            if let Some(fact) = effects.facts.iter_mut().rfind(has_same_origin) {
                 fact.body = std::mem::take(&mut fact.body).with("waiting", f64::from(change));
                 continue;
             }
             let body = FactFields::new().with("origin", &origin).with_optional_field("campaign", campaign);
             let body = body.with("waiting", f64::from(change));
-            outcome.emit(Fact { kind: FactKind::Delivery, at: now, body, personal: FactFields::new() });
+            effects.emit(Fact { kind: FactKind::Delivery, at: now, body, personal: FactFields::new() });
         }
     }
 }

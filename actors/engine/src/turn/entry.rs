@@ -74,7 +74,8 @@ impl StoredEntry {
                     EntryUpdate::Save(_) | EntryUpdate::Unchanged => TimerChanges::default(),
                 };
                 if let Command::Timer(fired_at) = command {
-                    let next_at = if outcome.changed { customer.next_due() } else { scheduled.next_at() };
+                    let next_at =
+                        if outcome.effects.changed { customer.next_due() } else { scheduled.next_at() };
                     outcome.timers = outcome.timers.with_fired(*fired_at, next_at);
                 }
                 (outcome, update)
@@ -141,12 +142,12 @@ fn apply_to_customer(
     };
     match outcome {
         None => (Outcome::unchanged(Reply::Identity(IdentityReply::Done)), EntryUpdate::Delete),
-        Some(mut outcome) if outcome.changed => {
+        Some(mut outcome) if outcome.effects.changed => {
             if matches!(command, Command::Identity(_)) {
                 // A merge or unmerge replaces the whole state.
                 customer.end_log_chain();
             }
-            outcome.frames = customer.log_decisions(&outcome.decisions);
+            outcome.frames = customer.log_decisions(&outcome.effects.decisions);
             let snapshot = customer.snapshot();
             (outcome, EntryUpdate::Save(snapshot))
         }
@@ -221,13 +222,13 @@ impl Alias {
                 if is_own_link(link_number) && !merged.joined =>
             {
                 merged.joined = true;
-                (Outcome { changed: true, ..done() }, EntryUpdate::Save(self.encode()))
+                (done().with_change(true), EntryUpdate::Save(self.encode()))
             }
             (IdentityStep::Thaw { link_number }, Some(merged))
                 if is_own_link(link_number) && !merged.joined =>
             {
                 match Snapshot::check(merged.frozen_state.as_slice().into()) {
-                    Ok(snapshot) => (Outcome { changed: true, ..done() }, EntryUpdate::Save(snapshot)),
+                    Ok(snapshot) => (done().with_change(true), EntryUpdate::Save(snapshot)),
                     Err(_) => (
                         Outcome::refused("corrupt", "the stored state can't be read"),
                         EntryUpdate::Unchanged,
@@ -243,7 +244,7 @@ impl Alias {
                     Ok(customer.snapshot())
                 });
                 match restored {
-                    Ok(snapshot) => (Outcome { changed: true, ..done() }, EntryUpdate::Save(snapshot)),
+                    Ok(snapshot) => (done().with_change(true), EntryUpdate::Save(snapshot)),
                     Err(_) => (
                         Outcome::refused("corrupt", "the stored state can't be read"),
                         EntryUpdate::Unchanged,
@@ -291,7 +292,7 @@ impl Alias {
         }
         (self.line, self.link_number) = (pointer.line.clone(), pointer.link_number);
         let snapshot = self.encode();
-        (Outcome { changed: true, ..done }, EntryUpdate::Save(snapshot))
+        (done.with_change(true), EntryUpdate::Save(snapshot))
     }
 }
 

@@ -93,9 +93,8 @@ impl Customer {
         for alias_link in &mut self.identity.aliases {
             alias_link.state = LinkState::Ending;
         }
-        let mut outcome =
-            Outcome { changed: !has_started, ..identity_outcome(IdentityReply::LinksToEnd(remaining)) };
-        self.abandon_queue(now, &mut outcome);
+        let mut outcome = identity_outcome(IdentityReply::LinksToEnd(remaining)).with_change(!has_started);
+        self.abandon_queue(now, &mut outcome.effects);
         Some(outcome)
     }
 
@@ -131,7 +130,7 @@ impl Customer {
             alias_link.line = line.cloned();
             if alias_link.state != LinkState::Ending {
                 let outcome = identity_outcome(IdentityReply::Recorded(alias_link.link().pointer));
-                return Outcome { changed, ..outcome };
+                return outcome.with_change(changed);
             }
         } else if !anonymous && known_count >= ALIASES_MAX {
             let detail = format!("a customer has at most {ALIASES_MAX} aliases; remove one first");
@@ -146,7 +145,7 @@ impl Customer {
         let reply = IdentityReply::Recorded(alias_link.link().pointer);
         self.identity.aliases.retain(|other| other.alias != *alias);
         self.identity.aliases.push(alias_link);
-        Outcome { changed: true, ..identity_outcome(reply) }
+        identity_outcome(reply).with_change(true)
     }
 
     fn confirm_alias(&mut self, via: &AliasRoute, turn: Turn<'_>) -> Outcome {
@@ -158,7 +157,7 @@ impl Customer {
                 let changed = alias_link.state != LinkState::Active;
                 alias_link.state = LinkState::Active;
                 let is_returned = !alias_link.anonymous && self.end_retirement(&via.alias, turn);
-                Outcome { changed: changed || is_returned, ..identity_outcome(IdentityReply::Done) }
+                identity_outcome(IdentityReply::Done).with_change(changed || is_returned)
             }
             None => identity_outcome(IdentityReply::NotFound),
         }
@@ -177,7 +176,7 @@ impl Customer {
         };
         let changed = alias_link.state != LinkState::Ending;
         alias_link.state = LinkState::Ending;
-        Outcome { changed, ..identity_outcome(IdentityReply::Recorded(alias_link.link().pointer)) }
+        identity_outcome(IdentityReply::Recorded(alias_link.link().pointer)).with_change(changed)
     }
 
     fn forget_alias(&mut self, via: &AliasRoute) -> Outcome {
@@ -185,7 +184,7 @@ impl Customer {
         self.identity.aliases.retain(|alias_link| !alias_link.matches(via));
         let changed = self.identity.aliases.len() != previous_len;
         let changed = changed || self.forget_merged(&via.alias, via.link_number);
-        Outcome { changed, ..identity_outcome(IdentityReply::Done) }
+        identity_outcome(IdentityReply::Done).with_change(changed)
     }
 }
 

@@ -3,6 +3,7 @@
 //! Only a turn writes facts. Those without a customer are written by a few reserved entries, stored as aliases so that scans skip
 //! them. For replay, see `node_recovery`.
 
+use crate::effects::Effects;
 use crate::inputs::Turn;
 use crate::state::Customer;
 use crate::state::fact::{Fact, FactFields, FactKind};
@@ -79,12 +80,11 @@ pub struct ErasureRequestChange {
 }
 
 impl ErasureRequestChange {
-    /// Writes the fact, which belongs to the customer.
-    pub(crate) fn write(&self, turn: Turn<'_>) -> Outcome {
+    /// The fact, which belongs to the customer.
+    pub(crate) fn fact(&self, at: Timestamp) -> Fact {
         let body = FactFields::new().with("open", self.open).with("version", &self.version);
         let personal = FactFields::new().with("customer", &self.customer).with("by", &self.by);
-        let facts = vec![Fact { kind: FactKind::ErasureRequest, at: turn.now, body, personal }];
-        Outcome { facts, ..Outcome::changed(Reply::Identity(IdentityReply::Done)) }
+        Fact { kind: FactKind::ErasureRequest, at, body, personal }
     }
 }
 
@@ -136,20 +136,20 @@ impl JournalRecord {
                 .with("hashes", entries.hashes.clone()),
         };
         let mut outcome = Outcome::unchanged(Reply::Identity(IdentityReply::Done));
-        outcome.emit(fact(self.kind(), turn.now, body));
+        outcome.effects.emit(fact(self.kind(), turn.now, body));
         (outcome, EntryUpdate::Save(snapshot))
     }
 }
 
 impl Customer {
     /// Adds the facts and fields that only a journal replay needs.
-    pub(crate) fn add_journal_facts(&self, turn: Turn<'_>, outcome: &mut Outcome) {
+    pub(crate) fn add_journal_facts(&self, turn: Turn<'_>, effects: &mut Effects) {
         let feeds = &turn.active.playbook.feeds;
-        if outcome.facts.is_empty() {
+        if effects.facts.is_empty() {
             return;
         }
         // In a restored store, customers merged since the backup are separate again.
-        for consent in outcome.facts.iter_mut().filter(|fact| fact.kind == FactKind::Consent) {
+        for consent in effects.facts.iter_mut().filter(|fact| fact.kind == FactKind::Consent) {
             let merged = self.identity.links(&self.id).filter(|link| link.merged);
             let ids: Vec<Name> = merged.map(|link| link.alias.as_str().into()).collect();
             if !ids.is_empty() && has_subscriber(feeds, FactKind::Erasure.as_str()) {
@@ -157,10 +157,10 @@ impl Customer {
             }
         }
         // A separate fact, because the order's fact loses its code when the customer is erased.
-        for order in outcome.orders.iter().filter(|_| has_subscriber(feeds, FactKind::Voucher.as_str())) {
+        for order in effects.orders.iter().filter(|_| has_subscriber(feeds, FactKind::Voucher.as_str())) {
             if let (Some(pool), Some(code)) = (voucher_pool_name(&order.channel), &order.code) {
                 let body = FactFields::new().with("pool", pool).with("code", code);
-                outcome.facts.push(fact(FactKind::Voucher, turn.now, body));
+                effects.facts.push(fact(FactKind::Voucher, turn.now, body));
             }
         }
     }

@@ -1,63 +1,25 @@
-//! The context and the outcome of a turn.
+//! The result of a turn.
 
 use crate::decision::log::Frame;
-use crate::effects::RecipientChange;
-use crate::effects::logged_decision::LoggedDecision;
-use crate::effects::outbound::OutboundMessage;
-use crate::effects::regulatory::MissedMessage;
-use crate::effects::units::UnitChanges;
-use crate::inputs::Trigger;
-use crate::state::fact::Fact;
-use crate::state::offers::plans::LedgerEntry;
-use crate::state::orders::order::Order;
-use crate::state::policy::contact_history::Contact;
+use crate::effects::Effects;
 use crate::state::sending::trace::TraceStep;
 use crate::turn::Reply;
 use crate::turn::timer::TimerChanges;
-use learning::OutcomeChange;
-use playbook::TagNumber;
 use playbook::base::command_error::CommandError;
 
-/// The reply and side effects of a command.
+/// The reply and effects of a command. The other fields are derived from them and the new state, for the store.
 #[derive(Debug)]
 pub struct Outcome {
     /// Must not be sent before the changes are saved.
     pub reply: Reply,
-    /// Whether the customer has to be saved.
-    pub changed: bool,
-    /// Contacts made or changed.
-    pub contacts: Vec<Contact>,
-    /// The known delivery steps of those contacts; filled in when the command is done.
+    pub effects: Effects,
+    /// The known delivery steps of the changed contacts.
     pub traces: Vec<ContactTrace>,
-    /// Decisions taken.
-    pub decisions: Vec<LoggedDecision>,
-    /// The decisions in their stored form; filled in when the command is done.
+    /// The decisions in their stored form.
     pub frames: Vec<Frame>,
-    /// Changes to the outcome counts, saved with the facts.
-    pub count_changes: Vec<OutcomeChange>,
-    /// Units of quotas taken and released.
-    pub units: UnitChanges,
-    /// Timer changes; filled in when the command is done.
     pub timers: TimerChanges,
-    /// Whether the customer has gained an unsent message; filled in when the command is done.
+    /// Whether the customer has gained an unsent message.
     pub has_new_unsent: bool,
-    pub missed_messages: Vec<MissedMessage>,
-    /// Ledger entries for plans issued and cancelled.
-    pub plans: Vec<LedgerEntry>,
-    /// Messages to dispatch to channel adapters once the turn is saved.
-    pub dispatches: Vec<OutboundMessage>,
-    /// Updates to the address index, written before any message is dispatched.
-    pub recipients: Vec<RecipientChange>,
-    /// Entries for the outbound event log.
-    pub facts: Vec<Fact>,
-    /// A copy of an order for each state change: created, accepted, done or failed.
-    pub orders: Vec<Order>,
-    /// The reason for each missed journey entry.
-    pub missed_entries: Vec<&'static str>,
-    /// The tag for which a value was rejected.
-    pub rejected_tag: Option<TagNumber>,
-    /// The event or response that journeys are reacting to, while they do.
-    pub trigger: Option<Trigger>,
 }
 
 /// The delivery history of one contact.
@@ -68,52 +30,28 @@ pub struct ContactTrace {
 }
 
 impl Outcome {
-    pub(crate) fn unchanged(reply: Reply) -> Self {
+    pub(crate) fn new(reply: Reply, effects: Effects) -> Self {
         Outcome {
             reply,
-            changed: false,
-            contacts: Vec::new(),
+            effects,
             traces: Vec::new(),
-            decisions: Vec::new(),
             frames: Vec::new(),
-            count_changes: Vec::new(),
-            units: UnitChanges::default(),
             timers: TimerChanges::default(),
             has_new_unsent: false,
-            missed_messages: Vec::new(),
-            plans: Vec::new(),
-            dispatches: Vec::new(),
-            recipients: Vec::new(),
-            facts: Vec::new(),
-            orders: Vec::new(),
-            missed_entries: Vec::new(),
-            rejected_tag: None,
-            trigger: None,
         }
+    }
+
+    pub(crate) fn unchanged(reply: Reply) -> Self {
+        Outcome::new(reply, Effects::default())
     }
 
     pub(crate) fn changed(reply: Reply) -> Self {
-        Outcome { changed: true, ..Outcome::unchanged(reply) }
+        Outcome::new(reply, Effects::changed())
     }
 
-    /// Merges in the effects of another outcome of the same turn, keeping this reply.
-    pub(crate) fn absorb(&mut self, other: Outcome) {
-        self.changed |= other.changed;
-        for contact in other.contacts {
-            // Keep only the latest state of a contact that changed twice.
-            self.contacts.retain(|existing| existing.id != contact.id);
-            self.contacts.push(contact);
-        }
-        self.decisions.extend(other.decisions);
-        self.count_changes.extend(other.count_changes);
-        self.units.merge(other.units);
-        self.plans.extend(other.plans);
-        self.missed_messages.extend(other.missed_messages);
-        self.dispatches.extend(other.dispatches);
-        self.recipients.extend(other.recipients);
-        self.facts.extend(other.facts);
-        self.orders.extend(other.orders);
-        self.missed_entries.extend(other.missed_entries);
+    pub(crate) fn with_change(mut self, changed: bool) -> Self {
+        self.effects.changed = changed;
+        self
     }
 
     /// A refusal that changes nothing.

@@ -1,9 +1,11 @@
 //! Advances the state to the time of a turn: the daily sweep of expired data, and the tags that change with time.
 
+use crate::inputs::Turn;
 use crate::state::encoding::log_chain;
 use crate::state::revision::Revision;
 use crate::state::section::Section;
 use crate::state::{Customer, contact_retention_ms};
+use crate::turn::command::Command;
 use playbook::Playbook;
 use playbook::base::timestamp::DAY_MS;
 use playbook::base::timestamp::Timestamp;
@@ -74,5 +76,22 @@ impl Customer {
             self.billing.orders.remove_expired(now);
         }
         self.prune_sales_ledger(playbook, now);
+    }
+
+    /// Refreshes as much as the command may read.
+    pub(super) fn refresh_for(&mut self, command: &Command, turn: Turn<'_>) {
+        let playbook = &turn.active.playbook;
+        let revision = Revision::for_version(turn.version);
+
+        // An event refreshes only the tags that it reads. Models may read any tag, so they need a full refresh.
+        if !matches!(command, Command::Events(_)) || !playbook.models.is_empty() {
+            return self.refresh_under(revision, playbook, turn.now);
+        }
+
+        self.widen_tags(playbook, revision);
+        self.sweep_once_a_day(playbook, turn.now);
+        if self.may_have_location_data(playbook) {
+            self.purge_location_data(playbook, turn.now);
+        }
     }
 }

@@ -1,12 +1,15 @@
-//! Replays a logged decision on the customer as the turn saw it.
+//! Logs decisions, and replays them on the customer as the turn saw it.
 
 use crate::decision::experiments::open_experiment::stopped_marker;
+use crate::decision::log::frames::{Frame, append};
 use crate::decision::reasons::explanation::{Explanation, explain};
 use crate::decision::{DecisionEnv, decide};
 use crate::effects::decision::{Decision, Item};
 use crate::effects::logged_decision::LoggedDecision;
 use crate::state::Customer;
+use crate::state::encoding::log_chain::LogChain;
 use crate::state::revision::Revision;
+use crate::state::section::Section;
 use learning::PriorTable;
 use learning::active::PlaybookState;
 use playbook::Playbook;
@@ -139,4 +142,47 @@ pub(crate) fn is_same_choice(decision: &Decision, other: &Decision) -> bool {
             .iter()
             .zip(&other.items)
             .all(|(a, b)| a.offer == b.offer && figures(a) == figures(b))
+}
+
+impl Customer {
+    /// Encodes the decisions of a turn, and records which tags the turn wrote. Every turn that is saved must end with this.
+    pub fn log_decisions(&mut self, decisions: &[LoggedDecision]) -> Vec<Frame> {
+        let has_written = !Section::is_untouched(&self.tags);
+        let has_derived = !Section::is_untouched(&self.derivations);
+        if decisions.is_empty() {
+            if has_written && self.log_chain.frames > 0 && !self.log_chain.tags.covers(&self.tags) {
+                self.log_chain.tags.add_writes(&self.tags);
+            }
+            if has_derived
+                && self.log_chain.derivations.as_ref().is_some_and(|dirty| !dirty.covers(&self.derivations))
+            {
+                let dirty = self.log_chain.derivations.take();
+                self.log_chain.derivations = dirty.and_then(|dirty| dirty.with_writes(&self.derivations));
+            }
+            return Vec::new();
+        }
+        let chain = &mut *self.log_chain;
+        let tags = has_written.then(|| &*self.tags);
+        // A decision may have seen the tags before or after any write of this turn.
+        let add_writes = |chain: &mut LogChain| {
+            tags.into_iter().for_each(|tags| chain.tags.add_writes(tags));
+            if has_derived {
+                chain.derivations =
+                    chain.derivations.take().and_then(|dirty| dirty.with_writes(&self.derivations));
+            }
+        };
+        add_writes(chain);
+        let serials = self.decision_count.saturating_sub(decisions.len() as u64)..;
+        let log = |(logged, serial)| {
+            let frame = append(chain, logged, serial);
+            add_writes(chain);
+            frame
+        };
+        decisions.iter().zip(serials).map(log).collect()
+    }
+
+    /// Makes the next decision start a new chain.
+    pub fn end_log_chain(&mut self) {
+        self.log_chain = Section::default();
+    }
 }

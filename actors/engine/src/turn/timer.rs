@@ -3,11 +3,13 @@
 //! Timers have no state of their own: each section reports its next due time. The store holds one row per customer, at the
 //! earliest of them, and [`TimerChanges`] describes how a turn moves it. For the scheduler, see `actors::serving::timers`.
 
+use crate::effects::Effects;
 use crate::inputs::Turn;
+use crate::inputs::response::Response;
 use crate::state::Customer;
 use crate::state::schedule::{Timer, TimerClass};
-use crate::turn::Reply;
-use crate::turn::outcome::Outcome;
+use crate::state::sending::outbox::OpenResponseWindow;
+use playbook::base::response::ResponseKind;
 use playbook::base::timestamp::Timestamp;
 
 /// How a turn moves its customer's row in the due index.
@@ -47,14 +49,21 @@ impl TimerChanges {
 
 impl Customer {
     /// Runs all due work. Idempotent.
-    pub(crate) fn on_timer(&mut self, turn: Turn<'_>) -> Outcome {
-        let mut outcome = Outcome::unchanged(Reply::TimerFired { next_at: None });
-        self.process_due_orders(turn, &mut outcome);
-        self.advance_due_journeys(turn, &mut outcome);
-        self.settle_due_requests(turn, &mut outcome);
-        self.send_and_resume_journeys(turn, &mut outcome);
-        self.send_due_billing(turn, &mut outcome);
-        outcome.reply = Reply::TimerFired { next_at: self.next_due() };
-        outcome
+    pub(super) fn on_timer(&mut self, turn: Turn<'_>, effects: &mut Effects) {
+        self.process_due_orders(turn, effects);
+        self.advance_due_journeys(turn, effects);
+
+        for OpenResponseWindow { contact_id, until } in self.settle_due_requests(turn, effects) {
+            // A contact that has left the state needs no response.
+            let _ = self.respond(
+                &Response::to_contact(&contact_id, ResponseKind::Ignored, until),
+                None,
+                turn,
+                effects,
+            );
+        }
+
+        self.send_and_resume_journeys(turn, effects);
+        self.send_due_billing(turn, effects);
     }
 }

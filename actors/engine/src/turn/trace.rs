@@ -2,6 +2,7 @@
 //!
 //! Runs after a command, and does not affect its result.
 
+use crate::effects::Effects;
 use crate::inputs::Turn;
 use crate::offers::response_window::EXPIRED;
 use crate::sending::dispatch_report::DispatchResult;
@@ -28,14 +29,15 @@ impl Customer {
     /// Records this turn's trace steps and attaches them to each changed contact.
     pub(crate) fn trace_messages(&mut self, command: &Command, turn: Turn<'_>, outcome: &mut Outcome) {
         let observed = self.observed_step(command, turn, &outcome.reply);
-        let presented = self.presented_steps(turn, outcome);
-        let abandoned = self.abandoned_steps(turn, outcome);
+        let presented = self.presented_steps(turn, &outcome.effects);
+        let abandoned = self.abandoned_steps(turn, &outcome.effects);
         for step in observed.into_iter().chain(presented).chain(abandoned) {
-            outcome.changed = true;
+            outcome.effects.changed = true;
             self.feedback.trace.record(&step.id, step.event, step.at, step.note.as_deref());
         }
         let steps = |id: &String| self.feedback.trace.steps_for(id).cloned().collect();
         let traces = outcome
+            .effects
             .contacts
             .iter()
             .map(|contact| ContactTrace { contact_id: contact.id.clone(), steps: steps(&contact.id) });
@@ -94,8 +96,8 @@ impl Customer {
     }
 
     /// Trace steps with the texts of the journey messages that this turn dispatched. Skips retries with an unchanged text.
-    fn presented_steps(&self, turn: Turn<'_>, outcome: &Outcome) -> Vec<ObservedStep> {
-        let journey_messages = outcome.dispatches.iter().filter(|message| {
+    fn presented_steps(&self, turn: Turn<'_>, effects: &Effects) -> Vec<ObservedStep> {
+        let journey_messages = effects.dispatches.iter().filter(|message| {
             message.instruction.is_none()
                 && self.contacts.get(&message.contact_id).is_some_and(|contact| *contact.kind == *MESSAGE)
         });
@@ -115,11 +117,11 @@ impl Customer {
     }
 
     /// Trace steps for the messages that this turn abandoned. Decodes the outbox only if a contact has released its slot.
-    fn abandoned_steps(&self, turn: Turn<'_>, outcome: &Outcome) -> Vec<ObservedStep> {
-        if outcome.contacts.iter().all(|contact| contact.holds_slot()) {
+    fn abandoned_steps(&self, turn: Turn<'_>, effects: &Effects) -> Vec<ObservedStep> {
+        if effects.contacts.iter().all(|contact| contact.holds_slot()) {
             return Vec::new();
         }
-        let is_new = |id: &str| outcome.contacts.iter().any(|contact| contact.id == *id);
+        let is_new = |id: &str| effects.contacts.iter().any(|contact| contact.id == *id);
         let unsent = self.outbox.unsent().iter().filter(|message| message.at == turn.now);
         let steps = unsent.filter_map(|message| {
             let id = message.contact_id.clone().filter(|id| is_new(id))?;

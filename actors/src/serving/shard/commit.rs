@@ -35,8 +35,8 @@ impl Shard {
         update: &EntryUpdate,
         addresses: &TurnAddresses,
     ) -> Result<Vec<Row>, TurnError> {
-        if !outcome.recipients.is_empty() {
-            Box::pin(self.index_recipients(&outcome.recipients, addresses, call)).await?;
+        if !outcome.effects.recipients.is_empty() {
+            Box::pin(self.index_recipients(&outcome.effects.recipients, addresses, call)).await?;
         }
 
         let mut former_list_rows = Vec::new();
@@ -82,7 +82,7 @@ impl Shard {
         if let Err(error) = self.write_result(result, "saving") {
             self.update_cache(|cache| cache.remove(&call.customer));
             // Decisions are written ahead of the customer, so even a rejected save may leave rows to supersede.
-            if matches!(error, TurnError::MaybeApplied(_)) || !outcome.decisions.is_empty() {
+            if matches!(error, TurnError::MaybeApplied(_)) || !outcome.effects.decisions.is_empty() {
                 self.in_doubt().insert(&call.customer);
             }
             return Err(error);
@@ -164,12 +164,12 @@ impl Shard {
     }
 
     fn fact_row(&self, outcome: &Outcome, revision: u64) -> Option<FactRow> {
-        if outcome.facts.is_empty() && outcome.count_changes.is_empty() {
+        if outcome.effects.facts.is_empty() && outcome.effects.count_changes.is_empty() {
             return None;
         }
-        let (mut body, mut personal) = fact::encode(&outcome.facts);
+        let (mut body, mut personal) = fact::encode(&outcome.effects.facts);
         fact::append_revision(&mut personal, revision);
-        fact::append_outcome_changes(&mut body, &outcome.count_changes);
+        fact::append_outcome_changes(&mut body, &outcome.effects.count_changes);
         let at_ms = (self.shared.clock)().ms();
         Some(FactRow { at_ms, body: body.into(), personal: personal.into(), owner: self.owner.clone() })
     }
@@ -182,20 +182,20 @@ fn contact_rows(outcome: &Outcome) -> Vec<ContactRow> {
         at_ms: contact.reserved_at.ms(),
         body: row_with_steps(contact, find_trace(&contact.id).map_or(&[], |trace| &trace.steps)).into(),
     };
-    outcome.contacts.iter().map(row).collect()
+    outcome.effects.contacts.iter().map(row).collect()
 }
 
 /// Encodes a turn's decisions as store rows.
 pub fn decision_rows(outcome: &Outcome) -> Vec<DecisionRow> {
     const { assert!(CHAIN_SPAN_MS < CHAIN_GRACE_MS, "stores must retain rows for a chain's whole span") };
-    assert_eq!(outcome.decisions.len(), outcome.frames.len(), "every decision is logged");
+    assert_eq!(outcome.effects.decisions.len(), outcome.frames.len(), "every decision is logged");
     let row = |(logged, frame): (&LoggedDecision, &Frame)| {
         let link = ChainLink { chain_ms: frame.chain_ms, serial: frame.chain_serial, index: frame.index };
         let decision_id = logged.decision.decision_id.clone();
         let at_ms = logged.decision.at.ms();
         DecisionRow { decision_id, at_ms, body: link.encode_body(at_ms, &frame.bytes, frame.inputs_at) }
     };
-    outcome.decisions.iter().zip(&outcome.frames).map(row).collect()
+    outcome.effects.decisions.iter().zip(&outcome.frames).map(row).collect()
 }
 
 fn plan_rows(outcome: &Outcome) -> Vec<PlanRow> {
@@ -204,7 +204,7 @@ fn plan_rows(outcome: &Outcome) -> Vec<PlanRow> {
         at_ms: entry.at().ms(),
         body: entry.to_row().into(),
     };
-    outcome.plans.iter().map(row).collect()
+    outcome.effects.plans.iter().map(row).collect()
 }
 
 /// Contains no personal data.

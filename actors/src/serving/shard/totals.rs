@@ -43,7 +43,7 @@ impl Shard {
                 Box::pin(self.look_up_addresses(missing, &mut addresses, call)).await;
                 continue;
             }
-            let shortages = self.shared.leases.take(&outcome.units);
+            let shortages = self.shared.leases.take(&outcome.effects.units);
             if shortages.is_empty() {
                 return Ok((outcome, after, addresses));
             }

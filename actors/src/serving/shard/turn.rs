@@ -23,6 +23,7 @@ use engine::turn::{Command, Reply};
 use learning::definitions::DefinitionKey;
 use playbook::base::customer_id::CustomerId;
 use playbook::base::limits::{CONSENT_RESERVE_BYTES, SNAPSHOT_BYTES_MAX};
+use playbook::base::version::ClusterVersion;
 use std::borrow::Cow;
 use std::future::Future;
 use std::panic::{AssertUnwindSafe, catch_unwind};
@@ -90,14 +91,15 @@ impl Shard {
 
         let indexed = self.write_indexes(call, &customer, &outcome, &update, &addresses).await;
         let former_list_rows =
-            indexed.inspect_err(|error| self.settle_failed_units(&outcome.units, error))?;
+            indexed.inspect_err(|error| self.settle_failed_units(&outcome.effects.units, error))?;
 
         let committed = match update {
             EntryUpdate::Save(snapshot) => self.save(call, customer, snapshot, &outcome).await,
             EntryUpdate::Unchanged => self.finalize(call, &customer).await,
             EntryUpdate::Delete => return self.erase(call, &customer).await,
         };
-        let revision = committed.inspect_err(|error| self.settle_failed_units(&outcome.units, error))?;
+        let revision =
+            committed.inspect_err(|error| self.settle_failed_units(&outcome.effects.units, error))?;
 
         self.run_effects(call, &mut outcome, former_list_rows).await;
         Ok(CallResponse { is_new_customer, ..self.build_response(call, outcome.reply, revision) })
@@ -111,26 +113,26 @@ impl Shard {
         former_list_rows: Vec<storage::Row>,
     ) {
         // First, because nothing has waited since the lease was checked.
-        for mut message in outcome.dispatches.drain(..) {
+        for mut message in outcome.effects.dispatches.drain(..) {
             message.traceparent.clone_from(&call.traceparent);
             self.shared.options.dispatcher.enqueue(message, self.epoch.0);
         }
 
-        self.settle_units(&outcome.units, call.deadline).await;
+        self.settle_units(&outcome.effects.units, call.deadline).await;
         if !former_list_rows.is_empty() {
             Box::pin(self.expire_list_rows(call, former_list_rows)).await;
         }
 
-        outcome.decisions.iter().for_each(|logged| metrics::record_decision(&logged.decision));
-        if !outcome.missed_messages.is_empty() {
+        outcome.effects.decisions.iter().for_each(|logged| metrics::record_decision(&logged.decision));
+        if !outcome.effects.metrics.missed_messages.is_empty() {
             metrics::record_regulatory_not_sent(
-                outcome.count_missed_regulatory(&self.shared.playbook.current().playbook),
+                outcome.effects.metrics.count_missed_regulatory(&self.shared.playbook.current().playbook),
             );
         }
-        metrics::record_ledger_entries(&outcome.plans);
-        metrics::record_order_transitions(&outcome.orders);
-        metrics::record_missed_entries(&outcome.missed_entries);
-        if let Some(tag) = outcome.rejected_tag.take() {
+        metrics::record_ledger_entries(&outcome.effects.plans);
+        metrics::record_order_transitions(&outcome.effects.orders);
+        metrics::record_missed_entries(&outcome.effects.metrics.missed_entries);
+        if let Some(tag) = outcome.effects.metrics.rejected_tag.take() {
             self.shared.refused_values.record(tag, 1);
         }
     }
@@ -249,8 +251,12 @@ impl Shard {
                 StoredEntry::Alias(_) => Cow::Borrowed(&playbook),
             };
             let addresses = self.shared.options.addresses.as_ref().map(|_| lookups);
-            let turn =
-                Turn { active: &customer_playbook, now, before: before.bytes(), units_left, addresses };
+            let turn = Turn {
+                before: before.bytes(),
+                units_left,
+                addresses,
+                ..Turn::new(&customer_playbook, now, ClusterVersion::active())
+            };
             let applied = entry.apply(id, &call.command, call.via.as_ref(), turn);
             *misses = customer_playbook.definitions.take_misses();
             applied
@@ -275,13 +281,14 @@ impl Shard {
     /// Only the outcome names the channel of a journey or a preference.
     fn waits_for_channel(&self, call: &CustomerCall, outcome: &Outcome) -> bool {
         let backlog = &self.shared.options.dispatcher.backlog;
-        let find_busy =
-            || outcome.dispatches.iter().find(|message| !backlog.busy_for(&message.channel).is_zero());
+        let find_busy = || {
+            outcome.effects.dispatches.iter().find(|message| !backlog.busy_for(&message.channel).is_zero())
+        };
         match &*call.command {
             Command::Decide(request) => request.run.is_some() && find_busy().is_some(),
             Command::EnterJourney(_) => find_busy().is_some(),
             Command::Timer(at) if call.priority == CallPriority::Bulk && outcome.timers.has_fired => {
-                let may_wait = outcome.dispatches.iter().all(OutboundMessage::is_bulk);
+                let may_wait = outcome.effects.dispatches.iter().all(OutboundMessage::is_bulk);
                 let Some(message) = find_busy().filter(|_| may_wait) else { return false };
                 let row = Row::new(self.id.0, at.ms(), call.customer.to_arc());
                 self.shared.timers.queue(TimerClass::Bulk).record_busy_channel(&row, &message.channel);

@@ -94,7 +94,7 @@ fn only_a_definite_failure_releases_the_sale_and_a_late_success_restores_it_once
         let mut ann = Subject::consenting(playbook.clone());
         let mut outcome = accept(&mut ann);
         while last(&ann).is_open() {
-            let attempt = outcome.dispatches.pop();
+            let attempt = outcome.effects.dispatches.pop();
             assert!(last(&ann).attempts < 99, "the order never ends");
             let result = if last(&ann).attempts == 1 { first } else { Some(later) };
             outcome = match attempt.zip(result) {
@@ -105,16 +105,17 @@ fn only_a_definite_failure_releases_the_sale_and_a_late_success_restores_it_once
         let order = last(&ann);
         let released = usize::from(is_definite);
         assert_eq!((order.state, order.is_doubtful), (OrderState::Failed, !is_definite), "{first:?}");
-        assert_eq!([outcome.units.released.len(), outcome.plans.len()], [released; 2]);
+        assert_eq!([outcome.effects.units.released.len(), outcome.effects.plans.len()], [released; 2]);
         assert_eq!(ann.customer().refusals.iter().count(), 1 - released);
 
         for restored in [released, 0] {
             ann.wait(MINUTE_MS);
             let now = ann.now;
             let outcome = report(&mut ann, &order.key, true, Some(now));
-            assert_eq!([outcome.units.owed.len(), outcome.plans.len()], [restored; 2]);
+            assert_eq!([outcome.effects.units.owed.len(), outcome.effects.plans.len()], [restored; 2]);
             assert!(
                 outcome
+                    .effects
                     .plans
                     .iter()
                     .all(|entry| matches!(entry, LedgerEntry::Issued(plan) if plan.terms.price_minor == 700))

@@ -29,6 +29,7 @@ use playbook::base::identity::{IdentityReply, IdentityStep};
 use playbook::base::origin::{Origin, RunRound};
 use playbook::base::response::{ResponseBy, ResponseKind};
 use playbook::base::timestamp::DAY_MS;
+use playbook::base::version::ClusterVersion;
 use playbook::{Dictionary, Timestamp, Value};
 use std::sync::Arc;
 use std::time::Duration;
@@ -128,21 +129,15 @@ impl Tenant {
         };
         let mut outcome = customer.apply(
             command,
-            Turn {
-                active: &self.active,
-                now: self.now,
-                before: &person.snapshot,
-                units_left: &[],
-                addresses: None,
-            },
+            Turn { before: &person.snapshot, ..Turn::new(&self.active, self.now, ClusterVersion::active()) },
         );
         assert!(!matches!(outcome.reply, Reply::Refused(_)), "{command:?}: {:?}", outcome.reply);
-        if outcome.changed {
+        if outcome.effects.changed {
             person.snapshot = customer.encode();
         }
         self.serial += 1;
-        if !outcome.facts.is_empty() {
-            let (body, personal) = encode(&outcome.facts);
+        if !outcome.effects.facts.is_empty() {
+            let (body, personal) = encode(&outcome.effects.facts);
             let place = FactOffset { at_us: (self.now.ms() * 1_000).max(self.logged_us + 1), log: 0 };
             self.logged_us = place.at_us;
             self.uncounted.push(StoredFacts {
@@ -154,13 +149,13 @@ impl Tenant {
         }
         let has_receipts = self.has_receipts;
         let mut released = Vec::new();
-        for message in outcome.dispatches.iter().filter(|_| has_receipts) {
+        for message in outcome.effects.dispatches.iter().filter(|_| has_receipts) {
             let contact_id = message.contact_id.clone();
             let attempt = message.attempt;
             let report = DispatchReport { contact_id, attempt, result: DispatchResult::Sent, at: self.now };
             released.extend(self.apply(person, &Command::Dispatched(report)).dispatches);
         }
-        outcome.dispatches.extend(released);
+        outcome.effects.dispatches.extend(released);
         outcome
     }
 
@@ -190,7 +185,7 @@ impl Tenant {
             ..DecisionRequest::new("sms", Direction::Outbound)
         };
         let outcome = self.apply(person, &Command::Decide(Box::new(request)));
-        outcome.dispatches.first().map(|message| message.contact_id.clone())
+        outcome.effects.dispatches.first().map(|message| message.contact_id.clone())
     }
 
     pub fn receipt(&mut self, person: &mut Person, contact_id: &str, kind: ResponseKind) {

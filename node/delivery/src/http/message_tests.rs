@@ -42,6 +42,7 @@ use playbook::arms::AssignedArm;
 use playbook::base::customer_id::CustomerId;
 use playbook::base::decision_request::{DecisionRequest, Delivery, Direction};
 use playbook::base::timestamp::HOUR_MS;
+use playbook::base::version::ClusterVersion;
 use playbook::channels::{BILLING, PREFERRED};
 use playbook::contents::ANY_CHANNEL;
 use playbook::extras::Variant;
@@ -309,11 +310,8 @@ impl MessageRenderer {
 
     fn turn(&self) -> Turn<'_> {
         Turn {
-            active: &self.active,
-            now: self.now,
-            before: &[],
-            units_left: &[],
             addresses: Some(&self.addresses),
+            ..Turn::new(&self.active, self.now, ClusterVersion::active())
         }
     }
 

@@ -15,15 +15,16 @@ use playbook::replies::ReplyIntent;
 impl Simulator {
     pub(super) fn record_outcome(&mut self, id: &CustomerId, outcome: &Outcome) {
         let customer = self.customer(id);
-        let decisions = outcome.decisions.iter().map(|logged| RecordKind::Decision(Box::new(logged.clone())));
-        let orders = outcome.orders.iter().filter(|order| order.state != OrderState::Waiting);
+        let decisions =
+            outcome.effects.decisions.iter().map(|logged| RecordKind::Decision(Box::new(logged.clone())));
+        let orders = outcome.effects.orders.iter().filter(|order| order.state != OrderState::Waiting);
         let orders = orders.map(|order| RecordKind::OrderState(Box::new(order.clone())));
-        let facts = outcome.facts.iter().filter_map(|fact| from_fact(fact, &customer));
+        let facts = outcome.effects.facts.iter().filter_map(|fact| from_fact(fact, &customer));
         let facts = facts.filter(|record| !repeats_empty_decision(record, outcome));
         for kind in from_reply(&outcome.reply).into_iter().chain(orders).chain(facts).chain(decisions) {
             self.record(Some(id), kind);
         }
-        if outcome.changed {
+        if outcome.effects.changed {
             self.record_waiting(&customer);
         }
     }
@@ -49,7 +50,7 @@ impl Simulator {
 /// An empty decision has its own record, so its reason would count twice.
 fn repeats_empty_decision(record: &RecordKind, outcome: &Outcome) -> bool {
     let RecordKind::Withheld { subject, code, .. } = record else { return false };
-    outcome.decisions.iter().any(|logged| {
+    outcome.effects.decisions.iter().any(|logged| {
         logged.decision.items.is_empty()
             && logged.request.origin().to_string() == *subject
             && main_reason(&logged.decision.withheld, logged.decision.basis) == code.as_str()

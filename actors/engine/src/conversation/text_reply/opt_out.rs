@@ -3,14 +3,13 @@
 //! Other customers at that address are left to the suppression list, which the node updates after the turn.
 
 use super::TextOutcome;
+use crate::effects::Effects;
 use crate::inputs::Turn;
 use crate::inputs::response::TextReply;
 use crate::profile::unsubscribes::in_reply_to;
 use crate::state::Customer;
 use crate::state::policy::contact_history::Contact;
 use crate::state::profile::consent::REPLY_SOURCE;
-use crate::turn::Reply;
-use crate::turn::outcome::Outcome;
 use playbook::base::consent::{ConsentRecord, ConsentState, MARKETING};
 use playbook::lawful::needs_consent;
 use playbook::replies::ReplyIntent;
@@ -25,7 +24,7 @@ impl Customer {
         at: Timestamp,
         turn: Turn<'_>,
         result: &mut TextOutcome,
-        outcome: &mut Outcome,
+        effects: &mut Effects,
     ) {
         let contact_purpose =
             contact.map(|contact| &contact.purpose).filter(|purpose| needs_consent(purpose));
@@ -54,13 +53,15 @@ impl Customer {
         };
         let purposes =
             playbook.vocabulary.messaging_purposes.iter().filter(is_also_withdrawn).chain([&purpose]);
-        let consent_outcome = self.on_consents(&purposes.map(record).collect::<Vec<_>>(), turn);
-        if matches!(consent_outcome.reply, Reply::Consents { is_superseded: true, .. }) {
+        let withdrawals: Vec<ConsentRecord> = purposes.map(record).collect();
+
+        let mut changes = Effects::default();
+        if self.on_consents(&withdrawals, turn, &mut changes).is_ok_and(|outcome| outcome.is_superseded) {
             result.detail = Some("a consent that was granted after this STOP supersedes it".into());
         }
-        result.applied |= consent_outcome.changed;
+        result.applied |= changes.changed;
         result.withdrawn = Some((purpose, Name::clone(channel)));
-        outcome.absorb(consent_outcome);
+        effects.absorb(changes);
     }
 
     /// Restores each consent that a STOP withdrew on the text's channel or the others. Grants none that did not exist before.
@@ -71,7 +72,7 @@ impl Customer {
         at: Timestamp,
         turn: Turn<'_>,
         result: &mut TextOutcome,
-        outcome: &mut Outcome,
+        effects: &mut Effects,
     ) {
         let grant = |previous: &ConsentRecord, channel: &Name| ConsentRecord {
             purpose: Name::clone(&previous.purpose),
@@ -94,16 +95,17 @@ impl Customer {
                 Some("START has nothing to restore: no STOP on this channel withdrew a consent".into());
             return;
         }
-        let consent_outcome = self.on_consents(&grants, turn);
-        match &consent_outcome.reply {
-            Reply::Refused(refusal) => result.detail = Some(refusal.detail.clone()),
-            _ => {
-                result.applied = consent_outcome.changed;
+
+        let mut changes = Effects::default();
+        match self.on_consents(&grants, turn, &mut changes) {
+            Err(refusal) => result.detail = Some(refusal.detail),
+            Ok(_) => {
+                result.applied = changes.changed;
                 let restored = grants.into_iter().map(|grant| (grant.purpose, grant.channel));
                 result.restored = Some(restored.collect());
             }
         }
-        outcome.absorb(consent_outcome);
+        effects.absorb(changes);
     }
 
     /// When the text with this id withdrew a consent, if it did.

@@ -1,16 +1,16 @@
 //! Keeps a YES from buying an offer that it does not answer, and informs a customer whose YES is refused.
 
-use crate::conversation::purchase::refusal_detail;
+use crate::effects::Effects;
 use crate::inputs::Turn;
 use crate::inputs::response::TextReply;
 use crate::offers::response_window::EXPIRED;
 use crate::offers::stock::OUT_OF_STOCK;
+use crate::orders::purchase::refusal_detail;
 use crate::sending::send_and_retry::MessageToSend;
 use crate::state::Customer;
 use crate::state::dedupe::IdHash;
 use crate::state::policy::contact_history::Contact;
 use crate::state::sending::outbox::UnsentMessage;
-use crate::turn::outcome::Outcome;
 use playbook::base::origin::Origin;
 use playbook::base::value::Value;
 use playbook::journeys::Action;
@@ -62,7 +62,7 @@ impl Customer {
         code: &str,
         offer: &Contact,
         turn: Turn<'_>,
-        outcome: &mut Outcome,
+        effects: &mut Effects,
     ) {
         let key = format!("{REFUSAL_SUBJECT}\n{}", offer.id);
         // A text that waits for the end of quiet hours has no contact by which to recognise it.
@@ -81,7 +81,7 @@ impl Customer {
             origin: Some(Origin::Inbound),
         };
         match self.send_message(&message, turn) {
-            Ok(queued) => outcome.absorb(queued),
+            Ok(queued) => effects.absorb(queued),
             Err(objection) => {
                 let withheld = UnsentMessage::withheld(
                     Origin::Inbound,
@@ -90,7 +90,7 @@ impl Customer {
                     &objection.detail,
                     turn.now,
                 );
-                self.record_not_sent(withheld, outcome);
+                self.record_not_sent(withheld, effects);
             }
         }
     }

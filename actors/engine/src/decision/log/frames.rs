@@ -9,12 +9,10 @@ use super::items::{ItemLayout, put_items, take_items};
 use super::withheld;
 use crate::effects::decision::{Decision, Item};
 use crate::effects::logged_decision::LoggedDecision;
-use crate::state::Customer;
 use crate::state::encoding::compact::{Input, put_bytes, put_count, put_signed, put_text};
 use crate::state::encoding::log_chain::{CHAIN_SPAN_MS, LogChain};
 use crate::state::profile::derived_tags::delta::{self as derivations, DirtyDerivations};
 use crate::state::profile::tags::delta::{DirtyTags, apply_deltas};
-use crate::state::section::Section;
 use crate::state::snapshot::logged::{DERIVATIONS, TAGS, join_sections, split_sections};
 use playbook::base::decision_request::DecisionRequest;
 use playbook::base::msgpack;
@@ -61,45 +59,7 @@ pub struct Frame {
     pub inputs_at: usize,
 }
 
-impl Customer {
-    /// Encodes the decisions of a turn, and records which tags the turn wrote. Every turn that is saved must end with this.
-    pub fn log_decisions(&mut self, decisions: &[LoggedDecision]) -> Vec<Frame> {
-        let has_written = !Section::is_untouched(&self.tags);
-        let has_derived = !Section::is_untouched(&self.derivations);
-        if decisions.is_empty() {
-            if has_written && self.log_chain.frames > 0 && !self.log_chain.tags.covers(&self.tags) {
-                self.log_chain.tags.add_writes(&self.tags);
-            }
-            if has_derived
-                && self.log_chain.derivations.as_ref().is_some_and(|dirty| !dirty.covers(&self.derivations))
-            {
-                let dirty = self.log_chain.derivations.take();
-                self.log_chain.derivations = dirty.and_then(|dirty| dirty.with_writes(&self.derivations));
-            }
-            return Vec::new();
-        }
-        let chain = &mut *self.log_chain;
-        let tags = has_written.then(|| &*self.tags);
-        // A decision may have seen the tags before or after any write of this turn.
-        let add_writes = |chain: &mut LogChain| {
-            tags.into_iter().for_each(|tags| chain.tags.add_writes(tags));
-            if has_derived {
-                chain.derivations =
-                    chain.derivations.take().and_then(|dirty| dirty.with_writes(&self.derivations));
-            }
-        };
-        add_writes(chain);
-        let serials = self.decision_count.saturating_sub(decisions.len() as u64)..;
-        let log = |(logged, serial)| {
-            let frame = append(chain, logged, serial);
-            add_writes(chain);
-            frame
-        };
-        decisions.iter().zip(serials).map(log).collect()
-    }
-}
-
-fn append(chain: &mut LogChain, logged: &LoggedDecision, serial: u64) -> Frame {
+pub(crate) fn append(chain: &mut LogChain, logged: &LoggedDecision, serial: u64) -> Frame {
     let decision = &*logged.decision;
     let at_ms = logged.decision.at.ms();
     let mut out = Vec::with_capacity(1024);

@@ -5,7 +5,6 @@
 use crate::state::Customer;
 use crate::state::profile::derived_tags::delta::DirtyDerivations;
 use crate::state::profile::tags::delta::DirtyTags;
-use crate::state::section::Section;
 use playbook::base::timestamp::DAY_MS;
 use serde::{Deserialize, Serialize};
 use serde_bytes::ByteBuf;
@@ -40,10 +39,5 @@ impl Customer {
     /// The chain that a decision at `now_ms` may continue.
     pub fn open_log_chain(&self, now_ms: i64) -> Option<&LogChain> {
         Some(&*self.log_chain).filter(|chain| chain.frames > 0 && now_ms <= chain.first_ms + CHAIN_SPAN_MS)
-    }
-
-    /// Makes the next decision start a new chain.
-    pub fn end_log_chain(&mut self) {
-        self.log_chain = Section::default();
     }
 }

@@ -4,6 +4,7 @@
 //! other customer resumes only after an abort or release here. So despite repeated or late steps, state is absorbed once, and
 //! never while its customer is live.
 
+use crate::effects::Effects;
 use crate::inputs::Turn;
 use crate::state::Customer;
 use crate::state::profile::identity::AliasLink;
@@ -79,7 +80,7 @@ impl Customer {
         };
         let reply = IdentityReply::Merge(merge.to_ref(&self.id), merge.unfinished_stage());
         self.identity.merges.push(merge);
-        Outcome { changed: true, ..identity_outcome(reply) }
+        identity_outcome(reply).with_change(true)
     }
 
     pub(super) fn absorb(&mut self, link_number: u64, frozen_state: &[u8], turn: Turn<'_>) -> Outcome {
@@ -112,11 +113,8 @@ impl Customer {
         if let Some(merge) = self.identity.merge_mut(link_number) {
             (merge.stage, merge.undo, merge.depth) = (MergeStage::Absorbed, undo, depth);
         }
-        Outcome {
-            changed: true,
-            facts: Vec::from_iter(assignment_fact),
-            ..identity_outcome(IdentityReply::Done)
-        }
+        let effects = Effects { facts: Vec::from_iter(assignment_fact), ..Effects::changed() };
+        Outcome::new(Reply::Identity(IdentityReply::Done), effects)
     }
 
     pub(super) fn seal_merge(&mut self, link_number: u64) -> Outcome {
@@ -125,7 +123,7 @@ impl Customer {
         if absorbed && let Some(merge) = self.identity.merge_mut(link_number) {
             merge.stage = MergeStage::Joined;
         }
-        Outcome { changed: absorbed, ..identity_outcome(IdentityReply::Done) }
+        identity_outcome(IdentityReply::Done).with_change(absorbed)
     }
 
     /// Aborts an open merge. If the state has already been absorbed, replies with the merge's stage instead.
@@ -134,7 +132,7 @@ impl Customer {
             None => identity_outcome(IdentityReply::Done),
             Some(merge) if merge.stage == MergeStage::Open => {
                 self.identity.merges.retain(|merge| merge.link_number != link_number);
-                Outcome { changed: true, ..identity_outcome(IdentityReply::Done) }
+                identity_outcome(IdentityReply::Done).with_change(true)
             }
             Some(merge) => {
                 identity_outcome(IdentityReply::Merge(merge.to_ref(&self.id), merge.unfinished_stage()))
@@ -186,7 +184,7 @@ impl Customer {
                 .map(|merge| merge.removed_products.clone())
                 .unwrap_or_default(),
         };
-        Outcome { changed, ..identity_outcome(IdentityReply::Released(released)) }
+        identity_outcome(IdentityReply::Released(released)).with_change(changed)
     }
 
     pub(super) fn close_merge(&mut self, link_number: u64) -> Outcome {
@@ -200,7 +198,7 @@ impl Customer {
         identity.undone.push(merge_id);
         let surplus = identity.undone.len().saturating_sub(MERGES_MAX);
         identity.undone.drain(..surplus);
-        Outcome { changed: true, ..identity_outcome(IdentityReply::Done) }
+        identity_outcome(IdentityReply::Done).with_change(true)
     }
 
     /// Applies a command addressed to a merged id. Consents given under that id follow it in a split.
@@ -216,7 +214,7 @@ impl Customer {
         };
         let grants: Vec<ConsentRecord> =
             self.consents.history().iter().filter(is_new_grant).cloned().collect();
-        if outcome.changed
+        if outcome.effects.changed
             && !grants.is_empty()
             && let Some(merge) = self.identity.merge_mut(via.link_number)
         {

@@ -3,9 +3,11 @@
 //! The customer keeps its data under its other ids. The retired id no longer resolves, no channel uses it as the customer's
 //! address, and pending messages to it are cancelled. For the order of steps, see `actors::serving::identity`.
 
+use crate::effects::Effects;
 use crate::inputs::Turn;
 use crate::state::Customer;
 use crate::state::profile::merges::{MERGES_MAX, MergeStage};
+use crate::state::sending::outbox::DeferredRequest;
 use crate::turn::Reply;
 use crate::turn::identity::identity_outcome;
 use crate::turn::outcome::Outcome;
@@ -57,11 +59,11 @@ impl Customer {
             self.identity.get_mut(id).filter(|alias_link| alias_link.state != LinkState::Ending)
         {
             alias_link.state = LinkState::Ending;
-            outcome.changed = true;
+            outcome.effects.changed = true;
         }
-        self.cancel_messages_to(link.pointer.line.as_ref(), turn, &mut outcome);
+        self.cancel_messages_to(link.pointer.line.as_ref(), turn, &mut outcome.effects);
         if ClusterVersion::V2.is_active() {
-            outcome.changed |= self.record_retirement(id, at.min(turn.now).max(link.since), turn);
+            outcome.effects.changed |= self.record_retirement(id, at.min(turn.now).max(link.since), turn);
         }
         outcome
     }
@@ -79,7 +81,7 @@ impl Customer {
         }
         let mut outcome = Outcome::changed(Reply::Identity(IdentityReply::Done));
         if is_current {
-            self.cancel_messages_to(None, turn, &mut outcome);
+            self.cancel_messages_to(None, turn, &mut outcome.effects);
         }
         outcome
     }
@@ -132,7 +134,7 @@ impl Customer {
     }
 
     /// Cancels unsent messages that could reach this line: those addressed to it, and those without a line.
-    fn cancel_messages_to(&mut self, line: Option<&Name>, turn: Turn<'_>, outcome: &mut Outcome) {
+    fn cancel_messages_to(&mut self, line: Option<&Name>, turn: Turn<'_>, effects: &mut Effects) {
         let may_reach_line = |target_line: Option<&Name>| target_line.is_none() || target_line == line;
         let detail = || "it could have reached the next owner of an id that was retired".to_owned();
         let reserved = self.contacts.iter().filter(|contact| {
@@ -142,23 +144,17 @@ impl Customer {
         });
         let reserved: Vec<String> = reserved.map(|contact| contact.id.clone()).collect();
         for contact_id in reserved {
-            outcome.changed = true;
+            effects.changed = true;
             match self.outbox.message(&contact_id) {
-                Some(_) => self.end_message(&contact_id, CODE, detail(), turn, outcome),
+                Some(_) => self.end_message(&contact_id, CODE, detail(), turn, effects),
                 // The caller sends this one, and learns of the cancellation from the clearance check.
                 None => {
-                    self.record_contact_status(&contact_id, ResponseKind::Cancelled, turn.now, turn, outcome);
+                    self.record_contact_status(&contact_id, ResponseKind::Cancelled, turn.now, turn, effects);
                 }
             }
         }
-        if self.outbox.deferred().any(|deferred| may_reach_line(deferred.request.line.as_ref())) {
-            outcome.changed = true;
-            for deferred in
-                self.outbox.take_requests(|deferred| may_reach_line(deferred.request.line.as_ref()))
-            {
-                self.abandon_request(&deferred.request, CODE, &detail(), turn, outcome);
-            }
-        }
+        let may_reach = |deferred: &DeferredRequest| may_reach_line(deferred.request.line.as_ref());
+        self.abandon_requests(&may_reach, CODE, &detail(), turn, effects);
     }
 
     /// Removes a merged id and its merge record. The merged data stays.

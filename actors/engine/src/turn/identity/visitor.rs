@@ -26,14 +26,14 @@ impl Customer {
             self.identity.anonymous = anonymous;
         }
         let kind = if anonymous { IdKind::Anonymous } else { IdKind::Known };
-        Outcome { changed, ..identity_outcome(IdentityReply::Kind(kind)) }
+        identity_outcome(IdentityReply::Kind(kind)).with_change(changed)
     }
 
     /// Promotes a visitor to a known customer once another entry point addresses it.
     pub(crate) fn promote_visitor(&mut self, command: &Command, outcome: &mut Outcome) {
         if self.is_visitor() && identifies_person(command) && !matches!(outcome.reply, Reply::Refused(_)) {
             self.identity.anonymous = false;
-            outcome.changed = true;
+            outcome.effects.changed = true;
         }
     }
 
@@ -78,7 +78,7 @@ impl Customer {
         }
         let merged = self.identity.merges.iter().filter(|merge| link_numbers.contains(&merge.link_number));
         surplus.extend(merged.map(|merge| merge.link(&self.id)));
-        Outcome { changed: true, ..identity_outcome(IdentityReply::LinksToEnd(surplus)) }
+        identity_outcome(IdentityReply::LinksToEnd(surplus)).with_change(true)
     }
 
     /// Drops SDK consent records that only repeat the SDK's latest ones. SDKs attach the same consents to every call, which would fill the

@@ -14,6 +14,7 @@ use playbook::base::customer_id::CustomerId;
 use playbook::base::decision_request::{DecisionRequest, Direction};
 use playbook::base::timestamp::Timestamp;
 use playbook::base::value::Value;
+use playbook::base::version::ClusterVersion;
 use std::sync::Arc;
 
 fn active(offers: usize) -> PlaybookState {
@@ -69,8 +70,10 @@ fn buffers_do_not_grow_after_the_first_decision() {
         let set =
             (0..round % 41).map(|n| (format!("t{n}"), Value::Number((n * round % 10) as f64))).collect();
         let patch = TagPatch { source: "t".into(), as_of: Some(now), set, unset: vec![] };
-        let turn = Turn { active: &active, now, before: &[], units_left: &[], addresses: None };
-        assert!(round == 0 || customer.apply(&Command::PatchTags(patch), turn).changed || round % 41 == 0);
+        let turn = Turn::new(&active, now, ClusterVersion::active());
+        assert!(
+            round == 0 || customer.apply(&Command::PatchTags(patch), turn).effects.changed || round % 41 == 0
+        );
         let env = DecisionEnv {
             units_left: Vec::new(),
             now,

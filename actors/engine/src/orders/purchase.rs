@@ -1,5 +1,6 @@
 //! Acceptances that place an order, directly or through `on_accept`. Such an acceptance has its whole effect, or is refused.
 
+use crate::effects::Effects;
 use crate::inputs::response::{Response, ResponseTarget};
 use crate::inputs::{Trigger, Turn};
 use crate::measurement::attribution::acceptance_cost;
@@ -10,7 +11,6 @@ use crate::state::offers::plans::LedgerEntry;
 use crate::state::offers::targets::Target;
 use crate::state::orders::order::{JourneyRef, OrderState};
 use crate::state::orders::sales::{AcceptedTerms, OrderBound, Sale};
-use crate::turn::outcome::Outcome;
 use playbook::Journey;
 use playbook::base::decision_request::{DecisionRequest, Direction};
 use playbook::base::origin::Origin;
@@ -247,7 +247,7 @@ impl Customer {
         purchase: Purchase,
         reached_target: Option<&Target>,
         turn: Turn<'_>,
-        outcome: &mut Outcome,
+        effects: &mut Effects,
     ) {
         let playbook = &*turn.active.playbook;
         let mut sale = purchase.sale;
@@ -260,8 +260,8 @@ impl Customer {
         let value = valued_offer
             .and_then(|offer| self.offer_value(offer, &terms.channel.clone().unwrap_or_default(), turn));
         sale.value = value.map(|value| (Name::clone(&playbook.kpi), value));
-        sale.stock = outcome.units.taken.iter().map(|taken| taken.unit.clone()).collect();
-        if let Some(LedgerEntry::Issued(plan)) = outcome.plans.first() {
+        sale.stock = effects.units.taken.iter().map(|taken| taken.unit.clone()).collect();
+        if let Some(LedgerEntry::Issued(plan)) = effects.plans.first() {
             sale.issued_plan = Some(Name::clone(&plan.terms.instance));
         }
         let cause = OrderCause {
@@ -276,7 +276,7 @@ impl Customer {
         let template = turn.active.offer_or_removed(&terms.offer).and_then(Offer::order);
         if let Some(order) = template.and_then(|order| self.prepare_order(order, cause, turn)) {
             sale.order = Some(Name::clone(&order.key));
-            self.place_order(order, outcome);
+            self.place_order(order, effects);
         }
         if ClusterVersion::V2.is_active() {
             self.billing.ledger.add(sale);
@@ -284,8 +284,8 @@ impl Customer {
     }
 
     /// The bound that the latest sale's order exceeded, if this outcome placed it.
-    pub(crate) fn find_exceeded_bound(&self, outcome: &Outcome) -> Option<OrderBound> {
+    pub(crate) fn find_exceeded_bound(&self, effects: &Effects) -> Option<OrderBound> {
         let key = self.billing.ledger.sales.last()?.order.as_ref()?;
-        outcome.orders.iter().find(|order| order.key == *key)?.exceeded_bound()
+        effects.orders.iter().find(|order| order.key == *key)?.exceeded_bound()
     }
 }

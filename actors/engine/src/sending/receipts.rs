@@ -1,0 +1,130 @@
+//! Records a receipt or response: on its contact, in suppressions and presentations, and in reports.
+//!
+//! Whether an answer counts, and what an acceptance buys, is up to [`crate::conversation`].
+
+use crate::effects::Effects;
+use crate::inputs::Turn;
+use crate::inputs::event::check_timestamp;
+use crate::inputs::response::{Response, ResponseTarget};
+use crate::state::Customer;
+use crate::state::policy::contact_history::ReceiptEffect;
+use crate::state::policy::suppression::{ResponseSubject, SuppressionInput};
+use crate::state::sending::feedback::AgentFeedback;
+use crate::state::sending::outbox::Outbox;
+use playbook::base::response::ResponseBy;
+use playbook::base::response::ResponseKind;
+use playbook::base::timestamp::Timestamp;
+use playbook::base::value::Name;
+use playbook::base::word::InternedStr;
+
+/// What a response has changed.
+pub(crate) struct RecordedResponse {
+    pub effect: ReceiptEffect,
+    /// New suppressions, as `scope:id`.
+    pub suppressed: Vec<String>,
+    pub effects: Effects,
+}
+
+impl Customer {
+    /// Updates the contact's status as a receipt would.
+    pub(crate) fn record_contact_status(
+        &mut self,
+        contact_id: &str,
+        kind: ResponseKind,
+        at: Timestamp,
+        turn: Turn<'_>,
+        effects: &mut Effects,
+    ) {
+        debug_assert!(!is_verdict(kind), "a verdict may move journeys");
+        if check_timestamp("at", at, turn.now).is_err() {
+            return;
+        }
+        let Some(contact) = self.contacts.get(contact_id) else { return };
+
+        let target =
+            ResponseTarget { contact: Some(contact.id.clone()), subject: ResponseSubject::from(contact) };
+        let receipt = Response::to_contact(contact_id, kind, at);
+        effects.absorb(self.record_response(&receipt, &target, None, None, turn).effects);
+    }
+
+    /// `void_reason` says why the response does not count in reports. A failed order of the sale `sale_id` may lift its suppressions.
+    pub(crate) fn record_response(
+        &mut self,
+        response: &Response,
+        target: &ResponseTarget,
+        void_reason: Option<InternedStr>,
+        sale_id: Option<u64>,
+        turn: Turn<'_>,
+    ) -> RecordedResponse {
+        let playbook = &turn.active.playbook;
+        let offer = &target.subject.offer;
+        let at = response.at.unwrap_or(turn.now);
+        let mut effects = Effects::default();
+
+        // Read these first, because the response ends the top recommendation that holds them.
+        let channel =
+            self.presentation(response).map(|presentation| presentation.channel).unwrap_or_default();
+        let position = self.funnel_position(response, offer, target.contact.as_deref());
+
+        let update = target
+            .contact
+            .as_ref()
+            .and_then(|id| self.record_on_contact(id, response.kind, at, &mut effects.units));
+        let transition = update.as_ref().map(|update| (&update.contact, update.outcomes_before));
+        effects.count_changes.extend(self.count_response_outcome(response, target, transition, playbook));
+
+        let effect = update.as_ref().map_or(ReceiptEffect::First, |update| update.effect);
+        if effect == ReceiptEffect::Duplicate {
+            return RecordedResponse { effect, suppressed: Vec::new(), effects };
+        }
+        let contact = update.map(|update| update.contact);
+        effects.changed = true;
+
+        // The same response to the same contact counts once, whatever its timestamp.
+        let mut suppressed = Vec::new();
+        if effect == ReceiptEffect::First {
+            let input = SuppressionInput { kind: response.kind, by: response.by, at };
+            suppressed = match sale_id {
+                Some(sale_id) => {
+                    self.record_releasable(sale_id, input, &target.subject, contact.as_ref(), playbook)
+                }
+                None => self.record_for_suppression(input, &target.subject, contact.as_ref(), playbook),
+            };
+            self.record_engagement(response, turn);
+        }
+
+        if is_verdict(response.kind) || !suppressed.is_empty() {
+            self.invalidate_recommendations();
+        }
+        self.record_presentation(response, target, turn);
+        if response.by == ResponseBy::Agent {
+            let reason = response.reason.as_deref().map(Name::from);
+            self.feedback.record(AgentFeedback {
+                offer: Name::clone(offer),
+                kind: response.kind,
+                reason,
+                at,
+            });
+        }
+
+        if let Some(contact) = contact {
+            Outbox::set_response_deadline(&mut self.outbox, &contact.id, contact.ignored_at());
+            self.revise_not_sent(&contact, turn.now, &mut effects);
+            effects.contacts.push(contact);
+        }
+
+        if effect == ReceiptEffect::First {
+            let contact = effects.contacts.first();
+            let mut fact = self.attribute_response(response, (offer, &channel), contact, void_reason, turn);
+            fact.body = position.add_to(fact.body, response, contact, turn);
+            effects.emit(fact);
+        }
+        RecordedResponse { effect, suppressed, effects }
+    }
+}
+
+/// Whether the response gives the customer's verdict, so that the top recommendation may change. Receipts only report delivery,
+/// and a customer who clicks expects the same offer behind the link.
+pub(crate) fn is_verdict(kind: ResponseKind) -> bool {
+    matches!(kind, ResponseKind::Accepted | ResponseKind::Rejected | ResponseKind::Ignored)
+}

@@ -1,0 +1,58 @@
+//! Takes an event or a change of tags through the areas that react to it.
+
+use crate::effects::Effects;
+use crate::inputs::event::{Event, EventOutcome};
+use crate::inputs::{Trigger, Turn};
+use crate::journeys::entry::triggered_journeys;
+use crate::profile::journey_inputs::CurrentEvent;
+use crate::state::Customer;
+use crate::state::dedupe::IdHash;
+use crate::state::revision::Revision;
+use playbook::orders::RESULT_EVENT;
+
+impl Customer {
+    pub(super) fn on_events(
+        &mut self,
+        events: &[Event],
+        turn: Turn<'_>,
+        effects: &mut Effects,
+    ) -> Vec<EventOutcome> {
+        let outcomes: Vec<EventOutcome> =
+            events.iter().map(|event| self.on_event(event, turn, effects)).collect();
+        effects.changed |= outcomes.contains(&EventOutcome::Accepted);
+        outcomes
+    }
+
+    /// Applies one event. A rejected event's id is not recorded, so it can be corrected and resent.
+    pub(super) fn on_event(&mut self, event: &Event, turn: Turn<'_>, effects: &mut Effects) -> EventOutcome {
+        let hash = IdHash::event(&event.source, &event.id);
+        if self.recent.contains_event(hash) {
+            return EventOutcome::Duplicate;
+        }
+
+        let applied = match self.apply_event(event, turn) {
+            Ok(applied) => applied,
+            Err(refusal) => return EventOutcome::Rejected(refusal),
+        };
+        self.recent.record_event(hash, turn.now);
+        self.attribute_event(event, &applied, turn, effects);
+        self.add_event_to_targets(event, &applied, turn);
+
+        let current = CurrentEvent { kind: &event.kind, data: applied.data, at: applied.at };
+        let triggered = triggered_journeys(&current, turn);
+        if triggered.is_empty() && self.pending_changes.is_empty() && self.journeys.is_idle() {
+            return EventOutcome::Accepted;
+        }
+
+        // Journey rules may also read tags that change with time alone.
+        self.refresh_under(Revision::for_version(turn.version), &turn.active.playbook, turn.now);
+        let trigger = Some(Trigger { at: applied.at, is_order_result: current.kind == RESULT_EVENT });
+        self.advance_journeys_on_event(&current, &triggered, Turn { trigger, ..turn }, effects);
+        EventOutcome::Accepted
+    }
+
+    pub(super) fn follow_tag_changes(&mut self, turn: Turn<'_>, effects: &mut Effects) {
+        self.reschedule_date_waits(turn, effects);
+        self.advance_journeys(turn, effects);
+    }
+}

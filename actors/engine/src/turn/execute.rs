@@ -1,0 +1,142 @@
+//! Passes each command to the area that handles it, and builds its reply.
+
+use crate::conversation::respond::{ResponseError, ResponseOutcome};
+use crate::effects::Effects;
+use crate::inputs::Turn;
+use crate::inputs::event::EventOutcome;
+use crate::policy::external_contact::external_contact_id;
+use crate::profile::consents::ConsentOutcome;
+use crate::state::Customer;
+use crate::turn::command::Command;
+use crate::turn::reply::Reply;
+use playbook::base::command_error::CommandError;
+use playbook::base::identity::IdentityReply;
+
+impl Customer {
+    /// A refused command changes nothing, except that opt-outs are always recorded.
+    pub(super) fn execute(
+        &mut self,
+        command: &Command,
+        turn: Turn<'_>,
+        effects: &mut Effects,
+    ) -> Result<Reply, CommandError> {
+        let playbook = &turn.active.playbook;
+        Ok(match command {
+            // The profile.
+            Command::Events(events) => Reply::Events(self.on_events(events, turn, effects)),
+            Command::PatchTags(patch) => {
+                let patched = self.on_patch(patch, turn, effects)?;
+                self.follow_tag_changes(turn, effects);
+                Reply::Tags(patched)
+            }
+            Command::ImportRow(row) => {
+                let patched = self.on_row(row, turn, effects)?;
+                self.follow_tag_changes(turn, effects);
+                Reply::Tags(patched)
+            }
+            Command::SetMembership(membership) => {
+                let changed = self.on_membership(membership, turn, effects)?;
+                if changed {
+                    self.advance_journeys(turn, effects);
+                }
+                Reply::Membership { matched: !turn.before.is_empty(), changed }
+            }
+            Command::PutConsents(records) => {
+                let records = self.without_sdk_repeats(records);
+                let ConsentOutcome { recorded, prevailing_opt_outs, matched, is_superseded } =
+                    self.on_consents(&records, turn, effects)?;
+                Reply::Consents { recorded, prevailing_opt_outs, matched, is_superseded }
+            }
+
+            // Decisions, and the policy behind them.
+            Command::Decide(request) => self.on_decide(request, turn, effects)?,
+            Command::DryRun(request) => self.on_dry_run(request, turn, effects)?,
+            Command::PutOverride(new_override) => {
+                self.on_override(new_override, turn, effects)?;
+                Reply::Overridden { applied: true }
+            }
+            Command::RemoveOverride(offer) => {
+                Reply::Overridden { applied: self.on_override_removed(offer, turn, effects) }
+            }
+            Command::RecordExternalContact(contact) => Reply::ContactRecorded {
+                applied: self.on_external(contact, turn, effects)?,
+                contact_id: external_contact_id(&contact.source, &contact.id),
+            },
+            Command::ImportResponse(response) => {
+                let applied = self.on_imported_response(response, turn, effects)?;
+                Reply::Response(ResponseOutcome { applied, ..ResponseOutcome::default() })
+            }
+
+            // The customer's answers.
+            Command::Respond(response) => match self.respond(response, None, turn, effects) {
+                Ok(outcome) => Reply::Response(outcome),
+                Err(ResponseError::Refused(refusal)) => Reply::Refused(refusal),
+                Err(ResponseError::DecisionNotRemembered(customer_ids)) => {
+                    Reply::DecisionNotRemembered { customer_ids }
+                }
+            },
+            Command::ReceiveText(text) => {
+                let (mut outcome, event) = self.on_text(text, turn, effects)?;
+                if let Some(event) = event {
+                    outcome.is_event_applied = self.on_event(&event, turn, effects) == EventOutcome::Accepted;
+                }
+                Reply::TextReceived(outcome)
+            }
+
+            // Messages, orders and plans.
+            Command::Clearance(contact_id) => Reply::Clearance(self.on_clearance(contact_id, turn)?),
+            Command::ClaimAttempt(claim) => {
+                effects.changed = self.claim_message(claim) || self.claim_order(claim);
+                Reply::Dispatched { recorded: effects.changed }
+            }
+            Command::Dispatched(report) => {
+                Reply::Dispatched { recorded: self.on_dispatched(report, turn, effects) }
+            }
+            Command::SendAgain(contact_id) => {
+                Reply::SentAgain { contact_id: self.resend_message(contact_id, turn, effects)? }
+            }
+            Command::ReportOrder(report) => self.on_order_result(report, turn, effects)?,
+            Command::CancelPlan(cancel) => {
+                let applied = self.on_plan_cancelled(cancel, turn, effects)?;
+                self.enqueue_billing(turn, effects);
+                Reply::PlanCancelled { applied }
+            }
+
+            // Journeys.
+            Command::EnterJourney(entry) => {
+                let refusal_code = self.on_run_entry(entry, turn, effects)?;
+                Reply::JourneyEntered { refusal_code: refusal_code.map(str::to_owned) }
+            }
+            Command::MoveJourney(migration) => {
+                Reply::JourneyMoved { moved: self.on_journey_move(migration, turn, effects)? }
+            }
+            Command::LeaveJourney(journey) => {
+                let (removed, cancelled) = self.on_journey_leave(journey, turn, effects)?;
+                Reply::JourneyLeft { removed, cancelled }
+            }
+
+            // The whole customer.
+            Command::Timer(_) => {
+                self.on_timer(turn, effects);
+                Reply::TimerFired { next_at: self.next_due() }
+            }
+            Command::Plans => Reply::Plans(Box::new(self.issued_plans())),
+            Command::View => Reply::View(Box::new(self.view(playbook, turn.now))),
+            Command::Export => Reply::Export(Box::new(self.export(playbook, turn.now))),
+            Command::Identity(step) => {
+                let outcome = self.on_identity(step, turn);
+                *effects = outcome.effects;
+                outcome.reply
+            }
+            Command::LogErasureRequest(change) => {
+                effects.emit(change.fact(turn.now));
+                Reply::Identity(IdentityReply::Done)
+            }
+            Command::Journal(_) => unreachable!("StoredEntry::apply handles journal records"),
+            Command::Relay(..) => unreachable!("the shard handles relayed messages"),
+            Command::Erase => {
+                return Err(CommandError::new("erase_is_not_a_turn", "erasures are done by the shard"));
+            }
+        })
+    }
+}
