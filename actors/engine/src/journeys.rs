@@ -13,3 +13,25 @@ pub(crate) mod offer;
 pub(crate) mod queued;
 pub(crate) mod exits;
 pub mod change_version;
+
+use crate::measurement::MeasurementMut;
+use crate::orders::OrdersMut;
+use crate::profile::ProfileMut;
+use crate::sending::SendingMut;
+use crate::state::area::area;
+use crate::state::journey::{ChangedTags, Journeys};
+use crate::state::section::Section;
+
+area! {
+    as_journeys: JourneysMut
+    changes {
+        journeys_mut: journeys as Section<Journeys>,
+        pending_changes_mut: pending_changes as ChangedTags,
+    }
+    calls {
+        as_orders: OrdersMut,
+        as_sending: SendingMut,
+        as_measurement: MeasurementMut,
+        as_profile: ProfileMut,
+    }
+}

@@ -6,3 +6,19 @@ pub mod results;
 pub(crate) mod outcome_counting;
 pub(crate) mod fact_dimensions;
 pub(crate) mod funnel;
+
+use crate::state::area::area;
+use crate::state::measurement::exposure::InboundImpressions;
+use crate::state::measurement::hours::EngagementHours;
+use crate::state::measurement::results::ExperimentsWithResults;
+use crate::state::section::Section;
+
+area! {
+    as_measurement: MeasurementMut
+    changes {
+        experiments_mut: experiments as Section<ExperimentsWithResults>,
+        impressions_mut: impressions as Section<InboundImpressions>,
+        hours_mut: hours as Section<EngagementHours>,
+    }
+    calls {}
+}

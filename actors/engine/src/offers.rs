@@ -6,3 +6,19 @@ pub mod response_window;
 pub(crate) mod targets;
 pub(crate) mod stock;
 pub mod plans;
+
+use crate::state::area::area;
+use crate::state::offers::plans::Plans;
+use crate::state::offers::recommendations::TopRecommendations;
+use crate::state::offers::targets::Targets;
+use crate::state::section::Section;
+
+area! {
+    as_offers: OffersMut
+    changes {
+        recommendations_mut: recommendations as Section<TopRecommendations>,
+        plans_mut: plans as Section<Plans>,
+        targets_mut: targets as Section<Targets>,
+    }
+    calls {}
+}

@@ -14,15 +14,20 @@ use crate::effects::Effects;
 use crate::effects::outbound::{ORDER, OutboundMessage};
 use crate::inputs::event::check_timestamp;
 use crate::inputs::{Trigger, Turn};
+use crate::measurement::MeasurementMut;
+use crate::offers::OffersMut;
+use crate::policy::PolicyMut;
 use crate::policy::blocklists::NO_ADDRESS;
 use crate::policy::holds::order_hold_attributes;
 use crate::profile::journey_inputs::JourneyInputs;
-use crate::sending::at_most_once;
 use crate::sending::dispatch_report::{DispatchReport, DispatchResult, truncate_error};
+use crate::sending::{SendingMut, at_most_once};
 use crate::state::Customer;
+use crate::state::area::area;
 use crate::state::offers::targets::Target;
-use crate::state::orders::order::{JourneyRef, Order, OrderState};
+use crate::state::orders::order::{BillingWithOrders, JourneyRef, Order, OrderState};
 use crate::state::orders::sales::{AcceptedTerms, OrderBound};
+use crate::state::section::Section;
 use crate::state::sending::outbox::retry_delay_ms;
 use playbook::base::command_error::CommandError;
 use playbook::base::customer_id::CustomerId;
@@ -35,6 +40,19 @@ use playbook::offer::Offer;
 use playbook::orders::{DoneWhen, OrderTemplate};
 use playbook::rules::PastResponse;
 use playbook::{Adapter, RuleInputs, Scalar, TagNumber, TagValue};
+
+area! {
+    as_orders: OrdersMut
+    changes {
+        billing_mut: billing as Section<BillingWithOrders>,
+    }
+    calls {
+        as_sending: SendingMut,
+        as_measurement: MeasurementMut,
+        as_offers: OffersMut,
+        as_policy: PolicyMut,
+    }
+}
 
 /// A fulfilment system's report of an order's result.
 #[derive(Clone, Debug, PartialEq, serde::Serialize, serde::Deserialize)]
@@ -104,65 +122,14 @@ pub(crate) fn find_template<'a>(
     active.playbook.orders.get(order).or_else(|| active.definitions.offer(offer?)?.orders.get(order))
 }
 
-impl Customer {
-    /// Builds an order, which has already failed if it exceeds a bound. Returns `None` if its template is unknown.
-    pub(crate) fn prepare_order(&self, order: &Name, cause: OrderCause<'_>, turn: Turn<'_>) -> Option<Order> {
-        let playbook = &turn.active.playbook;
-        let offer_id = cause.terms.map(|terms| &terms.offer);
-        let template = find_template(order, offer_id, turn)?;
-        let customer_inputs = JourneyInputs::for_purpose("service", self, None, turn);
-        let offer = offer_id.and_then(|id| turn.active.offer_or_removed(id));
-        let inputs = OrderInputs { customer_inputs, cause: &cause, offer };
-        let cost = template.cost.as_ref().and_then(|formula| formula.value(&inputs));
-        let account = self.open_account(order, template, cost, &cause, turn);
-        let exceeded = account.exceeded;
-        let field = |(field, formula): &(Name, _)| {
-            let formula: &playbook::Formula = formula;
-            Some((Name::clone(field), to_value(formula.scalar(&inputs)?)))
-        };
-        // Omit missing values; the fulfilment system decides whether they are required.
-        let data = template.data.iter().filter_map(field).collect();
-        let adapter = playbook.adapter(&template.to);
-        let timeout_ms = adapter.map_or(CONTACT_TTL_MS, |adapter| adapter.give_up_after_ms);
-        let key = xxhash_rust::xxh3::xxh3_128(format!("{}\n{order}", cause.key).as_bytes());
-        let mut order = Order {
-            key: format!("o-{key:032x}").into(),
-            order: Name::clone(order),
-            channel: Name::clone(&template.to),
-            offer: offer_id.cloned(),
-            decision_id: cause.terms.map(|terms| Name::clone(&terms.decision_id)),
-            journey: cause.journey,
-            line: cause.terms.and_then(|terms| terms.line.clone()),
-            data,
-            created_at: turn.now,
-            state: OrderState::Waiting,
-            changed_at: turn.now,
-            reason: None,
-            code: None,
-            attempts: 0,
-            next_at: Some(turn.now),
-            give_up_at: turn.now.plus_ms(timeout_ms),
-            report_within_ms: match template.done_when {
-                DoneWhen::Accepted => None,
-                DoneWhen::Reported { within_ms } => Some(within_ms),
-            },
-            reported_at: None,
-            is_doubtful: false,
-            account: ClusterVersion::V2.is_active().then(|| Box::new(account)),
-        };
-        if let Some(bound) = exceeded {
-            order.settle(OrderState::Failed, Some(bound.detail().into()), turn.now);
-        }
-        Some(order)
-    }
-
+impl OrdersMut<'_> {
     /// Adds an order, to be sent at the end of the turn.
     pub(crate) fn place_order(&mut self, order: Order, effects: &mut Effects) {
         if let Some(at) = order.account.as_ref().and_then(|account| account.counted_at) {
-            self.billing.ledger.limit_uses.entry(Name::clone(&order.order)).or_default().push(at);
+            self.billing_mut().ledger.limit_uses.entry(Name::clone(&order.order)).or_default().push(at);
         }
         effects.orders.push(order.clone());
-        self.billing.orders.add(order);
+        self.billing_mut().orders.add(order);
     }
 
     /// Dispatches due orders and ends expired ones. Returns false if none is due, and none has a new result.
@@ -183,14 +150,14 @@ impl Customer {
 
     /// Makes a journey instance await the order.
     pub(crate) fn assign_to_journey(&mut self, key: &str, instance: JourneyRef) {
-        if let Some(order) = self.billing.orders.get_mut(key) {
+        if let Some(order) = self.billing_mut().orders.get_mut(key) {
             order.journey = Some(instance);
         }
     }
 
     /// Makes the order the one that fulfils the sale with this index.
     pub(crate) fn assign_to_sale(&mut self, order: &Order, sale_ix: usize) {
-        self.billing.ledger.sales[sale_ix].order = Some(Name::clone(&order.key));
+        self.billing_mut().ledger.sales[sale_ix].order = Some(Name::clone(&order.key));
     }
 
     fn process_due_order(&mut self, key: &Name, turn: Turn<'_>, effects: &mut Effects) {
@@ -199,7 +166,7 @@ impl Customer {
             .orders()
             .get(key)
             .and_then(|order| self.address(&order.channel, &turn.active.playbook, turn.now));
-        let Some(order) = self.billing.orders.get_mut(key) else { return };
+        let Some(order) = self.billing_mut().orders.get_mut(key) else { return };
         let needs_address = turn.active.playbook.address_source(&order.channel).is_some();
         let adapter = turn.active.playbook.adapter(&order.channel);
         // Without a result, the system may have fulfilled the order.
@@ -257,7 +224,7 @@ impl Customer {
         if existing.state != OrderState::Waiting || !is_current {
             return Some(false);
         }
-        let order = self.billing.orders.get_mut(&report.contact_id)?;
+        let order = self.billing_mut().orders.get_mut(&report.contact_id)?;
         let is_at_most_once = at_most_once::applies(&turn.active.playbook, &order.channel);
         // The claim marked the order as doubtful; the actual result replaces that.
         order.is_doubtful &= !is_at_most_once;
@@ -303,7 +270,7 @@ impl Customer {
             return Ok((false, existing.into()));
         }
 
-        let order = self.billing.orders.get_mut(&report.order_id).expect("the order was found above");
+        let order = self.billing_mut().orders.get_mut(&report.order_id).expect("the order was found above");
         order.settle(state, report.reason.as_deref().map(truncate_error), at);
         order.reported_at = Some(at);
         if let Some(account) = &mut order.account {
@@ -317,6 +284,59 @@ impl Customer {
             effects.orders.push(order.clone());
         }
         Ok((applied, (&*order).into()))
+    }
+}
+
+impl Customer {
+    /// Builds an order, which has already failed if it exceeds a bound. Returns `None` if its template is unknown.
+    pub(crate) fn prepare_order(&self, order: &Name, cause: OrderCause<'_>, turn: Turn<'_>) -> Option<Order> {
+        let playbook = &turn.active.playbook;
+        let offer_id = cause.terms.map(|terms| &terms.offer);
+        let template = find_template(order, offer_id, turn)?;
+        let customer_inputs = JourneyInputs::for_purpose("service", self, None, turn);
+        let offer = offer_id.and_then(|id| turn.active.offer_or_removed(id));
+        let inputs = OrderInputs { customer_inputs, cause: &cause, offer };
+        let cost = template.cost.as_ref().and_then(|formula| formula.value(&inputs));
+        let account = self.open_account(order, template, cost, &cause, turn);
+        let exceeded = account.exceeded;
+        let field = |(field, formula): &(Name, _)| {
+            let formula: &playbook::Formula = formula;
+            Some((Name::clone(field), to_value(formula.scalar(&inputs)?)))
+        };
+        // Omit missing values; the fulfilment system decides whether they are required.
+        let data = template.data.iter().filter_map(field).collect();
+        let adapter = playbook.adapter(&template.to);
+        let timeout_ms = adapter.map_or(CONTACT_TTL_MS, |adapter| adapter.give_up_after_ms);
+        let key = xxhash_rust::xxh3::xxh3_128(format!("{}\n{order}", cause.key).as_bytes());
+        let mut order = Order {
+            key: format!("o-{key:032x}").into(),
+            order: Name::clone(order),
+            channel: Name::clone(&template.to),
+            offer: offer_id.cloned(),
+            decision_id: cause.terms.map(|terms| Name::clone(&terms.decision_id)),
+            journey: cause.journey,
+            line: cause.terms.and_then(|terms| terms.line.clone()),
+            data,
+            created_at: turn.now,
+            state: OrderState::Waiting,
+            changed_at: turn.now,
+            reason: None,
+            code: None,
+            attempts: 0,
+            next_at: Some(turn.now),
+            give_up_at: turn.now.plus_ms(timeout_ms),
+            report_within_ms: match template.done_when {
+                DoneWhen::Accepted => None,
+                DoneWhen::Reported { within_ms } => Some(within_ms),
+            },
+            reported_at: None,
+            is_doubtful: false,
+            account: ClusterVersion::V2.is_active().then(|| Box::new(account)),
+        };
+        if let Some(bound) = exceeded {
+            order.settle(OrderState::Failed, Some(bound.detail().into()), turn.now);
+        }
+        Some(order)
     }
 }
 

@@ -15,3 +15,19 @@ pub mod external_contact;
 pub mod imported_response;
 pub(crate) mod suppression;
 pub(crate) mod contacts;
+
+use crate::state::area::area;
+use crate::state::policy::contact_history::ContactHistory;
+use crate::state::policy::overrides::Overrides;
+use crate::state::policy::suppression::Refusals;
+use crate::state::section::Section;
+
+area! {
+    as_policy: PolicyMut
+    changes {
+        contacts_mut: contacts as Section<ContactHistory>,
+        refusals_mut: refusals as Section<Refusals>,
+        overrides_mut: overrides as Section<Overrides>,
+    }
+    calls {}
+}

@@ -17,3 +17,26 @@ pub(crate) mod widened_tags;
 pub mod tag_quality;
 pub(crate) mod journey_inputs;
 pub(crate) mod refresh;
+
+use crate::state::area::area;
+use crate::state::journey::ChangedTags;
+use crate::state::profile::consent::Consents;
+use crate::state::profile::derived_tags::Derivations;
+use crate::state::profile::lifecycle::StageHistory;
+use crate::state::profile::tags::TagVector;
+use crate::state::section::Section;
+use playbook::base::value::Name;
+use std::collections::BTreeSet;
+
+area! {
+    as_profile: ProfileMut
+    changes {
+        tags_mut: tags as Section<TagVector>,
+        derivations_mut: derivations as Section<Derivations>,
+        consents_mut: consents as Section<Consents>,
+        products_mut: products as Section<BTreeSet<Name>>,
+        lifecycle_mut: lifecycle as Section<StageHistory>,
+        pending_changes_mut: pending_changes as ChangedTags,
+    }
+    calls {}
+}

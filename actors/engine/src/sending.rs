@@ -18,3 +18,28 @@ pub mod at_most_once;
 pub mod addresses;
 pub(crate) mod clearance;
 pub(crate) mod receipts;
+
+use crate::measurement::MeasurementMut;
+use crate::offers::OffersMut;
+use crate::policy::PolicyMut;
+use crate::state::area::area;
+use crate::state::section::Section;
+use crate::state::sending::addresses::UsedAddresses;
+use crate::state::sending::feedback::Feedback;
+use crate::state::sending::outbox::drafts::OutboxWithDrafts;
+
+area! {
+    as_sending: SendingMut
+    changes {
+        outbox_mut: outbox as Section<OutboxWithDrafts>,
+        addresses_mut: addresses as Section<UsedAddresses>,
+        feedback_mut: feedback as Section<Feedback>,
+        decision_count_mut: decision_count as Section<u64>,
+        test_release_mut: test_release as Section<bool>,
+    }
+    calls {
+        as_measurement: MeasurementMut,
+        as_offers: OffersMut,
+        as_policy: PolicyMut,
+    }
+}

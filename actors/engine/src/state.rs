@@ -9,6 +9,7 @@ pub mod dedupe;
 pub mod section;
 pub mod snapshot;
 pub(crate) mod revision;
+pub(crate) mod area;
 
 /// The sections that [`crate::profile`] changes.
 pub mod profile {
@@ -233,13 +234,6 @@ impl Customer {
             _ => 1,
         };
         Calendar { zone: self.zone(playbook, now), bill_day }
-    }
-
-    /// Invalidates top recommendations that were only shown, because a decision input has changed.
-    pub(crate) fn invalidate_recommendations(&mut self) {
-        if !self.recommendations.is_empty() {
-            self.recommendations.clear();
-        }
     }
 
     /// The number of the list's last load that included the customer, or `None` for a non-member.

@@ -62,7 +62,7 @@ impl Customer {
         if effects.changed && !matches!(command, Command::Identity(_)) {
             // 2. A reached target is an acceptance, which may place orders and queue messages.
             if !self.targets.is_empty() {
-                self.settle_targets(turn, effects);
+                self.as_conversation().settle_targets(turn, effects);
             }
 
             // 3. An order that fails at once moves its journey, which may queue a message.
@@ -80,19 +80,20 @@ impl Customer {
         // 5. Plans and orders are final now, so each order is booked once, in its last state.
         effects.facts.extend(effects.plans.iter().map(facts::from_plan));
         if !effects.orders.is_empty() {
-            self.book_orders(turn, effects);
+            self.as_orders().book_orders(turn, effects);
         }
 
         // 6. Control groups are assigned on the day's first change and on imports, so that most events need not decode the results.
         let is_import = matches!(command, Command::PatchTags(_) | Command::ImportRow(_));
         if effects.changed && (is_import || start.swept_on != *self.swept_on) {
-            let counts = self.assign_universal_holdouts(turn);
+            let counts = self.as_measurement().assign_universal_holdouts(turn);
             effects.facts.extend(facts::from_assignment(counts, turn.now));
         }
 
         // 7. Idle customers enter a holdout's phase when the enrolment scan fires their timer.
         if matches!(command, Command::Timer(_))
-            && let Some(fact) = facts::from_assignment(self.enter_holdout_phases(turn), turn.now)
+            && let Some(fact) =
+                facts::from_assignment(self.as_measurement().enter_holdout_phases(turn), turn.now)
         {
             effects.emit(fact);
         }
@@ -106,7 +107,7 @@ impl Customer {
         // 9. These add to the facts and counts of all steps above.
         self.add_journal_facts(turn, effects);
         self.add_fact_dimensions(turn, effects);
-        self.record_experiment_outcomes(turn, effects);
+        self.as_measurement().record_experiment_outcomes(turn, effects);
 
         // 10. The trace is for display only, so nothing depends on it.
         self.trace_messages(command, turn, outcome);

@@ -1,5 +1,6 @@
 //! Judges a response: whether it is new and counts, and what an acceptance buys. For its record, see [`crate::sending::receipts`].
 
+use crate::conversation::ConversationMut;
 use crate::effects::units::TakenUnit;
 use crate::effects::{Effects, facts};
 use crate::inputs::event::check_timestamp;
@@ -28,7 +29,7 @@ use playbook::base::response::{ResponseBy, ResponseKind};
 use playbook::base::word::InternedStr;
 use playbook::offer::Offer;
 
-impl Customer {
+impl ConversationMut<'_> {
     /// Applies a response. `reached_target` is set if events have accepted the offer.
     pub(crate) fn respond(
         &mut self,
@@ -71,8 +72,8 @@ impl Customer {
         }
 
         if let Some(hash) = keys.by_id {
-            self.recent.record_response(hash, turn.now);
-            self.recent.record_fingerprint(hash, keys.fingerprint, turn.now);
+            self.recent_mut().record_response(hash, turn.now);
+            self.recent_mut().record_fingerprint(hash, keys.fingerprint, turn.now);
         }
         if let Some(void_reason) = void_reason
             && response.kind == ResponseKind::Accepted
@@ -80,7 +81,7 @@ impl Customer {
             return Ok(self.on_void_acceptance(response, &target, void_reason, turn, effects));
         }
         if let Some(hash) = keys.by_content {
-            self.recent.record_response(hash, turn.now);
+            self.recent_mut().record_response(hash, turn.now);
         }
 
         let judged = JudgedResponse { void_reason, purchase, reached_target, stock };
@@ -91,7 +92,7 @@ impl Customer {
             let is_plan_refused = outcome.plan.as_ref().is_some_and(|plan| !plan.issued);
             let exceeded = self.find_exceeded_bound(&applied).map(OrderBound::as_str);
             if let Some(code) = is_plan_refused.then_some(PLAN_NOT_ISSUED).or(exceeded) {
-                *self = unchanged;
+                self.roll_back(unchanged);
                 return Ok(self.refuse_purchase(response, &target, code, turn, effects));
             }
         }
@@ -113,7 +114,7 @@ impl Customer {
         let (plan, ledger_entry) = match self.response_decision_id(response, target) {
             Some(decision_id) if response.kind == ResponseKind::Accepted => {
                 let decision_id = decision_id.to_owned();
-                self.accept_plan(&decision_id, offer, (at, response.by), &turn.active.playbook)
+                self.as_offers().accept_plan(&decision_id, offer, (at, response.by), &turn.active.playbook)
             }
             _ => (None, None),
         };
@@ -123,7 +124,7 @@ impl Customer {
         let purchase = if may_buy { judged.purchase } else { None };
         let sale_id = purchase.as_ref().and_then(Purchase::releasable_sale_id);
         let RecordedResponse { effect, suppressed, mut effects } =
-            self.record_response(response, target, judged.void_reason, sale_id, turn);
+            self.as_sending().record_response(response, target, judged.void_reason, sale_id, turn);
 
         let code = if effect == ReceiptEffect::Duplicate { Some(REPEATED) } else { judged.void_reason };
         let mut outcome = ResponseOutcome {
@@ -138,7 +139,7 @@ impl Customer {
 
         effects.changed |= ledger_entry.is_some();
         effects.plans.extend(ledger_entry);
-        self.enqueue_billing(turn, &mut effects);
+        self.as_orders().enqueue_billing(turn, &mut effects);
         if effect != ReceiptEffect::First {
             return (outcome, effects);
         }
@@ -147,10 +148,15 @@ impl Customer {
             effects.units.taken = judged.stock;
         }
         if let Some(purchase) = purchase {
-            self.record_sale(purchase, judged.reached_target, turn, &mut effects);
+            self.as_orders().record_sale(purchase, judged.reached_target, turn, &mut effects);
         }
         let trigger = may_buy.then_some(Trigger::new(at));
-        self.advance_journeys_on_response(offer, response.kind, Turn { trigger, ..turn }, &mut effects);
+        self.as_journeys().advance_journeys_on_response(
+            offer,
+            response.kind,
+            Turn { trigger, ..turn },
+            &mut effects,
+        );
 
         if may_buy {
             outcome.order = self.previous_order(response, target);
@@ -158,6 +164,85 @@ impl Customer {
         (outcome, effects)
     }
 
+    /// Refuses an acceptance that would place an order. Its id is not recorded, so a retry is judged again; the fact is emitted once.
+    fn refuse_purchase(
+        &mut self,
+        response: &Response,
+        target: &ResponseTarget,
+        code: InternedStr,
+        turn: Turn<'_>,
+        effects: &mut Effects,
+    ) -> ResponseOutcome {
+        let at = response.at.unwrap_or(turn.now);
+        let offer = &target.subject.offer;
+        let answer = self.on_void_acceptance(response, target, code, turn, effects);
+
+        let decision_id = self.response_decision_id(response, target).unwrap_or_default();
+        let hash = IdHash::response_without_id(decision_id, offer, code);
+        if !self.recent.contains_response(hash) {
+            self.recent_mut().record_response(hash, turn.now);
+            let contact = target.contact.as_ref().and_then(|id| self.contacts.get(id));
+            effects.emit(facts::from_response(response, offer, contact, at, Some(code)));
+        }
+        answer
+    }
+
+    /// A duplicate, late or refused acceptance only proves that the message arrived.
+    fn on_void_acceptance(
+        &mut self,
+        response: &Response,
+        target: &ResponseTarget,
+        void_reason: InternedStr,
+        turn: Turn<'_>,
+        effects: &mut Effects,
+    ) -> ResponseOutcome {
+        let at = response.at.unwrap_or(turn.now);
+        let mut proof = Effects::default();
+        if let Some(id) = &target.contact {
+            let seen = Response { by: response.by, ..Response::to_contact(id, ResponseKind::Seen, at) };
+            proof = self.as_sending().record_response(&seen, target, None, None, turn).effects;
+        } else if void_reason == NEEDS_EVENT {
+            self.as_offers().update_target_windows(
+                &Response { kind: ResponseKind::Seen, ..response.clone() },
+                target,
+                turn.now,
+            );
+            proof.changed = true;
+        }
+
+        // Keep the implied `seen` fact only if it is the first proof of a delivery stage.
+        let proves_new_stage =
+            |fact: &Fact| fact.body.names(REACHED).is_some_and(|stages| !stages.is_empty());
+        proof.facts.retain(|fact| proves_new_stage(fact) || fact.kind == FactKind::Delivery);
+
+        if void_reason == EXPIRED
+            && let Some(id) = &target.contact
+            && let Some(contact) = self.as_policy().record_late_acceptance(id)
+        {
+            let mut fact =
+                facts::from_response(response, &target.subject.offer, Some(&contact), at, Some(void_reason));
+            if let Some(seen) = proof.facts.pop() {
+                fact.body =
+                    fact.body.with_fields_from(seen.body, &[REACHED, "counts", "decided_on", "impressions"]);
+            }
+            proof.emit(fact);
+            proof.contacts = vec![contact];
+        }
+        proof.changed |= response.response_id.is_some();
+        effects.absorb(proof);
+
+        let mut outcome = self.not_applied(response, target, void_reason, turn);
+        if void_reason != OUT_OF_STOCK && refusal_detail(void_reason).is_none() {
+            outcome.plan = self.previous_acceptance(response, target).map(|acceptance| Acceptance {
+                reason: (!acceptance.issued).then_some("too_late"),
+                ..acceptance
+            });
+        }
+        outcome
+    }
+}
+
+impl Customer {
     /// Whether the response was received before. Fails if its id was used for another.
     fn is_repeated(&self, response: &Response, keys: &DedupeKeys) -> Result<bool, CommandError> {
         if let (Some(hash), Some(id)) = (keys.by_id, &response.response_id)
@@ -204,83 +289,6 @@ impl Customer {
             order: self.previous_order(response, target),
             ..ResponseOutcome::default()
         }
-    }
-
-    /// Refuses an acceptance that would place an order. Its id is not recorded, so a retry is judged again; the fact is emitted once.
-    fn refuse_purchase(
-        &mut self,
-        response: &Response,
-        target: &ResponseTarget,
-        code: InternedStr,
-        turn: Turn<'_>,
-        effects: &mut Effects,
-    ) -> ResponseOutcome {
-        let at = response.at.unwrap_or(turn.now);
-        let offer = &target.subject.offer;
-        let answer = self.on_void_acceptance(response, target, code, turn, effects);
-
-        let decision_id = self.response_decision_id(response, target).unwrap_or_default();
-        let hash = IdHash::response_without_id(decision_id, offer, code);
-        if !self.recent.contains_response(hash) {
-            self.recent.record_response(hash, turn.now);
-            let contact = target.contact.as_ref().and_then(|id| self.contacts.get(id));
-            effects.emit(facts::from_response(response, offer, contact, at, Some(code)));
-        }
-        answer
-    }
-
-    /// A duplicate, late or refused acceptance only proves that the message arrived.
-    fn on_void_acceptance(
-        &mut self,
-        response: &Response,
-        target: &ResponseTarget,
-        void_reason: InternedStr,
-        turn: Turn<'_>,
-        effects: &mut Effects,
-    ) -> ResponseOutcome {
-        let at = response.at.unwrap_or(turn.now);
-        let mut proof = Effects::default();
-        if let Some(id) = &target.contact {
-            let seen = Response { by: response.by, ..Response::to_contact(id, ResponseKind::Seen, at) };
-            proof = self.record_response(&seen, target, None, None, turn).effects;
-        } else if void_reason == NEEDS_EVENT {
-            self.update_target_windows(
-                &Response { kind: ResponseKind::Seen, ..response.clone() },
-                target,
-                turn.now,
-            );
-            proof.changed = true;
-        }
-
-        // Keep the implied `seen` fact only if it is the first proof of a delivery stage.
-        let proves_new_stage =
-            |fact: &Fact| fact.body.names(REACHED).is_some_and(|stages| !stages.is_empty());
-        proof.facts.retain(|fact| proves_new_stage(fact) || fact.kind == FactKind::Delivery);
-
-        if void_reason == EXPIRED
-            && let Some(id) = &target.contact
-            && let Some(contact) = self.record_late_acceptance(id)
-        {
-            let mut fact =
-                facts::from_response(response, &target.subject.offer, Some(&contact), at, Some(void_reason));
-            if let Some(seen) = proof.facts.pop() {
-                fact.body =
-                    fact.body.with_fields_from(seen.body, &[REACHED, "counts", "decided_on", "impressions"]);
-            }
-            proof.emit(fact);
-            proof.contacts = vec![contact];
-        }
-        proof.changed |= response.response_id.is_some();
-        effects.absorb(proof);
-
-        let mut outcome = self.not_applied(response, target, void_reason, turn);
-        if void_reason != OUT_OF_STOCK && refusal_detail(void_reason).is_none() {
-            outcome.plan = self.previous_acceptance(response, target).map(|acceptance| Acceptance {
-                reason: (!acceptance.issued).then_some("too_late"),
-                ..acceptance
-            });
-        }
-        outcome
     }
 
     /// The plan's result from the original acceptance.

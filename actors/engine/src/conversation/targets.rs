@@ -1,10 +1,10 @@
 //! Accepts the offers whose targets are reached, and orders the reversal of those that no longer are.
 
+use crate::conversation::ConversationMut;
 use crate::effects::Effects;
 use crate::inputs::response::{Presentation, Response};
 use crate::inputs::{Trigger, Turn};
 use crate::orders::OrderCause;
-use crate::state::Customer;
 use crate::state::offers::targets::Target;
 use crate::state::orders::order::Order;
 use crate::state::orders::sales::AcceptedTerms;
@@ -12,13 +12,13 @@ use playbook::base::response::ResponseKind;
 use playbook::base::timestamp::Timestamp;
 use playbook::base::value::Name;
 
-impl Customer {
+impl ConversationMut<'_> {
     /// Runs once per turn, so that a recharge and its reversal in one batch accept nothing.
     pub(crate) fn settle_targets(&mut self, turn: Turn<'_>, effects: &mut Effects) {
-        self.discard_amounts_of_unsent();
+        self.as_offers().discard_amounts_of_unsent();
 
         // Terminates: each iteration changes one target's state, and any targets it adds have no amounts.
-        while let Some(target) = self.settle_next_target() {
+        while let Some(target) = self.as_offers().settle_next_target() {
             match target.reached_at() {
                 Some(at) => self.accept_target(&target, at, turn, effects),
                 None => self.order_reversal(&target, turn, effects),
@@ -43,7 +43,7 @@ impl Customer {
         };
         if !self.respond(&response, Some(target), turn, effects).is_ok_and(|outcome| outcome.applied) {
             // Out of stock: there is nothing to reverse.
-            self.remove_target(target);
+            self.as_offers().remove_target(target);
         }
     }
 
@@ -72,7 +72,7 @@ impl Customer {
             target: Some(target),
         };
         if let Some(order) = self.prepare_order(order, cause, turn) {
-            self.place_order(order, effects);
+            self.as_orders().place_order(order, effects);
         }
     }
 }

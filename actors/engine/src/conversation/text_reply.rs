@@ -5,6 +5,7 @@
 mod opt_out;
 mod sales;
 
+use crate::conversation::ConversationMut;
 use crate::conversation::respond::ResponseError;
 use crate::effects::Effects;
 use crate::inputs::event::{Event, check_timestamp};
@@ -31,7 +32,7 @@ const EVENT_SOURCE: &str = "reply";
 /// decides whether they count.
 const STOP_LOOKBACK_MS: i64 = 14 * DAY_MS;
 
-impl Customer {
+impl ConversationMut<'_> {
     /// Processes a reply, once per id.
     /// Also returns the reply as an event, which the caller applies.
     pub(crate) fn on_text(
@@ -96,8 +97,8 @@ impl Customer {
             (None, Some(contact)) if !is_claimed => self.other_reply_candidates(text, meaning, at, contact),
             _ => Vec::new(),
         };
-        self.recent.record_response(hash, turn.now);
-        self.recent.record_fingerprint(hash, fingerprint, turn.now);
+        self.recent_mut().record_response(hash, turn.now);
+        self.recent_mut().record_fingerprint(hash, fingerprint, turn.now);
         effects.changed = true;
         let contact_id = contact.as_ref().map(|contact| contact.id.clone());
         let detail =
@@ -155,6 +156,34 @@ impl Customer {
         Ok((result, self.reply_event(text, meaning, contact.as_ref(), at, turn)))
     }
 
+    fn respond_to_offer(
+        &mut self,
+        kind: ResponseKind,
+        contact: Option<&Contact>,
+        at: Timestamp,
+        turn: Turn<'_>,
+        result: &mut TextOutcome,
+        effects: &mut Effects,
+    ) {
+        let Some(contact) = contact.filter(|contact| !contact.decision_id.is_empty()) else {
+            result.code = Some("no_offer");
+            result.detail = Some("it answers no offer that this channel has sent".into());
+            return;
+        };
+        match self.respond(&Response::to_contact(&contact.id, kind, at), None, turn, effects) {
+            Ok(response) => {
+                (result.applied, result.code, result.detail) =
+                    (response.applied, response.code, response.detail);
+            }
+            Err(ResponseError::Refused(refusal)) => {
+                (result.code, result.detail) = (Some(refusal.code), Some(refusal.detail));
+            }
+            Err(ResponseError::DecisionNotRemembered(_)) => unreachable!("the response names a contact"),
+        }
+    }
+}
+
+impl Customer {
     /// The channel's latest contact that a reply may refer to. YES and NO need an offer. A message without a gateway result qualifies,
     /// since it may have arrived.
     fn find_replied_contact(&self, text: &TextReply, meaning: ReplyIntent, at: Timestamp) -> Option<Contact> {
@@ -218,32 +247,6 @@ impl Customer {
         let dispatched_at =
             || (!self.outbox.is_definitely_unsent(&contact.id)).then_some(contact.reserved_at);
         contact.sent_at.or_else(dispatched_at)
-    }
-
-    fn respond_to_offer(
-        &mut self,
-        kind: ResponseKind,
-        contact: Option<&Contact>,
-        at: Timestamp,
-        turn: Turn<'_>,
-        result: &mut TextOutcome,
-        effects: &mut Effects,
-    ) {
-        let Some(contact) = contact.filter(|contact| !contact.decision_id.is_empty()) else {
-            result.code = Some("no_offer");
-            result.detail = Some("it answers no offer that this channel has sent".into());
-            return;
-        };
-        match self.respond(&Response::to_contact(&contact.id, kind, at), None, turn, effects) {
-            Ok(response) => {
-                (result.applied, result.code, result.detail) =
-                    (response.applied, response.code, response.detail);
-            }
-            Err(ResponseError::Refused(refusal)) => {
-                (result.code, result.detail) = (Some(refusal.code), Some(refusal.detail));
-            }
-            Err(ResponseError::DecisionNotRemembered(_)) => unreachable!("the response names a contact"),
-        }
     }
 
     /// The reply as an event, for journeys and tags. `None` if the playbook does not declare the type.

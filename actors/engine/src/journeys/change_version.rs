@@ -5,7 +5,7 @@
 
 use crate::effects::Effects;
 use crate::inputs::Turn;
-use crate::state::Customer;
+use crate::journeys::JourneysMut;
 use playbook::base::command_error::CommandError;
 use playbook::base::value::Name;
 use playbook::journeys::StepTarget;
@@ -15,7 +15,7 @@ use std::sync::Arc;
 /// The target name that ends the journey.
 const END: &str = "end";
 
-impl Customer {
+impl JourneysMut<'_> {
     /// Moves the customer from the named steps of other versions to the given steps of the active version.
     /// Returns the number of instances moved.
     pub(crate) fn on_journey_move(

@@ -6,6 +6,7 @@
 
 use crate::effects::{Effects, facts};
 use crate::inputs::Turn;
+use crate::journeys::JourneysMut;
 use crate::profile::journey_inputs::{CurrentEvent, JourneyInputs};
 use crate::state::Customer;
 use crate::state::journey::{JourneyInstance, MissedJourney};
@@ -48,7 +49,7 @@ pub struct RunEntry {
     pub control_buckets: u16,
 }
 
-impl Customer {
+impl JourneysMut<'_> {
     /// Enters the journey, with the run replacing the entry event. The entry's `when` and `reentry` still apply.
     /// Returns the reason code if the customer does not enter.
     pub(crate) fn on_run_entry(
@@ -78,7 +79,12 @@ impl Customer {
 
         // Count the exposure even if entry is refused for another reason: an earlier round can only have entered treated customers.
         if let Some(run_round) = &entry.run {
-            let counts = self.record_run_entry_exposure(run_round, entry.control_buckets, journey, turn);
+            let counts = self.as_measurement().record_run_entry_exposure(
+                run_round,
+                entry.control_buckets,
+                journey,
+                turn,
+            );
             if let Some(exposure) = facts::from_assignment(counts, turn.now) {
                 effects.emit(exposure);
             }
@@ -92,52 +98,6 @@ impl Customer {
             self.advance_journeys(turn, effects);
         }
         Ok(refusal_code)
-    }
-
-    /// The reason code if a run could not enter the customer into the journey. The customer must be refreshed to `now`.
-    pub fn entry_refusal_code(
-        &self,
-        entry: &RunEntry,
-        active: &PlaybookState,
-        now: Timestamp,
-    ) -> Option<&'static str> {
-        let Some(journey) = active.playbook.journeys.get(&entry.journey) else { return Some("journey_gone") };
-        self.check_run_entry(entry, journey, Turn::new(active, now, ClusterVersion::active())).err()
-    }
-
-    /// The key of the new instance, or the reason code if entry is refused.
-    fn check_run_entry(
-        &self,
-        entry: &RunEntry,
-        journey: &Journey,
-        turn: Turn<'_>,
-    ) -> Result<Option<Name>, &'static str> {
-        let inputs = JourneyInputs::new(self, journey, None, turn);
-        let holds = journey.entry.when.as_ref().is_none_or(|when| when.holds(&inputs) == Some(true));
-        let key = instance_key(journey, &inputs).filter(|_| holds).ok_or(ENTRY_CONDITION)?;
-        let is_control =
-            |run_round: &RunRound| is_in_run_control(&run_round.run, entry.control_buckets, self.id());
-        if journey.is_archived || !journey.is_rolled_out_to(self.id()) {
-            Err(NOT_ROLLED_OUT)
-        } else if self.is_running(journey, key.as_ref()) {
-            // A run never restarts an instance.
-            Err(ENTERED_BEFORE)
-        } else if let Err(reason) = self.check_entry(journey, key.as_ref(), turn) {
-            Err(if reason == IN_GROUP { ENTERED_BEFORE } else { reason })
-        } else if !self.journeys.has_room_for(&journey.id) {
-            Err(TOO_MANY_JOURNEYS)
-        } else if entry.run.as_ref().is_some_and(is_control) {
-            Err("holdout")
-        } else {
-            Ok(key)
-        }
-    }
-
-    /// Whether the customer has entered the journey in this round.
-    pub fn has_entered_since(&self, entry: &RunEntry) -> bool {
-        let running = self.journeys.running.iter().map(|instance| (&instance.journey, instance.entered_at));
-        let past = self.journeys.past.iter().map(|instance| (&instance.journey, instance.entered_at));
-        running.chain(past).any(|(journey, at)| *journey == entry.journey && at >= entry.since)
     }
 
     /// Resumes the journeys that wait for this event, and enters those of `triggered` whose rules hold.
@@ -160,13 +120,13 @@ impl Customer {
             if self.pending_changes.is_empty() {
                 return;
             }
-            let changes = std::mem::take(&mut self.pending_changes);
+            let changes = std::mem::take(self.pending_changes_mut());
             self.apply_exit_conditions(None, turn, effects);
             self.resume_on_change(turn, effects);
             let journeys = turn.active.playbook.journeys.on_change(&changes.tags, changes.products);
             self.enter_eligible(&journeys, None, turn, effects);
         }
-        self.pending_changes = crate::state::journey::ChangedTags::default();
+        *self.pending_changes_mut() = crate::state::journey::ChangedTags::default();
     }
 
     fn enter_eligible(
@@ -216,7 +176,7 @@ impl Customer {
             if !self.journeys.has_room_for(&journey.id) && !self.is_running(journey, key.as_ref()) {
                 record_missed_entry(journey, TOO_MANY_JOURNEYS, turn.now, effects);
                 let journey = Name::clone(&journey.id);
-                self.journeys.missed = Some(MissedJourney { journey, at: turn.now });
+                self.journeys_mut().missed = Some(MissedJourney { journey, at: turn.now });
                 effects.changed = true;
                 continue;
             }
@@ -226,6 +186,54 @@ impl Customer {
             }
             self.start_journey(instance, journey, turn, effects);
         }
+    }
+}
+
+impl Customer {
+    /// The reason code if a run could not enter the customer into the journey. The customer must be refreshed to `now`.
+    pub fn entry_refusal_code(
+        &self,
+        entry: &RunEntry,
+        active: &PlaybookState,
+        now: Timestamp,
+    ) -> Option<&'static str> {
+        let Some(journey) = active.playbook.journeys.get(&entry.journey) else { return Some("journey_gone") };
+        self.check_run_entry(entry, journey, Turn::new(active, now, ClusterVersion::active())).err()
+    }
+
+    /// The key of the new instance, or the reason code if entry is refused.
+    fn check_run_entry(
+        &self,
+        entry: &RunEntry,
+        journey: &Journey,
+        turn: Turn<'_>,
+    ) -> Result<Option<Name>, &'static str> {
+        let inputs = JourneyInputs::new(self, journey, None, turn);
+        let holds = journey.entry.when.as_ref().is_none_or(|when| when.holds(&inputs) == Some(true));
+        let key = instance_key(journey, &inputs).filter(|_| holds).ok_or(ENTRY_CONDITION)?;
+        let is_control =
+            |run_round: &RunRound| is_in_run_control(&run_round.run, entry.control_buckets, self.id());
+        if journey.is_archived || !journey.is_rolled_out_to(self.id()) {
+            Err(NOT_ROLLED_OUT)
+        } else if self.is_running(journey, key.as_ref()) {
+            // A run never restarts an instance.
+            Err(ENTERED_BEFORE)
+        } else if let Err(reason) = self.check_entry(journey, key.as_ref(), turn) {
+            Err(if reason == IN_GROUP { ENTERED_BEFORE } else { reason })
+        } else if !self.journeys.has_room_for(&journey.id) {
+            Err(TOO_MANY_JOURNEYS)
+        } else if entry.run.as_ref().is_some_and(is_control) {
+            Err("holdout")
+        } else {
+            Ok(key)
+        }
+    }
+
+    /// Whether the customer has entered the journey in this round.
+    pub fn has_entered_since(&self, entry: &RunEntry) -> bool {
+        let running = self.journeys.running.iter().map(|instance| (&instance.journey, instance.entered_at));
+        let past = self.journeys.past.iter().map(|instance| (&instance.journey, instance.entered_at));
+        running.chain(past).any(|(journey, at)| *journey == entry.journey && at >= entry.since)
     }
 
     fn is_running(&self, journey: &Journey, key: Option<&Name>) -> bool {

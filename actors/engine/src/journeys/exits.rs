@@ -7,6 +7,7 @@ use super::queued::Sender;
 use super::waits::is_for_other_instance;
 use crate::effects::Effects;
 use crate::inputs::Turn;
+use crate::journeys::JourneysMut;
 use crate::profile::journey_inputs::{CurrentEvent, JourneyInputs};
 use crate::state::Customer;
 use crate::state::journey::JourneyInstance;
@@ -19,7 +20,7 @@ use playbook::journeys::ExitCondition;
 /// The code of a message that was cancelled with its instance.
 const JOURNEY_EXITED: &str = "journey_exited";
 
-impl Customer {
+impl JourneysMut<'_> {
     /// Ends all instances of a journey, which need not be in the active playbook. Also cancels the messages of those that have ended.
     /// Returns the numbers of instances and of messages.
     pub(crate) fn on_journey_leave(
@@ -71,21 +72,6 @@ impl Customer {
         }
     }
 
-    /// The first exit condition that holds. Without an event, only those with a rule alone can.
-    pub(super) fn find_exit<'j>(
-        &self,
-        journey: &'j Journey,
-        event: Option<&CurrentEvent<'_>>,
-        turn: Turn<'_>,
-    ) -> Option<&'j ExitCondition> {
-        journey.exits.iter().find(|exit| {
-            exit.on.as_ref().is_none_or(|kind| event.is_some_and(|event| **kind == *event.kind))
-                && exit.when.as_ref().is_none_or(|when| {
-                    when.holds(&JourneyInputs::new(self, journey, event, turn)) == Some(true)
-                })
-        })
-    }
-
     /// Ends an instance that is no longer among the running ones.
     pub(super) fn take_exit(
         &mut self,
@@ -134,8 +120,25 @@ impl Customer {
             self.orders().all().iter().filter(is_adopted).map(|order| Name::clone(&order.key)),
         );
         for key in keys {
-            self.assign_to_journey(&key, JourneyRef::from(&*successor));
+            self.as_orders().assign_to_journey(&key, JourneyRef::from(&*successor));
         }
+    }
+}
+
+impl Customer {
+    /// The first exit condition that holds. Without an event, only those with a rule alone can.
+    pub(super) fn find_exit<'j>(
+        &self,
+        journey: &'j Journey,
+        event: Option<&CurrentEvent<'_>>,
+        turn: Turn<'_>,
+    ) -> Option<&'j ExitCondition> {
+        journey.exits.iter().find(|exit| {
+            exit.on.as_ref().is_none_or(|kind| event.is_some_and(|event| **kind == *event.kind))
+                && exit.when.as_ref().is_none_or(|when| {
+                    when.holds(&JourneyInputs::new(self, journey, event, turn)) == Some(true)
+                })
+        })
     }
 
     /// An event that carries the instance's key always concerns it. One without a key does, unless it is history from before the entry.

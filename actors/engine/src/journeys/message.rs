@@ -8,6 +8,7 @@ use super::steps::NextStep;
 use crate::decision::reasons::reason::CONTACTS_FULL;
 use crate::effects::{Effects, facts};
 use crate::inputs::Turn;
+use crate::journeys::JourneysMut;
 use crate::sending::send_and_retry::MessageToSend;
 use crate::state::Customer;
 use crate::state::journey::{JourneyInstance, PausedMessage, SENDING_DELAY_MS_MAX};
@@ -21,7 +22,7 @@ use playbook::channels::PREFERRED;
 use playbook::contact_rules::OnQuiet;
 use playbook::journeys::MessageStep;
 
-impl Customer {
+impl JourneysMut<'_> {
     /// Queues the step's message, waits until it may, or records why it is withheld.
     pub(super) fn enter_message_step(
         &mut self,
@@ -40,7 +41,7 @@ impl Customer {
         };
         let channel = self.step_channel(step, turn);
         let withheld = UnsentMessage::withheld(instance.origin(), &channel, code, &detail, turn.now);
-        self.record_not_sent(withheld, effects);
+        self.as_sending().record_not_sent(withheld, effects);
         let Some(capped_branch) = step.capped.filter(|_| matches!(code, "cap" | CONTACTS_FULL)) else {
             return NextStep::To(step.otherwise);
         };
@@ -83,10 +84,10 @@ impl Customer {
             origin: Some(instance.origin()),
         };
         let channels = self.message_channels(&message, turn);
-        let mut route = self.route_message(&message, &channels, turn);
+        let mut route = self.as_sending().route_message(&message, &channels, turn);
         if route.as_ref().is_err_and(|objection| objection.on_hit == Some(OnQuiet::SwitchChannel)) {
             let others = self.channels_instead_of(&channel, &turn.active.playbook);
-            route = self.route_message(&message, &others, turn).or(route);
+            route = self.as_sending().route_message(&message, &others, turn).or(route);
         }
         let route = route.map_err(|objection| (objection.code, objection.detail))?;
         if let Some(check_at) = route.pause_check_at.filter(|_| ClusterVersion::V2.is_active()) {
@@ -101,16 +102,18 @@ impl Customer {
             });
             return Ok(NextStep::Stay);
         }
-        let queued = self.queue_message(&message, Some(&step_ref), route, None, turn);
+        let queued = self.as_sending().queue_message(&message, Some(&step_ref), route, None, turn);
         effects.absorb(queued.map_err(|objection| (objection.code, objection.detail))?);
         instance.sending.message_deadline = instance.sending.deadline;
         if let Some(treatment) = treatment {
-            let counts = self.expose_to_arm(&treatment, &channel, 1, turn);
+            let counts = self.as_measurement().expose_to_arm(&treatment, &channel, 1, turn);
             effects.facts.extend(facts::from_assignment(counts, turn.now));
         }
         Ok(NextStep::To(step.then))
     }
+}
 
+impl Customer {
     /// The step's channel, or the customer's first choice.
     fn step_channel(&self, step: &MessageStep, turn: Turn<'_>) -> Name {
         let preferred = || self.preferred_channels(&turn.active.playbook).into_iter().next();

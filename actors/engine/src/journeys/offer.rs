@@ -10,10 +10,10 @@ use crate::decision::reasons::main_reason::main_reason;
 use crate::decision::{Arm, DecisionEffects};
 use crate::effects::Effects;
 use crate::inputs::Turn;
+use crate::journeys::JourneysMut;
 use crate::policy::holds::{self, offer_hold_attributes};
 use crate::sending::send_and_retry::PendingRequest;
 use crate::sending::spreading::PausedWork;
-use crate::state::Customer;
 use crate::state::journey::{JourneyInstance, SENDING_DELAY_MS_MAX};
 use crate::state::sending::outbox::UnsentMessage;
 use playbook::base::decision_request::{DecisionRequest, Delivery, Direction, OfferFilter};
@@ -28,7 +28,7 @@ const RETRY_INTERVAL_MS: i64 = DAY_MS;
 /// for the next attempt.
 const EXPLORATION_ATTEMPTS_MAX: i64 = 8;
 
-impl Customer {
+impl JourneysMut<'_> {
     /// Sends the offer of every journey step that is due.
     pub(super) fn send_journey_offers(&mut self, turn: Turn<'_>, effects: &mut Effects) {
         for ix in 0..self.journeys.running.len() {
@@ -48,7 +48,7 @@ impl Customer {
                         journey.is_none().then(|| turn.now.plus_ms(DEFINITION_RETRY_MS));
                 }
             }
-            self.journeys.running[ix] = instance;
+            self.journeys_mut().running[ix] = instance;
             effects.changed = true;
         }
     }
@@ -68,7 +68,7 @@ impl Customer {
                 && self.response_deadline(&step.offer).is_none();
             if let Some(code) = self.rejection_code(step, turn).or(times_out.then_some("timed_out")) {
                 let withheld = withheld_offer(&instance, step, code, turn.now);
-                self.revise_withheld(&instance, withheld, turn.now, effects);
+                self.as_sending().revise_withheld(&instance, withheld, turn.now, effects);
             }
         }
     }
@@ -91,7 +91,7 @@ impl Customer {
             (NextAttempt::At(turn.now.plus_ms(RETRY_INTERVAL_MS)), Some("not_rolled_out".into()))
         };
         let withheld = reason_code.and_then(|code| withheld_offer(instance, step, &code, turn.now));
-        self.revise_withheld(instance, withheld, turn.now, effects);
+        self.as_sending().revise_withheld(instance, withheld, turn.now, effects);
         instance.next_attempt_at = None;
         match next {
             NextAttempt::Never => {}
@@ -166,7 +166,7 @@ impl Customer {
             // If the message waits and is decided again, it must not turn into another offer.
             let step_request = DecisionRequest { offer_filter, ..step_request };
             let pending = PendingRequest { request: &step_request, since: turn.now, give_up_at: None };
-            let sent = self.record_decision(&pending, request, decided, env, &before, turn);
+            let sent = self.as_sending().record_decision(&pending, request, decided, env, &before, turn);
             effects.absorb(sent.effects);
             return (NextAttempt::Sent, None);
         }

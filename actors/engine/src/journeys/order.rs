@@ -4,6 +4,7 @@ use super::message::message_key;
 use super::steps::NextStep;
 use crate::effects::Effects;
 use crate::inputs::{Trigger, Turn};
+use crate::journeys::JourneysMut;
 use crate::orders::OrderCause;
 use crate::policy::holdout::MarketingAction;
 use crate::state::Customer;
@@ -51,7 +52,7 @@ impl JourneyInstance {
     }
 }
 
-impl Customer {
+impl JourneysMut<'_> {
     /// Places the order and waits, unless this acceptance has already placed it or the instance is still waiting for it.
     pub(super) fn enter_order_step(
         &mut self,
@@ -82,7 +83,7 @@ impl Customer {
             return step.otherwise.map_or_else(|| NextStep::End("holdout".into()), NextStep::To);
         }
         match existing_key {
-            Some(key) => self.assign_to_journey(&key, journey_ref),
+            Some(key) => self.as_orders().assign_to_journey(&key, journey_ref),
             None => {
                 if let Err(code) = self.place_step_order(instance, step, turn, effects) {
                     return step.otherwise.map_or_else(|| NextStep::End(code.into()), NextStep::To);
@@ -120,7 +121,7 @@ impl Customer {
         };
         let order = self.prepare_order(&step.order, cause, turn).ok_or("order_failed")?;
         if let Some(ix) = fulfilled_ix {
-            self.assign_to_sale(&order, ix);
+            self.as_orders().assign_to_sale(&order, ix);
         } else if let Some(bound @ (OrderBound::Limit | OrderBound::Budget)) = order.exceeded_bound() {
             let withheld = UnsentMessage::withheld(
                 instance.origin(),
@@ -129,13 +130,27 @@ impl Customer {
                 bound.detail(),
                 turn.now,
             );
-            self.record_not_sent(withheld, effects);
+            self.as_sending().record_not_sent(withheld, effects);
             return Err(bound.as_str());
         }
-        self.place_order(order, effects);
+        self.as_orders().place_order(order, effects);
         Ok(())
     }
 
+    /// Resumes the journeys that wait for an order's result.
+    pub(crate) fn advance_journeys_on_orders(&mut self, turn: Turn<'_>, effects: &mut Effects) {
+        if self.journeys.is_idle() {
+            return;
+        }
+        self.advance_each_instance(turn, effects, |customer, instance, _, action| match action {
+            Action::Order(step) => customer.evaluate_order(instance, step, turn),
+            _ => NextStep::Stay,
+        });
+        self.advance_journeys(turn, effects);
+    }
+}
+
+impl Customer {
     /// Whether the customer accepted an offer of this journey, or was sent its marketing, before the holdout applied.
     fn was_promised(&self, instance: &JourneyInstance, journey: &Journey) -> bool {
         let mut visited = instance.trail.iter().rev().zip((1..=instance.step_count).rev());
@@ -149,18 +164,6 @@ impl Customer {
             }
             _ => false,
         })
-    }
-
-    /// Resumes the journeys that wait for an order's result.
-    pub(crate) fn advance_journeys_on_orders(&mut self, turn: Turn<'_>, effects: &mut Effects) {
-        if self.journeys.is_idle() {
-            return;
-        }
-        self.advance_each_instance(turn, effects, |customer, instance, _, action| match action {
-            Action::Order(step) => customer.evaluate_order(instance, step, turn),
-            _ => NextStep::Stay,
-        });
-        self.advance_journeys(turn, effects);
     }
 
     /// Chooses the next step from the order's state. An unknown order counts as failed.

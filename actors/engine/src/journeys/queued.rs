@@ -6,6 +6,7 @@ use super::message::message_key;
 use super::steps::NextStep;
 use crate::effects::Effects;
 use crate::inputs::Turn;
+use crate::journeys::JourneysMut;
 use crate::state::Customer;
 use crate::state::journey::JourneyInstance;
 use crate::state::orders::order::JourneyRef;
@@ -42,7 +43,7 @@ pub(super) struct QueuedMessage {
     is_delayed: bool,
 }
 
-impl Customer {
+impl JourneysMut<'_> {
     /// Blocks or resumes the instances that send messages. Returns whether one took a step, which may have queued more.
     pub(crate) fn follow_queued_messages(&mut self, turn: Turn<'_>, effects: &mut Effects) -> bool {
         let was_blocked = self.journeys.running().any(|instance| instance.sending.is_blocked());
@@ -61,6 +62,50 @@ impl Customer {
         effects.facts.len() != fact_count
     }
 
+    /// Abandons the selected messages of journeys, and returns their number.
+    pub(super) fn cancel_journey_messages(
+        &mut self,
+        is_selected: &dyn Fn(&Customer, &Sender<'_>) -> bool,
+        code: &str,
+        detail: &str,
+        turn: Turn<'_>,
+        effects: &mut Effects,
+    ) -> usize {
+        let customer = &*self;
+        let is_match = |sender: Sender<'_>| is_selected(customer, &sender);
+        let waiting = customer
+            .outbox
+            .waiting()
+            .filter(|message| customer.waiting_sender(message).is_some_and(is_match));
+        let contact_ids = Vec::from_iter(waiting.map(|message| message.contact_id.clone()));
+        let deferred =
+            customer.outbox.deferred().filter(|deferred| deferred_sender(deferred).is_some_and(is_match));
+        let requests = Vec::from_iter(deferred.cloned());
+        for contact_id in &contact_ids {
+            self.as_sending().end_message(contact_id, code, detail.to_owned(), turn, effects);
+        }
+        self.as_sending().abandon_requests(
+            &|deferred| requests.contains(deferred),
+            code,
+            detail,
+            turn,
+            effects,
+        );
+        contact_ids.len() + requests.len()
+    }
+
+    /// Cancels the messages that have missed the date of `wait.before`.
+    pub(crate) fn cancel_late_messages(&mut self, turn: Turn<'_>, effects: &mut Effects) {
+        let is_late =
+            |instance: &&JourneyInstance| instance.sending.message_deadline.is_some_and(|at| at <= turn.now);
+        for instance in Vec::from_iter(self.journeys.running().filter(is_late).cloned()) {
+            let is_own = |customer: &Customer, sender: &Sender<'_>| customer.is_sent_by(sender, &instance);
+            self.cancel_journey_messages(&is_own, TOO_LATE, TOO_LATE_DETAIL, turn, effects);
+        }
+    }
+}
+
+impl Customer {
     /// `None` if the instance need not wait for a message. An attempt whose result was lost counts as sent.
     pub(super) fn queued_message(&self, instance: &JourneyInstance) -> Option<QueuedMessage> {
         if !ClusterVersion::V2.is_active() {
@@ -84,32 +129,6 @@ impl Customer {
         waiting.chain(deferred).min_by_key(|queued| queued.next_at)
     }
 
-    /// Abandons the selected messages of journeys, and returns their number.
-    pub(super) fn cancel_journey_messages(
-        &mut self,
-        is_selected: &dyn Fn(&Customer, &Sender<'_>) -> bool,
-        code: &str,
-        detail: &str,
-        turn: Turn<'_>,
-        effects: &mut Effects,
-    ) -> usize {
-        let customer = &*self;
-        let is_match = |sender: Sender<'_>| is_selected(customer, &sender);
-        let waiting = customer
-            .outbox
-            .waiting()
-            .filter(|message| customer.waiting_sender(message).is_some_and(is_match));
-        let contact_ids = Vec::from_iter(waiting.map(|message| message.contact_id.clone()));
-        let deferred =
-            customer.outbox.deferred().filter(|deferred| deferred_sender(deferred).is_some_and(is_match));
-        let requests = Vec::from_iter(deferred.cloned());
-        for contact_id in &contact_ids {
-            self.end_message(contact_id, code, detail.to_owned(), turn, effects);
-        }
-        self.abandon_requests(&|deferred| requests.contains(deferred), code, detail, turn, effects);
-        contact_ids.len() + requests.len()
-    }
-
     pub(super) fn is_sent_by(&self, sender: &Sender<'_>, instance: &JourneyInstance) -> bool {
         if *sender.journey != instance.journey {
             return false;
@@ -123,16 +142,6 @@ impl Customer {
                 step_counts.any(|count| self.ids().any(|id| offer_key(id.as_str(), instance, count) == key))
             }
             (None, None) => instance.key.is_none() || step_counts.any(has_id),
-        }
-    }
-
-    /// Cancels the messages that have missed the date of `wait.before`.
-    pub(crate) fn cancel_late_messages(&mut self, turn: Turn<'_>, effects: &mut Effects) {
-        let is_late =
-            |instance: &&JourneyInstance| instance.sending.message_deadline.is_some_and(|at| at <= turn.now);
-        for instance in Vec::from_iter(self.journeys.running().filter(is_late).cloned()) {
-            let is_own = |customer: &Customer, sender: &Sender<'_>| customer.is_sent_by(sender, &instance);
-            self.cancel_journey_messages(&is_own, TOO_LATE, TOO_LATE_DETAIL, turn, effects);
         }
     }
 

@@ -10,6 +10,7 @@ use crate::decision::stages::offer_checks::DecisionContext;
 use crate::effects::Effects;
 use crate::effects::facts::{self, JourneyEvent};
 use crate::inputs::Turn;
+use crate::journeys::JourneysMut;
 use crate::policy::holdout::MarketingAction;
 use crate::profile::event::AppliedEvent;
 use crate::profile::journey_inputs::JourneyInputs;
@@ -44,7 +45,7 @@ pub(super) enum NextStep {
     End(Name),
 }
 
-impl Customer {
+impl JourneysMut<'_> {
     /// Starts an instance at the first step.
     pub(super) fn start_journey(
         &mut self,
@@ -154,7 +155,7 @@ impl Customer {
                     continue;
                 }
                 if blocked_until != instance.sending.blocked_until {
-                    self.journeys.running[ix].sending.blocked_until = blocked_until;
+                    self.journeys_mut().running[ix].sending.blocked_until = blocked_until;
                     effects.changed = true;
                 }
                 ix += 1;
@@ -166,12 +167,12 @@ impl Customer {
             }
             let Some(journey) = turn.active.journey(&instance.journey, &instance.version).cloned() else {
                 if instance.sending.blocked_until.is_some_and(|at| at <= turn.now) {
-                    self.journeys.running[ix].sending.blocked_until =
+                    self.journeys_mut().running[ix].sending.blocked_until =
                         Some(turn.now.plus_ms(DEFINITION_RETRY_MS));
                     effects.changed = true;
                 }
                 if instance.due_at.is_some_and(|at| at <= turn.now) {
-                    self.journeys.running[ix].due_at = Some(turn.now.plus_ms(DEFINITION_RETRY_MS));
+                    self.journeys_mut().running[ix].due_at = Some(turn.now.plus_ms(DEFINITION_RETRY_MS));
                     effects.changed = true;
                 }
                 ix += 1;
@@ -184,7 +185,7 @@ impl Customer {
             match next_step {
                 NextStep::Stay => {
                     if self.journeys.running.get(ix) != Some(&instance) {
-                        self.journeys.running[ix] = instance;
+                        self.journeys_mut().running[ix] = instance;
                         effects.changed = true;
                     }
                     ix += 1;
@@ -258,7 +259,7 @@ impl Customer {
         instance.clear_step_state();
         instance.sending.blocked_until = Some(queued.next_at);
         instance.sending.end_reason = Some(reason);
-        self.journeys.running.push(instance);
+        self.journeys_mut().running.push(instance);
     }
 
     pub(super) fn end_journey(
@@ -269,11 +270,11 @@ impl Customer {
         effects: &mut Effects,
     ) {
         effects.emit(facts::from_journey(&instance, JourneyEvent::End(&reason), turn.now));
-        self.journeys.end(instance, reason, turn.now);
+        self.journeys_mut().end(instance, reason, turn.now);
     }
 
     pub(super) fn remove_instance(&mut self, ix: usize, effects: &mut Effects) -> JourneyInstance {
-        let instance = self.journeys.running.remove(ix);
+        let instance = self.journeys_mut().running.remove(ix);
         effects.changed = true;
         if instance.offer.is_some() {
             // Another offer may be the top recommendation now.
@@ -297,7 +298,7 @@ impl Customer {
                 return self.take_exit(instance, exit, turn, effects);
             }
             let target = match next {
-                NextStep::Stay => return self.journeys.running.push(instance),
+                NextStep::Stay => return self.journeys_mut().running.push(instance),
                 NextStep::End(reason) => {
                     return self.finish_journey(instance, journey, reason, turn, effects);
                 }
@@ -315,13 +316,13 @@ impl Customer {
                 return self.finish_journey(instance, journey, "end".into(), turn, effects);
             };
             instance.move_to_step(&step.id, turn.now);
-            let counts = self.record_step_exposures(&instance, journey, &step.action, turn);
+            let counts = self.as_measurement().record_step_exposures(&instance, journey, &step.action, turn);
             effects.emit(facts::from_journey(&instance, JourneyEvent::Step, turn.now).with_counts(counts));
             // For the other steps, a due timer means a timeout.
             let can_postpone = !matches!(step.action, Action::Wait(_) | Action::Offer(_) | Action::Order(_));
             if count >= STEPS_PER_TURN_MAX && can_postpone {
                 instance.due_at = Some(turn.now.plus_ms(MINUTE_MS));
-                return self.journeys.running.push(instance);
+                return self.journeys_mut().running.push(instance);
             }
             next = self.enter_step(&mut instance, journey, &step.action, turn, effects);
         }
@@ -379,18 +380,10 @@ impl Customer {
     ) {
         if !instance.goals.contains(goal) {
             instance.goals.push(Name::clone(goal));
-            let counts = self.attribute_goal(&instance.journey, goal);
+            let counts = self.as_measurement().attribute_goal(&instance.journey, goal);
             effects
                 .emit(facts::from_journey(instance, JourneyEvent::Goal(goal), turn.now).with_counts(counts));
         }
-    }
-
-    /// The end of a sent offer's response window, if it has one. The journey is notified of a missing response only then.
-    pub(super) fn response_deadline(&self, offer: &str) -> Option<Timestamp> {
-        let is_for_offer = |window: &&OpenResponseWindow| {
-            self.contacts.get(&window.contact_id).is_some_and(|contact| *contact.offer == *offer)
-        };
-        self.outbox.open_windows().iter().filter(is_for_offer).map(|window| window.until).next()
     }
 
     /// Makes the offer a candidate. If a rejection suppresses it, takes the rejection branch instead.
@@ -404,7 +397,7 @@ impl Customer {
         let playbook = &turn.active.playbook;
         let mut withhold = |journeys: &mut Self, instance: &JourneyInstance, code: &str| {
             if let Some(withheld) = withheld_offer(instance, step, code, turn.now) {
-                journeys.record_not_sent(withheld, effects);
+                journeys.as_sending().record_not_sent(withheld, effects);
             }
         };
         let Some(offer) = playbook.offer(&step.offer) else {
@@ -441,6 +434,41 @@ impl Customer {
         }
         self.invalidate_recommendations();
         NextStep::Stay
+    }
+
+    /// Sets or removes a tag. The tag may be the lifecycle stage itself, or trigger a stage transition.
+    fn set_tag_from_step(&mut self, number: TagNumber, value: Option<&TagValue>, turn: Turn<'_>) {
+        let playbook = &turn.active.playbook;
+        let Some(tag) = playbook.tags.get(&number).filter(|tag| self.may_use(tag, turn.now)) else { return };
+        let local_now = self.local_now(playbook, turn.now);
+        let applied_event = AppliedEvent { playbook, data: &Value::Null, at: turn.now, local_now };
+        let is_stage = playbook.life_cycle.as_ref().is_some_and(|cycle| cycle.tag == number);
+        let stage_write =
+            value.filter(|_| is_stage).and_then(|value| self.as_profile().set_stage(value, &applied_event));
+        let write = stage_write.unwrap_or_else(|| match value {
+            Some(value) => self.as_profile().write_tag(
+                tag,
+                value.clone(),
+                turn.now,
+                &SOURCE.into(),
+                &applied_event.local_now,
+            ),
+            None => self.as_profile().unset(tag, turn.now, &applied_event.local_now),
+        });
+        if write == TagWrite::Changed {
+            self.as_profile().record_tag_change(number, playbook);
+            self.as_profile().advance_lifecycle(None, &applied_event);
+        }
+    }
+}
+
+impl Customer {
+    /// The end of a sent offer's response window, if it has one. The journey is notified of a missing response only then.
+    pub(super) fn response_deadline(&self, offer: &str) -> Option<Timestamp> {
+        let is_for_offer = |window: &&OpenResponseWindow| {
+            self.contacts.get(&window.contact_id).is_some_and(|contact| *contact.offer == *offer)
+        };
+        self.outbox.open_windows().iter().filter(is_for_offer).map(|window| window.until).next()
     }
 
     /// The reason code if the offer is suppressed for ever or by a rejection: in the step's channel, or else in all of its own.
@@ -482,26 +510,6 @@ impl Customer {
         let channels = offer_channels(offer, playbook);
         let mut outbound_channels = channels.iter().filter(allows_outbound).peekable();
         outbound_channels.peek().is_some() && outbound_channels.all(is_full)
-    }
-
-    /// Sets or removes a tag. The tag may be the lifecycle stage itself, or trigger a stage transition.
-    fn set_tag_from_step(&mut self, number: TagNumber, value: Option<&TagValue>, turn: Turn<'_>) {
-        let playbook = &turn.active.playbook;
-        let Some(tag) = playbook.tags.get(&number).filter(|tag| self.may_use(tag, turn.now)) else { return };
-        let local_now = self.local_now(playbook, turn.now);
-        let applied_event = AppliedEvent { playbook, data: &Value::Null, at: turn.now, local_now };
-        let is_stage = playbook.life_cycle.as_ref().is_some_and(|cycle| cycle.tag == number);
-        let stage_write = value.filter(|_| is_stage).and_then(|value| self.set_stage(value, &applied_event));
-        let write = stage_write.unwrap_or_else(|| match value {
-            Some(value) => {
-                self.write_tag(tag, value.clone(), turn.now, &SOURCE.into(), &applied_event.local_now)
-            }
-            None => self.unset(tag, turn.now, &applied_event.local_now),
-        });
-        if write == TagWrite::Changed {
-            self.record_tag_change(number, playbook);
-            self.advance_lifecycle(None, &applied_event);
-        }
     }
 }
 

@@ -6,6 +6,7 @@ use super::entry::instance_key;
 use super::steps::NextStep;
 use crate::effects::Effects;
 use crate::inputs::Turn;
+use crate::journeys::JourneysMut;
 use crate::profile::journey_inputs::{CurrentEvent, JourneyInputs};
 use crate::state::Customer;
 use crate::state::journey::JourneyInstance;
@@ -13,7 +14,7 @@ use playbook::base::timestamp::{DAY_MS, Timestamp};
 use playbook::journeys::{Action, Wait, WaitCondition};
 use playbook::{Derived, Journey, Name, Rule, Tag, TagNumber, TagValue};
 
-impl Customer {
+impl JourneysMut<'_> {
     /// Resumes the journeys that wait for this event, unless it predates the wait.
     pub(super) fn resume_on_event(
         &mut self,
@@ -54,34 +55,6 @@ impl Customer {
         });
     }
 
-    /// Whether the event ends the wait. If so, saves its fields.
-    fn receive_event(
-        &self,
-        event: &CurrentEvent<'_>,
-        wait: &Wait,
-        instance: &mut JourneyInstance,
-        journey: &Journey,
-        turn: Turn<'_>,
-    ) -> bool {
-        let WaitCondition::Event { kind, when } = &wait.condition else { return false };
-        if **kind != *event.kind
-            || event.at < instance.since && journey.entry.is_historical(event.at, turn.now)
-        {
-            return false;
-        }
-        let inputs = JourneyInputs::new(self, journey, Some(event), turn);
-        let is_match = !is_for_other_instance(journey, instance, &inputs)
-            && when.as_ref().is_none_or(|when| when.holds(&inputs) == Some(true));
-        if is_match {
-            instance.save_event_fields(journey, event.data);
-            // The active version's texts may use other fields than the customer's version.
-            if let Some(active_journey) = turn.active.playbook.journeys.get(&journey.id) {
-                instance.save_event_fields(active_journey, event.data);
-            }
-        }
-        is_match
-    }
-
     /// After a change, resumes the waits whose condition now holds, and reschedules the waits for a date.
     pub(super) fn resume_on_change(&mut self, turn: Turn<'_>, effects: &mut Effects) {
         self.advance_each_instance(turn, effects, |customer, instance, journey, action| match action {
@@ -114,6 +87,36 @@ impl Customer {
                 _ => NextStep::Stay,
             }
         });
+    }
+}
+
+impl Customer {
+    /// Whether the event ends the wait. If so, saves its fields.
+    fn receive_event(
+        &self,
+        event: &CurrentEvent<'_>,
+        wait: &Wait,
+        instance: &mut JourneyInstance,
+        journey: &Journey,
+        turn: Turn<'_>,
+    ) -> bool {
+        let WaitCondition::Event { kind, when } = &wait.condition else { return false };
+        if **kind != *event.kind
+            || event.at < instance.since && journey.entry.is_historical(event.at, turn.now)
+        {
+            return false;
+        }
+        let inputs = JourneyInputs::new(self, journey, Some(event), turn);
+        let is_match = !is_for_other_instance(journey, instance, &inputs)
+            && when.as_ref().is_none_or(|when| when.holds(&inputs) == Some(true));
+        if is_match {
+            instance.save_event_fields(journey, event.data);
+            // The active version's texts may use other fields than the customer's version.
+            if let Some(active_journey) = turn.active.playbook.journeys.get(&journey.id) {
+                instance.save_event_fields(active_journey, event.data);
+            }
+        }
+        is_match
     }
 
     /// Evaluates a wait without an event. If it is not over, schedules its next evaluation.

@@ -9,6 +9,7 @@ use crate::decision::{Arm, DecisionEnv};
 use crate::effects::decision::{Decision, Treatment};
 use crate::effects::facts;
 use crate::inputs::Turn;
+use crate::measurement::MeasurementMut;
 use crate::measurement::results::OFFERED;
 use crate::policy::holdout::{MarketingAction, ordered_holdouts, withholding_run};
 use crate::profile::context::DecisionInputs;
@@ -31,7 +32,7 @@ use playbook::journeys::Action;
 use playbook::offer::Offer;
 use playbook::{Journey, Playbook};
 
-impl Customer {
+impl MeasurementMut<'_> {
     /// Records the exposures that a decision causes. Call this before the decision changes the customer.
     pub(crate) fn record_decision_exposures(
         &mut self,
@@ -116,7 +117,7 @@ impl Customer {
         let group = AssignedGroup::new(kind, id, Name::clone(&treatment.arm), probability);
         let mut counts = self.record_exposures(&[group], channel, turn.now, turn);
         let membership = self
-            .experiments
+            .experiments_mut()
             .results
             .memberships_mut()
             .find(|membership| membership.kind == kind && membership.id == *id);
@@ -126,24 +127,6 @@ impl Customer {
             counts.push(membership.credit(ReportOutcome::new(&OFFERED.into())));
         }
         counts
-    }
-
-    /// Whether the decision presents an offer for which any arm has a text in this channel.
-    fn presents_tested_content(
-        &self,
-        experiment: &Experiment,
-        decision: &Decision,
-        request: &DecisionRequest,
-        turn: Turn<'_>,
-    ) -> bool {
-        let inputs = DecisionInputs { basis: decision.basis, ..self.decision_rule_inputs(request, turn) };
-        let localiser = Localiser::new(&inputs, Revision::active());
-        let is_tested = |offer: &Offer| {
-            experiment.arms.iter().any(|arm| {
-                localiser.arm_content(arm, &offer.id, offer.variants(), &decision.channel).is_some()
-            })
-        };
-        decision.items.iter().any(|item| inputs.playbook.offer(&item.offer).is_some_and(is_tested))
     }
 
     /// A run's round exposes every eligible customer that it evaluates, including those excluded by a cap or a refusal.
@@ -185,33 +168,6 @@ impl Customer {
         self.record_exposures(&[group], &Name::default(), turn.now, turn)
     }
 
-    /// The run's control group is drawn from customers outside all holdouts, so it differs from the treated group only by this run.
-    fn group_in_run(
-        &self,
-        run_round: &RunRound,
-        control_buckets: u16,
-        activities: &[MarketingAction<'_>],
-        playbook: &Playbook,
-    ) -> AssignedGroup {
-        let round = if run_round.round > 1 { run_round.round } else { 0 };
-        let assignment = AssignedGroup {
-            round,
-            ..self.assign_group(ReportKind::Campaign, &run_round.run, activities, playbook)
-        };
-        let share = f64::from(control_buckets) / BUCKETS as f64;
-        if *assignment.group != *OPTIMISED {
-            assignment
-        } else if is_in_run_control(&run_round.run, control_buckets, self.id()) {
-            AssignedGroup {
-                group: RUN_CONTROL.into(),
-                probability: assignment.probability * share,
-                ..assignment
-            }
-        } else {
-            AssignedGroup { probability: assignment.probability * (1.0 - share), ..assignment }
-        }
-    }
-
     /// Exposes the customer to the offer that is best regardless of its group, where a holdout covers that offer.
     fn expose_to_best(
         &mut self,
@@ -251,25 +207,6 @@ impl Customer {
         counts
     }
 
-    /// Tries the request's channels in order, and returns the first for which `find` has a result.
-    pub(crate) fn find_in_channels<T>(
-        &self,
-        request: &DecisionRequest,
-        playbook: &Playbook,
-        find: &dyn Fn(&DecisionRequest) -> Option<T>,
-    ) -> Option<(Name, T)> {
-        self.channels_for(request, playbook).into_iter().find_map(|channel| {
-            let channel_request = DecisionRequest { channel, ..request.clone() };
-            find(&channel_request).map(|found| (channel_request.channel, found))
-        })
-    }
-
-    /// Whether the customer's history is still comparable to the activity's control group: its own holdout, or else the universal one.
-    fn is_first_treatment(&self, marketing: MarketingAction<'_>, turn: Turn<'_>) -> bool {
-        let narrowest = marketing.holdouts().last();
-        narrowest.is_some_and(|holdout| !self.experiments.results.has_diverged(divergence_key(holdout, turn)))
-    }
-
     /// Records that the customer is treated or held out, which is the exposure for each partial holdout covering the activity.
     fn record_divergence(
         &mut self,
@@ -284,9 +221,10 @@ impl Customer {
                 groups.extend(
                     self.holdout_group(holdout, &holdouts, turn).filter(|_| holdout.matches.is_some()),
                 );
-                self.experiments
+                let products = self.products.clone();
+                self.experiments_mut()
                     .results
-                    .record_divergence(divergence_key(holdout, turn), self.products.iter());
+                    .record_divergence(divergence_key(holdout, turn), products.iter());
             }
         }
         self.record_exposures(&groups, channel, turn.now, turn)
@@ -344,29 +282,18 @@ impl Customer {
             let Some(group) = self.holdout_group(holdout, &universal, turn) else { continue };
             if self.experiments.results.group(ReportKind::Experiment, &holdout.id).is_some() {
                 // The customer was treated or held out under the earlier assignment rule.
-                self.experiments.results.record_divergence(&holdout.id, self.products.iter());
+                let products = self.products.clone();
+                self.experiments_mut().results.record_divergence(&holdout.id, products.iter());
             }
             let segments = self.segments(turn);
             let channel = Name::default();
             counts.extend(
-                self.experiments
+                self.experiments_mut()
                     .results
                     .assign(&group, exposure_context(turn.now, &channel, &segments, playbook)),
             );
         }
         counts
-    }
-
-    /// The phases of universal holdouts that have started since the customer was assigned, and that it has yet to enter.
-    pub fn missed_holdout_phases<'a>(&self, phases: &'a HoldoutPhases) -> Vec<&'a HoldoutPhase> {
-        if phases.last_inheriting().is_none() {
-            return Vec::new();
-        }
-        let is_missing = |phase: &&HoldoutPhase| !self.experiments.results.is_assigned(&phase.report_id);
-        let missing = phases.universal().skip_while(is_missing).filter(is_missing);
-        missing
-            .filter(|phase| phase.inherits_customers && phase.definition.holds_out(self.id()).is_some())
-            .collect()
     }
 
     /// Counts the customer in the phases that it has missed, as of their start. Entering at its next activity would select by treatment.
@@ -378,7 +305,7 @@ impl Customer {
             let segments = self.segments(turn);
             let channel = Name::default();
             let context = exposure_context(phase.started_at, &channel, &segments, &turn.active.playbook);
-            counts.extend(self.experiments.results.assign(&group, context));
+            counts.extend(self.experiments_mut().results.assign(&group, context));
         }
         counts
     }
@@ -394,7 +321,11 @@ impl Customer {
             rule.map_or(0, |rule| rule.within_ms)
         };
         let mut counts = self.assign_universal_holdouts(turn);
-        counts.extend(self.experiments.results.absorb(&other.experiments.results, turn.now, &within_ms));
+        counts.extend(self.experiments_mut().results.absorb(
+            &other.experiments.results,
+            turn.now,
+            &within_ms,
+        ));
         facts::from_assignment(counts, turn.now)
     }
 
@@ -408,7 +339,85 @@ impl Customer {
         let is_new = groups.iter().any(|group| self.experiments.results.is_new(group));
         let segments = if is_new { self.segments(turn) } else { Vec::new() };
         let context = exposure_context(at, channel, &segments, &turn.active.playbook);
-        groups.iter().flat_map(|group| self.experiments.results.expose(group, context)).collect()
+        groups.iter().flat_map(|group| self.experiments_mut().results.expose(group, context)).collect()
+    }
+}
+
+impl Customer {
+    /// Whether the decision presents an offer for which any arm has a text in this channel.
+    fn presents_tested_content(
+        &self,
+        experiment: &Experiment,
+        decision: &Decision,
+        request: &DecisionRequest,
+        turn: Turn<'_>,
+    ) -> bool {
+        let inputs = DecisionInputs { basis: decision.basis, ..self.decision_rule_inputs(request, turn) };
+        let localiser = Localiser::new(&inputs, Revision::active());
+        let is_tested = |offer: &Offer| {
+            experiment.arms.iter().any(|arm| {
+                localiser.arm_content(arm, &offer.id, offer.variants(), &decision.channel).is_some()
+            })
+        };
+        decision.items.iter().any(|item| inputs.playbook.offer(&item.offer).is_some_and(is_tested))
+    }
+
+    /// The run's control group is drawn from customers outside all holdouts, so it differs from the treated group only by this run.
+    fn group_in_run(
+        &self,
+        run_round: &RunRound,
+        control_buckets: u16,
+        activities: &[MarketingAction<'_>],
+        playbook: &Playbook,
+    ) -> AssignedGroup {
+        let round = if run_round.round > 1 { run_round.round } else { 0 };
+        let assignment = AssignedGroup {
+            round,
+            ..self.assign_group(ReportKind::Campaign, &run_round.run, activities, playbook)
+        };
+        let share = f64::from(control_buckets) / BUCKETS as f64;
+        if *assignment.group != *OPTIMISED {
+            assignment
+        } else if is_in_run_control(&run_round.run, control_buckets, self.id()) {
+            AssignedGroup {
+                group: RUN_CONTROL.into(),
+                probability: assignment.probability * share,
+                ..assignment
+            }
+        } else {
+            AssignedGroup { probability: assignment.probability * (1.0 - share), ..assignment }
+        }
+    }
+
+    /// Tries the request's channels in order, and returns the first for which `find` has a result.
+    pub(crate) fn find_in_channels<T>(
+        &self,
+        request: &DecisionRequest,
+        playbook: &Playbook,
+        find: &dyn Fn(&DecisionRequest) -> Option<T>,
+    ) -> Option<(Name, T)> {
+        self.channels_for(request, playbook).into_iter().find_map(|channel| {
+            let channel_request = DecisionRequest { channel, ..request.clone() };
+            find(&channel_request).map(|found| (channel_request.channel, found))
+        })
+    }
+
+    /// Whether the customer's history is still comparable to the activity's control group: its own holdout, or else the universal one.
+    fn is_first_treatment(&self, marketing: MarketingAction<'_>, turn: Turn<'_>) -> bool {
+        let narrowest = marketing.holdouts().last();
+        narrowest.is_some_and(|holdout| !self.experiments.results.has_diverged(divergence_key(holdout, turn)))
+    }
+
+    /// The phases of universal holdouts that have started since the customer was assigned, and that it has yet to enter.
+    pub fn missed_holdout_phases<'a>(&self, phases: &'a HoldoutPhases) -> Vec<&'a HoldoutPhase> {
+        if phases.last_inheriting().is_none() {
+            return Vec::new();
+        }
+        let is_missing = |phase: &&HoldoutPhase| !self.experiments.results.is_assigned(&phase.report_id);
+        let missing = phases.universal().skip_while(is_missing).filter(is_missing);
+        missing
+            .filter(|phase| phase.inherits_customers && phase.definition.holds_out(self.id()).is_some())
+            .collect()
     }
 
     /// The customer's groups for an offer, its campaign and its use case: `fixed_group` if given, otherwise as their holdouts assign.

@@ -8,6 +8,7 @@ use crate::effects::decision::{Basis, Decision};
 use crate::effects::logged_decision::Trial;
 use crate::inputs::Turn;
 use crate::inputs::response::{Response, ResponseTarget};
+use crate::measurement::MeasurementMut;
 use crate::profile::context::DecisionInputs;
 use crate::state::Customer;
 use crate::state::policy::contact_history::Contact;
@@ -23,16 +24,7 @@ use playbook::base::timestamp::Timestamp;
 use playbook::base::value::Name;
 use playbook::base::version::ClusterVersion;
 
-impl Customer {
-    /// Which customer data may be used in a channel, outside a decision request.
-    pub(crate) fn basis_at(&self, channel: &str, playbook: &Playbook, now: Timestamp) -> Basis {
-        if self.consents.permits_profiling(channel, &playbook.default_bases, now) {
-            Basis::Full
-        } else {
-            Basis::ContextOnly
-        }
-    }
-
+impl MeasurementMut<'_> {
     /// Counts an inbound top recommendation as an impression. An outbound one counts when it is sent.
     pub(crate) fn record_inbound_impression(
         &mut self,
@@ -46,7 +38,7 @@ impl Customer {
         }
         let window_ms =
             playbook.offer(&first.offer).and_then(|offer| offer.response_window_ms(&decision.channel));
-        let outcomes = self.impressions.record_impression(
+        let outcomes = self.impressions_mut().record_impression(
             &first.offer,
             &decision.channel,
             &decision.decision_id,
@@ -67,23 +59,6 @@ impl Customer {
             .map(|change| OutcomeChange { impression, ..change })
     }
 
-    /// The contribution of the customer's affinities to an offer's log-odds.
-    pub(crate) fn affinity_log_odds(
-        &self,
-        offer: &Name,
-        channel: &Name,
-        playbook: &Playbook,
-        now: Timestamp,
-    ) -> f64 {
-        let Some(ix) = playbook.offer_ix(offer) else { return 0.0 };
-        let basis = self.basis_at(channel, playbook, now);
-        let request = DecisionRequest::new(&**channel, Direction::Inbound);
-        let inputs = DecisionInputs { customer: self, playbook, request: &request, basis, now, offer: None };
-        let mut log_odds = 0.0;
-        affinities(&playbook.index.affinity, ix, &inputs, |_, contribution| log_odds += contribution);
-        log_odds
-    }
-
     /// Credits this turn's outcome counts to the customer's experiment arm.
     pub(crate) fn record_experiment_outcomes(&mut self, turn: Turn<'_>, effects: &Effects) {
         let playbook = &turn.active.playbook;
@@ -100,7 +75,7 @@ impl Customer {
         let id = turn.active.phases.report_id(&assignment.experiment.id);
         let arm = Name::clone(&assignment.arm.id);
         for change in &effects.count_changes {
-            self.experiments.record(&id, &arm, change.outcomes, turn.now);
+            self.experiments_mut().record(&id, &arm, change.outcomes, turn.now);
         }
     }
 
@@ -141,8 +116,8 @@ impl Customer {
         if !is_positive || !self.impressions.contains(offer) {
             return None;
         }
-        let (shown_at, window_ms) = self.impressions.window(offer, decision_id)?;
-        let (channel, outcomes) = self.impressions.record(offer, decision_id, response.kind)?;
+        let (shown_at, window_ms) = self.impressions_mut().window(offer, decision_id)?;
+        let (channel, outcomes) = self.impressions_mut().record(offer, decision_id, response.kind)?;
         let no_response_time = no_response_at(playbook, offer, &channel, shown_at);
         let impression = Impression {
             logit_shift: 0.0,
@@ -164,14 +139,42 @@ impl Customer {
             matches!(response.kind, ResponseKind::Seen | ResponseKind::Clicked | ResponseKind::Accepted);
         if is_engagement && response.by == ResponseBy::Customer && playbook.best_hour.is_some() {
             let hour = local_hour(response.at.unwrap_or(turn.now), &self.zone(playbook, turn.now));
-            self.hours.record(hour);
+            self.hours_mut().record(hour);
         }
     }
 
     /// Returns false if the trial may not start, because an earlier one is still open.
     pub(crate) fn start_trial(&mut self, trial: &Trial, turn: Turn<'_>) -> bool {
         let window_ms = turn.active.playbook.objective.window_ms().unwrap_or(0);
-        self.experiments.results.open_trials.try_start(&trial.offer, turn.now, window_ms)
+        self.experiments_mut().results.open_trials.try_start(&trial.offer, turn.now, window_ms)
+    }
+}
+
+impl Customer {
+    /// Which customer data may be used in a channel, outside a decision request.
+    pub(crate) fn basis_at(&self, channel: &str, playbook: &Playbook, now: Timestamp) -> Basis {
+        if self.consents.permits_profiling(channel, &playbook.default_bases, now) {
+            Basis::Full
+        } else {
+            Basis::ContextOnly
+        }
+    }
+
+    /// The contribution of the customer's affinities to an offer's log-odds.
+    pub(crate) fn affinity_log_odds(
+        &self,
+        offer: &Name,
+        channel: &Name,
+        playbook: &Playbook,
+        now: Timestamp,
+    ) -> f64 {
+        let Some(ix) = playbook.offer_ix(offer) else { return 0.0 };
+        let basis = self.basis_at(channel, playbook, now);
+        let request = DecisionRequest::new(&**channel, Direction::Inbound);
+        let inputs = DecisionInputs { customer: self, playbook, request: &request, basis, now, offer: None };
+        let mut log_odds = 0.0;
+        affinities(&playbook.index.affinity, ix, &inputs, |_, contribution| log_odds += contribution);
+        log_odds
     }
 }
 

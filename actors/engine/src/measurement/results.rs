@@ -9,6 +9,7 @@ use crate::effects::{Effects, facts};
 use crate::inputs::Turn;
 use crate::inputs::event::Event;
 use crate::inputs::response::Response;
+use crate::measurement::MeasurementMut;
 use crate::measurement::assignment::offer_reports;
 use crate::measurement::attribution::acceptance_cost;
 use crate::policy::holdout::MarketingAction;
@@ -76,7 +77,7 @@ impl<'a> ResponseContext<'a> {
     }
 }
 
-impl Customer {
+impl MeasurementMut<'_> {
     /// Builds the fact for a new response, with its changes to report counts. `code` is the reason if it had no effect.
     pub(crate) fn attribute_response(
         &mut self,
@@ -253,11 +254,11 @@ impl Customer {
                 }));
             };
         if let Some(membership) =
-            run.and_then(|run_round| self.experiments.results.run_membership_mut(run_round))
+            run.and_then(|run_round| self.experiments_mut().results.run_membership_mut(run_round))
         {
             credit(membership);
         }
-        self.experiments.results.memberships_mut().filter(is_credited).for_each(credit);
+        self.experiments_mut().results.memberships_mut().filter(is_credited).for_each(credit);
         if !holdouts.is_empty() {
             counts.extend(self.credit_programme(context.at, report_outcome, turn));
         }
@@ -273,7 +274,7 @@ impl Customer {
     ) -> Vec<FactFields> {
         let mut counts = self.enter_holdout_phases(turn);
         let report_ids = turn.active.phases.holdouts.programme_ids(&turn.active.playbook, at);
-        counts.extend(self.experiments.results.credit_programme(&report_ids, days(at, turn), result));
+        counts.extend(self.experiments_mut().results.credit_programme(&report_ids, days(at, turn), result));
         counts
     }
 
@@ -296,7 +297,8 @@ impl Customer {
                 value(&rule.amount).map(|amount| rule.score.map_or(amount, |score| score.points(amount)));
             let worth = value(&rule.worth);
             let dedupe_key = format!("{}\n{}\n{}", rule.id, event.source, event.id);
-            if !self.experiments.results.record_event(xxhash_rust::xxh3::xxh3_64(dedupe_key.as_bytes())) {
+            if !self.experiments_mut().results.record_event(xxhash_rust::xxh3::xxh3_64(dedupe_key.as_bytes()))
+            {
                 continue;
             }
             let metric = format!("outcome:{}", rule.id).into();
@@ -306,7 +308,7 @@ impl Customer {
             let mut counts = self.assign_universal_holdouts(turn);
             // A survey without an answer has no respondent.
             if !is_score || amount.is_some() {
-                let results = &mut self.experiments.results;
+                let results = &mut self.experiments_mut().results;
                 let observing = results.memberships_mut().filter(|membership| {
                     membership.is_in_window(applied_event.at, rule.within_ms)
                         && is_in_phase(membership, applied_event.at, turn)
@@ -316,8 +318,11 @@ impl Customer {
             }
             let mut fact = facts::from_outcome(rule, [amount, worth], event, applied_event.at);
             if worth.is_some() && playbook.objective.window_ms().is_some() {
-                let matched_trials =
-                    self.experiments.results.open_trials.record_outcome(applied_event.at, rule.within_ms);
+                let matched_trials = self
+                    .experiments_mut()
+                    .results
+                    .open_trials
+                    .record_outcome(applied_event.at, rule.within_ms);
                 if let Some(&(_, last_at)) = matched_trials.last() {
                     let fields = |(offer, at): &(Name, Timestamp)| {
                         FactFields::new().with("offer", offer).with("at", *at)
@@ -336,12 +341,14 @@ impl Customer {
             return Vec::new();
         }
         let metric = format!("goal:{goal}").into();
-        let memberships = self.experiments.results.memberships_mut();
+        let memberships = self.experiments_mut().results.memberships_mut();
         let journey_memberships = memberships
             .filter(|membership| membership.kind == ReportKind::Journey && membership.id == *journey);
         journey_memberships.map(|membership| membership.credit(ReportOutcome::new(&metric))).collect()
     }
+}
 
+impl Customer {
     /// An offer's value in the active KPI.
     pub(crate) fn offer_value(&self, offer: &Offer, channel: &Name, turn: Turn<'_>) -> Option<f64> {
         let request = DecisionRequest::new(Name::clone(channel), Direction::Inbound);

@@ -4,6 +4,7 @@ use crate::effects::Effects;
 use crate::effects::decision::Decision;
 use crate::inputs::Turn;
 use crate::inputs::event::check_timestamp;
+use crate::offers::OffersMut;
 use crate::state::Customer;
 use crate::state::offers::plans::{Acceptance, CancelledPlan, IssuedPlans, LedgerEntry, OfferedPlan};
 use crate::state::orders::sales::Sale;
@@ -15,17 +16,19 @@ use playbook::base::response::ResponseBy;
 use playbook::base::timestamp::Timestamp;
 use playbook::base::value::Name;
 
-impl Customer {
+impl OffersMut<'_> {
     /// Stores the plans that a decision presented, so that they can be accepted. Top recommendations and sent offers outlast
     /// lower-ranked ones.
     pub(crate) fn present_plans(&mut self, decision: &Decision) {
         if decision.items.iter().all(|item| item.plan.is_none()) {
             return;
         }
+        let mut plans = std::mem::take(&mut **self.plans_mut());
+
         // Insert in reverse, so that the lowest-ranked plan counts as the oldest.
         for item in decision.items.iter().rev() {
             if let Some(terms) = &item.plan {
-                self.plans.mark_presented(terms, &decision.decision_id, &item.offer);
+                plans.mark_presented(terms, &decision.decision_id, &item.offer);
             }
         }
         let recommendations = &self.recommendations;
@@ -49,7 +52,8 @@ impl Customer {
                 offered.presentations().any(|(decision_id, _)| contact.has_decision_id(decision_id))
             })
         };
-        self.plans.evict_surplus(|offered| is_current(offered) || was_sent(offered));
+        plans.evict_surplus(|offered| is_current(offered) || was_sent(offered));
+        **self.plans_mut() = plans;
     }
 
     /// Applies an acceptance to the plan presented with the offer, if any.
@@ -71,18 +75,9 @@ impl Customer {
                 let refused = Acceptance { issued: false, reason: Some("billing_behind"), ..accepted };
                 return (Some(refused), None);
             }
-            *self.plans = plans;
+            **self.plans_mut() = plans;
         }
         (Some(accepted), entry)
-    }
-
-    pub(crate) fn issued_plans(&self) -> IssuedPlans {
-        let own_plans = self.plans.issued().iter().filter(|plan| self.owns_id(&plan.holder));
-        IssuedPlans {
-            issued: own_plans.cloned().collect(),
-            complete_since: self.plans.complete_since(),
-            billing: self.billing.state(),
-        }
     }
 
     /// Returns false if it was cancelled before.
@@ -110,7 +105,7 @@ impl Customer {
                 "too many plan instructions for this customer are queued for billing; try again later";
             return Err(CommandError::new("billing_behind", detail));
         }
-        *self.plans = plans;
+        **self.plans_mut() = plans;
         effects.changed = true;
         effects.plans.push(entry);
         Ok(true)
@@ -119,7 +114,7 @@ impl Customer {
     /// Cancels the plan from its start. A plan that was cancelled for another reason is forgotten, so that it is never reissued.
     pub(crate) fn cancel_sold_plan(&mut self, sale: &mut Sale) -> Option<LedgerEntry> {
         let instance = sale.issued_plan.take()?;
-        let entry = self.plans.cancel(CancelledPlan {
+        let entry = self.plans_mut().cancel(CancelledPlan {
             instance: Name::clone(&instance),
             at: sale.accepted_at,
             reason: Some(PLAN_CANCELLATION_REASON.into()),
@@ -133,7 +128,18 @@ impl Customer {
         let cancelled = sale.issued_plan.take()?;
         let instance = Name::from(format!("p-{:032x}", xxhash_rust::xxh3::xxh3_128(cancelled.as_bytes())));
         sale.issued_plan = Some(Name::clone(&instance));
-        self.plans.reissue(&cancelled, instance)
+        self.plans_mut().reissue(&cancelled, instance)
+    }
+}
+
+impl Customer {
+    pub(crate) fn issued_plans(&self) -> IssuedPlans {
+        let own_plans = self.plans.issued().iter().filter(|plan| self.owns_id(&plan.holder));
+        IssuedPlans {
+            issued: own_plans.cloned().collect(),
+            complete_since: self.plans.complete_since(),
+            billing: self.billing.state(),
+        }
     }
 }
 

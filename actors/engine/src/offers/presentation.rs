@@ -5,6 +5,7 @@
 
 use crate::inputs::Turn;
 use crate::inputs::response::{Response, ResponseTarget};
+use crate::offers::OffersMut;
 use crate::state::Customer;
 use crate::state::offers::recommendations::{ChannelPresentation, PresentedOffer, TopRecommendation};
 use crate::state::policy::suppression::ResponseSubject;
@@ -22,7 +23,7 @@ struct PresentationSource {
     holds_unit: bool,
 }
 
-impl Customer {
+impl OffersMut<'_> {
     /// Records that a response confirms, retracts or answers a presentation.
     pub(crate) fn record_presentation(
         &mut self,
@@ -51,7 +52,7 @@ impl Customer {
                     presented.original.offer == *offer || is_same_plan(presented)
                 };
                 if self.recommendations.presented(turn.now).any(is_answered) {
-                    self.recommendations.end(is_answered);
+                    self.recommendations_mut().end(is_answered);
                 }
             }
             Failed | Expired | Cancelled => {
@@ -60,12 +61,12 @@ impl Customer {
                     .filter(|contact| !contact.holds_slot())
                     .map(|contact| Name::clone(&contact.channel));
                 if let Some(channel) = failed_channel.filter(|_| self.recommendations.has_presented(offer)) {
-                    self.recommendations.retract(offer, &channel);
+                    self.recommendations_mut().retract(offer, &channel);
                 }
             }
             Sent | Delivered | Seen | Clicked => {
                 if let Some((presented, was_sent)) = self.newly_presented_offer(response, target, turn) {
-                    self.recommendations.mark_presented(presented, was_sent, turn.now);
+                    self.recommendations_mut().mark_presented(presented, was_sent, turn.now);
                 }
             }
         }
@@ -79,6 +80,20 @@ impl Customer {
         self.record_presentation(&Response::to_contact(contact_id, ResponseKind::Sent, at), &target, turn);
     }
 
+    pub(crate) fn set_recommendation(&mut self, recommendation: TopRecommendation) {
+        let is_retained = |other: &TopRecommendation| {
+            other.requested_purpose != recommendation.requested_purpose
+                && recommendation.at < other.expires_at
+        };
+        self.recommendations_mut().retain(is_retained);
+        self.recommendations_mut().push(recommendation);
+        if self.recommendations.len() > RECOMMENDATIONS_MAX {
+            self.recommendations_mut().remove(0);
+        }
+    }
+}
+
+impl Customer {
     /// The offer as presented; `None`: not presented, already recorded, answered or expired.
     fn newly_presented_offer(
         &self,
@@ -187,18 +202,6 @@ impl Customer {
         kinds
             .iter()
             .any(|kind| responders.iter().any(|by| self.refusals.received_after(after, (*kind, *by), offer)))
-    }
-
-    pub(crate) fn set_recommendation(&mut self, recommendation: TopRecommendation) {
-        let is_retained = |other: &TopRecommendation| {
-            other.requested_purpose != recommendation.requested_purpose
-                && recommendation.at < other.expires_at
-        };
-        self.recommendations.retain(is_retained);
-        self.recommendations.push(recommendation);
-        if self.recommendations.len() > RECOMMENDATIONS_MAX {
-            self.recommendations.remove(0);
-        }
     }
 }
 

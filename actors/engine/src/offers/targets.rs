@@ -6,10 +6,10 @@ use crate::effects::decision::Decision;
 use crate::inputs::Turn;
 use crate::inputs::event::Event;
 use crate::inputs::response::{Response, ResponseTarget};
+use crate::offers::OffersMut;
 use crate::offers::presented_price::price_to_store;
 use crate::profile::context::DecisionInputs;
 use crate::profile::event::AppliedEvent;
-use crate::state::Customer;
 use crate::state::offers::targets::{Amount, Target, TargetState};
 use playbook::base::decision_request::{DecisionRequest, Delivery, Direction};
 use playbook::base::response::ResponseKind;
@@ -23,7 +23,7 @@ pub const NEEDS_EVENT: InternedStr = "needs_event";
 /// Longer string fields of an event are not stored for the order.
 const TEXT_BYTES_MAX: usize = 256;
 
-impl Customer {
+impl OffersMut<'_> {
     /// Creates the targets for the offer that a decision sends, or the offers that it shows.
     pub(crate) fn set_targets(&mut self, decision: &Decision, request: &DecisionRequest, turn: Turn<'_>) {
         let playbook = &*turn.active.playbook;
@@ -45,7 +45,7 @@ impl Customer {
                 && !matches!(&*decision.channel, "desk" | "ivr");
             let is_only_listed =
                 |target: &Target| target.direction == Direction::Inbound && target.presented_at.is_none();
-            self.targets.0.retain(|target| target.offer != offer.id || !is_only_listed(target));
+            self.targets_mut().0.retain(|target| target.offer != offer.id || !is_only_listed(target));
             let target = Target {
                 offer: Name::clone(&offer.id),
                 decision_id: decision.decision_id.clone(),
@@ -62,7 +62,7 @@ impl Customer {
                 state: TargetState::Open,
                 price: price_to_store(decision, &offer.id, playbook),
             };
-            self.targets.add(target, now);
+            self.targets_mut().add(target, now);
         }
     }
 
@@ -84,22 +84,26 @@ impl Customer {
         let contact = response_target.contact.as_ref().and_then(|id| self.contacts.get(id));
         let message = contact.filter(|contact| contact.direction == Direction::Outbound);
         let has_failed = message.is_some_and(|message| !message.holds_slot());
-        let message = message.map(|message| &message.id);
+        let message = message.and(response_target.contact.as_ref());
         let is_affected = |target: &&mut Target| match target.direction {
             Direction::Outbound => message.is_some() && target.contact_id.as_ref() == message,
             Direction::Inbound => message.is_none() && target.offer == *offer,
         };
         let at = response.at.unwrap_or(now).min(now);
         match response.kind {
-            Rejected => self.targets.close(offer),
+            Rejected => self.targets_mut().close(offer),
             Accepted | Ignored => {}
             // Keep the target, in case a later receipt shows that the message arrived.
             Sent | Failed | Expired | Cancelled if has_failed => {
-                self.targets.0.iter_mut().filter(is_affected).for_each(|target| target.presented_at = None);
+                self.targets_mut()
+                    .0
+                    .iter_mut()
+                    .filter(is_affected)
+                    .for_each(|target| target.presented_at = None);
             }
             Failed | Expired | Cancelled => {}
             Sent | Delivered | Seen | Clicked => {
-                for target in self.targets.0.iter_mut().filter(is_affected) {
+                for target in self.targets_mut().0.iter_mut().filter(is_affected) {
                     let at = at.max(target.decided_at);
                     if target.presented_at.is_none() || response.kind == Delivered && message.is_some() {
                         target.until = target.until.max(at.plus_ms(target.within_ms));
@@ -129,7 +133,7 @@ impl Customer {
             let Some(amount) = amount.filter(|amount| amount.abs() <= AMOUNT_MAX) else { continue };
             let amount = if is_reversal { -amount.abs() } else { amount };
             let is_in_flight = target.contact_id.as_ref().is_some_and(|id| self.outbox.message(id).is_some());
-            let target = &mut self.targets.0[ix];
+            let target = &mut self.targets_mut().0[ix];
             if amount > 0.0 && target.state == TargetState::Open && target.reached_at().is_none() {
                 let declared = applied
                     .playbook
@@ -156,7 +160,7 @@ impl Customer {
             if !target.amounts.is_empty()
                 && target.contact_id.as_ref().is_some_and(|id| self.outbox.is_definitely_unsent(id))
             {
-                self.targets.0[ix].amounts.clear();
+                self.targets_mut().0[ix].amounts.clear();
             }
         }
     }
@@ -171,15 +175,17 @@ impl Customer {
 
         let target = self.targets.0[ix].clone();
         if target.reached_at().is_some() {
-            self.targets.0[ix].state = TargetState::Accepted;
-            self.targets.close(&target.offer);
+            self.targets_mut().0[ix].state = TargetState::Accepted;
+            self.targets_mut().close(&target.offer);
         } else {
-            self.targets.0[ix].state = TargetState::Reversed;
+            self.targets_mut().0[ix].state = TargetState::Reversed;
         }
         Some(target)
     }
 
     pub(crate) fn remove_target(&mut self, target: &Target) {
-        self.targets.0.retain(|other| other.decision_id != target.decision_id || other.offer != target.offer);
+        self.targets_mut()
+            .0
+            .retain(|other| other.decision_id != target.decision_id || other.offer != target.offer);
     }
 }

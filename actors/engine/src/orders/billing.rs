@@ -3,8 +3,8 @@
 use crate::effects::Effects;
 use crate::effects::outbound::OutboundMessage;
 use crate::inputs::Turn;
+use crate::orders::OrdersMut;
 use crate::sending::dispatch_report::{DispatchReport, DispatchResult, truncate_error};
-use crate::state::Customer;
 use crate::state::offers::plans::LedgerEntry;
 use crate::state::orders::billing::{Instruction, NO_BILLING_RETRY_MS, PendingInstruction};
 use crate::state::sending::outbox::retry_delay_ms;
@@ -14,7 +14,7 @@ use playbook::base::timestamp::Timestamp;
 use playbook::base::value::{Name, Value};
 use playbook::channels::BILLING;
 
-impl Customer {
+impl OrdersMut<'_> {
     /// Queues this turn's ledger entries for billing and starts sending them.
     pub(crate) fn enqueue_billing(&mut self, turn: Turn<'_>, effects: &mut Effects) {
         if effects.plans.is_empty() || turn.active.playbook.billing.is_none() {
@@ -22,7 +22,8 @@ impl Customer {
         }
         let holder = self.id.clone();
         for entry in &effects.plans {
-            self.billing.enqueue(Instruction { holder: holder.clone(), entry: entry.clone() }, turn.now);
+            self.billing_mut()
+                .enqueue(Instruction { holder: holder.clone(), entry: entry.clone() }, turn.now);
         }
         self.send_due_billing(turn, effects);
     }
@@ -34,7 +35,7 @@ impl Customer {
         }
         effects.changed = true;
         let customer = self.id.clone();
-        let Some(first) = self.billing.waiting.first_mut() else { return };
+        let Some(first) = self.billing_mut().waiting.first_mut() else { return };
         match &turn.active.playbook.billing {
             Some(adapter) => effects.dispatches.push(first.start_attempt(customer, adapter, turn.now)),
             None => first.next_at = turn.now.plus_ms(NO_BILLING_RETRY_MS),
@@ -54,15 +55,15 @@ impl Customer {
         let ix = self.billing.position(&report.contact_id)?;
 
         if report.result == DispatchResult::Sent {
-            self.billing.waiting.remove(ix);
-            if let Some(next) = self.billing.waiting.first_mut().filter(|_| ix == 0) {
+            self.billing_mut().waiting.remove(ix);
+            if let Some(next) = self.billing_mut().waiting.first_mut().filter(|_| ix == 0) {
                 next.next_at = turn.now;
             }
             self.send_due_billing(turn, effects);
         } else if self.billing.waiting[ix].attempts == report.attempt {
             let retry_max_ms =
                 turn.active.playbook.billing.as_ref().map_or(0, |adapter| adapter.retry_max_ms);
-            self.billing.waiting[ix].record_failure(&report.result, turn.now.plus_ms(retry_max_ms));
+            self.billing_mut().waiting[ix].record_failure(&report.result, turn.now.plus_ms(retry_max_ms));
         } else {
             return Some(false);
         }

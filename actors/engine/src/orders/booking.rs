@@ -5,14 +5,14 @@
 use crate::effects::{Effects, facts};
 use crate::inputs::Turn;
 use crate::measurement::results::{ORDER_FAILED, ORDER_PLACED, ORDER_RESTORED};
-use crate::state::Customer;
+use crate::orders::OrdersMut;
 use crate::state::fact::Fact;
 use crate::state::measurement::results::ReportOutcome;
 use crate::state::orders::order::{Order, OrderState};
 use crate::state::orders::sales::Booking;
 use playbook::base::value::Name;
 
-impl Customer {
+impl OrdersMut<'_> {
     /// Emits the facts of the turn's orders, and charges new ones to their budgets. An order's last fact carries the changes to reports.
     pub(crate) fn book_orders(&mut self, turn: Turn<'_>, effects: &mut Effects) {
         for (ix, order) in effects.orders.iter().enumerate() {
@@ -53,14 +53,14 @@ impl Customer {
         for (metric, _) in metrics.into_iter().filter(|(_, applies)| *applies) {
             let metric = Name::from(metric);
             let credit = ReportOutcome { worth: std::mem::take(&mut worth), ..ReportOutcome::new(&metric) };
-            counts.extend(self.credit_order(order, sale.as_ref(), booking.at, credit, turn));
+            counts.extend(self.as_measurement().credit_order(order, sale.as_ref(), booking.at, credit, turn));
         }
         if let Some((kpi, value)) = sale.as_ref().and_then(|sale| sale.value.as_ref())
             && sale_change != 0.0
         {
             let metric = Name::from(format!("kpi:{kpi}"));
             let credit = ReportOutcome { amount: Some(sale_change * value), ..ReportOutcome::new(&metric) };
-            counts.extend(self.credit_order(order, sale.as_ref(), booking.at, credit, turn));
+            counts.extend(self.as_measurement().credit_order(order, sale.as_ref(), booking.at, credit, turn));
         }
 
         fact.body = facts::with_origin(fact.body, account.origin.as_ref())
@@ -73,10 +73,10 @@ impl Customer {
             .with_optional_field("experiment", booking.arm.as_ref().map(|(experiment, _)| experiment))
             .with_optional_field("experiment_arm", booking.arm.as_ref().map(|(_, arm)| arm));
         if let Some(ix) = sale_ix {
-            self.billing.ledger.sales[ix].is_void = is_failed;
+            self.billing_mut().ledger.sales[ix].is_void = is_failed;
         }
         if let Some(stored) =
-            self.billing.orders.get_mut(&order.key).and_then(|order| order.account.as_deref_mut())
+            self.billing_mut().orders.get_mut(&order.key).and_then(|order| order.account.as_deref_mut())
         {
             stored.booking = Some(Booking { is_failed, ..booking });
         }

@@ -4,6 +4,7 @@
 
 use super::OrderCause;
 use crate::inputs::Turn;
+use crate::orders::OrdersMut;
 use crate::policy::windows::calendar_window;
 use crate::state::Customer;
 use crate::state::orders::order::JourneyRef;
@@ -22,6 +23,41 @@ const BUDGET_SCALE: f64 = 10_000.0;
 const LATE_TRIGGER_MS: i64 = 92 * DAY_MS;
 /// Maximum stored times per limit, nine bytes each: enough for the largest daily limit. Further orders are refused.
 const LIMIT_USES_MAX: usize = 10_000;
+
+impl OrdersMut<'_> {
+    /// Drops the sales that no order or journey needs, and the counts of windows that admit no more orders.
+    pub(crate) fn prune_sales_ledger(&mut self, playbook: &Playbook, now: Timestamp) {
+        if self.billing.ledger.is_empty() {
+            return;
+        }
+        let zone = self.zone(playbook, now);
+        let oldest_open = now.plus_ms(-LATE_TRIGGER_MS);
+        let running: Vec<JourneyRef> = self.journeys.running().map(JourneyRef::from).collect();
+        let mut ledger = self.billing.ledger.clone();
+        ledger.sales.retain(|sale| {
+            sale.order.as_ref().is_some_and(|key| self.orders().get(key).is_some())
+                || sale.journeys.iter().any(|instance| running.contains(instance))
+        });
+        ledger.limit_uses.retain(|order, uses| {
+            let retain_from = match playbook
+                .orders
+                .get(order)
+                .and_then(|template| template.limit)
+                .map(|limit| limit.window)
+            {
+                Some(CapWindow::Lifetime) => return !uses.is_empty(),
+                Some(CapWindow::Calendar(unit)) => calendar_window(unit, oldest_open, &zone).0,
+                Some(CapWindow::Rolling { length_ms }) => oldest_open.plus_ms(-length_ms),
+                None => oldest_open,
+            };
+            uses.retain(|used_at| *used_at >= retain_from);
+            !uses.is_empty()
+        });
+        if ledger != self.billing.ledger {
+            self.billing_mut().ledger = ledger;
+        }
+    }
+}
 
 impl Customer {
     /// The account of a new order. An order that exceeds a bound uses nothing of the others.
@@ -93,39 +129,6 @@ impl Customer {
             .filter_map(|account| account.spending.as_ref());
         let spent: u64 = unbooked.filter(|other| other.unit == spending.unit).map(|other| other.amount).sum();
         spent + spending.amount <= available
-    }
-
-    /// Drops the sales that no order or journey needs, and the counts of windows that admit no more orders.
-    pub(crate) fn prune_sales_ledger(&mut self, playbook: &Playbook, now: Timestamp) {
-        if self.billing.ledger.is_empty() {
-            return;
-        }
-        let zone = self.zone(playbook, now);
-        let oldest_open = now.plus_ms(-LATE_TRIGGER_MS);
-        let running: Vec<JourneyRef> = self.journeys.running().map(JourneyRef::from).collect();
-        let mut ledger = self.billing.ledger.clone();
-        ledger.sales.retain(|sale| {
-            sale.order.as_ref().is_some_and(|key| self.orders().get(key).is_some())
-                || sale.journeys.iter().any(|instance| running.contains(instance))
-        });
-        ledger.limit_uses.retain(|order, uses| {
-            let retain_from = match playbook
-                .orders
-                .get(order)
-                .and_then(|template| template.limit)
-                .map(|limit| limit.window)
-            {
-                Some(CapWindow::Lifetime) => return !uses.is_empty(),
-                Some(CapWindow::Calendar(unit)) => calendar_window(unit, oldest_open, &zone).0,
-                Some(CapWindow::Rolling { length_ms }) => oldest_open.plus_ms(-length_ms),
-                None => oldest_open,
-            };
-            uses.retain(|used_at| *used_at >= retain_from);
-            !uses.is_empty()
-        });
-        if ledger != self.billing.ledger {
-            self.billing.ledger = ledger;
-        }
     }
 }
 

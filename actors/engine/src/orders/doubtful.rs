@@ -2,16 +2,16 @@
 
 use crate::effects::Effects;
 use crate::inputs::Turn;
+use crate::orders::OrdersMut;
 use crate::sending::at_most_once::{AttemptClaim, DOUBTFUL, detail};
-use crate::state::Customer;
 use crate::state::orders::order::OrderState;
 use crate::state::sending::outbox::UnsentMessage;
 use playbook::base::value::Name;
 
-impl Customer {
+impl OrdersMut<'_> {
     /// Grants the claim if the attempt is the latest one and nothing has ended the order.
     pub(crate) fn claim_order(&mut self, claim: &AttemptClaim) -> bool {
-        let Some(order) = self.billing.orders.get_mut(&claim.contact_id) else { return false };
+        let Some(order) = self.billing_mut().orders.get_mut(&claim.contact_id) else { return false };
         if order.state != OrderState::Waiting || order.is_doubtful || order.attempts != claim.attempt {
             return false;
         }
@@ -23,7 +23,7 @@ impl Customer {
 
     /// Fails an order that may have been fulfilled, and lists it as unsent.
     pub(crate) fn end_doubtful_order(&mut self, key: &str, turn: Turn<'_>, effects: &mut Effects) {
-        let Some(order) = self.billing.orders.get_mut(key) else { return };
+        let Some(order) = self.billing_mut().orders.get_mut(key) else { return };
         let detail = detail(order.reason.as_deref());
         order.settle(OrderState::Failed, Some(detail.as_str().into()), turn.now);
         effects.orders.push(order.clone());
@@ -38,6 +38,6 @@ impl Customer {
             payload: None,
             origin: None,
         };
-        self.list_doubtful(unsent);
+        self.as_sending().list_doubtful(unsent);
     }
 }

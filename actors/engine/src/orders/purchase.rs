@@ -5,7 +5,7 @@ use crate::inputs::response::{Response, ResponseTarget};
 use crate::inputs::{Trigger, Turn};
 use crate::measurement::attribution::acceptance_cost;
 use crate::offers::response_window::REPEATED;
-use crate::orders::{OrderCause, find_template};
+use crate::orders::{OrderCause, OrdersMut, find_template};
 use crate::state::Customer;
 use crate::state::offers::plans::LedgerEntry;
 use crate::state::offers::targets::Target;
@@ -56,6 +56,50 @@ pub(crate) fn refusal_detail(code: &str) -> Option<&'static str> {
         PLAN_NOT_ISSUED => "the offer's price plan could not be issued",
         _ => OrderBound::NAMES.iter().find(|(name, _)| *name == code)?.1.detail(),
     })
+}
+
+impl OrdersMut<'_> {
+    /// Records the sale and places the offer's own order. `outcome` holds the acceptance's other effects.
+    pub(crate) fn record_sale(
+        &mut self,
+        purchase: Purchase,
+        reached_target: Option<&Target>,
+        turn: Turn<'_>,
+        effects: &mut Effects,
+    ) {
+        let playbook = &*turn.active.playbook;
+        let mut sale = purchase.sale;
+        let terms = &sale.terms;
+        if self.orders().for_acceptance(&terms.decision_id, &terms.offer).is_some() {
+            return;
+        }
+        // A purchase that has already happened keeps its value, even if its reward fails.
+        let valued_offer = playbook.offer(&terms.offer).filter(|_| reached_target.is_none());
+        let value = valued_offer
+            .and_then(|offer| self.offer_value(offer, &terms.channel.clone().unwrap_or_default(), turn));
+        sale.value = value.map(|value| (Name::clone(&playbook.kpi), value));
+        sale.stock = effects.units.taken.iter().map(|taken| taken.unit.clone()).collect();
+        if let Some(LedgerEntry::Issued(plan)) = effects.plans.first() {
+            sale.issued_plan = Some(Name::clone(&plan.terms.instance));
+        }
+        let cause = OrderCause {
+            key: format!("{}\n{}", terms.decision_id, terms.offer),
+            terms: Some(terms),
+            origin: sale.origin.clone(),
+            trigger: Trigger::new(sale.accepted_at),
+            journey: None,
+            event: reached_target.map_or(&[], |target| &target.event),
+            target: reached_target,
+        };
+        let template = turn.active.offer_or_removed(&terms.offer).and_then(Offer::order);
+        if let Some(order) = template.and_then(|order| self.prepare_order(order, cause, turn)) {
+            sale.order = Some(Name::clone(&order.key));
+            self.place_order(order, effects);
+        }
+        if ClusterVersion::V2.is_active() {
+            self.billing_mut().ledger.add(sale);
+        }
+    }
 }
 
 impl Customer {
@@ -239,48 +283,6 @@ impl Customer {
                 OrderState::Done => order.changed_at >= since,
                 OrderState::Failed => order.is_doubtful && order.changed_at >= since,
             })
-    }
-
-    /// Records the sale and places the offer's own order. `outcome` holds the acceptance's other effects.
-    pub(crate) fn record_sale(
-        &mut self,
-        purchase: Purchase,
-        reached_target: Option<&Target>,
-        turn: Turn<'_>,
-        effects: &mut Effects,
-    ) {
-        let playbook = &*turn.active.playbook;
-        let mut sale = purchase.sale;
-        let terms = &sale.terms;
-        if self.orders().for_acceptance(&terms.decision_id, &terms.offer).is_some() {
-            return;
-        }
-        // A purchase that has already happened keeps its value, even if its reward fails.
-        let valued_offer = playbook.offer(&terms.offer).filter(|_| reached_target.is_none());
-        let value = valued_offer
-            .and_then(|offer| self.offer_value(offer, &terms.channel.clone().unwrap_or_default(), turn));
-        sale.value = value.map(|value| (Name::clone(&playbook.kpi), value));
-        sale.stock = effects.units.taken.iter().map(|taken| taken.unit.clone()).collect();
-        if let Some(LedgerEntry::Issued(plan)) = effects.plans.first() {
-            sale.issued_plan = Some(Name::clone(&plan.terms.instance));
-        }
-        let cause = OrderCause {
-            key: format!("{}\n{}", terms.decision_id, terms.offer),
-            terms: Some(terms),
-            origin: sale.origin.clone(),
-            trigger: Trigger::new(sale.accepted_at),
-            journey: None,
-            event: reached_target.map_or(&[], |target| &target.event),
-            target: reached_target,
-        };
-        let template = turn.active.offer_or_removed(&terms.offer).and_then(Offer::order);
-        if let Some(order) = template.and_then(|order| self.prepare_order(order, cause, turn)) {
-            sale.order = Some(Name::clone(&order.key));
-            self.place_order(order, effects);
-        }
-        if ClusterVersion::V2.is_active() {
-            self.billing.ledger.add(sale);
-        }
     }
 
     /// The bound that the latest sale's order exceeded, if this outcome placed it.

@@ -4,12 +4,12 @@
 use crate::effects::Effects;
 use crate::inputs::Turn;
 use crate::inputs::event::Event;
-use crate::state::Customer;
+use crate::orders::OrdersMut;
 use crate::state::orders::order::{Order, OrderState};
 use playbook::base::value::{Name, Value};
 use playbook::orders::RESULT_EVENT;
 
-impl Customer {
+impl OrdersMut<'_> {
     /// Applies the results that orders have received since the last call, and returns those orders.
     pub(crate) fn settle_new_results(&mut self, turn: Turn<'_>, effects: &mut Effects) -> Vec<Order> {
         let settled: Vec<Order> =
@@ -24,7 +24,7 @@ impl Customer {
 
     /// Returns or retakes the order's place under its limit. Its budget stays spent, because a `done` may follow any failure.
     fn settle_account(&mut self, order: &Order) {
-        let section = &mut *self.billing;
+        let section = &mut **self.billing_mut();
         let Some(account) = section.orders.get_mut(&order.key).and_then(|order| order.account.as_deref_mut())
         else {
             return;
@@ -52,19 +52,19 @@ impl Customer {
         let may_release = order.account.as_ref().is_some_and(|account| account.release_on_failure);
         let mut changes = Effects::changed();
         if may_release && order.has_definitely_failed() && sale.released.is_none() {
-            sale.released = Some(self.lift_suppressions(&sale));
+            sale.released = Some(self.as_policy().lift_suppressions(&sale));
             changes.units.released.clone_from(&sale.stock);
-            changes.plans.extend(self.cancel_sold_plan(&mut sale));
+            changes.plans.extend(self.as_offers().cancel_sold_plan(&mut sale));
         } else if order.state == OrderState::Done
             && let Some(lifted) = sale.released.take()
         {
-            self.restore_suppressions(&lifted);
+            self.as_policy().restore_suppressions(&lifted);
             changes.units.owed.clone_from(&sale.stock);
-            changes.plans.extend(self.reissue_sold_plan(&mut sale));
+            changes.plans.extend(self.as_offers().reissue_sold_plan(&mut sale));
         } else {
             return;
         }
-        self.billing.ledger.sales[ix] = sale;
+        self.billing_mut().ledger.sales[ix] = sale;
         self.invalidate_recommendations();
         self.enqueue_billing(turn, &mut changes);
         effects.absorb(changes);

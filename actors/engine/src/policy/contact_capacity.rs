@@ -5,6 +5,7 @@
 //! numerous than messages, so unneeded ones are dropped every day.
 
 use crate::inputs::Turn;
+use crate::policy::PolicyMut;
 use crate::policy::contact_policy::counts_against;
 use crate::policy::totals::is_quota;
 use crate::state::journey::Journeys;
@@ -20,26 +21,23 @@ use playbook::base::version::ClusterVersion;
 use playbook::contact_rules::{CalendarUnit, CapWindow};
 use std::collections::BTreeSet;
 
-impl Customer {
-    /// Whether there is capacity for the most contacts that one decision can create.
-    pub(crate) fn has_contact_capacity(&self, active: &PlaybookState) -> bool {
-        self.contacts.len() + ITEMS_MAX <= active.contacts_max
-    }
-
+impl PolicyMut<'_> {
     /// Evicts unneeded contacts when at capacity.
     pub(crate) fn free_contact_capacity(&mut self, turn: Turn<'_>) {
         if self.has_contact_capacity(turn.active) {
             return;
         }
         let playbook = &*turn.active.playbook;
+        let recommendations = self.recommendations.clone();
+        let journeys = self.journeys.clone();
         let retention = ContactRetention {
             playbook,
-            recommendations: &self.recommendations,
-            journeys: &self.journeys,
+            recommendations: &recommendations,
+            journeys: &journeys,
             now: turn.now,
         };
         if !self.contacts.entries().all(|contact| retention.is_needed(&contact)) {
-            self.contacts.retain(|contact| retention.is_needed(contact));
+            self.contacts_mut().retain(|contact| retention.is_needed(contact));
         }
     }
 
@@ -65,7 +63,14 @@ impl Customer {
         };
         let needed_times: BTreeSet<Timestamp> =
             self.contacts.entries().filter(is_needed).map(|contact| contact.progress.reserved_at).collect();
-        self.contacts.retain(|contact| needed_times.contains(&contact.progress.reserved_at));
+        self.contacts_mut().retain(|contact| needed_times.contains(&contact.progress.reserved_at));
+    }
+}
+
+impl Customer {
+    /// Whether there is capacity for the most contacts that one decision can create.
+    pub(crate) fn has_contact_capacity(&self, active: &PlaybookState) -> bool {
+        self.contacts.len() + ITEMS_MAX <= active.contacts_max
     }
 }
 

@@ -1,7 +1,7 @@
 //! Changes to the contact history, which caps count: reservations and receipts.
 
 use crate::effects::units::UnitChanges;
-use crate::state::Customer;
+use crate::policy::PolicyMut;
 use crate::state::policy::contact_history::{Charge, Contact, ReceiptEffect, Unit};
 use learning::Outcomes;
 use playbook::base::response::ResponseKind;
@@ -15,10 +15,10 @@ pub(crate) struct ContactUpdate {
     pub outcomes_before: Outcomes,
 }
 
-impl Customer {
+impl PolicyMut<'_> {
     /// Takes the contact's slot in every cap that it matches.
     pub(crate) fn reserve_contact(&mut self, contact: Contact) {
-        self.contacts.add(contact);
+        self.contacts_mut().add(contact);
     }
 
     /// Records a response on its contact, and adds the units of quotas that the contact thereby releases or takes again.
@@ -29,7 +29,7 @@ impl Customer {
         at: Timestamp,
         units: &mut UnitChanges,
     ) -> Option<ContactUpdate> {
-        let contact = self.contacts.get_mut(contact_id)?;
+        let contact = self.contacts_mut().get_mut(contact_id)?;
         let outcomes_before = contact.outcomes();
         let held: Vec<Unit> = contact.units_held().cloned().collect();
 
@@ -43,12 +43,12 @@ impl Customer {
 
     /// Returns the contact, unless it already had an acceptance after its response window.
     pub(crate) fn record_late_acceptance(&mut self, contact_id: &str) -> Option<Contact> {
-        let contact = self.contacts.get_mut(contact_id)?;
+        let contact = self.contacts_mut().get_mut(contact_id)?;
         contact.record_late_acceptance().then(|| contact.clone())
     }
 
     pub(crate) fn set_charge(&mut self, contact_id: &str, charge: Charge) {
-        if let Some(contact) = self.contacts.get_mut(contact_id) {
+        if let Some(contact) = self.contacts_mut().get_mut(contact_id) {
             contact.charge = Some(charge);
         }
     }

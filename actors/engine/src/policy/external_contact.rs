@@ -4,6 +4,7 @@
 use crate::effects::{Effects, facts};
 use crate::inputs::Turn;
 use crate::inputs::event::check_timestamp;
+use crate::policy::PolicyMut;
 use crate::policy::clearance::caps_matched;
 use crate::state::journey::JourneyInstance;
 use crate::state::policy::contact_history::{Charge, Contact, ContactSubject, EXTERNAL, Reservation};
@@ -18,7 +19,7 @@ use playbook::base::response::ResponseKind;
 use playbook::base::timestamp::Timestamp;
 use playbook::base::value::Name;
 
-impl Customer {
+impl PolicyMut<'_> {
     /// Records an external contact at its own time, however late it is reported. Deduplicated by source and id.
     /// Returns false for a duplicate, or a contact too old for any window.
     pub(crate) fn on_external(
@@ -55,14 +56,16 @@ impl Customer {
         contact.charge = Some(Charge::new(1, &contact.channel, playbook));
         contact.matched_caps = caps_matched(&contact, self, playbook, turn.now);
         contact.record(ResponseKind::Sent, report.at);
-        self.contacts.insert_by_time(contact.clone());
+        self.contacts_mut().insert_by_time(contact.clone());
         self.invalidate_recommendations();
 
         effects.emit(facts::from_contact(&contact, "sent", report.at));
         effects.contacts.push(contact);
         Ok(true)
     }
+}
 
+impl Customer {
     /// Until when our own contacts keep the customer engaged, or `None` if not engaged. Service messages do not count.
     pub fn engaged_until(&self, playbook: &Playbook, now: Timestamp) -> Option<Timestamp> {
         let engaged_for_ms = playbook.off_limits.as_ref()?.engaged_for_ms;

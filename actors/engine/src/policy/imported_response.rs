@@ -5,7 +5,7 @@
 use crate::effects::Effects;
 use crate::inputs::Turn;
 use crate::inputs::event::check_timestamp;
-use crate::state::Customer;
+use crate::policy::PolicyMut;
 use crate::state::policy::suppression::{Refusals, ResponseSubject, SuppressionInput};
 use playbook::base::command_error::CommandError;
 use playbook::base::nearest::suggest;
@@ -21,7 +21,7 @@ pub struct ImportedResponse {
     pub at: Timestamp,
 }
 
-impl Customer {
+impl PolicyMut<'_> {
     /// A repeat changes nothing, and neither does a response that is too old to have an effect.
     pub(crate) fn on_imported_response(
         &mut self,
@@ -41,11 +41,11 @@ impl Customer {
             ));
         };
         let input = SuppressionInput { kind: response.kind, by: response.by, at: response.at };
-        self.refusals.remove_expired(turn.now);
+        self.refusals_mut().remove_expired(turn.now);
         let before = Refusals::clone(&self.refusals);
         if !self.refusals.contains(input, &offer.id) {
             self.record_for_suppression(input, &ResponseSubject::from(offer), None, playbook);
-            self.refusals.remove_expired(turn.now);
+            self.refusals_mut().remove_expired(turn.now);
         }
         let applied = *self.refusals != before;
         if applied {

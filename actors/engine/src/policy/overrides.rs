@@ -2,11 +2,11 @@
 
 use crate::effects::{Effects, facts};
 use crate::inputs::Turn;
-use crate::state::Customer;
+use crate::policy::PolicyMut;
 use crate::state::policy::overrides::{OVERRIDE_DURATION_MS_MAX, OVERRIDES_MAX, Override};
 use playbook::base::command_error::CommandError;
 
-impl Customer {
+impl PolicyMut<'_> {
     pub(crate) fn on_override(
         &mut self,
         requested: &Override,
@@ -32,7 +32,7 @@ impl Customer {
             let detail = format!("a customer has at most {OVERRIDES_MAX} overrides; remove one");
             return Err(CommandError::new("too_many_overrides", detail));
         }
-        *self.overrides = overrides;
+        **self.overrides_mut() = overrides;
         self.invalidate_recommendations();
         effects.emit(fact);
         Ok(())
@@ -43,7 +43,7 @@ impl Customer {
         if !self.overrides.all().iter().any(|existing| *existing.offer == *offer) {
             return false;
         }
-        self.overrides.remove(offer);
+        self.overrides_mut().remove(offer);
         self.invalidate_recommendations();
 
         effects.emit(facts::from_override_removal(offer, turn.now));

@@ -1,6 +1,6 @@
 //! Selects the responses that a suppression rule counts.
 
-use crate::state::Customer;
+use crate::policy::PolicyMut;
 use crate::state::orders::sales::Sale;
 use crate::state::policy::contact_history::{Contact, MESSAGE};
 use crate::state::policy::suppression::{JOURNEY_PREFIX, Refusals, ResponseSubject, SuppressionInput};
@@ -10,7 +10,7 @@ use playbook::contact_rules::{SuppressScope, SuppressionRule};
 use playbook::vocabulary::OWN;
 use playbook::{Playbook, RuleInputs, Scalar, Timestamp};
 
-impl Customer {
+impl PolicyMut<'_> {
     /// Applies the playbook's suppression rules to a response. Returns what became suppressed, as `scope:id`.
     pub(crate) fn record_for_suppression(
         &mut self,
@@ -33,7 +33,7 @@ impl Customer {
             let inputs = SubjectInputs { subject, playbook, now: input.at };
             rule.matches.as_ref().is_none_or(|matches| matches.holds(&inputs) != Some(false))
         };
-        self.refusals.record(input, &subject, &playbook.suppress, &is_counted)
+        self.refusals_mut().record(input, &subject, &playbook.suppress, &is_counted)
     }
 
     /// Like [`Self::record_for_suppression`], for an acceptance whose suppressions a failed order may lift.
@@ -45,19 +45,19 @@ impl Customer {
         contact: Option<&Contact>,
         playbook: &Playbook,
     ) -> Vec<String> {
-        let earlier = self.refusals.begin_sale();
+        let earlier = self.refusals_mut().begin_sale();
         let suppressed = self.record_for_suppression(input, subject, contact, playbook);
-        self.refusals.end_sale(sale_id, earlier);
+        self.refusals_mut().end_sale(sale_id, earlier);
         suppressed
     }
 
     /// Removes and returns what a sale's acceptance suppressed.
     pub(crate) fn lift_suppressions(&mut self, sale: &Sale) -> Refusals {
-        self.refusals.lift(sale.terms.sale_id(), &sale.terms.offer, sale.accepted_at)
+        self.refusals_mut().lift(sale.terms.sale_id(), &sale.terms.offer, sale.accepted_at)
     }
 
     pub(crate) fn restore_suppressions(&mut self, lifted: &Refusals) {
-        self.refusals.absorb(lifted);
+        self.refusals_mut().absorb(lifted);
     }
 }
 

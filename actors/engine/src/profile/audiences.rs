@@ -5,6 +5,7 @@
 
 use crate::effects::Effects;
 use crate::inputs::Turn;
+use crate::profile::ProfileMut;
 use crate::profile::event::AppliedEvent;
 use crate::state::Customer;
 use playbook::audiences::Audience;
@@ -52,19 +53,7 @@ impl MembershipChange {
     }
 }
 
-impl Customer {
-    /// The ids of the lists that the customer is on.
-    pub fn lists(&self, playbook: &Playbook) -> Vec<Name> {
-        let is_member =
-            |audience: &Audience| audience.list_tag().and_then(|tag| self.membership_load(tag)).is_some();
-        playbook
-            .audiences
-            .iter()
-            .filter(|(_, audience)| is_member(audience))
-            .map(|(id, _)| id.clone())
-            .collect()
-    }
-
+impl ProfileMut<'_> {
     /// Returns whether the customer joined or left. An unknown customer is not created.
     pub(crate) fn on_membership(
         &mut self,
@@ -88,9 +77,9 @@ impl Customer {
         if let Some(load) = after {
             // A merge keeps the newer value, and a staged one must not displace a membership.
             let as_of = if load > 0 { turn.now } else { Timestamp::from_ms(0) };
-            self.tags.put(tag, TagValue::Int(load), as_of, &"audience".into());
+            self.tags_mut().put(tag, TagValue::Int(load), as_of, &"audience".into());
         } else {
-            self.tags.remove(tag, Timestamp::MAX);
+            self.tags_mut().remove(tag, Timestamp::MAX);
         }
         let has_changed = before.is_some() != self.membership_load(tag).is_some();
         effects.changed = true;
@@ -106,6 +95,20 @@ impl Customer {
             );
         }
         Ok(has_changed)
+    }
+}
+
+impl Customer {
+    /// The ids of the lists that the customer is on.
+    pub fn lists(&self, playbook: &Playbook) -> Vec<Name> {
+        let is_member =
+            |audience: &Audience| audience.list_tag().and_then(|tag| self.membership_load(tag)).is_some();
+        playbook
+            .audiences
+            .iter()
+            .filter(|(_, audience)| is_member(audience))
+            .map(|(id, _)| id.clone())
+            .collect()
     }
 }
 

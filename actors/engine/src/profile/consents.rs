@@ -5,7 +5,7 @@
 
 use crate::effects::{Effects, facts};
 use crate::inputs::Turn;
-use crate::profile::undated;
+use crate::profile::{ProfileMut, undated};
 use crate::state::Customer;
 use crate::state::fact::Fact;
 use crate::state::profile::consent::RECORDS_MAX;
@@ -24,7 +24,7 @@ pub(crate) struct ConsentOutcome {
     pub is_superseded: bool,
 }
 
-impl Customer {
+impl ProfileMut<'_> {
     /// Opt-outs are recorded even if the call is refused.
     pub(crate) fn on_consents(
         &mut self,
@@ -42,7 +42,7 @@ impl Customer {
                 if self.recent.contains_response(id) {
                     continue;
                 }
-                self.recent.record_response(id, turn.now);
+                self.recent_mut().record_response(id, turn.now);
             }
 
             recorded += usize::from(self.record_opt_out(
@@ -84,30 +84,6 @@ impl Customer {
             effects.facts.append(&mut new_facts);
         }
         result
-    }
-
-    fn is_any_superseded(&self, records: &[ConsentRecord], vocabulary: &Vocabulary) -> bool {
-        ClusterVersion::V2.is_active()
-            && records.iter().any(|record| {
-                let mut readings = vocabulary.expand_opt_out(record, records);
-                readings.push(vocabulary.normalize_consent(record));
-                readings.iter().any(|reading| self.consents.is_superseded(reading))
-            })
-    }
-
-    /// Whether the customer has data other than opt-outs and is not an anonymous visitor. An opt-out for an unknown id may have been meant
-    /// for another customer.
-    pub fn is_known(&self) -> bool {
-        if self.is_visitor() {
-            return false;
-        }
-        *self.decision_count > 0
-            || self.consents.history().iter().any(|record| !record.state.is_opt_out())
-            || !self.tags.is_empty()
-            || !self.contacts.is_empty()
-            || !self.products.is_empty()
-            || !self.journeys.is_idle()
-            || self.ids().nth(1).is_some()
     }
 
     /// Returns whether the record is new. An opt-out that is undated or recent also ends grants that a fast clock has dated after it.
@@ -164,7 +140,7 @@ impl Customer {
         }
         let count = new_grants.len();
         new_facts.extend(new_grants.iter().map(facts::from_consent));
-        new_grants.into_iter().for_each(|grant| self.consents.add(grant));
+        new_grants.into_iter().for_each(|grant| self.consents_mut().add(grant));
         Ok((count, prevailing_opt_outs))
     }
 
@@ -173,9 +149,35 @@ impl Customer {
         let is_new = self.consents.is_new(&record);
         if is_new {
             new_facts.push(facts::from_consent(&record));
-            self.consents.add(record);
+            self.consents_mut().add(record);
         }
         is_new
+    }
+}
+
+impl Customer {
+    fn is_any_superseded(&self, records: &[ConsentRecord], vocabulary: &Vocabulary) -> bool {
+        ClusterVersion::V2.is_active()
+            && records.iter().any(|record| {
+                let mut readings = vocabulary.expand_opt_out(record, records);
+                readings.push(vocabulary.normalize_consent(record));
+                readings.iter().any(|reading| self.consents.is_superseded(reading))
+            })
+    }
+
+    /// Whether the customer has data other than opt-outs and is not an anonymous visitor. An opt-out for an unknown id may have been meant
+    /// for another customer.
+    pub fn is_known(&self) -> bool {
+        if self.is_visitor() {
+            return false;
+        }
+        *self.decision_count > 0
+            || self.consents.history().iter().any(|record| !record.state.is_opt_out())
+            || !self.tags.is_empty()
+            || !self.contacts.is_empty()
+            || !self.products.is_empty()
+            || !self.journeys.is_idle()
+            || self.ids().nth(1).is_some()
     }
 }
 

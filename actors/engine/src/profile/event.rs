@@ -2,6 +2,7 @@
 
 use crate::inputs::Turn;
 use crate::inputs::event::{Event, check_timestamp};
+use crate::profile::ProfileMut;
 use crate::state::Customer;
 use crate::state::profile::derived_tags::dwell::{FENCES_MAX, LocationSample};
 use crate::state::profile::derived_tags::interval_join::JoinSide;
@@ -28,7 +29,7 @@ const PRODUCT_BYTES_MAX: usize = 256;
 /// Larger amounts could overflow a sum.
 const AMOUNT_MAX: f64 = 1e200;
 
-impl Customer {
+impl ProfileMut<'_> {
     /// Applies the updates that the event's type declares: all of them, or none.
     pub(crate) fn apply_event<'a>(
         &mut self,
@@ -50,38 +51,6 @@ impl Customer {
         }
         self.advance_lifecycle(Some(&event.kind), &applied_event);
         Ok(applied_event)
-    }
-
-    /// Validates the tag values and product names taken from the event's data, before anything is written.
-    fn check_values(&self, event_type: &EventType, event: &AppliedEvent<'_>) -> Result<(), CommandError> {
-        let inputs = event.rule_inputs(self);
-        let applies =
-            |update: &&Update| update.when.as_ref().is_none_or(|when| when.holds(&inputs) == Some(true));
-        for update in event_type.updates.iter().filter(applies) {
-            let (formula, expected) = match &update.change {
-                EventChange::Set(number, formula) => {
-                    let Some(tag) = event.playbook.tags.get(number) else { continue };
-                    let Some(Scalar::Text(text)) = formula.scalar(&inputs) else { continue };
-                    let parsed = tag_value(&event.playbook.dictionary, tag, &Value::Text(text.to_owned()));
-                    (formula, parsed.err().map(|expected| format!("tag {} takes {expected}", tag.id)))
-                }
-                EventChange::Own(formula) => {
-                    let Some(Scalar::Text(text)) = formula.scalar(&inputs) else { continue };
-                    let is_too_long = text.len() > PRODUCT_BYTES_MAX;
-                    (
-                        formula,
-                        is_too_long
-                            .then(|| format!("a product's name has at most {PRODUCT_BYTES_MAX} bytes")),
-                    )
-                }
-                _ => continue,
-            };
-            if let Some(expected) = expected {
-                let detail = format!("{} of this event does not fit: {expected}", formula.text());
-                return Err(CommandError { code: "bad_event_data", detail });
-            }
-        }
-        Ok(())
     }
 
     /// Applies one update. Skips it if its formula lacks an input, or if the tag may not be stored.
@@ -190,29 +159,15 @@ impl Customer {
 
     /// The latest timestamp wins, regardless of arrival order.
     fn record_product(&mut self, product: Name, owned: bool, at: Timestamp) {
-        if !self.derivations.tombstones.record_product(&product, at) {
+        if !self.derivations_mut().tombstones.record_product(&product, at) {
             return;
         }
-        let changed = if owned { self.products.insert(product) } else { self.products.remove(&product) };
+        let changed =
+            if owned { self.products_mut().insert(product) } else { self.products_mut().remove(&product) };
         if changed {
             self.invalidate_recommendations();
-            self.pending_changes.products = true;
+            self.pending_changes_mut().products = true;
         }
-    }
-
-    fn value_for(&self, tag: TagNumber, formula: &Formula, event: &AppliedEvent<'_>) -> Option<TagValue> {
-        let tag = event.playbook.tags.get(&tag)?;
-        let inputs = event.rule_inputs(self);
-        let value = match (formula.scalar(&inputs)?, tag.kind) {
-            (Scalar::Time(at), TagKind::Time) => return Some(TagValue::Time(at)),
-            (Scalar::Number(number), TagKind::Int) => return Some(TagValue::Int(number.round() as i64)),
-            (Scalar::Bool(bool), _) => Value::Bool(bool),
-            (Scalar::Int(int), _) => Value::Int(int),
-            (Scalar::Number(number), _) => Value::Number(number),
-            (Scalar::Text(text) | Scalar::Name(text), _) => Value::Text(text.to_owned()),
-            (Scalar::Time(at), _) => Value::Text(at.to_string()),
-        };
-        tag_value(&event.playbook.dictionary, tag, &value).ok()
     }
 
     fn set_from_event(
@@ -225,7 +180,7 @@ impl Customer {
         let Some(tag) = event.playbook.tags.get(&number) else { return };
         let write = self.write_tag(tag, value, event.at, source, &event.local_now);
         if write != TagWrite::Ignored && tag.derived.is_none() {
-            self.tags.isolate(number);
+            self.tags_mut().isolate(number);
         }
         if write == TagWrite::Changed {
             self.record_tag_change(number, event.playbook);
@@ -265,8 +220,8 @@ impl Customer {
             _ => TagValue::Number(folded),
         };
         let changed = entry.map(|entry| &entry.value) != Some(&value);
-        self.tags.put(number, value, as_of, source);
-        self.tags.isolate(number);
+        self.tags_mut().put(number, value, as_of, source);
+        self.tags_mut().isolate(number);
         if changed {
             self.record_tag_change(number, event.playbook);
         }
@@ -291,8 +246,57 @@ impl Customer {
         let Some(derived) = &tag.derived else { return false };
         let existing = self.tags.get(tag.number);
         let current = existing.and_then(|entry| Some((affinity::tag_as_f64(&entry.value)?, entry.as_of)));
-        self.derivations.record(tag.number, derived, input, at, || current, local_now)
+        self.derivations_mut().record(tag.number, derived, input, at, || current, local_now)
             && self.refresh_derived(tag, local_now)
+    }
+}
+
+impl Customer {
+    /// Validates the tag values and product names taken from the event's data, before anything is written.
+    fn check_values(&self, event_type: &EventType, event: &AppliedEvent<'_>) -> Result<(), CommandError> {
+        let inputs = event.rule_inputs(self);
+        let applies =
+            |update: &&Update| update.when.as_ref().is_none_or(|when| when.holds(&inputs) == Some(true));
+        for update in event_type.updates.iter().filter(applies) {
+            let (formula, expected) = match &update.change {
+                EventChange::Set(number, formula) => {
+                    let Some(tag) = event.playbook.tags.get(number) else { continue };
+                    let Some(Scalar::Text(text)) = formula.scalar(&inputs) else { continue };
+                    let parsed = tag_value(&event.playbook.dictionary, tag, &Value::Text(text.to_owned()));
+                    (formula, parsed.err().map(|expected| format!("tag {} takes {expected}", tag.id)))
+                }
+                EventChange::Own(formula) => {
+                    let Some(Scalar::Text(text)) = formula.scalar(&inputs) else { continue };
+                    let is_too_long = text.len() > PRODUCT_BYTES_MAX;
+                    (
+                        formula,
+                        is_too_long
+                            .then(|| format!("a product's name has at most {PRODUCT_BYTES_MAX} bytes")),
+                    )
+                }
+                _ => continue,
+            };
+            if let Some(expected) = expected {
+                let detail = format!("{} of this event does not fit: {expected}", formula.text());
+                return Err(CommandError { code: "bad_event_data", detail });
+            }
+        }
+        Ok(())
+    }
+
+    fn value_for(&self, tag: TagNumber, formula: &Formula, event: &AppliedEvent<'_>) -> Option<TagValue> {
+        let tag = event.playbook.tags.get(&tag)?;
+        let inputs = event.rule_inputs(self);
+        let value = match (formula.scalar(&inputs)?, tag.kind) {
+            (Scalar::Time(at), TagKind::Time) => return Some(TagValue::Time(at)),
+            (Scalar::Number(number), TagKind::Int) => return Some(TagValue::Int(number.round() as i64)),
+            (Scalar::Bool(bool), _) => Value::Bool(bool),
+            (Scalar::Int(int), _) => Value::Int(int),
+            (Scalar::Number(number), _) => Value::Number(number),
+            (Scalar::Text(text) | Scalar::Name(text), _) => Value::Text(text.to_owned()),
+            (Scalar::Time(at), _) => Value::Text(at.to_string()),
+        };
+        tag_value(&event.playbook.dictionary, tag, &value).ok()
     }
 }
 

@@ -2,10 +2,30 @@
 //!
 //! Consent to profiling is separate and covers all tags in a decision. For lawful bases, see [`playbook::lawful`].
 
+use crate::profile::ProfileMut;
 use crate::state::Customer;
 use playbook::base::command_error::CommandError;
 use playbook::base::timestamp::Timestamp;
 use playbook::{Playbook, Tag, TagNumber};
+
+impl ProfileMut<'_> {
+    /// Deletes tags whose consent has ended, regardless of their source.
+    pub(crate) fn purge_tags_without_basis(&mut self, playbook: &Playbook, now: Timestamp) {
+        for number in &playbook.consent_tags {
+            let Some(tag) = playbook.tags.get(number) else { continue };
+            let is_stored =
+                self.tags.get(*number).is_some() || self.derivations.tags().any(|stored| stored == *number);
+            if !is_stored || self.may_use(tag, now) {
+                continue;
+            }
+            self.remove_int_value(tag);
+            self.derivations_mut().remove(*number);
+            self.tags_mut().remove(*number, Timestamp::from_ms(i64::MAX));
+            self.record_tag_change(*number, playbook);
+            self.rescore(playbook, now);
+        }
+    }
+}
 
 impl Customer {
     /// Rejects a direct write to a tag that lacks its lawful basis.
@@ -30,22 +50,5 @@ impl Customer {
     pub(crate) fn may_write_tag(&self, number: TagNumber, playbook: &Playbook, now: Timestamp) -> bool {
         let needs_consent = playbook.consent_tags.binary_search(&number).is_ok();
         !needs_consent || playbook.tags.get(&number).is_none_or(|tag| self.may_use(tag, now))
-    }
-
-    /// Deletes tags whose consent has ended, regardless of their source.
-    pub(crate) fn purge_tags_without_basis(&mut self, playbook: &Playbook, now: Timestamp) {
-        for number in &playbook.consent_tags {
-            let Some(tag) = playbook.tags.get(number) else { continue };
-            let is_stored =
-                self.tags.get(*number).is_some() || self.derivations.tags().any(|stored| stored == *number);
-            if !is_stored || self.may_use(tag, now) {
-                continue;
-            }
-            self.remove_int_value(tag);
-            self.derivations.remove(*number);
-            self.tags.remove(*number, Timestamp::from_ms(i64::MAX));
-            self.record_tag_change(*number, playbook);
-            self.rescore(playbook, now);
-        }
     }
 }

@@ -1,5 +1,6 @@
 //! Life cycle transitions, triggered by events and tag changes.
 
+use crate::profile::ProfileMut;
 use crate::profile::event::AppliedEvent;
 use crate::state::Customer;
 use crate::state::profile::tags::TagWrite;
@@ -7,7 +8,7 @@ use playbook::LifeCycle;
 use playbook::Playbook;
 use playbook::{StageTransition, TagValue};
 
-impl Customer {
+impl ProfileMut<'_> {
     /// Applies the transitions triggered by an event of this type or, if `event` is `None`, by a tag change.
     pub(crate) fn advance_lifecycle(&mut self, event: Option<&str>, applied_event: &AppliedEvent<'_>) {
         // Transitions may depend on model scores, and models on the stage.
@@ -15,7 +16,7 @@ impl Customer {
         let Some(lifecycle) = &applied_event.playbook.life_cycle else { return };
         let before = self.lifecycle.stage();
         if before.is_none() {
-            self.lifecycle.begin(lifecycle, applied_event.at);
+            self.lifecycle_mut().begin(lifecycle, applied_event.at);
         }
         let holds = |customer: &Customer, transition: &&StageTransition| {
             transition
@@ -28,7 +29,7 @@ impl Customer {
         };
         let fired: Vec<&StageTransition> = lifecycle.transitions.iter().filter(fires).collect();
         if !fired.is_empty() {
-            self.lifecycle.record_transitions(lifecycle, fired.into_iter(), applied_event.at);
+            self.lifecycle_mut().record_transitions(lifecycle, fired.into_iter(), applied_event.at);
         }
         // Bounded by the number of stages, so that a cycle of conditions terminates.
         for _ in 0..lifecycle.stages.len() {
@@ -41,7 +42,7 @@ impl Customer {
             };
             let Some(next) = lifecycle.transitions.iter().find(applies) else { break };
             let at = applied_event.at.max(current.since);
-            self.lifecycle.record_transitions(lifecycle, std::iter::once(next), at);
+            self.lifecycle_mut().record_transitions(lifecycle, std::iter::once(next), at);
             if self.lifecycle.stage().as_ref() == Some(&current) {
                 break;
             }
@@ -60,7 +61,7 @@ impl Customer {
         let TagValue::Enum(value) = value else { return None };
         let stage = lifecycle.stages.iter().find(|stage| stage.value == *value)?;
         let before = self.lifecycle.stage();
-        if !self.lifecycle.set(&stage.name, applied_event.at) {
+        if !self.lifecycle_mut().set(&stage.name, applied_event.at) {
             return Some(TagWrite::Ignored);
         }
         self.write_stage_tag(lifecycle, applied_event.playbook);
@@ -76,7 +77,7 @@ impl Customer {
         let existing = self.tags.get(lifecycle.tag);
         let changed = existing.is_none_or(|entry| entry.value != value);
         if changed || existing.is_none_or(|entry| entry.as_of != current.since) {
-            self.tags.put(lifecycle.tag, value, current.since, &SOURCE.into());
+            self.tags_mut().put(lifecycle.tag, value, current.since, &SOURCE.into());
         }
         if changed {
             self.record_tag_change(lifecycle.tag, playbook);

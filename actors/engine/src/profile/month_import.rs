@@ -1,14 +1,14 @@
 //! Direct writes to monthly tags. The value belongs to its month, so it moves on to the next tag of the series like a counted one.
 
+use crate::profile::ProfileMut;
 use crate::profile::event::AppliedEvent;
-use crate::state::Customer;
 use crate::state::profile::derived_tags::months::MonthImport;
 use crate::state::profile::tags::TagWrite;
 use playbook::affinity::tag_as_f64;
 use playbook::base::version::ClusterVersion;
 use playbook::{Derived, MonthSelector, Tag, TagValue};
 
-impl Customer {
+impl ProfileMut<'_> {
     /// Returns `None`, without effect, unless the tag is monthly and all nodes can read imported months.
     pub(crate) fn import_month(
         &mut self,
@@ -22,7 +22,7 @@ impl Customer {
         }
         let AppliedEvent { playbook, local_now, .. } = patch;
         let import = MonthImport { selector, amount: tag_as_f64(value)?, at: patch.at };
-        if !self.derivations.import_month(tag, import, local_now) {
+        if !self.derivations_mut().import_month(tag, import, local_now) {
             return Some(TagWrite::Ignored);
         }
         self.refresh_derived(tag, local_now);
@@ -35,7 +35,7 @@ impl Customer {
                 }
                 // Only a change from the current value may trigger a journey.
                 self.refresh_derived(other, local_now);
-                if self.derivations.import_month(other, import, local_now)
+                if self.derivations_mut().import_month(other, import, local_now)
                     && self.refresh_derived(other, local_now)
                 {
                     self.record_tag_change(other.number, playbook);

@@ -1,5 +1,6 @@
 //! Recomputes the consents and tags that depend on the time or on the playbook, and passes tag changes on.
 
+use crate::profile::ProfileMut;
 use crate::state::Customer;
 use crate::state::profile::derived_tags::{DerivedValue, LocalNow};
 use crate::state::profile::tags::DERIVED_SOURCE;
@@ -15,11 +16,11 @@ use playbook::Update;
 use playbook::base::timestamp::MINUTE_MS;
 use playbook::base::timestamp::Timestamp;
 
-impl Customer {
+impl ProfileMut<'_> {
     pub(crate) fn refresh_consents_and_tags(&mut self, playbook: &Playbook, now: Timestamp) {
         let implied = self.consents.missing_implied_opt_outs(&playbook.vocabulary);
         if !implied.is_empty() {
-            self.consents.absorb(implied.iter());
+            self.consents_mut().absorb(implied.iter());
         }
         self.purge_location_data(playbook, now);
         self.purge_tags_without_basis(playbook, now);
@@ -42,12 +43,6 @@ impl Customer {
         }
     }
 
-    /// Whether any location-derived tag has state. Looks only at tag numbers.
-    pub(crate) fn may_have_location_data(&self, playbook: &Playbook) -> bool {
-        let is_location_tag = |tag: &Tag| matches!(tag.derived, Some(Derived::Dwell { .. }));
-        self.derivations.tags().any(|number| playbook.tags.get(&number).is_some_and(is_location_tag))
-    }
-
     /// Deletes all location data unless `location` is permitted.
     pub(crate) fn purge_location_data(&mut self, playbook: &Playbook, now: Timestamp) {
         let location_tags = self.derivations.location_tags();
@@ -55,8 +50,8 @@ impl Customer {
             return;
         }
         for tag in location_tags {
-            self.derivations.remove(tag);
-            self.tags.remove(tag, Timestamp::from_ms(i64::MAX));
+            self.derivations_mut().remove(tag);
+            self.tags_mut().remove(tag, Timestamp::from_ms(i64::MAX));
         }
     }
 
@@ -81,7 +76,7 @@ impl Customer {
         let Some((derived_value, as_of)) = self.derivations.value(tag.number, derived, local_now) else {
             let existed = self.tags.get(tag.number).is_some();
             if existed {
-                self.tags.remove(tag.number, Timestamp::from_ms(i64::MAX));
+                self.tags_mut().remove(tag.number, Timestamp::from_ms(i64::MAX));
             }
             return existed;
         };
@@ -103,10 +98,10 @@ impl Customer {
             match derived {
                 // A ledger's value does not depend on time.
                 Derived::Ledger => {
-                    self.tags.put(tag.number, value, as_of, &DERIVED_SOURCE);
-                    self.tags.isolate(tag.number);
+                    self.tags_mut().put(tag.number, value, as_of, &DERIVED_SOURCE);
+                    self.tags_mut().isolate(tag.number);
                 }
-                _ => Section::transient_mut(&mut self.tags).set_transient(tag.number, value, as_of),
+                _ => Section::transient_mut(self.tags_mut()).set_transient(tag.number, value, as_of),
             }
         }
         changed
@@ -122,7 +117,15 @@ impl Customer {
     /// Records a tag change for journeys to evaluate later in this turn.
     pub(crate) fn notify_journeys(&mut self, number: TagNumber, playbook: &Playbook) {
         if playbook.journeys.listens_to(number) || !self.journeys.is_idle() {
-            self.pending_changes.tags.push(number);
+            self.pending_changes_mut().tags.push(number);
         }
+    }
+}
+
+impl Customer {
+    /// Whether any location-derived tag has state. Looks only at tag numbers.
+    pub(crate) fn may_have_location_data(&self, playbook: &Playbook) -> bool {
+        let is_location_tag = |tag: &Tag| matches!(tag.derived, Some(Derived::Dwell { .. }));
+        self.derivations.tags().any(|number| playbook.tags.get(&number).is_some_and(is_location_tag))
     }
 }

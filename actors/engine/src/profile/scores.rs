@@ -1,13 +1,14 @@
 //! Tags computed by imported models. They are evaluated in each turn and never stored, so a new model applies to all customers at
 //! once.
 
+use crate::profile::ProfileMut;
 use crate::state::Customer;
 use crate::state::section::Section;
 use playbook::base::timestamp::Timestamp;
 use playbook::models::ImportedModel;
 use playbook::{Playbook, TagValue};
 
-impl Customer {
+impl ProfileMut<'_> {
     /// Re-evaluates all models after a tag change, and records which scores changed.
     pub(crate) fn rescore(&mut self, playbook: &Playbook, now: Timestamp) {
         for model in &playbook.models {
@@ -24,9 +25,13 @@ impl Customer {
         let score = model.predict(|tag| self.fresh_tag(tag, playbook, now));
         match score.filter(|_| self.may_write_tag(model.tag, playbook, now)) {
             Some(score) => {
-                Section::transient_mut(&mut self.tags).set_transient(model.tag, TagValue::Number(score), now);
+                Section::transient_mut(self.tags_mut()).set_transient(
+                    model.tag,
+                    TagValue::Number(score),
+                    now,
+                );
             }
-            None => Section::transient_mut(&mut self.tags).clear_transient(model.tag),
+            None => Section::transient_mut(self.tags_mut()).clear_transient(model.tag),
         }
         value(self) != before
     }

@@ -4,8 +4,8 @@
 
 use crate::effects::Effects;
 use crate::inputs::Turn;
+use crate::profile::ProfileMut;
 use crate::profile::tags::{PatchOutcome, TagChange};
-use crate::state::Customer;
 use playbook::base::command_error::CommandError;
 use playbook::base::timestamp::Timestamp;
 use playbook::base::value::Value;
@@ -59,7 +59,7 @@ impl Column {
     }
 }
 
-impl Customer {
+impl ProfileMut<'_> {
     pub(crate) fn on_row(
         &mut self,
         row: &TagRow,

@@ -3,6 +3,7 @@
 use crate::effects::Effects;
 use crate::inputs::Turn;
 use crate::inputs::event::check_timestamp;
+use crate::profile::ProfileMut;
 use crate::profile::event::AppliedEvent;
 use crate::state::Customer;
 use crate::state::profile::derived_tags::ledger::LedgerStep;
@@ -26,7 +27,7 @@ pub(crate) struct TagChange<'a> {
     pub value: Option<&'a Value>,
 }
 
-impl Customer {
+impl ProfileMut<'_> {
     pub(crate) fn on_patch(
         &mut self,
         patch: &TagPatch,
@@ -73,7 +74,7 @@ impl Customer {
             return Err(refusal);
         }
         let source: Name = source.into();
-        let mut writes = self.tags.merge(plain, as_of, &source);
+        let mut writes = self.tags_mut().merge(plain, as_of, &source);
         // The plain tags may include the billing day and the zone.
         let local_now = self.local_now(playbook, turn.now);
         let applied_event = AppliedEvent { playbook, data: &Value::Null, at: as_of, local_now };
@@ -120,33 +121,6 @@ impl Customer {
         Ok(patched)
     }
 
-    fn has_newer_state(&self, tag: TagNumber, as_of: Timestamp) -> bool {
-        self.tags
-            .get(tag)
-            .map_or_else(|| self.derivations.tombstones.supersedes(tag, as_of), |entry| entry.as_of > as_of)
-    }
-
-    fn check_change<'a>(
-        &self,
-        change: &TagChange<'a>,
-        turn: Turn<'_>,
-    ) -> Result<(&'a Tag, Option<TagValue>), CommandError> {
-        let playbook = &turn.active.playbook;
-        let tag = change.tag.ok_or_else(|| unknown_tag(change.id))?;
-        let Some(value) = change.value else { return check_removable(playbook, tag).map(|()| (tag, None)) };
-        let value = parse_tag_value(playbook, tag, value)?;
-        self.check_lawful_basis(tag, turn.now)?;
-        Ok((tag, Some(value)))
-    }
-
-    /// Whether writing the tag changes nothing but the tag vector.
-    fn is_plain(&self, tag: &Tag, playbook: &Playbook) -> bool {
-        tag.derived.is_none()
-            && !tag.is_accumulated
-            && !is_stage(playbook, tag)
-            && self.derivations.tombstones.reset_at(tag.number).is_none()
-    }
-
     /// Writes a tag unless a newer value exists. A derived tag restarts from the value.
     pub(crate) fn write_tag(
         &mut self,
@@ -160,14 +134,14 @@ impl Customer {
             return TagWrite::Ignored;
         }
         let Some(derived) = &tag.derived else {
-            let write = self.tags.write(tag.number, value, as_of, source);
+            let write = self.tags_mut().write(tag.number, value, as_of, source);
             match (write, tag.is_accumulated) {
                 (TagWrite::Ignored, _) => {}
                 (_, true) => {
-                    self.derivations.tombstones.record_reset(tag.number, as_of);
+                    self.derivations_mut().tombstones.record_reset(tag.number, as_of);
                 }
                 (_, false) if self.derivations.tombstones.reset_at(tag.number).is_some() => {
-                    self.derivations.tombstones.remove(tag.number);
+                    self.derivations_mut().tombstones.remove(tag.number);
                 }
                 (_, false) => {}
             }
@@ -196,7 +170,7 @@ impl Customer {
         if self.derivations.newest(tag.number).is_some_and(|newest| newest >= as_of) {
             return TagWrite::Ignored;
         }
-        self.derivations.restart(tag.number, derived, amount, as_of, local_now);
+        self.derivations_mut().restart(tag.number, derived, amount, as_of, local_now);
         self.refresh_derived(tag, local_now);
         TagWrite::Changed
     }
@@ -214,7 +188,7 @@ impl Customer {
             }
             _ if self.derivations.tombstones.reset_at(tag.number) >= Some(at) => false,
             Some(derived) => {
-                let is_recorded = self.derivations.discard_before(tag.number, derived, at, local_now);
+                let is_recorded = self.derivations_mut().discard_before(tag.number, derived, at, local_now);
                 if self.refresh_derived(tag, local_now) {
                     return TagWrite::Changed;
                 }
@@ -228,14 +202,43 @@ impl Customer {
                 false
             }
             None => {
-                let is_recorded = self.derivations.tombstones.record_reset(tag.number, at);
-                if self.tags.remove(tag.number, at) {
+                let is_recorded = self.derivations_mut().tombstones.record_reset(tag.number, at);
+                if self.tags_mut().remove(tag.number, at) {
                     return TagWrite::Changed;
                 }
                 is_recorded
             }
         };
         if is_recorded { TagWrite::Refreshed } else { TagWrite::Ignored }
+    }
+}
+
+impl Customer {
+    fn has_newer_state(&self, tag: TagNumber, as_of: Timestamp) -> bool {
+        self.tags
+            .get(tag)
+            .map_or_else(|| self.derivations.tombstones.supersedes(tag, as_of), |entry| entry.as_of > as_of)
+    }
+
+    fn check_change<'a>(
+        &self,
+        change: &TagChange<'a>,
+        turn: Turn<'_>,
+    ) -> Result<(&'a Tag, Option<TagValue>), CommandError> {
+        let playbook = &turn.active.playbook;
+        let tag = change.tag.ok_or_else(|| unknown_tag(change.id))?;
+        let Some(value) = change.value else { return check_removable(playbook, tag).map(|()| (tag, None)) };
+        let value = parse_tag_value(playbook, tag, value)?;
+        self.check_lawful_basis(tag, turn.now)?;
+        Ok((tag, Some(value)))
+    }
+
+    /// Whether writing the tag changes nothing but the tag vector.
+    fn is_plain(&self, tag: &Tag, playbook: &Playbook) -> bool {
+        tag.derived.is_none()
+            && !tag.is_accumulated
+            && !is_stage(playbook, tag)
+            && self.derivations.tombstones.reset_at(tag.number).is_none()
     }
 }
 

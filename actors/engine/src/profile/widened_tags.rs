@@ -2,11 +2,11 @@
 //!
 //! The value is copied, so that a rollback still finds it. Whatever removes the copy must remove the original too.
 
-use crate::state::Customer;
+use crate::profile::ProfileMut;
 use crate::state::revision::Revision;
 use playbook::{Name, Playbook, Tag, TagValue, Timestamp};
 
-impl Customer {
+impl ProfileMut<'_> {
     /// Copies each `int` value and aggregation state that is newer than its tag's own. Idempotent.
     pub(crate) fn widen_tags(&mut self, playbook: &Playbook, revision: Revision) {
         if revision < Revision::R2 {
@@ -19,7 +19,7 @@ impl Customer {
                 && self.derivations.newest(to) < Some(at)
                 && !self.derivations.tombstones.supersedes(to, at)
             {
-                self.derivations.copy_state(from, to);
+                self.derivations_mut().copy_state(from, to);
             }
             if let Some(entry) = self.tags.get(from)
                 && let TagValue::Int(int) = entry.value
@@ -29,7 +29,7 @@ impl Customer {
             {
                 let as_of = entry.as_of;
                 let source = Name::clone(self.tags.source(entry));
-                self.tags.put(to, TagValue::Number(int as f64), as_of, &source);
+                self.tags_mut().put(to, TagValue::Number(int as f64), as_of, &source);
             }
         }
     }
@@ -37,8 +37,8 @@ impl Customer {
     /// Removes the value that the tag had as an `int`.
     pub(crate) fn remove_int_value(&mut self, tag: &Tag) {
         if let Some(number) = tag.int_number {
-            self.derivations.remove(number);
-            self.tags.remove(number, Timestamp::MAX);
+            self.derivations_mut().remove(number);
+            self.tags_mut().remove(number, Timestamp::MAX);
         }
     }
 }

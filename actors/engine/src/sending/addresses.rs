@@ -4,11 +4,33 @@ use crate::effects::{Effects, RecipientChange};
 use crate::inputs::Turn;
 use crate::inputs::addresses::AddressCheck;
 use crate::policy::clearance::Objection;
+use crate::sending::SendingMut;
 use crate::state::Customer;
 use crate::state::policy::contact_history::Contact;
 use crate::state::sending::addresses::UsedAddress;
 use playbook::addresses::SUPPRESSION;
 use playbook::base::value::Name;
+
+impl SendingMut<'_> {
+    /// Records that a contact goes to the customer's current address, and returns the address in the form sent to the gateway.
+    pub(crate) fn use_address(
+        &mut self,
+        contact: &Contact,
+        turn: Turn<'_>,
+        effects: &mut Effects,
+    ) -> Option<String> {
+        let channel = Name::clone(&contact.channel);
+        let since = contact.reserved_at;
+        let address = self.address(&channel, &turn.active.playbook, turn.now)?;
+        if self.addresses.for_contact(&channel, since) != Some(&address.normalized) {
+            let dropped =
+                self.addresses_mut().add(UsedAddress { channel, address: address.normalized.clone(), since });
+            effects.recipients.extend(dropped.into_iter().map(RecipientChange::Forgotten));
+        }
+        effects.recipients.push(RecipientChange::SentTo(address.normalized.clone()));
+        Some(address.for_gateway())
+    }
+}
 
 impl Customer {
     /// Checks the customer's address against the blocklists. Returns `None` if the channel has no `to`.
@@ -45,24 +67,5 @@ impl Customer {
             until: None,
             on_hit: None,
         })
-    }
-
-    /// Records that a contact goes to the customer's current address, and returns the address in the form sent to the gateway.
-    pub(crate) fn use_address(
-        &mut self,
-        contact: &Contact,
-        turn: Turn<'_>,
-        effects: &mut Effects,
-    ) -> Option<String> {
-        let channel = Name::clone(&contact.channel);
-        let since = contact.reserved_at;
-        let address = self.address(&channel, &turn.active.playbook, turn.now)?;
-        if self.addresses.for_contact(&channel, since) != Some(&address.normalized) {
-            let dropped =
-                self.addresses.add(UsedAddress { channel, address: address.normalized.clone(), since });
-            effects.recipients.extend(dropped.into_iter().map(RecipientChange::Forgotten));
-        }
-        effects.recipients.push(RecipientChange::SentTo(address.normalized.clone()));
-        Some(address.for_gateway())
     }
 }

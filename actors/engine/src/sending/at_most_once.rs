@@ -4,7 +4,7 @@
 //! attempts in flight in doubt. Such an attempt is never repeated: it is listed as unsent with the code [`DOUBTFUL`], until a receipt or an
 //! operator reports its result.
 
-use crate::state::Customer;
+use crate::sending::SendingMut;
 use crate::state::sending::outbox::{DeliveryState, UnsentMessage};
 use playbook::{Adapter, Playbook};
 
@@ -29,13 +29,13 @@ pub(crate) fn detail(last_error: Option<&str>) -> String {
     format!("it may have been sent, and is not repeated: {}", last_error.unwrap_or("no result was recorded"))
 }
 
-impl Customer {
+impl SendingMut<'_> {
     /// Grants the claim if the attempt is the latest one of a message that has certainly not been sent.
     pub(crate) fn claim_message(&mut self, claim: &AttemptClaim) -> bool {
         if !self.outbox.is_definitely_unsent(&claim.contact_id) {
             return false;
         }
-        let message = self.outbox.message_mut(&claim.contact_id);
+        let message = self.outbox_mut().message_mut(&claim.contact_id);
         let Some(message) = message.filter(|message| message.attempts == claim.attempt) else { return false };
 
         message.state = DeliveryState::InFlight;
@@ -45,13 +45,13 @@ impl Customer {
 
     /// Lists an order as unsent, because its result is unknown.
     pub(crate) fn list_doubtful(&mut self, unsent: UnsentMessage) {
-        self.outbox.push_unsent(unsent);
+        self.outbox_mut().push_unsent(unsent);
     }
 
     /// Removes and returns an order's unsent record, if its result was unknown.
     pub(crate) fn take_doubtful(&mut self, id: &str) -> Option<UnsentMessage> {
         let is_match =
             |message: &UnsentMessage| *message.code == *DOUBTFUL && message.contact_id.as_deref() == Some(id);
-        if self.outbox.unsent().iter().any(is_match) { self.outbox.take_unsent(id) } else { None }
+        if self.outbox.unsent().iter().any(is_match) { self.outbox_mut().take_unsent(id) } else { None }
     }
 }

@@ -14,6 +14,7 @@ use crate::inputs::Turn;
 use crate::policy::holds::CODE;
 use crate::rendering::links::{NO_LINKS_URL, NO_LINKS_URL_DETAIL, lacks_links_url, parts_sent};
 use crate::rendering::localiser::Localiser;
+use crate::sending::SendingMut;
 use crate::sending::spreading::PausedWork;
 use crate::state::Customer;
 use crate::state::policy::contact_history::Unit;
@@ -58,6 +59,30 @@ pub struct ExpectedMessage {
     pub parts: u32,
     /// Whether it waits for the end of quiet hours, or for the customer's best hour.
     pub is_deferred: bool,
+}
+
+impl SendingMut<'_> {
+    /// Cancels a deferred request whose run has ended, defers one whose run is held, and returns any other.
+    pub(crate) fn apply_run_state(
+        &mut self,
+        deferred: DeferredRequest,
+        turn: Turn<'_>,
+        effects: &mut Effects,
+    ) -> Option<DeferredRequest> {
+        let Some(params) = &deferred.request.run else { return Some(deferred) };
+        let holds = &turn.active.holds;
+        if holds.deadline(&params.run).is_some_and(|deadline| deadline.at <= turn.now) {
+            self.abandon_request(&deferred.request, RUN_ENDED, RUN_ENDED_DETAIL, turn, effects);
+            return None;
+        }
+        let Some(hold) = holds.on_run(&params.run).filter(|_| turn.now < deferred.give_up_at) else {
+            return Some(deferred);
+        };
+        let paused = PausedWork::for_request(self.id(), &deferred.request, deferred.give_up_at);
+        let next_at = self.next_pause_check(hold, paused, turn);
+        self.outbox_mut().defer(DeferredRequest { next_at, ..deferred });
+        None
+    }
 }
 
 impl Customer {
@@ -199,28 +224,6 @@ impl Customer {
         let is_offer_held = request.offer_filter.is_some()
             && decision.withheld.iter().any(|withheld| *withheld.code == *CODE);
         channel_hold.or(decision.holds.first().filter(|_| is_offer_held))
-    }
-
-    /// Cancels a deferred request whose run has ended, defers one whose run is held, and returns any other.
-    pub(crate) fn apply_run_state(
-        &mut self,
-        deferred: DeferredRequest,
-        turn: Turn<'_>,
-        effects: &mut Effects,
-    ) -> Option<DeferredRequest> {
-        let Some(params) = &deferred.request.run else { return Some(deferred) };
-        let holds = &turn.active.holds;
-        if holds.deadline(&params.run).is_some_and(|deadline| deadline.at <= turn.now) {
-            self.abandon_request(&deferred.request, RUN_ENDED, RUN_ENDED_DETAIL, turn, effects);
-            return None;
-        }
-        let Some(hold) = holds.on_run(&params.run).filter(|_| turn.now < deferred.give_up_at) else {
-            return Some(deferred);
-        };
-        let paused = PausedWork::for_request(self.id(), &deferred.request, deferred.give_up_at);
-        let next_at = self.next_pause_check(hold, paused, turn);
-        self.outbox.defer(DeferredRequest { next_at, ..deferred });
-        None
     }
 }
 

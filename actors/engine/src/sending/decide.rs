@@ -15,6 +15,7 @@ use crate::offers::presented_price::record_prices;
 use crate::policy::blocklists::{BLOCKLISTED, NO_ADDRESS};
 use crate::policy::contact_policy::QuietHold;
 use crate::policy::totals::CONTACT_CAPACITY;
+use crate::sending::SendingMut;
 use crate::sending::send_and_retry::PendingRequest;
 use crate::state::Customer;
 use crate::state::dedupe::IdHash;
@@ -40,7 +41,7 @@ pub(crate) struct RecordedDecision {
     pub effects: Effects,
 }
 
-impl Customer {
+impl SendingMut<'_> {
     /// Decides, reserves cap slots, and queues any message in the outbox. `before` is the customer's current encoded state.
     pub(crate) fn decide_and_reserve(
         &mut self,
@@ -48,32 +49,10 @@ impl Customer {
         before: &[u8],
         turn: Turn<'_>,
     ) -> RecordedDecision {
-        self.free_contact_capacity(turn);
+        self.as_policy().free_contact_capacity(turn);
         let mut env = self.decision_env(turn);
         let (request, decided) = self.decide_across_channels(pending.request, turn, &mut env);
         self.record_decision(pending, request, decided, env, before, turn)
-    }
-
-    /// The environment of the customer's next decision.
-    pub(crate) fn decision_env(&self, turn: Turn<'_>) -> DecisionEnv {
-        let is_full = !self.has_contact_capacity(turn.active);
-        let no_capacity = is_full.then(|| UnitsLeft { name: CONTACT_CAPACITY.into(), units: 0 });
-        DecisionEnv {
-            now: turn.now,
-            decision_id: self.next_decision_id(turn.now),
-            learning_since: turn.active.learning_since,
-            units_left: turn
-                .units_left
-                .iter()
-                .cloned()
-                .chain(no_capacity)
-                .chain(experiment_states(turn.active))
-                .collect(),
-            priors: Arc::clone(&turn.active.priors),
-            holds: Arc::clone(&turn.active.holds),
-            address: None,
-            revision: Revision::active(),
-        }
     }
 
     /// Records a decision's cap slots, top recommendation and outbound messages.
@@ -127,28 +106,29 @@ impl Customer {
         let origin = self.attribute_contacts(&mut decided, &request, turn);
         // Must run before the decision changes the customer.
         let trial = Trial::from_decision(self, playbook, &request, &env, &decided);
-        let counts = self.record_decision_exposures(&decided.decision, pending.request, &env, turn);
-        *self.decision_count += 1;
+        let counts =
+            self.as_measurement().record_decision_exposures(&decided.decision, pending.request, &env, turn);
+        **self.decision_count_mut() += 1;
         if ClusterVersion::TEST.is_active() {
-            *self.test_release = true;
+            **self.test_release_mut() = true;
         }
         for contact in &decided.contacts {
-            self.reserve_contact(contact.clone());
+            self.as_policy().reserve_contact(contact.clone());
         }
         if let Some(recommendation) = decided.top_recommendation {
-            self.set_recommendation(recommendation);
+            self.as_offers().set_recommendation(recommendation);
         }
-        self.present_plans(&decided.decision);
-        self.set_targets(&decided.decision, &request, turn);
+        self.as_offers().present_plans(&decided.decision);
+        self.as_offers().set_targets(&decided.decision, &request, turn);
         if let Some(hash) = request.request_id.as_deref().map(IdHash::request) {
-            self.recent.record_request(hash, &env.decision_id, turn.now);
+            self.recent_mut().record_request(hash, &env.decision_id, turn.now);
         }
         let decision = Arc::new(decided.decision);
         let contact_summary = decided.contact_summary.map(ContactHistory::from_summary);
         // A decision for later display is not an impression yet.
         let is_shown = request.delivery != Delivery::Prefetch;
         let count_change = if is_shown {
-            self.record_inbound_impression(&decision, env.priors.learned_name(), playbook)
+            self.as_measurement().record_inbound_impression(&decision, env.priors.learned_name(), playbook)
         } else {
             None
         };
@@ -170,7 +150,7 @@ impl Customer {
             decision_fact.body =
                 decision_fact.body.with("state", "repeated").with_optional_field("impressions", impressions);
         }
-        let trial = trial.filter(|trial| self.start_trial(trial, turn));
+        let trial = trial.filter(|trial| self.as_measurement().start_trial(trial, turn));
         if let Some(trial) = &trial {
             let group = if trial.is_treated { "treated" } else { "untreated" };
             decision_fact.body = decision_fact.body.with("trial", group).with("trial_offer", &trial.offer);
@@ -211,6 +191,30 @@ impl Customer {
             self.use_address(&contact, turn, &mut effects);
         }
         RecordedDecision { result: Ok(decision), parts: None, effects }
+    }
+}
+
+impl Customer {
+    /// The environment of the customer's next decision.
+    pub(crate) fn decision_env(&self, turn: Turn<'_>) -> DecisionEnv {
+        let is_full = !self.has_contact_capacity(turn.active);
+        let no_capacity = is_full.then(|| UnitsLeft { name: CONTACT_CAPACITY.into(), units: 0 });
+        DecisionEnv {
+            now: turn.now,
+            decision_id: self.next_decision_id(turn.now),
+            learning_since: turn.active.learning_since,
+            units_left: turn
+                .units_left
+                .iter()
+                .cloned()
+                .chain(no_capacity)
+                .chain(experiment_states(turn.active))
+                .collect(),
+            priors: Arc::clone(&turn.active.priors),
+            holds: Arc::clone(&turn.active.holds),
+            address: None,
+            revision: Revision::active(),
+        }
     }
 
     /// Whether a queued message was cancelled to be decided again, and has the same offer as before.

@@ -4,9 +4,9 @@ use crate::effects::Effects;
 use crate::inputs::Turn;
 use crate::policy::blocklists::{BLOCKLISTED, NO_ADDRESS};
 use crate::rendering::links::{NO_LINKS_URL, NO_LINKS_URL_DETAIL, lacks_links_url};
+use crate::sending::SendingMut;
 use crate::sending::at_most_once::{self, DOUBTFUL};
 use crate::sending::send_and_retry::{MessageToSend, PendingRequest};
-use crate::state::Customer;
 use crate::state::policy::contact_history::Contact;
 use crate::state::sending::outbox::{DeliveryState, OutboundContent, UnsentMessage};
 use playbook::base::decision_request::DecisionRequest;
@@ -16,7 +16,7 @@ use playbook::base::timestamp::Timestamp;
 use playbook::base::value::Name;
 use playbook::contact_rules::OnQuiet;
 
-impl Customer {
+impl SendingMut<'_> {
     /// Records an attempt's result. A message with a response counts as delivered, whatever the gateway reports.
     /// Returns false if the message is no longer pending, or a later attempt has started.
     pub(crate) fn on_message_dispatched(
@@ -35,10 +35,10 @@ impl Customer {
         let attempts = message.attempts;
         let state = message.state;
         if report.result == DispatchResult::Sent {
-            self.outbox.take(id);
+            self.outbox_mut().take(id);
             self.record_contact_status(id, ResponseKind::Sent, report.at, turn, effects);
         } else if self.contacts.get(id).is_some_and(Contact::has_arrived) {
-            self.outbox.take(id);
+            self.outbox_mut().take(id);
         } else if report.attempt == attempts {
             self.record_failure(report, state, turn, effects);
         } else {
@@ -56,7 +56,7 @@ impl Customer {
         turn: Turn<'_>,
         effects: &mut Effects,
     ) {
-        let Some(message) = self.outbox.message_mut(&report.contact_id) else { return };
+        let Some(message) = self.outbox_mut().message_mut(&report.contact_id) else { return };
         let not_sent_state = if state == DeliveryState::InFlight { DeliveryState::NotSent } else { state };
         match &report.result {
             DispatchResult::Sent => {}
@@ -69,7 +69,7 @@ impl Customer {
             DispatchResult::Doubtful { reason } => {
                 message.state = DeliveryState::Doubtful;
                 message.last_error = Some(truncate_error(reason));
-                self.record_maybe_presented(&report.contact_id, report.at, turn);
+                self.as_offers().record_maybe_presented(&report.contact_id, report.at, turn);
                 let contact = self.contacts.get(&report.contact_id);
                 if contact
                     .is_some_and(|contact| at_most_once::applies(&turn.active.playbook, &contact.channel))
@@ -100,7 +100,7 @@ impl Customer {
         turn: Turn<'_>,
         effects: &mut Effects,
     ) {
-        let Some(message) = self.outbox.take(contact_id) else { return };
+        let Some(message) = self.outbox_mut().take(contact_id) else { return };
         self.recheck_blocked_messages(turn.now);
         let Some(contact) = self.contacts.get(contact_id).filter(|contact| contact.sent_at.is_none()) else {
             return;
@@ -142,7 +142,7 @@ impl Customer {
         for (ix, channel) in fallback_channels.iter().enumerate() {
             let Some(sent) = self.resend_on_channel(channel, failed, turn) else { continue };
             for contact in &sent.contacts {
-                if let Some(message) = self.outbox.message_mut(&contact.id) {
+                if let Some(message) = self.outbox_mut().message_mut(&contact.id) {
                     message.fallback_channels = fallback_channels[ix + 1..].to_vec();
                 }
             }

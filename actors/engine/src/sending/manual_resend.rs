@@ -3,8 +3,8 @@
 use crate::effects::Effects;
 use crate::inputs::Turn;
 use crate::policy::holds::CODE;
+use crate::sending::SendingMut;
 use crate::sending::send_and_retry::{MessageToSend, PendingRequest};
-use crate::state::Customer;
 use crate::state::sending::outbox::OutboundContent;
 use playbook::base::command_error::CommandError;
 use playbook::base::decision_request::{DecisionRequest, RunParams};
@@ -12,7 +12,7 @@ use playbook::base::hold::HoldAttributes;
 use playbook::base::origin::Origin;
 use playbook::base::value::Name;
 
-impl Customer {
+impl SendingMut<'_> {
     /// Resends as a new contact. A request is decided again; a fixed message passes the pre-send checks again.
     /// Returns the new contact's id, unless nothing may be sent now.
     pub(crate) fn resend_message(
@@ -74,7 +74,7 @@ impl Customer {
                 }
             }
         };
-        self.outbox.take_unsent(contact_id);
+        self.outbox_mut().take_unsent(contact_id);
         let contact_id = sent.contacts.first().map(|contact| contact.id.clone());
         effects.absorb(sent);
         effects.changed = true;

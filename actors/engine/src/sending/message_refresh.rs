@@ -5,10 +5,10 @@
 
 use crate::effects::Effects;
 use crate::inputs::Turn;
+use crate::sending::SendingMut;
 use crate::sending::step_text::StepTextError;
-use crate::state::Customer;
 
-impl Customer {
+impl SendingMut<'_> {
     /// Refreshes a message's text. Returns whether it should still be sent.
     pub(crate) fn refresh_message_text(
         &mut self,
@@ -33,8 +33,8 @@ impl Customer {
         match self.render_step_text(&contact.offer, step, &contact.purpose, &contact.channel, turn) {
             Ok((content, _)) => {
                 let charge = self.charge_for(contact, &content, turn);
-                self.set_charge(contact_id, charge);
-                if let Some(message) = self.outbox.message_mut(contact_id) {
+                self.as_policy().set_charge(contact_id, charge);
+                if let Some(message) = self.outbox_mut().message_mut(contact_id) {
                     message.content = content;
                 }
                 true

@@ -10,6 +10,7 @@ use crate::policy::blocklists::retry_after_ms;
 use crate::policy::clearance::{Objection, caps_matched, message_quota_units, quiet_hold, send_objections};
 use crate::policy::contact_policy::QuietHold;
 use crate::policy::holds::find_blocking_hold;
+use crate::sending::SendingMut;
 use crate::sending::send_and_retry::{MessageToSend, PendingRequest, deferred_until};
 use crate::sending::spreading::PausedWork;
 use crate::sending::unit_reuse::unit_limits;
@@ -36,7 +37,7 @@ pub(crate) struct MessageRoute {
     pub pause_check_at: Option<Timestamp>,
 }
 
-impl Customer {
+impl SendingMut<'_> {
     /// Queues or defers a message. Idempotent by its key.
     ///
     /// # Errors
@@ -82,7 +83,7 @@ impl Customer {
         if let Some(check_at) = route.as_ref().ok().and_then(|route| route.pause_check_at) {
             // It waits as long as a step that meets the pause before creating its message.
             let give_up_at = pending.since.plus_ms(SENDING_DELAY_MS_MAX);
-            return self.outbox.defer(DeferredRequest {
+            return self.outbox_mut().defer(DeferredRequest {
                 request: request.clone(),
                 since: pending.since,
                 next_at: check_at,
@@ -95,19 +96,6 @@ impl Customer {
         match route.and_then(|route| self.queue_message(&message, step, route, Some(pending), turn)) {
             Ok(queued) => effects.absorb(queued),
             Err(objection) => self.abandon_request(request, objection.code, &objection.detail, turn, effects),
-        }
-    }
-
-    /// Whether a message with this key was already reserved or deferred.
-    pub(crate) fn has_message(&self, key: &str) -> bool {
-        let mut deferred = self.outbox.deferred().filter_map(|deferred| deferred.message.as_ref());
-        deferred.any(|message| message.key == key) || self.contacts.get(&self.message_id(key)).is_some()
-    }
-
-    pub(crate) fn message_channels(&self, message: &MessageToSend, turn: Turn<'_>) -> Vec<Name> {
-        match &message.channel {
-            Some(channel) => vec![Name::clone(channel)],
-            None => self.preferred_channels(&turn.active.playbook),
         }
     }
 
@@ -124,7 +112,7 @@ impl Customer {
         if self.outbox.is_full() {
             return Err(objection("outbox_full", "too many messages are already queued for this customer"));
         }
-        self.free_contact_capacity(turn);
+        self.as_policy().free_contact_capacity(turn);
         if !self.has_contact_capacity(turn.active) {
             return Err(objection(CONTACTS_FULL, "too many contacts of this customer are still needed"));
         }
@@ -200,11 +188,11 @@ impl Customer {
                     step: step.cloned(),
                     fallback_channels,
                 }));
-                self.outbox.defer(deferred);
+                self.outbox_mut().defer(deferred);
                 return Ok(effects);
             }
         }
-        self.outbox.enqueue(WaitingMessage {
+        self.outbox_mut().enqueue(WaitingMessage {
             contact_id: contact.id.clone(),
             content: message.content.clone(),
             script: String::new(),
@@ -217,18 +205,33 @@ impl Customer {
             fallback_channels,
         });
         if step.is_some() {
-            self.outbox.insert_draft(MessageDraft {
+            self.outbox_mut().insert_draft(MessageDraft {
                 contact_id: contact.id.clone(),
                 playbook: Name::clone(&turn.active.playbook.id),
                 step: step.cloned(),
                 unit_limits: unit_limits(&contact, &turn.active.playbook),
             });
         }
-        self.reserve_contact(contact.clone());
+        self.as_policy().reserve_contact(contact.clone());
         effects.emit(facts::from_contact(&contact, "reserved", turn.now));
         effects.contacts.push(contact);
         effects.units.taken = route.units;
         Ok(effects)
+    }
+}
+
+impl Customer {
+    /// Whether a message with this key was already reserved or deferred.
+    pub(crate) fn has_message(&self, key: &str) -> bool {
+        let mut deferred = self.outbox.deferred().filter_map(|deferred| deferred.message.as_ref());
+        deferred.any(|message| message.key == key) || self.contacts.get(&self.message_id(key)).is_some()
+    }
+
+    pub(crate) fn message_channels(&self, message: &MessageToSend, turn: Turn<'_>) -> Vec<Name> {
+        match &message.channel {
+            Some(channel) => vec![Name::clone(channel)],
+            None => self.preferred_channels(&turn.active.playbook),
+        }
     }
 
     /// The contact id for a message key.

@@ -6,8 +6,8 @@ use crate::effects::Effects;
 use crate::effects::facts::with_origin;
 use crate::effects::regulatory::MissedMessage;
 use crate::inputs::Turn;
+use crate::sending::SendingMut;
 use crate::sending::at_most_once::DOUBTFUL;
-use crate::state::Customer;
 use crate::state::fact::{Fact, FactFields, FactKind};
 use crate::state::journey::JourneyInstance;
 use crate::state::policy::contact_history::Contact;
@@ -22,13 +22,13 @@ pub(crate) const DECIDED_AGAIN: &str = "decided_again";
 /// The code of messages that were waiting when their customer was erased.
 const ERASED: &str = "erased";
 
-impl Customer {
+impl SendingMut<'_> {
     pub(crate) fn record_not_sent(&mut self, unsent: UnsentMessage, effects: &mut Effects) {
         let contact = unsent.contact_id.as_ref().and_then(|id| self.contacts.get(id));
         let purpose = contact.map(|contact| Name::clone(&contact.purpose));
         effects.metrics.missed_messages.push(MissedMessage::from_unsent(&unsent, purpose));
         effects.emit(unsent.fact());
-        self.outbox.push_unsent(unsent);
+        self.outbox_mut().push_unsent(unsent);
     }
 
     /// Abandons a request that has no contact.
@@ -49,7 +49,7 @@ impl Customer {
         if !self.outbox.abandoned(&contact.id).is_some_and(is_outdated) {
             return;
         }
-        let Some(unsent) = self.outbox.take_unsent(&contact.id) else { return };
+        let Some(unsent) = self.outbox_mut().take_unsent(&contact.id) else { return };
         effects.emit(unsent.retraction(now));
         if contact.sent_at.is_none() {
             let detail = format!("it was in doubt, and then reported as {}", contact.state(now));
@@ -67,7 +67,7 @@ impl Customer {
         now: Timestamp,
         effects: &mut Effects,
     ) {
-        let earlier = self.outbox.take_withheld(&instance.origin(), instance.since);
+        let earlier = self.outbox_mut().take_withheld(&instance.origin(), instance.since);
         if earlier.as_ref().map(|unsent| &unsent.code) != latest.as_ref().map(|unsent| &unsent.code) {
             effects.facts.extend(earlier.map(|unsent| unsent.retraction(now)));
             effects.facts.extend(latest.as_ref().map(UnsentMessage::fact));
@@ -77,7 +77,7 @@ impl Customer {
                 .extend(latest.as_ref().map(|unsent| MissedMessage::from_unsent(unsent, None)));
         }
         if let Some(latest) = latest {
-            self.outbox.push_unsent(latest);
+            self.outbox_mut().push_unsent(latest);
         }
     }
 
@@ -94,7 +94,7 @@ impl Customer {
             Some(UnsentMessage::from_message(message.clone(), contact, ERASED, String::new(), now))
         });
         requests.chain(messages).for_each(|unsent| effects.emit(unsent.fact()));
-        self.outbox.clear_pending();
+        self.outbox_mut().clear_pending();
         self.count_waiting(&before, now, effects);
     }
 
@@ -111,7 +111,7 @@ impl Customer {
         if !self.outbox.deferred().any(is_selected) {
             return;
         }
-        for deferred in self.outbox.take_requests(is_selected) {
+        for deferred in self.outbox_mut().take_requests(is_selected) {
             self.abandon_request(&deferred.request, code, detail, turn, effects);
         }
     }

@@ -6,7 +6,7 @@ use crate::effects::Effects;
 use crate::inputs::Turn;
 use crate::inputs::event::check_timestamp;
 use crate::inputs::response::{Response, ResponseTarget};
-use crate::state::Customer;
+use crate::sending::SendingMut;
 use crate::state::policy::contact_history::ReceiptEffect;
 use crate::state::policy::suppression::{ResponseSubject, SuppressionInput};
 use crate::state::sending::feedback::AgentFeedback;
@@ -25,7 +25,7 @@ pub(crate) struct RecordedResponse {
     pub effects: Effects,
 }
 
-impl Customer {
+impl SendingMut<'_> {
     /// Updates the contact's status as a receipt would.
     pub(crate) fn record_contact_status(
         &mut self,
@@ -69,9 +69,11 @@ impl Customer {
         let update = target
             .contact
             .as_ref()
-            .and_then(|id| self.record_on_contact(id, response.kind, at, &mut effects.units));
+            .and_then(|id| self.as_policy().record_on_contact(id, response.kind, at, &mut effects.units));
         let transition = update.as_ref().map(|update| (&update.contact, update.outcomes_before));
-        effects.count_changes.extend(self.count_response_outcome(response, target, transition, playbook));
+        effects
+            .count_changes
+            .extend(self.as_measurement().count_response_outcome(response, target, transition, playbook));
 
         let effect = update.as_ref().map_or(ReceiptEffect::First, |update| update.effect);
         if effect == ReceiptEffect::Duplicate {
@@ -85,21 +87,30 @@ impl Customer {
         if effect == ReceiptEffect::First {
             let input = SuppressionInput { kind: response.kind, by: response.by, at };
             suppressed = match sale_id {
-                Some(sale_id) => {
-                    self.record_releasable(sale_id, input, &target.subject, contact.as_ref(), playbook)
-                }
-                None => self.record_for_suppression(input, &target.subject, contact.as_ref(), playbook),
+                Some(sale_id) => self.as_policy().record_releasable(
+                    sale_id,
+                    input,
+                    &target.subject,
+                    contact.as_ref(),
+                    playbook,
+                ),
+                None => self.as_policy().record_for_suppression(
+                    input,
+                    &target.subject,
+                    contact.as_ref(),
+                    playbook,
+                ),
             };
-            self.record_engagement(response, turn);
+            self.as_measurement().record_engagement(response, turn);
         }
 
         if is_verdict(response.kind) || !suppressed.is_empty() {
             self.invalidate_recommendations();
         }
-        self.record_presentation(response, target, turn);
+        self.as_offers().record_presentation(response, target, turn);
         if response.by == ResponseBy::Agent {
             let reason = response.reason.as_deref().map(Name::from);
-            self.feedback.record(AgentFeedback {
+            self.feedback_mut().record(AgentFeedback {
                 offer: Name::clone(offer),
                 kind: response.kind,
                 reason,
@@ -108,14 +119,20 @@ impl Customer {
         }
 
         if let Some(contact) = contact {
-            Outbox::set_response_deadline(&mut self.outbox, &contact.id, contact.ignored_at());
+            Outbox::set_response_deadline(self.outbox_mut(), &contact.id, contact.ignored_at());
             self.revise_not_sent(&contact, turn.now, &mut effects);
             effects.contacts.push(contact);
         }
 
         if effect == ReceiptEffect::First {
             let contact = effects.contacts.first();
-            let mut fact = self.attribute_response(response, (offer, &channel), contact, void_reason, turn);
+            let mut fact = self.as_measurement().attribute_response(
+                response,
+                (offer, &channel),
+                contact,
+                void_reason,
+                turn,
+            );
             fact.body = position.add_to(fact.body, response, contact, turn);
             effects.emit(fact);
         }

@@ -16,6 +16,7 @@ use crate::policy::blocklists::retry_after_ms;
 use crate::policy::clearance::{Objection, arrival_deadline, send_objections};
 use crate::policy::contact_policy::QuietHold;
 use crate::policy::holds::{contact_hold_attributes, customer_keys, find_blocking_hold};
+use crate::sending::SendingMut;
 use crate::sending::at_most_once::{self, DOUBTFUL};
 use crate::sending::campaign::RUN_ENDED;
 use crate::sending::dispatch_report::truncate_error;
@@ -54,7 +55,7 @@ pub struct MessageToSend {
     pub origin: Option<Origin>,
 }
 
-impl Customer {
+impl SendingMut<'_> {
     /// Queues a decision's message. It is sent at the end of the turn if it is next in line. If quiet hours block everything, the
     /// request is deferred until they end.
     pub(crate) fn enqueue_decision(
@@ -98,8 +99,8 @@ impl Customer {
             request: Some(Box::new(pending.request.clone())),
             fallback_channels: self.channels_after(&decision.channel, pending.request, playbook),
         };
-        self.outbox.enqueue(message);
-        self.outbox.insert_draft(draft);
+        self.outbox_mut().enqueue(message);
+        self.outbox_mut().insert_draft(draft);
     }
 
     fn defer(
@@ -129,28 +130,6 @@ impl Customer {
         }
     }
 
-    /// The outbox entry with which an offer or a message waits for the end of quiet hours, unless it would expire first.
-    pub(crate) fn plan_deferral(
-        &self,
-        pending: &PendingRequest<'_>,
-        quiet_hold: QuietHold,
-        now: Timestamp,
-    ) -> Result<DeferredRequest, Objection> {
-        let give_up_at = pending.give_up_at.unwrap_or_else(|| now.plus_ms(quiet_hold.expire_ms));
-        if quiet_hold.until >= give_up_at || self.outbox.is_full() {
-            let detail = "quiet hours last longer than it may wait".to_owned();
-            return Err(Objection { code: "expired", detail, until: None, on_hit: None });
-        }
-        Ok(DeferredRequest {
-            request: pending.request.clone(),
-            since: pending.since,
-            next_at: quiet_hold.until,
-            give_up_at,
-            awaits_blocklist: false,
-            message: None,
-        })
-    }
-
     /// Decides deferred requests that are due. Returns the response windows that have closed.
     pub(crate) fn settle_due_requests(
         &mut self,
@@ -162,12 +141,12 @@ impl Customer {
         }
 
         effects.changed = true;
-        for deferred in self.outbox.take_due_requests(turn.now) {
+        for deferred in self.outbox_mut().take_due_requests(turn.now) {
             if let Some(deferred) = self.apply_run_state(deferred, turn, effects) {
                 self.decide_again(deferred, turn, effects);
             }
         }
-        self.outbox.take_closed_windows(turn.now)
+        self.outbox_mut().take_closed_windows(turn.now)
     }
 
     /// Rechecks clearance, then dispatches or abandons the message. One decided in this turn is already cleared.
@@ -175,12 +154,15 @@ impl Customer {
         let playbook = &turn.active.playbook;
         let Some(message) = self.outbox.message(contact_id) else { return };
         let Some(contact) = self.contacts.get(contact_id) else {
-            self.outbox.take(contact_id);
+            self.outbox_mut().take(contact_id);
             return;
         };
         if !matches!(contact.state(turn.now), "reserved" | "expired") {
             // A receipt arrived before the adapter's result.
-            if let Some(message) = self.outbox.take(contact_id).filter(|_| contact.sent_at.is_none()) {
+            let contact = &contact.clone();
+            if let Some(message) = self.outbox_mut().take(contact_id)
+                && contact.sent_at.is_none()
+            {
                 let state = contact.state(turn.now);
                 let detail = format!("it was reported as {state} while it was queued");
                 let unsent = UnsentMessage::from_message(message, contact, state, detail, turn.now);
@@ -191,7 +173,7 @@ impl Customer {
         if message.is_doubtful() && at_most_once::applies(playbook, &contact.channel) {
             let detail = at_most_once::detail(message.last_error.as_deref());
             let at = turn.now;
-            self.record_maybe_presented(contact_id, at, turn);
+            self.as_offers().record_maybe_presented(contact_id, at, turn);
             return self.end_message(contact_id, DOUBTFUL, detail, turn, effects);
         }
         let deadline = message.run().and_then(|run| turn.active.holds.deadline(run));
@@ -226,7 +208,7 @@ impl Customer {
                 give_up_at: message.give_up_at,
             };
             let next_at = self.next_pause_check(hold, paused, turn);
-            if let Some(message) = self.outbox.message_mut(contact_id) {
+            if let Some(message) = self.outbox_mut().message_mut(contact_id) {
                 message.next_at = next_at;
                 message.last_error = Some(truncate_error(&hold.description()));
             }
@@ -253,7 +235,7 @@ impl Customer {
     }
 
     fn await_blocklist(&mut self, contact_id: &str, until: Timestamp) {
-        if let Some(message) = self.outbox.message_mut(contact_id) {
+        if let Some(message) = self.outbox_mut().message_mut(contact_id) {
             message.next_at = until.min(message.give_up_at);
             message.last_error = Some(DelayReason::Blocklist.as_str().into());
         }
@@ -268,7 +250,7 @@ impl Customer {
         turn: Turn<'_>,
         effects: &mut Effects,
     ) {
-        let Some(message) = self.outbox.message_mut(contact_id) else { return };
+        let Some(message) = self.outbox_mut().message_mut(contact_id) else { return };
         if message.request.is_some() && !message.is_doubtful() && until < message.give_up_at {
             if let Some(deferred) = self.cancel_and_recover_request(contact_id, until, turn, effects) {
                 let latest = deferred.give_up_at;
@@ -288,10 +270,10 @@ impl Customer {
         effects: &mut Effects,
     ) -> Option<DeferredRequest> {
         let since = self.contacts.get(contact_id).map_or(turn.now, |contact| contact.reserved_at);
-        let message = self.outbox.take(contact_id)?;
+        let message = self.outbox_mut().take(contact_id)?;
         self.record_contact_status(contact_id, ResponseKind::Cancelled, turn.now, turn, effects);
         let note = format!("{DECIDED_AGAIN}: quiet hours began or the playbook changed while it waited");
-        self.feedback.trace.record(contact_id, TraceEvent::Abandoned, turn.now, Some(&note));
+        self.feedback_mut().trace.record(contact_id, TraceEvent::Abandoned, turn.now, Some(&note));
         let request = *message.request?;
         Some(DeferredRequest {
             request,
@@ -315,14 +297,14 @@ impl Customer {
         if let Some(refusal) = self.check_delivery_channel(&request, &turn.active.playbook) {
             return self.abandon_request(&request, refusal.code, &refusal.detail, turn, effects);
         }
-        self.free_contact_capacity(turn);
+        self.as_policy().free_contact_capacity(turn);
         let before = self.encode();
         let mut env = self.decision_env(turn);
         let (effective_request, decided) = self.decide_across_channels(&request, turn, &mut env);
         if let Some(hold) = decided.decision.holds.first().filter(|_| decided.decision.items.is_empty()) {
             let next_at =
                 self.next_pause_check(hold, PausedWork::for_request(self.id(), &request, give_up_at), turn);
-            return self.outbox.defer(DeferredRequest {
+            return self.outbox_mut().defer(DeferredRequest {
                 request,
                 since,
                 next_at,
@@ -333,7 +315,7 @@ impl Customer {
         }
         if let Some(wait) = QuietHold::for_blocklist(&decided.decision) {
             let next_at = wait.until.min(give_up_at);
-            return self.outbox.defer(DeferredRequest {
+            return self.outbox_mut().defer(DeferredRequest {
                 request,
                 since,
                 next_at,
@@ -366,7 +348,7 @@ impl Customer {
         } else {
             contact.expires_at
         };
-        let Some(message) = self.outbox.message_mut(contact_id) else { return };
+        let Some(message) = self.outbox_mut().message_mut(contact_id) else { return };
         message.start_attempt(adapter, turn.now);
         effects.changed = true;
         effects.dispatches.push(OutboundMessage {
@@ -389,6 +371,30 @@ impl Customer {
             begin_by: turn.now.plus_ms(adapter.retry_first_ms - adapter.timeout_ms).min(message.give_up_at),
             expires_at,
         });
+    }
+}
+
+impl Customer {
+    /// The outbox entry with which an offer or a message waits for the end of quiet hours, unless it would expire first.
+    pub(crate) fn plan_deferral(
+        &self,
+        pending: &PendingRequest<'_>,
+        quiet_hold: QuietHold,
+        now: Timestamp,
+    ) -> Result<DeferredRequest, Objection> {
+        let give_up_at = pending.give_up_at.unwrap_or_else(|| now.plus_ms(quiet_hold.expire_ms));
+        if quiet_hold.until >= give_up_at || self.outbox.is_full() {
+            let detail = "quiet hours last longer than it may wait".to_owned();
+            return Err(Objection { code: "expired", detail, until: None, on_hit: None });
+        }
+        Ok(DeferredRequest {
+            request: pending.request.clone(),
+            since: pending.since,
+            next_at: quiet_hold.until,
+            give_up_at,
+            awaits_blocklist: false,
+            message: None,
+        })
     }
 }
 

@@ -7,6 +7,7 @@
 use crate::effects::Effects;
 use crate::inputs::Turn;
 use crate::policy::holds::find_blocking_hold;
+use crate::sending::SendingMut;
 use crate::sending::waiting::DelayReason;
 use crate::state::Customer;
 use crate::state::policy::contact_history::Contact;
@@ -24,7 +25,7 @@ const CHECKS_MAX: usize = OUTBOX_MAX * OUTBOX_MAX;
 /// A message's sort key within its channel: whether it is marketing, its decision time, and its index in the outbox.
 type SendingRank = (bool, Timestamp, usize);
 
-impl Customer {
+impl SendingMut<'_> {
     /// Dispatches every message that is due and not blocked by an earlier one.
     pub fn send_due_messages(&mut self, turn: Turn<'_>, effects: &mut Effects) {
         for _ in 0..CHECKS_MAX {
@@ -42,11 +43,27 @@ impl Customer {
 
     /// Rechecks the messages queued behind one that has a result.
     pub(crate) fn recheck_blocked_messages(&mut self, now: Timestamp) {
-        for message in self.outbox.waiting_mut().filter(|message| is_blocked(message)) {
+        for message in self.outbox_mut().waiting_mut().filter(|message| is_blocked(message)) {
             message.next_at = message.next_at.min(now);
         }
     }
 
+    fn mark_blocked(&mut self, contact_id: &str, until: Timestamp) {
+        if let Some(message) = self.outbox_mut().message_mut(contact_id) {
+            message.next_at = until;
+            message.last_error = Some(DelayReason::InOrder.as_str().into());
+        }
+    }
+
+    fn clear_blocked(&mut self, contact_id: &str) {
+        if let Some(message) = self.outbox_mut().message_mut(contact_id).filter(|message| is_blocked(message))
+        {
+            message.last_error = None;
+        }
+    }
+}
+
+impl Customer {
     fn first_due(&self, now: Timestamp) -> Option<String> {
         if self.outbox.next_message_at().is_none_or(|next| next > now) {
             return None;
@@ -100,19 +117,6 @@ impl Customer {
                     && !self.awaits_quiet_hours_end(contact, playbook, turn.now)
                     && find_blocking_hold(contact, self, playbook, &turn.active.holds).is_none()
             }
-        }
-    }
-
-    fn mark_blocked(&mut self, contact_id: &str, until: Timestamp) {
-        if let Some(message) = self.outbox.message_mut(contact_id) {
-            message.next_at = until;
-            message.last_error = Some(DelayReason::InOrder.as_str().into());
-        }
-    }
-
-    fn clear_blocked(&mut self, contact_id: &str) {
-        if let Some(message) = self.outbox.message_mut(contact_id).filter(|message| is_blocked(message)) {
-            message.last_error = None;
         }
     }
 }

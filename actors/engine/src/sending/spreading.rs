@@ -5,6 +5,7 @@
 
 use crate::inputs::Turn;
 use crate::policy::windows::next_quiet_start;
+use crate::sending::SendingMut;
 use crate::state::Customer;
 use crate::state::profile::consent::is_service;
 use crate::state::sending::outbox::DeferredRequest;
@@ -40,13 +41,15 @@ impl<'a> PausedWork<'a> {
     }
 }
 
-impl Customer {
+impl SendingMut<'_> {
     /// Defers a request. That of a run moves to a free slot before `latest`.
     pub(crate) fn defer_in_slot(&mut self, deferred: DeferredRequest, latest: Timestamp, turn: Turn<'_>) {
         let slot = self.book_run_slot(&deferred.request, deferred.next_at, latest, turn);
-        self.outbox.defer(DeferredRequest { next_at: slot.unwrap_or(deferred.next_at), ..deferred });
+        self.outbox_mut().defer(DeferredRequest { next_at: slot.unwrap_or(deferred.next_at), ..deferred });
     }
+}
 
+impl Customer {
     /// When to check again whether a pause has ended. Service messages that belong to no run need no slot.
     pub(crate) fn next_pause_check(&self, hold: &Hold, work: PausedWork<'_>, turn: Turn<'_>) -> Timestamp {
         let PausedWork { key, request, purpose, give_up_at: latest } = work;

@@ -117,6 +117,7 @@ impl Customer {
                     MessageToSend { key: key.to_owned(), channel, purpose, subject, content, origin: None };
                 return self
                     .clone()
+                    .as_sending()
                     .send_message(&message, turn)
                     .err()
                     .map(|objection| (objection.code, objection.detail));

@@ -4,6 +4,7 @@
 
 use crate::effects::Effects;
 use crate::inputs::Turn;
+use crate::sending::SendingMut;
 use crate::state::Customer;
 use crate::state::policy::contact_history::{Contact, Unit};
 use playbook::Playbook;
@@ -18,7 +19,7 @@ fn cap_limit(unit: &Unit, playbook: &Playbook) -> Option<u32> {
     playbook.caps.iter().find(|cap| *cap.id == *id).map(|cap| cap.limit)
 }
 
-impl Customer {
+impl SendingMut<'_> {
     /// Runs `replace` with access to the units that the contact released in this turn.
     pub(crate) fn with_released_units<T>(
         &mut self,
@@ -37,7 +38,9 @@ impl Customer {
         reusable.iter().for_each(|unit| effects.units.reuse(unit));
         result
     }
+}
 
+impl Customer {
     /// The contact's units, except those whose cap has been lowered since: reusing them could exceed the new limit.
     fn units_within_limits(&self, contact_id: &str, playbook: &Playbook) -> Vec<Unit> {
         let (Some(contact), Some(draft)) = (self.contacts.get(contact_id), self.outbox.draft(contact_id))

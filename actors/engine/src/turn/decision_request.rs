@@ -55,7 +55,7 @@ impl Customer {
             request.to_mut().explicit_origin = Some(Box::new(origin));
         }
         let pending = PendingRequest { request: &request, since: turn.now, give_up_at: None };
-        let recorded = self.decide_and_reserve(&pending, turn.before, turn);
+        let recorded = self.as_sending().decide_and_reserve(&pending, turn.before, turn);
         *effects = recorded.effects;
         if let Some((_, hash, fingerprint)) = dedupe_key {
             self.recent.record_fingerprint(hash, fingerprint, turn.now);

@@ -18,11 +18,11 @@ const MESSAGE_ROUNDS_MAX: usize = 64;
 impl Customer {
     /// Dispatches the due messages, and blocks or resumes the instances that send them.
     pub(super) fn send_and_resume_journeys(&mut self, turn: Turn<'_>, effects: &mut Effects) {
-        self.cancel_late_messages(turn, effects);
+        self.as_journeys().cancel_late_messages(turn, effects);
 
         for _ in 0..MESSAGE_ROUNDS_MAX {
-            self.send_due_messages(turn, effects);
-            if !self.follow_queued_messages(turn, effects) {
+            self.as_sending().send_due_messages(turn, effects);
+            if !self.as_journeys().follow_queued_messages(turn, effects) {
                 return;
             }
             self.process_due_orders(turn, effects);
@@ -31,7 +31,7 @@ impl Customer {
 
     pub(super) fn process_due_orders(&mut self, turn: Turn<'_>, effects: &mut Effects) {
         for _ in 0..ORDER_ROUNDS_MAX {
-            if !self.attempt_due_orders(turn, effects) {
+            if !self.as_orders().attempt_due_orders(turn, effects) {
                 return;
             }
             self.apply_order_results(turn, effects);
@@ -45,12 +45,12 @@ impl Customer {
         turn: Turn<'_>,
         effects: &mut Effects,
     ) -> bool {
-        if let Some(recorded) = self.on_billing_dispatched(report, turn, effects) {
+        if let Some(recorded) = self.as_orders().on_billing_dispatched(report, turn, effects) {
             return recorded;
         }
 
-        let Some(recorded) = self.on_order_dispatched(report, turn, effects) else {
-            return self.on_message_dispatched(report, turn, effects);
+        let Some(recorded) = self.as_orders().on_order_dispatched(report, turn, effects) else {
+            return self.as_sending().on_message_dispatched(report, turn, effects);
         };
         if !effects.orders.is_empty() {
             self.apply_order_results(turn, effects);
@@ -64,20 +64,20 @@ impl Customer {
         turn: Turn<'_>,
         effects: &mut Effects,
     ) -> Result<Reply, CommandError> {
-        let (applied, order) = self.on_order_reported(report, turn, effects)?;
+        let (applied, order) = self.as_orders().on_order_reported(report, turn, effects)?;
         if applied {
             self.apply_order_results(turn, effects);
         }
         if effects.changed {
-            self.take_doubtful(&report.order_id);
+            self.as_sending().take_doubtful(&report.order_id);
         }
         Ok(Reply::OrderReported { applied, order })
     }
 
     fn apply_order_results(&mut self, turn: Turn<'_>, effects: &mut Effects) {
         // Release first, so that a journey can make the offer again.
-        let settled = self.settle_new_results(turn, effects);
-        self.advance_journeys_on_orders(turn, effects);
+        let settled = self.as_orders().settle_new_results(turn, effects);
+        self.as_journeys().advance_journeys_on_orders(turn, effects);
 
         if turn.active.playbook.events.contains_key(RESULT_EVENT) {
             for event in settled.iter().filter_map(result_event) {

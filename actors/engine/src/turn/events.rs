@@ -30,13 +30,13 @@ impl Customer {
             return EventOutcome::Duplicate;
         }
 
-        let applied = match self.apply_event(event, turn) {
+        let applied = match self.as_profile().apply_event(event, turn) {
             Ok(applied) => applied,
             Err(refusal) => return EventOutcome::Rejected(refusal),
         };
         self.recent.record_event(hash, turn.now);
-        self.attribute_event(event, &applied, turn, effects);
-        self.add_event_to_targets(event, &applied, turn);
+        self.as_measurement().attribute_event(event, &applied, turn, effects);
+        self.as_offers().add_event_to_targets(event, &applied, turn);
 
         let current = CurrentEvent { kind: &event.kind, data: applied.data, at: applied.at };
         let triggered = triggered_journeys(&current, turn);
@@ -47,12 +47,12 @@ impl Customer {
         // Journey rules may also read tags that change with time alone.
         self.refresh_under(Revision::for_version(turn.version), &turn.active.playbook, turn.now);
         let trigger = Some(Trigger { at: applied.at, is_order_result: current.kind == RESULT_EVENT });
-        self.advance_journeys_on_event(&current, &triggered, Turn { trigger, ..turn }, effects);
+        self.as_journeys().advance_journeys_on_event(&current, &triggered, Turn { trigger, ..turn }, effects);
         EventOutcome::Accepted
     }
 
     pub(super) fn follow_tag_changes(&mut self, turn: Turn<'_>, effects: &mut Effects) {
-        self.reschedule_date_waits(turn, effects);
-        self.advance_journeys(turn, effects);
+        self.as_journeys().reschedule_date_waits(turn, effects);
+        self.as_journeys().advance_journeys(turn, effects);
     }
 }

@@ -25,26 +25,26 @@ impl Customer {
             // The profile.
             Command::Events(events) => Reply::Events(self.on_events(events, turn, effects)),
             Command::PatchTags(patch) => {
-                let patched = self.on_patch(patch, turn, effects)?;
+                let patched = self.as_profile().on_patch(patch, turn, effects)?;
                 self.follow_tag_changes(turn, effects);
                 Reply::Tags(patched)
             }
             Command::ImportRow(row) => {
-                let patched = self.on_row(row, turn, effects)?;
+                let patched = self.as_profile().on_row(row, turn, effects)?;
                 self.follow_tag_changes(turn, effects);
                 Reply::Tags(patched)
             }
             Command::SetMembership(membership) => {
-                let changed = self.on_membership(membership, turn, effects)?;
+                let changed = self.as_profile().on_membership(membership, turn, effects)?;
                 if changed {
-                    self.advance_journeys(turn, effects);
+                    self.as_journeys().advance_journeys(turn, effects);
                 }
                 Reply::Membership { matched: !turn.before.is_empty(), changed }
             }
             Command::PutConsents(records) => {
                 let records = self.without_sdk_repeats(records);
                 let ConsentOutcome { recorded, prevailing_opt_outs, matched, is_superseded } =
-                    self.on_consents(&records, turn, effects)?;
+                    self.as_profile().on_consents(&records, turn, effects)?;
                 Reply::Consents { recorded, prevailing_opt_outs, matched, is_superseded }
             }
 
@@ -52,23 +52,24 @@ impl Customer {
             Command::Decide(request) => self.on_decide(request, turn, effects)?,
             Command::DryRun(request) => self.on_dry_run(request, turn, effects)?,
             Command::PutOverride(new_override) => {
-                self.on_override(new_override, turn, effects)?;
+                self.as_policy().on_override(new_override, turn, effects)?;
                 Reply::Overridden { applied: true }
             }
             Command::RemoveOverride(offer) => {
-                Reply::Overridden { applied: self.on_override_removed(offer, turn, effects) }
+                Reply::Overridden { applied: self.as_policy().on_override_removed(offer, turn, effects) }
             }
             Command::RecordExternalContact(contact) => Reply::ContactRecorded {
-                applied: self.on_external(contact, turn, effects)?,
+                applied: self.as_policy().on_external(contact, turn, effects)?,
                 contact_id: external_contact_id(&contact.source, &contact.id),
             },
             Command::ImportResponse(response) => {
-                let applied = self.on_imported_response(response, turn, effects)?;
+                let applied = self.as_policy().on_imported_response(response, turn, effects)?;
                 Reply::Response(ResponseOutcome { applied, ..ResponseOutcome::default() })
             }
 
             // The customer's answers.
-            Command::Respond(response) => match self.respond(response, None, turn, effects) {
+            Command::Respond(response) => match self.as_conversation().respond(response, None, turn, effects)
+            {
                 Ok(outcome) => Reply::Response(outcome),
                 Err(ResponseError::Refused(refusal)) => Reply::Refused(refusal),
                 Err(ResponseError::DecisionNotRemembered(customer_ids)) => {
@@ -76,7 +77,7 @@ impl Customer {
                 }
             },
             Command::ReceiveText(text) => {
-                let (mut outcome, event) = self.on_text(text, turn, effects)?;
+                let (mut outcome, event) = self.as_conversation().on_text(text, turn, effects)?;
                 if let Some(event) = event {
                     outcome.is_event_applied = self.on_event(&event, turn, effects) == EventOutcome::Accepted;
                 }
@@ -86,32 +87,33 @@ impl Customer {
             // Messages, orders and plans.
             Command::Clearance(contact_id) => Reply::Clearance(self.on_clearance(contact_id, turn)?),
             Command::ClaimAttempt(claim) => {
-                effects.changed = self.claim_message(claim) || self.claim_order(claim);
+                effects.changed =
+                    self.as_sending().claim_message(claim) || self.as_orders().claim_order(claim);
                 Reply::Dispatched { recorded: effects.changed }
             }
             Command::Dispatched(report) => {
                 Reply::Dispatched { recorded: self.on_dispatched(report, turn, effects) }
             }
             Command::SendAgain(contact_id) => {
-                Reply::SentAgain { contact_id: self.resend_message(contact_id, turn, effects)? }
+                Reply::SentAgain { contact_id: self.as_sending().resend_message(contact_id, turn, effects)? }
             }
             Command::ReportOrder(report) => self.on_order_result(report, turn, effects)?,
             Command::CancelPlan(cancel) => {
-                let applied = self.on_plan_cancelled(cancel, turn, effects)?;
-                self.enqueue_billing(turn, effects);
+                let applied = self.as_offers().on_plan_cancelled(cancel, turn, effects)?;
+                self.as_orders().enqueue_billing(turn, effects);
                 Reply::PlanCancelled { applied }
             }
 
             // Journeys.
             Command::EnterJourney(entry) => {
-                let refusal_code = self.on_run_entry(entry, turn, effects)?;
+                let refusal_code = self.as_journeys().on_run_entry(entry, turn, effects)?;
                 Reply::JourneyEntered { refusal_code: refusal_code.map(str::to_owned) }
             }
             Command::MoveJourney(migration) => {
-                Reply::JourneyMoved { moved: self.on_journey_move(migration, turn, effects)? }
+                Reply::JourneyMoved { moved: self.as_journeys().on_journey_move(migration, turn, effects)? }
             }
             Command::LeaveJourney(journey) => {
-                let (removed, cancelled) = self.on_journey_leave(journey, turn, effects)?;
+                let (removed, cancelled) = self.as_journeys().on_journey_leave(journey, turn, effects)?;
                 Reply::JourneyLeft { removed, cancelled }
             }
 

@@ -94,7 +94,7 @@ impl Customer {
             alias_link.state = LinkState::Ending;
         }
         let mut outcome = identity_outcome(IdentityReply::LinksToEnd(remaining)).with_change(!has_started);
-        self.abandon_queue(now, &mut outcome.effects);
+        self.as_sending().abandon_queue(now, &mut outcome.effects);
         Some(outcome)
     }
 

@@ -18,27 +18,27 @@ impl Customer {
 
     /// Like [`Customer::refresh`], for the replay of a decision of this revision.
     pub(crate) fn refresh_under(&mut self, revision: Revision, playbook: &Playbook, now: Timestamp) {
-        self.widen_tags(playbook, revision);
+        self.as_profile().widen_tags(playbook, revision);
         self.sweep_once_a_day(playbook, now);
-        self.refresh_consents_and_tags(playbook, now);
+        self.as_profile().refresh_consents_and_tags(playbook, now);
     }
 
     /// Like [`Customer::refresh`], for a scan that only evaluates rules or looks up recent ids. Other expired data stays in place, so
     /// that its sections are not decoded.
     pub fn refresh_tags(&mut self, playbook: &Playbook, now: Timestamp) {
-        self.widen_tags(playbook, Revision::active());
+        self.as_profile().widen_tags(playbook, Revision::active());
         if self.swept_on != now.ms().div_euclid(DAY_MS) {
             self.recent.remove_expired(now);
         }
-        self.refresh_consents_and_tags(playbook, now);
+        self.as_profile().refresh_consents_and_tags(playbook, now);
     }
 
     pub(crate) fn sweep_once_a_day(&mut self, playbook: &Playbook, now: Timestamp) {
         let today = now.ms().div_euclid(DAY_MS);
         if self.swept_on != today {
             self.sweep(playbook, now);
-            self.purge_location_data(playbook, now);
-            self.purge_tags_without_basis(playbook, now);
+            self.as_profile().purge_location_data(playbook, now);
+            self.as_profile().purge_tags_without_basis(playbook, now);
             *self.swept_on = today;
         }
     }
@@ -48,7 +48,7 @@ impl Customer {
         self.recent.remove_expired(now);
         Section::update(&mut self.refusals, |refusals| refusals.remove_expired(now));
         self.contacts.remove_expired(contact_retention_ms(playbook), now);
-        self.remove_unneeded_impressions(playbook, now);
+        self.as_policy().remove_unneeded_impressions(playbook, now);
         self.recommendations.remove_expired(now);
         let local_now = self.local_now(playbook, now);
         let declared =
@@ -75,7 +75,7 @@ impl Customer {
         if self.orders().has_expired(now) {
             self.billing.orders.remove_expired(now);
         }
-        self.prune_sales_ledger(playbook, now);
+        self.as_orders().prune_sales_ledger(playbook, now);
     }
 
     /// Refreshes as much as the command may read.
@@ -88,10 +88,10 @@ impl Customer {
             return self.refresh_under(revision, playbook, turn.now);
         }
 
-        self.widen_tags(playbook, revision);
+        self.as_profile().widen_tags(playbook, revision);
         self.sweep_once_a_day(playbook, turn.now);
         if self.may_have_location_data(playbook) {
-            self.purge_location_data(playbook, turn.now);
+            self.as_profile().purge_location_data(playbook, turn.now);
         }
     }
 }

@@ -82,7 +82,7 @@ impl LoggedDecision {
         if !active.playbook.widened_tags.is_empty() {
             customer.refresh(&active.playbook, self.decision.at);
         }
-        customer.invalidate_recommendations();
+        customer.as_offers().invalidate_recommendations();
         let request = DecisionRequest { limit: ITEMS_MAX, ..self.request.clone() };
         Ok(decide(&customer, &active.playbook, &request, &env).decision)
     }

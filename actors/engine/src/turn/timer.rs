@@ -51,11 +51,11 @@ impl Customer {
     /// Runs all due work. Idempotent.
     pub(super) fn on_timer(&mut self, turn: Turn<'_>, effects: &mut Effects) {
         self.process_due_orders(turn, effects);
-        self.advance_due_journeys(turn, effects);
+        self.as_journeys().advance_due_journeys(turn, effects);
 
-        for OpenResponseWindow { contact_id, until } in self.settle_due_requests(turn, effects) {
+        for OpenResponseWindow { contact_id, until } in self.as_sending().settle_due_requests(turn, effects) {
             // A contact that has left the state needs no response.
-            let _ = self.respond(
+            let _ = self.as_conversation().respond(
                 &Response::to_contact(&contact_id, ResponseKind::Ignored, until),
                 None,
                 turn,
@@ -64,6 +64,6 @@ impl Customer {
         }
 
         self.send_and_resume_journeys(turn, effects);
-        self.send_due_billing(turn, effects);
+        self.as_orders().send_due_billing(turn, effects);
     }
 }

@@ -3,6 +3,7 @@
 //! Other customers at that address are left to the suppression list, which the node updates after the turn.
 
 use super::TextOutcome;
+use crate::conversation::ConversationMut;
 use crate::effects::Effects;
 use crate::inputs::Turn;
 use crate::inputs::response::TextReply;
@@ -15,7 +16,7 @@ use playbook::lawful::needs_consent;
 use playbook::replies::ReplyIntent;
 use playbook::{Destination, Name, Timestamp};
 
-impl Customer {
+impl ConversationMut<'_> {
     /// Withdraws consent on one channel, for the purpose of the contact being replied to. The record quotes the text.
     pub(super) fn apply_stop(
         &mut self,
@@ -56,7 +57,11 @@ impl Customer {
         let withdrawals: Vec<ConsentRecord> = purposes.map(record).collect();
 
         let mut changes = Effects::default();
-        if self.on_consents(&withdrawals, turn, &mut changes).is_ok_and(|outcome| outcome.is_superseded) {
+        if self
+            .as_profile()
+            .on_consents(&withdrawals, turn, &mut changes)
+            .is_ok_and(|outcome| outcome.is_superseded)
+        {
             result.detail = Some("a consent that was granted after this STOP supersedes it".into());
         }
         result.applied |= changes.changed;
@@ -97,7 +102,7 @@ impl Customer {
         }
 
         let mut changes = Effects::default();
-        match self.on_consents(&grants, turn, &mut changes) {
+        match self.as_profile().on_consents(&grants, turn, &mut changes) {
             Err(refusal) => result.detail = Some(refusal.detail),
             Ok(_) => {
                 result.applied = changes.changed;
@@ -107,7 +112,9 @@ impl Customer {
         }
         effects.absorb(changes);
     }
+}
 
+impl Customer {
     /// When the text with this id withdrew a consent, if it did.
     pub(super) fn stopped_at(&self, text: &TextReply) -> Option<Timestamp> {
         let source = format!("{REPLY_SOURCE}{}", text.reply_id);

@@ -1,5 +1,6 @@
 //! Keeps a YES from buying an offer that it does not answer, and informs a customer whose YES is refused.
 
+use crate::conversation::ConversationMut;
 use crate::effects::Effects;
 use crate::inputs::Turn;
 use crate::inputs::response::TextReply;
@@ -16,6 +17,48 @@ use playbook::base::value::Value;
 use playbook::journeys::Action;
 use playbook::replies::{REFUSAL_SUBJECT, ReplyIntent};
 use playbook::{Name, Timestamp};
+
+impl ConversationMut<'_> {
+    /// Sends the playbook's `refused` text, once for each message that made an offer.
+    pub(super) fn send_refusal_text(
+        &mut self,
+        text: &str,
+        code: &str,
+        offer: &Contact,
+        turn: Turn<'_>,
+        effects: &mut Effects,
+    ) {
+        let key = format!("{REFUSAL_SUBJECT}\n{}", offer.id);
+        // A text that waits for the end of quiet hours has no contact by which to recognise it.
+        let hash = IdHash::response(&key);
+        let is_refusal = code == EXPIRED || code == OUT_OF_STOCK || refusal_detail(code).is_some();
+        if !is_refusal || self.recent.contains_response(hash) {
+            return;
+        }
+        self.recent_mut().record_response(hash, turn.now);
+        let message = MessageToSend {
+            key,
+            channel: Some(Name::clone(&offer.channel)),
+            purpose: "service".into(),
+            subject: REFUSAL_SUBJECT.into(),
+            content: Value::Map([("text", Value::Text(text.to_owned()))].into()),
+            origin: Some(Origin::Inbound),
+        };
+        match self.as_sending().send_message(&message, turn) {
+            Ok(queued) => effects.absorb(queued),
+            Err(objection) => {
+                let withheld = UnsentMessage::withheld(
+                    Origin::Inbound,
+                    &offer.channel,
+                    objection.code,
+                    &objection.detail,
+                    turn.now,
+                );
+                self.as_sending().record_not_sent(withheld, effects);
+            }
+        }
+    }
+}
 
 impl Customer {
     /// The latest message with `claims_replies` that a YES or NO may answer, unless an offer was sent after it.
@@ -53,45 +96,5 @@ impl Customer {
             .chain(followed)
             .find_map(|journey| journey.step(step));
         step.is_some_and(|step| matches!(&step.action, Action::Message(message) if message.claims_replies))
-    }
-
-    /// Sends the playbook's `refused` text, once for each message that made an offer.
-    pub(super) fn send_refusal_text(
-        &mut self,
-        text: &str,
-        code: &str,
-        offer: &Contact,
-        turn: Turn<'_>,
-        effects: &mut Effects,
-    ) {
-        let key = format!("{REFUSAL_SUBJECT}\n{}", offer.id);
-        // A text that waits for the end of quiet hours has no contact by which to recognise it.
-        let hash = IdHash::response(&key);
-        let is_refusal = code == EXPIRED || code == OUT_OF_STOCK || refusal_detail(code).is_some();
-        if !is_refusal || self.recent.contains_response(hash) {
-            return;
-        }
-        self.recent.record_response(hash, turn.now);
-        let message = MessageToSend {
-            key,
-            channel: Some(Name::clone(&offer.channel)),
-            purpose: "service".into(),
-            subject: REFUSAL_SUBJECT.into(),
-            content: Value::Map([("text", Value::Text(text.to_owned()))].into()),
-            origin: Some(Origin::Inbound),
-        };
-        match self.send_message(&message, turn) {
-            Ok(queued) => effects.absorb(queued),
-            Err(objection) => {
-                let withheld = UnsentMessage::withheld(
-                    Origin::Inbound,
-                    &offer.channel,
-                    objection.code,
-                    &objection.detail,
-                    turn.now,
-                );
-                self.record_not_sent(withheld, effects);
-            }
-        }
     }
 }

@@ -449,23 +449,6 @@ impl Customer {
         let is_linked = |link: Link| link.state == LinkState::Active && link.alias == *holder;
         self.id == *holder || self.identity.links(&self.id).any(is_linked)
     }
-
-    /// Adopts a merged customer's plans.
-    pub(crate) fn merge_plans(&mut self, other: &Customer) {
-        if *other.plans != Plans::default() {
-            self.plans.absorb_presented(&other.plans);
-            self.plans.absorb(&other.plans, |holder| other.owns_id(holder));
-        }
-    }
-
-    /// On unmerge, copies the changes to this customer's plans back from the survivor.
-    pub(crate) fn restore_plans(&mut self, survivor: &Customer) {
-        let mut plans = (*self.plans).clone();
-        plans.absorb(&survivor.plans, |holder| self.owns_id(holder));
-        if *self.plans != plans {
-            *self.plans = plans;
-        }
-    }
 }
 
 fn is_expired(offered: &OfferedPlan, now: Timestamp) -> bool {

@@ -105,7 +105,7 @@ impl Customer {
                 format!("together the two would have more than {LINKS_MAX} ids, or merges {DEPTH_MAX} deep");
             return Outcome::refused("too_many_aliases", detail);
         }
-        let assignment_fact = self.count_merge(&other, turn);
+        let assignment_fact = self.as_measurement().count_merge(&other, turn);
         let undo = self.merge_from(&other, &turn.active.playbook, turn.now);
         let inherited = other.identity.links(&from).map(|link| AliasLink::new(&link, Some(link_number)));
         let inherited: Vec<AliasLink> = inherited.collect();

@@ -146,15 +146,21 @@ impl Customer {
         for contact_id in reserved {
             effects.changed = true;
             match self.outbox.message(&contact_id) {
-                Some(_) => self.end_message(&contact_id, CODE, detail(), turn, effects),
+                Some(_) => self.as_sending().end_message(&contact_id, CODE, detail(), turn, effects),
                 // The caller sends this one, and learns of the cancellation from the clearance check.
                 None => {
-                    self.record_contact_status(&contact_id, ResponseKind::Cancelled, turn.now, turn, effects);
+                    self.as_sending().record_contact_status(
+                        &contact_id,
+                        ResponseKind::Cancelled,
+                        turn.now,
+                        turn,
+                        effects,
+                    );
                 }
             }
         }
         let may_reach = |deferred: &DeferredRequest| may_reach_line(deferred.request.line.as_ref());
-        self.abandon_requests(&may_reach, CODE, &detail(), turn, effects);
+        self.as_sending().abandon_requests(&may_reach, CODE, &detail(), turn, effects);
     }
 
     /// Removes a merged id and its merge record. The merged data stays.

@@ -6,6 +6,7 @@
 //! revert those unchanged since.
 
 use crate::state::Customer;
+use crate::state::offers::plans::Plans;
 use crate::state::profile::derived_tags::LocalNow;
 use crate::state::profile::merges::MergeUndo;
 use crate::state::profile::tags::TagVector;
@@ -53,7 +54,7 @@ impl Customer {
         if !other.impressions.is_empty() {
             self.impressions.absorb(&other.impressions);
         }
-        self.invalidate_recommendations();
+        self.as_offers().invalidate_recommendations();
         if other.recommendations.presented(now).next().is_some() {
             self.recommendations.absorb_presented(&other.recommendations, now);
         }
@@ -75,7 +76,7 @@ impl Customer {
                 replaced.copy_tag_from(&merged, tag);
             }
         }
-        self.purge_tags_without_basis(playbook, now);
+        self.as_profile().purge_tags_without_basis(playbook, now);
         self.merge_lifecycle(other, playbook, [&mut merged, &mut replaced]);
         self.derivations.tombstones.absorb(&other.derivations.tombstones);
         let products: BTreeSet<Name> = other.products.difference(&self.products).cloned().collect();
@@ -93,7 +94,7 @@ impl Customer {
 
     /// Reverts the merged values that are unchanged since. Returns the other customer's products that were dropped while merged.
     pub(crate) fn revert_merge(&mut self, undo: &MergeUndo, other_undos: &mut [&mut MergeUndo]) -> Vec<Name> {
-        self.invalidate_recommendations();
+        self.as_offers().invalidate_recommendations();
         self.consents.deactivate(&undo.grants);
         let (Some(merged), Some(replaced)) = (undo.merged(&self.id), undo.replaced(&self.id)) else {
             return Vec::new();
@@ -149,7 +150,7 @@ impl Customer {
             self.targets.0.clear();
         }
         self.journeys.split_from(&survivor.journeys);
-        self.invalidate_recommendations();
+        self.as_offers().invalidate_recommendations();
         for product in removed_products {
             self.products.remove(product);
         }
@@ -184,7 +185,7 @@ impl Customer {
         let is_mergeable = self.derivations.can_merge_tag(&other.derivations, tag, derived);
         if is_mergeable {
             self.derivations.merge_tag(&other.derivations, tag, derived, local_now);
-            self.refresh_derived(declared, local_now);
+            self.as_profile().refresh_derived(declared, local_now);
         }
         is_mergeable
     }
@@ -229,7 +230,7 @@ impl Customer {
         if !merged.stored_tag_numbers().contains(&lifecycle.tag) {
             replaced.copy_tag_from(self, lifecycle.tag);
         }
-        self.write_stage_tag(lifecycle, playbook);
+        self.as_profile().write_stage_tag(lifecycle, playbook);
         merged.copy_tag_from(self, lifecycle.tag);
     }
 
@@ -264,6 +265,23 @@ impl Customer {
             }
         }
         self.derivations.copy_tag_from(&other.derivations, tag);
+    }
+
+    /// Adopts a merged customer's plans.
+    pub(crate) fn merge_plans(&mut self, other: &Customer) {
+        if *other.plans != Plans::default() {
+            self.plans.absorb_presented(&other.plans);
+            self.plans.absorb(&other.plans, |holder| other.owns_id(holder));
+        }
+    }
+
+    /// On unmerge, copies the changes to this customer's plans back from the survivor.
+    pub(crate) fn restore_plans(&mut self, survivor: &Customer) {
+        let mut plans = (*self.plans).clone();
+        plans.absorb(&survivor.plans, |holder| self.owns_id(holder));
+        if *self.plans != plans {
+            *self.plans = plans;
+        }
     }
 }
 
