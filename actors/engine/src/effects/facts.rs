@@ -1,6 +1,6 @@
 //! Builds the facts that a turn emits, with one function per kind ([`crate::state::fact`]).
 //!
-//! Names and fields are part of the public API ([reference](../../../docs/reference/facts.md)).
+//! Names and fields are part of the public API ([reference](../../../../docs/reference/facts.md)).
 
 use crate::effects::decision::Decision;
 use crate::inputs::event::Event;
