@@ -66,10 +66,12 @@ impl Training<'_> {
             let offer_outcomes = body.offers.keys().zip(&supplement.outcomes_by_offer);
             safeguards.pinned_priors = pin_priors(offer_outcomes, previous, playbook, now);
         }
+
         let has_changed = supplement.drift.has_changed_since(&previous_drift);
         if has_changed {
             *checks = ChallengerChecks::new(None);
         }
+
         // Once examples leave the sample, its size no longer shows how many are new.
         let size = examples.len() as u64;
         let is_fresh = |forest: &Forest| {
@@ -92,6 +94,7 @@ impl Training<'_> {
                 (size >= FOREST_EXAMPLES_MIN).then(|| Forest::train(&examples, &relevant, &supplement.drift))
             }
         };
+
         let changed_at = supplement.drift.changed_at();
         let recent = || training_examples.iter().filter(|example| Some(example.at) >= changed_at);
         let offer_calibration = |offer: &Name| {
@@ -110,6 +113,7 @@ impl Training<'_> {
                 .map(offer_calibration)
                 .collect();
         }
+
         let touchpoint = checks.touchpoint.result();
         let trees = checks.trees.result();
         body.check_result = checks.interactions.result();

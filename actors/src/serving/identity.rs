@@ -86,6 +86,7 @@ pub async fn call<E: EntryRouter>(
             _ => return Ok(response),
         }
     }
+
     let detail = "the customer's identity is being changed concurrently".to_owned();
     Err(router.to_error(TurnError::Unavailable(detail)))
 }

@@ -55,7 +55,9 @@ fn dispatched(ann: &mut Subject, channel: &str) -> OutboundMessage {
 fn report(ann: &mut Subject, message: &OutboundMessage, result: DispatchResult) -> Vec<OutboundMessage> {
     let contact_id = message.contact_id.clone();
     let attempt = message.attempt;
-    ann.apply(&Command::Dispatched(DispatchReport { contact_id, attempt, result, at: ann.now })).dispatches
+    ann.apply(&Command::Dispatched(DispatchReport { contact_id, attempt, result, at: ann.now }))
+        .effects
+        .dispatches
 }
 
 fn sent(ann: &mut Subject, channel: &str) -> OutboundMessage {

@@ -51,7 +51,7 @@ fn decisions_follow_membership_at_once_and_replay_after_it_has_changed() {
     assert_eq!(offers(&mut ann), ["others"]);
     ann.apply(&join("vip", 2));
     assert_eq!(offers(&mut ann), ["both", "listed"]);
-    assert!(!ann.apply(&join("vip", 2)).changed && !ann.apply(&leave_before(2)).changed);
+    assert!(!ann.apply(&join("vip", 2)).effects.changed && !ann.apply(&leave_before(2)).effects.changed);
     ann.apply(&leave_before(3));
     assert_eq!(offers(&mut ann), ["others"]);
     assert_eq!(ann.logged.len(), 3);
@@ -154,6 +154,7 @@ fn the_same_tags_again_change_nothing_and_a_later_time_is_a_small_change() {
         let set = (0..200).map(|n| (format!("t{n}"), Value::Int(n * 7_919))).collect();
         let as_of = Some(ann.now.plus_ms(-hours_ago * HOUR_MS));
         ann.apply(&Command::PatchTags(TagPatch { source: "dwh".into(), as_of, set, unset: Vec::new() }))
+            .effects
             .changed
     };
     let is_fresh = |ann: &Subject| {

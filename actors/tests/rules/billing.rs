@@ -91,18 +91,22 @@ fn an_acceptance_notifies_billing_in_its_turn_and_a_cancellation_queues_behind_i
     let accepted = accept(&mut ann);
     let issued = only(&accepted).clone();
     assert_eq!((&*issued.channel, issued.attempt), ("billing", 1));
-    assert_eq!(entry_of(&issued), &accepted.plans[0]);
+    assert_eq!(entry_of(&issued), &accepted.effects.plans[0]);
     let cancelled = cancel_last(&mut ann);
-    assert_eq!((cancelled.plans.len(), cancelled.dispatches.len()), (1, 0), "it does not overtake");
+    assert_eq!(
+        (cancelled.effects.plans.len(), cancelled.effects.dispatches.len()),
+        (1, 0),
+        "it does not overtake"
+    );
     let acknowledged = report(&mut ann, &issued, DispatchResult::Sent);
-    assert_eq!(entry_of(only(&acknowledged)), &cancelled.plans[0]);
+    assert_eq!(entry_of(only(&acknowledged)), &cancelled.effects.plans[0]);
     assert_ne!(only(&acknowledged).contact_id, issued.contact_id);
     let last = only(&acknowledged).clone();
     report(&mut ann, &last, DispatchResult::Sent);
     assert!(ann.customer().billing.is_empty());
     assert_eq!(ann.customer().next_due(), None);
     let again = report(&mut ann, &last, DispatchResult::Sent);
-    assert_eq!((again.reply, again.changed), (Reply::Dispatched { recorded: false }, false));
+    assert_eq!((again.reply, again.effects.changed), (Reply::Dispatched { recorded: false }, false));
 }
 
 #[test]
@@ -113,7 +117,7 @@ fn rejected_billing_instructions_are_retried() {
     for attempt in 1..=40 {
         assert_eq!(dispatch.attempt, attempt);
         let refused = DispatchResult::Refused { reason: "the gateway answered 422".into() };
-        assert!(report(&mut ann, &dispatch, refused).changed);
+        assert!(report(&mut ann, &dispatch, refused).effects.changed);
         let state = ann.customer().billing.state();
         assert_eq!((state.waiting, state.attempts), (1, attempt));
         assert!(state.last_error.is_some_and(|reason| reason.contains("422")));
@@ -142,7 +146,7 @@ fn no_plan_is_issued_while_the_billing_queue_is_full() {
         entries += 1;
     }
     report(&mut ann, &first, DispatchResult::Sent);
-    assert_eq!(accept(&mut ann).plans.len(), 1);
+    assert_eq!(accept(&mut ann).effects.plans.len(), 1);
 }
 
 #[test]
@@ -150,12 +154,12 @@ fn without_billing_nothing_is_queued_and_the_backlog_is_sent_when_it_returns() {
     let mut ann = Subject::consenting(playbook_of(PLAYBOOK));
     ann.event("used", &[("gb", Value::Number(2.0))]);
     let accepted = accept(&mut ann);
-    assert_eq!((accepted.plans.len(), accepted.dispatches.len()), (1, 0));
+    assert_eq!((accepted.effects.plans.len(), accepted.effects.dispatches.len()), (1, 0));
     assert!(ann.customer().billing.is_empty());
     ann.active = activated(playbook());
     let billing_message = only(&accept(&mut ann)).clone();
     ann.active = activated(playbook_of(PLAYBOOK));
-    assert!(fire_timer(&mut ann).dispatches.is_empty());
+    assert!(fire_timer(&mut ann).effects.dispatches.is_empty());
     assert!(ann.customer().next_due().is_some_and(|next| next.since_ms(ann.now) == HOUR_MS));
     ann.active = activated(playbook());
     assert_eq!(only(&fire_timer(&mut ann)).contact_id, billing_message.contact_id);
@@ -247,10 +251,10 @@ proptest! {
         let until: Timestamp = ann.now.plus_ms(30 * DAY_MS);
         while !ann.customer().billing.is_empty() {
             prop_assert!(ann.now < until, "it is told in the end");
-            let mut next = fire_timer(&mut ann).dispatches;
+            let mut next = fire_timer(&mut ann).effects.dispatches;
             while let Some(dispatch) = next.pop() {
                 billing.record(&dispatch);
-                next.extend(report(&mut ann, &dispatch, DispatchResult::Sent).dispatches);
+                next.extend(report(&mut ann, &dispatch, DispatchResult::Sent).effects.dispatches);
             }
         }
         prop_assert_eq!(&billing.order, &ledger);

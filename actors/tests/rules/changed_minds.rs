@@ -50,7 +50,7 @@ fn fire_timer(ann: &mut Subject) -> Outcome {
 /// The message is cancelled, gives its slot back, and its record says why.
 #[track_caller]
 fn check_cancelled(ann: &mut Subject, message: &OutboundMessage, code: &str) {
-    assert_eq!(fire_timer(ann).dispatches, [], "{code}");
+    assert_eq!(fire_timer(ann).effects.dispatches, [], "{code}");
     let customer = ann.customer();
     let contact = customer.contacts.get(&message.contact_id).expect("known");
     assert_eq!((contact.state(ann.now), contact.holds_slot()), ("cancelled", false), "{code}");
@@ -92,7 +92,7 @@ fn input_unavailable_at_dispatch_blocks_nothing() {
     let outcome = ann.apply(&Command::Decide(Box::new(to_deliver("sms"))));
     waits(&mut ann, &outcome);
     ann.active.playbook = at_stage("scale", &[("rules: {eligible: \"t.age >= 18\"}", rule)]);
-    assert_eq!(fire_timer(&mut ann).dispatches.len(), 1);
+    assert_eq!(fire_timer(&mut ann).effects.dispatches.len(), 1);
 }
 
 #[test]
@@ -114,7 +114,7 @@ fn a_journey_that_is_gone_or_back_in_draft_stops_sending() {
         ann.active.playbook = playbook;
         check_cancelled(&mut ann, &message, code);
         ann.wait(DAY_MS);
-        assert_eq!(usage(&mut ann, 2).dispatches, [], "{code}: nobody enters");
+        assert_eq!(usage(&mut ann, 2).effects.dispatches, [], "{code}: nobody enters");
     };
     check(at_stage("draft", &[]), "not_rolled_out");
     check(

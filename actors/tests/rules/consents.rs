@@ -51,8 +51,8 @@ fn a_retry_of_an_undated_opt_out_does_not_end_a_later_grant_but_a_new_one_does()
     let is_permitted = |ann: &Subject| {
         ann.customer().consents.permits("marketing", "sms", &DefaultBases::default(), ann.now)
     };
-    assert!(!ann.apply(&withdrawal(1)).changed && is_permitted(&ann));
-    assert!(ann.apply(&withdrawal(2)).changed && !is_permitted(&ann));
+    assert!(!ann.apply(&withdrawal(1)).effects.changed && is_permitted(&ann));
+    assert!(ann.apply(&withdrawal(2)).effects.changed && !is_permitted(&ann));
 }
 
 proptest! {

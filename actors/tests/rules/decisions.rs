@@ -221,7 +221,7 @@ fn the_same_request_id_gets_the_same_decision() {
     for _ in 0..2 {
         let again = ann.apply(&Command::Decide(Box::new(ask.clone())));
         assert_eq!(again.reply, Reply::DecidedBefore { decision_id: first.decision_id.clone() });
-        assert!(!again.changed && again.contacts.is_empty());
+        assert!(!again.effects.changed && again.effects.contacts.is_empty());
     }
 }
 

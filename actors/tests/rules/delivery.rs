@@ -106,7 +106,7 @@ fn a_delivered_decision_is_dispatched_in_the_same_turn_and_reported_once() {
     assert_eq!(state(&ann, &dispatch.contact_id), ("sent", true));
     assert_eq!(ann.customer().next_due(), None);
     let again = report(&mut ann, dispatch, DispatchResult::Sent);
-    assert_eq!((again.reply, again.changed), (Reply::Dispatched { recorded: false }, false));
+    assert_eq!((again.reply, again.effects.changed), (Reply::Dispatched { recorded: false }, false));
 }
 
 #[test]
@@ -114,8 +114,8 @@ fn repeated_request_is_sent_once() {
     let mut ann = ann();
     let ask =
         Command::Decide(Box::new(DecisionRequest { request_id: Some("r-1".into()), ..to_deliver("sms") }));
-    assert_eq!(ann.apply(&ask).dispatches.len(), 1);
-    assert_eq!(ann.apply(&ask).dispatches.len(), 0);
+    assert_eq!(ann.apply(&ask).effects.dispatches.len(), 1);
+    assert_eq!(ann.apply(&ask).effects.dispatches.len(), 0);
 }
 
 #[test]
@@ -146,7 +146,7 @@ fn unsent_message_frees_its_slot_and_a_doubtful_one_does_not() {
         }
         ann.consent("marketing", "any", ConsentState::Withdrawn);
         if ann.customer().next_due().is_some() {
-            assert!(fire_timer(&mut ann).dispatches.is_empty(), "nothing leaves without consent");
+            assert!(fire_timer(&mut ann).effects.dispatches.is_empty(), "nothing leaves without consent");
         }
         assert_eq!(unsent(&ann), [(expected_code.to_owned(), doubtful)]);
         assert_eq!(state(&ann, &dispatch.contact_id).1, doubtful, "{expected_code}");
@@ -210,7 +210,7 @@ fn receipt_before_the_adapter_result_ends_the_attempts() {
     let mut ann = ann();
     let dispatch = sent_out(&deliver(&mut ann, "sms")).clone();
     ann.receipt(&dispatch.contact_id, ResponseKind::Delivered);
-    assert!(fire_timer(&mut ann).dispatches.is_empty());
+    assert!(fire_timer(&mut ann).effects.dispatches.is_empty());
     assert_eq!(ann.customer().next_due(), None);
     assert_eq!(unsent(&ann), []);
 }
@@ -229,7 +229,7 @@ fn an_offer_refused_meanwhile_is_not_sent() {
         offer: Some(shown.items[0].offer.to_string()),
         ..response(ResponseKind::Rejected)
     });
-    assert!(fire_timer(&mut ann).dispatches.is_empty());
+    assert!(fire_timer(&mut ann).effects.dispatches.is_empty());
     assert_eq!(unsent(&ann), [("refused".to_owned(), false)]);
 }
 
@@ -244,10 +244,10 @@ fn a_deferred_contact_is_decided_again_on_waking() {
     // The night has changed what fits.
     ann.tag("age", Value::Int(12));
     let woken = fire_timer(&mut ann);
-    let decision = woken.decisions[0].decision.clone();
+    let decision = woken.effects.decisions[0].decision.clone();
     assert_eq!(&*decision.items[0].offer, "coupon");
     assert_eq!(sent_out(&woken).contact_id, decision.items[0].contact_id.clone().unwrap());
-    let logged = woken.decisions[0].clone();
+    let logged = woken.effects.decisions[0].clone();
     let explained =
         logged.explain_exactly(&ann.id, &ann.active.playbook, &ann.active.priors).expect("readable");
     assert!(explained.replay_matches, "a decision taken on waking replays");
@@ -259,7 +259,7 @@ fn a_deferred_contact_is_not_sent_without_consent_in_the_morning() {
     ann.now = at("2026-11-10T22:00:00Z");
     deliver(&mut ann, "sms");
     ann.consent("marketing", "any", ConsentState::Withdrawn);
-    assert!(fire_timer(&mut ann).dispatches.is_empty());
+    assert!(fire_timer(&mut ann).effects.dispatches.is_empty());
     assert_eq!(ann.customer().next_due(), None);
 }
 
@@ -270,7 +270,7 @@ fn quiet_hours_before_sending_free_the_slot_and_defer_the_decision() {
     let dispatch = sent_out(&deliver(&mut ann, "sms")).clone();
     let not_before = Some(ann.now.plus_ms(HOUR_MS));
     report(&mut ann, &dispatch, DispatchResult::NotSent { reason: "busy".into(), not_before });
-    assert!(fire_timer(&mut ann).dispatches.is_empty());
+    assert!(fire_timer(&mut ann).effects.dispatches.is_empty());
     assert_eq!(state(&ann, &dispatch.contact_id), ("cancelled", false));
     let morning = fire_timer(&mut ann);
     assert_eq!(ann.now, at("2026-11-11T07:00:00Z"));
@@ -282,7 +282,7 @@ fn doubtful_message_waits_out_quiet_hours_under_the_same_key() {
     let mut ann = ann();
     ann.now = at("2026-11-10T19:59:50Z");
     let dispatch = sent_out(&deliver(&mut ann, "sms")).clone();
-    assert!(fire_timer(&mut ann).dispatches.is_empty());
+    assert!(fire_timer(&mut ann).effects.dispatches.is_empty());
     let morning = fire_timer(&mut ann);
     assert_eq!(ann.now, at("2026-11-11T07:00:00Z"));
     assert_eq!(sent_out(&morning).contact_id, dispatch.contact_id);
@@ -356,7 +356,7 @@ fn failure_in_the_preferred_channel_falls_back_and_counts_once() {
             ann.consent("marketing", withdrawn, ConsentState::Withdrawn);
         }
         let mut ways = Vec::new();
-        while let Some(dispatch) = left.dispatches.first().cloned() {
+        while let Some(dispatch) = left.effects.dispatches.first().cloned() {
             ways.push(dispatch.channel.to_string());
             let customer = ann.customer();
             assert_eq!(customer.contacts.iter().filter(|contact| contact.holds_slot()).count(), 1);
@@ -376,7 +376,7 @@ fn failure_in_the_preferred_channel_falls_back_and_counts_once() {
     while ann.customer().next_due().is_some() {
         let again = fire_timer(&mut ann);
         assert!(
-            again.dispatches.iter().all(|dispatch| dispatch.channel == first.channel),
+            again.effects.dispatches.iter().all(|dispatch| dispatch.channel == first.channel),
             "it may have been sent"
         );
     }
@@ -398,7 +398,7 @@ fn a_message_that_its_channel_refuses_goes_by_the_next() {
     let sms = sent_out(&failed).clone();
     assert_eq!((&*push.channel, &*sms.channel, &sms.content), ("push", "sms", &push.content));
     let failed = report(&mut ann, &sms, DispatchResult::Refused { reason: "no such number".into() });
-    assert!(failed.dispatches.is_empty());
+    assert!(failed.effects.dispatches.is_empty());
     assert_eq!(unsent(&ann), [("failed".to_owned(), false)]);
 }
 

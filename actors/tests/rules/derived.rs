@@ -331,11 +331,11 @@ fn a_batch_repeated_changes_nothing_and_is_counted_so() {
         unset: vec!["plan".into(), "mb_least_30d".into()],
     });
     let first = ann.apply(&patch);
-    assert!(first.changed);
+    assert!(first.effects.changed);
     let snapshot = ann.snapshot.clone();
     let again = ann.apply(&patch);
     let Reply::Tags(outcome) = again.reply else { panic!("{:?}", again.reply) };
-    assert_eq!((outcome.changed, again.changed), (0, false));
+    assert_eq!((outcome.changed, again.effects.changed), (0, false));
     assert_eq!(ann.snapshot, snapshot);
 }
 

@@ -52,7 +52,7 @@ fn each_change_emits_one_fact() {
     let at = subject.now;
     let mut hear = |kind| {
         let response = Response::to_contact(&contact, kind, at);
-        describe(&subject.apply(&Command::Respond(response)).facts)
+        describe(&subject.apply(&Command::Respond(response)).effects.facts)
     };
     assert_eq!(hear(ResponseKind::Delivered), ["contact delivered"]);
     assert_eq!(hear(ResponseKind::Delivered), Vec::<String>::new());
@@ -75,8 +75,8 @@ fn consents_and_overrides_emit_facts() {
         zone_shift_ms: 0,
     };
     let no = Command::PutConsents(vec![consent(ConsentState::Withdrawn)]);
-    assert_eq!(describe(&subject.apply(&no).facts), ["consent withdrawn"]);
-    assert_eq!(describe(&subject.apply(&no).facts), Vec::<String>::new());
+    assert_eq!(describe(&subject.apply(&no).effects.facts), ["consent withdrawn"]);
+    assert_eq!(describe(&subject.apply(&no).effects.facts), Vec::<String>::new());
     let pin = Override {
         offer: "coupon".into(),
         action: OverrideAction::Pin,
@@ -85,15 +85,15 @@ fn consents_and_overrides_emit_facts() {
         at: subject.now,
         expires_at: subject.now.plus_ms(DAY_MS),
     };
-    let facts = subject.apply(&Command::PutOverride(pin)).facts;
+    let facts = subject.apply(&Command::PutOverride(pin)).effects.facts;
     assert_eq!(describe(&facts), ["override pin"]);
     assert!(!format!("{:?}", facts[0].body).contains("desk-7"), "who says so goes with the customer");
     assert_eq!(
-        describe(&subject.apply(&Command::RemoveOverride("coupon".into())).facts),
+        describe(&subject.apply(&Command::RemoveOverride("coupon".into())).effects.facts),
         ["override remove"]
     );
     assert_eq!(
-        describe(&subject.apply(&Command::RemoveOverride("coupon".into())).facts),
+        describe(&subject.apply(&Command::RemoveOverride("coupon".into())).effects.facts),
         Vec::<String>::new()
     );
 }
@@ -102,6 +102,6 @@ fn consents_and_overrides_emit_facts() {
 fn commands_that_only_show_or_count_emit_no_facts() {
     let mut subject = customer();
     for command in [Command::View, Command::Plans, Command::Timer(subject.now)] {
-        assert!(subject.apply(&command).facts.is_empty(), "{command:?}");
+        assert!(subject.apply(&command).effects.facts.is_empty(), "{command:?}");
     }
 }

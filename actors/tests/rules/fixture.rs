@@ -4,7 +4,7 @@ use compiler::compile::compile;
 use engine::conversation::respond::ResponseOutcome;
 use engine::decision::Decision;
 use engine::decision::reasons::explanation::Explanation;
-use engine::effects::Effects;
+
 use engine::effects::logged_decision::LoggedDecision;
 use engine::inputs::event::{Event, EventOutcome};
 use engine::inputs::response::{Presentation, Response};
@@ -165,7 +165,7 @@ impl Subject {
     }
 
     /// Sends a message as a journey does, then dispatches the due messages as at the end of a turn.
-    pub fn send(&mut self, message: &MessageToSend) -> Result<Effects, Objection> {
+    pub fn send(&mut self, message: &MessageToSend) -> Result<Outcome, Objection> {
         let mut customer = self.customer();
         let turn = Turn {
             before: &self.snapshot,
@@ -175,7 +175,7 @@ impl Subject {
         let mut sent = customer.as_sending().send_message(message, turn)?;
         customer.as_sending().send_due_messages(turn, &mut sent);
         self.snapshot = customer.encode();
-        Ok(sent)
+        Ok(Outcome::new(Reply::Dispatched { recorded: true }, sent))
     }
 
     /// Adds the logged decision's offers and presentation to a response, as the node does.

@@ -79,13 +79,13 @@ fn a_held_message_keeps_its_slot_and_leaves_once_it_is_released() {
     let held_until = ann.now.plus_ms(2 * HOUR_MS);
     let mut looks = 0;
     while ann.now < held_until {
-        assert!(fire_timer(&mut ann).dispatches.is_empty(), "nothing leaves");
+        assert!(fire_timer(&mut ann).effects.dispatches.is_empty(), "nothing leaves");
         assert!(holds_slot(&ann, &message.contact_id));
         looks += 1;
     }
     assert!(looks < 60, "it looks seldom: {looks}");
     release(&mut ann);
-    let [sent] = &fire_timer(&mut ann).dispatches[..] else { panic!("released") };
+    let [sent] = &fire_timer(&mut ann).effects.dispatches[..] else { panic!("released") };
     assert_eq!(
         (&sent.contact_id, sent.attempt),
         (&message.contact_id, 2),
@@ -102,7 +102,7 @@ fn changes_during_a_hold_apply_on_release() {
     fire_timer(&mut ann);
     ann.consent("marketing", "any", ConsentState::Withdrawn);
     release(&mut ann);
-    assert!(fire_timer(&mut ann).dispatches.is_empty());
+    assert!(fire_timer(&mut ann).effects.dispatches.is_empty());
     assert!(!holds_slot(&ann, &message.contact_id));
     assert_eq!(&*ann.customer().outbox.unsent()[0].code, "consent");
 }
@@ -117,7 +117,7 @@ fn a_held_message_is_given_up_when_its_time_is_over() {
     hold(&mut ann, &[(HoldScope::All, "")]);
     stopped(&mut ann, &message);
     while ann.customer().next_due().is_some() {
-        assert!(fire_timer(&mut ann).dispatches.is_empty());
+        assert!(fire_timer(&mut ann).effects.dispatches.is_empty());
     }
     assert_eq!(&*ann.customer().outbox.unsent()[0].code, "expired");
     assert!(!holds_slot(&ann, &message.contact_id));
@@ -188,10 +188,10 @@ fn deferred_message_keeps_waiting_during_a_hold() {
     ann.apply(&Command::Decide(Box::new(to_deliver("sms"))));
     hold(&mut ann, &[(HoldScope::Channel, "sms")]);
     let morning = fire_timer(&mut ann);
-    assert!(morning.dispatches.is_empty() && morning.decisions.is_empty(), "{morning:?}");
+    assert!(morning.effects.dispatches.is_empty() && morning.effects.decisions.is_empty(), "{morning:?}");
     assert_eq!(ann.customer().contacts.iter().count(), 0);
     release(&mut ann);
-    assert_eq!(fire_timer(&mut ann).dispatches.len(), 1);
+    assert_eq!(fire_timer(&mut ann).effects.dispatches.len(), 1);
 }
 
 #[test]
@@ -208,9 +208,9 @@ fn a_journeys_message_takes_its_slot_and_waits_until_it_is_released() {
     };
     let sent = ann.send(&message).expect("it waits");
     assert!(sent.dispatches.is_empty() && sent.contacts[0].holds_slot());
-    assert!(fire_timer(&mut ann).dispatches.is_empty());
+    assert!(fire_timer(&mut ann).effects.dispatches.is_empty());
     release(&mut ann);
-    assert_eq!(fire_timer(&mut ann).dispatches.len(), 1);
+    assert_eq!(fire_timer(&mut ann).effects.dispatches.len(), 1);
 }
 
 #[test]
@@ -239,5 +239,5 @@ fn an_abandoned_message_is_not_resent_during_a_hold() {
     let refused = ann.apply(&Command::SendAgain(contact_id.clone()));
     assert!(matches!(refused.reply, Reply::Refused(refusal) if refusal.code == "held"));
     release(&mut ann);
-    assert_eq!(ann.apply(&Command::SendAgain(contact_id)).dispatches.len(), 1, "it is still there");
+    assert_eq!(ann.apply(&Command::SendAgain(contact_id)).effects.dispatches.len(), 1, "it is still there");
 }

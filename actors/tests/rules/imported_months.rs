@@ -43,7 +43,7 @@ fn customer() -> Subject {
 fn import(ann: &mut Subject, day: &str, row: &[(&str, i64)]) -> bool {
     let set = row.iter().map(|(id, value)| ((*id).to_owned(), Value::Int(*value))).collect();
     let patch = TagPatch { source: "dwh".into(), as_of: Some(noon(day)), set, unset: Vec::new() };
-    ann.apply(&Command::PatchTags(patch)).changed
+    ann.apply(&Command::PatchTags(patch)).effects.changed
 }
 
 fn use_data(ann: &mut Subject, day: &str, mb: i64) {

@@ -154,7 +154,7 @@ fn a_text_corrected_overnight_is_sent_in_the_morning() {
     let mut ann = talks();
     ann.event("began", &[("order", text("A-1"))]);
     ann.now = at("2026-12-10T22:00:00Z");
-    assert!(fire_timer(&mut ann).dispatches.is_empty(), "it is night");
+    assert!(fire_timer(&mut ann).effects.dispatches.is_empty(), "it is night");
     switch(&mut ann, &edited("old words", "Hello {{ t.first_name | 'there' }}"));
     ann.tag("first_name", text("Ann"));
     assert_eq!(contents(&fire_timer(&mut ann)), [format!("{:?}", text("Hello Ann"))]);
@@ -164,7 +164,7 @@ fn a_text_corrected_overnight_is_sent_in_the_morning() {
     bob.now = at("2026-12-10T22:00:00Z");
     fire_timer(&mut bob);
     switch(&mut bob, &edited("old words", "Order {{ event.order }}"));
-    assert!(fire_timer(&mut bob).dispatches.is_empty(), "nothing leaves half");
+    assert!(fire_timer(&mut bob).effects.dispatches.is_empty(), "nothing leaves half");
     assert_eq!(&*bob.customer().outbox.unsent()[0].code, "no_text");
 }
 
@@ -176,7 +176,7 @@ fn an_offer_held_for_its_text_is_sent_with_the_corrected_one() {
         purpose: Some("marketing".into()),
         ..crate::fixture::request("sms", Direction::Outbound)
     };
-    let sent = ann.apply(&Command::Decide(Box::new(decision_request))).dispatches.remove(0);
+    let sent = ann.apply(&Command::Decide(Box::new(decision_request))).effects.dispatches.remove(0);
     let subject = "sms".into();
     let reason = "wrong price".into();
     let by = "ops".into();
@@ -199,7 +199,7 @@ fn an_offer_held_for_its_text_is_sent_with_the_corrected_one() {
     let at = ann.now;
     let report = engine::sending::dispatch_report::DispatchReport { contact_id, attempt, result, at };
     ann.apply(&Command::Dispatched(report));
-    assert!(fire_timer(&mut ann).dispatches.is_empty());
+    assert!(fire_timer(&mut ann).effects.dispatches.is_empty());
     switch(&mut ann, &edited("text: old}", "text: new}"));
     ann.active.holds = Arc::default();
     let left = fire_timer(&mut ann);
@@ -251,13 +251,13 @@ fn migrated_wait_keeps_its_start_time() {
 fn migration_does_not_resend_an_offer() {
     let mut ann = talks();
     ann.event("wants_to_leave", &[]);
-    assert_eq!(fire_timer(&mut ann).dispatches.len(), 1);
+    assert_eq!(fire_timer(&mut ann).effects.dispatches.len(), 1);
     advance_time(&mut ann, 2 * DAY_MS);
     switch(&mut ann, &edited("after: 9d", "after: 8d"));
     let steps = [("keep".into(), "keep".into())].into_iter().collect();
     let moved =
         ann.apply(&Command::MoveJourney(Box::new(JourneyMigration { journey: "leave".into(), steps })));
-    assert_eq!((moved.reply, moved.dispatches.len()), (Reply::JourneyMoved { moved: 1 }, 0));
+    assert_eq!((moved.reply, moved.effects.dispatches.len()), (Reply::JourneyMoved { moved: 1 }, 0));
     let contacts = ann.customer().contacts.iter().count();
     advance_time(&mut ann, 6 * DAY_MS - HOUR_MS);
     assert_at_step(&ann, "leave", "keep");
@@ -276,7 +276,7 @@ fn retained_customer_is_no_longer_leaving_and_gets_no_second_discount() {
     ann.event("wants_to_leave", &[]);
     ann.tag("asked_at", text("2026-11-10T12:00:00Z"));
     assert!(offered(&mut ann));
-    let sent = fire_timer(&mut ann).dispatches.remove(0);
+    let sent = fire_timer(&mut ann).effects.dispatches.remove(0);
     ann.wait(HOUR_MS);
     ann.receipt(&sent.contact_id, playbook::base::response::ResponseKind::Accepted);
     assert_eq!((tag(&ann, "stage"), tag(&ann, "asked_at")), (Some(text("active")), None));

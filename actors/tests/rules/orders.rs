@@ -155,7 +155,7 @@ fn acceptance_places_the_order_once() {
     let later = acceptance(&ann, &decision_id);
     for again in [&command, &later] {
         let repeated = ann.apply(again);
-        assert!(repeated.dispatches.is_empty() && repeated.orders.is_empty());
+        assert!(repeated.effects.dispatches.is_empty() && repeated.effects.orders.is_empty());
         let response_outcome = outcome_of(&repeated);
         assert_eq!(
             (response_outcome.applied, response_outcome.order.as_ref()),
@@ -176,7 +176,7 @@ fn order_is_dispatched_under_one_key_until_acknowledged() {
         DispatchResult::Doubtful { reason: "no answer in time".into() },
     ];
     for (attempt, result) in (2..).zip(results) {
-        assert!(dispatched(&mut ann, &dispatch, result).changed);
+        assert!(dispatched(&mut ann, &dispatch, result).effects.changed);
         let woken = fire_timer(&mut ann);
         let next = only(&woken).clone();
         assert_eq!((&next.contact_id, next.attempt), (&dispatch.contact_id, attempt));
@@ -184,10 +184,10 @@ fn order_is_dispatched_under_one_key_until_acknowledged() {
         dispatch = next;
     }
     let taken = dispatched(&mut ann, &dispatch, DispatchResult::Sent);
-    assert_eq!(taken.orders[0].state, OrderState::Taken);
+    assert_eq!(taken.effects.orders[0].state, OrderState::Taken);
     let again = dispatched(&mut ann, &dispatch, DispatchResult::Sent);
-    assert_eq!((again.reply, again.changed), (Reply::Dispatched { recorded: false }, false));
-    assert_eq!(report(&mut ann, &dispatch.contact_id, true, None).orders[0].state, OrderState::Done);
+    assert_eq!((again.reply, again.effects.changed), (Reply::Dispatched { recorded: false }, false));
+    assert_eq!(report(&mut ann, &dispatch.contact_id, true, None).effects.orders[0].state, OrderState::Done);
     assert_eq!(ann.customer().next_due(), None);
 }
 
@@ -206,7 +206,7 @@ fn rejected_unacknowledged_or_unreported_order_fails_visibly() {
     let made_at = ann.now;
     let mut attempts = 1;
     while last(&ann).state == OrderState::Waiting {
-        attempts += fire_timer(&mut ann).dispatches.len();
+        attempts += fire_timer(&mut ann).effects.dispatches.len();
         assert!(attempts < 20, "it ends");
     }
     let late_ms = ann.now.since_ms(made_at);
@@ -223,7 +223,7 @@ fn rejected_unacknowledged_or_unreported_order_fails_visibly() {
     assert_eq!((ann.now.since_ms(taken_at), last(&ann).state), (7 * DAY_MS, OrderState::Failed));
     assert_eq!(last(&ann).reason.as_deref(), Some("no result was reported in time"));
     let late = report(&mut ann, &taken.contact_id, true, Some(taken_at));
-    assert_eq!(late.orders[0].state, OrderState::Done, "the system knows better");
+    assert_eq!(late.effects.orders[0].state, OrderState::Done, "the system knows better");
 }
 
 #[test]
@@ -240,7 +240,7 @@ fn latest_report_wins_in_any_arrival_order() {
         }
         assert_eq!(last(&ann).state, OrderState::Done, "{first}");
         let untimed = report(&mut ann, &order_id, false, None);
-        assert!(!untimed.changed, "without a time only the first counts");
+        assert!(!untimed.effects.changed, "without a time only the first counts");
     }
     let mut ann = ann();
     let unknown = report(&mut ann, "o-7", true, None);
@@ -459,7 +459,7 @@ offers: [{id: pass-7, value: {clv: 2}, cost: 1}]
     node.switch(PlaybookState::new(playbook_of(&sold.replace("pass", "other")), ann.now));
     ann.active = node.current();
     let command = acceptance(&ann, &decision_id);
-    let facts = format!("{:?}", ann.apply(&command).facts);
+    let facts = format!("{:?}", ann.apply(&command).effects.facts);
     assert!(facts.contains("universal@2026-11") && facts.contains("worth"), "{facts}");
 }
 
@@ -479,10 +479,10 @@ fn an_offer_that_is_removed_with_its_order_is_still_ordered_and_paid_for() {
     let accepted = ann.apply(&command);
     let order = only(&accepted).order.as_ref().expect("an order");
     assert!(order.data.contains(&("price".into(), Value::Number(4.9))), "{order:?}");
-    let fact = accepted.facts.iter().find(|fact| fact.body.flag("applied")).expect("a response");
+    let fact = accepted.effects.facts.iter().find(|fact| fact.body.flag("applied")).expect("a response");
     let money = FactFields::new().with_fields_from(fact.body.clone(), &["cost", "partner", "partner_pays"]);
     assert_eq!(money, FactFields::new().with("cost", 1.0).with("partner", "cafe").with("partner_pays", 2.0));
-    assert!(ann.apply(&command).orders.is_empty());
+    assert!(ann.apply(&command).effects.orders.is_empty());
     node.switch(PlaybookState::new(playbook_of(PLAYBOOK), ann.now));
     assert!(node.current().definitions.offer("pass-7").is_none(), "it is back");
 }

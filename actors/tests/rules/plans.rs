@@ -364,7 +364,7 @@ fn sent_plan_can_be_accepted_after_later_impressions() {
         present(&mut subject, "app");
     }
     let yes = Response { contact_id: Some(contact_id), ..response(ResponseKind::Accepted) };
-    let issued = subject.apply(&Command::Respond(yes)).plans;
+    let issued = subject.apply(&Command::Respond(yes)).effects.plans;
     let terms = sent.items[0].plan.as_ref().expect("its terms");
     assert_eq!(issued.first().map(LedgerEntry::id).as_deref(), Some(&*terms.instance));
 }
@@ -607,11 +607,11 @@ fn a_presented_plan_is_the_same_for_every_offer_that_makes_it() {
         offer: Some("bigger-bundle".to_owned()),
         ..response(ResponseKind::Accepted)
     };
-    let entered = subject.apply(&Command::Respond(by_other)).plans;
+    let entered = subject.apply(&Command::Respond(by_other)).effects.plans;
     assert_eq!(entered.iter().map(LedgerEntry::id).collect::<Vec<_>>(), [terms.instance.to_string()]);
     let again = Response::to_contact(&contact, ResponseKind::Accepted, subject.now);
     assert!(
-        subject.apply(&Command::Respond(again)).plans.is_empty(),
+        subject.apply(&Command::Respond(again)).effects.plans.is_empty(),
         "one plan, however often it is accepted"
     );
 }

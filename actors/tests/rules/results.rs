@@ -91,12 +91,12 @@ fn buy(subject: &mut Subject, id: &str, amount: f64) -> Vec<Fact> {
             ("amount", Value::Number(amount)),
         ]),
     };
-    subject.apply(&Command::Events(vec![event])).facts
+    subject.apply(&Command::Events(vec![event])).effects.facts
 }
 
 fn decide(subject: &mut Subject, channel: &str) -> Vec<Fact> {
     let decision_request = crate::fixture::request(channel, Direction::Inbound);
-    subject.apply(&Command::Decide(Box::new(decision_request))).facts
+    subject.apply(&Command::Decide(Box::new(decision_request))).effects.facts
 }
 
 #[test]
@@ -134,7 +134,7 @@ fn acceptance_is_credited_to_its_offer_at_any_rank() {
             ..response(ResponseKind::Accepted)
         };
         let shown = decision.items.iter().map(|item| item.offer.clone()).collect();
-        counts(&ann.apply(&Command::Respond(Response { shown: Some(shown), ..answer })).facts)
+        counts(&ann.apply(&Command::Respond(Response { shown: Some(shown), ..answer })).effects.facts)
     };
     let first = decision.items[0].offer.to_string();
     let expected = ["accepted+", "kpi:clv+"].map(|what| format!("offer {first} optimised {what}"));
@@ -180,10 +180,13 @@ fn outcomes_are_credited_to_the_campaign_run() {
         DecisionRequest { request_id: Some("campaign:spring:2:ann".into()), ..decision_request };
     let asked = ann.apply(&Command::Decide(Box::new(decision_request)));
     let of = |id: &str, what: &str| format!("{id} optimised {what}");
-    assert_eq!(counts(&asked.facts), ["campaign spring", "offer data-xl"].map(|id| of(id, "customers+")));
-    let contact = asked.contacts[0].id.clone();
+    assert_eq!(
+        counts(&asked.effects.facts),
+        ["campaign spring", "offer data-xl"].map(|id| of(id, "customers+"))
+    );
+    let contact = asked.effects.contacts[0].id.clone();
     let yes = Response::to_contact(&contact, ResponseKind::Accepted, ann.now);
-    let accepted = counts(&ann.apply(&Command::Respond(yes)).facts);
+    let accepted = counts(&ann.apply(&Command::Respond(yes)).effects.facts);
     assert!(accepted.contains(&of("campaign spring", "accepted+")), "{accepted:?}");
 }
 
@@ -225,8 +228,10 @@ fn an_experiment_takes_its_segment_until_its_end_and_its_contacts_are_made() {
     ann.tag("age", Value::Int(29));
     assert_eq!(arm(&mut ann), None, "not in the segment");
     ann.tag("age", Value::Int(31));
-    let taken =
-        ann.apply(&Command::Decide(Box::new(crate::fixture::request("sms", Direction::Outbound)))).units;
+    let taken = ann
+        .apply(&Command::Decide(Box::new(crate::fixture::request("sms", Direction::Outbound))))
+        .effects
+        .units;
     let [taken] = &taken.taken[..] else { panic!("{taken:?}") };
     assert_eq!((&*taken.unit.name(), taken.limit), ("experiment push@", 2));
     ann.left = vec![UnitsLeft { name: taken.unit.name(), units: 0 }];
@@ -288,14 +293,14 @@ fn facts_carry_report_dimensions_and_amounts_owed() {
         shown: Some(shown),
         ..response(ResponseKind::Accepted)
     };
-    let entries = count_entries(&ann.apply(&Command::Respond(yes.clone())).facts);
+    let entries = count_entries(&ann.apply(&Command::Respond(yes.clone())).effects.facts);
     let arm = decision.experiment.map(|treatment| treatment.arm.to_string());
     assert_eq!((&entries[0].segments[..], &entries[0].experiment_arm), (&["grown".to_owned()][..], &arm));
     assert_eq!(
         (entries[0].partner.as_deref(), entries[0].partner_pays, entries[0].cost),
         (Some("cafe"), Some(0.4), Some(0.1))
     );
-    assert!(ann.apply(&Command::Respond(yes)).facts.is_empty(), "a lead is owed once");
+    assert!(ann.apply(&Command::Respond(yes)).effects.facts.is_empty(), "a lead is owed once");
 }
 
 #[test]
@@ -328,7 +333,7 @@ fn budget_is_spent_in_parts_of_the_most_expensive_contact() {
     let mut ann = subject("ann", &playbook);
     let mut parts = |channel: &str| {
         let decision_request = crate::fixture::request(channel, Direction::Outbound);
-        let taken = ann.apply(&Command::Decide(Box::new(decision_request))).units.taken;
+        let taken = ann.apply(&Command::Decide(Box::new(decision_request))).effects.units.taken;
         (taken.len(), taken.first().map(|taken| taken.limit))
     };
     assert_eq!(parts("sms"), (20, Some(200)), "ten messages of 0.1 make 1");
@@ -350,15 +355,16 @@ channels: {{{name}: {{{keys}, to: t.phone, cost: 0.25}}}}",
         let run = Some(Box::new(RunParams { budgets: vec![("run:r".into(), 9)], ..RunParams::default() }));
         let request = DecisionRequest { run, ..crate::fixture::request(name, Direction::Outbound) };
         let decided = ann.apply(&Command::Decide(Box::new(request)));
-        let contact = &decided.contacts[0];
+        let contact = &decided.effects.contacts[0];
         let cost = 0.25 * f64::from(parts);
         assert_eq!(contact.charge, Some(Charge { parts, cost, offer_cost: None }), "{keys}");
-        let taken =
-            |cap: &str| decided.units.taken.iter().filter(|claim| *claim.unit.cap == *cap).count() as u32;
+        let taken = |cap: &str| {
+            decided.effects.units.taken.iter().filter(|claim| *claim.unit.cap == *cap).count() as u32
+        };
         assert_eq!([taken("run:r"), taken("budget of experiment e")], [parts, 20 * parts], "{keys}");
         let sent =
             ann.apply(&Command::Respond(Response::to_contact(&contact.id, ResponseKind::Sent, ann.now)));
-        assert_eq!(count_entries(&sent.facts)[0].cost, Some(cost), "{keys}");
+        assert_eq!(count_entries(&sent.effects.facts)[0].cost, Some(cost), "{keys}");
     };
     let smpp = "kind: smpp, host: 127.0.0.1, system_id: me, sender: Telco";
     check("smsc", smpp, 2);

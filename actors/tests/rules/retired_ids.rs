@@ -109,5 +109,5 @@ fn late_retirement_does_not_take_the_number_from_its_next_owner() {
     let mut ann = ann();
     let before = ann.now.plus_ms(-DAY_MS);
     let late = retire(&mut ann, before);
-    assert_eq!((late.reply, late.changed), (Reply::Identity(IdentityReply::NotFound), false));
+    assert_eq!((late.reply, late.effects.changed), (Reply::Identity(IdentityReply::NotFound), false));
 }

@@ -51,7 +51,7 @@ impl Scenario {
                 at: self.who.now,
             };
             if dispatch.order.is_some() { &mut self.ordered } else { &mut self.sent }.push(dispatch);
-            leaving.extend(self.who.apply(&Command::Dispatched(report)).dispatches);
+            leaving.extend(self.who.apply(&Command::Dispatched(report)).effects.dispatches);
         }
         outcome
     }

@@ -56,9 +56,9 @@ fn text(sent: &OutboundMessage) -> String {
 fn rest(ann: &mut Subject, mut left: Outcome) -> Vec<String> {
     let mut texts = Vec::new();
     for _ in 0..100 {
-        left = match left.dispatches.first().cloned() {
+        left = match left.effects.dispatches.first().cloned() {
             Some(sent) => {
-                assert_eq!(left.dispatches.len(), 1, "one at a time");
+                assert_eq!(left.effects.dispatches.len(), 1, "one at a time");
                 texts.push(text(&sent));
                 report(ann, &sent, DispatchResult::Sent)
             }
@@ -80,12 +80,15 @@ fn messages_keep_decision_order_with_a_slow_or_failing_gateway() {
         let mut ann = ann();
         let mut left = send_text(&mut ann, "packed", "service");
         ann.wait(1);
-        assert!(send_text(&mut ann, "delivered", "service").dispatches.is_empty(), "packed is on its way");
+        assert!(
+            send_text(&mut ann, "delivered", "service").effects.dispatches.is_empty(),
+            "packed is on its way"
+        );
         for result in results {
-            let sent = left.dispatches.first().expect("packed").clone();
+            let sent = left.effects.dispatches.first().expect("packed").clone();
             assert_eq!(text(&sent), "packed");
             let reported = report(&mut ann, &sent, result.clone());
-            assert!(reported.dispatches.is_empty(), "{result:?}");
+            assert!(reported.effects.dispatches.is_empty(), "{result:?}");
             let due = ann.customer().next_due().expect("tried again");
             ann.now = ann.now.max(due);
             left = ann.apply(&Command::Timer(due));
@@ -101,10 +104,10 @@ fn messages_keep_decision_order_with_a_slow_or_failing_gateway() {
 fn next_message_is_sent_as_soon_as_the_first_ends() {
     let check = |result: DispatchResult| {
         let mut ann = ann();
-        let first = send_text(&mut ann, "first", "service").dispatches.remove(0);
+        let first = send_text(&mut ann, "first", "service").effects.dispatches.remove(0);
         send_text(&mut ann, "second", "service");
         let next = report(&mut ann, &first, result);
-        assert_eq!(next.dispatches.iter().map(text).collect::<Vec<_>>(), ["second"]);
+        assert_eq!(next.effects.dispatches.iter().map(text).collect::<Vec<_>>(), ["second"]);
     };
     check(DispatchResult::Sent);
     check(DispatchResult::Refused { reason: "no such number".into() });
@@ -113,14 +116,17 @@ fn next_message_is_sent_as_soon_as_the_first_ends() {
 #[test]
 fn service_leaves_before_marketing_and_other_channels_wait_for_nobody() {
     let mut ann = ann();
-    let first = send_text(&mut ann, "first", "marketing").dispatches.remove(0);
+    let first = send_text(&mut ann, "first", "marketing").effects.dispatches.remove(0);
     ann.wait(1);
-    assert!(send_text(&mut ann, "advert", "marketing").dispatches.is_empty());
+    assert!(send_text(&mut ann, "advert", "marketing").effects.dispatches.is_empty());
     ann.wait(1);
-    assert_eq!(send_text(&mut ann, "outage", "service").dispatches.len(), 1, "no advert holds it up");
+    assert_eq!(send_text(&mut ann, "outage", "service").effects.dispatches.len(), 1, "no advert holds it up");
     let push = message("elsewhere", "marketing", "push");
     assert_eq!(ann.send(&push).expect("sent").dispatches.len(), 1);
-    assert!(report(&mut ann, &first, DispatchResult::Sent).dispatches.is_empty(), "the outage comes first");
+    assert!(
+        report(&mut ann, &first, DispatchResult::Sent).effects.dispatches.is_empty(),
+        "the outage comes first"
+    );
 }
 
 #[test]
@@ -134,7 +140,7 @@ fn deferred_messages_are_sent_in_decision_order_service_first() {
     ann.apply(&Command::Decide(Box::new(to_deliver("sms"))));
     for (text, purpose) in [("advert", "marketing"), ("bill", "service"), ("outage", "service")] {
         ann.wait(MINUTE_MS);
-        assert!(send_text(&mut ann, text, purpose).dispatches.is_empty(), "it is night");
+        assert!(send_text(&mut ann, text, purpose).effects.dispatches.is_empty(), "it is night");
     }
     let due = ann.customer().next_due().expect("the morning");
     ann.now = due;
@@ -145,7 +151,7 @@ fn deferred_messages_are_sent_in_decision_order_service_first() {
 #[test]
 fn held_message_does_not_block_others() {
     let mut ann = ann();
-    let first = send_text(&mut ann, "first", "service").dispatches.remove(0);
+    let first = send_text(&mut ann, "first", "service").effects.dispatches.remove(0);
     report(&mut ann, &first, not_sent());
     let subject = "notice".into();
     let reason = "wrong text".into();
@@ -172,15 +178,15 @@ fn poison_message_does_not_block_the_channel() {
     let mut left = send_text(&mut ann, "odd", "service");
     send_text(&mut ann, "next", "service");
     let begun = ann.now;
-    while let Some(sent) = left.dispatches.first().filter(|sent| text(sent) == "odd").cloned() {
+    while let Some(sent) = left.effects.dispatches.first().filter(|sent| text(sent) == "odd").cloned() {
         left = report(&mut ann, &sent, DispatchResult::Doubtful { reason: "500".into() });
-        if left.dispatches.is_empty() {
+        if left.effects.dispatches.is_empty() {
             let due = ann.customer().next_due().expect("tried again");
             ann.now = due;
             left = ann.apply(&Command::Timer(due));
         }
     }
-    assert_eq!(left.dispatches.iter().map(text).collect::<Vec<_>>(), ["next"]);
+    assert_eq!(left.effects.dispatches.iter().map(text).collect::<Vec<_>>(), ["next"]);
     assert!(ann.now.since_ms(begun) < HOUR_MS, "after a few attempts");
 }
 

@@ -95,7 +95,7 @@ fn stop_withdraws_channel_consent_with_proof_and_cancels_queued_messages() {
     let mut ann = ann();
     let contact = sent(&mut ann, "sms");
     ann.wait(1_000);
-    let waits = ann.apply(&Command::Decide(Box::new(to_deliver("sms")))).dispatches[0].clone();
+    let waits = ann.apply(&Command::Decide(Box::new(to_deliver("sms")))).effects.dispatches[0].clone();
     let text_outcome = receive_text(&mut ann, text("t1", "„STOPP!“")).expect("heard");
     assert!(text_outcome.applied && text_outcome.is_event_applied);
     assert_eq!(text_outcome.withdrawn, Some(("marketing".into(), "sms".into())));
@@ -113,7 +113,7 @@ fn stop_withdraws_channel_consent_with_proof_and_cancels_queued_messages() {
     );
     let due = ann.customer().next_due().expect("it waits");
     ann.now = due;
-    assert_eq!(ann.apply(&Command::Timer(due)).dispatches, [], "what waited does not leave");
+    assert_eq!(ann.apply(&Command::Timer(due)).effects.dispatches, [], "what waited does not leave");
     let unsent = ann.customer().outbox.unsent().to_vec();
     assert_eq!(
         unsent.last().map(|message| (message.contact_id.clone(), &*message.code.clone() == "consent")),

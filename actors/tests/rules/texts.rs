@@ -20,9 +20,9 @@ fn sent(content: &str, tags: &[(&str, Value)]) -> Result<Value, Vec<String>> {
     for (tag, value) in tags {
         ann.tag(tag, value.clone());
     }
-    let Outcome { mut dispatches, reply, .. } = ann.apply(&Command::Decide(Box::new(to_deliver("sms"))));
+    let Outcome { mut effects, reply, .. } = ann.apply(&Command::Decide(Box::new(to_deliver("sms"))));
     let Reply::Decision(decision) = reply else { panic!("{reply:?}") };
-    match dispatches.pop() {
+    match effects.dispatches.pop() {
         Some(message) => Ok(message.content),
         None => Err(decision.withheld.iter().map(|withheld| withheld.code.to_string()).collect()),
     }

@@ -28,7 +28,7 @@ fn outbound(subject: &mut Subject) -> (Decision, UnitChanges) {
 
 fn report_response(subject: &mut Subject, contact: &str, kind: ResponseKind) -> UnitChanges {
     let about = Response { contact_id: Some(contact.into()), at: Some(subject.now), ..response(kind) };
-    subject.apply(&Command::Respond(about)).units
+    subject.apply(&Command::Respond(about)).effects.units
 }
 
 #[test]

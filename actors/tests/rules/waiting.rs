@@ -28,7 +28,7 @@ fn wait_reason_follows_the_last_attempts_result() {
     let check = |result: Option<DispatchResult>, expected: Option<WaitReason>| {
         let mut ann = ann();
         let decided_at = ann.now;
-        let sent = ann.apply(&Command::Decide(Box::new(to_deliver("sms")))).dispatches.remove(0);
+        let sent = ann.apply(&Command::Decide(Box::new(to_deliver("sms")))).effects.dispatches.remove(0);
         ann.wait(1_000);
         if let Some(result) = result.clone() {
             let contact_id = sent.contact_id.clone();

@@ -61,6 +61,7 @@ impl Embedded {
         self.reads
             .put(Box::new(call), priority)
             .map_err(|error| queue_error(&error, self.reads.waiting_max()))?;
+
         let result = reply_rx.await;
         // After a failed flush, a read may return outdated pages.
         self.disk.flushes.check()?;

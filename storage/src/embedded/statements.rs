@@ -171,6 +171,7 @@ impl WriterStatements<'_> {
         let Some(key) = slot.key else {
             return Ok(Err(StoreError::Unavailable("too many customers share one hash".into())));
         };
+
         let fence = save.fence.0 as i64;
         let revision = save.revision as i64;
         match slot.stored {
@@ -181,6 +182,7 @@ impl WriterStatements<'_> {
                 self.insert.execute(params![key, &*save.customer.id, fence, revision, &save.snapshot[..]])?;
             }
         }
+
         for row in &save.contacts {
             self.put_contact.execute(params![key, row.at_ms, row.contact_id, &row.body[..]])?;
         }
@@ -211,8 +213,10 @@ impl WriterStatements<'_> {
         if let Err(error) = validate_erase(slot.stored, fence, revision) {
             return Ok(Err(error));
         }
+
         self.put_tombstone.execute(params![customer.hash as i64, fence.0 as i64, revision as i64])?;
         self.facts.anonymize(&customer.id)?;
+
         let (StoredVersion::Customer { .. }, Some(key)) = (slot.stored, slot.key) else {
             return Ok(Ok(WriteOutcome::Erased(Erasure::default())));
         };
@@ -232,6 +236,7 @@ impl WriterStatements<'_> {
         if let Some(state) = self.changes.latest(first).filter(|state| state.id == customer.id) {
             return Ok(CustomerSlot::from_latest(first, state));
         }
+
         let mut free = first;
         let mut rows = self.find.query([first, last])?;
         while let Some(row) = rows.next()? {
@@ -251,6 +256,7 @@ impl WriterStatements<'_> {
             free += i64::from(key == free);
         }
         drop(rows);
+
         let erased =
             self.find_tombstone.query_row([customer.hash as i64], |row| row.get::<_, i64>(0)).optional()?;
         let stored = erased.map_or(StoredVersion::Absent, |fence| StoredVersion::Erased(Fence(fence as u64)));

@@ -30,7 +30,7 @@ pub struct ContactTrace {
 }
 
 impl Outcome {
-    pub(crate) fn new(reply: Reply, effects: Effects) -> Self {
+    pub fn new(reply: Reply, effects: Effects) -> Self {
         Outcome {
             reply,
             effects,

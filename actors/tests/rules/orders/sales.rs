@@ -150,13 +150,13 @@ fn an_acceptance_beyond_a_bound_has_no_effect_also_through_on_accept() {
         ann.left = vec![UnitsLeft { name: "order:pass@".into(), units: 19_999 }];
         let refused = ann.apply(&command);
         assert_eq!(outcome_of(&refused).code, Some("order_budget"));
-        assert!(refused.orders.is_empty() && refused.units.taken.is_empty());
+        assert!(refused.effects.orders.is_empty() && refused.effects.units.taken.is_empty());
         assert_eq!(ann.customer().refusals.iter().count(), 0);
 
         ann.left[0].units = 20_000;
         let accepted = ann.apply(&command);
         assert_eq!(ordered(&accepted, "price"), Some(Value::Number(3.0)));
-        assert_eq!(accepted.units.spent[0].amount, 20_000);
+        assert_eq!(accepted.effects.units.spent[0].amount, 20_000);
     }
 }
 

@@ -71,6 +71,7 @@ fn learned_model(active: &PlaybookState) -> LearnedModelAnswer {
     let choice = active.playbook.learning.model();
     // Skip a learned table that holds only the uplift model and no trained propensity model.
     let scoring = active.interactions.as_ref().filter(|table| table.body.training_size > 0);
+
     let reason = match (active.playbook.learning, fallback.map(|fallback| fallback.fault), scoring) {
         (Learning::Frozen, ..) => "learning is disabled in the playbook",
         (_, Some(TierFault::Missing), Some(_)) => "the playbook selects it, but there is no such model yet",
@@ -103,6 +104,7 @@ fn learned_model(active: &PlaybookState) -> LearnedModelAnswer {
             _ => "a trained model is preferred unless it proves worse than a simpler one, and it has not",
         },
     };
+
     let response = LearnedModelAnswer {
         decides: active_tier.as_str().into(),
         why: reason.into(),
@@ -110,6 +112,7 @@ fn learned_model(active: &PlaybookState) -> LearnedModelAnswer {
         ..LearnedModelAnswer::default()
     };
     let Some(table) = &active.interactions else { return response };
+
     let body = &table.body;
     let evaluation = &table.body.check_result;
     let [weighted_impressions, weighted_acceptances] =

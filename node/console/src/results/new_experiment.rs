@@ -275,6 +275,7 @@ fn choice_page(context: &PageContext, playbook: &Playbook, form: &Form) -> HttpR
 async fn page(context: &PageContext, form: &Form, text_test: &TextTest) -> Result<HttpResponse, ApiError> {
     let outcomes = active_playbook(context)?.results.outcomes.iter().map(|outcome| &*outcome.id);
     let metrics = ["accepted", "clicked"].into_iter().chain(outcomes).map(|id| (id, label(id)));
+
     let mut running = load_all(context).await?;
     running.retain(|(experiment, report)| is_running(context, experiment, report.as_ref()));
     let enrols_all_customers = running
@@ -285,6 +286,7 @@ async fn page(context: &PageContext, form: &Form, text_test: &TextTest) -> Resul
         "A customer takes part in one experiment at a time, and running ones come first: " bdi { (names) } ". "
         @if enrols_all_customers { strong { "They take all customers, so this one gets nobody until you stop them." } }
     };
+
     let count = text_test.variants.len();
     let channel_id = tested_text::channel(context, form.text("offer"), form.text("channel"));
     let edits = working_draft::with_edits(context, &[]);
@@ -303,6 +305,7 @@ async fn page(context: &PageContext, form: &Form, text_test: &TextTest) -> Resul
         @if count < VARIANTS_MAX { p { button name="do" value="add" formnovalidate { "Add variant" } } }
         p.hint { "Customers are split evenly between the texts. A translation that no variant changes is not tested." }
     };
+
     let measure = html! {
         (form.field("name", "Name").required().text())
         (form.field("hypothesis", "Hypothesis").placeholder("A shorter text sells more").text())
@@ -315,6 +318,7 @@ async fn page(context: &PageContext, form: &Form, text_test: &TextTest) -> Resul
             (form.field("until", "Last day").input("date"))
         }
     };
+
     let description = html! { (tested_text::link(context, form.text("offer"))) ", " (channel(channel_id)) };
     let messages = text_test.preview(context, form).await;
     let choices = text_test
@@ -323,12 +327,14 @@ async fn page(context: &PageContext, form: &Form, text_test: &TextTest) -> Resul
         .zip(1..)
         .map(|((number, _), ordinal)| (number, format!("Variant {ordinal}")));
     let preview = html! { @if count > 1 { (form.field("previewed", "Show").select(choices)) } (messages) };
+
     let extra_placeholders = if active_playbook(context)?.offer(form.text("offer")).is_some() {
         &placeholders::OFFER_PLACEHOLDERS[..]
     } else {
         &[]
     };
     let picker = placeholders::picker(context, active_playbook(context)?, extra_placeholders);
+
     let review = html! { button.primary name="do" value="review" { "Review" } };
     let body = html! {
         form method="post" action={ (CONSOLE_PREFIX) "/experiments/new" } {
