@@ -27,7 +27,8 @@ use values::ValueIndex;
 #[derive(Debug, Default)]
 pub struct OfferIndex {
     pub offer_count: usize,
-    /// Classes by channels, purpose, validity and campaign. Excludes offers that are evaluated individually.
+    /// Classes by channels, purpose, validity, campaign and the fields that pauses and the calendar read. Excludes offers that are
+    /// evaluated individually.
     pub validity_classes: Classes,
     /// Classes of offers that caps, quiet hours and holdouts treat alike.
     pub contact_classes: Classes,
@@ -62,6 +63,12 @@ impl OfferIndex {
         let holdout_rules = playbook.holdouts.iter().filter_map(|holdout| holdout.matches.as_ref());
         let projection =
             OfferProjection::from_rules(&protective_rules.chain(holdout_rules).collect::<Vec<_>>());
+
+        let segments = playbook.calendar.iter().filter_map(|entry| entry.segment.as_ref());
+        let calendar_rules: Vec<_> =
+            segments.chain(playbook.pauses.iter().map(|pause| &pause.when)).collect();
+        let calendar_projection = OfferProjection::from_rules(&calendar_rules);
+
         let mut slots = TagSlots::default();
         let rules = RuleIndex::new(offers, &mut slots);
         let affinity = AffinityIndex::new(affinities, &mut slots);
@@ -69,7 +76,9 @@ impl OfferIndex {
         let templates = select_offers(offers, may_have_placeholders);
         OfferIndex {
             offer_count: offers.len(),
-            validity_classes: Classes::from_key(offers, &rules.unindexed, validity_key),
+            validity_classes: Classes::from_key(offers, &rules.unindexed, |offer| {
+                (validity_key(offer), calendar_projection.key(offer))
+            }),
             contact_classes: Classes::from_key(offers, &Bits::empty(offers.len()), |offer| {
                 projection.key(offer)
             }),
@@ -137,5 +146,5 @@ fn text_shape(offer: &Offer) -> impl std::hash::Hash + Eq + use<> {
 /// The offer fields that the stages before the rules depend on.
 fn validity_key(offer: &Offer) -> impl std::hash::Hash + Eq + use<> {
     let channels: Arc<[Name]> = Arc::clone(&offer.channels);
-    (channels, Name::clone(&offer.purpose), offer.valid, offer.campaign().cloned())
+    (channels, offer.valid, offer.campaign().cloned())
 }

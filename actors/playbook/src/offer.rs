@@ -136,6 +136,12 @@ impl Offer {
         self.extras.as_ref()?.campaign.as_ref()
     }
 
+    /// Whether the rollout of the offer's use case, if it has one, includes the customer.
+    #[inline]
+    pub fn is_rolled_out_to(&self, customer: &str) -> bool {
+        self.use_case().is_none_or(|use_case| use_case.is_rolled_out_to(customer))
+    }
+
     /// The owning partner; `None` for the tenant's own offers.
     #[inline]
     pub fn partner(&self) -> Option<&str> {

@@ -22,6 +22,7 @@ use crate::base::timestamp::Timestamp;
 use crate::base::value::{Name, Value};
 use crate::base::version::ClusterVersion;
 use crate::dictionary::{Dictionary, TagKind, TagNumber, TagValue};
+use crate::fields::STORED_CONTACT_FIELDS;
 use crate::{DataField, Tag};
 pub use expr::{Comparison, Literal, PastResponse};
 use jiff::tz::TimeZone;
@@ -53,7 +54,7 @@ pub trait RuleInputs {
     }
     /// A replay returns the arithmetic of its decision.
     fn arithmetic(&self) -> Arithmetic {
-        Arithmetic::active()
+        Arithmetic::Decimal
     }
     /// `owns('x')`: whether the customer owns the product.
     fn owns(&self, _product: &str) -> bool {
@@ -325,6 +326,11 @@ impl Rule {
     #[inline]
     pub fn reads_context(&self) -> &[Name] {
         self.0.properties.context()
+    }
+
+    /// Whether the rule reads a decision request's placement or context, which a contact does not store.
+    pub fn reads_request(&self) -> bool {
+        self.reads_context().iter().any(|path| !STORED_CONTACT_FIELDS.contains(&&**path))
     }
 
     /// Fields of the event that the rule reads.

@@ -66,7 +66,7 @@ pub(crate) fn contact_summary(cx: &DecisionContext<'_>, lineage: Option<&Lineage
     if contacts.len() <= CONTACTS_LOGGED_MAX {
         return None;
     }
-    let counted = cx.caps.iter().filter(|(cap, _)| !is_quota(cap));
+    let counted = cx.policy.caps.iter().filter(|(cap, _)| !is_quota(cap));
     let summarize = |usage: &CapUse| CapSummary {
         cap: Name::clone(&usage.id),
         used: usage.used,
@@ -74,7 +74,7 @@ pub(crate) fn contact_summary(cx: &DecisionContext<'_>, lineage: Option<&Lineage
     };
     Some(ContactSummary {
         caps: counted.map(|(_, usage)| summarize(usage)).collect(),
-        off_limits: cx.off_limits,
+        off_limits: cx.policy.off_limits,
         presented: lineage.and_then(|lineage| lineage.last_presented.clone()),
         accepted: contacts.accepted_offers().into_iter().cloned().collect(),
         pressure: central::applies(cx).then(|| central::pressure(cx)),

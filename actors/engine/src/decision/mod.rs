@@ -2,6 +2,7 @@
 //!
 //! A pure function of customer, playbook, request and environment. For how the result is recorded, see `crate::sending::decide`.
 
+pub mod context;
 pub mod price_plan;
 pub(crate) mod reserve;
 pub(crate) mod item;
@@ -114,6 +115,8 @@ pub struct DecisionEnv {
     /// The result of checking the customer's address on the request's channel; `None` if it was not looked up.
     pub address: Option<AddressCheck>,
     pub revision: Revision,
+    /// Set only in a forecast, to treat every use case as fully rolled out.
+    pub assumes_full_rollout: bool,
 }
 
 /// A decision and its changes to the customer.

@@ -5,7 +5,6 @@
 
 use crate::effects::decision::{Basis, CapUse, Decision};
 use crate::policy::blocklists;
-use crate::policy::totals::is_quota;
 use crate::policy::windows::{calendar_window, next_calendar_windows};
 use crate::profile::context::{ContactInputs, DecisionInputs};
 use crate::state::policy::contact_history::{Contact, ContactEntry, ContactHistory};
@@ -16,7 +15,6 @@ use playbook::base::timestamp::Timestamp;
 use playbook::base::value::Name;
 use playbook::contact_rules::OnQuiet;
 use playbook::contact_rules::{Cap, CapSubject, CapWindow, CountedContacts};
-use playbook::fields::STORED_CONTACT_FIELDS;
 use playbook::{Rule, Vocabulary};
 
 /// The interval in which a contact reserved now may be sent.
@@ -48,46 +46,34 @@ struct TakenSlot<'a> {
     line: Option<&'a Name>,
 }
 
-/// Computes a cap's usage for the requested slot.
-pub fn cap_use(cap: &Cap, history: &ContactHistory, slot: RequestedSlot<'_>) -> CapUse {
-    let (used, next_free_at) = match history.findings() {
-        Some(summary) => {
-            let usage = summary.caps.iter().find(|usage| usage.cap == cap.id);
-            usage.map_or((0, None), |usage| (usage.used, usage.next_free_at))
-        }
-        None => {
-            let taken_slots = collect_taken_slots(cap, history, slot.vocabulary, |_| true);
-            let used = peak_usage(cap, &taken_slots, slot);
-            (used, (used >= cap.limit).then(|| next_free(cap, &taken_slots, slot)).flatten())
-        }
-    };
-    CapUse { id: Name::clone(&cap.id), used, limit: cap.limit, next_free_at }
-}
-
-/// The use of a cap that other contacts have already filled; `None` where it has room for this contact, or does not match it.
-/// Contacts that were sent or reserved earlier count first. One that is not reserved yet comes last.
-pub fn find_cap_filled_by_others(
+/// A cap's usage for the requested slot.
+///
+/// `claimant` is the contact that wants the slot, if it exists. It does not count against itself, and once it is reserved, neither do
+/// unsent contacts that were reserved after it.
+pub fn cap_use(
     cap: &Cap,
     history: &ContactHistory,
-    contact: &Contact,
     slot: RequestedSlot<'_>,
-) -> Option<CapUse> {
-    if is_quota(cap) || !counts_against(cap, &ContactEntry::from_contact(contact), slot.vocabulary) {
-        return None;
+    claimant: Option<&Contact>,
+) -> CapUse {
+    let id = Name::clone(&cap.id);
+    if let Some(summary) = history.findings() {
+        let usage = summary.caps.iter().find(|usage| usage.cap == cap.id);
+        let (used, next_free_at) = usage.map_or((0, None), |usage| (usage.used, usage.next_free_at));
+        return CapUse { id, used, limit: cap.limit, next_free_at };
     }
-    let is_reserved = history.get(&contact.id).is_some();
-    let has_precedence = |other: &ContactEntry<'_>| {
-        !is_reserved || other.progress.sent_at.is_some() || other.is_before(contact)
+
+    let taken_slots = match claimant {
+        Some(claimant) if history.get(&claimant.id).is_some() => {
+            collect_taken_slots(cap, history, slot.vocabulary, |other| {
+                !other.has_id(&claimant.id) && (other.progress.sent_at.is_some() || other.is_before(claimant))
+            })
+        }
+        _ => collect_taken_slots(cap, history, slot.vocabulary, |_| true),
     };
-    let include = |other: &ContactEntry<'_>| !other.has_id(&contact.id) && has_precedence(other);
-    let taken_slots = collect_taken_slots(cap, history, slot.vocabulary, include);
     let used = peak_usage(cap, &taken_slots, slot);
-    (used >= cap.limit).then(|| CapUse {
-        id: Name::clone(&cap.id),
-        used,
-        limit: cap.limit,
-        next_free_at: next_free(cap, &taken_slots, slot),
-    })
+    let next_free_at = if used >= cap.limit { next_free(cap, &taken_slots, slot) } else { None };
+    CapUse { id, used, limit: cap.limit, next_free_at }
 }
 
 /// The slots of the contacts that count against a cap and satisfy `include`.
@@ -129,9 +115,7 @@ pub(crate) fn counts_against(cap: &Cap, entry: &ContactEntry<'_>, vocabulary: &V
 /// Whether the cap's rule must be evaluated when the contact is reserved.
 pub fn is_evaluated_on_reservation(cap: &Cap) -> bool {
     let rule = &cap.matches;
-    let reads_unstored_context =
-        || rule.reads_context().iter().any(|path| !STORED_CONTACT_FIELDS.contains(&&**path));
-    rule.reads_tags().next().is_some() || rule.reads_history() || reads_unstored_context()
+    rule.reads_tags().next().is_some() || rule.reads_history() || rule.reads_request()
 }
 
 /// Regulatory messages are exempt from caps. Each cap's rule decides whether it covers service messages.

@@ -3,7 +3,6 @@
 //! It is evaluated for decisions, when a contact is reserved and dispatched, when a journey places an order, and when reports assign
 //! groups.
 
-use crate::policy::clearance::Objection;
 use crate::state::policy::contact_history::{Contact, EXTERNAL, MESSAGE};
 use crate::state::profile::consent::is_service;
 use playbook::arms::{BUCKETS, is_in_holdout, is_in_run_control};
@@ -126,18 +125,6 @@ pub fn ordered_holdouts(playbook: &Playbook) -> impl Iterator<Item = &Holdout> {
 pub(crate) fn withholding_run<'a>(request: &'a DecisionRequest, customer: &str) -> Option<&'a Name> {
     let params = request.run.as_ref()?;
     is_in_run_control(&params.run, params.control_buckets, customer).then_some(&params.run)
-}
-
-/// Objects if the customer is in a holdout that covers the contact.
-pub(crate) fn objection(
-    contact: &Contact,
-    customer: &str,
-    playbook: &Playbook,
-    now: Timestamp,
-) -> Option<Objection> {
-    let holdout = MarketingAction::from_contact(contact, playbook, now)?.applicable_holdout(customer)?;
-    let detail = format!("the customer is in control group {}", holdout.id);
-    Some(Objection { code: "holdout", detail, until: None, on_hit: None })
 }
 
 impl RuleInputs for MarketingAction<'_> {

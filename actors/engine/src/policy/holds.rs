@@ -10,7 +10,7 @@ use crate::state::sending::outbox::WaitingMessage;
 use learning::active::PlaybookState;
 use playbook::Playbook;
 use playbook::base::customer_id::CustomerId;
-use playbook::base::hold::{Hold, HoldAttributes, Holds};
+use playbook::base::hold::{Hold, HoldAttributes, HoldScope, Holds};
 use playbook::base::value::Name;
 use playbook::lawful::needs_consent;
 use playbook::offer::Offer;
@@ -122,4 +122,15 @@ pub fn offer_hold_attributes(offer: &Offer, channel: &Name, customer: &Customer)
         needs_consent: needs_consent(&offer.purpose),
         customer: Vec::new(),
     }
+}
+
+/// The offers that are held directly, or through a journey that currently offers them to the customer.
+pub fn offers_held<'a>(holds: &Holds, customer: &'a Customer, playbook: &'a Playbook) -> Vec<&'a Name> {
+    let named = holds.iter().filter(|hold| hold.scope == HoldScope::Offer);
+    let named = named.filter_map(|hold| playbook.offer(&hold.subject)).map(|offer| &offer.id);
+    let is_held = |journey: &Name| {
+        holds.iter().any(|hold| hold.scope == HoldScope::Journey && hold.subject == *journey)
+    };
+    let instances = customer.journeys.running().filter(|instance| is_held(&instance.journey));
+    named.chain(instances.filter_map(|instance| instance.offer.as_ref())).collect()
 }

@@ -3,7 +3,10 @@
 pub(crate) mod contact_policy;
 pub mod totals;
 pub mod windows;
+pub mod candidate;
+pub mod checks;
 pub mod clearance;
+pub mod quiet_hours;
 pub mod holdout;
 pub mod holds;
 pub(crate) mod off_limits;

@@ -53,28 +53,7 @@ impl RuleInputs for DecisionInputs<'_> {
     }
 
     fn context(&self, path: &str) -> Option<Scalar<'_>> {
-        let text = |text| Some(Scalar::Text(text));
-        let identifier = |name| Some(Scalar::Name(name));
-        match path {
-            "channel" => identifier(&self.request.channel),
-            "placement" => self.request.placement.as_deref().and_then(text),
-            "direction" => identifier(self.request.direction.as_str()),
-            "purpose" => self
-                .offer
-                .map(|offer| &offer.purpose)
-                .or(self.request.purpose.as_ref())
-                .and_then(|purpose| identifier(purpose)),
-            "line" => self.request.line.as_deref().and_then(text),
-            "provider" => {
-                identifier(self.playbook.provider(&self.request.channel).unwrap_or(&self.request.channel))
-            }
-            "owner" => self.offer.and_then(|offer| identifier(&offer.owner)),
-            "offer" => self.offer.and_then(|offer| identifier(&offer.id)),
-            "family" => self.offer.and_then(|offer| identifier(&offer.family)),
-            "group" => self.offer.and_then(|offer| identifier(&offer.group)),
-            "kind" => self.offer.and_then(|offer| identifier(offer.kind.as_str())),
-            _ => self.request.context.at(path).and_then(Scalar::from_value),
-        }
+        request_field(self.request, self.offer, self.playbook, path)
     }
 
     fn owns(&self, product: &str) -> bool {
@@ -91,6 +70,34 @@ impl RuleInputs for DecisionInputs<'_> {
 
     fn now(&self) -> Timestamp {
         self.now
+    }
+}
+
+/// A field of `c.*` in a decision, by its name.
+pub fn request_field<'a>(
+    request: &'a DecisionRequest,
+    offer: Option<&'a Offer>,
+    playbook: &'a Playbook,
+    path: &str,
+) -> Option<Scalar<'a>> {
+    let text = |text| Some(Scalar::Text(text));
+    let identifier = |name| Some(Scalar::Name(name));
+    match path {
+        "channel" => identifier(&request.channel),
+        "placement" => request.placement.as_deref().and_then(text),
+        "direction" => identifier(request.direction.as_str()),
+        "purpose" => offer
+            .map(|offer| &offer.purpose)
+            .or(request.purpose.as_ref())
+            .and_then(|purpose| identifier(purpose)),
+        "line" => request.line.as_deref().and_then(text),
+        "provider" => identifier(playbook.provider(&request.channel).unwrap_or(&request.channel)),
+        "owner" => offer.and_then(|offer| identifier(&offer.owner)),
+        "offer" => offer.and_then(|offer| identifier(&offer.id)),
+        "family" => offer.and_then(|offer| identifier(&offer.family)),
+        "group" => offer.and_then(|offer| identifier(&offer.group)),
+        "kind" => offer.and_then(|offer| identifier(offer.kind.as_str())),
+        _ => request.context.at(path).and_then(Scalar::from_value),
     }
 }
 

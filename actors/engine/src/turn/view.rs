@@ -228,7 +228,7 @@ impl Customer {
                 .caps
                 .iter()
                 .filter(|cap| !is_quota(cap))
-                .map(|cap| cap_use(cap, &self.contacts, slot))
+                .map(|cap| cap_use(cap, &self.contacts, slot, None))
                 .collect(),
             refusals: self
                 .refusals

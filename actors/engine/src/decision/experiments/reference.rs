@@ -80,8 +80,8 @@ pub(crate) fn eligible_offers<'p>(
         offer.kind != OfferKind::Nothing
             && cx.passes_request_filter(offer).is_ok()
             && cx.passes_request_and_dates(offer).is_ok()
-            && offer.use_case().is_none_or(|use_case| use_case.is_rolled_out_to(customer.id()))
-            && cx.has_consent(offer)
+            && offer.is_rolled_out_to(customer.id())
+            && cx.policy.has_consent(&cx.candidate(offer))
             && rule.is_none_or(|rule| rule.holds(&cx.inputs.with_offer(offer)) == Some(true))
     };
     (0..playbook.offers.len()).filter(is_eligible).map(|ix| &playbook.offers[ix]).collect()

@@ -6,6 +6,7 @@
 use crate::decision::ends_at;
 use crate::decision::stages::offer_checks::DecisionContext;
 use crate::effects::decision::Basis;
+use crate::policy::candidate::Candidate;
 use crate::policy::protection::{blocking_campaign, exclusive_campaigns};
 use jiff::tz::TimeZone;
 use playbook::RuleInputs;
@@ -37,8 +38,8 @@ pub fn deferred_until(cx: &DecisionContext<'_>, first: &Offer) -> Option<Timesta
         .find_map(|hour| earliest_send_time(hour, cx, first, &zone))?;
     let is_within_limit = at > inputs.now() && at.since_ms(inputs.now()) <= rule.within_ms;
     let has_ended = ends_at(cx, first).is_some_and(|ends| ends <= at);
-    let exclusive = exclusive_campaigns(inputs.playbook, inputs, at);
-    let is_blocked = blocking_campaign(&exclusive, &first.purpose, first.campaign()).is_some();
+    let exclusive = exclusive_campaigns(&Candidate::from_decision(*inputs, cx.revision), at);
+    let is_blocked = blocking_campaign(&exclusive, &cx.candidate(first)).is_some();
     (is_within_limit && !has_ended && !is_blocked).then_some(at)
 }
 
@@ -51,7 +52,7 @@ fn earliest_send_time(
     zone: &TimeZone,
 ) -> Option<Timestamp> {
     let hour_start = next_hour_start(hour, cx.inputs.now, zone).unwrap_or(cx.inputs.now);
-    let earliest = cx.quiet_end_at(offer, hour_start).unwrap_or(hour_start);
+    let earliest = cx.policy.quiet.end_at(&cx.candidate(offer), hour_start).unwrap_or(hour_start);
     (local_hour(earliest, zone) == hour && earliest.since_ms(hour_start) < HOUR_MS).then_some(earliest)
 }
 

@@ -4,10 +4,9 @@
 
 use crate::decision::price_plan::PlanInputs;
 use crate::decision::reasons::reason::ExclusionReason;
-use crate::decision::stages::offer_checks::{DecisionContext, reserves_last_slot};
+use crate::decision::stages::offer_checks::DecisionContext;
 use crate::decision::stages::{place, relations};
 use crate::effects::decision::CapUse;
-use crate::policy::contact_policy::{is_capped, protective_rule_applies};
 use crate::profile::context::DecisionInputs;
 use learning::scoring_time::RESCORED_MAX;
 use playbook::arms::{sample_offer_index, tie_break};
@@ -177,11 +176,8 @@ impl<'a> RankedListBuilder<'a> {
 
     /// Whether the caps have room for one more like this offer.
     pub fn has_room(&self, cx: &DecisionContext<'_>, offer: &Offer) -> bool {
-        let inputs = cx.inputs.with_offer(offer);
-        let is_full = |(cap, _, remaining): &(&Cap, usize, u32)| {
-            *remaining == 0 && protective_rule_applies(&cap.matches, &inputs)
-        };
-        !is_capped(&offer.purpose) || !self.capacity.caps.iter().any(is_full)
+        let candidate = cx.candidate(offer);
+        !self.capacity.caps.iter().any(|(cap, _, remaining)| *remaining == 0 && candidate.counts_in(cap))
     }
 }
 
@@ -334,25 +330,28 @@ impl<'a> ImpressionCapacity<'a> {
         let capacity = |(ix, (cap, usage)): (usize, &(&'a Cap, CapUse))| {
             is_relevant(cap).then_some((*cap, ix, usage.limit.saturating_sub(usage.used)))
         };
-        ImpressionCapacity { caps: cx.caps.iter().enumerate().filter_map(capacity).collect(), direction }
+        ImpressionCapacity {
+            caps: cx.policy.caps.iter().enumerate().filter_map(capacity).collect(),
+            direction,
+        }
     }
 
     /// Takes a slot in every cap that matches the offer, or in none if any of them has no room.
     fn take(&mut self, cx: &DecisionContext<'_>, candidate: &ScoredOffer) -> Result<(), ExclusionReason> {
         let offer = &cx.inputs.playbook.offers[candidate.ix];
-        if self.caps.is_empty() || !is_capped(&offer.purpose) {
+        if self.caps.is_empty() {
             return Ok(());
         }
-        let inputs = cx.inputs.with_offer(offer);
-        let matching: SmallVec<[usize; INLINE_CAPS]> = (0..self.caps.len())
-            .filter(|cap_ix| protective_rule_applies(&self.caps[*cap_ix].0.matches, &inputs))
-            .collect();
+
+        let contact = cx.candidate(offer);
+        let matching: SmallVec<[usize; INLINE_CAPS]> =
+            (0..self.caps.len()).filter(|cap_ix| contact.counts_in(self.caps[*cap_ix].0)).collect();
         for cap_ix in &matching {
             let (cap, ix, remaining) = self.caps[*cap_ix];
             if remaining == 0 {
                 return Err(ExclusionReason::CapFilledByList);
             }
-            if reserves_last_slot(cap, remaining, candidate.priority) {
+            if remaining == 1 && cap.reserve.is_some_and(|reserve| candidate.priority < reserve) {
                 return Err(ExclusionReason::ReservePrice(ix));
             }
         }

@@ -15,7 +15,6 @@ use crate::profile::context::DecisionInputs;
 use crate::rendering::localiser::Localiser;
 use crate::state::Customer;
 use crate::state::offers::recommendations::PresentedOffer;
-use crate::state::profile::consent::is_service;
 use crate::state::revision::Revision;
 use playbook::base::decision_request::Direction;
 use playbook::contact_rules::{Cap, CountedContacts};
@@ -34,12 +33,9 @@ pub(crate) fn find_leading<'a>(cx: &DecisionContext<'a>) -> Option<(&'a Presente
         |presented| {
             let ix = inputs.playbook.offer_ix(&presented.original.offer)?;
             let offer = &inputs.playbook.offers[ix];
-            let leads = is_still_eligible(cx, offer)
-                && cx.sales_pause_for(offer).is_none()
-                && cx.find_refusal_or_block(offer).is_none()
-                && !cx.lacks_contact_capacity(offer)
-                && !has_full_cap(cx, offer, presented.holds_unit)
-                && (!is_outbound || may_be_sent(cx, offer));
+            let is_permitted =
+                || if is_outbound { may_be_sent(cx, offer) } else { may_be_shown(cx, offer, presented) };
+            let leads = is_still_eligible(cx, offer) && is_permitted();
             leads.then(|| (presented, current_score(cx, ix)))
         },
     )
@@ -95,27 +91,29 @@ fn is_still_eligible<'a>(cx: &DecisionContext<'a>, offer: &'a Offer) -> bool {
     !is_draft
         && cx.passes_request_and_dates(offer).is_ok()
         && cx.passes_request_filter(offer) != Err(ExclusionReason::NotRequested)
-        && cx.has_consent(offer)
         && passes(Layer::Eligible)
         && passes(Layer::Applicable)
         && extras.is_none_or(|extras| relations::check(&extras.relations, &inputs).is_ok())
 }
 
-/// Whether a full cap blocks the offer. A global cap does not if the customer already holds one of its units.
-fn has_full_cap(cx: &DecisionContext<'_>, offer: &Offer, holds_unit: bool) -> bool {
-    let is_held = |cap: &Cap| holds_unit && is_quota(cap) && cap.counts != CountedContacts::Accepted;
-    cx.matching_full_caps(offer).any(|ix| !is_held(cx.caps[ix].0))
+/// Whether the offer may be shown to a customer who has come to us. Exclusive campaigns and control groups do not hide it, and neither
+/// does a quota of which the customer already holds a unit.
+fn may_be_shown<'a>(cx: &DecisionContext<'a>, offer: &'a Offer, presented: &PresentedOffer) -> bool {
+    let candidate = &cx.candidate(offer);
+    let is_held =
+        |cap: &Cap| presented.holds_unit && is_quota(cap) && cap.counts != CountedContacts::Accepted;
+    cx.policy.has_consent(candidate)
+        && cx.policy.pause(candidate).is_none()
+        && cx.find_refusal_or_block(offer).is_none()
+        && !cx.lacks_contact_capacity(offer)
+        && cx.policy.full_caps(candidate).all(|cap_ix| is_held(cx.policy.caps[cap_ix].0))
 }
 
 /// Whether the offer may be resent, which is subject to the same checks as any contact.
-fn may_be_sent(cx: &DecisionContext<'_>, offer: &Offer) -> bool {
+fn may_be_sent<'a>(cx: &DecisionContext<'a>, offer: &'a Offer) -> bool {
     cx.passes_request_filter(offer).is_ok()
-        && cx.sending_pause_for(offer).is_none()
-        && cx.address_exclusion(offer).is_none()
-        && cx.exclusive_campaign(offer).is_none()
-        && (cx.off_limits.is_none() || is_service(&offer.purpose))
-        && cx.find_full_cap_or_quiet_hours(offer).is_none()
-        && !cx.is_held_out(offer)
+        && cx.passes_consent_and_calendar(offer).is_ok()
+        && cx.passes_refusals_and_limits(offer).is_ok()
 }
 
 /// The offer's current score. It is 0 if the offer has lost its value, since it leads regardless.

@@ -242,9 +242,11 @@ fn explain_exclusion(cx: &DecisionContext<'_>, ix: usize, reason: ExclusionReaso
         | ExclusionReason::Blocked(until)
         | ExclusionReason::OffLimits(until)
         | ExclusionReason::BestHour(until) => Some(until),
-        ExclusionReason::Cap(_) | ExclusionReason::QuietHours(_) => cx.free_at(offer),
+        ExclusionReason::Cap(_) | ExclusionReason::QuietHours(_) => cx.policy.free_at(&cx.candidate(offer)),
         ExclusionReason::NotYetValid => offer.valid.from(),
-        ExclusionReason::Calendar => cx.exclusive_campaign(offer).map(|campaign| campaign.to),
+        ExclusionReason::Calendar => {
+            cx.policy.exclusive_campaign(&cx.candidate(offer)).map(|campaign| campaign.to)
+        }
         ExclusionReason::Closed { opens_at } => opens_at,
         _ => cap.as_ref().and_then(|cap| cap.next_free_at),
     };
@@ -324,14 +326,16 @@ fn describe_exclusion(
             format!("before {}", offer.valid.to().map_or_else(String::new, |to| to.to_string())),
             cx.inputs.now.to_string(),
         ),
-        ExclusionReason::Calendar => cx.exclusive_campaign(offer).map_or((None, None), |campaign| {
-            mismatch("no exclusive campaign for the customer".into(), format!("{} has it", campaign.id))
-        }),
+        ExclusionReason::Calendar => {
+            cx.policy.exclusive_campaign(&cx.candidate(offer)).map_or((None, None), |campaign| {
+                mismatch("no exclusive campaign for the customer".into(), format!("{} has it", campaign.id))
+            })
+        }
         ExclusionReason::BestHour(until) => mismatch(
             "the customer's best send time".to_owned(),
             format!("it begins at {until}; then it is decided again"),
         ),
-        ExclusionReason::Paused => match cx.sales_pause_for(offer) {
+        ExclusionReason::Paused => match cx.policy.pause(&cx.candidate(offer)) {
             Some(pause) => {
                 mismatch(format!("not {}", pause.when.public_text()), format!("paused by {}", pause.id))
             }
@@ -339,17 +343,20 @@ fn describe_exclusion(
         },
         ExclusionReason::Holdout => mismatch(
             "not in a control group".to_owned(),
-            cx.applicable_holdout(offer)
+            cx.policy
+                .holdout(&cx.candidate(offer))
                 .map(|holdout| format!("in control group {}", holdout.id))
                 .or_else(|| cx.withholding_run.map(|run| format!("in the control group of campaign {run}")))
                 .unwrap_or_default(),
         ),
-        ExclusionReason::Blocked(until) => cx.block_of(offer).map_or((None, None), |block| {
-            mismatch(
-                "not kept away by hand".to_owned(),
-                format!("blocked until {until} by {}: {}", block.by, block.reason),
-            )
-        }),
+        ExclusionReason::Blocked(until) => {
+            cx.policy.block(&cx.candidate(offer)).map_or((None, None), |block| {
+                mismatch(
+                    "not kept away by hand".to_owned(),
+                    format!("blocked until {until} by {}: {}", block.by, block.reason),
+                )
+            })
+        }
         ExclusionReason::Held => {
             let description = cx.sending_pause_for(offer).map_or_else(String::new, |hold| hold.description());
             mismatch("not on hold".to_owned(), description)
@@ -473,7 +480,7 @@ fn describe_ranking_exclusion(
             mismatch(format!("not in one list with {id}"), format!("{id} is in the list"))
         }
         ExclusionReason::ReservePrice(cap) => {
-            let (cap, usage) = &cx.caps[cap];
+            let (cap, usage) = &cx.policy.caps[cap];
             mismatch(
                 format!("a priority of {} for the last place in {}", cap.reserve.unwrap_or(0.0), cap.id),
                 format!("{} of {} are used", usage.used, usage.limit),

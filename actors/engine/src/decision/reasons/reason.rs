@@ -92,7 +92,7 @@ pub enum ExclusionReason {
     Blocked(Timestamp),
     /// A hold has paused sending.
     Held,
-    /// The cap at this index in `DecisionContext::caps` is full.
+    /// The cap at this index in `ContactPolicy::caps` is full.
     Cap(usize),
     /// The contact history is full, and none of its entries can be evicted yet.
     ContactsFull,
@@ -108,7 +108,7 @@ pub enum ExclusionReason {
     FamilyMax,
     /// The mutually exclusive offer at this playbook index is already listed.
     Rival(usize),
-    /// The last slot of the cap at this index in `DecisionContext::caps` is reserved for a higher priority.
+    /// The last slot of the cap at this index in `ContactPolicy::caps` is reserved for a higher priority.
     ReservePrice(usize),
     /// Staying silent outranks all remaining offers.
     Silence,

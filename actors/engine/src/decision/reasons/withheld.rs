@@ -78,16 +78,17 @@ impl WithheldCounts {
 
     /// Records every full cap and the quiet hours that block the offer. It becomes available when the last of them ends.
     fn record_caps_and_quiet_hours(&mut self, cx: &DecisionContext<'_>, offer: &Offer, offers: usize) {
-        for cap in cx.matching_full_caps(offer) {
+        let candidate = &cx.candidate(offer);
+        for cap in cx.policy.full_caps(candidate) {
             // If the cap frees up during quiet hours, report their end instead.
             let cap_free_at = cx.full_cap(cap).next_free_at;
-            let ends_at = cap_free_at.map(|at| cx.quiet_end_at(offer, at).unwrap_or(at));
+            let ends_at = cap_free_at.map(|at| cx.policy.quiet.end_at(candidate, at).unwrap_or(at));
             self.count("cap", Some(cap), ends_at, offers);
         }
-        if let Some(until) = cx.current_quiet_end(offer) {
-            self.count("quiet_hours", None, Some(until), offers);
+        if let Some(hold) = cx.policy.quiet.hold(candidate) {
+            self.count("quiet_hours", None, Some(hold.until), offers);
         }
-        self.next_free_at = [self.next_free_at, cx.free_at(offer)].into_iter().flatten().min();
+        self.next_free_at = [self.next_free_at, cx.policy.free_at(candidate)].into_iter().flatten().min();
     }
 
     fn count(&mut self, code: &'static str, cap: Option<usize>, ends_at: Option<Timestamp>, offers: usize) {

@@ -1,0 +1,145 @@
+//! The contact that the policy is asked about, as the input to its rules.
+//!
+//! Deciding and sending evaluate the same rules. Wherever they differ, the code matches on [`Occasion`].
+
+use crate::effects::decision::Basis;
+use crate::policy::contact_policy::{counts_against, is_capped, is_evaluated_on_reservation};
+use crate::policy::totals::is_quota;
+use crate::profile::context::{ContactInputs, DecisionInputs, request_field};
+use crate::state::Customer;
+use crate::state::policy::contact_history::{Contact, ContactEntry};
+use crate::state::revision::Revision;
+use playbook::base::decision_request::{DecisionRequest, Direction};
+use playbook::contact_rules::Cap;
+use playbook::offer::Offer;
+use playbook::rules::PastResponse;
+use playbook::{Name, Playbook, Rule, RuleInputs, Scalar, TagNumber, TagValue, Timestamp};
+
+/// Why the policy is asked.
+#[derive(Clone, Copy)]
+pub enum Occasion<'a> {
+    /// A decision looks for an offer. It may be a replay.
+    Deciding { request: &'a DecisionRequest, revision: Revision },
+    /// A contact is about to be sent: a reserved one, or a journey's new message.
+    Sending { contact: &'a Contact },
+}
+
+/// An offer in a decision, or a contact that is about to be sent.
+#[derive(Clone, Copy)]
+pub struct Candidate<'a> {
+    pub customer: &'a Customer,
+    pub playbook: &'a Playbook,
+    pub now: Timestamp,
+    pub occasion: Occasion<'a>,
+    pub channel: &'a Name,
+    /// Empty while a decision has no offer.
+    pub purpose: &'a str,
+    pub offer: Option<&'a Offer>,
+    /// Whether rules may read tags and responses.
+    pub may_profile: bool,
+}
+
+impl<'a> Candidate<'a> {
+    pub fn from_decision(inputs: DecisionInputs<'a>, revision: Revision) -> Self {
+        let DecisionInputs { customer, playbook, request, basis, now, offer } = inputs;
+        Candidate {
+            customer,
+            playbook,
+            now,
+            occasion: Occasion::Deciding { request, revision },
+            channel: &request.channel,
+            purpose: offer.map_or("", |offer| &offer.purpose),
+            offer,
+            may_profile: basis == Basis::Full,
+        }
+    }
+
+    pub fn from_contact(
+        contact: &'a Contact,
+        customer: &'a Customer,
+        playbook: &'a Playbook,
+        now: Timestamp,
+    ) -> Self {
+        Candidate {
+            customer,
+            playbook,
+            now,
+            occasion: Occasion::Sending { contact },
+            channel: &contact.channel,
+            purpose: &contact.purpose,
+            offer: playbook.offer(&contact.offer),
+            may_profile: customer.consents.permits_profiling(&contact.channel, &playbook.default_bases, now),
+        }
+    }
+
+    /// Quiet hours and other tools' contacts do not restrict a customer who has come to us.
+    pub fn is_inbound(&self) -> bool {
+        matches!(self.occasion, Occasion::Deciding { request, .. } if request.direction == Direction::Inbound)
+    }
+
+    /// Whether the rule of a cap or of quiet hours applies. It does if it needs inputs that may not be used or are no longer known, so
+    /// that neither leads to more contacts.
+    pub fn is_subject_to(&self, rule: &Rule) -> bool {
+        if let Some(holds) = rule.holds(self) {
+            return holds;
+        }
+        if !self.may_profile && rule.is_profiling() {
+            return true;
+        }
+
+        let Occasion::Sending { contact } = self.occasion else { return false };
+        rule.reads_request() || ContactInputs::new(contact, &self.playbook.vocabulary).has_unknown_fields()
+    }
+
+    /// Whether a cap counts the candidate. A contact counts as it was when it was reserved.
+    pub fn counts_in(&self, cap: &Cap) -> bool {
+        match self.occasion {
+            Occasion::Deciding { .. } => is_capped(self.purpose) && self.is_subject_to(&cap.matches),
+            Occasion::Sending { contact } => {
+                counts_against(cap, &ContactEntry::from_contact(contact), &self.playbook.vocabulary)
+            }
+        }
+    }
+
+    /// The matching caps whose rules read what a contact does not store. A new contact stores their ids instead.
+    pub fn matched_caps(&self) -> Vec<Name> {
+        let stored =
+            self.playbook.caps.iter().filter(|cap| !is_quota(cap) && is_evaluated_on_reservation(cap));
+        stored.filter(|cap| self.is_subject_to(&cap.matches)).map(|cap| Name::clone(&cap.id)).collect()
+    }
+}
+
+impl RuleInputs for Candidate<'_> {
+    fn arithmetic(&self) -> playbook::base::arithmetic::Arithmetic {
+        self.customer.arithmetic
+    }
+
+    fn tag(&self, tag: TagNumber) -> Option<&TagValue> {
+        if self.may_profile { self.customer.fresh_tag(tag, self.playbook, self.now) } else { None }
+    }
+
+    fn context(&self, path: &str) -> Option<Scalar<'_>> {
+        match self.occasion {
+            Occasion::Deciding { request, .. } => request_field(request, self.offer, self.playbook, path),
+            Occasion::Sending { contact } => {
+                ContactInputs::new(contact, &self.playbook.vocabulary).field(path)
+            }
+        }
+    }
+
+    fn owns(&self, product: &str) -> bool {
+        self.customer.owns(product)
+    }
+
+    fn responded(&self, past: &PastResponse) -> Option<bool> {
+        self.may_profile.then(|| self.customer.refusals.has_response(past, self.now))
+    }
+
+    fn zone(&self) -> Option<jiff::tz::TimeZone> {
+        Some(self.customer.zone(self.playbook, self.now))
+    }
+
+    fn now(&self) -> Timestamp {
+        self.now
+    }
+}

@@ -1,0 +1,47 @@
+//! The quiet hours that apply to a contact, and what becomes of it during them. For local times, see [`super::windows`].
+
+use crate::policy::candidate::Candidate;
+use crate::policy::contact_policy::QuietHold;
+use crate::policy::windows::{quiet_until, quiet_until_all};
+use jiff::tz::TimeZone;
+use playbook::Timestamp;
+use playbook::contact_rules::QuietHours;
+
+/// A customer's quiet hours at one moment.
+pub struct QuietPeriods<'a> {
+    zone: TimeZone,
+    /// The rules whose hours have begun, whichever contacts they match, each with its end.
+    pub(crate) current: Vec<(&'a QuietHours, Timestamp)>,
+}
+
+impl<'a> QuietPeriods<'a> {
+    pub fn new(candidate: &Candidate<'a>, zone: TimeZone) -> Self {
+        let rules = if candidate.is_inbound() { &[][..] } else { &candidate.playbook.quiet_hours[..] };
+        let with_end = |hours| Some((hours, quiet_until(hours, candidate.now, &zone)?));
+        QuietPeriods { current: rules.iter().filter_map(with_end).collect(), zone }
+    }
+
+    /// The current rules that match the candidate.
+    pub fn matching(&self, candidate: &Candidate<'_>) -> impl Iterator<Item = &(&'a QuietHours, Timestamp)> {
+        self.current.iter().filter(|(hours, _)| candidate.is_subject_to(&hours.matches))
+    }
+
+    /// The quiet hours that stop the candidate now. Of several rules, the one that ends last is followed.
+    pub fn hold(&self, candidate: &Candidate<'_>) -> Option<QuietHold> {
+        let (hours, _) = self.matching(candidate).max_by_key(|(_, until)| *until)?;
+        let until = self.end_at(candidate, candidate.now)?;
+        Some(QuietHold { on_hit: hours.on_hit, until, expire_ms: hours.expire_ms })
+    }
+
+    /// The end of the candidate's quiet hours around `at`, if any.
+    pub fn end_at(&self, candidate: &Candidate<'_>, at: Timestamp) -> Option<Timestamp> {
+        if candidate.is_inbound() {
+            return None;
+        }
+
+        let rules = candidate.playbook.quiet_hours.iter();
+        let matching: Vec<&QuietHours> =
+            rules.filter(|hours| candidate.is_subject_to(&hours.matches)).collect();
+        quiet_until_all(&matching, at, &self.zone)
+    }
+}
