@@ -128,6 +128,17 @@ fn rejected_billing_instructions_are_retried() {
 }
 
 #[test]
+fn billing_instructions_never_expire() {
+    let mut ann = ann();
+    let first = only(&accept(&mut ann)).clone();
+    let next_year = ann.now.plus_ms(365 * DAY_MS);
+    report(&mut ann, &first, DispatchResult::NotSent { reason: "503".into(), not_before: Some(next_year) });
+
+    let second = only(&fire_timer(&mut ann)).clone();
+    assert_eq!((second.contact_id, second.attempt, second.dispatched_at), (first.contact_id, 2, next_year));
+}
+
+#[test]
 fn no_plan_is_issued_while_the_billing_queue_is_full() {
     let mut ann = ann();
     let first = only(&accept(&mut ann)).clone();

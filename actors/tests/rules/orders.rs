@@ -192,6 +192,27 @@ fn order_is_dispatched_under_one_key_until_acknowledged() {
 }
 
 #[test]
+fn a_long_retry_after_does_not_delay_the_failure_of_an_order() {
+    let mut ann = ann();
+    let first = only(&accept(&mut ann)).clone();
+    let not_before = Some(ann.now.plus_ms(DAY_MS));
+    dispatched(&mut ann, &first, DispatchResult::NotSent { reason: "503".into(), not_before });
+
+    fire_timer(&mut ann);
+    assert!(last(&ann).has_definitely_failed());
+    assert_eq!(ann.now, first.expires_at);
+}
+
+#[test]
+fn no_attempt_of_an_order_may_begin_after_its_expiry() {
+    let mut ann = ann();
+    let expires_at = only(&accept(&mut ann)).expires_at;
+
+    ann.now = expires_at.plus_ms(-1);
+    assert_eq!(only(&fire_timer(&mut ann)).begin_by, expires_at);
+}
+
+#[test]
 fn rejected_unacknowledged_or_unreported_order_fails_visibly() {
     let mut ann = ann();
     let refused = only(&accept(&mut ann)).clone();

@@ -4,14 +4,15 @@ use crate::effects::Effects;
 use crate::effects::outbound::OutboundMessage;
 use crate::inputs::Turn;
 use crate::orders::OrdersMut;
-use crate::sending::dispatch_report::{DispatchReport, DispatchResult, truncate_error};
+use crate::sending::attempts::{Attempts, Retried};
+use crate::sending::dispatch_report::{DispatchReport, DispatchResult};
 use crate::state::offers::plans::LedgerEntry;
 use crate::state::orders::billing::{Instruction, NO_BILLING_RETRY_MS, PendingInstruction};
-use crate::state::sending::outbox::retry_delay_ms;
+use crate::state::sending::outbox::DeliveryState;
 use playbook::Adapter;
 use playbook::base::customer_id::CustomerId;
 use playbook::base::timestamp::Timestamp;
-use playbook::base::value::{Name, Value};
+use playbook::base::value::Name;
 use playbook::channels::BILLING;
 
 impl OrdersMut<'_> {
@@ -73,51 +74,52 @@ impl OrdersMut<'_> {
 }
 
 impl PendingInstruction {
-    /// Starts an attempt, and schedules a retry in case no result arrives.
     fn start_attempt(&mut self, customer: CustomerId, adapter: &Adapter, now: Timestamp) -> OutboundMessage {
         let key = self.instruction.key();
-        self.attempts += 1;
-        self.next_at = now.plus_ms(retry_delay_ms(&key, self.attempts, adapter));
+        self.update_attempts(|attempts| attempts.start(&key, adapter, now));
+
         let plan = match &self.instruction.entry {
             LedgerEntry::Issued(issued) => Name::clone(&issued.terms.offer),
             LedgerEntry::Cancelled(cancelled) => Name::clone(&cancelled.instance),
         };
         OutboundMessage {
-            customer,
-            contact_id: key,
-            attempt: self.attempts,
             channel: BILLING.into(),
             purpose: BILLING.into(),
             offer: plan,
-            line: None,
-            content: Value::Null,
-            script: String::new(),
-            to: None,
             instruction: Some(Box::new(self.instruction.clone())),
-            order: None,
-            hold_attributes: None,
-            traceparent: None,
-            is_at_most_once: false,
-            dispatched_at: now,
-            begin_by: now.plus_ms(adapter.retry_first_ms - adapter.timeout_ms),
-            expires_at: self.next_at,
+            ..OutboundMessage::from_attempt(customer, &key, &self.attempts(), adapter, now)
         }
     }
 
     fn record_failure(&mut self, result: &DispatchResult, max_backoff_at: Timestamp) {
-        let reason = match result {
-            DispatchResult::Sent => return,
-            DispatchResult::NotSent { reason, not_before } => {
-                self.next_at = self.next_at.max(not_before.unwrap_or(self.next_at));
-                reason.clone()
-            }
-            DispatchResult::Doubtful { reason } => reason.clone(),
-            DispatchResult::Refused { reason } => {
-                // Retries will be refused too until the cause is fixed.
-                self.next_at = self.next_at.max(max_backoff_at);
-                format!("billing refused it: {reason}")
-            }
+        // A refusal is not final, but retries will be refused too until the cause is fixed.
+        let result = match result {
+            DispatchResult::Refused { reason } => &DispatchResult::NotSent {
+                reason: format!("billing refused it: {reason}"),
+                not_before: Some(max_backoff_at),
+            },
+            other => other,
         };
-        self.last_error = Some(truncate_error(&reason));
+
+        self.update_attempts(|attempts| attempts.record(result));
+    }
+}
+
+/// An instruction never expires. It is repeated until it is acknowledged, so doubt is not stored.
+impl Retried for PendingInstruction {
+    fn attempts(&self) -> Attempts {
+        Attempts {
+            count: self.attempts,
+            state: DeliveryState::NotSent,
+            next_at: self.next_at,
+            give_up_at: None,
+            last_error: self.last_error.clone(),
+        }
+    }
+
+    fn set_attempts(&mut self, attempts: Attempts) {
+        self.attempts = attempts.count;
+        self.next_at = attempts.next_at;
+        self.last_error = attempts.last_error;
     }
 }

@@ -4,6 +4,7 @@ use crate::effects::Effects;
 use crate::inputs::Turn;
 use crate::orders::OrdersMut;
 use crate::sending::at_most_once::{AttemptClaim, DOUBTFUL, detail};
+use crate::sending::attempts::Retried;
 use crate::state::orders::order::OrderState;
 use crate::state::sending::outbox::UnsentMessage;
 use playbook::base::value::Name;
@@ -12,12 +13,14 @@ impl OrdersMut<'_> {
     /// Grants the claim if the attempt is the latest one and nothing has ended the order.
     pub(crate) fn claim_order(&mut self, claim: &AttemptClaim) -> bool {
         let Some(order) = self.billing_mut().orders.get_mut(&claim.contact_id) else { return false };
-        if order.state != OrderState::Waiting || order.is_doubtful || order.attempts != claim.attempt {
+        let mut attempts = order.attempts();
+        if order.state != OrderState::Waiting || !attempts.claim(claim.attempt) {
             return false;
         }
 
-        order.is_doubtful = true;
-        order.reason = None;
+        // An order stores a claimed attempt as doubtful, until its result arrives.
+        attempts.time_out();
+        order.set_attempts(attempts);
         true
     }
 

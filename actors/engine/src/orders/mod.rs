@@ -20,6 +20,7 @@ use crate::policy::PolicyMut;
 use crate::policy::blocklists::NO_ADDRESS;
 use crate::policy::holds::order_hold_attributes;
 use crate::profile::journey_inputs::JourneyInputs;
+use crate::sending::attempts::{Attempts, Retried};
 use crate::sending::dispatch_report::{DispatchReport, DispatchResult, truncate_error};
 use crate::sending::{SendingMut, at_most_once};
 use crate::state::Customer;
@@ -28,14 +29,12 @@ use crate::state::offers::targets::Target;
 use crate::state::orders::order::{BillingWithOrders, JourneyRef, Order, OrderState};
 use crate::state::orders::sales::{AcceptedTerms, OrderBound};
 use crate::state::section::Section;
-use crate::state::sending::outbox::retry_delay_ms;
+use crate::state::sending::outbox::DeliveryState;
 use playbook::base::command_error::CommandError;
-use playbook::base::customer_id::CustomerId;
 use playbook::base::limits::CONTACT_TTL_MS;
 use playbook::base::origin::Origin;
 use playbook::base::timestamp::Timestamp;
 use playbook::base::value::{Name, Value};
-use playbook::base::version::ClusterVersion;
 use playbook::offer::Offer;
 use playbook::orders::{DoneWhen, OrderTemplate};
 use playbook::rules::PastResponse;
@@ -161,54 +160,60 @@ impl OrdersMut<'_> {
     }
 
     fn process_due_order(&mut self, key: &Name, turn: Turn<'_>, effects: &mut Effects) {
-        let customer = self.id.clone();
-        let address = self
-            .orders()
-            .get(key)
-            .and_then(|order| self.address(&order.channel, &turn.active.playbook, turn.now));
         let Some(order) = self.billing_mut().orders.get_mut(key) else { return };
-        let needs_address = turn.active.playbook.address_source(&order.channel).is_some();
         let adapter = turn.active.playbook.adapter(&order.channel);
+
         // Without a result, the system may have fulfilled the order.
-        let is_unanswered = order.account.as_ref().is_some_and(|account| account.is_in_flight);
-        order.is_doubtful |= is_unanswered || order.state == OrderState::Taken;
+        order.update_attempts(Attempts::time_out);
+        order.is_doubtful |= order.state == OrderState::Taken;
+
         if let Some(adapter) = adapter
             && order.state == OrderState::Waiting
             && order.wait_if_paused(adapter, turn)
         {
             return;
         }
+
         let reason = match (order.state, adapter) {
             (OrderState::Taken, _) => "no result was reported in time".to_owned(),
+            (_, None) => format!("channel {} has no adapter any more", order.channel),
             (_, Some(adapter)) if order.is_doubtful && adapter.is_at_most_once() => {
                 return self.end_doubtful_order(key, turn, effects);
             }
-            (_, None) => format!("channel {} has no adapter any more", order.channel),
-            (_, Some(adapter)) if turn.now < order.give_up_at => {
-                let message = order.start_attempt(customer, adapter, turn.now);
-                match address {
-                    // Retry later, since the address may still be supplied.
-                    None if needs_address => order.reason = Some(NO_ADDRESS.into()),
-                    _ => {
-                        // An at-most-once attempt is in doubt only once it is claimed.
-                        if let Some(account) = &mut order.account {
-                            account.is_in_flight = !adapter.is_at_most_once();
-                        }
-                        effects.dispatches.push(OutboundMessage {
-                            to: address.map(|address| address.for_gateway()),
-                            ..message
-                        });
-                    }
-                }
-                return;
-            }
-            _ => {
+            _ if order.attempts().has_expired(turn.now) => {
                 let last_error = order.reason.as_deref().unwrap_or("no response was received");
                 format!("it was not accepted in time; {last_error}")
             }
+            (_, Some(adapter)) => return self.dispatch_order(key, adapter, turn, effects),
         };
         order.settle(OrderState::Failed, Some(reason.into()), turn.now);
         effects.orders.push(order.clone());
+    }
+
+    fn dispatch_order(&mut self, key: &str, adapter: &Adapter, turn: Turn<'_>, effects: &mut Effects) {
+        let playbook = &turn.active.playbook;
+        let customer = self.id.clone();
+        let address =
+            self.orders().get(key).and_then(|order| self.address(&order.channel, playbook, turn.now));
+        let Some(order) = self.billing_mut().orders.get_mut(key) else { return };
+        order.update_attempts(|attempts| attempts.start(key, adapter, turn.now));
+
+        if address.is_none() && playbook.address_source(&order.channel).is_some() {
+            // Retry later, since the address may still be supplied.
+            let result = DispatchResult::NotSent { reason: NO_ADDRESS.into(), not_before: None };
+            return order.update_attempts(|attempts| attempts.record(&result));
+        }
+
+        let journey = order.journey.as_ref().map(|instance| &instance.journey);
+        effects.dispatches.push(OutboundMessage {
+            channel: Name::clone(&order.channel),
+            purpose: ORDER.into(),
+            offer: Name::clone(order.offer.as_ref().or(journey).unwrap_or(&order.order)),
+            line: order.line.clone(),
+            to: address.map(|address| address.for_gateway()),
+            order: Some(Box::new(order.clone())),
+            ..OutboundMessage::from_attempt(customer, key, &order.attempts(), adapter, turn.now)
+        });
     }
 
     /// Records the result of an attempt to send an order. Returns whether it was current; `None` if the report is not for an order.
@@ -224,21 +229,19 @@ impl OrdersMut<'_> {
         if existing.state != OrderState::Waiting || !is_current {
             return Some(false);
         }
+
         let order = self.billing_mut().orders.get_mut(&report.contact_id)?;
         let is_at_most_once = at_most_once::applies(&turn.active.playbook, &order.channel);
         // The claim marked the order as doubtful; the actual result replaces that.
         order.is_doubtful &= !is_at_most_once;
-        if let Some(account) = &mut order.account {
-            account.is_in_flight = false;
-        }
-        let has_changed_state = order.record_result(&report.result, turn.now);
+        order.record_result(&report.result, turn.now);
         if is_at_most_once && order.is_doubtful {
             // Fail the order in this turn.
             order.next_at = Some(turn.now);
         }
-        effects.changed = true;
 
-        if has_changed_state {
+        effects.changed = true;
+        if order.state != OrderState::Waiting {
             effects.orders.push(order.clone());
         }
         Some(true)
@@ -331,7 +334,7 @@ impl Customer {
             },
             reported_at: None,
             is_doubtful: false,
-            account: ClusterVersion::V2.is_active().then(|| Box::new(account)),
+            account: Some(Box::new(account)),
         };
         if let Some(bound) = exceeded {
             order.settle(OrderState::Failed, Some(bound.detail().into()), turn.now);
@@ -365,59 +368,53 @@ impl Order {
         hold.is_some()
     }
 
-    /// Starts an attempt, and schedules a retry in case no result arrives.
-    fn start_attempt(&mut self, customer: CustomerId, adapter: &Adapter, now: Timestamp) -> OutboundMessage {
-        self.attempts += 1;
-        self.next_at = Some(now.plus_ms(retry_delay_ms(&self.key, self.attempts, adapter)));
-        let subject = self.offer.as_ref().or(self.journey.as_ref().map(|journey_ref| &journey_ref.journey));
-        OutboundMessage {
-            customer,
-            contact_id: self.key.to_string(),
-            attempt: self.attempts,
-            channel: Name::clone(&self.channel),
-            purpose: ORDER.into(),
-            offer: Name::clone(subject.unwrap_or(&self.order)),
-            line: self.line.clone(),
-            content: Value::Null,
-            script: String::new(),
-            to: None,
-            instruction: None,
-            order: Some(Box::new(self.clone())),
-            hold_attributes: None,
-            traceparent: None,
-            is_at_most_once: adapter.is_at_most_once(),
-            dispatched_at: now,
-            begin_by: now.plus_ms(adapter.retry_first_ms - adapter.timeout_ms),
-            expires_at: self.give_up_at,
-        }
-    }
+    fn record_result(&mut self, result: &DispatchResult, now: Timestamp) {
+        self.update_attempts(|attempts| attempts.record(result));
 
-    /// Records an attempt's result, and returns whether the order's state changed.
-    fn record_result(&mut self, result: &DispatchResult, now: Timestamp) -> bool {
-        match result {
-            DispatchResult::Sent => match self.report_within_ms {
-                None => self.settle(OrderState::Done, None, now),
-                Some(within_ms) => {
-                    (self.state, self.reason, self.changed_at) = (OrderState::Taken, None, now);
-                    self.next_at = Some(now.plus_ms(within_ms));
-                    self.data.clear();
-                }
-            },
-            DispatchResult::NotSent { reason, not_before } => {
-                self.reason = Some(truncate_error(reason));
-                self.next_at = self.next_at.max(*not_before);
-                return false;
+        match (result, self.report_within_ms) {
+            (DispatchResult::NotSent { .. } | DispatchResult::Doubtful { .. }, _) => {}
+            (DispatchResult::Sent, None) => self.settle(OrderState::Done, None, now),
+            (DispatchResult::Sent, Some(within_ms)) => {
+                self.state = OrderState::Taken;
+                self.changed_at = now;
+                self.next_at = Some(now.plus_ms(within_ms));
+                self.data.clear();
             }
-            DispatchResult::Doubtful { reason } => {
-                (self.reason, self.is_doubtful) = (Some(truncate_error(reason)), true);
-                return false;
-            }
-            DispatchResult::Refused { reason } => {
+            (DispatchResult::Refused { reason }, _) => {
                 let reason = truncate_error(&format!("it was refused: {reason}"));
                 self.settle(OrderState::Failed, Some(reason), now);
             }
         }
-        true
+    }
+}
+
+/// An order without an account does not store that an attempt is in flight.
+impl Retried for Order {
+    fn attempts(&self) -> Attempts {
+        let state = match &self.account {
+            _ if self.is_doubtful => DeliveryState::Doubtful,
+            Some(account) if account.is_in_flight => DeliveryState::InFlight,
+            _ => DeliveryState::NotSent,
+        };
+
+        Attempts {
+            count: self.attempts,
+            state,
+            next_at: self.next_at.unwrap_or(self.give_up_at),
+            give_up_at: Some(self.give_up_at),
+            last_error: self.reason.clone(),
+        }
+    }
+
+    fn set_attempts(&mut self, attempts: Attempts) {
+        self.attempts = attempts.count;
+        self.is_doubtful = attempts.state == DeliveryState::Doubtful;
+        // A settled order has no timer.
+        self.next_at = self.is_open().then_some(attempts.next_at);
+        self.reason = attempts.last_error;
+        if let Some(account) = &mut self.account {
+            account.is_in_flight = attempts.state == DeliveryState::InFlight;
+        }
     }
 }
 

@@ -5,7 +5,8 @@
 //! operator reports its result.
 
 use crate::sending::SendingMut;
-use crate::state::sending::outbox::{DeliveryState, UnsentMessage};
+use crate::sending::attempts::Retried;
+use crate::state::sending::outbox::UnsentMessage;
 use playbook::{Adapter, Playbook};
 
 /// The code of an unsent message or order that may have been sent.
@@ -32,15 +33,13 @@ pub(crate) fn detail(last_error: Option<&str>) -> String {
 impl SendingMut<'_> {
     /// Grants the claim if the attempt is the latest one of a message that has certainly not been sent.
     pub(crate) fn claim_message(&mut self, claim: &AttemptClaim) -> bool {
+        // An order's claim must not mark the outbox as changed.
         if !self.outbox.is_definitely_unsent(&claim.contact_id) {
             return false;
         }
-        let message = self.outbox_mut().message_mut(&claim.contact_id);
-        let Some(message) = message.filter(|message| message.attempts == claim.attempt) else { return false };
 
-        message.state = DeliveryState::InFlight;
-        message.last_error = None;
-        true
+        let Some(message) = self.outbox_mut().message_mut(&claim.contact_id) else { return false };
+        message.update_attempts(|attempts| attempts.claim(claim.attempt))
     }
 
     /// Lists an order as unsent, because its result is unknown.

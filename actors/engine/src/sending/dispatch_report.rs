@@ -6,9 +6,10 @@ use crate::policy::blocklists::{BLOCKLISTED, NO_ADDRESS};
 use crate::rendering::links::{NO_LINKS_URL, NO_LINKS_URL_DETAIL, lacks_links_url};
 use crate::sending::SendingMut;
 use crate::sending::at_most_once::{self, DOUBTFUL};
+use crate::sending::attempts::Retried;
 use crate::sending::send_and_retry::{MessageToSend, PendingRequest};
 use crate::state::policy::contact_history::Contact;
-use crate::state::sending::outbox::{DeliveryState, OutboundContent, UnsentMessage};
+use crate::state::sending::outbox::{OutboundContent, UnsentMessage};
 use playbook::base::decision_request::DecisionRequest;
 use playbook::base::limits::SEND_ERROR_BYTES_MAX;
 use playbook::base::response::ResponseKind;
@@ -33,14 +34,13 @@ impl SendingMut<'_> {
         }
         let Some(message) = self.outbox.message(id) else { return false };
         let attempts = message.attempts;
-        let state = message.state;
         if report.result == DispatchResult::Sent {
             self.outbox_mut().take(id);
             self.record_contact_status(id, ResponseKind::Sent, report.at, turn, effects);
         } else if self.contacts.get(id).is_some_and(Contact::has_arrived) {
             self.outbox_mut().take(id);
         } else if report.attempt == attempts {
-            self.record_failure(report, state, turn, effects);
+            self.record_failure(report, turn, effects);
         } else {
             return false;
         }
@@ -49,44 +49,30 @@ impl SendingMut<'_> {
         true
     }
 
-    fn record_failure(
-        &mut self,
-        report: &DispatchReport,
-        state: DeliveryState,
-        turn: Turn<'_>,
-        effects: &mut Effects,
-    ) {
-        let Some(message) = self.outbox_mut().message_mut(&report.contact_id) else { return };
-        let not_sent_state = if state == DeliveryState::InFlight { DeliveryState::NotSent } else { state };
+    fn record_failure(&mut self, report: &DispatchReport, turn: Turn<'_>, effects: &mut Effects) {
+        let id = &report.contact_id;
+        let playbook = &turn.active.playbook;
+        let Some(message) = self.outbox_mut().message_mut(id) else { return };
+        message.update_attempts(|attempts| attempts.record(&report.result));
+
         match &report.result {
-            DispatchResult::Sent => {}
-            DispatchResult::NotSent { reason, not_before } => {
-                message.state = not_sent_state;
-                message.last_error = Some(truncate_error(reason));
-                let give_up_at = message.give_up_at;
-                message.next_at = message.next_at.max(not_before.unwrap_or(message.next_at)).min(give_up_at);
-            }
-            DispatchResult::Doubtful { reason } => {
-                message.state = DeliveryState::Doubtful;
-                message.last_error = Some(truncate_error(reason));
-                self.as_offers().record_maybe_presented(&report.contact_id, report.at, turn);
-                let contact = self.contacts.get(&report.contact_id);
-                if contact
-                    .is_some_and(|contact| at_most_once::applies(&turn.active.playbook, &contact.channel))
-                {
-                    let detail = at_most_once::detail(Some(&*truncate_error(reason)));
-                    self.end_message(&report.contact_id, DOUBTFUL, detail, turn, effects);
+            DispatchResult::Sent | DispatchResult::NotSent { .. } => {}
+            DispatchResult::Doubtful { .. } => {
+                let detail = at_most_once::detail(message.last_error.as_deref());
+                self.as_offers().record_maybe_presented(id, report.at, turn);
+
+                let Some(contact) = self.contacts.get(id) else { return };
+                if at_most_once::applies(playbook, &contact.channel) {
+                    self.end_message(id, DOUBTFUL, detail, turn, effects);
                 }
             }
+            // Such a message is refused before it reaches the gateway.
+            DispatchResult::Refused { .. } if lacks_links_url(&message.content, playbook) => {
+                self.end_message(id, NO_LINKS_URL, NO_LINKS_URL_DETAIL.to_owned(), turn, effects);
+            }
             DispatchResult::Refused { reason } => {
-                message.state = not_sent_state;
-                // Such a message is refused before it reaches the gateway.
-                let (code, detail) = if lacks_links_url(&message.content, &turn.active.playbook) {
-                    (NO_LINKS_URL, NO_LINKS_URL_DETAIL.to_owned())
-                } else {
-                    ("failed", format!("the gateway refused it: {}", truncate_error(reason)))
-                };
-                self.end_message(&report.contact_id, code, detail, turn, effects);
+                let detail = format!("the gateway refused it: {}", truncate_error(reason));
+                self.end_message(id, "failed", detail, turn, effects);
             }
         }
     }
@@ -202,11 +188,7 @@ impl SendingMut<'_> {
 }
 
 pub(crate) fn truncate_error(reason: &str) -> Name {
-    let mut end = reason.len().min(SEND_ERROR_BYTES_MAX);
-    while !reason.is_char_boundary(end) {
-        end -= 1;
-    }
-    reason[..end].into()
+    reason[..reason.floor_char_boundary(SEND_ERROR_BYTES_MAX)].into()
 }
 
 /// The result of one attempt to send a contact.

@@ -15,6 +15,7 @@ pub(crate) mod not_sent;
 pub mod waiting;
 pub(crate) mod waiting_counts;
 pub mod at_most_once;
+pub mod attempts;
 pub mod addresses;
 pub(crate) mod clearance;
 pub(crate) mod receipts;
@@ -35,7 +36,6 @@ area! {
         addresses_mut: addresses as Section<UsedAddresses>,
         feedback_mut: feedback as Section<Feedback>,
         decision_count_mut: decision_count as Section<u64>,
-        test_release_mut: test_release as Section<bool>,
     }
     calls {
         as_measurement: MeasurementMut,

@@ -18,6 +18,7 @@ use crate::policy::contact_policy::QuietHold;
 use crate::policy::holds::{contact_hold_attributes, customer_keys, find_blocking_hold};
 use crate::sending::SendingMut;
 use crate::sending::at_most_once::{self, DOUBTFUL};
+use crate::sending::attempts::Retried;
 use crate::sending::campaign::RUN_ENDED;
 use crate::sending::dispatch_report::truncate_error;
 use crate::sending::not_sent::DECIDED_AGAIN;
@@ -341,6 +342,7 @@ impl SendingMut<'_> {
         let playbook = &turn.active.playbook;
         let hold_attributes = contact_hold_attributes(&contact, self, playbook);
         let hold_attributes = HoldAttributes { customer: customer_keys(self, playbook), ..hold_attributes };
+
         // An SMSC keeps a text until the phone is switched on, which may be at night.
         let is_store_and_forward = matches!(adapter.destination, Some(Destination::Smpp(_)));
         let expires_at = if is_store_and_forward {
@@ -348,13 +350,12 @@ impl SendingMut<'_> {
         } else {
             contact.expires_at
         };
+
         let Some(message) = self.outbox_mut().message_mut(contact_id) else { return };
-        message.start_attempt(adapter, turn.now);
+        message.update_attempts(|attempts| attempts.start(contact_id, adapter, turn.now));
+
         effects.changed = true;
         effects.dispatches.push(OutboundMessage {
-            customer,
-            contact_id: contact.id,
-            attempt: message.attempts,
             channel: contact.channel,
             purpose: contact.purpose,
             offer: contact.offer,
@@ -362,14 +363,9 @@ impl SendingMut<'_> {
             to,
             content: message.content.clone(),
             script: message.script.clone(),
-            instruction: None,
-            order: None,
             hold_attributes: Some(hold_attributes),
-            traceparent: None,
-            is_at_most_once: adapter.is_at_most_once(),
-            dispatched_at: turn.now,
-            begin_by: turn.now.plus_ms(adapter.retry_first_ms - adapter.timeout_ms).min(message.give_up_at),
             expires_at,
+            ..OutboundMessage::from_attempt(customer, contact_id, &message.attempts(), adapter, turn.now)
         });
     }
 }

@@ -6,6 +6,7 @@ use crate::effects::outbound::ORDER;
 use crate::policy::clearance::send_objections;
 use crate::policy::holds::CODE;
 use crate::policy::windows::quiet_until;
+use crate::sending::attempts::{Attempts, Retried};
 use crate::sending::campaign::RUN_ENDED_DETAIL;
 use crate::state::Customer;
 use crate::state::journey::{JourneyInstance, SENDING_DELAY_MS_MAX};
@@ -179,20 +180,20 @@ impl Customer {
         } else {
             (subject, self.journeys.offering(&contact.offer).map(|instance| Name::clone(&instance.journey)))
         };
+
         PendingDispatch {
-            contact_id: Some(message.contact_id.clone()),
-            channel: Name::clone(&contact.channel),
-            purpose: Some(Name::clone(&contact.purpose)),
             offer,
             journey,
             run: message.run().cloned(),
             origin: contact.origin.clone(),
-            since: contact.reserved_at,
             reason,
-            attempts: message.attempts,
-            next_at: message.next_at,
-            give_up_at: Some(message.give_up_at),
-            last_error: message.last_error.clone(),
+            ..PendingDispatch::from_attempts(
+                &contact.id,
+                &contact.channel,
+                &contact.purpose,
+                contact.reserved_at,
+                message.attempts(),
+            )
         }
     }
 
@@ -216,7 +217,6 @@ impl Customer {
     ) -> PendingDispatch {
         let zone = self.zone(playbook, now);
         let is_quiet = playbook.quiet_hours.iter().any(|hours| quiet_until(hours, now, &zone).is_some());
-        // A request has a rate only once `ClusterVersion::V2` is active.
         let has_run_rate = deferred.request.run.as_ref().is_some_and(|params| params.per_second > 0);
         PendingDispatch {
             contact_id: None,
@@ -300,50 +300,60 @@ impl PendingDispatch {
     }
 
     fn from_order(order: &Order) -> Self {
-        let delay = order.reason.as_deref().and_then(DelayReason::parse);
-        let reason = match &order.reason {
-            _ if order.is_paused() => WaitReason::Held,
-            None => WaitReason::InFlight,
-            Some(_) => delay.map_or(WaitReason::Retry, DelayReason::to_wait_reason),
-        };
-        PendingDispatch {
-            contact_id: Some(order.key.to_string()),
-            channel: Name::clone(&order.channel),
-            purpose: Some(ORDER.into()),
+        let pending = PendingDispatch {
             offer: order.offer.clone(),
             journey: order.journey.as_ref().map(|journey_ref| Name::clone(&journey_ref.journey)),
-            run: None,
-            origin: None,
-            since: order.created_at,
-            reason,
-            attempts: order.attempts,
-            next_at: order.next_at.unwrap_or(order.give_up_at),
-            give_up_at: (!order.is_paused()).then_some(order.give_up_at),
-            last_error: order.reason.clone(),
+            ..PendingDispatch::from_attempts(
+                &order.key,
+                &order.channel,
+                ORDER,
+                order.created_at,
+                order.attempts(),
+            )
+        };
+
+        if order.is_paused() {
+            return PendingDispatch { reason: WaitReason::Held, give_up_at: None, ..pending };
         }
+        pending
     }
 
-    fn from_instruction((ix, pending): (usize, &PendingInstruction)) -> Self {
-        let delay = pending.last_error.as_deref().and_then(DelayReason::parse);
-        let reason = match (ix, &pending.last_error) {
-            (0, None) => WaitReason::InFlight,
-            (0, Some(_)) => delay.map_or(WaitReason::Retry, DelayReason::to_wait_reason),
-            _ => WaitReason::InOrder,
+    fn from_instruction((ix, queued): (usize, &PendingInstruction)) -> Self {
+        let since = queued.instruction.entry.at();
+        let pending = PendingDispatch::from_attempts(
+            &queued.instruction.key(),
+            BILLING,
+            BILLING,
+            since,
+            queued.attempts(),
+        );
+
+        if ix > 0 {
+            return PendingDispatch { reason: WaitReason::InOrder, ..pending };
+        }
+        pending
+    }
+
+    fn from_attempts(key: &str, channel: &str, purpose: &str, since: Timestamp, attempts: Attempts) -> Self {
+        let reason = match attempts.last_error.as_deref() {
+            Some(error) => DelayReason::parse(error).map_or(WaitReason::Retry, DelayReason::to_wait_reason),
+            None => WaitReason::InFlight,
         };
+
         PendingDispatch {
-            contact_id: Some(pending.instruction.key()),
-            channel: BILLING.into(),
-            purpose: Some(BILLING.into()),
+            contact_id: Some(key.to_owned()),
+            channel: channel.into(),
+            purpose: Some(purpose.into()),
             offer: None,
             journey: None,
             run: None,
             origin: None,
-            since: pending.instruction.entry.at(),
+            since,
             reason,
-            attempts: pending.attempts,
-            next_at: pending.next_at,
-            give_up_at: None,
-            last_error: pending.last_error.clone(),
+            attempts: attempts.count,
+            next_at: attempts.next_at,
+            give_up_at: attempts.give_up_at,
+            last_error: attempts.last_error,
         }
     }
 }
@@ -352,7 +362,7 @@ impl PendingDispatch {
 mod tests {
     use super::DelayReason;
 
-    /// Stored customers contain these texts, and 0.2.0 parses them during a rolling upgrade.
+    /// Stored customers contain these texts.
     #[test]
     fn stored_delay_texts_never_change() {
         for (reason, stored) in [

@@ -6,8 +6,8 @@
 
 use crate::gateway::breaker::FAILURES_MAX;
 use engine::effects::outbound::OutboundMessage;
+use engine::sending::attempts::retry_delay_ms;
 use engine::sending::dispatch_report::DispatchResult;
-use engine::state::sending::outbox::retry_delay_ms;
 use parking_lot::{Mutex, MutexGuard};
 use playbook::base::timestamp::Timestamp;
 use playbook::base::value::Name;

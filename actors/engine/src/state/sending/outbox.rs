@@ -8,7 +8,6 @@ pub(crate) mod drafts;
 
 use crate::state::section::Section;
 use drafts::{MessageStepRef, OutboxWithDrafts};
-use playbook::Adapter;
 use playbook::base::decision_request::DecisionRequest;
 use playbook::base::limits::{OPEN_RESPONSE_WINDOWS_MAX, OUTBOX_MAX, UNSENT_MAX, UNSENT_RETENTION_MS};
 use playbook::base::origin::Origin;
@@ -61,7 +60,7 @@ pub struct WaitingMessage {
     pub fallback_channels: Vec<Name>,
 }
 
-/// The combined result of a message's attempts so far.
+/// The combined result of the attempts so far.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum DeliveryState {
     /// The message was definitely not sent.
@@ -369,18 +368,6 @@ impl Outbox {
 }
 
 impl WaitingMessage {
-    /// Records a dispatch, and schedules a retry in case no result arrives.
-    pub fn start_attempt(&mut self, adapter: &Adapter, now: Timestamp) {
-        self.state = match self.state {
-            // It is in flight only once the attempt is claimed.
-            DeliveryState::NotSent if adapter.is_at_most_once() => DeliveryState::NotSent,
-            DeliveryState::NotSent => DeliveryState::InFlight,
-            DeliveryState::InFlight | DeliveryState::Doubtful => DeliveryState::Doubtful,
-        };
-        self.attempts += 1;
-        self.next_at = now.plus_ms(retry_delay_ms(&self.contact_id, self.attempts, adapter));
-    }
-
     /// The campaign run that decided it.
     pub fn run(&self) -> Option<&Name> {
         Some(&self.request.as_ref()?.run.as_ref()?.run)
@@ -390,13 +377,4 @@ impl WaitingMessage {
     pub fn is_doubtful(&self) -> bool {
         self.state != DeliveryState::NotSent
     }
-}
-
-/// The retry delay: exponential backoff up to the adapter's maximum, plus up to 25 % jitter to spread retries. Deterministic for
-/// a key and attempt.
-pub fn retry_delay_ms(key: &str, attempt: u32, adapter: &Adapter) -> i64 {
-    let doublings = attempt.saturating_sub(1).min(20);
-    let base = adapter.retry_first_ms.saturating_mul(1 << doublings).min(adapter.retry_max_ms);
-    let jitter_hash = xxhash_rust::xxh3::xxh3_64_with_seed(key.as_bytes(), u64::from(attempt));
-    base + (jitter_hash % (base as u64 / 4 + 1)) as i64
 }
