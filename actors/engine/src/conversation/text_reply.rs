@@ -33,8 +33,7 @@ const EVENT_SOURCE: &str = "reply";
 const STOP_LOOKBACK_MS: i64 = 14 * DAY_MS;
 
 impl ConversationMut<'_> {
-    /// Processes a reply, once per id.
-    /// Also returns the reply as an event, which the caller applies.
+    /// Processes a reply, once per id. Also returns the reply as an event, which the caller applies.
     pub(crate) fn on_text(
         &mut self,
         text: &TextReply,
@@ -46,13 +45,16 @@ impl ConversationMut<'_> {
             &TextReply { channel: playbook.vocabulary.channels.canonical(&text.channel), ..text.clone() };
         let language = text.language.clone().or_else(|| self.language(playbook));
         let meaning = playbook.replies.classify(&text.text, language.as_deref());
-        let at = text.at.unwrap_or(turn.now);
         let matched = self.is_known();
+
+        // A STOP counts whatever its time.
+        let at = text.at.unwrap_or(turn.now);
         let at = match check_timestamp("at", at, turn.now) {
             Ok(()) => at,
             Err(_) if meaning == ReplyIntent::Stop => turn.now,
             Err(refusal) => return Err(refusal),
         };
+
         let hash = IdHash::response(&format!("text\n{}", text.reply_id));
         let fingerprint = idempotency::text_fingerprint(text);
         let is_seen = self.recent.contains_response(hash);
@@ -63,6 +65,7 @@ impl ConversationMut<'_> {
             (FingerprintMatch::Unknown, _) => true,
             (FingerprintMatch::Different, _) => false,
         };
+
         let explicit_contact = text.contact_id.as_ref().and_then(|id| self.contacts.get(id)).cloned();
         let claiming_message = self.find_claiming_message(text, meaning, at, turn);
         let is_claimed = claiming_message.is_some();
@@ -71,35 +74,41 @@ impl ConversationMut<'_> {
             .or(claiming_message)
             .or_else(|| self.find_replied_contact(text, meaning, at));
         let address = self.sender_address(text, contact.as_ref(), turn);
+
         if is_seen && is_repeated {
             // The first call may have failed after its turn, before it added the address to the suppression list.
             let is_still_stopped =
                 self.stopped_at(text).is_some_and(|at| !self.consents.starts().any(|start| start > at));
             let result = TextOutcome {
-                address: address.filter(|_| meaning == ReplyIntent::Stop && is_still_stopped),
+                address: if meaning == ReplyIntent::Stop && is_still_stopped { address } else { None },
                 code: Some(REPEATED),
                 detail: Some("received before".to_owned()),
                 ..TextOutcome::new(meaning, matched)
             };
             return Ok((result, None));
         }
+
         // A STOP applies even if its id was already used.
         if is_seen && meaning != ReplyIntent::Stop {
             return Err(idempotency::id_taken("reply_id", &text.reply_id));
         }
-        if let Some(id) =
-            text.contact_id.as_ref().filter(|_| explicit_contact.is_none() && meaning != ReplyIntent::Stop)
+        if let Some(id) = &text.contact_id
+            && explicit_contact.is_none()
+            && meaning != ReplyIntent::Stop
         {
             return Err(CommandError::new("unknown_contact", format!("this customer has no contact {id}")));
         }
+
         // A STOP or NO applies to every contact that it could refer to.
         let others = match (&explicit_contact, &contact) {
             (None, Some(contact)) if !is_claimed => self.other_reply_candidates(text, meaning, at, contact),
             _ => Vec::new(),
         };
+
         self.recent_mut().record_response(hash, turn.now);
         self.recent_mut().record_fingerprint(hash, fingerprint, turn.now);
         effects.changed = true;
+
         let contact_id = contact.as_ref().map(|contact| contact.id.clone());
         let detail =
             is_seen.then(|| format!("reply_id {} was used before; a STOP still counts", text.reply_id));
@@ -123,29 +132,30 @@ impl ConversationMut<'_> {
             ReplyIntent::Start => {
                 let channels = self.other_channels_to(address.as_deref(), &text.channel, turn);
                 self.apply_start(text, &channels, at, turn, &mut result, effects);
-                result.address = address.filter(|_| !self.consents.has_stop_after(at));
+                if !self.consents.has_stop_after(at) {
+                    result.address = address;
+                }
             }
-            ReplyIntent::Yes => self.respond_to_offer(
-                ResponseKind::Accepted,
-                contact.as_ref(),
-                at,
-                turn,
-                &mut result,
-                effects,
-            ),
+            ReplyIntent::Yes => {
+                let kind = ResponseKind::Accepted;
+                self.respond_to_offer(kind, contact.as_ref(), at, turn, &mut result, effects);
+            }
             ReplyIntent::No => {
                 let kind = ResponseKind::Rejected;
                 self.respond_to_offer(kind, contact.as_ref(), at, turn, &mut result, effects);
                 for other in &others {
                     let mut other_result = result.clone();
                     self.respond_to_offer(kind, Some(other), at, turn, &mut other_result, effects);
-                    result = if other_result.applied { other_result } else { result };
+                    if other_result.applied {
+                        result = other_result;
+                    }
                 }
             }
             ReplyIntent::Unknown => {
                 result.detail = Some("it contains no known keyword; no response was recorded".into());
             }
         }
+
         if meaning == ReplyIntent::Yes
             && let Some(contact) = &contact
             && let Some(code) = result.code

@@ -41,6 +41,7 @@ pub fn decide_without_turn(
     let leading = find_presented(&cx);
     let recommendation = leading.as_ref().and_then(|leading| leading.repeated);
     let presented = leading.as_ref().and_then(|leading| leading.presented);
+
     let is_considered = |offer: &Offer| {
         let is_recommended = recommendation.is_some_and(|recommendation| recommendation.offer == offer.id);
         let is_service_offer = is_service(&offer.purpose) && offer.price_plan().is_none();
@@ -48,36 +49,41 @@ pub fn decide_without_turn(
     };
     let considered: Vec<usize> =
         (0..playbook.offers.len()).filter(|ix| is_considered(&playbook.offers[*ix])).collect();
+
     let may_be_shown = |ix: &usize| {
         let offer = &playbook.offers[*ix];
         cx.matching_caps(offer).next().is_none() && cx.screen(offer).is_ok()
     };
     let shown: Vec<usize> = considered.iter().copied().filter(may_be_shown).collect();
+
     let lead = leading.as_ref().and_then(|leading| match leading.lead {
         Some(Lead::Presented(scored)) => Some(Lead::Presented(scored)),
         _ => leading.repeated.map(|repeated| Lead::Chosen(&repeated.offer)),
     });
     let ranking = rank(&cx, &shown, request.limit, lead);
-    let repeated = recommendation.filter(|_| ranking.lead.is_some());
+    let repeated = ranking.lead.and(recommendation);
+
     let writer =
         ItemWriter { cx: &cx, ranker: &FullScan, localiser: Localiser::new(&cx.inputs, cx.revision) };
     let item = |(position, scored)| {
-        let repeated = repeated.filter(|_| position == 0);
+        let (repeated, presented) = if position == 0 { (repeated, presented) } else { (None, None) };
         let shown_probability = repeated.map_or(1.0, |recommendation| recommendation.shown_probability);
         let listed = ListedOffer { scored, shown_probability };
         let mut item = writer.render(
             &listed,
             position,
             repeated.and_then(|recommendation| recommendation.plan.as_ref()),
-            price_in_texts(presented.filter(|_| position == 0), env.revision),
+            price_in_texts(presented, env.revision),
         );
-        present_again(presented.filter(|_| position == 0), &writer.localiser, &cx.inputs, &mut item);
+        present_again(presented, &writer.localiser, &cx.inputs, &mut item);
         item
     };
+
     let list: Vec<_> = ranking.lead.into_iter().chain(ranking.list).collect();
     let ends = list.iter().filter_map(|scored| ends_at(&cx, &playbook.offers[scored.ix]));
     let ends = ends.chain(repeated.map(|recommendation| recommendation.expires_at));
     let expires_at = ends.fold(env.now.plus_ms(FALLBACK_TTL_MS), Timestamp::min);
+
     let items: Vec<Item> = list.into_iter().enumerate().map(item).collect();
     let skipped = playbook.offers.len() - considered.len();
     let withheld = Withheld { code: CODE.into(), offers: skipped, cap: None, next_free_at: None };

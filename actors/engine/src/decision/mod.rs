@@ -184,36 +184,36 @@ pub fn decide_with(
     let cx = DecisionContext::new(customer, playbook, request, env);
     let key = recommendation_key(&cx);
     let leading = LeadingOffer::new(&cx, &key);
+
     let mut selection = ranker.select(&cx, leading.lead);
     let SteeredChoice { choice, is_silent, trial } =
         choose_and_steer(&cx, &leading, &mut selection, env, ranker);
     let counterfactual = selection.counterfactual.filter(|ix| cx.is_counterfactual(&playbook.offers[*ix]));
-    let pinned = leading.pinned.filter(|_| selection.lead.is_some());
-    // A repeated top recommendation keeps the terms it was presented with.
-    let presented_terms =
-        leading.repeated.filter(|_| choice.lineage.is_some()).and_then(|repeated| repeated.plan.as_ref());
-    let writer = ItemWriter { cx: &cx, ranker, localiser: Localiser::new(&cx.inputs, cx.revision) };
-    let item_at = |(position, listed)| {
-        let presented_price =
-            presented::price_in_texts(leading.presented.filter(|_| position == 0), env.revision);
-        let mut item =
-            writer.render(listed, position, presented_terms.filter(|_| position == 0), presented_price);
-        presented::present_again(
-            leading.presented.filter(|_| position == 0),
-            &writer.localiser,
-            &cx.inputs,
-            &mut item,
-        );
-        item
-    };
+    let pinned = selection.lead.and(leading.pinned);
+
     let first = choice.list.first().map(|listed| &playbook.offers[listed.scored.ix]);
     let deferred_until = first.and_then(|first| best_hour::deferred_until(&cx, first));
-    let items: Vec<Item> = match deferred_until {
-        None => choice.list.iter().enumerate().map(item_at).collect(),
-        Some(_) => Vec::new(),
-    };
+    let mut items = Vec::new();
+    if deferred_until.is_none() {
+        let writer = ItemWriter { cx: &cx, ranker, localiser: Localiser::new(&cx.inputs, cx.revision) };
+        items.reserve_exact(choice.list.len());
+        for (position, listed) in choice.list.iter().enumerate() {
+            // A repeated top recommendation keeps the terms and the price with which it was presented.
+            let presented = if position == 0 { leading.presented } else { None };
+            let repeated = if position == 0 && choice.lineage.is_some() { leading.repeated } else { None };
+            let terms = repeated.and_then(|repeated| repeated.plan.as_ref());
+
+            let mut item =
+                writer.render(listed, position, terms, presented::price_in_texts(presented, env.revision));
+            presented::present_again(presented, &writer.localiser, &cx.inputs, &mut item);
+            items.push(item);
+        }
+    }
+
     let mut withheld = selection.withheld;
-    if let Some(Lead::Presented(scored)) = leading.lead.filter(|_| selection.lead.is_some()) {
+    if selection.lead.is_some()
+        && let Some(Lead::Presented(scored)) = leading.lead
+    {
         LeadingOffer::record_lead(&cx, scored, &mut withheld);
     }
     let (mut withheld, mut next_free_at) = withheld.finish(&cx);
@@ -227,11 +227,13 @@ pub fn decide_with(
         });
         next_free_at = Some(until);
     }
+
     let applied_holds = if withheld.iter().any(|withheld| *withheld.code == *holds::CODE) {
         cx.holds_to_log()
     } else {
         Vec::new()
     };
+
     let lead_expiries =
         [leading.current.map(|recommendation| recommendation.expires_at), pinned.map(|pin| pin.expires_at)];
     let contact_summary = log::contact_summary(&cx, choice.lineage.as_ref());
@@ -257,6 +259,7 @@ pub fn decide_with(
         pinned: pinned.cloned(),
         holds: applied_holds,
     };
+
     let (contacts, taken_units) = reserve(&cx, &choice.list, &mut decision);
     let recommended_until =
         first.and_then(|first| presented_until(&cx, first, &decision)).unwrap_or(decision.expires_at);
@@ -264,6 +267,7 @@ pub fn decide_with(
         .sets_top_recommendation
         .then(|| new_top_recommendation(&key, &decision, recommended_until))
         .flatten();
+
     let may_defer = decision.items.is_empty() && request.delivery.uses_outbox() && !is_silent;
     // A campaign run counts a customer who is excluded for another reason as withheld, so it must neither defer nor charge that request.
     let is_excluded_from_run = request.run.as_ref().is_some_and(|params| params.parts_charged == 0)
@@ -274,7 +278,8 @@ pub fn decide_with(
         Some(until) => Some(QuietHold::for_best_hour(until, env.now)),
         None => may_defer.then(|| QuietHold::for_blocklist(&decision).or_else(quiet_hours)).flatten(),
     };
-    let trial = trial.filter(|_| deferred_until.is_none());
+
+    let trial = if deferred_until.is_none() { trial } else { None };
     DecisionEffects {
         decision,
         contacts,

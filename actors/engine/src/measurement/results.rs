@@ -92,6 +92,7 @@ impl MeasurementMut<'_> {
         let mut fact = facts::from_response(response, id, contact, at, code);
         let message = contact.filter(|contact| contact.direction == Direction::Outbound);
         let stages = message.map_or_else(Vec::new, |message| stages_reached(message, response.kind));
+
         let origin = match contact {
             Some(contact) => contact.origin.clone(),
             None => Some(self.offer_origin(id, Origin::Inbound, playbook)),
@@ -104,16 +105,18 @@ impl MeasurementMut<'_> {
             Some(_) if message.is_some() => fact.body = fact.body.with(REACHED, stages.clone()),
             Some(_) => {}
         }
+
         let is_counted =
             code.is_none() && matches!(response.kind, ResponseKind::Accepted | ResponseKind::Clicked);
         let has_outcomes = !playbook.results.outcomes.is_empty();
         if !is_counted && stages.is_empty() || !has_outcomes && self.experiments.results.is_empty() {
             return fact;
         }
+
         let channel = contact.map_or(impression_channel, |contact| &contact.channel);
         let is_offer = contact.is_none_or(|contact| *contact.kind != *MESSAGE);
-        let offer = playbook.offer(id).filter(|_| is_offer);
-        let credited_offer = turn.active.offer_or_removed(id).filter(|_| is_offer);
+        let offer = if is_offer { playbook.offer(id) } else { None };
+        let credited_offer = if is_offer { turn.active.offer_or_removed(id) } else { None };
         let context = ResponseContext {
             id,
             offer: credited_offer,
@@ -122,38 +125,38 @@ impl MeasurementMut<'_> {
             is_order_correction: false,
             at,
         };
+
         let mut counts = Vec::new();
-        if let Some(offer) = offer.filter(|_| is_counted && has_outcomes) {
+        if is_counted
+            && has_outcomes
+            && let Some(offer) = offer
+        {
             let groups = self.offer_groups(offer, Some(LISTED), turn);
             counts = self.record_exposures(&groups, channel, at, turn);
         }
+
         for stage in &stages {
-            let sent = message.filter(|_| **stage == *"sent");
-            let cost = sent.map_or(0.0, |message| Charge::from_contact(message, playbook).cost);
+            let cost = match message {
+                Some(message) if **stage == *"sent" => Charge::from_contact(message, playbook).cost,
+                _ => 0.0,
+            };
             let report_outcome = ReportOutcome { worth: 0.0 - cost, ..ReportOutcome::new(stage) };
             counts.extend(self.credit_response(context, report_outcome, turn));
         }
-        if is_counted {
-            let accepted = offer.filter(|_| response.kind == ResponseKind::Accepted);
-            let cost = (response.kind == ResponseKind::Accepted)
-                .then(|| acceptance_cost(credited_offer, contact))
-                .flatten();
-            let worth = cost.map_or(0.0, |cost| -cost);
-            let metric = response.kind.as_str().into();
-            counts.extend(self.credit_response(
-                context,
-                ReportOutcome { worth, ..ReportOutcome::new(&metric) },
-                turn,
-            ));
-            let amount = accepted.and_then(|offer| self.offer_value(offer, channel, turn));
-            if amount.is_some() {
-                let metric = format!("kpi:{}", playbook.kpi).into();
-                counts.extend(self.credit_response(
-                    context,
-                    ReportOutcome { amount, ..ReportOutcome::new(&metric) },
-                    turn,
-                ));
-            }
+        if !is_counted {
+            return fact.with_counts(counts);
+        }
+
+        let is_accepted = response.kind == ResponseKind::Accepted;
+        let cost = if is_accepted { acceptance_cost(credited_offer, contact) } else { None };
+        let metric = response.kind.as_str().into();
+        let reaction = ReportOutcome { worth: cost.map_or(0.0, |cost| -cost), ..ReportOutcome::new(&metric) };
+        counts.extend(self.credit_response(context, reaction, turn));
+
+        if is_accepted && let Some(amount) = offer.and_then(|offer| self.offer_value(offer, channel, turn)) {
+            let metric = format!("kpi:{}", playbook.kpi).into();
+            let value = ReportOutcome { amount: Some(amount), ..ReportOutcome::new(&metric) };
+            counts.extend(self.credit_response(context, value, turn));
         }
         fact.with_counts(counts)
     }
@@ -196,6 +199,7 @@ impl MeasurementMut<'_> {
             .flat_map(MarketingAction::holdouts)
             .map(|holdout| phases.report_id(holdout))
             .collect();
+
         let journey = match (context.origin, context.offer) {
             (Some(origin), _) => origin.step().map(|(journey, _)| Name::clone(journey)),
             (None, Some(_)) => {
@@ -208,12 +212,15 @@ impl MeasurementMut<'_> {
             context.offer.into_iter().flat_map(|offer| offer_reports(offer, playbook)).collect();
         reports.extend(journey.as_ref().map(|id| (ReportKind::Journey, id)));
         reports.extend(use_case.map(|id| (ReportKind::UseCase, id)));
+
         let window_ms = playbook.results.response_window_ms();
         let presented_at = context.contact.map_or(context.at, |contact| contact.reserved_at);
         let run = context.origin.and_then(Origin::run);
-        let step = context.origin.and_then(Origin::step).filter(|_| context.offer.is_none());
-        let subject =
-            step.map_or_else(|| Name::clone(context.id), |(journey, step)| step_key(journey, step).into());
+        let subject = match (context.offer, context.origin.and_then(Origin::step)) {
+            (None, Some((journey, step))) => step_key(journey, step).into(),
+            _ => Name::clone(context.id),
+        };
+
         let is_credited = |membership: &&mut ReportMembership| match membership.kind {
             _ if context.is_order_correction && membership.count(ORDER_PLACED) == 0 => false,
             // An arm is credited with everything that its customers do. Holdouts and content tests cover only certain offers.
@@ -239,6 +246,7 @@ impl MeasurementMut<'_> {
             }
             kind => reports.contains(&(kind, &membership.id)),
         };
+
         let mut counts = Vec::new();
         let mut credit =
             |membership: &mut ReportMembership| {
@@ -253,12 +261,14 @@ impl MeasurementMut<'_> {
                     ..ReportOutcome::new(&late)
                 }));
             };
+
         if let Some(membership) =
             run.and_then(|run_round| self.experiments_mut().results.run_membership_mut(run_round))
         {
             credit(membership);
         }
         self.experiments_mut().results.memberships_mut().filter(is_credited).for_each(credit);
+
         if !holdouts.is_empty() {
             counts.extend(self.credit_programme(context.at, report_outcome, turn));
         }

@@ -62,12 +62,15 @@ impl ProfileMut<'_> {
         {
             return;
         }
+
         let holds = |rule: &playbook::Rule| rule.holds(&event.rule_inputs(self)) == Some(true);
         if !update.when.as_ref().is_none_or(holds) {
             return;
         }
+
         let eval_number = |formula: &Formula| formula.value(&event.rule_inputs(self));
         let eval_hash = |formula: &Formula| formula.scalar(&event.rule_inputs(self)).map(value_hash);
+
         match &update.change {
             EventChange::Set(tag, formula) => {
                 if let Some(value) = self.value_for(*tag, formula, event) {

@@ -82,6 +82,7 @@ pub fn fill_text(
         Value::Bool(result) => Some(result),
         _ => None,
     };
+
     // Invalid conditions are literal text: stored playbooks may have them.
     let mut select = |syntax: Syntax, end_tags: &[&str]| {
         let has_blocks = template.contains("{%") && end_tags.iter().any(|tag| template.contains(tag));
@@ -93,6 +94,7 @@ pub fn fill_text(
         None if template.contains("{{") => pieces(template).collect(),
         None => return Ok(template.to_owned()),
     };
+
     let mut escaper = Escaper::new(TextFormat::detect(field, template));
     let mut before_sentence = escaper;
     let mut output = String::with_capacity(template.len());
@@ -100,6 +102,7 @@ pub fn fill_text(
     // The start of the current sentence in `output`, and whether it has a missing value.
     let mut sentence_start = 0;
     let mut is_incomplete = false;
+
     for piece in selected {
         let name = match piece {
             Piece::Literal(mut literal) => {
@@ -128,9 +131,11 @@ pub fn fill_text(
             }
             Piece::Unclosed => "{{",
         };
+
         is_incomplete = true;
         unknown.get_or_insert_with(|| RenderError::Unknown(name.to_owned()));
     }
+
     if is_incomplete {
         output.truncate(sentence_start);
     }

@@ -146,6 +146,7 @@ pub(crate) fn explain(
     let screened = screen_all(&cx);
     let leading = LeadingOffer::new(&cx, &recommendation_key(&cx));
     let ranking = rank(&cx, &screened.survivors, ITEMS_MAX, leading.lead);
+
     let counterfactual = decision.counterfactual.as_ref().and_then(|id| playbook.offer_ix(id));
     let selection = Selection {
         lead: ranking.lead,
@@ -156,6 +157,7 @@ pub(crate) fn explain(
         sampled_ix: ranking.sampled_ix,
     };
     let choice = choose(&cx, &leading, &selection, counterfactual, env);
+
     let deferral = decision.withheld.iter().find(|withheld| &*withheld.code == best_hour::CODE);
     let deferred_until = deferral.and_then(|withheld| withheld.next_free_at);
     let silence =
@@ -167,12 +169,14 @@ pub(crate) fn explain(
         _ if silence.is_none() && incremental::is_harmful(&cx, candidate) => ExclusionReason::NegativeEffect,
         _ => silence.unwrap_or(ExclusionReason::Outranked),
     };
+
     let leads = |ix: usize| leading.presented.is_some() && ranking.lead.is_some_and(|lead| lead.ix == ix);
     let listed_item = |ix: usize| decision.items.iter().find(|item| item.offer == playbook.offers[ix].id);
     let mut offer_results: Vec<OfferExplanation> = Vec::with_capacity(playbook.offers.len());
     for (ix, reason) in screened.dropped.iter().chain(&ranking.unscored).filter(|(ix, _)| !leads(*ix)) {
         offer_results.push(explain_exclusion(&cx, *ix, *reason));
     }
+
     let scored =
         ranking.lead.iter().chain(&ranking.list).map(|candidate| (candidate, exclusion_reason(candidate)));
     for (candidate, reason) in
@@ -192,11 +196,13 @@ pub(crate) fn explain(
             None => OfferExplanation { score, ..result },
         });
     }
+
     offer_results.shared_sort_by(|a, b| {
         let key =
             |result: &OfferExplanation| (result.rank.unwrap_or(usize::MAX), std::cmp::Reverse(result.stage));
         key(a).cmp(&key(b)).then_with(|| a.offer.cmp(&b.offer))
     });
+
     let models = models(&cx, env);
     Explanation {
         decision,
@@ -274,6 +280,7 @@ fn describe_exclusion(
 ) -> (Option<String>, Option<String>) {
     let mismatch = |needed: String, actual: String| (Some(needed), Some(actual));
     let request = cx.inputs.request;
+
     match reason {
         ExclusionReason::NotRequested => match &request.offer_filter {
             Some(OfferFilter::Offers(ids)) => {
