@@ -1,42 +1,46 @@
-//! Until an upgrade is finalised, the hand-written encodings produce the bytes of the previous release.
+//! Until an upgrade is finalised, the hand-written encodings produce the bytes of the previous release. Earlier bytes are still read.
 
-use crate::aged::{Checked, encoded, impression_playbook, show};
-use crate::fixture::{Subject, map, request};
+use crate::fixture::{Subject, id, map, request};
 use crate::golden_sample::with_history;
-use crate::sample_playbook::telco_without_exploring;
+use engine::decision::Revision;
+use engine::effects::logged_decision::LoggedDecision;
+use engine::state::Customer;
 use engine::state::fact;
 use engine::state::offers::plans::{CancelledPlan, LedgerEntry};
 use engine::state::policy::contact_history::ContactHistory;
 use engine::state::profile::alias::ALIAS_VERSION;
-use engine::state::section::SectionFormat;
+use engine::state::section::{SectionBytes, SectionFormat};
 use engine::state::sending::trace::{Trace, TraceEvent, row_with_steps};
 use engine::turn::Command;
 use learning::delta::encode_delta;
 use learning::{InteractionTable, OutcomeChange, OutcomeCounts, Outcomes};
+use playbook::Timestamp;
 use playbook::base::decision_request::{DecisionRequest, Direction};
 use playbook::base::msgpack;
 use playbook::base::origin::Origin;
 use playbook::base::response::ResponseBy;
-use playbook::base::timestamp::HOUR_MS;
 use playbook::base::value::Value;
 use playbook::base::version::ClusterVersion;
-use playbook::{Playbook, Timestamp};
 use std::fs;
 use std::sync::Arc;
 use storage::decision_chain::ChainLink;
 
 const GOLDEN: &str = "../tests/data/formats/bytes.txt";
-/// The last release's version. The golden file has its samples, and those of the version before, which it writes until finalised.
+/// The last release's version. The golden file has its samples, and those of earlier versions.
 const RELEASED: ClusterVersion = ClusterVersion::V2;
 
 #[test]
 fn bytes_change_only_behind_a_cluster_version() {
     tests::isolate!();
-    // The sample playbook uses keys that version 1 refuses.
-    let telco = telco_without_exploring();
-    let mut lines = sample_lines(ClusterVersion::V1);
-    check_old_customers_are_packed_only_after_the_upgrade(telco);
-    lines.extend(sample_lines(RELEASED));
+    RELEASED.activate();
+    let prefix = format!("V{} ", RELEASED.0);
+    let earlier = fs::read_to_string(GOLDEN).unwrap();
+    let mut lines =
+        Vec::from_iter(earlier.lines().filter(|line| !line.starts_with(&prefix)).map(String::from));
+    for (name, bytes) in samples() {
+        lines.push(format!("{prefix}{name}: {}", bytes.escape_ascii()));
+    }
+
     if std::env::var_os("RAPPORT_WRITE_FORMATS").is_some() {
         fs::write(GOLDEN, lines.join("\n") + "\n").unwrap();
     }
@@ -47,32 +51,58 @@ fn bytes_change_only_behind_a_cluster_version() {
     assert_eq!(lines.len(), golden.lines().count());
 }
 
-/// Activates the version.
-fn sample_lines(version: ClusterVersion) -> Vec<String> {
-    version.activate();
-    let line = |(name, bytes): (_, Vec<u8>)| format!("V{} {name}: {}", version.0, bytes.escape_ascii());
-    samples().into_iter().map(line).collect()
+/// The other samples equal those of version 2, except for the frames of logged decisions. They lack the start of their chain; the released
+/// stores of 0.2.0 have whole ones.
+#[test]
+fn the_samples_of_cluster_version_1_are_read() {
+    let [old, new] = ["V1", "V2"].map(|version| {
+        let first = golden_sample(version, "snapshot");
+        let last = storage::delta::apply(&first, &golden_sample(version, "snapshot delta")).unwrap();
+        [first, last].map(|snapshot| Customer::decode(&id("ann"), &snapshot).unwrap())
+    });
+    for (old, new) in old.iter().zip(&new) {
+        assert_eq!(old.tags, new.tags);
+        assert_eq!(old.derivations, new.derivations);
+        assert_eq!(old.contacts, new.contacts);
+    }
+
+    let [old, new] = ["V1", "V2"].map(|version| {
+        let bytes: Arc<[u8]> = golden_sample(version, "packed contacts").into();
+        ContactHistory::decode_section(&SectionBytes::new(&bytes, 0..bytes.len())).unwrap()
+    });
+    assert_eq!(old.len(), 2);
+    assert_eq!(old, new);
+
+    let logged = LoggedDecision::decode(&golden_sample("V1", "decision row")).unwrap();
+    assert_eq!(Revision(logged.revision), Revision::R1);
+    let active = with_history().active;
+    assert_eq!(logged.replay(&id("ann"), &active.playbook, &active.priors).unwrap(), *logged.decision);
 }
 
-/// The samples are too small to be packed. This finalises the upgrade.
-fn check_old_customers_are_packed_only_after_the_upgrade(telco: Arc<Playbook>) {
-    let mut ann = Checked::new(telco, 0x5eed_01d5);
-    let mut bob = Subject::consenting(impression_playbook("1d"));
-    let mut play = |rounds| {
-        ann.play_sample(rounds);
-        show(&mut bob, 12, HOUR_MS);
-        let customer = ann.subject.customer();
-        let is_stored =
-            |plain: &[u8]| ann.subject.snapshot.windows(plain.len()).any(|stored| stored == plain);
-        let memberships = encoded(&*customer.experiments);
-        assert!(memberships.len() > 1024, "only {} bytes", memberships.len());
-        // MessagePack of the kind `s`, a sum.
-        let has_plain_windows = encoded(&*customer.derivations).windows(3).any(|bytes| bytes == b"\x81\xa1s");
-        (is_stored(&memberships), has_plain_windows, encoded(&*bob.customer().contacts)[0])
-    };
-    assert_eq!(play(32), (true, true, 1));
-    ClusterVersion::V2.activate();
-    assert_eq!(play(12), (false, false, 3));
+#[test]
+fn a_decision_chain_of_cluster_version_1_is_not_continued() {
+    let logged = with_history().logged.pop().unwrap();
+    for (version, is_continued) in [("V1", false), ("V2", true)] {
+        let mut customer = Customer::decode(&id("ann"), &golden_sample(version, "snapshot")).unwrap();
+        let frames = customer.log_decisions(std::slice::from_ref(&logged));
+        assert_eq!(frames[0].index > 0, is_continued, "{version}");
+    }
+}
+
+/// The first sample with this name, unescaped.
+fn golden_sample(version: &str, name: &str) -> Vec<u8> {
+    let golden = fs::read_to_string(GOLDEN).unwrap();
+    let prefix = format!("{version} {name}: ");
+    let mut rest = golden.lines().find_map(|line| line.strip_prefix(&prefix)).expect(name);
+    let escapes = Vec::from_iter((0..=u8::MAX).map(|byte| (byte, byte.escape_ascii().to_string())));
+
+    let mut bytes = Vec::new();
+    while !rest.is_empty() {
+        let (byte, escape) = escapes.iter().find(|(_, escape)| rest.starts_with(escape)).expect(rest);
+        bytes.push(*byte);
+        rest = &rest[escape.len()..];
+    }
+    bytes
 }
 
 fn samples() -> Vec<(&'static str, Vec<u8>)> {

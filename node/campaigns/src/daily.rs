@@ -5,6 +5,7 @@
 use crate::pass::{IN_FLIGHT_MAX, PAGE_ROWS_MAX};
 use crate::rounds::CHECK_INTERVAL;
 use crate::schedule::{Anchor, Interval};
+use engine::inputs::Turn;
 use engine::journeys::entry::RunEntry;
 use engine::state::Customer;
 use engine::turn::Command;
@@ -19,6 +20,7 @@ use node_web::scan::{self, NewScan, ScanCounters, ScanKind, ScanPart};
 use playbook::Timestamp;
 use playbook::base::customer_id::CustomerId;
 use playbook::base::timestamp::{DAY_MS, MINUTE_MS};
+use playbook::base::version::ClusterVersion;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 use std::sync::Arc;
@@ -115,7 +117,8 @@ async fn run_part(core: &Core, part: &mut ScanPart) -> JobResult {
         let now = (core.clock)().max(round.since);
         let select = move |mut customer: Customer| {
             customer.refresh_tags(&active.playbook, now);
-            let entries = customer.daily_entries(round.minute, round.since, &active, now);
+            let turn = Turn::new(&active, now, ClusterVersion::active());
+            let entries = customer.daily_entries(round.minute, round.since, turn);
             (!entries.is_empty()).then(|| (customer.customer_id().clone(), entries))
         };
         let Some(page) = part.read(PAGE_ROWS_MAX, select).await? else { return Ok(()) };

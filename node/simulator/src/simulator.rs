@@ -190,7 +190,8 @@ impl Simulator {
     fn run_daily_entries(&mut self, minute: u16) {
         for mut customer in self.customers() {
             customer.refresh(&self.active.playbook, self.now);
-            for entry in customer.daily_entries(minute, self.now, &self.active, self.now) {
+            let turn = Turn::new(&self.active, self.now, ClusterVersion::active());
+            for entry in customer.daily_entries(minute, self.now, turn) {
                 self.run_turn(customer.customer_id(), &Command::EnterJourney(Box::new(entry)), None);
             }
         }

@@ -7,6 +7,7 @@
 use crate::decision::Arm;
 use crate::effects::decision::{Decision, Item};
 use crate::effects::logged_decision::LoggedDecision;
+use crate::state::revision::Revision;
 use learning::active::PlaybookState;
 use learning::{InteractionTable, OutcomeCountsTable};
 use playbook::arms::{explore_share, shown_probability};
@@ -22,6 +23,8 @@ use std::sync::Arc;
 pub struct Backtest {
     /// The baseline and the candidate.
     playbooks: [PlaybookState; 2],
+    /// The revision under which both decide.
+    revision: Revision,
     outcome: BacktestResult,
     acceptances: Vec<[WeightedRow; 2]>,
     values: Vec<[WeightedRow; 2]>,
@@ -46,11 +49,12 @@ pub struct BacktestResult {
 }
 
 impl Backtest {
-    pub fn new(baseline: PlaybookState, candidate: PlaybookState) -> Self {
+    pub fn new(baseline: PlaybookState, candidate: PlaybookState, revision: Revision) -> Self {
         let acceptances = Vec::new();
         let values = Vec::new();
         let playbooks = [baseline, candidate];
-        let mut backtest = Backtest { playbooks, outcome: BacktestResult::default(), acceptances, values };
+        let mut backtest =
+            Backtest { playbooks, revision, outcome: BacktestResult::default(), acceptances, values };
         backtest.use_model(None, None);
         backtest
     }
@@ -88,7 +92,10 @@ impl Backtest {
             return Ok(());
         }
         let [baseline, candidate] = &self.playbooks;
-        let replayed = [logged.replay_under(customer, baseline)?, logged.replay_under(customer, candidate)?];
+        let replayed = [
+            logged.replay_under(customer, baseline, self.revision)?,
+            logged.replay_under(customer, candidate, self.revision)?,
+        ];
         let top_offer = |decision: &Decision| {
             decision.items.first().map_or_else(Name::default, |item| Name::clone(&item.offer))
         };

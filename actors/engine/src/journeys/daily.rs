@@ -4,26 +4,17 @@ use crate::inputs::Turn;
 use crate::journeys::entry::RunEntry;
 use crate::profile::journey_inputs::JourneyInputs;
 use crate::state::Customer;
-use learning::active::PlaybookState;
-use playbook::base::version::ClusterVersion;
 use playbook::{Name, Timestamp};
 
 impl Customer {
     /// The entries of the round that began at `since`. In a group, the journey with the highest worth wins. The customer's tags must be
-    /// refreshed to `now`.
-    pub fn daily_entries(
-        &self,
-        minute: u16,
-        since: Timestamp,
-        active: &PlaybookState,
-        now: Timestamp,
-    ) -> Vec<RunEntry> {
-        let turn = Turn::new(active, now, ClusterVersion::active());
+    /// refreshed to the turn's time.
+    pub fn daily_entries(&self, minute: u16, since: Timestamp, turn: Turn<'_>) -> Vec<RunEntry> {
         let mut selected: Vec<(Option<&Name>, f64, RunEntry)> = Vec::new();
-        let journeys = active.playbook.journeys.iter();
+        let journeys = turn.active.playbook.journeys.iter();
         for journey in journeys.filter(|journey| journey.entry.daily_minute == Some(minute)) {
             let entry = RunEntry { journey: Name::clone(&journey.id), since, run: None, control_buckets: 0 };
-            if self.entry_refusal_code(&entry, active, now).is_some() || self.has_entered_since(&entry) {
+            if self.entry_refusal_code(&entry, turn).is_some() || self.has_entered_since(&entry) {
                 continue;
             }
             let inputs = JourneyInputs::new(self, journey, None, turn);

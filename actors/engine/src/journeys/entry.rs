@@ -10,13 +10,11 @@ use crate::journeys::JourneysMut;
 use crate::profile::journey_inputs::{CurrentEvent, JourneyInputs};
 use crate::state::Customer;
 use crate::state::journey::{JourneyInstance, MissedJourney};
-use learning::active::PlaybookState;
 use playbook::arms::is_in_run_control;
 use playbook::base::command_error::CommandError;
 use playbook::base::origin::RunRound;
 use playbook::base::timestamp::{DAY_MS, Timestamp};
 use playbook::base::value::Name;
-use playbook::base::version::ClusterVersion;
 use playbook::journeys::Reentry;
 use playbook::{Journey, Scalar};
 use std::sync::Arc;
@@ -190,15 +188,12 @@ impl JourneysMut<'_> {
 }
 
 impl Customer {
-    /// The reason code if a run could not enter the customer into the journey. The customer must be refreshed to `now`.
-    pub fn entry_refusal_code(
-        &self,
-        entry: &RunEntry,
-        active: &PlaybookState,
-        now: Timestamp,
-    ) -> Option<&'static str> {
-        let Some(journey) = active.playbook.journeys.get(&entry.journey) else { return Some("journey_gone") };
-        self.check_run_entry(entry, journey, Turn::new(active, now, ClusterVersion::active())).err()
+    /// The reason code if a run could not enter the customer into the journey. The customer must be refreshed to the turn's time.
+    pub fn entry_refusal_code(&self, entry: &RunEntry, turn: Turn<'_>) -> Option<&'static str> {
+        let Some(journey) = turn.active.playbook.journeys.get(&entry.journey) else {
+            return Some("journey_gone");
+        };
+        self.check_run_entry(entry, journey, turn).err()
     }
 
     /// The key of the new instance, or the reason code if entry is refused.
@@ -278,9 +273,7 @@ impl Customer {
 
 fn record_missed_entry(journey: &Journey, reason: &'static str, now: Timestamp, effects: &mut Effects) {
     effects.metrics.missed_entries.push(reason);
-    if ClusterVersion::V2.is_active() {
-        effects.emit(facts::from_missed_entry(&journey.id, reason, now));
-    }
+    effects.emit(facts::from_missed_entry(&journey.id, reason, now));
 }
 
 /// The instance key; `None`: the journey requires one and the event has none.

@@ -16,7 +16,6 @@ use crate::state::orders::order::JourneyRef;
 use crate::state::sending::outbox::UnsentMessage;
 use crate::state::sending::outbox::drafts::MessageStepRef;
 use playbook::base::value::Name;
-use playbook::base::version::ClusterVersion;
 use playbook::base::word::InternedStr;
 use playbook::channels::PREFERRED;
 use playbook::contact_rules::OnQuiet;
@@ -69,7 +68,7 @@ impl JourneysMut<'_> {
             version: Name::clone(&instance.version),
             step: Name::clone(&instance.step),
             event: instance.event.clone(),
-            instance: ClusterVersion::V2.is_active().then(|| JourneyRef::from(&*instance)),
+            instance: Some(JourneyRef::from(&*instance)),
         };
         let channel = self.step_channel(step, turn);
         let (content, treatment) = self
@@ -90,7 +89,7 @@ impl JourneysMut<'_> {
             route = self.as_sending().route_message(&message, &others, turn).or(route);
         }
         let route = route.map_err(|objection| (objection.code, objection.detail))?;
-        if let Some(check_at) = route.pause_check_at.filter(|_| ClusterVersion::V2.is_active()) {
+        if let Some(check_at) = route.pause_check_at {
             let give_up_at = instance.since.plus_ms(SENDING_DELAY_MS_MAX);
             if turn.now >= give_up_at {
                 return Err(("expired", "sending was paused for longer than it may wait".to_owned()));

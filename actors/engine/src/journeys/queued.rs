@@ -16,7 +16,6 @@ use playbook::Journey;
 use playbook::base::origin::Origin;
 use playbook::base::timestamp::Timestamp;
 use playbook::base::value::Name;
-use playbook::base::version::ClusterVersion;
 use playbook::journeys::{Action, WaitCondition};
 
 /// The code of a message that has missed the date of `wait.before`.
@@ -108,9 +107,6 @@ impl JourneysMut<'_> {
 impl Customer {
     /// `None` if the instance need not wait for a message. An attempt whose result was lost counts as sent.
     pub(super) fn queued_message(&self, instance: &JourneyInstance) -> Option<QueuedMessage> {
-        if !ClusterVersion::V2.is_active() {
-            return None;
-        }
         let is_own = |sender: Sender<'_>| self.is_sent_by(&sender, instance);
         let waiting = self
             .outbox

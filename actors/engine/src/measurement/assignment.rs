@@ -353,7 +353,7 @@ impl Customer {
         turn: Turn<'_>,
     ) -> bool {
         let inputs = DecisionInputs { basis: decision.basis, ..self.decision_rule_inputs(request, turn) };
-        let localiser = Localiser::new(&inputs, Revision::active());
+        let localiser = Localiser::new(&inputs, Revision::for_version(turn.version));
         let is_tested = |offer: &Offer| {
             experiment.arms.iter().any(|arm| {
                 localiser.arm_content(arm, &offer.id, offer.variants(), &decision.channel).is_some()

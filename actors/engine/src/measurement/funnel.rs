@@ -10,7 +10,6 @@ use playbook::base::decision_request::Direction;
 use playbook::base::response::ResponseKind;
 use playbook::base::timestamp::Timestamp;
 use playbook::base::value::Name;
-use playbook::base::version::ClusterVersion;
 
 /// Where a response belongs in the funnel.
 #[derive(Clone, Copy)]
@@ -59,9 +58,6 @@ impl FunnelPosition {
         contact: Option<&Contact>,
         turn: Turn<'_>,
     ) -> FactFields {
-        if !ClusterVersion::V2.is_active() {
-            return body;
-        }
         let day_of = |at| Day::from_timestamp(at, &turn.active.playbook.tenant.zone);
         let decided_on =
             self.decided_at.map(day_of).filter(|day| *day != day_of(response.at.unwrap_or(turn.now)));

@@ -22,7 +22,6 @@ use playbook::base::response::ResponseBy;
 use playbook::base::response::ResponseKind;
 use playbook::base::timestamp::Timestamp;
 use playbook::base::value::Name;
-use playbook::base::version::ClusterVersion;
 
 impl MeasurementMut<'_> {
     /// Counts an inbound top recommendation as an impression. An outbound one counts when it is sent.
@@ -43,16 +42,17 @@ impl MeasurementMut<'_> {
             &decision.channel,
             &decision.decision_id,
             decision.at,
-            window_ms.filter(|_| ClusterVersion::V2.is_active()),
+            window_ms,
         );
-        let matures_at = inbound_maturity(decision.at, window_ms);
         let impression = Impression {
             logit_shift: self.affinity_log_odds(&first.offer, &decision.channel, playbook, decision.at),
             window_closes_at: no_response_at(playbook, &first.offer, &decision.channel, decision.at),
             decided_at: Some(decision.at),
             is_outbound: false,
-            matures_at,
-            prediction: (matures_at.is_some() && decision.lineage.is_none())
+            matures_at: Some(inbound_maturity(decision.at, window_ms)),
+            prediction: decision
+                .lineage
+                .is_none()
                 .then(|| LoggedPrediction::new(first.propensity, model_name.map(|name| &**name))),
         };
         outcome_change(&first.offer, &decision.channel, outcomes)
@@ -104,7 +104,8 @@ impl MeasurementMut<'_> {
                 window_closes_at: None,
                 decided_at: Some(contact.reserved_at),
                 is_outbound: true,
-                matures_at: outbound_maturity(contact),
+                // Without a send time, the window may start as late as the message expires.
+                matures_at: Some(contact.response_deadline()),
                 prediction: None,
             };
             return Some(OutcomeChange { impression, ..change });
@@ -124,7 +125,7 @@ impl MeasurementMut<'_> {
             window_closes_at: no_response_time,
             decided_at: Some(shown_at),
             is_outbound: false,
-            matures_at: inbound_maturity(shown_at, window_ms),
+            matures_at: Some(inbound_maturity(shown_at, window_ms)),
             prediction: None,
         };
         let change =
@@ -195,14 +196,9 @@ pub(crate) fn no_response_at(
 }
 
 /// The [`Impression::matures_at`] of an inbound impression with this configured response window.
-pub(crate) fn inbound_maturity(shown_at: Timestamp, window_ms: Option<i64>) -> Option<Timestamp> {
+pub(crate) fn inbound_maturity(shown_at: Timestamp, window_ms: Option<i64>) -> Timestamp {
     let window_ms = window_ms.unwrap_or(Direction::Inbound.default_response_window_ms());
-    ClusterVersion::V2.is_active().then(|| shown_at.plus_ms(window_ms))
-}
-
-/// The [`Impression::matures_at`] of a message. Without a send time, its window may start as late as the message expires.
-pub(crate) fn outbound_maturity(contact: &Contact) -> Option<Timestamp> {
-    ClusterVersion::V2.is_active().then(|| contact.response_deadline())
+    shown_at.plus_ms(window_ms)
 }
 
 pub(crate) fn outcome_change(offer: &Name, channel: &Name, outcomes: Outcomes) -> Option<OutcomeChange> {

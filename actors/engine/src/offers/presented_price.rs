@@ -8,7 +8,6 @@ use crate::inputs::response::{Response, ResponseTarget};
 use crate::state::Customer;
 use crate::state::offers::recommendations::PresentedPrice;
 use playbook::Playbook;
-use playbook::base::version::ClusterVersion;
 
 /// Copies a decision's prices to its contacts and its top recommendation.
 pub(crate) fn record_prices(decided: &mut DecisionEffects, playbook: &Playbook) {
@@ -28,7 +27,7 @@ pub(crate) fn price_to_store(
     offer: &str,
     playbook: &Playbook,
 ) -> Option<PresentedPrice> {
-    if playbook.orders.is_empty() || !ClusterVersion::V2.is_active() {
+    if playbook.orders.is_empty() {
         return None;
     }
     decision.items.iter().find(|item| *item.offer == *offer).map(|item| PresentedPrice { amount: item.price })

@@ -11,7 +11,6 @@ use playbook::base::decision_request::{Delivery, Direction};
 use playbook::base::response::ResponseKind;
 use playbook::base::timestamp::Timestamp;
 use playbook::base::value::Name;
-use playbook::base::version::ClusterVersion;
 use playbook::base::word::InternedStr;
 
 /// The response arrived after its window closed.
@@ -126,7 +125,7 @@ impl From<&LoggedDecision> for Presentation {
             channel: Name::clone(&decision.channel),
             direction: decision.direction,
             ends_at: (logged.request.delivery == Delivery::Prefetch).then_some(decision.expires_at),
-            shown: ClusterVersion::V2.is_active().then(|| prices.collect()),
+            shown: Some(prices.collect()),
         }
     }
 }

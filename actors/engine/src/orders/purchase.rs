@@ -17,7 +17,6 @@ use playbook::base::origin::Origin;
 use playbook::base::response::ResponseKind;
 use playbook::base::timestamp::Timestamp;
 use playbook::base::value::Name;
-use playbook::base::version::ClusterVersion;
 use playbook::base::word::InternedStr;
 use playbook::journeys::Action;
 use playbook::layers::Layer;
@@ -96,9 +95,7 @@ impl OrdersMut<'_> {
             sale.order = Some(Name::clone(&order.key));
             self.place_order(order, effects);
         }
-        if ClusterVersion::V2.is_active() {
-            self.billing_mut().ledger.add(sale);
-        }
+        self.billing_mut().ledger.add(sale);
     }
 }
 

@@ -17,7 +17,6 @@ use playbook::Playbook;
 use playbook::base::decision_request::Direction;
 use playbook::base::limits::{CONTACT_RESPONSE_PERIOD_MS, ITEMS_MAX};
 use playbook::base::timestamp::{DAY_MS, Timestamp};
-use playbook::base::version::ClusterVersion;
 use playbook::contact_rules::{CalendarUnit, CapWindow};
 use std::collections::BTreeSet;
 
@@ -43,9 +42,6 @@ impl PolicyMut<'_> {
 
     /// Drops the impressions of each decision once none of them is needed. They go together, because the first marks the top recommendation.
     pub(crate) fn remove_unneeded_impressions(&mut self, playbook: &Playbook, now: Timestamp) {
-        if !ClusterVersion::V2.is_active() {
-            return;
-        }
         let is_old_impression = |contact: &ContactEntry<'_>| {
             contact.subject.direction == Direction::Inbound
                 && now.since_ms(contact.progress.span().1) > window_retention_ms(response_period_ms(contact))

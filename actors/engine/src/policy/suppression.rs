@@ -5,7 +5,6 @@ use crate::state::orders::sales::Sale;
 use crate::state::policy::contact_history::{Contact, MESSAGE};
 use crate::state::policy::suppression::{JOURNEY_PREFIX, Refusals, ResponseSubject, SuppressionInput};
 use playbook::base::case_folding::is_same_name;
-use playbook::base::version::ClusterVersion;
 use playbook::contact_rules::{SuppressScope, SuppressionRule};
 use playbook::vocabulary::OWN;
 use playbook::{Playbook, RuleInputs, Scalar, Timestamp};
@@ -19,14 +18,13 @@ impl PolicyMut<'_> {
         contact: Option<&Contact>,
         playbook: &Playbook,
     ) -> Vec<String> {
-        let is_upgraded = ClusterVersion::V2.is_active();
         let is_message = contact.is_some_and(|contact| *contact.kind == *MESSAGE);
         let mut subject = subject.clone();
-        if is_upgraded && is_message && playbook.offer(&subject.offer).is_some() {
+        if is_message && playbook.offer(&subject.offer).is_some() {
             subject.offer = format!("{JOURNEY_PREFIX}{}", subject.offer).into();
         }
         let is_counted = |rule: &SuppressionRule, subject: &ResponseSubject| {
-            if is_upgraded && rule.scope == SuppressScope::Partner && is_same_name(&subject.owner, OWN) {
+            if rule.scope == SuppressScope::Partner && is_same_name(&subject.owner, OWN) {
                 return false;
             }
             // A removed offer has unknown fields, and its rejection must still count.

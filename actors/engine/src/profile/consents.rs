@@ -45,13 +45,10 @@ impl ProfileMut<'_> {
                 self.recent_mut().record_response(id, turn.now);
             }
 
-            recorded += usize::from(self.record_opt_out(
-                vocabulary.normalize_consent(record),
-                turn.now,
-                &mut new_facts,
-            ));
+            recorded +=
+                usize::from(self.record_opt_out(vocabulary.normalize_consent(record), turn, &mut new_facts));
             for interpretation in vocabulary.expand_opt_out(record, records) {
-                self.record_opt_out(interpretation, turn.now, &mut new_facts);
+                self.record_opt_out(interpretation, turn, &mut new_facts);
             }
         }
         if let Some(fact) = new_facts.first_mut() {
@@ -90,16 +87,17 @@ impl ProfileMut<'_> {
     fn record_opt_out(
         &mut self,
         mut record: ConsentRecord,
-        now: Timestamp,
+        turn: Turn<'_>,
         new_facts: &mut Vec<Fact>,
     ) -> bool {
+        let now = turn.now;
         let is_dated = is_plausible(record.at, now);
         record.at = opt_out_time(record.at, now);
 
         let is_recent = now.since_ms(record.at) <= FUTURE_MAX_MS;
         if !is_dated || is_recent && self.consents.is_new(&record) {
             // A node of release 0.3 dates an undated opt-out by its own clock, so while there can be one, any recent time may be wrong.
-            let since = if ClusterVersion::V3.is_active() { now.max(record.at) } else { record.at };
+            let since = if turn.version >= ClusterVersion::V3 { now.max(record.at) } else { record.at };
             record.at = self.consents.latest_grant_after(&record, since).unwrap_or(record.at);
         }
         self.record_consent(record, new_facts)
@@ -157,12 +155,11 @@ impl ProfileMut<'_> {
 
 impl Customer {
     fn is_any_superseded(&self, records: &[ConsentRecord], vocabulary: &Vocabulary) -> bool {
-        ClusterVersion::V2.is_active()
-            && records.iter().any(|record| {
-                let mut readings = vocabulary.expand_opt_out(record, records);
-                readings.push(vocabulary.normalize_consent(record));
-                readings.iter().any(|reading| self.consents.is_superseded(reading))
-            })
+        records.iter().any(|record| {
+            let mut readings = vocabulary.expand_opt_out(record, records);
+            readings.push(vocabulary.normalize_consent(record));
+            readings.iter().any(|reading| self.consents.is_superseded(reading))
+        })
     }
 
     /// Whether the customer has data other than opt-outs and is not an anonymous visitor. An opt-out for an unknown id may have been meant

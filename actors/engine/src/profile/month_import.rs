@@ -5,11 +5,10 @@ use crate::profile::event::AppliedEvent;
 use crate::state::profile::derived_tags::months::MonthImport;
 use crate::state::profile::tags::TagWrite;
 use playbook::affinity::tag_as_f64;
-use playbook::base::version::ClusterVersion;
 use playbook::{Derived, MonthSelector, Tag, TagValue};
 
 impl ProfileMut<'_> {
-    /// Returns `None`, without effect, unless the tag is monthly and all nodes can read imported months.
+    /// Returns `None`, without effect, unless the tag is monthly.
     pub(crate) fn import_month(
         &mut self,
         tag: &Tag,
@@ -17,9 +16,6 @@ impl ProfileMut<'_> {
         patch: &AppliedEvent<'_>,
     ) -> Option<TagWrite> {
         let Some(Derived::Months(selector)) = tag.derived else { return None };
-        if !ClusterVersion::V2.is_active() {
-            return None;
-        }
         let AppliedEvent { playbook, local_now, .. } = patch;
         let import = MonthImport { selector, amount: tag_as_f64(value)?, at: patch.at };
         if !self.derivations_mut().import_month(tag, import, local_now) {

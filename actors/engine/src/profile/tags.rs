@@ -13,7 +13,6 @@ use playbook::affinity::tag_as_f64;
 use playbook::base::command_error::CommandError;
 use playbook::base::timestamp::Timestamp;
 use playbook::base::value::{Name, Value};
-use playbook::base::version::ClusterVersion;
 use playbook::base::zones::find_zone;
 use playbook::dictionary::tag_value;
 use playbook::{Derived, Playbook, Tag, TagNumber, TagValue};
@@ -109,7 +108,6 @@ impl ProfileMut<'_> {
                     patched.is_older || write == TagWrite::Ignored && self.has_newer_state(number, as_of);
             }
         }
-        patched.is_older &= ClusterVersion::V2.is_active();
         if patched.changed > 0 {
             self.advance_lifecycle(None, &applied_event);
         }

@@ -9,7 +9,6 @@ use crate::state::policy::contact_history::Contact;
 use playbook::base::consent::{ConsentRecord, ConsentState};
 use playbook::base::decision_request::Direction;
 use playbook::base::timestamp::DAY_MS;
-use playbook::base::version::ClusterVersion;
 
 /// An opt-out that names no message is attributed only to one that was sent at most this long before it.
 const ATTRIBUTION_WINDOW_MS: i64 = 7 * DAY_MS;
@@ -24,7 +23,7 @@ impl Customer {
     /// is no longer permitted is left out, so a repeated opt-out counts once.
     pub(crate) fn unsubscribe_candidates(&self, records: &[ConsentRecord], turn: Turn<'_>) -> Vec<Contact> {
         let withdrawal = records.iter().find(|record| record.state == ConsentState::Withdrawn);
-        let Some(withdrawal) = withdrawal.filter(|_| ClusterVersion::V2.is_active()) else {
+        let Some(withdrawal) = withdrawal else {
             return Vec::new();
         };
         let withdrawn_at = opt_out_time(withdrawal.at, turn.now);

@@ -3,15 +3,11 @@
 //! The value is copied, so that a rollback still finds it. Whatever removes the copy must remove the original too.
 
 use crate::profile::ProfileMut;
-use crate::state::revision::Revision;
 use playbook::{Name, Playbook, Tag, TagValue, Timestamp};
 
 impl ProfileMut<'_> {
     /// Copies each `int` value and aggregation state that is newer than its tag's own. Idempotent.
-    pub(crate) fn widen_tags(&mut self, playbook: &Playbook, revision: Revision) {
-        if revision < Revision::R2 {
-            return;
-        }
+    pub(crate) fn widen_tags(&mut self, playbook: &Playbook) {
         for (&from, &to) in &playbook.widened_tags {
             let is_derived = playbook.tags.get(&to).is_some_and(|tag| tag.derived.is_some());
             if is_derived

@@ -26,7 +26,6 @@ use playbook::base::command_error::CommandError;
 use playbook::base::decision_request::{DecisionRequest, Delivery, Direction};
 use playbook::base::origin::Origin;
 use playbook::base::timestamp::Timestamp;
-use playbook::base::version::ClusterVersion;
 use playbook::base::zones::active_tzdb_version;
 use playbook::channels::PREFERRED;
 use playbook::contact_rules::OnQuiet;
@@ -109,9 +108,6 @@ impl SendingMut<'_> {
         let counts =
             self.as_measurement().record_decision_exposures(&decided.decision, pending.request, &env, turn);
         **self.decision_count_mut() += 1;
-        if ClusterVersion::TEST.is_active() {
-            **self.test_release_mut() = true;
-        }
         for contact in &decided.contacts {
             self.as_policy().reserve_contact(contact.clone());
         }
@@ -142,13 +138,10 @@ impl SendingMut<'_> {
         let is_withheld = request.delivery.uses_outbox() && decision.items.is_empty() && !may_wait;
         let code = is_withheld.then(|| main_reason(&decision.withheld, decision.basis));
         let missed_messages = Vec::from_iter(code.map(|code| MissedMessage::from_request(&request, code)));
-        decision_fact.body =
-            decision_fact.body.with_optional_field("code", code.filter(|_| ClusterVersion::V2.is_active()));
+        decision_fact.body = decision_fact.body.with_optional_field("code", code);
         if self.repeats_offer(pending, &decision) {
             // Cancelling the earlier message took its impression back.
-            let impressions = ClusterVersion::V2.is_active().then_some(1.0);
-            decision_fact.body =
-                decision_fact.body.with("state", "repeated").with_optional_field("impressions", impressions);
+            decision_fact.body = decision_fact.body.with("state", "repeated").with("impressions", 1.0);
         }
         let trial = trial.filter(|trial| self.as_measurement().start_trial(trial, turn));
         if let Some(trial) = &trial {
@@ -213,7 +206,8 @@ impl Customer {
             priors: Arc::clone(&turn.active.priors),
             holds: Arc::clone(&turn.active.holds),
             address: None,
-            revision: Revision::active(),
+            revision: Revision::for_version(turn.version),
+            assumes_full_rollout: turn.active.assumes_full_rollout,
         }
     }
 

@@ -23,7 +23,6 @@ use playbook::base::decision_request::{DecisionRequest, Delivery, Direction};
 use playbook::base::limits::CONTACT_TTL_MS;
 use playbook::base::timestamp::Timestamp;
 use playbook::base::value::Name;
-use playbook::base::version::ClusterVersion;
 
 /// The channel on which a message may be sent, and any delay there.
 pub(crate) struct MessageRoute {
@@ -179,25 +178,22 @@ impl SendingMut<'_> {
                 give_up_at: earlier.and_then(|earlier| earlier.give_up_at),
             };
             let mut deferred = self.plan_deferral(&pending, quiet_hold, turn.now)?;
-            // Until then the message waits with a contact, which lasts a day.
-            if ClusterVersion::V2.is_active() {
-                deferred.message = Some(Box::new(DeferredMessage {
-                    key: message.key.clone(),
-                    journey: Name::clone(&message.subject),
-                    content: message.content.clone(),
-                    step: step.cloned(),
-                    fallback_channels,
-                }));
-                self.outbox_mut().defer(deferred);
-                return Ok(effects);
-            }
+            deferred.message = Some(Box::new(DeferredMessage {
+                key: message.key.clone(),
+                journey: Name::clone(&message.subject),
+                content: message.content.clone(),
+                step: step.cloned(),
+                fallback_channels,
+            }));
+            self.outbox_mut().defer(deferred);
+            return Ok(effects);
         }
         self.outbox_mut().enqueue(WaitingMessage {
             contact_id: contact.id.clone(),
             content: message.content.clone(),
             script: String::new(),
             attempts: 0,
-            next_at: route.quiet_hold.map(|hold| hold.until).max(route.pause_check_at).unwrap_or(turn.now),
+            next_at: route.pause_check_at.unwrap_or(turn.now),
             give_up_at: route.give_up_at,
             state: DeliveryState::NotSent,
             last_error: None,

@@ -40,7 +40,7 @@ impl Customer {
         check_only_while(message, &inputs)?;
         let key = step_key(&journey.id, &step_ref.step);
         let default_contents = Contents::new([(ANY_CHANNEL, &message.content)]);
-        let renderer = renderer(message, &inputs, &step_ref.event);
+        let renderer = renderer(message, &inputs, &step_ref.event, turn);
         let localiser = renderer.localiser;
         let content = localiser
             .content(&default_contents, &message.variants, channel)
@@ -71,7 +71,7 @@ impl Customer {
     ) -> Option<MessageSample> {
         let (journey, _, message) = turn.active.playbook.message_step(key)?;
         let inputs = self.step_inputs(journey, &message.purpose, request, turn);
-        let renderer = renderer(message, &inputs, &[]);
+        let renderer = renderer(message, &inputs, &[], turn);
         let default_contents = Contents::new([(ANY_CHANNEL, &message.content)]);
         let sample = |content| {
             let (content, mut missing) = renderer.preview(content);
@@ -162,8 +162,9 @@ fn renderer<'a>(
     message: &'a MessageStep,
     inputs: &'a DecisionInputs<'a>,
     event: &'a [(Name, Value)],
+    turn: Turn<'_>,
 ) -> Renderer<'a, impl Fn(&str, &Localiser<'_>) -> Option<Operand> + use<'a>> {
-    let localiser = Localiser::new(inputs, Revision::active());
+    let localiser = Localiser::new(inputs, Revision::for_version(turn.version));
     let fields = move |name: &str, localiser: &Localiser<'_>| {
         let field = name.strip_prefix("event.").unwrap_or(name);
         Operand::from_event_field(&event.iter().find(|(key, _)| **key == *field)?.1, localiser)

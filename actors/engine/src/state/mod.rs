@@ -154,8 +154,6 @@ pub struct Customer {
     pub(crate) log_chain: Section<log_chain::LogChain>,
     /// Since `ClusterVersion::V2`.
     pub retirements: Section<retirements::Retirements>,
-    /// Since `ClusterVersion::TEST`.
-    pub(crate) test_release: Section<bool>,
     /// Changes in this turn that may trigger journeys. Not stored.
     pub(crate) pending_changes: ChangedTags,
     /// For rules and for tags that are summed when read. Not stored; a replay sets that of its revision.

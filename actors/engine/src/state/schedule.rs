@@ -10,7 +10,6 @@ use crate::state::sending::outbox::{Outbox, WaitingMessage};
 use playbook::Playbook;
 use playbook::base::decision_request::DecisionRequest;
 use playbook::base::timestamp::{DAY_MS, Timestamp};
-use playbook::base::version::ClusterVersion;
 
 /// A timer is a bulk timer only if no service work is due this soon after it, because that work waits until the timer has fired.
 const BULK_LAG_MS_MAX: i64 = DAY_MS;
@@ -100,9 +99,7 @@ fn timer(
         .chain(instances.filter_map(JourneyInstance::next_at))
         .chain(billing.next_at())
         .chain(billing.orders.next_at());
-    // An earlier release does not read bulk timers.
-    let is_bulk =
-        ClusterVersion::V2.is_active() && !service_times.any(|due| due.since_ms(at) < BULK_LAG_MS_MAX);
+    let is_bulk = !service_times.any(|due| due.since_ms(at) < BULK_LAG_MS_MAX);
     Some(Timer { at, class: if is_bulk { TimerClass::Bulk } else { TimerClass::Service } })
 }
 

@@ -7,7 +7,7 @@
 //! Never reuse a number. An absent section, whether empty or in older data, reads as `YourState::default()`. Fields may be
 //! appended to a MessagePack section with `#[serde(default)]`. Then populate the section in `tests/rules/golden_sample.rs` and
 //! regenerate the golden file; a test fails with instructions until both are done. Write either only when its
-//! [`ClusterVersion`] is active.
+//! cluster version is active.
 //!
 //! Large lists are packed (`crate::state::encoding::packed_msgpack`).
 //!
@@ -27,7 +27,6 @@ use playbook::base::arithmetic::Arithmetic;
 use playbook::base::customer_id::CustomerId;
 use playbook::base::unreadable::Unreadable;
 use playbook::base::varint::put_unsigned;
-use playbook::base::version::ClusterVersion;
 use std::cell::Cell;
 use std::ops::Range;
 use std::sync::Arc;
@@ -50,7 +49,7 @@ macro_rules! sections {
                 id: id.clone(),
                 $($field: ranges.section($number)),+,
                 pending_changes: ChangedTags::default(),
-                arithmetic: Arithmetic::active(),
+                arithmetic: Arithmetic::Decimal,
             }
         }
 
@@ -101,8 +100,6 @@ sections! {
     40 => log_chain,
     // Since `ClusterVersion::V2`.
     45 => retirements,
-    // Since `ClusterVersion::TEST`.
-    255 => test_release,
 }
 
 /// The MessagePack sections that grow with a customer's age: refusals, plans, orders and report memberships.
@@ -255,11 +252,7 @@ fn decode(id: &CustomerId, bytes: &Arc<[u8]>) -> Result<Customer, Unreadable> {
 /// Verifies the checksum and the table of a snapshot of the current version. Decodes nothing.
 fn open_verified(id: &CustomerId, bytes: &Arc<[u8]>) -> Result<Customer, Unreadable> {
     check_checksum(bytes)?;
-    let customer = with_sections(id, &SectionRanges::read(bytes)?);
-    if Section::stored_bytes(&customer.test_release) > 0 && !ClusterVersion::TEST.is_supported() {
-        return Err(newer_section(255));
-    }
-    Ok(customer)
+    Ok(with_sections(id, &SectionRanges::read(bytes)?))
 }
 
 fn in_section(section: &str, error: &Unreadable) -> Unreadable {

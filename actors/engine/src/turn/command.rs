@@ -98,12 +98,12 @@ pub enum Command {
 impl Command {
     /// Whether the command is safe to retry when its result is unknown: it is read-only, or idempotent through its ids, its
     /// timestamps or its place in a protocol.
-    pub fn is_idempotent(&self) -> bool {
+    pub fn is_idempotent(&self, version: ClusterVersion) -> bool {
         match self {
             Command::Events(_) | Command::Identity(_) => true,
             // An owner of release 0.3 would record an undated opt-out again.
             Command::PutConsents(records) => {
-                ClusterVersion::V3.is_active()
+                version >= ClusterVersion::V3
                     || records.iter().all(|record| undated::retry_id(record).is_none())
             }
             Command::Decide(request) => request.request_id.is_some(),

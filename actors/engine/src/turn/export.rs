@@ -157,7 +157,6 @@ impl Customer {
             targets,
             retirements,
             log_chain: _,
-            test_release: _,
             pending_changes: _,
             arithmetic: _,
         } = self;

@@ -13,12 +13,16 @@ use playbook::base::timestamp::Timestamp;
 impl Customer {
     /// Advances all time-dependent state to `now`. Idempotent.
     pub fn refresh(&mut self, playbook: &Playbook, now: Timestamp) {
-        self.refresh_under(Revision::active(), playbook, now);
+        self.as_profile().widen_tags(playbook);
+        self.sweep_once_a_day(playbook, now);
+        self.as_profile().refresh_consents_and_tags(playbook, now);
     }
 
     /// Like [`Customer::refresh`], for the replay of a decision of this revision.
     pub(crate) fn refresh_under(&mut self, revision: Revision, playbook: &Playbook, now: Timestamp) {
-        self.as_profile().widen_tags(playbook, revision);
+        if revision >= Revision::R2 {
+            self.as_profile().widen_tags(playbook);
+        }
         self.sweep_once_a_day(playbook, now);
         self.as_profile().refresh_consents_and_tags(playbook, now);
     }
@@ -26,7 +30,7 @@ impl Customer {
     /// Like [`Customer::refresh`], for a scan that only evaluates rules or looks up recent ids. Other expired data stays in place, so
     /// that its sections are not decoded.
     pub fn refresh_tags(&mut self, playbook: &Playbook, now: Timestamp) {
-        self.as_profile().widen_tags(playbook, Revision::active());
+        self.as_profile().widen_tags(playbook);
         if self.swept_on != now.ms().div_euclid(DAY_MS) {
             self.recent.remove_expired(now);
         }
@@ -88,7 +92,7 @@ impl Customer {
             return self.refresh_under(revision, playbook, turn.now);
         }
 
-        self.as_profile().widen_tags(playbook, revision);
+        self.as_profile().widen_tags(playbook);
         self.sweep_once_a_day(playbook, turn.now);
         if self.may_have_location_data(playbook) {
             self.as_profile().purge_location_data(playbook, turn.now);

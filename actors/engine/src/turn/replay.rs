@@ -66,7 +66,7 @@ impl LoggedDecision {
         Ok(decide(&customer, playbook, &self.request, &env).decision)
     }
 
-    /// Replays the decision under another playbook, and returns all items however few were requested. A top recommendation is
+    /// Replays the decision under another playbook and revision, and returns all items however few were requested. A top recommendation is
     /// kept only by the playbook that chose it, so it is dropped here for every playbook alike.
     ///
     /// # Errors
@@ -75,9 +75,10 @@ impl LoggedDecision {
         &self,
         customer: &CustomerId,
         active: &PlaybookState,
+        revision: Revision,
     ) -> Result<Decision, Unreadable> {
         let (mut customer, mut env) = self.restore_inputs(customer, &active.playbook, &active.priors)?;
-        env.revision = Revision::active();
+        env.revision = revision;
         customer.arithmetic = env.revision.arithmetic();
         if !active.playbook.widened_tags.is_empty() {
             customer.refresh(&active.playbook, self.decision.at);
@@ -110,6 +111,7 @@ impl LoggedDecision {
             holds: Arc::new(Holds::new(self.decision.holds.clone())),
             address: self.address.clone(),
             revision: Revision(self.revision),
+            assumes_full_rollout: false,
         };
         Ok((self.customer(id, playbook)?, env))
     }

@@ -5,6 +5,7 @@
 //! [`engine::forecast::backtest`].
 
 use actors::serving::outcome_counts::load_outcome_counts;
+use engine::decision::Revision;
 use engine::effects::logged_decision::LoggedDecision;
 use engine::forecast::backtest::{Backtest, BacktestResult};
 use engine::state::fact::decode;
@@ -14,6 +15,7 @@ use learning::{InteractionTable, OutcomeCountsTable};
 use node_runtime::consumer::{Checkpoint, Consumer};
 use node_runtime::store::model_tables::read_table;
 use playbook::base::customer_id::CustomerId;
+use playbook::base::version::ClusterVersion;
 use playbook::{Name, Timestamp};
 use serde::Deserialize;
 use std::collections::{BTreeMap, HashSet};
@@ -83,7 +85,7 @@ pub(crate) async fn replay(
     let accepted = Arc::new(accepted);
     let kpi = Name::clone(&candidate.playbook.kpi);
     let mut summary = BacktestSummary { logged: count, kpi, ..BacktestSummary::default() };
-    let mut backtest = Backtest::new(baseline, candidate);
+    let mut backtest = Backtest::new(baseline, candidate, Revision::for_version(ClusterVersion::active()));
     let mut sampled: Vec<DecisionRef> = sampled.into_values().collect();
     sampled.sort_unstable();
     let batches_per_model = sampled.len().div_ceil(DECISIONS_PER_BATCH * MODELS_MAX);

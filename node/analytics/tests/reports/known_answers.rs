@@ -1,6 +1,7 @@
 //! Small cases whose figures can be worked out by hand.
 
 use crate::tenant::{Person, Tenant, active, day, group};
+use engine::decision::Revision;
 use engine::forecast::backtest::Backtest;
 use engine::inputs::response::{Presentation, Response};
 use engine::state::fact::{Fact, FactFields, FactKind, encode};
@@ -454,7 +455,7 @@ fn a_backtest_shows_the_edit_alone() {
         log.extend([(); 2].map(|()| (person.id.clone(), tenant.visit(&mut person, "app"))));
     }
     let backtest = |candidate: &str| {
-        let mut backtest = Backtest::new(active(&playbook), active(candidate));
+        let mut backtest = Backtest::new(active(&playbook), active(candidate), Revision::R3);
         for (n, (id, logged)) in log.iter().enumerate() {
             backtest.add(id, logged, n % 3 == 0).expect("readable");
         }

@@ -18,7 +18,6 @@ use playbook::base::decision_request::DecisionRequest;
 use playbook::base::msgpack;
 use playbook::base::timestamp::Timestamp;
 use playbook::base::unreadable::Unreadable;
-use playbook::base::version::ClusterVersion;
 use std::sync::Arc;
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 
@@ -65,12 +64,7 @@ pub(crate) fn append(chain: &mut LogChain, logged: &LoggedDecision, serial: u64)
     let mut out = Vec::with_capacity(1024);
     // Timestamps never decrease within a chain, so the store can find its frames with a range query.
     let is_in_span = (chain.last_ms..=chain.first_ms + CHAIN_SPAN_MS).contains(&at_ms);
-    let (marker, layout) = if ClusterVersion::V2.is_active() {
-        (SEPARATE_REASONS, ItemLayout::SeparateReasons)
-    } else {
-        (INPUTS_LAST, ItemLayout::WholeItems)
-    };
-    let has_layout = ItemLayout::from_fingerprints(&chain.item_hashes) == layout;
+    let has_layout = ItemLayout::from_fingerprints(&chain.item_hashes) == ItemLayout::SeparateReasons;
     if !(is_in_span && has_layout && (1..CHAIN_FRAMES_MAX).contains(&chain.frames)) {
         *chain = LogChain { first_ms: at_ms, serial, tags: DirtyTags::all(), ..LogChain::default() };
         out.push(CHAIN_VERSION);
@@ -97,8 +91,8 @@ pub(crate) fn append(chain: &mut LogChain, logged: &LoggedDecision, serial: u64)
     put_part(&mut out, logged.evidence.as_deref().unwrap_or("").as_bytes(), seed);
     put_part(&mut out, &msgpack::to_vec(&decision.lineage), seed);
     put_part(&mut out, &withheld::encode(&decision.withheld, logged.request.request_id.as_deref()), seed);
-    put_count(&mut out, marker);
-    chain.item_hashes = put_items(&mut out, &decision.items, &chain.item_hashes, seed, layout).into();
+    put_count(&mut out, SEPARATE_REASONS);
+    chain.item_hashes = put_items(&mut out, &decision.items, &chain.item_hashes, seed).into();
 
     let inputs_at = out.len();
     out.push(HAS_INPUTS);
@@ -113,7 +107,7 @@ pub(crate) fn append(chain: &mut LogChain, logged: &LoggedDecision, serial: u64)
         out.push(if delta.is_some() { DERIVATIONS_DELTA } else { number });
         // Use a different seed, so that a part of the result never refers to the inputs.
         put_part(&mut out, delta.as_deref().unwrap_or(section), !seed);
-        if is_derivations && ClusterVersion::V2.is_active() {
+        if is_derivations {
             chain.derivations = Some(DirtyDerivations::none());
         }
     }

@@ -25,11 +25,12 @@ const REASON_REFERENCE_BASE: usize = 2;
 
 /// Items kept from before the previous frame: the lists of two other channels.
 const OLDER_MAX: usize = 26;
+const FINGERPRINT_WORDS: usize = 3;
 
 /// What a frame can refer to.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum ItemLayout {
-    /// Unchanged items of the previous frame.
+    /// Unchanged items of the previous frame. It is only read.
     WholeItems,
     /// Since `ClusterVersion::V2`: also items with other reasons, which quote tags, or another contact id. After the flags, one bit for
     /// each item marks the references that these follow.
@@ -40,7 +41,7 @@ pub(super) enum ItemLayout {
 }
 
 impl ItemLayout {
-    /// The layout in which [`put_items`] returned these fingerprints. Only the newer one has a byte before them, the number of items.
+    /// The layout of the chain that has these fingerprints. Only the newer one has a byte before them, the number of items.
     pub(super) fn from_fingerprints(fingerprints: &[u8]) -> Self {
         if fingerprints.len().is_multiple_of(8) {
             ItemLayout::WholeItems
@@ -50,38 +51,31 @@ impl ItemLayout {
     }
 }
 
-/// Writes the items. Returns their fingerprints, to be passed as `previous` to the next call with this layout.
-pub(super) fn put_items(
-    out: &mut Vec<u8>,
-    items: &[Item],
-    previous: &[u8],
-    seed: u64,
-    layout: ItemLayout,
-) -> Vec<u8> {
-    let is_separate = layout == ItemLayout::SeparateReasons;
-    let words = if is_separate { 3 } else { 2 };
-    let (previous, older) = match previous {
-        [count, hashes @ ..] if is_separate => {
-            hashes.as_chunks::<8>().0.split_at_checked(usize::from(*count) * words).unwrap_or_default()
-        }
-        _ => (previous.as_chunks::<8>().0, &[][..]),
-    };
-    let previous = previous.chunks_exact(words).take(SLOT.into());
-    let mut fingerprints = Vec::with_capacity(1 + (items.len() * words + OLDER_MAX) * 8);
-    fingerprints.extend(is_separate.then_some(items.len().min(SLOT.into()) as u8));
+/// Writes the items with [`ItemLayout::SeparateReasons`]. Returns their fingerprints, to be passed as `previous` to the next call.
+pub(super) fn put_items(out: &mut Vec<u8>, items: &[Item], previous: &[u8], seed: u64) -> Vec<u8> {
+    let (count, hashes) = previous.split_first().unwrap_or((&0, &[]));
+    let (previous, older) = hashes
+        .as_chunks::<8>()
+        .0
+        .split_at_checked(usize::from(*count) * FINGERPRINT_WORDS)
+        .unwrap_or_default();
+    let previous = previous.as_chunks::<FINGERPRINT_WORDS>().0.iter().take(SLOT.into());
+    let mut fingerprints = Vec::with_capacity(1 + (items.len() * FINGERPRINT_WORDS + OLDER_MAX) * 8);
+    fingerprints.push(items.len().min(SLOT.into()) as u8);
+
     let mut older_positions = Vec::with_capacity(items.len());
     let mut scratch = Vec::with_capacity(512);
     let mut all_flags = Vec::with_capacity(items.len());
     let mut new_reasons = vec![0; items.len().div_ceil(8)];
     let mut trend = Trend::default();
     for (position, item) in items.iter().enumerate() {
-        let fingerprint = &fingerprint(item, seed, layout, &mut scratch)[..words];
-        if !is_separate || position < usize::from(SLOT) {
+        let fingerprint = fingerprint(item, seed, &mut scratch);
+        if position < usize::from(SLOT) {
             fingerprints.extend_from_slice(fingerprint.as_flattened());
         }
         older_positions.push(older.iter().position(|hash| *hash == fingerprint[0]));
         let same_item = previous.clone().enumerate().find(|(_, other)| other[0] == fingerprint[0]);
-        if same_item.is_some_and(|(_, other)| other.get(2) != fingerprint.get(2)) {
+        if same_item.is_some_and(|(_, other)| other[2] != fingerprint[2]) {
             new_reasons[position / 8] |= 1 << (position % 8);
         }
         let flag = |flag: u8, is_set: bool| if is_set { flag } else { 0 };
@@ -99,12 +93,10 @@ pub(super) fn put_items(
     }
     put_count(out, items.len());
     out.extend_from_slice(&all_flags);
-    if is_separate {
-        out.extend_from_slice(&new_reasons);
-        let is_other_list = all_flags.iter().all(|flags| flags & SLOT == 0);
-        let moved = previous.filter(|_| is_other_list).map(|fingerprint| &fingerprint[0]);
-        fingerprints.extend(moved.chain(older).take(OLDER_MAX).flatten());
-    }
+    out.extend_from_slice(&new_reasons);
+    let is_other_list = all_flags.iter().all(|flags| flags & SLOT == 0);
+    let moved = previous.filter(|_| is_other_list).map(|fingerprint| &fingerprint[0]);
+    fingerprints.extend(moved.chain(older).take(OLDER_MAX).flatten());
 
     let flagged = || items.iter().zip(all_flags.iter().copied()).enumerate();
     let unchanged = || {
@@ -119,7 +111,7 @@ pub(super) fn put_items(
     for (position, (item, flags)) in flagged() {
         let is_repeated = flags & SLOT != 0;
         let older_position = older_positions[position].filter(|_| !is_repeated);
-        if is_separate && !is_repeated {
+        if !is_repeated {
             put_count(out, older_position.map_or(0, |position| position + 1));
         }
         if !is_repeated && older_position.is_none() {
@@ -147,19 +139,11 @@ pub(super) fn put_items(
     fingerprints
 }
 
-/// The hash of what a reference stands for, the propensity, and the hash of the reasons and contact id if they are separate.
-fn fingerprint(item: &Item, seed: u64, layout: ItemLayout, scratch: &mut Vec<u8>) -> [[u8; 8]; 3] {
+/// The hash of what a reference stands for, the propensity, and the hash of the reasons and contact id.
+fn fingerprint(item: &Item, seed: u64, scratch: &mut Vec<u8>) -> [[u8; 8]; FINGERPRINT_WORDS] {
     let propensity = item.propensity.to_le_bytes();
     let hash = |bytes: &[u8]| xxh3_64_with_seed(bytes, seed).to_le_bytes();
     scratch.clear();
-    if layout == ItemLayout::WholeItems {
-        put_common_fields(scratch, item, item.contact_id.as_deref());
-        msgpack::write(
-            scratch,
-            &(&item.offer, item.value, item.stored_content(), &item.script, &item.reasons),
-        );
-        return [hash(scratch), propensity, [0; 8]];
-    }
     put_common_fields(scratch, item, None);
     let prefix = script_prefix(item);
     let script = prefix.unwrap_or(&item.script);

@@ -4,7 +4,6 @@ use crate::effects::decision::Withheld;
 use crate::state::encoding::compact::{Input, put_bytes, put_count, put_text};
 use playbook::base::msgpack;
 use playbook::base::unreadable::Unreadable;
-use playbook::base::version::ClusterVersion;
 
 /// Since `ClusterVersion::V2`: the first byte of the compact form. The earlier one is a MessagePack list.
 const COMPACT: u8 = 1;
@@ -36,9 +35,6 @@ const CODES: [&str; 22] = [
 const FORMAT_NAME: &str = "logged decision";
 
 pub(super) fn encode(withheld: &[Withheld], request_id: Option<&str>) -> Vec<u8> {
-    if !ClusterVersion::V2.is_active() {
-        return msgpack::to_vec(&(withheld, request_id));
-    }
     let mut out = Vec::with_capacity(128);
     out.push(COMPACT);
     put_count(&mut out, withheld.len());

@@ -7,7 +7,6 @@
 use crate::state::encoding::compact::{Input, put_count, put_number, put_signed};
 use playbook::base::msgpack::{self, Reader, Token};
 use playbook::base::unreadable::Unreadable;
-use playbook::base::version::ClusterVersion;
 use std::borrow::Cow;
 use std::ops::Range;
 use xxhash_rust::xxh3::xxh3_64;
@@ -43,11 +42,10 @@ const FIELDS_MAX: usize = 32;
 const SLOT_BITS: u32 = 9;
 const FORMAT_NAME: &str = "packed section";
 
-/// Packs the MessagePack values in `out[start..]`, if the cluster can read the result and it is worthwhile.
+/// Packs the MessagePack values in `out[start..]`, if that is worthwhile.
 pub(crate) fn pack_if_large(out: &mut Vec<u8>, start: usize) {
     let plain = &out[start..];
     if (PLAIN_BYTES_MIN..=PLAIN_BYTES_MAX).contains(&plain.len())
-        && ClusterVersion::V2.is_active()
         && let Some(packed) = pack(plain).filter(|packed| packed.len() < plain.len())
     {
         out.truncate(start);

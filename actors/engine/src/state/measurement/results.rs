@@ -23,7 +23,6 @@ use playbook::base::origin::RunRound;
 use playbook::base::timestamp::Timestamp;
 use playbook::base::unreadable::Unreadable;
 use playbook::base::value::Name;
-use playbook::base::version::ClusterVersion;
 use serde::{Deserialize, Serialize};
 use std::ops::{Deref, DerefMut};
 
@@ -197,13 +196,11 @@ impl ReportMemberships {
         }
         let repeats = next.repeats as usize;
         let is_retained = |membership: &ReportMembership| membership.repeats as usize + ROUNDS_MAX > repeats;
-        if ClusterVersion::V2.is_active() {
-            next.earlier_totals = next.dropped_totals.clone();
-            for earlier in self.memberships.iter().filter(|membership| is_same_run(membership)) {
-                next.earlier_totals.add(earlier.series_values());
-                if !is_retained(earlier) {
-                    next.dropped_totals.add(earlier.series_values());
-                }
+        next.earlier_totals = next.dropped_totals.clone();
+        for earlier in self.memberships.iter().filter(|membership| is_same_run(membership)) {
+            next.earlier_totals.add(earlier.series_values());
+            if !is_retained(earlier) {
+                next.dropped_totals.add(earlier.series_values());
             }
         }
         self.memberships.retain(|membership| !is_same_run(membership) || is_retained(membership));

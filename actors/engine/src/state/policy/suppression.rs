@@ -134,9 +134,8 @@ impl OfferSuppression {
     }
 
     /// Nothing withholds a regulatory offer, and only a response to a service offer itself withholds that.
-    fn applies_to_purpose(&self, purpose: &str, revision: Revision) -> bool {
+    fn applies_to_purpose(&self, purpose: &str) -> bool {
         match purpose {
-            _ if revision < Revision::R2 => true,
             "regulatory" => false,
             "service" => self.scope == SuppressScope::Offer,
             _ => true,
@@ -186,7 +185,10 @@ impl Refusals {
         channel: &str,
         now: Timestamp,
     ) -> Option<&OfferSuppression> {
-        self.find_in_revision(offer, playbook, channel, now, Revision::active())
+        let matching = self.in_effect(channel, now).filter(|suppression| {
+            suppression.covers(offer, playbook) && suppression.applies_to_purpose(&offer.purpose)
+        });
+        matching.max_by_key(|suppression| suppression.until.map_or(i64::MAX, Timestamp::ms))
     }
 
     /// Like [`Self::find_for_offer`], for a decision, which may be a replay.
@@ -198,9 +200,12 @@ impl Refusals {
         now: Timestamp,
         revision: Revision,
     ) -> Option<&OfferSuppression> {
-        let matching = self.in_effect(channel, now).filter(|suppression| {
-            suppression.covers(offer, playbook) && suppression.applies_to_purpose(&offer.purpose, revision)
-        });
+        if revision >= Revision::R2 {
+            return self.find_for_offer(offer, playbook, channel, now);
+        }
+
+        // Earlier revisions spare no purpose.
+        let matching = self.in_effect(channel, now).filter(|suppression| suppression.covers(offer, playbook));
         matching.max_by_key(|suppression| suppression.until.map_or(i64::MAX, Timestamp::ms))
     }
 
@@ -221,16 +226,15 @@ impl Refusals {
         playbook: &Playbook,
         now: Timestamp,
     ) -> Option<&OfferSuppression> {
-        let revision = Revision::active();
         let subject = ResponseSubject::from(contact);
         let matching = self.in_effect(&contact.channel, now).filter(|suppression| {
-            if *contact.kind == *MESSAGE && revision >= Revision::R2 {
+            if *contact.kind == *MESSAGE {
                 return !is_service(&contact.purpose) && suppression.covers_message(&subject, playbook);
             }
             let plan_offer = playbook.offer(&contact.offer).filter(|offer| offer.price_plan().is_some());
             let is_covered = suppression.covers_subject(&subject)
                 || plan_offer.is_some_and(|offer| suppression.covers(offer, playbook));
-            is_covered && suppression.applies_to_purpose(&contact.purpose, revision)
+            is_covered && suppression.applies_to_purpose(&contact.purpose)
         });
         matching.max_by_key(|suppression| suppression.until.map_or(i64::MAX, Timestamp::ms))
     }

@@ -17,7 +17,6 @@ use playbook::base::identity::{IdentityReply, Link, LinkState};
 use playbook::base::response::ResponseKind;
 use playbook::base::timestamp::Timestamp;
 use playbook::base::value::Name;
-use playbook::base::version::ClusterVersion;
 
 /// The code of messages cancelled because they would reach the new owner.
 const CODE: &str = "id_retired";
@@ -62,9 +61,7 @@ impl Customer {
             outcome.effects.changed = true;
         }
         self.cancel_messages_to(link.pointer.line.as_ref(), turn, &mut outcome.effects);
-        if ClusterVersion::V2.is_active() {
-            outcome.effects.changed |= self.record_retirement(id, at.min(turn.now).max(link.since), turn);
-        }
+        outcome.effects.changed |= self.record_retirement(id, at.min(turn.now).max(link.since), turn);
         outcome
     }
 
@@ -73,9 +70,8 @@ impl Customer {
         let playbook = &turn.active.playbook;
         let key = playbook.address_key(id.as_str());
         let is_current = self.is_current_address(&key, turn);
-        let applies = ClusterVersion::V2.is_active()
-            && (is_current || self.has_used_address(&key, turn))
-            && !self.has_acquired(&key, at, playbook);
+        let applies =
+            (is_current || self.has_used_address(&key, turn)) && !self.has_acquired(&key, at, playbook);
         if !applies || !self.record_retirement(id, at.min(turn.now), turn) {
             return identity_outcome(IdentityReply::NotFound);
         }

@@ -14,7 +14,6 @@ use playbook::base::sort::SharedSort;
 use playbook::base::timestamp::Timestamp;
 use playbook::base::unreadable::Unreadable;
 use playbook::base::value::Name;
-use playbook::base::version::ClusterVersion;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
@@ -22,8 +21,6 @@ use std::sync::OnceLock;
 
 /// Packing starts above this many contacts.
 const UNPACKED_MAX: usize = 32;
-/// The same before `ClusterVersion::V2`.
-const UNPACKED_MAX_V1: usize = 128;
 /// Maximum unpacked contacts once some are packed. Above it, all but the [`NEWEST`] are packed.
 const UNPACKED_TAIL_MAX: usize = 16;
 const NEWEST: usize = 4;
@@ -213,13 +210,9 @@ impl ContactHistory {
             let start = out.len();
             write_plain(out, &PlainContacts { contacts: &self.newer });
             pack_if_large(out, start);
-        } else if ClusterVersion::V2.is_active() {
+        } else {
             out.push(DELTAS_MARKER);
             self.older.write_deltas(&self.newer, out);
-        } else {
-            out.push(PACKED_MARKER);
-            self.older.write(out);
-            write_plain(out, &self.newer);
         }
     }
 }
@@ -264,8 +257,7 @@ impl SectionFormat for ContactHistory {
             out.push(SUMMARY_MARKER);
             return write_plain(out, summary);
         }
-        let unpacked_max = if ClusterVersion::V2.is_active() { UNPACKED_MAX } else { UNPACKED_MAX_V1 };
-        let newer_max = if self.older.is_empty() { unpacked_max } else { UNPACKED_TAIL_MAX };
+        let newer_max = if self.older.is_empty() { UNPACKED_MAX } else { UNPACKED_TAIL_MAX };
         if self.newer.len() <= newer_max {
             return self.write(out);
         }

@@ -11,7 +11,6 @@ use crate::state::section::SectionBytes;
 use playbook::base::msgpack;
 use playbook::base::timestamp::Timestamp;
 use playbook::base::unreadable::Unreadable;
-use playbook::base::varint::put_unsigned;
 use std::ops::Range;
 use std::sync::OnceLock;
 
@@ -146,18 +145,7 @@ impl PackedContacts {
         }
     }
 
-    pub fn write(&self, out: &mut Vec<u8>) {
-        put_unsigned(out, self.kinds.len() as u64);
-        for kind in &self.kinds {
-            let template = kind.template.to_row();
-            put_unsigned(out, template.len() as u64);
-            out.extend(template);
-        }
-        put_unsigned(out, self.len() as u64);
-        out.extend_from_slice(self.records.as_flattened());
-    }
-
-    /// Reads the output of [`PackedContacts::write`], and also returns the remaining bytes.
+    /// Reads the encoding of cluster version 1: the kinds, then the records as they are in memory. Also returns the remaining bytes.
     pub fn read(bytes: &SectionBytes, format_name: &'static str) -> Result<(Self, SectionBytes), Unreadable> {
         let mut input = SectionReader::new(bytes, format_name);
         let mut older = PackedContacts::default();

@@ -6,7 +6,6 @@ use playbook::TagNumber;
 use playbook::base::timestamp::Timestamp;
 use playbook::base::unreadable::Unreadable;
 use playbook::base::varint::put_unsigned;
-use playbook::base::version::ClusterVersion;
 use serde::{Serialize, Serializer};
 use std::fmt;
 
@@ -27,13 +26,13 @@ pub(super) trait PackedFormat: SectionFormat + Clone {
     fn read_packed(bytes: &[u8]) -> Result<Option<Self>, Unreadable>;
 }
 
-/// A value that is packed if the cluster can read that.
+/// A value that is packed if it has a packed form.
 #[derive(Clone, Default, PartialEq)]
 struct Stored<T>(T);
 
 impl<T: PackedFormat> SectionFormat for Stored<T> {
     fn encode_section(&self, out: &mut Vec<u8>) {
-        if !(ClusterVersion::V2.is_active() && self.0.write_packed(out)) {
+        if !self.0.write_packed(out) {
             self.0.encode_section(out);
         }
     }
