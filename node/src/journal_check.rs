@@ -15,7 +15,7 @@ use tracing::warn;
 
 /// Each value is a path with its error.
 ///
-/// Since `ClusterVersion::V2`, but written before it is active: earlier releases never read these rows, and they expire.
+/// Since `ClusterVersion::V2`.
 const ROWS: StatusRows = StatusRows { partition: "journal-failures" };
 
 /// The fact kinds that make a feed the journal.

@@ -16,7 +16,7 @@ use tracing::error;
 
 /// Each value is the text of a warning.
 ///
-/// Since `ClusterVersion::V2`, but written before it is active: earlier releases never read these rows, and they expire.
+/// Since `ClusterVersion::V2`.
 const ROWS: StatusRows = StatusRows { partition: "playbooks/failures" };
 
 /// Records a failure, and logs it if it is new.

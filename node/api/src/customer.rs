@@ -441,7 +441,7 @@ pub struct ReceiptAnswer {
     /// Members that have yet to erase the customer from their files. They do so by themselves, a stopped one when it returns.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub pending_nodes: Vec<String>,
-    /// Members whose files were left unchanged, because the upgrade from 0.2 is not finalised. Repeat the request there, with each id.
+    /// Members whose files were left unchanged, because the upgrade from 0.2 is not finalised. Only release 0.3 reports any.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub skipped_nodes: Vec<String>,
 }

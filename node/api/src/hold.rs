@@ -7,8 +7,6 @@ use crate::limits::{FieldError, NAME_BYTES_MAX};
 use crate::time::Time;
 use engine::state::policy::overrides::OVERRIDE_TEXT_BYTES_MAX;
 use playbook::base::hold::{Hold, HoldScope, Holds};
-use playbook::base::version::ClusterVersion;
-use playbook::rules::RuleError;
 use playbook::{Name, Timestamp};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -71,10 +69,6 @@ impl HoldBody {
                 "bad_hold",
                 "this scope has no orders; omit orders, or choose another scope".to_owned(),
             ));
-        }
-        if self.orders && !ClusterVersion::V2.is_active() {
-            let RuleError { message, fix } = RuleError::needs_version("orders", ClusterVersion::V2);
-            return Err(FieldError::new("bad_hold", format!("{message}; {fix}")));
         }
         let scope = match self.scope {
             HoldScopeWord::All | HoldScopeWord::Marketing => HoldScope::All,

@@ -20,8 +20,6 @@ use node_web::error::Problem;
 use node_web::reply::{self, ApiResult};
 use node_web::request::Body;
 use node_web::{Core, path_parameter};
-use playbook::base::version::ClusterVersion;
-use playbook::rules::RuleError;
 use serde::{Deserialize, Serialize};
 use storage::key_value::all_keys;
 
@@ -72,8 +70,7 @@ impl StoredDraft {
     fn record_author(&mut self, caller: &Caller, now: Time) {
         caller.name().clone_into(&mut self.author);
         self.updated_at = now;
-        match caller.token().filter(|_| ClusterVersion::V2.is_active()).map(|token| Person::from_token(token))
-        {
+        match caller.token().map(|token| Person::from_token(token)) {
             Some(person) => {
                 self.approvals.retain(|approval| !approval.by.is_same_person(&person));
                 self.authors.retain(|author| *author != person);
@@ -211,10 +208,6 @@ pub async fn approve(
     DraftPath(id): DraftPath,
 ) -> ApiResult<CampaignDraft> {
     let reviewed = document(&core, &id).get().await?.ok_or_else(|| unknown_draft(&id))?;
-    if !ClusterVersion::V2.is_active() {
-        let RuleError { message, fix } = RuleError::needs_version("approving a campaign", ClusterVersion::V2);
-        return Err(Problem::bad_request("bad_campaign", format!("{message}; {fix}")));
-    }
     let Some(person) = caller.token().map(|token| Person::from_token(token)) else {
         let detail = "an approval needs a token, so that the approver is known; create one with `rapport access token create`";
         return Err(Problem::conflict("needs_token", detail));

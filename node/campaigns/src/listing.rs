@@ -12,7 +12,6 @@ use node_runtime::store::partial;
 use node_web::Core;
 use node_web::error::Problem;
 use node_web::personal_rows::RowMigration;
-use playbook::base::version::ClusterVersion;
 use storage::key_value::all_keys;
 use storage::{Row, RowRange, Store, StoreError};
 
@@ -58,7 +57,7 @@ pub(crate) async fn page(
     let in_index =
         indexed.iter().zip(1_i64..).map(|(run, count)| Position { order: -count, run: run.clone() });
     let mut positions = Vec::from_iter(in_index.skip(listed_count));
-    let mut has_unread_history = indexed.len() >= INDEX_LEN_MAX && ClusterVersion::V2.is_active();
+    let mut has_unread_history = indexed.len() >= INDEX_LEN_MAX;
     if has_unread_history && positions.len() < limit {
         has_unread_history = false;
         let before = after.filter(|position| position.order >= 0);
@@ -77,7 +76,7 @@ pub(crate) async fn page(
 
 /// Adds a run to the history. Safe to repeat.
 pub(crate) async fn record(store: &dyn Store, run: &CampaignRun) -> Result<(), StoreError> {
-    if ClusterVersion::V2.is_active() { store.write_rows(vec![history_row(run)], 0).await } else { Ok(()) }
+    store.write_rows(vec![history_row(run)], 0).await
 }
 
 async fn read_history(

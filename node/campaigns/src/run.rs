@@ -16,7 +16,6 @@ use node_web::scan::{Scan, ScanCounters};
 use playbook::base::decision_request::{DecisionRequest, Delivery, Direction, OfferFilter, RunParams};
 use playbook::base::hold::{Hold, HoldAttributes, HoldScope, Holds, RunDeadline};
 use playbook::base::origin::{Origin, RunRound};
-use playbook::base::version::ClusterVersion;
 use playbook::extras::OpenHours;
 use playbook::{Name, Playbook, Timestamp};
 use serde::{Deserialize, Serialize};
@@ -664,7 +663,7 @@ impl CampaignRun {
             control_buckets: self.settings.control_buckets.unwrap_or(0),
             is_recurring: self.settings.interval().is_some(),
             is_notice: self.spec.is_notice,
-            per_second: if ClusterVersion::V2.is_active() { self.settings.per_second } else { 0 },
+            per_second: self.settings.per_second,
         };
         DecisionRequest {
             purpose: Some(Name::clone(&self.spec.purpose)),

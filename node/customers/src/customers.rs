@@ -23,8 +23,6 @@ use node_web::request::{self, Body};
 use node_web::{Core, path_parameter};
 use playbook::base::consent::ANY_CHANNEL;
 use playbook::base::customer_id::CustomerId;
-use playbook::base::version::ClusterVersion;
-use playbook::rules::RuleError;
 use playbook::{Name, Playbook};
 use std::collections::BTreeSet;
 
@@ -204,11 +202,6 @@ pub async fn leave_journey(
     customer: CustomerId,
     JourneyPath(journey): JourneyPath,
 ) -> ApiResult<JourneyRemoval> {
-    if !ClusterVersion::V2.is_active() {
-        let RuleError { message, fix } =
-            RuleError::needs_version("removal from journeys", ClusterVersion::V2);
-        return Err(Problem::bad_request("bad_request", format!("{message}; {fix}")));
-    }
     let response =
         core.router.call(&customer, Command::LeaveJourney(journey.into()), Priority::Event).await?;
     let origin = (&response).into();

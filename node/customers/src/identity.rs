@@ -15,7 +15,7 @@ use node_runtime::routing::router::AdmittedCall;
 use node_web::customer::load_view;
 use node_web::error::Problem;
 use node_web::extract::AliasPath;
-use node_web::file_erasure::{FileErasure, RemainingNodes};
+use node_web::file_erasure::FileErasure;
 use node_web::reply::{self, ApiResult, JsonResponse, ReplyOrigin};
 use node_web::request::{self, Body};
 use node_web::{Core, journal, personal_rows};
@@ -194,13 +194,11 @@ pub async fn erase_customer(
     let response = actors::serving::identity::erase(&admitted, &customer).await??;
     // Again, to cover messages that were sent in the meantime.
     erase_in_features(core, &ids).await?;
-    let RemainingNodes { pending, skipped } = files.complete().await?;
+    let pending_nodes = files.complete().await?;
     journal::complete_erasure(core, &journaled).await?;
     let origin = ReplyOrigin::from(&response);
     match response.reply {
-        Reply::Erased(receipt) => {
-            Ok((origin, ReceiptAnswer { pending_nodes: pending, skipped_nodes: skipped, ..receipt.into() }))
-        }
+        Reply::Erased(receipt) => Ok((origin, ReceiptAnswer { pending_nodes, ..receipt.into() })),
         _ => Err(reply::unexpected_reply()),
     }
 }

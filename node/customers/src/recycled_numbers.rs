@@ -1,4 +1,4 @@
-//! Keeps the address index and the suppression list in step with retired and reassigned aliases. Does nothing before cluster version 2.
+//! Keeps the address index and the suppression list in step with retired and reassigned aliases.
 
 use crate::identity::ids_of;
 use actors::serving::error::TurnError;
@@ -12,7 +12,6 @@ use node_web::error::Problem;
 use playbook::Timestamp;
 use playbook::base::customer_id::CustomerId;
 use playbook::base::identity::{IdentityReply, IdentityStep};
-use playbook::base::version::ClusterVersion;
 use std::sync::Arc;
 
 /// Lifts the STOP of an alias's former holder. Call it after adding the alias.
@@ -82,8 +81,7 @@ async fn run_step(
 }
 
 fn address_for(core: &Core, alias: &CustomerId) -> Option<String> {
-    let active = core.node.playbook().filter(|_| ClusterVersion::V2.is_active())?;
-    Some(active.playbook.address_key(alias.as_str()))
+    Some(core.node.playbook()?.playbook.address_key(alias.as_str()))
 }
 
 /// The error of a step that follows a change of the alias.

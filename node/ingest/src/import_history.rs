@@ -20,7 +20,6 @@ use node_web::request::Body;
 use parking_lot::Mutex;
 use playbook::Timestamp;
 use playbook::base::timestamp::DAY_MS;
-use playbook::base::version::ClusterVersion;
 use std::sync::Arc;
 use std::time::Duration;
 use storage::StoreError;
@@ -43,21 +42,19 @@ pub async fn list(core: web::Data<Core>) -> ApiResult<ImportsAnswer> {
     Ok(reply::json(&ImportsAnswer { imports: document(&core).get_or_default().await? }))
 }
 
-/// `POST /v1/imports`: replaces an earlier report of the same import. Nothing is stored until an upgrade is finalised.
+/// `POST /v1/imports`: replaces an earlier report of the same import.
 pub async fn report(core: web::Data<Core>, body: Body<ImportSummary>) -> Result<(), Problem> {
     let summary = body.read(&core).await?;
     for (field, text) in [("kind", &summary.kind), ("name", &summary.name)] {
         check_name(field, text, IMPORT_NAME_BYTES_MAX)
             .map_err(|error| Problem::bad_request(error.code, error.detail))?;
     }
-    if ClusterVersion::V2.is_active() {
-        document(&core)
-            .update(|imports| {
-                imports.retain(|other| !is_same_import(other, &summary));
-                add(imports, summary.clone());
-            })
-            .await?;
-    }
+    document(&core)
+        .update(|imports| {
+            imports.retain(|other| !is_same_import(other, &summary));
+            add(imports, summary.clone());
+        })
+        .await?;
     Ok(())
 }
 
@@ -75,7 +72,7 @@ pub(crate) fn record_request(
     };
     let is_json = header(CONTENT_TYPE).contains("json");
     let rows = counts.applied + counts.unchanged + counts.rejected;
-    if rows == 0 || is_json && header(USER_AGENT).starts_with("rapport/") || !ClusterVersion::V2.is_active() {
+    if rows == 0 || is_json && header(USER_AGENT).starts_with("rapport/") {
         return;
     }
     let (name, started_at) = if is_json && rows < FILE_ROWS_MIN {

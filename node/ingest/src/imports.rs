@@ -47,8 +47,6 @@ use node_web::reply::{self, ApiResult};
 use node_web::{Core, request};
 use playbook::base::consent::ConsentState;
 use playbook::base::customer_id::CustomerId;
-use playbook::base::version::ClusterVersion;
-use playbook::rules::RuleError;
 use playbook::{Timestamp, Vocabulary};
 use responses::ResponseLines;
 use serde::de::DeserializeOwned;
@@ -101,10 +99,6 @@ pub async fn responses(
     query: web::Query<ImportQuery>,
     payload: web::Payload,
 ) -> ApiResult<ImportAnswer> {
-    if !ClusterVersion::V2.is_active() {
-        let RuleError { message, fix } = RuleError::needs_version("importing responses", ClusterVersion::V2);
-        return Err(Problem::bad_request("bad_request", format!("{message}; {fix}")));
-    }
     let mut tally = ImportTally::new(ResponseLines);
     import_rows(&request, &core, payload, &query, RowKind::Responses, &mut tally).await?;
     tally.into_response()
@@ -637,7 +631,7 @@ impl<F> ImportTally<F> {
         match reply {
             Reply::Tags(outcome) => self.response.older_than_stored += u64::from(outcome.is_older),
             Reply::Consents { is_superseded: true, .. } => self.response.older_than_stored += 1,
-            Reply::Consents { recorded: 1.., .. } if ClusterVersion::V2.is_active() => {
+            Reply::Consents { recorded: 1.., .. } => {
                 self.response.granted += u64::from(consent == Some(ConsentState::Granted));
                 self.response.withdrawn += u64::from(consent.is_some_and(ConsentState::is_opt_out));
             }

@@ -12,7 +12,6 @@ use node_web::reply::{self, ApiResult};
 use parking_lot::RwLock;
 use playbook::Timestamp;
 use playbook::base::timestamp::DAY_MS;
-use playbook::base::version::ClusterVersion;
 use std::collections::BTreeMap;
 use storage::Row;
 use xxhash_rust::xxh3::xxh3_64;
@@ -56,14 +55,11 @@ impl LastEvents {
         }
     }
 
-    /// This node's row for the other nodes; `None` until the cluster may write it.
-    pub(crate) fn to_row(&self, node: &str, version: i64, now: Timestamp) -> serde_json::Result<Option<Row>> {
-        if !ClusterVersion::V2.is_active() {
-            return Ok(None);
-        }
+    /// This node's row for the other nodes.
+    pub(crate) fn to_row(&self, node: &str, version: i64, now: Timestamp) -> serde_json::Result<Row> {
         let value = serde_json::to_vec(&*self.0.read())?;
         let expires_at_ms = Some(now.ms() + RETENTION_MS);
-        Ok(Some(Row { partition: ARRIVALS.to_owned(), key: node.to_owned(), version, value, expires_at_ms }))
+        Ok(Row { partition: ARRIVALS.to_owned(), key: node.to_owned(), version, value, expires_at_ms })
     }
 }
 

@@ -11,7 +11,6 @@ use node_web::scan::{self, Scan, ScanCounters, ScanKind, ScanPart};
 use node_web::{Core, personal_rows};
 use playbook::audiences::TAG_PREFIX;
 use playbook::base::customer_id::CustomerId;
-use playbook::base::version::ClusterVersion;
 use playbook::{Dictionary, TagNumber};
 use serde_json::json;
 use std::sync::Arc;
@@ -26,16 +25,13 @@ pub(crate) const SCAN: ScanKind = ScanKind {
     run: |core, part| Box::pin(backfill(core, part)),
     on_end: Some(|core, scan| Box::pin(mark_complete(core, scan))),
 };
-/// How often the job checks whether the upgrade is finalised. This reads only memory.
-const CHECK_INTERVAL: Duration = Duration::from_millis(500);
+/// The job has work only when it starts, and is idle afterwards.
+const IDLE_INTERVAL: Duration = Duration::from_millis(500);
 /// Members that a part indexes at once.
 const WRITE_CONCURRENCY: usize = 16;
 
 pub(crate) fn start_job(core: &Arc<Core>) {
-    core.singleton(Job::periodic("list_index", CHECK_INTERVAL), async |core, job| {
-        while !ClusterVersion::V2.is_active() {
-            job.idle().await;
-        }
+    core.singleton(Job::periodic("list_index", IDLE_INTERVAL), async |core, job| {
         start_unless_complete(core).await?;
         loop {
             job.idle().await;

@@ -198,7 +198,7 @@ async fn store_new(core: &Core) -> Result<(), Box<dyn std::error::Error>> {
     let events = buffer.by_key(core).await?;
     let version = recent.versions.next(now.ms(), 0);
     let mut rows = vec![row(COUNTS, &recent.node, version, serde_json::to_vec(&buffer.codes)?, now)];
-    rows.extend(recent.last.to_row(&recent.node, version, now)?);
+    rows.push(recent.last.to_row(&recent.node, version, now)?);
     for (key, event) in &events {
         rows.push(row(EVENTS, key, version, serde_json::to_vec(event)?, event.at.0));
     }

@@ -19,7 +19,7 @@ use compiler::source::Source;
 use learning::definitions::DefinitionKey;
 use playbook::base::msgpack;
 use playbook::{Name, Playbook};
-use rows::{ArchiveRows, Precedence, Tier};
+use rows::{ArchiveRows, Precedence};
 use std::sync::Arc;
 use storage::Store;
 
@@ -50,9 +50,8 @@ impl Archive {
         active: Option<&Arc<Playbook>>,
         next: &Arc<Playbook>,
     ) -> Result<(), PlaybookError> {
-        let tier = Tier::current();
         let added = journeys_missing_from(active.map(Arc::as_ref), next);
-        self.write_from_playbook(next, added, Precedence::PUBLISHED, tier).await?;
+        self.write_from_playbook(next, added, Precedence::PUBLISHED).await?;
 
         let Some(active) = active else { return Ok(()) };
         let mut removed = journeys_missing_from(Some(next), active);
@@ -68,9 +67,9 @@ impl Archive {
         let recorded = activations.iter().rposition(|activation| activation.playbook_id == playbook_id);
         let index = recorded.unwrap_or(activations.len());
         let precedence = Precedence::for_removal(index, parse_catalogue_version(&active.id).unwrap_or(0));
-        self.write_from_playbook(active, removed, precedence, tier).await?;
+        self.write_from_playbook(active, removed, precedence).await?;
         if playbook_id != successor_id {
-            self.rows.mark_done(Task::for_activation(index, playbook_id, successor_id).name(), tier).await?;
+            self.rows.mark_done(Task::for_activation(index, playbook_id, successor_id).name()).await?;
         }
         Ok(())
     }
@@ -80,7 +79,6 @@ impl Archive {
         playbook: &Arc<Playbook>,
         keys: Vec<DefinitionKey>,
         precedence: Precedence,
-        tier: Tier,
     ) -> Result<(), PlaybookError> {
         if keys.is_empty() {
             return Ok(());
@@ -91,7 +89,7 @@ impl Archive {
         };
         let playbook = Arc::clone(playbook);
         let entries = run_blocking(move || extract(&row.body, Some(&playbook), keys)).await??;
-        self.rows.write(entries, precedence, tier).await
+        self.rows.write(entries, precedence).await
     }
 }
 

@@ -5,7 +5,6 @@ use crate::{PlaybookError, Playbooks, activation_preflight, normalized_aliases, 
 use node_runtime::jobs::{Job, is_owner};
 use node_web::Core;
 use playbook::base::timestamp::DAY_MS;
-use playbook::base::version::ClusterVersion;
 use std::sync::Arc;
 use std::time::Duration;
 use storage::StoreError;
@@ -69,15 +68,11 @@ pub(crate) fn start(core: &Arc<Core>) {
         Ok(core.state::<Playbooks>().catalogue().compact(retention_ms).await?)
     });
     core.on_every_node(Job::periodic(BACKFILL_JOB, BACKFILL_EVERY), async |core, job| {
-        let mut completed_under = None;
+        let mut is_complete = false;
         loop {
-            let version = ClusterVersion::active();
-            // Until finalisation, each node has an archive of its own.
-            let is_responsible =
-                version < ClusterVersion::V2 || is_owner(BACKFILL_JOB, core.node.ownership());
-            if is_responsible && completed_under != Some(version) {
+            if !is_complete && is_owner(BACKFILL_JOB, core.node.ownership()) {
                 core.state::<Playbooks>().archive.backfill().await?;
-                completed_under = Some(version);
+                is_complete = true;
             }
             job.idle().await;
         }

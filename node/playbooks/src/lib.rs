@@ -259,11 +259,6 @@ impl Playbooks {
         Arc::clone(&self.archive) as _
     }
 
-    /// Prepares [`Playbooks::definitions`], for a bounded time. Call it before the node owns shards.
-    pub async fn warm_up(&self) -> Result<(), PlaybookError> {
-        self.archive.warm_up().await
-    }
-
     /// Validates a playbook without storing it.
     pub async fn check(&self, files: PlaybookFiles) -> Result<AcceptedPlaybook, PlaybookError> {
         let (_, dictionary) = self.dictionary().await?;

@@ -9,7 +9,6 @@ use super::{PlaybookError, Playbooks};
 use compiler::source::Source;
 use node_api::uses::{Breakage, ItemUser, NEW_PHASE};
 use node_runtime::store::kv::Document;
-use playbook::base::version::ClusterVersion;
 use playbook::experiments::Experiment;
 use playbook::holdout_phases::HoldoutPhases;
 use playbook::phases::{ExperimentPhases, Phases};
@@ -76,15 +75,13 @@ fn new_holdout_phases(
     phases.activate("", next, now);
     let started = phases.all().iter().filter(|phase| phase.sequence > last_sequence);
     let warnings = started.filter(|phase| phase.number > 1 || phase.inherits_customers).map(|phase| {
-let reason = &phase.reason;
-let text = if ClusterVersion::V2.is_active() {
-format!("phase {} starts, because {reason}; customers change groups, and earlier marketing may carry over. Earlier phases \
-                 stay readable", phase.number)
-} else {
-format!("its report would be wrong, because {reason}; run `rapport cluster finalize` first, so that a phase starts")
-};
-ItemUser::new("holdout", &phase.holdout, None).breakage(NEW_PHASE, text)
-});
+        let text = format!(
+            "phase {} starts, because {}; customers change groups, and earlier marketing may carry over. Earlier phases \
+             stay readable",
+            phase.number, phase.reason
+        );
+        ItemUser::new("holdout", &phase.holdout, None).breakage(NEW_PHASE, text)
+    });
     warnings.collect()
 }
 
@@ -105,7 +102,7 @@ impl Playbooks {
         let checkpoint = self.read_checkpoint(&activations, active).await?;
         let first_at = Timestamp::from_ms(activations.first().map_or(0, |first| first.at_ms));
         // The counts so far become phase 1 of the active holdouts, so those have to be known.
-        let may_track = ClusterVersion::V2.is_active() && (active.is_some() || activations.is_empty());
+        let may_track = active.is_some() || activations.is_empty();
         let advance = |stored: &mut Option<Checkpoint>| {
             stored.take_if(|stored| stored.activations < checkpoint.activations);
             let stored = stored.get_or_insert_with(|| checkpoint.clone());

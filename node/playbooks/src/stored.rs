@@ -2,7 +2,6 @@
 //! share, so a small change stores little.
 
 use crate::{PlaybookError, uploaded_files};
-use playbook::base::version::ClusterVersion;
 use storage::{PlaybookRow, Store, StoreError};
 
 /// A smaller playbook is stored whole, and is read with one request.
@@ -12,7 +11,7 @@ const IN_CHUNKS: &[u8] = b"chunks";
 
 /// Stores a playbook whose [files](uploaded_files) are stored already.
 pub(crate) async fn write(store: &dyn Store, mut row: PlaybookRow) -> Result<(), StoreError> {
-    if row.body.len() > INLINE_BYTES_MAX && ClusterVersion::V2.is_active() {
+    if row.body.len() > INLINE_BYTES_MAX {
         row.body = IN_CHUNKS.into();
     }
     store.put_playbook(row).await

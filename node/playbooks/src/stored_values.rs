@@ -8,7 +8,6 @@ use engine::state::Customer;
 use node_api::uses::{Breakage, ItemUser};
 use node_web::error::Problem;
 use node_web::{Core, sample};
-use playbook::base::version::ClusterVersion;
 use playbook::contact_rules::CapSubject;
 use playbook::{Name, Playbook, Tag, TagNumber, TagValue, Timestamp};
 use std::collections::{BTreeMap, HashMap, HashSet};
@@ -127,7 +126,7 @@ fn can_hide(before: &Tag, after: Option<&Tag>) -> bool {
 }
 
 fn keeps_values(before: &Tag, after: &Tag) -> bool {
-    before.kind == after.kind || after.int_number == Some(before.number) && ClusterVersion::V2.is_active()
+    before.kind == after.kind || after.int_number == Some(before.number)
 }
 
 fn removed_value(before: &Tag, after: &Tag) -> Option<u16> {

@@ -17,7 +17,6 @@ use node_outbound::file::erase_lines;
 use node_tables::cells::single_line_cell;
 use pending::QueuedErasure;
 use playbook::base::customer_id::CustomerId;
-use playbook::base::version::ClusterVersion;
 use playbook::{Destination, Name, Timestamp};
 use serde_json::Value as Json;
 use std::collections::BTreeSet;
@@ -38,15 +37,6 @@ pub struct FileErasure<'a> {
     queued: Option<QueuedErasure>,
 }
 
-/// The members whose files may still name an erased customer.
-#[derive(Default)]
-pub struct RemainingNodes {
-    /// They will erase the customer by themselves.
-    pub pending: Vec<String>,
-    /// They were not asked, because the cluster's upgrade is not finalised.
-    pub skipped: Vec<String>,
-}
-
 impl<'a> FileErasure<'a> {
     /// Erases from this node's files, and queues the erasure for the other members.
     ///
@@ -56,27 +46,32 @@ impl<'a> FileErasure<'a> {
         let spellings = ids.iter().flat_map(|id| [id.as_str().to_owned(), single_line_cell(id.as_str())]);
         let mut erasure = FileErasure { core, spellings: spellings.collect(), queued: None };
         erasure.erase_here().await?;
-        if ClusterVersion::V2.is_active() && !other_members_with_files(core).is_empty() {
-            erasure.queued = Some(QueuedErasure::begin(core, &erasure.spellings).await?);
-        }
+        erasure.queue_for_other_members().await?;
         Ok(erasure)
     }
 
-    /// Erases again, and waits a limited time for the members that are running.
+    /// Erases again, and waits a limited time for the members that are running. Returns the others, which will erase the customer
+    /// by themselves.
     ///
     /// # Errors
     /// As [`FileErasure::begin`].
-    pub async fn complete(mut self) -> Result<RemainingNodes, Problem> {
+    pub async fn complete(mut self) -> Result<Vec<String>, Problem> {
+        // A member may have joined meanwhile.
+        self.queue_for_other_members().await?;
         if let Some(queued) = &mut self.queued {
             queued.announce(self.core).await?;
         }
         self.erase_here().await?;
-        let names = |nodes: Vec<NodeId>| Vec::from_iter(nodes.iter().map(NodeId::to_string));
-        let none = RemainingNodes::default();
-        Ok(match &self.queued {
-            Some(queued) => RemainingNodes { pending: names(queued.wait(self.core).await), ..none },
-            None => RemainingNodes { skipped: names(other_members_with_files(self.core)), ..none },
-        })
+
+        let Some(queued) = &self.queued else { return Ok(Vec::new()) };
+        Ok(queued.wait(self.core).await.iter().map(NodeId::to_string).collect())
+    }
+
+    async fn queue_for_other_members(&mut self) -> Result<(), Problem> {
+        if self.queued.is_none() && !other_members_with_files(self.core).is_empty() {
+            self.queued = Some(QueuedErasure::begin(self.core, &self.spellings).await?);
+        }
+        Ok(())
     }
 
     async fn erase_here(&self) -> Result<(), Problem> {

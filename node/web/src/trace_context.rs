@@ -9,7 +9,6 @@ use actors::serving::span::{SpanKind, TRACER, TraceSpan, is_sampled, split_state
 use futures_util::future::LocalBoxFuture;
 use node_runtime::routing::TRACEPARENT;
 use playbook::Name;
-use playbook::base::version::ClusterVersion;
 use storage::metrics::Stopwatch;
 use tracing::{Instrument, debug, info, info_span};
 
@@ -37,10 +36,8 @@ impl RequestTrace {
         if traceparent.is_none() && (TRACER.get().is_none() || UNTRACED.contains(&request.path())) {
             return None;
         }
-        if ClusterVersion::V2.is_active() {
-            let values = request.headers().get_all("tracestate").filter_map(|value| value.to_str().ok());
-            traceparent = traceparent.map(|parent| with_state(parent, join_state(values).as_deref()));
-        }
+        let values = request.headers().get_all("tracestate").filter_map(|value| value.to_str().ok());
+        traceparent = traceparent.map(|parent| with_state(parent, join_state(values).as_deref()));
         let is_logged = traceparent.as_deref().is_some_and(is_sampled);
         // Before routing, the route has to be searched for.
         let route = TRACER.get().and_then(|_| request.match_name());

@@ -15,7 +15,6 @@ use node_runtime::consumer::Consumer;
 use playbook::base::day::{Day, TimeZone};
 use playbook::base::msgpack;
 use playbook::base::timestamp::DAY_MS;
-use playbook::base::version::ClusterVersion;
 use playbook::{Playbook, Timestamp};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -224,7 +223,7 @@ impl Submission {
             return Ok(None);
         }
         metrics::count_turns(count);
-        delta.is_full = is_full && ClusterVersion::V2.is_active();
+        delta.is_full = is_full;
         (delta.sample, delta.has_gap) = (sample::store_rows(store, &sampled, now).await?, consumer.has_gap());
         Ok(Some(Submission {
             is_full,

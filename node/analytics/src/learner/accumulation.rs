@@ -18,7 +18,6 @@ use learning::sampling::batch_size;
 use learning::uplift::OnlineUplift;
 use playbook::base::msgpack;
 use playbook::base::timestamp::{HOUR_MS, MINUTE_MS};
-use playbook::base::version::ClusterVersion;
 use playbook::{Name, Playbook, Timestamp};
 use serde::{Deserialize, Serialize};
 use storage::{Row, RowRange, Store, StoreError};
@@ -199,7 +198,7 @@ impl ModelStats {
             .savepoints
             .last()
             .is_none_or(|last| (next_hour - last.next_hour) * HOUR_MS >= LATENESS_MS_MAX);
-        if is_due && ClusterVersion::V2.is_active() {
+        if is_due {
             self.savepoints.push(Savepoint {
                 next_hour,
                 propensity: self.propensity.clone(),
@@ -223,7 +222,7 @@ impl ModelStats {
         for batch in batches(&examples, size) {
             let (batch, [impressions, acceptances]) = read_batch(store, batch, active).await?;
             add_batch(&mut self.propensity, batch, |stats, batch| accumulate(stats, &batch)).await?;
-            if self.propensity.is_some() && ClusterVersion::V2.is_active() {
+            if self.propensity.is_some() {
                 let counts = self.weighted_counts.get_or_insert_default();
                 counts[0] += impressions;
                 counts[1] += acceptances;

@@ -22,7 +22,6 @@ use learning::sampling::{HOUR_MAX, IMPRESSIONS_MAX, LEVEL_MAX, POSITIVES_MAX, im
 use playbook::Timestamp;
 use playbook::base::msgpack;
 use playbook::base::timestamp::{DAY_MS, HOUR_MS};
-use playbook::base::version::ClusterVersion;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::ops::Range;
@@ -198,9 +197,7 @@ pub async fn store_rows(
         if candidate.pointer.stratum == Stratum::Decisions {
             increment.maturing.insert(candidate.matures_at.ms().div_euclid(HOUR_MS), 1);
         }
-        if matches!(candidate.pointer.stratum, Stratum::Decisions | Stratum::Accepted)
-            && ClusterVersion::V2.is_active()
-        {
+        if matches!(candidate.pointer.stratum, Stratum::Decisions | Stratum::Accepted) {
             let lateness_ms = candidate.pointer.position.at_us / 1_000 - candidate.matures_at.ms();
             increment.late.record(candidate.matures_at, lateness_ms);
         }

@@ -9,7 +9,6 @@ use engine::state::measurement::results::ROUNDS_SERIES;
 use node_api::origin::{MessageTotals, PlaybookUse};
 use node_api::time::Time;
 use playbook::base::origin::campaign_key;
-use playbook::base::version::ClusterVersion;
 use playbook::statistics::means::AmountStats;
 use playbook::{Name, Timestamp};
 use serde::{Deserialize, Serialize};
@@ -140,8 +139,7 @@ impl CountedBody {
             ..
         } = self.activity(kind);
         let is_run_message = !self.offers.is_empty()
-            && self.origin.as_ref().is_some_and(|origin| origin.starts_with("campaign:"))
-            && ClusterVersion::V2.is_active();
+            && self.origin.as_ref().is_some_and(|origin| origin.starts_with("campaign:"));
         let playbook = self.playbook.as_ref().filter(|_| is_run_message);
         let decision = playbook.map(|id| PlaybookUse { at: Time(at), playbook: Name::clone(id) });
         let change = if self.retracted { 1_u64.wrapping_neg() } else { 1 };
@@ -719,7 +717,7 @@ impl Activity {
             "decision" => origin.starts_with("campaign:"),
             _ => false,
         };
-        if !is_unsent || !ClusterVersion::V2.is_active() {
+        if !is_unsent {
             return false;
         }
         let codes = self.unsent.entry(origin.to_string()).or_default();

@@ -2,7 +2,7 @@
 //!
 //! Progress is stored per playbook, so any node can continue after an interruption.
 
-use super::rows::{Precedence, Tier};
+use super::rows::Precedence;
 use super::{Archive, extract};
 use crate::PlaybookError;
 use crate::compiling::run_blocking;
@@ -11,12 +11,7 @@ use compiler::compile::Outline;
 use learning::definitions::DefinitionKey;
 use playbook::base::msgpack;
 use std::collections::HashSet;
-use std::time::Duration;
-use tokio::time::timeout;
 use tracing::warn;
-
-/// How long a starting node spends on the backfill before it serves customers.
-const WARM_UP_MAX: Duration = Duration::from_secs(10);
 
 /// The work for one playbook.
 pub(super) struct Task {
@@ -46,14 +41,6 @@ impl Task {
 }
 
 impl Archive {
-    /// Before finalisation a node starts with an empty archive. This spares its first turns the wait for recent playbooks.
-    pub async fn warm_up(&self) -> Result<(), PlaybookError> {
-        if Tier::current() == Tier::Shared {
-            return Ok(());
-        }
-        timeout(WARM_UP_MAX, self.backfill()).await.unwrap_or(Ok(()))
-    }
-
     pub async fn backfill(&self) -> Result<(), PlaybookError> {
         for task in self.pending_tasks().await? {
             self.run_task(&task).await?;
@@ -74,7 +61,7 @@ impl Archive {
             activations.iter().map(|activation| &activation.playbook_id).collect();
         let stored = self.store.playbooks().await?.into_iter().rev().map(|(id, _)| id);
         tasks.extend(stored.filter(|id| !activated.contains(id)).map(upload));
-        let finished = self.rows.finished_tasks(Tier::current()).await?;
+        let finished = self.rows.finished_tasks().await?;
         tasks.retain(|task| !finished.contains(&task.name()));
         Ok(tasks)
     }
@@ -82,8 +69,7 @@ impl Archive {
     /// The task stays pending if its playbook is missing or unreadable.
     pub(super) async fn run_task(&self, task: &Task) -> Result<(), PlaybookError> {
         let _exclusive = self.backfilling.lock().await;
-        let tier = Tier::current();
-        if self.rows.is_done(&task.name(), tier).await? {
+        if self.rows.is_done(&task.name()).await? {
             return Ok(());
         }
         let Some(playbook) = read_if_intact(&*self.store, &task.playbook_id).await? else { return Ok(()) };
@@ -101,8 +87,8 @@ impl Archive {
         });
         match extracted.await? {
             Ok(entries) => {
-                self.rows.write(entries, task.precedence(), tier).await?;
-                self.rows.mark_done(task.name(), tier).await?;
+                self.rows.write(entries, task.precedence()).await?;
+                self.rows.mark_done(task.name()).await?;
             }
             Err(error) => warn!(playbook = task.playbook_id, %error, "could not archive a playbook"),
         }

@@ -5,12 +5,10 @@ use actors::serving::options::Clock;
 use compiler::compile::excerpt::Excerpt;
 use learning::definitions::DefinitionKey;
 use node_web::personal_rows::{decode, encode};
-use parking_lot::Mutex;
 use playbook::base::customer_id::CustomerId;
 use playbook::base::msgpack;
-use playbook::base::version::ClusterVersion;
 use serde::{Deserialize, Serialize};
-use std::collections::{HashMap, HashSet};
+use std::collections::HashSet;
 use std::sync::Arc;
 use storage::{Row, RowRange, Store, StoreError};
 
@@ -65,58 +63,29 @@ impl Precedence {
     }
 }
 
-/// Where writes go. A task reads it once, so that its definitions and its progress end up in the same place.
-#[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum Tier {
-    /// This node's memory, until the upgrade to `ClusterVersion::V2` is finalised.
-    Local,
-    Shared,
-}
-
-impl Tier {
-    pub fn current() -> Self {
-        if ClusterVersion::V2.is_active() { Tier::Shared } else { Tier::Local }
-    }
-}
-
 pub(super) struct ArchiveRows {
     store: Arc<dyn Store>,
     clock: Clock,
-    local_definitions: Mutex<HashMap<DefinitionKey, (Precedence, StoredExcerpt)>>,
-    local_progress: Mutex<HashSet<String>>,
 }
 
 impl ArchiveRows {
     pub fn new(store: Arc<dyn Store>, clock: Clock) -> Self {
-        ArchiveRows { store, clock, local_definitions: Mutex::default(), local_progress: Mutex::default() }
+        ArchiveRows { store, clock }
     }
 
-    /// The entry with the highest precedence in either tier.
     pub async fn read(&self, key: &DefinitionKey) -> Result<Option<(Precedence, StoredExcerpt)>, StoreError> {
         let (partition, row_key) = locate(key);
-        let shared = match self.read_range(RowRange::single(&partition, &row_key)).await?.pop() {
-            Some(row) => Some((Precedence(row.version), decode(&row)?)),
-            None => None,
+        let Some(row) = self.read_range(RowRange::single(&partition, &row_key)).await?.pop() else {
+            return Ok(None);
         };
-        let local = self.local_definitions.lock().get(key).cloned();
-        Ok(shared.into_iter().chain(local).max_by_key(|(precedence, _)| *precedence))
+        Ok(Some((Precedence(row.version), decode(&row)?)))
     }
 
     pub async fn write(
         &self,
         entries: Vec<(DefinitionKey, StoredExcerpt)>,
         precedence: Precedence,
-        tier: Tier,
     ) -> Result<(), PlaybookError> {
-        if tier == Tier::Local {
-            let mut local = self.local_definitions.lock();
-            for (key, excerpt) in entries {
-                if local.get(&key).is_none_or(|(existing, _)| *existing <= precedence) {
-                    local.insert(key, (precedence, excerpt));
-                }
-            }
-            return Ok(());
-        }
         let mut rows = Vec::with_capacity(entries.len());
         for (key, mut excerpt) in entries {
             if let StoredExcerpt::Inline(packed) = &excerpt
@@ -140,25 +109,15 @@ impl ArchiveRows {
         Ok(())
     }
 
-    pub async fn finished_tasks(&self, tier: Tier) -> Result<HashSet<String>, StoreError> {
-        if tier == Tier::Local {
-            return Ok(self.local_progress.lock().clone());
-        }
+    pub async fn finished_tasks(&self) -> Result<HashSet<String>, StoreError> {
         Ok(self.read_range(RowRange::all(PROGRESS_PARTITION)).await?.into_iter().map(|row| row.key).collect())
     }
 
-    pub async fn is_done(&self, task: &str, tier: Tier) -> Result<bool, StoreError> {
-        if tier == Tier::Local {
-            return Ok(self.local_progress.lock().contains(task));
-        }
+    pub async fn is_done(&self, task: &str) -> Result<bool, StoreError> {
         Ok(!self.read_range(RowRange::single(PROGRESS_PARTITION, task)).await?.is_empty())
     }
 
-    pub async fn mark_done(&self, task: String, tier: Tier) -> Result<(), StoreError> {
-        if tier == Tier::Local {
-            self.local_progress.lock().insert(task);
-            return Ok(());
-        }
+    pub async fn mark_done(&self, task: String) -> Result<(), StoreError> {
         let row = Row {
             partition: PROGRESS_PARTITION.to_owned(),
             key: task,

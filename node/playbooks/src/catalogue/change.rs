@@ -112,7 +112,7 @@ impl CatalogueChange {
             seen_events: seen_events.take(SEEN_EVENTS_MAX).cloned().collect(),
             is_on_sale,
             body,
-            cluster_version: ClusterVersion::V2.is_active().then(|| ClusterVersion::active().0),
+            cluster_version: Some(ClusterVersion::active().0),
         });
         Ok(AppliedChange { before, after, entry })
     }

@@ -7,7 +7,7 @@ use crate::store::NodeStore;
 use storage::{Store, StoreError};
 use tracing::info;
 
-/// Since `ClusterVersion::V2`, but written before it is active: earlier releases never read it, and an upgrade is rehearsed in staging.
+/// Since `ClusterVersion::V2`.
 const KEY: &str = "staging";
 
 /// Refuses a node without `staging` if the store is marked.

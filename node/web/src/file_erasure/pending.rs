@@ -12,7 +12,6 @@ use cluster::membership::Phase;
 use futures_util::future::join_all;
 use node_runtime::jobs::{Job, JobResult};
 use playbook::base::timestamp::{HOUR_MS, MINUTE_MS};
-use playbook::base::version::ClusterVersion;
 use playbook::{Name, Timestamp};
 use serde::{Deserialize, Serialize};
 use std::cell::RefCell;
@@ -221,7 +220,7 @@ async fn delete_queue(core: &Core, node: &str) -> Result<bool, StoreError> {
 }
 
 async fn queues(core: &Core) -> Result<Vec<Row>, StoreError> {
-    if core.node.ownership().is_standalone() || !ClusterVersion::V2.is_active() {
+    if core.node.ownership().is_standalone() {
         return Ok(Vec::new());
     }
     core.store.rows(RowRange::all(QUEUES), (core.clock)().ms()).await
