@@ -97,6 +97,7 @@ pub struct ScyllaOptions {
     /// Whether a migration that creates the keyspace enables ScyllaDB's tablets. Default false.
     pub creates_tablets: bool,
     /// Whether to use the schema of the upgrade drill's test release. Default false.
+    #[cfg(feature = "test-util")]
     pub has_test_schema: bool,
     /// The request timeout, milliseconds. Default 2,000: a slower server is effectively down, and a caller with a 5-second
     /// deadline still gets the error.
@@ -144,6 +145,7 @@ impl Default for ScyllaOptions {
             tls: None,
             is_compressed: false,
             creates_tablets: false,
+            #[cfg(feature = "test-util")]
             has_test_schema: false,
             request_timeout_ms: 2000,
             connect_timeout_ms: 5000,

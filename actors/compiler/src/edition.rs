@@ -10,9 +10,10 @@ use playbook::replies::REPLY_EVENT;
 use std::fmt::Display;
 
 /// All editions, each with the cluster version that introduced it.
-const EDITIONS: [(Edition, ClusterVersion); 3] = [
+const EDITIONS: &[(Edition, ClusterVersion)] = &[
     (Edition::FIRST, ClusterVersion::V1),
     (Edition::SECOND, ClusterVersion::V2),
+    #[cfg(feature = "test-util")]
     (Edition::TEST, ClusterVersion::TEST),
 ];
 
@@ -28,6 +29,7 @@ impl Edition {
     /// The newest edition of this release.
     pub const LATEST: Edition = Edition::SECOND;
     /// The edition of [`ClusterVersion::TEST`].
+    #[cfg(feature = "test-util")]
     pub const TEST: Edition = Edition(Edition::LATEST.0 + 1);
 
     pub(crate) fn from_source(source: &Source) -> Edition {
@@ -61,6 +63,7 @@ pub(crate) fn check(number: Located<i64>, findings: &mut DiagnosticSink) -> Opti
 /// Sets the omitted keys whose default differs from that of edition 1. Call it again after adding items to a source.
 pub(crate) fn resolve_defaults(source: &mut Source) -> Vec<ResolvedDefault> {
     let mut resolver = Resolver::default();
+    #[cfg(feature = "test-util")]
     if Edition::from_source(source) >= Edition::TEST {
         resolver.set_default(&mut source.family_max, 1, FilePosition { file: 0, line: 1 }, "family_max");
     }

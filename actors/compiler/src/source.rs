@@ -149,6 +149,7 @@ pub struct Source {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub campaign_approvals: Option<Located<i64>>,
     /// Since `ClusterVersion::TEST`.
+    #[cfg(feature = "test-util")]
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub test_release: Option<Located<i64>>,
 }

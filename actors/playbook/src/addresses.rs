@@ -3,7 +3,6 @@
 use crate::address_forms::{comparison_key, equivalent_forms};
 use crate::alias_kinds::{AliasKind, normalize_email};
 use crate::base::value::Name;
-use crate::base::version::ClusterVersion;
 use crate::lawful::needs_consent;
 use crate::phone::{self, legacy};
 use crate::{Playbook, TagNumber};
@@ -30,8 +29,7 @@ impl AddressKind {
     pub fn normalize(self, input: &str, country: Option<&str>) -> Option<String> {
         match self {
             AddressKind::Email => normalize_email(input.trim()),
-            AddressKind::Phone if ClusterVersion::V2.is_active() => phone::parse(input, country),
-            AddressKind::Phone => legacy::parse_address(input.trim(), country),
+            AddressKind::Phone => phone::parse(input, country),
         }
     }
 }
@@ -132,14 +130,4 @@ pub fn all_readings(input: &str, country: Option<&str>) -> Vec<String> {
     let released = legacy::parse_address(input.trim(), country).filter(|number| !numbers.contains(number));
     numbers.extend(released);
     numbers
-}
-
-/// The forms to store for an entry of a register; none if it is not plausible as a phone number.
-pub fn register_entries(input: &str, country: Option<&str>) -> Vec<String> {
-    let numbers = phone::register_readings(input, country);
-    if numbers.is_empty() || ClusterVersion::V2.is_active() {
-        return numbers;
-    }
-    // Nodes of release 0.2 look the entry up under their own reading, or under the right one if the customer's number has a `+`.
-    all_readings(input, country)
 }

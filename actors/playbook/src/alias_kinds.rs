@@ -6,7 +6,6 @@
 use super::Playbook;
 use crate::address_forms::{comparison_key, equivalent_forms};
 use crate::base::value::Name;
-use crate::base::version::ClusterVersion;
 use crate::phone::{self, legacy};
 
 /// A kind of id that can be written in several ways.
@@ -25,8 +24,7 @@ impl AliasKind {
     pub fn normalize(&self, id: &str) -> Option<String> {
         match self {
             AliasKind::Email => normalize_email(id),
-            AliasKind::Phone { country } if ClusterVersion::V2.is_active() => phone::parse_id(id, country),
-            AliasKind::Phone { country } => legacy::parse_id(id, country),
+            AliasKind::Phone { country } => phone::parse_id(id, country),
         }
     }
 }
@@ -37,7 +35,7 @@ impl Playbook {
         self.aliases.iter().find_map(|kind| kind.normalize(id))
     }
 
-    /// The normal forms that an id has in any release, whatever the cluster version.
+    /// The normal forms that an id has in any release.
     pub fn normal_ids(&self, id: &str) -> Vec<String> {
         let forms = |kind: &AliasKind| match kind {
             AliasKind::Email => Vec::from_iter(normalize_email(id)),

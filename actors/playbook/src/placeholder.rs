@@ -17,6 +17,7 @@ pub const FILTERS: &VersionedNames = &[
     ("capitalize", ClusterVersion::V1),
     ("phone", ClusterVersion::V1),
     ("digits", ClusterVersion::V2),
+    #[cfg(feature = "test-util")]
     ("test_release", ClusterVersion::TEST),
 ];
 
@@ -166,7 +167,9 @@ impl<'a> Filter<'a> {
             ("round", decimals) => Filter::Round(
                 decimals.unwrap_or("0").parse::<u8>().ok().filter(|count| *count <= DECIMALS_MAX)?,
             ),
-            ("upcase" | "test_release", None) => Filter::Upcase,
+            ("upcase", None) => Filter::Upcase,
+            #[cfg(feature = "test-util")]
+            ("test_release", None) => Filter::Upcase,
             ("downcase", None) => Filter::Downcase,
             ("capitalize", None) => Filter::Capitalize,
             ("phone", Some(style)) => Filter::Phone(PhoneStyle::from_name(unquote(style)?)?),

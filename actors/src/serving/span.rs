@@ -3,7 +3,7 @@
 //! A span's parent is a W3C `traceparent`, which travels with a call through queues and between nodes. So no future is instrumented,
 //! and an untraced call pays only for a few branches. Spans must hold no personal data: errors are recorded by their code.
 //!
-//! From cluster version 2, a call's `traceparent` may be followed by a space and the caller's `tracestate`.
+//! A call's `traceparent` may be followed by a space and the caller's `tracestate`.
 
 use playbook::Name;
 use std::sync::OnceLock;

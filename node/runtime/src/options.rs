@@ -12,7 +12,6 @@ mod secrets;
 use crate::error::NodeError;
 use endpoints::Endpoints;
 use playbook::base::nearest::typo_correction;
-use playbook::base::version::ClusterVersion;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::net::IpAddr;
@@ -502,7 +501,8 @@ impl NodeOptions {
                 .clone()
                 .map(|authority| storage::ScyllaTls { authority, identity }),
             is_compressed: self.scylla_compression,
-            has_test_schema: ClusterVersion::TEST.is_supported(),
+            #[cfg(feature = "test-util")]
+            has_test_schema: playbook::base::version::ClusterVersion::TEST.is_supported(),
             request_timeout_ms: self.scylla_timeout_ms,
             contact_row_ttl_s: days_to_seconds(self.contact_rows_days),
             decision_row_ttl_s: days_to_seconds(self.decision_rows_days),

@@ -17,10 +17,6 @@ use tracing::info;
 /// The commit that the binary was built from. The binary sets it, so that no library is rebuilt for each commit.
 pub static COMMIT: OnceLock<&str> = OnceLock::new();
 
-/// Selects [`ClusterVersion::TEST`]. Deliberately not an option.
-const TEST_VARIABLE: &str = "RAPPORT_TEST_NEXT_RELEASE";
-const TEST_KEYSPACE_PREFIX: &str = "upgrade_drill_";
-
 const FORMAT: Format<Release> = Format {
     version: 1,
     since: ClusterVersion::V1,
@@ -30,25 +26,26 @@ const FORMAT: Format<Release> = Format {
 
 /// The release of this process.
 pub fn release() -> Release {
-    let suffix = if ClusterVersion::TEST.is_supported() { "+next" } else { "" };
-    Release { version: ClusterVersion::supported().0, name: format!("{}{suffix}", env!("CARGO_PKG_VERSION")) }
+    let version = ClusterVersion::supported();
+    let suffix = if version > ClusterVersion::LATEST { "+next" } else { "" };
+    Release { version: version.0, name: format!("{}{suffix}", env!("CARGO_PKG_VERSION")) }
 }
 
-/// Switches to the test release if the environment asks for it. `keyspace` is `None` for the embedded store.
+/// Switches to [`ClusterVersion::TEST`] if the environment asks for it, and returns whether it does. `keyspace` is `None` for the
+/// embedded store.
 ///
 /// # Errors
 /// The keyspace is not that of an upgrade test. No real release could read it afterwards.
-pub fn select_release(keyspace: Option<&str>) -> Result<(), String> {
-    let Some(test_keyspace) = std::env::var_os(TEST_VARIABLE) else { return Ok(()) };
-    if !keyspace
-        .is_some_and(|keyspace| test_keyspace == keyspace && keyspace.starts_with(TEST_KEYSPACE_PREFIX))
-    {
-        return Err(format!(
-            "{TEST_VARIABLE} is only for the keyspace of Rapport's own upgrade test; unset it"
-        ));
+#[cfg(feature = "test-util")]
+pub fn select_test_release(keyspace: Option<&str>) -> Result<bool, String> {
+    const VARIABLE: &str = "RAPPORT_TEST_NEXT_RELEASE";
+
+    let Some(named) = std::env::var_os(VARIABLE) else { return Ok(false) };
+    if !keyspace.is_some_and(|keyspace| named == keyspace && keyspace.starts_with("upgrade_drill_")) {
+        return Err(format!("{VARIABLE} is only for the keyspace of Rapport's own upgrade test; unset it"));
     }
     ClusterVersion::support_test_release();
-    Ok(())
+    Ok(true)
 }
 
 /// Limits this process to the store's formats; call it before the first write. Returns the release that the store is finalised at, or

@@ -19,7 +19,6 @@ use node_runtime::environment::Environment;
 use node_runtime::error::NodeError;
 use node_runtime::jobs::{Job, JobResult, Jobs, StopPhase};
 use node_runtime::options::NodeOptions;
-use node_runtime::peer::frame::Frame;
 use node_runtime::peer::handshake::Handshake;
 use node_runtime::peer::renewal::start_reload_job;
 use node_runtime::peer::tls::{Tls, TlsFiles};
@@ -263,9 +262,6 @@ impl Membership {
             let handle = core.node.ownership();
             if !ClusterVersion(version::finalized(handle).version).is_active() {
                 version::advance(&*core.store, handle).await?;
-            }
-            if ClusterVersion::TEST.is_active() {
-                core.router.broadcast(&Frame::TestRelease);
             }
             Ok(())
         });

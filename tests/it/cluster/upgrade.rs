@@ -17,14 +17,11 @@ use crate::released_store::open_work::{LINKS_URL, OpenWork};
 use crate::released_store::{assert_playbook_ids_unchanged, replay_all};
 use crate::scylla::server::Cql;
 use crate::scylla::{no_keyspace_yet, on_keyspace};
-use engine::state::snapshot::Snapshot;
-use playbook::base::customer_id::CustomerId;
 use playbook::base::version::ClusterVersion;
 use serde_json::{Value as Json, json};
 use std::collections::BTreeSet;
 use std::fs;
 use std::thread::JoinHandle;
-use storage::{CustomerKey, CustomerStore, Scylla, ScyllaOptions};
 
 const SWITCH: &str = "RAPPORT_TEST_NEXT_RELEASE";
 /// The channels and the tag that [`OpenWork`] needs.
@@ -325,28 +322,20 @@ impl Drill {
         OpenWork::begin(self.fleet.node(ix).client(), id, data_dirs, || wait_for_playbook(&self.fleet))
     }
 
-    /// The new formats appear at this point, and no earlier.
+    /// The new version is active from this point, and no earlier.
     fn finalize(&self) {
         let finalize = || println!("{}", cluster(self.fleet.node(2), "finalize").assert_success().stdout);
-        let got_message = |node: &Node| node.log().contains("a peer runs the test release");
         assert_eq!(version(self.fleet.node(0))["version"], self.old.version.0);
         for node in self.fleet.running() {
             assert_eq!(gauges(node), [self.old.version.0, self.new.version.0]);
-            assert!(!got_message(node));
         }
         features::assert_refused_by_new_node(self.fleet.node(0).client(), self.new.version);
         assert!(cluster(self.fleet.node(0), "status").stdout.contains("not finalised"));
-        assert_eq!(self.read_as_old_release(SHARED), Ok(()));
 
         finalize();
         finalize();
         for node in self.fleet.running() {
             until("the new version", || (gauges(node) == [self.new.version.0; 2]).then_some(()));
-        }
-        if self.new.version == ClusterVersion::TEST {
-            until("the new peer message", || self.fleet.running().all(got_message).then_some(()));
-            let error = until("the new section", || self.read_as_old_release(SHARED).err());
-            assert!(error.contains("section 255 is of a newer version"), "{error}");
         }
     }
 
@@ -354,17 +343,6 @@ impl Drill {
         features::assert_accepted(self.fleet.node(0).client(), self.new.version);
         wait_for_playbook(&self.fleet);
         self.crowd.wait_for_responses(50);
-    }
-
-    fn read_as_old_release(&self, customer: &str) -> Result<(), String> {
-        let (server, keyspace) = self.fleet.store();
-        let hosts = vec![server.into()];
-        let keyspace = keyspace.into();
-        let options = ScyllaOptions { hosts, keyspace, request_timeout_ms: 15_000, ..Default::default() };
-        let key = CustomerKey { hash: CustomerId::new(customer).unwrap().hash64(), id: customer.into() };
-        let load = Box::pin(async { Scylla::connect(options).await?.load(&key).await });
-        let stored = node_runtime::store::offline::block_on(load).unwrap().unwrap().expect("a customer");
-        Snapshot::check(stored.snapshot).map(drop).map_err(|error| error.to_string())
     }
 
     fn audit(self) -> Fleet {

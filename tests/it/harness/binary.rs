@@ -61,7 +61,7 @@ pub fn path() -> PathBuf {
     let path = std::env::var_os("RAPPORT_BIN").map_or_else(beside_this_test, PathBuf::from);
     assert!(
         path.is_file(),
-        "no rapport binary at {}; build it with `cargo build -p ops` (with the same profile as the tests), or name it \
+        "no rapport binary at {}; build it with `./tests/run --build`, or name it \
          with RAPPORT_BIN",
         path.display()
     );

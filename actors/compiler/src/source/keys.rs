@@ -16,11 +16,11 @@ use playbook::base::version::ClusterVersion;
 /// `"key": shape, options => default as JSON;` where the options are methods of [`Key`].
 macro_rules! keys {
     ($($(#[doc = $about:literal])* $name:ident {
-        $($(#[doc = $doc:literal])* $key:literal: $shape:expr $(, $option:ident $(($argument:expr))?)* $(=> $default:tt)?;)*
+        $($(#[doc = $doc:literal])* $(#[cfg($cfg:meta)])? $key:literal: $shape:expr $(, $option:ident $(($argument:expr))?)* $(=> $default:tt)?;)*
     })*) => {$(
         pub(super) static $name: Keys = Keys {
             description: concat!($($about),*),
-            keys: &[$(Key::new($key, $shape, concat!($($doc),*))$(.$option($($argument)?))*$(.default(stringify!($default)))?),*],
+            keys: &[$($(#[cfg($cfg)])? Key::new($key, $shape, concat!($($doc),*))$(.$option($($argument)?))*$(.default(stringify!($default)))?),*],
         };
     )*};
 }
@@ -87,6 +87,7 @@ keys! {
         /// How many people besides its authors must [approve a campaign](../../how-to/run-a-campaign.md#require-approval).
         "campaign_approvals": Int, min(0), max(5), since(ClusterVersion::V2) => 0;
         /// Has no effect.
+        #[cfg(feature = "test-util")]
         "test_release": Int, since(ClusterVersion::TEST);
         /// Exploration: the share of decisions that try an offer other than the best one. Default: 10 %.
         "explore": Object(&EXPLORE);
@@ -811,7 +812,7 @@ keys! {
         /// Which [model tier](../models.md#model-tiers) scores the offers. `auto`: the highest healthy tier. `central`: the same, and a policy [may hold
         /// marketing back](../models.md#now-later-or-never).
         "model": OneOf(&["auto", "bayes", "interactions", "touchpoint", "central", "trees"]),
-            values_since(&[("test_release", ClusterVersion::TEST)]) => "auto";
+            values_since(&[#[cfg(feature = "test-util")] ("test_release", ClusterVersion::TEST)]) => "auto";
         /// What offers are ranked by. `acceptance`: propensity times value. `incremental`: the [effect of a contact](../models.md#incremental-value) on the
         /// `worth` of the outcomes, less its cost.
         "objective": OneOf(&["acceptance", "incremental"]) => "acceptance";

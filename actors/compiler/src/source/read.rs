@@ -103,6 +103,7 @@ fn section(name: &str, node: &Node, source: &mut Source, diagnostics: &RefCell<D
         "family_max" => source.family_max = whole_number(name, node, diagnostics),
         "approvals" => source.approvals = whole_number(name, node, diagnostics),
         "campaign_approvals" => source.campaign_approvals = whole_number(name, node, diagnostics),
+        #[cfg(feature = "test-util")]
         "test_release" if PLAYBOOK.get(name).is_some() => {
             source.test_release = whole_number(name, node, diagnostics);
         }

@@ -4,7 +4,6 @@
 
 use super::{Estimate, TrialExample, Z_95};
 use playbook::Name;
-use playbook::base::version::ClusterVersion;
 use playbook::statistics::sequence::half_width;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -75,9 +74,7 @@ impl EffectCheck {
         };
         self.average.add(contacted);
         self.gain.add(withheld);
-        if ClusterVersion::V2.is_active() {
-            self.add_to_offer(&trial.pools[2], [contacted, withheld]);
-        }
+        self.add_to_offer(&trial.pools[2], [contacted, withheld]);
     }
 
     /// Adds the sums of other trials.

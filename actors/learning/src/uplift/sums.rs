@@ -15,7 +15,6 @@ use crate::binary_features::{BinaryFeature, active_features_of};
 use crate::regression::{Loss, OnlineRegression, Row, is_anonymous};
 use playbook::base::timestamp::Timestamp;
 use playbook::base::value::Name;
-use playbook::base::version::ClusterVersion;
 use playbook::{TagNumber, TagValue};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
@@ -81,12 +80,10 @@ impl OnlineUplift {
         add_qini(&mut self.qini, decay, &trials, &predictions, &weights);
         let precisions =
             self.noise.as_ref().map_or_else(|| vec![1.0; trials.len()], |noise| noise.precisions(&trials));
-        if ClusterVersion::V2.is_active() {
-            self.noise.get_or_insert_default().add(&trials, &predictions, at);
-            let weights =
-                Vec::from_iter(weights.iter().zip(&precisions).map(|(weight, precision)| weight * precision));
-            add_qini(self.ranking.get_or_insert(earlier_qini), decay, &trials, &predictions, &weights);
-        }
+        self.noise.get_or_insert_default().add(&trials, &predictions, at);
+        let weights =
+            Vec::from_iter(weights.iter().zip(&precisions).map(|(weight, precision)| weight * precision));
+        add_qini(self.ranking.get_or_insert(earlier_qini), decay, &trials, &predictions, &weights);
 
         self.add_conjunctions(self.search(&trials, &weights), &trials);
         for trial in trials.iter_mut().filter(|trial| !trial.tags.is_empty()) {

@@ -3,8 +3,6 @@
 //! An `f64` identifies a decimal number of up to 15 digits, but the sum of two may miss the decimal sum by a few units in the last place.
 //! Correcting each result keeps that error from accumulating, so a sum does not depend on the order of its terms.
 
-use super::version::ClusterVersion;
-
 /// Results are exact up to 13 digits. The remaining precision tells a rounding error from a number such as 1/3, which is left alone.
 const SIGNIFICAND_MAX: f64 = 1e13;
 /// Twice the largest relative error of one operation and its operands.
@@ -20,12 +18,6 @@ pub enum Arithmetic {
 }
 
 impl Arithmetic {
-    /// The arithmetic that all nodes of the cluster implement.
-    #[inline]
-    pub fn active() -> Arithmetic {
-        if ClusterVersion::V2.is_active() { Arithmetic::Decimal } else { Arithmetic::Binary }
-    }
-
     pub fn sum(self, left: f64, right: f64) -> f64 {
         let sum = left + right;
         self.correct(sum, sum.abs().max(left.abs()).max(right.abs()))

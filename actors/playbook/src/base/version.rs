@@ -1,13 +1,15 @@
 //! The cluster version, which determines the formats that this process may write.
 //!
 //! Code that writes anything that the previous release cannot read, or would lose, first asks [`ClusterVersion::is_active`]. Code
-//! that reads never asks, because another node may have learned of the new version first. Neither does a decision, which must replay:
-//! it is passed its revision.
+//! that reads never asks, because another node may have learned of the new version first. Neither does the engine: a turn is passed
+//! its version, and a decision its revision.
 //!
-//! The version is global, like the binary that it describes, and only rises. `node_runtime::version` sets it.
+//! The version is global, like the binary that it describes, and only rises. `node_runtime::version` sets it, to this release's
+//! or the previous one's.
 
 use std::sync::atomic::{AtomicU16, Ordering};
 
+/// Only tests change it.
 static SUPPORTED: AtomicU16 = AtomicU16::new(ClusterVersion::LATEST.0);
 /// 0 until the process has opened a store.
 static ACTIVE: AtomicU16 = AtomicU16::new(0);
@@ -25,8 +27,9 @@ impl ClusterVersion {
     pub const V3: ClusterVersion = ClusterVersion(3);
     /// The formats of this release.
     pub const LATEST: ClusterVersion = ClusterVersion::V3;
-    /// A made-up next release for the upgrade drill. It adds a column, a snapshot section, a peer message, and to playbooks a
-    /// key, a value, a function, a filter and an edition.
+    /// A made-up next release for the upgrade drill. It adds a column, and to playbooks a key, a value, a function, a filter
+    /// and an edition.
+    #[cfg(feature = "test-util")]
     pub const TEST: ClusterVersion = ClusterVersion(ClusterVersion::LATEST.0 + 1);
 
     /// Whether this version's formats may be written: all nodes can read them, and none can be rolled back.
@@ -59,6 +62,7 @@ impl ClusterVersion {
     }
 
     /// Makes this process act as a release that supports [`ClusterVersion::TEST`].
+    #[cfg(feature = "test-util")]
     pub fn support_test_release() {
         SUPPORTED.store(ClusterVersion::TEST.0, Ordering::Release);
     }

@@ -182,6 +182,7 @@ impl Checker<'_> {
     fn call(&mut self, name: &str, args: &[RuleTree]) -> Option<(Expr, ExprType)> {
         match (name, args) {
             ("now", []) => Some((Expr::Now, ExprType::Time)),
+            #[cfg(feature = "test-util")]
             ("test_release", []) => Some((Expr::Literal(Literal::Bool(true)), ExprType::Bool)),
             ("owns", [product]) => {
                 Some((Expr::Owns(Box::new(self.check_as(product, ExprType::Text)?)), ExprType::Bool))

@@ -26,6 +26,7 @@ pub const FUNCTIONS: &VersionedNames = &[
     ("min", ClusterVersion::V2),
     ("max", ClusterVersion::V2),
     ("number", ClusterVersion::V2),
+    #[cfg(feature = "test-util")]
     ("test_release", ClusterVersion::TEST),
 ];
 

@@ -14,7 +14,6 @@ use playbook::base::customer_id::CustomerId;
 use playbook::base::identity::{AliasRoute, AliasTarget, IdentityReply, IdentityStep};
 use playbook::base::timestamp::Timestamp;
 use playbook::base::value::Name;
-use playbook::base::version::ClusterVersion;
 
 /// The result of adding or removing an alias.
 #[derive(Debug)]
@@ -49,12 +48,7 @@ pub async fn import_alias<E: EntryRouter>(
     alias: &CustomerId,
     line: Option<Name>,
 ) -> IdentityChange<AliasOutcome, E::Error> {
-    let step = if ClusterVersion::V2.is_active() {
-        IdentityStep::ImportAlias { alias: alias.clone(), line }
-    } else {
-        IdentityStep::RecordAlias { alias: alias.clone(), line }
-    };
-    link(router, customer, alias, step).await
+    link(router, customer, alias, IdentityStep::ImportAlias { alias: alias.clone(), line }).await
 }
 
 /// Creates an alias. `list_step` is the first step, which lists it on the customer.

@@ -16,7 +16,6 @@ use engine::turn::entry::StoredEntry;
 use engine::turn::timer::TimerChanges;
 use playbook::base::customer_id::CustomerId;
 use playbook::base::timestamp::HOUR_MS;
-use playbook::base::version::ClusterVersion;
 use storage::TimerRow;
 use tokio::time::Instant;
 
@@ -97,7 +96,7 @@ impl Shard {
                 _ => immediate.extend(to_row(timer)),
             }
             // After an upgrade, a restore or a playbook change, the row may be in the other class. It would keep the id until it fires.
-            if ClusterVersion::V2.is_active() && timer.at.since_ms((self.shared.clock)()) > HOUR_MS {
+            if timer.at.since_ms((self.shared.clock)()) > HOUR_MS {
                 let others = timers::CLASSES.into_iter().filter(|class| *class != timer.class);
                 deferred.extend(others.filter_map(|class| to_row(Timer { class, ..timer })));
             }

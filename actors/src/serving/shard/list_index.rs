@@ -2,9 +2,6 @@
 //!
 //! The turn that gives a customer a list's tag writes the row before its save, so no member is missing, whether an import, a merge or a
 //! split added it. Readers load the customer, so an extra row is harmless. An erasure finds the rows by their references.
-//!
-//! Rows are written before `ClusterVersion::V2` too. Nodes activate it at different moments, and the backfill must not overtake a turn
-//! that indexes nothing. Release 0.2 never reads the rows, and erases them like any other.
 
 use crate::serving::call::CustomerCall;
 use crate::serving::error::TurnError;

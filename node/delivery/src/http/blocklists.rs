@@ -16,9 +16,7 @@ use node_web::error::Problem;
 use node_web::reply::{self, ApiResult};
 use node_web::request::Body;
 use node_web::{Core, path_parameter};
-use playbook::addresses::{
-    ADDRESS_BYTES_MAX, AddressKind, Blocklist, SUPPRESSION, all_readings, register_entries,
-};
+use playbook::addresses::{ADDRESS_BYTES_MAX, AddressKind, Blocklist, SUPPRESSION, all_readings};
 use playbook::phone;
 use playbook::{Playbook, Timestamp};
 use std::sync::Arc;
@@ -82,7 +80,7 @@ impl ResolvedBlocklist {
         if self.declared.as_ref().is_none_or(|list| list.kind != AddressKind::Phone) {
             return Ok(addresses);
         }
-        Some(register_entries(input, self.country())).filter(|numbers| !numbers.is_empty()).ok_or(
+        Some(phone::register_readings(input, self.country())).filter(|numbers| !numbers.is_empty()).ok_or(
             "not a phone number, or an incomplete or ambiguous one; write it in one column, with `+`, calling \
              code and area code",
         )

@@ -15,7 +15,6 @@ use engine::turn::view::CustomerView;
 use engine::turn::{Command, Reply};
 use playbook::base::customer_id::CustomerId;
 use playbook::base::identity::AliasRoute;
-use playbook::base::version::ClusterVersion;
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
 
@@ -63,8 +62,6 @@ pub enum Frame {
         #[serde(with = "serde_bytes")]
         work: Vec<u8>,
     },
-    /// Since `ClusterVersion::TEST`.
-    TestRelease,
 }
 
 /// Introduces a node to another one.
@@ -97,7 +94,7 @@ pub struct RoutedCall {
 
 impl RoutedCall {
     pub fn new(call: PeerCall, epoch: Epoch, priority: Priority) -> Self {
-        RoutedCall { epoch: epoch.0, call, priority: ClusterVersion::V2.is_active().then_some(priority) }
+        RoutedCall { epoch: epoch.0, call, priority: Some(priority) }
     }
 }
 

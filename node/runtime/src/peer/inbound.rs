@@ -13,7 +13,6 @@ use futures_util::future::OptionFuture;
 use futures_util::stream::{SplitSink, SplitStream};
 use futures_util::{SinkExt, StreamExt, TryFutureExt};
 use parking_lot::Mutex;
-use playbook::base::version::ClusterVersion;
 use std::collections::HashMap;
 use std::net::{IpAddr, TcpListener};
 use std::sync::Arc;
@@ -233,9 +232,6 @@ async fn read_frames(
                 if let Some(handler) = context.handler.get() {
                     handler.on_record_changed(Some(&key));
                 }
-            }
-            Frame::TestRelease if ClusterVersion::TEST.is_supported() => {
-                warn!("a peer runs the test release");
             }
             Frame::Ping => {
                 // If the queue is full, the queued responses prove liveness instead.

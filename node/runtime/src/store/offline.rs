@@ -10,7 +10,6 @@ use cluster::{Release, ShardCount};
 use engine::state::snapshot::Snapshot;
 use engine::turn::entry::StoredEntry;
 use playbook::base::customer_id::CustomerId;
-use playbook::base::version::ClusterVersion;
 use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
@@ -37,9 +36,12 @@ pub const RETRY_TIMEOUT: Duration = Duration::from_secs(20);
 /// # Errors
 /// No server responds, the role lacks permission, this release is too old for the keyspace, or a node serves an outdated one.
 pub fn migrate_store(options: &ScyllaOptions, replicas: u32) -> Result<MigrationReport, String> {
-    version::select_release(Some(&options.keyspace))?;
-    let options = ScyllaOptions { has_test_schema: ClusterVersion::TEST.is_supported(), ..options.clone() };
-    block_on(Box::pin(migrate_checked(&options, replicas, version::check_migration)))?
+    #[cfg(feature = "test-util")]
+    let options = &ScyllaOptions {
+        has_test_schema: version::select_test_release(Some(&options.keyspace))?,
+        ..options.clone()
+    };
+    block_on(Box::pin(migrate_checked(options, replicas, version::check_migration)))?
         .map_err(|error| error.to_string())
 }
 
