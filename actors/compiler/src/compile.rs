@@ -254,6 +254,7 @@ fn compile_sections(
     let mut declared = tags::declared(source, &dictionary, diagnostics);
     let vocabulary = vocabulary::vocabulary(source);
     let mut cx = CompileContext::new(source, &dictionary, &declared, &vocabulary, diagnostics);
+
     let audiences = audiences::audiences(source, &mut cx);
     let tenant = policy::tenant(source, &mut cx);
     let (events, derived) = events::events(source, &mut cx);
@@ -270,6 +271,7 @@ fn compile_sections(
     let off_limits = channels::off_limits(source, &mut cx);
     let preferred_channel = channels::preferred(source, &mut cx);
     let calendar = policy::calendar(source, &tenant.zone, &mut cx);
+
     let kpis = offers::kpis(source);
     let kpi = offers::kpi(source, &kpis, &mut cx);
     let fit_rules = extras::fit_rules(source, &mut cx);
@@ -282,6 +284,7 @@ fn compile_sections(
     mails::check_layouts(source, &mut cx);
     let vouchers = vouchers::vouchers(source, &mut cx);
     let orders = orders::orders(source, &events, &channels, &vouchers, &mut cx);
+
     let offer_dependencies = offers::OfferDependencies {
         kpi: &kpi,
         zone: &tenant.zone,
@@ -297,6 +300,7 @@ fn compile_sections(
     let (mut offers, mut affinities) = offers::offers(source, &offer_dependencies, &mut cx);
     let models = models::models(source, &mut cx);
     models::apply_to_offers(&models, &mut offers, &mut affinities);
+
     let languages = languages::languages(source, &mut cx);
     let replies = replies::replies(source, &mut cx);
     let best_hour = times::best_hour(source, &mut cx);
@@ -307,6 +311,7 @@ fn compile_sections(
     let quiet_hours = times::quiet_hours(source, &mut cx);
     let holdouts = policy::holdouts(source, &mut cx);
     let results = outcomes::results(source, &events, &mut cx);
+
     let experiments = experiments::experiments(
         source,
         &scope_resolver,
@@ -319,6 +324,7 @@ fn compile_sections(
     let family_max = family_max(source, &mut cx);
     let campaign_approvals = approvals("campaign_approvals", source.campaign_approvals.as_ref(), &mut cx);
     let approvals = approvals("approvals", source.approvals.as_ref(), &mut cx);
+
     let journey_dependencies = journeys::JourneyDependencies {
         events: &events,
         zone: &tenant.zone,
@@ -332,11 +338,15 @@ fn compile_sections(
     // Each message step keeps its own conditions, since it may outlive this playbook.
     let conditions = std::mem::take(&mut cx.conditions);
     let journeys = journeys::journeys(source, &journey_dependencies, &mut cx);
+
     journeys::entry_checks::warn_of_missed_customers(source, &offers, &journeys, &mut cx);
     orders::lint_missing_fulfilment(source, &offers, &journeys, &mut cx);
     orders::lint_late_acceptances(source, &offers, &journeys, &mut cx);
+
     let learning = policy::learning(source, &mut cx);
     let objective = policy::objective(source, &results, &mut cx);
+
+    // The context borrows the declared tags, which only now learn how they are derived.
     let large_contents = std::mem::take(&mut cx.large_contents);
     let has_unsubscribe_links = cx.has_unsubscribe_links;
     drop(cx);
@@ -347,11 +357,9 @@ fn compile_sections(
     }
     let widened_tags = declared.values().filter_map(|tag| Some((tag.int_number?, tag.number))).collect();
     let tag_numbers = declared.values().map(|tag| (tag.id.clone(), tag.number)).collect();
-    let has_location = |extras: &Extras| extras.location.is_some() || !extras.hours.is_empty();
-    let located_ix =
-        |(ix, offer): (usize, &Offer)| offer.extras.as_deref().is_some_and(has_location).then_some(ix);
     let content_placements = content_placements(&offers);
-    let located_offers = offers.iter().enumerate().filter_map(located_ix).collect();
+    let located_offers = located_offers(&offers);
+
     let mut playbook = Playbook {
         id: "".into(),
         tenant,
@@ -417,18 +425,34 @@ fn compile_sections(
         best_hour,
         index: OfferIndex::default(),
     };
-    playbook.month_series = month_series::group_tags(&playbook);
-    playbook.has_calendar_tags = playbook.tags.values().any(|tag| {
-        matches!(tag.derived, Some(playbook::Derived::Months(_) | playbook::Derived::Crosses { .. }))
-    });
-    let requires_consent =
-        |tag: &&playbook::Tag| tag.basis.as_ref().is_some_and(|basis| basis.consent.is_some());
-    playbook.consent_tags = playbook.tags.values().filter(requires_consent).map(|tag| tag.number).collect();
-    playbook.consent_tags.sort_unstable();
+
+    // The remaining fields are computed from the assembled playbook.
+    classify_tags(&mut playbook);
     tag_advice::lint_use_case_tags(source, &playbook, &affinities, diagnostics);
     playbook.index = OfferIndex::new(&playbook, &affinities);
     playbook.read_tags = read_tags(&playbook);
     playbook
+}
+
+/// Finds the tags that a turn treats specially: those that follow the calendar, and those that need a consent.
+fn classify_tags(playbook: &mut Playbook) {
+    playbook.month_series = month_series::group_tags(playbook);
+
+    for tag in playbook.tags.values() {
+        if matches!(tag.derived, Some(playbook::Derived::Months(_) | playbook::Derived::Crosses { .. })) {
+            playbook.has_calendar_tags = true;
+        }
+        if tag.basis.as_ref().is_some_and(|basis| basis.consent.is_some()) {
+            playbook.consent_tags.push(tag.number);
+        }
+    }
+    playbook.consent_tags.sort_unstable();
+}
+
+/// The indexes of the offers that have a location or opening hours.
+fn located_offers(offers: &[Offer]) -> Vec<usize> {
+    let has_location = |extras: &Extras| extras.location.is_some() || !extras.hours.is_empty();
+    (0..offers.len()).filter(|ix| offers[*ix].extras.as_deref().is_some_and(has_location)).collect()
 }
 
 /// Placements for which some offer has a content of its own.

@@ -83,6 +83,7 @@ impl Region {
         } else {
             arbiters.iter().map(Arbiter::handle).collect()
         };
+
         let timers = Timers::new(ownership.shard_count().get());
         let slots = (0..ownership.shard_count().get()).map(|_| ShardSlot::default()).collect();
         let activation_limit = ActivationLimit::new(options.activations_per_second_max);
@@ -90,6 +91,7 @@ impl Region {
         let leases = Leases::new(Arc::clone(&store), ownership.clone(), options.uptime.clone());
         threads[0].spawn(Leases::run_maintenance(Arc::downgrade(&leases), Arc::clone(&clock)));
         let bulk_turns = Arc::new(BulkTurnLimiter::new(options.bulk_turns_max));
+
         let shared = Arc::new(SharedState {
             options,
             store,
@@ -108,6 +110,7 @@ impl Region {
             activation_limit,
             placement_changed: Notify::new(),
         });
+
         let region = Region {
             shared,
             arbiters,
@@ -139,11 +142,13 @@ impl Region {
     ) -> Result<CallResponse, TurnError> {
         let options = &self.shared.options;
         let _in_flight = InFlight::try_acquire(&self.shared.in_flight, options.in_flight_max, "the node")?;
+
         let shard = self.shared.ownership.shard_count().shard_of(call.customer.hash64());
         let deadline = call.deadline + Duration::from_millis(DEADLINE_GRACE_MS);
         if call.priority == CallPriority::Interactive {
             self.shared.bulk_turns.record_interactive_call(self.shared.uptime_ms());
         }
+
         let receiver = self.send_to_shard(shard, call, routed_epoch).await?;
         match tokio::time::timeout_at(deadline, receiver).await {
             Ok(Ok(result)) => result,
@@ -166,7 +171,9 @@ impl Region {
         if let ShardAccess::Served(running, permit) = self.find_shard(shard, routed_epoch)? {
             return Ok(self.enqueue(&running, permit, call).await);
         }
+
         let _parked = self.slot(shard).park(self.shared.options.waiting_per_shard_max)?;
+        tracing::debug!(%shard, %routed_epoch, "a call waits for a change of its shard's owner");
         loop {
             // Subscribe before checking, so that no placement change is missed.
             let mut next_change = pin!(self.shared.placement_changed.notified());
@@ -174,6 +181,7 @@ impl Region {
             if let ShardAccess::Served(running, permit) = self.find_shard(shard, routed_epoch)? {
                 return Ok(self.enqueue(&running, permit, call).await);
             }
+
             let changed = tokio::time::timeout_at(call.deadline, next_change).await;
             changed.map_err(|_| TurnError::DeadlinePassed)?;
         }
@@ -192,6 +200,7 @@ impl Region {
             // Boxed to keep every call's future small.
             CallPriority::Bulk => Box::pin(self.shared.bulk_permit(Instant::now(), call.deadline)).await,
         };
+
         let queued_call = QueuedCall { call, reply, _permit: permit, _bulk_permit: bulk_permit };
         if self.arbiters.is_empty() || RUNS_TURNS.get() {
             running.shard.enqueue(queued_call);
@@ -207,19 +216,22 @@ impl Region {
         if self.is_stopping() {
             return Err(overloaded("the node, which is stopping,"));
         }
+
         let ownership = &self.shared.ownership;
         let placement = ownership.placement();
         let Some(epoch) = placement.owned_epoch(shard, ownership.node()) else {
             let current_epoch = placement.epoch(shard).unwrap_or(Epoch(0));
-            return if routed_epoch > current_epoch {
-                Ok(ShardAccess::Wait)
-            } else {
-                Err(TurnError::NotOwner { shard: shard.0 })
-            };
+            if routed_epoch > current_epoch {
+                // The caller has seen a placement that has yet to reach this node.
+                return Ok(ShardAccess::Wait);
+            }
+            return Err(TurnError::NotOwner { shard: shard.0 });
         };
+
         if placement.handovers().contains_key(&shard) {
             return Ok(ShardAccess::Wait);
         }
+
         let start_shard = || Shard::new(shard, epoch, Arc::clone(&self.shared));
         self.slot(shard).admit(epoch, self.shared.options.waiting_per_shard_max, start_shard)
     }
@@ -255,14 +267,17 @@ impl Region {
     /// of unfinished calls.
     pub async fn drain(&self, timeout_ms: u64) -> u64 {
         self.stopping.store(true, Ordering::Release);
+
         let deadline = Instant::now() + Duration::from_millis(timeout_ms);
         while self.residency().calls > 0 && Instant::now() < deadline {
             tokio::time::sleep(Duration::from_millis(DRAIN_POLL_MS)).await;
         }
+
         let lease_deadline = deadline.max(Instant::now() + Duration::from_millis(DEADLINE_GRACE_MS));
         if tokio::time::timeout_at(lease_deadline, self.shared.leases.return_all()).await.is_err() {
             tracing::warn!("returning leased units of totals took too long");
         }
+
         for arbiter in &self.arbiters {
             arbiter.stop();
         }

@@ -142,6 +142,7 @@ impl Shard {
             let result = self.relay(&queued.call, message, *epoch);
             return queued.reply.send(result);
         }
+
         let outcome = self.activations().enqueue(queued);
         match outcome {
             EnqueueOutcome::First(queued) => {
@@ -149,6 +150,11 @@ impl Shard {
             }
             EnqueueOutcome::Queued => {}
             EnqueueOutcome::Refused(queued) => {
+                let customer = &queued.call.customer;
+                tracing::debug!(
+                    customer = customer.pseudonym(),
+                    "refused a call: the customer's queue is full"
+                );
                 let error =
                     TurnError::Overloaded { queue: "the queue of this customer", retry_after_ms: 1_000 };
                 queued.reply.send(Err(error));
@@ -166,11 +172,13 @@ impl Shard {
             let failure = result.as_ref().err().cloned();
             queued.reply.send(result);
             self.end_turn(&customer, finished_timers, priority, failure).await;
+
             next = self.activations().next(&customer);
             if let Some(queued) = next.take_if(|queued| shared_turn::may_share(&queued.call)) {
                 // Boxed to keep every call's future small.
                 next = Box::pin(self.run_shared_turns(queued)).await;
             }
+
             // Evict only once this customer is idle, or each of thousands of shards would keep one too many.
             self.passivate();
         }

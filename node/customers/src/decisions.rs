@@ -53,26 +53,26 @@ pub async fn decide(
     body: Body<DecisionQuestion>,
 ) -> ApiResult<DecisionAnswer> {
     let mut params = body.read(&core).await?;
-    if params.request_id.is_none() && params.look != Some(true) {
+    let is_dry_run = params.look == Some(true);
+    if params.request_id.is_none() && !is_dry_run {
         params.request_id = request::idempotency_key(&request);
     }
-    let is_dry_run = params.look == Some(true);
     let may_fall_back = params.fallback == Some(true);
     let timeout_ms = params.deadline_ms.map_or(u64::MAX, u64::from).min(core.options.deadline_ms);
     let timeout = Duration::from_millis(timeout_ms);
+
     let decision_request = params.into_request()?;
     require_channel(&caller, &decision_request.channel)?;
     let mask = TagMask::from_request(&request, &core);
+
     if is_dry_run {
         return dry_run(&core, &mask, &customer, decision_request).await;
     }
     if may_fall_back {
-        decide_or_fall_back(&core, &mask, &customer, decision_request, timeout).await
-    } else {
-        Ok(request_decision_within(&core, &customer, decision_request, timeout)
-            .await?
-            .to_response(&core, &mask))
+        return decide_or_fall_back(&core, &mask, &customer, decision_request, timeout).await;
     }
+    let decided = request_decision_within(&core, &customer, decision_request, timeout).await?;
+    Ok(decided.to_response(&core, &mask))
 }
 
 /// A new decision, or the stored one for an earlier request with the same id.
@@ -92,6 +92,7 @@ impl DecisionReply {
         let normalised_names = self.normalised_names.clone();
         let body = with_titles(core, mask.mask_decision(DecisionAnswer::new(&self.customer, &self.decision)));
         let body = DecisionAnswer { understood: normalised_names, ..body };
+
         let mut response = reply::customer_json(self.origin, &body);
         if self.is_repeated {
             response.http.headers_mut().insert(reply::REPEATED, HeaderValue::from_static("true"));
@@ -133,8 +134,10 @@ async fn request_decision_within(
     let priority = decision_priority(&request);
     let normalised = normalised_names(core, &request);
     let is_sent_by_caller = request.direction == Direction::Outbound && !request.delivery.uses_outbox();
+
     let response =
         core.router.call_within(customer, Command::Decide(Box::new(request)), priority, timeout).await?;
+
     let origin = (&response).into();
     let customer = response.customer;
     let (mut decision, is_repeated) = match response.reply {
@@ -146,6 +149,7 @@ async fn request_decision_within(
         }
         other => return Err(reply::into_problem(other)),
     };
+
     if is_sent_by_caller {
         sign_links(core, &customer, &mut decision).await?;
     }
@@ -179,13 +183,17 @@ pub async fn record_response(
     customer: &CustomerId,
     mut response: Response,
 ) -> Result<(ReplyOrigin, ResponseOutcome), Problem> {
-    response.decision_id.as_deref().map_or(Ok(()), check_stored_decision_id)?;
-    let ids = (response.contact_id.as_deref(), response.decision_id.as_deref());
-    check_report(core, caller, customer, ids.0, ids.1).await?;
+    if let Some(decision_id) = &response.decision_id {
+        check_stored_decision_id(decision_id)?;
+    }
+    check_report(core, caller, customer, response.contact_id.as_deref(), response.decision_id.as_deref())
+        .await?;
+
     // A person who records a response is talking to the customer.
     let is_person = caller.token().and_then(|token| token.role.as_ref()).is_some_and(|role| role.is_human());
     let priority = if is_person { Priority::Care } else { Priority::Event };
     let send = |response| core.router.call(customer, Command::Respond(response), priority);
+
     let mut call_response = send(response.clone()).await?;
     if let Reply::DecisionNotRemembered { customer_ids } = call_response.reply {
         let decision_id = response.decision_id.as_deref().unwrap_or_default();
@@ -194,6 +202,7 @@ pub async fn record_response(
         response.presentation = Some(Presentation::from(&logged));
         call_response = send(response).await?;
     }
+
     let origin = (&call_response).into();
     match call_response.reply {
         Reply::Response(outcome) => Ok((origin, outcome)),
@@ -210,10 +219,12 @@ pub(crate) async fn wait_for_code(core: &Core, customer: &CustomerId, receipt: &
     if !is_voucher {
         return;
     }
+
     for interval_ms in CODE_POLL_INTERVALS_MS {
         if receipt.state != OrderState::Waiting {
             return;
         }
+
         sleep(Duration::from_millis(interval_ms)).await;
         let Ok(response) = core.router.call(customer, Command::View, Priority::Event).await else { return };
         let Reply::View(view) = response.reply else { return };
@@ -248,6 +259,7 @@ pub async fn record_contact(
     let normalised_names = active
         .map(|active| UnderstoodWord::in_contact(&contact, &active.playbook.vocabulary))
         .unwrap_or_default();
+
     let (origin, contact_id, applied) = record_external_contact(&core, &customer, contact).await?;
     Ok(reply::customer_json(origin, &NoteContactAnswer { contact_id, applied, understood: normalised_names }))
 }

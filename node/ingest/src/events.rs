@@ -68,6 +68,7 @@ pub async fn post(
         }
         return tally.into_response();
     }
+
     let body = request::read_body(&request, &core, payload, core.options.body_bytes_max).await?;
     match mode {
         ContentMode::Batch => Box::pin(apply_batch(&core, body, &mut tally)).await?,
@@ -91,6 +92,7 @@ pub(super) async fn apply_batch(core: &Core, body: Bytes, tally: &mut EventTally
     let events_max = core.options.batch_events_max;
     let parse = move |body: &Bytes| read_batch(body, events_max);
     let mut events = request::parse_body(core, body, parse).await?.into_iter().peekable();
+
     let mut failures = HashMap::new();
     while events.peek().is_some() {
         let batch = lines::take_batch(&mut events);
@@ -107,26 +109,27 @@ pub async fn apply_each(core: &Core, events: Vec<(CustomerId, Event)>) -> (Vec<E
     let numbered = (0_u64..).zip(events).map(|(index, (customer, event))| (customer, (index, event)));
     let mut by_customer = lines::group_by_customer(numbered.collect());
     let retired = take_retirements(&mut by_customer);
-    let queue = |(customer, events)| EventQueue::new(customer, events, None);
-    let queues = by_customer.into_iter().map(queue).collect();
+
+    let queues =
+        by_customer.into_iter().map(|(customer, events)| EventQueue::new(customer, events, None)).collect();
     let on_finished = |queue: EventQueue| {
         queue.results.record_recent(core, &queue.customer);
         queue.results.write_statuses(&mut statuses);
     };
     let created = batches::run_queues(core, queues, on_finished).await;
+
     for (customer, index, event) in retired {
         let mut results = EventResults::single(index, &event);
         results.add_reply(retire(core, &customer, &event).await);
         results.write_statuses(&mut statuses);
     }
+
     let count = |predicate: fn(&EventStatus) -> bool| {
         statuses.iter().filter(|status| predicate(status)).count() as u64
     };
-    let [accepted, duplicate, refused] = [
-        count(|status| matches!(status, EventStatus::Accepted)),
-        count(|status| matches!(status, EventStatus::Duplicate)),
-        count(|status| matches!(status, EventStatus::Refused(_))),
-    ];
+    let accepted = count(|status| matches!(status, EventStatus::Accepted));
+    let duplicate = count(|status| matches!(status, EventStatus::Duplicate));
+    let refused = count(|status| matches!(status, EventStatus::Refused(_)));
     metrics::count_events(accepted, duplicate, refused);
     (statuses, created)
 }
@@ -152,23 +155,29 @@ async fn apply_events(
 ) -> Result<(), Problem> {
     let listed_max = REJECTED_LISTED_MAX.saturating_sub(tally.response.rejected.len());
     let mut parsed = lines::parse_lines(core, EventLines, events, listed_max).await?;
+
     if let Some(caller) = tally.restricted_caller.clone() {
         for (_, events) in &mut parsed.by_customer {
             events.retain(|(index, event)| {
-                let refusal = check_type(&caller, event).err();
-                let refusal = refusal.map(|error| {
-                    rejected_event(*index, Some(event.id.to_string()), error.code, error.detail)
-                });
-                refusal.map(|refusal| tally.add_rejected(refusal)).is_none()
+                let Err(error) = check_type(&caller, event) else { return true };
+                tally.add_rejected(rejected_event(
+                    *index,
+                    Some(event.id.to_string()),
+                    error.code,
+                    error.detail,
+                ));
+                false
             });
         }
     }
+
     let retired = take_retirements(&mut parsed.by_customer);
     tally.response.rejected_count += parsed.unlisted_count;
     for rejected in parsed.rejected {
         record_unreadable(core, &rejected);
         tally.add_rejected(rejected);
     }
+
     let queue = |(customer, events)| {
         let failure = failed.as_ref().and_then(|failed| failed.get(&customer).cloned());
         EventQueue::new(customer, events, failure)
@@ -183,6 +192,7 @@ async fn apply_events(
     };
     let created = batches::run_queues(core, queues, on_finished).await;
     tally.add_created(created);
+
     // Retire ids last: the other events in the batch belong to their former owners.
     let retirements = retired.into_iter().map(|(customer, index, event)| async move {
         let mut results = EventResults::single(index, &event);
@@ -198,14 +208,13 @@ async fn apply_events(
 
 /// Refuses an event of a type that the caller's token does not list.
 pub(super) fn check_type(caller: &Caller, event: &Event) -> Result<(), FieldError> {
-    match caller.events() {
-        Some(allowed) if !allowed.iter().any(|kind| **kind == *event.kind) => {
-            let detail =
-                format!("this token may send the events {}, and not {}", allowed.join(", "), event.kind);
-            Err(FieldError::new("forbidden", elide_middle(detail)))
-        }
-        _ => Ok(()),
+    let Some(allowed) = caller.events() else { return Ok(()) };
+    if allowed.iter().any(|kind| **kind == *event.kind) {
+        return Ok(());
     }
+
+    let detail = format!("this token may send the events {}, and not {}", allowed.join(", "), event.kind);
+    Err(FieldError::new("forbidden", elide_middle(detail)))
 }
 
 fn record_unreadable(core: &Core, rejected: &RejectedEvent) {
@@ -261,35 +270,38 @@ fn read_batch(body: &Bytes, events_max: usize) -> Result<Vec<Line>, Problem> {
             format!("the batch has more than {events_max} events; send it in parts or as a stream of lines");
         return Err(Problem::too_large("body_too_large", detail));
     };
+
     let text = |event: &RawValue| Ok(body.slice_ref(event.get().as_bytes()));
     Ok((0..).zip(events).map(|(index, event)| Line { index, text: text(event) }).collect())
 }
 
 /// The fast path for a single event, which needs no grouping.
-async fn apply_event(core: &Core, BodyEvent { index, event }: BodyEvent, tally: &mut EventTally) {
-    let refusal =
-        tally.restricted_caller.as_ref().zip(event.as_ref().ok()).and_then(|(caller, (_, event))| {
-            Some((Some(event.id.to_string()), check_type(caller, event).err()?))
-        });
-    match refusal.map_or(event, Err) {
-        Ok((customer, event)) => {
-            let mut results = EventResults::single(index, &event);
-            if event.kind == RETIRED_EVENT {
-                results.add_reply(Box::pin(retire(core, &customer, &event)).await);
-                return tally.add(results);
-            }
-            let command = Command::Events(vec![event]);
-            let response = core.router.call(&customer, command, Priority::Event).await;
-            results.add_reply(response.map(|response| response.reply));
-            results.record_recent(core, &customer);
-            tally.add(results);
-        }
+async fn apply_event(core: &Core, BodyEvent { index, mut event }: BodyEvent, tally: &mut EventTally) {
+    if let Some(caller) = &tally.restricted_caller
+        && let Ok((_, parsed)) = &event
+        && let Err(error) = check_type(caller, parsed)
+    {
+        event = Err((Some(parsed.id.to_string()), error));
+    }
+    let (customer, event) = match event {
+        Ok(parsed) => parsed,
         Err((id, error)) => {
             let rejected = rejected_event(index, id, error.code, error.detail);
             record_unreadable(core, &rejected);
-            tally.add_rejected(rejected);
+            return tally.add_rejected(rejected);
         }
+    };
+
+    let mut results = EventResults::single(index, &event);
+    if event.kind == RETIRED_EVENT {
+        results.add_reply(Box::pin(retire(core, &customer, &event)).await);
+        return tally.add(results);
     }
+
+    let response = core.router.call(&customer, Command::Events(vec![event]), Priority::Event).await;
+    results.add_reply(response.map(|response| response.reply));
+    results.record_recent(core, &customer);
+    tally.add(results);
 }
 
 /// The outcomes of one customer's events, in their order.
@@ -340,9 +352,7 @@ impl EventResults {
             Err(error) => self.failure = Some(EventFailure::Call(error)),
         }
     }
-}
 
-impl EventResults {
     /// Reports the outcomes to the node's sample of recent events.
     fn record_recent(&self, core: &Core, customer: &CustomerId) {
         let recent = core.state::<RecentEvents>();
@@ -352,6 +362,7 @@ impl EventResults {
             Some(EventFailure::Call(error)) => Some((error.code(), error.to_string())),
             None => None,
         };
+
         for (ix, event) in self.events.iter().enumerate() {
             let id_and_type = (event.id.as_str(), event.kind.as_str());
             match (self.outcomes.get(ix), &failure) {
@@ -379,6 +390,7 @@ impl EventResults {
             Some(EventFailure::Refused { code, detail }) => EventStatus::Refused(FieldError { code, detail }),
             None => EventStatus::Retry("the event has no outcome".to_owned()),
         };
+
         let outcomes = self.outcomes.into_iter().map(|outcome| match outcome {
             EventOutcome::Accepted => EventStatus::Accepted,
             EventOutcome::Duplicate => EventStatus::Duplicate,
@@ -421,11 +433,13 @@ impl CommandQueue for EventQueue {
         if self.results.failure.is_some() || self.waiting.is_empty() {
             return None;
         }
-        Some(Command::Events(if self.waiting.len() <= EVENTS_PER_TURN_MAX {
+
+        let events = if self.waiting.len() <= EVENTS_PER_TURN_MAX {
             std::mem::take(&mut self.waiting).into()
         } else {
             self.waiting.drain(..EVENTS_PER_TURN_MAX).collect()
-        }))
+        };
+        Some(Command::Events(events))
     }
 
     fn record_reply(&mut self, response: Result<Reply, CallError>) {
@@ -474,17 +488,13 @@ impl EventTally {
                 }
             }
         }
+
         match results.failure {
             None => debug_assert_eq!(without_outcome, 0, "a turn has an outcome for every event"),
             Some(EventFailure::Refused { code, detail }) => {
-                events.for_each(|event| {
-                    self.add_rejected(rejected_event(
-                        event.index,
-                        Some(event.id.into()),
-                        code,
-                        detail.clone(),
-                    ));
-                });
+                for SentEvent { index, id, .. } in events {
+                    self.add_rejected(rejected_event(index, Some(id.into()), code, detail.clone()));
+                }
             }
             Some(EventFailure::Call(error)) => {
                 let error = error.after(self.earlier_attempt);
@@ -514,13 +524,14 @@ impl EventTally {
     pub(super) fn into_response(mut self) -> ApiResult<EventsAnswer> {
         let total = self.response.accepted + self.response.duplicate + self.response.rejected_count;
         self.record_metrics();
-        match self.first_failure {
-            Some(error) if self.failed_count == total => Err(error.into()),
-            _ => {
-                self.response.rejected.sort_by_key(|rejected| rejected.index);
-                Ok(reply::json(&self.response))
-            }
+
+        if let Some(error) = self.first_failure
+            && self.failed_count == total
+        {
+            return Err(error.into());
         }
+        self.response.rejected.sort_by_key(|rejected| rejected.index);
+        Ok(reply::json(&self.response))
     }
 }
 
@@ -600,6 +611,7 @@ pub(super) fn read_structured(body: &[u8]) -> Result<BodyEvent, Problem> {
     if let Ok(event) = strict::read(body) {
         return Ok(BodyEvent::from_event(0, event));
     }
+
     let event: &RawValue = strict::read(body)?;
     if !event.get().starts_with('{') {
         let detail = "expected one event; send several as application/cloudevents-batch+json";

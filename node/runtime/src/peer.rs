@@ -120,6 +120,7 @@ impl Peers {
             tls,
             in_process: network.map(|network| (network, listen.to_owned())),
         });
+
         let (address, accept_loop) = match &context.in_process {
             Some((network, _)) => {
                 (None, inbound::accept_in_process(Arc::clone(&context), network.listen(listen)).boxed())
@@ -132,10 +133,12 @@ impl Peers {
                 (Some(address), inbound::accept(Arc::clone(&context), listener).boxed())
             }
         };
+
         // Built last: dropping a runtime on an early return would panic inside the caller's runtime.
         let thread_error = |error: std::io::Error| NodeError::system("a thread", &error);
         let runtime = Builder::new_current_thread().enable_all().build().map_err(thread_error)?;
         let handle = runtime.handle().clone();
+
         let serve = move || {
             runtime.block_on(async move {
                 tokio::select! {
@@ -146,6 +149,7 @@ impl Peers {
             });
         };
         std::thread::Builder::new().name("peers".into()).spawn(serve).map_err(thread_error)?;
+
         Ok(Arc::new(Peers {
             context,
             runtime: handle,
@@ -183,10 +187,8 @@ impl Peers {
         deadline: Instant,
     ) -> Result<CallOutcome, PeerError> {
         let outcomes = self.send_batch(address, to, vec![call], deadline).await?;
-        outcomes
-            .into_iter()
-            .next()
-            .ok_or_else(|| PeerError::OutcomeUnknown("the node's response has no outcome".to_owned()))
+        let outcome = outcomes.into_iter().next();
+        outcome.ok_or_else(|| PeerError::OutcomeUnknown("the node's response has no outcome".to_owned()))
     }
 
     /// Sends a batch of calls to the node `to`. Outcomes are in call order.
@@ -228,25 +230,30 @@ impl Peers {
     ) -> Result<Vec<CallOutcome>, PeerError> {
         let link = self.link(address).ok_or(PeerError::Full)?;
         let _in_flight = link.reserve(count, self.context.limits.in_flight_max).ok_or(PeerError::Full)?;
+
         let id = self.context.next_call_id.fetch_add(1, Ordering::Relaxed);
         let frame = frame::encode(&frame(id));
         if frame.len() > self.context.limits.frame_bytes_max {
-            return Err(PeerError::NotSent(format!(
-                "the call takes {} bytes, too many for a frame",
-                frame.len()
-            )));
+            let detail = format!("the call takes {} bytes, too many for a frame", frame.len());
+            return Err(PeerError::NotSent(detail));
         }
+
         let (reply, response) = oneshot::channel();
         link.send_calls(OutgoingCalls { id, to: to.clone(), frame, deadline, reply })?;
-        match timeout_at(deadline + RESPONSE_GRACE, response).await {
-            Ok(Ok(Ok(outcomes))) if outcomes.len() != count => Err(PeerError::OutcomeUnknown(format!(
-                "the node answered {} of {count} calls",
-                outcomes.len()
-            ))),
-            Ok(Ok(outcomes)) => outcomes,
-            Ok(Err(_)) => Err(PeerError::OutcomeUnknown("this node is stopping".to_owned())),
-            Err(_) => Err(PeerError::OutcomeUnknown("the deadline passed before the response".to_owned())),
+
+        let outcomes = match timeout_at(deadline + RESPONSE_GRACE, response).await {
+            Ok(Ok(result)) => result?,
+            Ok(Err(_)) => return Err(PeerError::OutcomeUnknown("this node is stopping".to_owned())),
+            Err(_) => {
+                tracing::debug!(address, calls = count, "a node did not respond before the deadline");
+                return Err(PeerError::OutcomeUnknown("the deadline passed before the response".to_owned()));
+            }
+        };
+        if outcomes.len() != count {
+            let detail = format!("the node answered {} of {count} calls", outcomes.len());
+            return Err(PeerError::OutcomeUnknown(detail));
         }
+        Ok(outcomes)
     }
 
     /// Sends a cluster message, or drops it if it is too large or the queue is full. The cluster protocol tolerates loss.
@@ -302,10 +309,12 @@ impl Peers {
         if let Some(link) = links.get(address).filter(|link| !link.is_closed()) {
             return Some(Arc::clone(link));
         }
+
         links.retain(|_, link| !link.is_closed());
         if links.len() >= LINKS_MAX {
             return None;
         }
+
         let (link, task) = Link::new(address.to_owned(), Arc::clone(&self.context));
         self.runtime.spawn(task);
         links.insert(address.to_owned(), Arc::clone(&link));

@@ -28,12 +28,12 @@ use base64::prelude::{BASE64_STANDARD, Engine};
 use node_api::audit::AuditEntry;
 use node_api::limits::elide_middle;
 use node_api::time::Time;
-use std::borrow::Cow;
 use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::Semaphore;
 use tokio::time::sleep;
+use tracing::debug;
 
 /// Headers that proxies add to a request.
 const PROXY_HEADERS: [HeaderName; 6] = [
@@ -68,10 +68,35 @@ pub async fn admit(core: &Core, request: &mut ServiceRequest) -> Result<(), Box<
     if !core.routes.is_signed(request.path()) {
         origins::check(request, &core.options.web_origins, auth_mode)?;
     }
+
     if core.routes.is_public(request.path()) || is_browser_at_root(request) {
         request.extensions_mut().insert(Caller::Unauthenticated);
         return Ok(());
     }
+
+    let caller = identify_caller(core, request, auth_mode).await?;
+    if let Some(token) = caller.token() {
+        if let Some(allowance) = token.limit_rate(core.node.uptime_ms()) {
+            if !allowance.is_allowed {
+                debug!(token = %token.stored.id, limit = allowance.limit, "refused a request over its token's rate limit");
+                return Err(rate_limited_response(allowance).into());
+            }
+            request.extensions_mut().insert(allowance);
+        }
+        write_key::flag_browser_use(core, request, token).await;
+        revocation::guard_request_body(request, token);
+    }
+
+    request.extensions_mut().insert(caller);
+    Ok(())
+}
+
+/// Finds the request's credential and resolves it. A bearer token precedes a key, which precedes the console's session.
+async fn identify_caller(
+    core: &Core,
+    request: &mut ServiceRequest,
+    auth_mode: AuthMode,
+) -> Result<Caller, Box<HttpResponse>> {
     let allows_anonymous = match auth_mode {
         AuthMode::Open => true,
         AuthMode::Loopback => !may_be_remote(request.headers()),
@@ -79,6 +104,7 @@ pub async fn admit(core: &Core, request: &mut ServiceRequest) -> Result<(), Box<
     };
     let is_segment_call = request.path().starts_with(SEGMENT_PREFIX);
     let is_page = page_session::is_page(request.path());
+
     let mut key = sdk_key(request.headers(), request.path());
     if is_segment_call
         && key.is_none()
@@ -88,47 +114,42 @@ pub async fn admit(core: &Core, request: &mut ServiceRequest) -> Result<(), Box<
         key = Box::pin(write_key::read_from_body(core, request, allows_anonymous)).await?;
     }
     let key = key.or_else(|| callback_token(request));
-    let key = || key.map(Cow::Owned);
+
     let refreshed =
         if is_page { Box::pin(page_session::refresh(core, request.request())).await } else { None };
-    let cookie =
-        || page_session::cookie(request.headers(), SESSION_COOKIE).filter(|_| is_page).map(Cow::Borrowed);
-    let session = || refreshed.map(Cow::Owned).or_else(cookie);
-    let caller = match bearer(request.headers()).map(Cow::Borrowed).or_else(key).or_else(session) {
-        Some(secret) => match identify(core, &secret).await {
-            // A public key gives no access to the console.
-            Ok(token) if token.is_public() && page_session::is_page(request.match_info().as_str()) => {
-                Caller::Unauthenticated
-            }
-            Ok(token) => Caller::Authenticated(token),
-            // The token may be meant for a proxy, and Segment's SDKs always send a key.
-            Err(_) if auth_mode == AuthMode::Open || (is_segment_call || is_page) && allows_anonymous => {
-                Caller::Anonymous
-            }
-            // The page asks the user to sign in again. The delay against guessing still applies.
-            Err(error) if is_page => {
-                refuse_token(&error).await;
-                page_session::record_outage(request.request(), error);
-                Caller::Unauthenticated
-            }
-            Err(error) => return Err(refuse_token(&error).await.into()),
-        },
-        None if allows_anonymous => Caller::Anonymous,
-        None if is_page => Caller::Unauthenticated,
-        None => return Err(missing_token_response(auth_mode).into()),
-    };
-    if let Some(token) = caller.token() {
-        if let Some(allowance) = token.limit_rate(core.node.uptime_ms()) {
-            if !allowance.is_allowed {
-                return Err(rate_limited_response(allowance).into());
-            }
-            request.extensions_mut().insert(allowance);
-        }
-        write_key::flag_browser_use(core, request, token).await;
-        revocation::guard_request_body(request, token);
+    let mut secret = bearer(request.headers()).or(key.as_deref()).or(refreshed.as_deref());
+    if secret.is_none() && is_page {
+        secret = page_session::cookie(request.headers(), SESSION_COOKIE);
     }
-    request.extensions_mut().insert(caller);
-    Ok(())
+
+    let Some(secret) = secret else {
+        if allows_anonymous {
+            return Ok(Caller::Anonymous);
+        }
+        if is_page {
+            return Ok(Caller::Unauthenticated);
+        }
+        return Err(missing_token_response(auth_mode).into());
+    };
+
+    match identify(core, secret).await {
+        // A public key gives no access to the console.
+        Ok(token) if token.is_public() && page_session::is_page(request.match_info().as_str()) => {
+            Ok(Caller::Unauthenticated)
+        }
+        Ok(token) => Ok(Caller::Authenticated(token)),
+        // The token may be meant for a proxy, and Segment's SDKs always send a key.
+        Err(_) if auth_mode == AuthMode::Open || (is_segment_call || is_page) && allows_anonymous => {
+            Ok(Caller::Anonymous)
+        }
+        // The page asks the user to sign in again. The delay against guessing still applies.
+        Err(error) if is_page => {
+            refuse_token(&error).await;
+            page_session::record_outage(request.request(), error);
+            Ok(Caller::Unauthenticated)
+        }
+        Err(error) => Err(refuse_token(&error).await.into()),
+    }
 }
 
 /// Whether a browser requests `/`. It is redirected to the console, which prompts for a token.
@@ -153,6 +174,7 @@ pub fn finish_response(response: ServiceResponse<BoxBody>) -> ServiceResponse<Bo
         (extensions.get::<Caller>().cloned(), extensions.get::<RateLimitResult>().copied())
     };
     let Some(token) = caller.as_ref().and_then(Caller::token) else { return response };
+
     let mut response = revocation::guard_response_body(response, token);
     if let Some(allowance) = allowance {
         add_rate_limit_headers(response.headers_mut(), allowance);
@@ -167,6 +189,7 @@ pub async fn authorize_and_handle(
 ) -> Result<ServiceResponse<BoxBody>, actix_web::Error> {
     let caller = request.extensions().get::<Caller>().cloned().unwrap_or(Caller::Unauthenticated);
     let core = request.app_data::<web::Data<Core>>().cloned().expect("the server registers the core");
+
     let admitted = match require(&caller, route.right).and_then(|()| require_loaded(&core, route)) {
         Ok(()) => route.limits.enforce(&core, &mut request).await,
         denied => denied,
@@ -174,8 +197,12 @@ pub async fn authorize_and_handle(
     let response = match admitted {
         Ok(()) => route.handle(request).await,
         // Not `into_response`, which drops the error code that the audit entry needs.
-        Err(problem) => ServiceResponse::new(request.into_parts().0, HttpResponse::from_error(problem)),
+        Err(problem) => {
+            debug!(route = route.path, code = problem.code(), "refused a request before its handler");
+            ServiceResponse::new(request.into_parts().0, HttpResponse::from_error(problem))
+        }
     };
+
     let request = response.request();
     if should_audit(&caller, route, request.query_string())
         || request.extensions().contains::<AuditedSubject>()
@@ -205,6 +232,7 @@ pub fn require(caller: &Caller, right: Right) -> Result<(), Problem> {
     if caller.has_right(right) {
         return Ok(());
     }
+
     metrics::count_refused_access("forbidden");
     let role = caller.role();
     let right_name = right.as_str();
@@ -224,6 +252,7 @@ pub fn require_channel(caller: &Caller, channel: &str) -> Result<(), Problem> {
     if caller.may_use_channel(channel) {
         return Ok(());
     }
+
     metrics::count_refused_access("forbidden");
     let allowed = caller.channels().unwrap_or_default().join(", ");
     let detail = elide_middle(format!("this token is for the channels {allowed}, and not for {channel}"));
@@ -239,20 +268,24 @@ fn bearer(headers: &HeaderMap) -> Option<&str> {
 /// Many gateways can't add a header to a callback. They send the token as the Basic authentication password, or in the query.
 fn callback_token(request: &ServiceRequest) -> Option<String> {
     let (_, route) = request.path().strip_prefix("/v1/channels/")?.split_once('/')?;
-    let in_query =
-        form_urlencoded::parse(request.query_string().as_bytes()).find(|(name, _)| name == "access_token");
-    let password = || Some(basic_login(request.headers())?.split_once(':')?.1.to_owned());
-    in_query
-        .map(|(_, token)| token.into_owned())
-        .or_else(password)
-        .filter(|_| matches!(route, "receipts" | "replies"))
+    if !matches!(route, "receipts" | "replies") {
+        return None;
+    }
+
+    let mut query = form_urlencoded::parse(request.query_string().as_bytes());
+    if let Some((_, token)) = query.find(|(name, _)| name == "access_token") {
+        return Some(token.into_owned());
+    }
+    Some(basic_login(request.headers())?.split_once(':')?.1.to_owned())
 }
 
 /// `USER:PASSWORD` of Basic authentication.
 fn basic_login(headers: &HeaderMap) -> Option<String> {
     let (scheme, pair) = headers.get(AUTHORIZATION)?.to_str().ok()?.split_once(' ')?;
-    let pair = scheme.eq_ignore_ascii_case("basic").then(|| BASE64_STANDARD.decode(pair.trim()).ok())??;
-    String::from_utf8(pair).ok()
+    if !scheme.eq_ignore_ascii_case("basic") {
+        return None;
+    }
+    String::from_utf8(BASE64_STANDARD.decode(pair.trim()).ok()?).ok()
 }
 
 /// Segment's SDKs send their key as a Basic user name without a password. Browser SDKs put it in the path.
@@ -273,12 +306,14 @@ fn may_be_remote(headers: &HeaderMap) -> bool {
     if PROXY_HEADERS.iter().any(|name| headers.contains_key(name)) {
         return true;
     }
+
     let Some(host) = headers.get(HOST) else { return false };
     let Ok(host) = host.to_str() else { return true };
     let host = match host.strip_prefix('[') {
         Some(rest) => rest.split(']').next().unwrap_or_default(),
         None => host.split(':').next().unwrap_or_default(),
     };
+
     match host.parse::<IpAddr>() {
         Ok(address) => !address.is_loopback(),
         Err(_) => {
@@ -310,12 +345,14 @@ pub async fn refuse_token(error: &TokenError) -> HttpResponse {
             .retry_after(5000)
             .response();
     }
+
     metrics::count_refused_access("bad_token");
     let Ok(_permit) = DELAYED_REJECTIONS.try_acquire() else {
         let detail = "too many invalid tokens are being refused; try again later with a valid one";
         return Problem::new(StatusCode::TOO_MANY_REQUESTS, "too_many_refused", detail).response();
     };
     sleep(REJECTION_DELAY).await;
+
     let detail = match error {
         TokenError::Refused(reason) => {
             elide_middle(format!("this single sign-on token can't be used: {reason}"))
@@ -412,16 +449,22 @@ fn should_audit(caller: &Caller, route: &Route, query: &str) -> bool {
 
 fn begin_entry(core: &Core, caller: &Caller, route: &Route, request: &HttpRequest) -> AuditEntry {
     let is_customer_route = route.path.starts_with("/v1/customers/{id}");
-    let segments = route.path.split('/').zip(request.path().split('/'));
     // A customer id may be anywhere in the path, so for such paths only the pseudonym is recorded.
     let customer = if is_customer_route {
         customer_id(request, route.path).ok()
     } else {
         core.routes.features().iter().find_map(|feature| (feature.customer_from_path)(request.path()))
     };
-    let names_customer = is_customer_route || customer.is_some();
-    let parameters = segments.filter(|(pattern, _)| pattern.starts_with('{') && !names_customer);
-    let about: Vec<String> = parameters.filter_map(|(_, text)| percent_decoded(text)).collect();
+
+    let mut about = Vec::new();
+    if !is_customer_route && customer.is_none() {
+        for (pattern, text) in route.path.split('/').zip(request.path().split('/')) {
+            if pattern.starts_with('{') {
+                about.extend(percent_decoded(text));
+            }
+        }
+    }
+
     let header = |name: &str| Some(request.headers().get(name)?.to_str().ok()?.to_owned());
     let in_body = request.extensions().get::<AuditedCustomer>().map(|customer| customer.0.clone());
     let token = caller.token();
@@ -448,18 +491,18 @@ fn begin_entry(core: &Core, caller: &Caller, route: &Route, request: &HttpReques
 
 fn end_entry(entry: AuditEntry, response: &ServiceResponse<BoxBody>, at: Time) -> AuditEntry {
     let error = response.response().error().and_then(|error| error.as_error::<Problem>());
-    let change = response.request().extensions().get::<AuditedChange>().cloned().unwrap_or_default();
-    let subject = response.request().extensions().get::<AuditedSubject>().map(|subject| subject.0.clone());
-    let about =
-        entry.about.iter().cloned().chain(subject).reduce(|path, subject| format!("{path}; {subject}"));
+    let extensions = response.request().extensions();
+    let change = extensions.get::<AuditedChange>().cloned().unwrap_or_default();
+    let subject = extensions.get::<AuditedSubject>().map(|subject| subject.0.clone());
+    let about = match (entry.about, subject) {
+        (Some(path), Some(subject)) => Some(format!("{path}; {subject}")),
+        (path, subject) => path.or(subject),
+    };
+
     AuditEntry {
         at,
         about: about.map(elide_middle),
-        summary: response
-            .request()
-            .extensions()
-            .get::<AuditedSummary>()
-            .and_then(|summary| summary.0.clone()),
+        summary: extensions.get::<AuditedSummary>().and_then(|summary| summary.0.clone()),
         before: change.before.map(elide_middle),
         after: change.after.map(elide_middle),
         status: response.status().as_u16(),

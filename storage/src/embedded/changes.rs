@@ -74,6 +74,7 @@ impl<'c> Changes<'c> {
         if self.is_synced {
             return Ok(());
         }
+
         let mut select_all = self
             .conn
             .prepare("select number, customer, fence, revision, body from changes order by number")?;
@@ -87,24 +88,32 @@ impl<'c> Changes<'c> {
             let fence = Fence(row.get::<_, i64>(2)? as u64);
             let revision = row.get::<_, i64>(3)? as u64;
             pending.push_back(PendingDelta { number, key, bytes: body.len() });
+
             let before = match states.get(&key).cloned() {
                 Some(before) => before,
                 None => self.load_row(key, number).optional()?.ok_or_else(|| corrupt_delta(number))?,
             };
-            if revision > before.stored.revision {
-                let after = delta::apply(&before.stored.snapshot, body);
-                let after = after
-                    .filter(|_| revision == before.stored.revision + 1)
-                    .ok_or_else(|| corrupt_delta(number))?;
-                let stored = StoredCustomer::new(fence, revision, after.into());
-                states.insert(key, LatestState { stored, ..before });
+            if revision <= before.stored.revision {
+                // A compaction has already written this delta into the row.
+                continue;
             }
+            if revision != before.stored.revision + 1 {
+                return Err(corrupt_delta(number));
+            }
+
+            let after = delta::apply(&before.stored.snapshot, body).ok_or_else(|| corrupt_delta(number))?;
+            let stored = StoredCustomer::new(fence, revision, after.into());
+            states.insert(key, LatestState { stored, ..before });
         }
+
         self.last_number = pending.back().map_or(0, |last| last.number);
         self.pending_bytes = pending.iter().map(|change| change.bytes).sum();
         self.pending = pending;
+
         self.latest.stage_clear();
-        states.into_iter().for_each(|(key, state)| self.latest.stage(key, Some(state)));
+        for (key, state) in states {
+            self.latest.stage(key, Some(state));
+        }
         self.latest.commit();
         self.is_synced = true;
         Ok(())
@@ -121,6 +130,7 @@ impl<'c> Changes<'c> {
         let number = self.last_number + 1;
         let has_deltas = latest.is_some();
         let is_hot = self.record_save(key) || has_deltas;
+
         // The cap bounds growth if compaction fails or lags.
         if is_hot && save.snapshot.len() <= SNAPSHOT_BYTES_MAX && !self.usage_reaches(125) {
             let before = latest.map_or_else(|| self.load_row(key, number), Ok)?;
@@ -136,6 +146,7 @@ impl<'c> Changes<'c> {
                 return Ok(());
             }
         }
+
         if has_deltas {
             self.latest.stage(key, None);
         }
@@ -176,6 +187,7 @@ impl<'c> Changes<'c> {
             last = change.number;
             self.dropped_count += 1;
         }
+
         for (key, stored) in stale_rows {
             self.write_in_place(key, &stored)?;
             self.latest.stage(key, None);

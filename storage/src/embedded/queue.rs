@@ -59,13 +59,16 @@ impl<T> QueueState<T> {
     fn take_group(&mut self, group_max: usize) -> Vec<T> {
         let is_bulk_due = !self.bulk.is_empty() && self.groups_without_bulk >= GROUPS_WITHOUT_BULK_MAX;
         let interactive = self.interactive.len().min(group_max - usize::from(is_bulk_due));
+
         let smallest = (group_max / BULK_SHARE_DIVISOR).max(1);
-        self.bulk_max = match interactive {
-            0 => self.bulk_max.saturating_mul(2).clamp(smallest, group_max),
-            _ => smallest,
+        self.bulk_max = if interactive == 0 {
+            self.bulk_max.saturating_mul(2).clamp(smallest, group_max)
+        } else {
+            smallest
         };
         let bulk = self.bulk.len().min(group_max - interactive).min(self.bulk_max);
         self.groups_without_bulk = if bulk > 0 { 0 } else { self.groups_without_bulk.saturating_add(1) };
+
         self.interactive.drain(..interactive).chain(self.bulk.drain(..bulk)).collect()
     }
 }
@@ -94,14 +97,18 @@ impl<T> Queue<T> {
         if state.closed {
             return Err(PutError::Closed);
         }
+
         let bulk_max = (self.waiting_max.saturating_mul(BULK_PERCENT_MAX) / 100).max(1);
-        let is_full = state.len() >= self.waiting_max;
+        let is_bulk_full = priority == CallPriority::Bulk && state.bulk.len() >= bulk_max;
+        if is_bulk_full || state.len() >= self.waiting_max {
+            return Err(PutError::Full);
+        }
+
         match priority {
-            _ if is_full => return Err(PutError::Full),
-            CallPriority::Bulk if state.bulk.len() >= bulk_max => return Err(PutError::Full),
             CallPriority::Interactive => state.interactive.push_back(item),
             CallPriority::Bulk => state.bulk.push_back(item),
         }
+
         let should_notify = state.blocked_consumers > 0 || state.target_len == Some(state.len());
         drop(state);
         if should_notify {
@@ -122,6 +129,7 @@ impl<T> Queue<T> {
             self.not_empty.wait(&mut state);
             state.blocked_consumers -= 1;
         }
+
         state.given_up.clear();
         let group = state.take_group(group_max);
         Some((group, state.len()))

@@ -169,6 +169,7 @@ pub(super) fn run(
     let _abandon = AbandonOnDrop(queue);
     while let Some((mut group, remaining)) = queue.take(group_max) {
         metrics::set_waiting_writes(remaining);
+
         let is_rewrite = |queued: &mut QueuedWrite| matches!(queued.write, Write::Rewrite);
         let rewrites: Vec<_> = group.extract_if(.., is_rewrite).collect();
         let mut callers = group.len();
@@ -177,23 +178,27 @@ pub(super) fn run(
             let replies = commit(conn, &mut statements, group, checkpoints, marker, disk);
             // Count before replying, so that a caller who immediately writes again is not counted twice.
             callers += queue.len();
-            replies.into_iter().for_each(|(reply, result)| drop(reply.send(result)));
+            for (reply, result) in replies {
+                drop(reply.send(result));
+            }
+
             checkpoints.on_commit(conn);
             if statements.changes.is_full() {
                 compact(conn, &mut statements, rows_max, checkpoints, disk);
             }
         }
+
         if !rewrites.is_empty() {
             rewrite(conn, rewrites, checkpoints, marker, disk);
         }
+
         if callers >= LINGER_CALLERS_MIN {
             let count = callers.min(LINGER_CALLERS_MAX).min(group_max);
-            queue.wait_for_len(
-                count,
-                (LINGER_PER_CALLER * count as u32).clamp(LINGER_BOUNDS.0, LINGER_BOUNDS.1),
-            );
+            let linger = (LINGER_PER_CALLER * count as u32).clamp(LINGER_BOUNDS.0, LINGER_BOUNDS.1);
+            queue.wait_for_len(count, linger);
         }
     }
+
     // Compact all deltas, so that the rows of a closed store are up to date.
     while !statements.changes.is_empty()
         && compact(conn, &mut statements, COMPACTED_ROWS_AT_SHUTDOWN, checkpoints, disk)
@@ -231,14 +236,17 @@ fn rewrite(
     if let Err(error) = disk.flushes.check().and_then(|()| disk.check_space(file_bytes(conn))) {
         return reject_all(requests, &error);
     }
+
     let write_guard = checkpoints.begin_writing();
     let outcome = conn.execute_batch("vacuum").inspect_err(|error| disk.flushes.observe_sqlite(error));
     drop(write_guard);
+
     if outcome.is_ok()
         && let Err(error) = marker.clear()
     {
         error!(%error, "the erasure marker could not be removed; the file will be rewritten once more");
     }
+
     for queued in requests {
         match &outcome {
             Ok(()) => checkpoints.reply_after_truncation(queued.reply, WriteOutcome::Written),
@@ -257,7 +265,9 @@ fn commit(
     marker: &ErasureMarker,
     disk: &Disk,
 ) -> Vec<(oneshot::Sender<WriteResult>, WriteResult)> {
+    // A caller that has stopped waiting expects no write to start: see `Queue::is_given_up`.
     group.retain(|queued| !queued.reply.is_closed());
+
     let space_check = if disk.has_space_for(checkpoints.log_bytes()) {
         Ok(())
     } else {
@@ -268,20 +278,25 @@ fn commit(
         reject_all(refused, error);
         group = within_reserve;
     }
+
     if !disk.is_failing() {
         acknowledge_probes(&mut group);
     }
     if group.is_empty() {
         return Vec::new();
     }
+
     // `Write` is large, and the cached-key sort moves each element only once.
     group.sort_by_cached_key(|queued| queued.write.sort_key());
     let writes: Vec<&Write> = group.iter().map(|queued| &queued.write).collect();
+
     let write_guard = checkpoints.begin_writing();
     let watch = Stopwatch::start();
     let results = commit_group(conn, statements, &writes, disk);
     metrics::record_commit(writes.len(), watch.elapsed());
+    debug_assert_eq!(results.len(), writes.len(), "every write has a result");
     drop(write_guard);
+
     if writes.iter().any(|write| write.is_row_import())
         && let Err(error) = conn.execute_batch("pragma shrink_memory")
     {
@@ -290,6 +305,7 @@ fn commit(
     if space_check.is_ok() && results.iter().any(Result::is_ok) {
         disk.record_success();
     }
+
     let mut replies = Vec::with_capacity(results.len());
     for (queued, result) in group.into_iter().zip(results) {
         match result {
@@ -364,7 +380,7 @@ fn commit_group(
             statements.changes.on_unknown_outcome();
             let reason = disk.record_failure(&error.to_string());
             let maybe_applied = StoreError::MaybeApplied(format!("the commit failed: {reason}"));
-            group.iter().map(|_| Err(maybe_applied.clone())).collect()
+            vec![Err(maybe_applied); group.len()]
         }
         Err(CommitError::BeforeCommit(error)) if group.len() > 1 && !is_environment_error(&error) => {
             group.iter().flat_map(|write| commit_group(conn, statements, &[write], disk)).collect()
@@ -377,7 +393,7 @@ fn commit_group(
                     store_error
                 }
             };
-            group.iter().map(|_| Err(store_error.clone())).collect()
+            vec![Err(store_error); group.len()]
         }
     }
 }
@@ -398,16 +414,19 @@ fn try_commit(
     let _rollback = RollbackUnlessCommitted(conn);
     statements.begin.execute([]).map_err(CommitError::BeforeCommit)?;
     statements.changes.ensure_synced().map_err(CommitError::BeforeCommit)?;
+
     let results = group
         .iter()
         .map(|write| statements.apply(write))
         .collect::<Result<_, _>>()
         .map_err(CommitError::BeforeCommit)?;
+
     // If a checkpoint's flush has failed meanwhile, the transaction may have read outdated pages.
     if flushes.failure().is_some() {
         let error = rusqlite::Error::SqliteFailure(ffi::Error::new(ffi::SQLITE_IOERR_FSYNC), None);
         return Err(CommitError::BeforeCommit(error));
     }
+
     statements.commit.execute([]).map_err(|error| {
         if is_incomplete_write(&error) {
             CommitError::BeforeCommit(error)

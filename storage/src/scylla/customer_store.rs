@@ -128,10 +128,8 @@ impl Scylla {
             ),
         };
         let timestamp = self.next_timestamp(&save.customer, save.fence)?;
-        let facts = match (&save.facts, save.decisions.is_empty()) {
-            (None, true) => None,
-            _ => Box::pin(self.write_ahead(save, timestamp)).await?,
-        };
+        let has_rows_ahead = save.facts.is_some() || !save.decisions.is_empty();
+        let facts = if has_rows_ahead { Box::pin(self.write_ahead(save, timestamp)).await? } else { None };
 
         let fact_location = facts.as_ref().map(|facts| (facts.offset, facts.segment));
         let write_result = self.write_turn(save, base, timestamp, fact_location).await;
@@ -196,6 +194,7 @@ impl Scylla {
         if rows.is_empty() {
             return Ok(());
         }
+
         let table = &self.statements.decisions;
         let id = &*save.customer.id;
         let mut writes = Writes::default();
@@ -204,9 +203,11 @@ impl Scylla {
             let grace_ms =
                 ChainLink::parse(row).map_or(0, |(link, _)| CHAIN_GRACE_MS - (row.at_ms - link.chain_ms));
             let ttl_s = self.chain_ttl_s(self.options.decision_row_ttl_s, grace_ms);
+
             let key = &*row.decision_id;
             let time_bytes = row.at_ms.to_le_bytes().to_vec();
             writes.push_row(table, (timestamp, ttl_s), (id, RowKind::DecisionIndex, 0, key), time_bytes);
+
             let inputs_ttl_s = self.chain_ttl_s(self.options.decision_inputs_ttl_s, grace_ms);
             let (body, inputs) =
                 if inputs_ttl_s < ttl_s { row.split_inputs() } else { (&row.body[..], &[][..]) };
@@ -336,6 +337,7 @@ impl Scylla {
                 Err(StoreError::Conflict { stored: stored.revision, expected: 0 })
             };
         }
+
         for contacts in save.contacts.chunks(RESTORE_BATCH_ROWS) {
             self.put_batch(save, Save { contacts: contacts.to_vec(), ..without_rows(save) }).await?;
         }
@@ -346,6 +348,8 @@ impl Scylla {
         for plans in save.plans.chunks(RESTORE_BATCH_ROWS) {
             self.put_batch(save, Save { plans: plans.to_vec(), ..without_rows(save) }).await?;
         }
+
+        // The state comes last: once it is stored, a repeated restore writes nothing.
         let timestamp = self.next_timestamp(&save.customer, save.fence)?;
         let mut writes = Writes::default();
         let state = cell::encode_snapshot(timestamp, save.revision, &save.snapshot);
@@ -365,21 +369,13 @@ impl Scylla {
         let id = &*save.customer.id;
         for row in &save.contacts {
             let write_options = (timestamp, self.clock.ttl_s(self.options.contact_row_ttl_s));
-            writes.push_row(
-                table,
-                write_options,
-                (id, RowKind::Contact, row.at_ms, &row.contact_id),
-                &row.body[..],
-            );
+            let row_key = (id, RowKind::Contact, row.at_ms, &*row.contact_id);
+            writes.push_row(table, write_options, row_key, &row.body[..]);
         }
         for row in &save.plans {
             let write_options = (timestamp, self.clock.ttl_s(self.options.plan_row_ttl_s));
-            writes.push_row(
-                table,
-                write_options,
-                (id, RowKind::Plan, row.at_ms, &row.entry_id),
-                &row.body[..],
-            );
+            let row_key = (id, RowKind::Plan, row.at_ms, &*row.entry_id);
+            writes.push_row(table, write_options, row_key, &row.body[..]);
         }
     }
 
@@ -445,6 +441,7 @@ impl Scylla {
                 return Err(StoreError::Conflict { stored: stored.revision, expected: revision });
             }
         }
+
         let customers = &self.statements.customers;
         let decisions = &self.statements.decisions;
         let erasure = Erasure {
@@ -454,6 +451,7 @@ impl Scylla {
                 + self.count(decisions, customer, RowKind::Decision).await?,
             plans: self.count(customers, customer, RowKind::Plan).await?,
         };
+
         self.anonymize_facts(customer).await?;
         self.delete_partitions(customer, self.next_timestamp(customer, fence)?).await?;
         Ok(erasure)

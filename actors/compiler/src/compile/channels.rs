@@ -336,11 +336,14 @@ fn adapter(
         Destination::Webhook { url } => Destination::Http(Arc::new(HttpChannel::webhook(url))),
         other => other,
     };
+
     let delivery = raw.delivery.as_ref().and_then(|text| cx.keyword(text, label, &GUARANTEES));
     if kind == Kind::Kafka && delivery == Some(DeliveryGuarantee::AtMostOnce) {
         let fix = "remove delivery: consumers deduplicate by the header idempotency-key";
         cx.error(raw.kind.at, format!("{label}: Kafka may store a record twice"), fix);
     }
+
+    // The retry defaults follow the values before them, so that a longer timeout alone is valid.
     let mut duration_or = |text: &Option<Text>, default: i64| {
         text.as_ref().map_or(default, |text| cx.duration(text, label).unwrap_or(default))
     };
@@ -348,6 +351,7 @@ fn adapter(
     let retry_first_ms = duration_or(&raw.retry_first, RETRY_FIRST_MS.max(2 * timeout_ms));
     let retry_max_ms = duration_or(&raw.retry_most, RETRY_MAX_MS.max(retry_first_ms));
     let give_up_after_ms = duration_or(&raw.give_up_after, CONTACT_TTL_MS);
+
     let at = |text: &Option<Text>| text.as_ref().map_or(raw.kind.at, |text| text.at);
     let mut report_error =
         |at: FilePosition, message: &str, fix: &str| cx.error(at, format!("{label}: {message}"), fix);
@@ -368,6 +372,7 @@ fn adapter(
             "give at most 24h: contacts live that long",
         );
     }
+
     let in_flight = raw.in_flight.as_ref().map_or(IN_FLIGHT, |number| number.value);
     let limit = if matches!(kind, Kind::File | Kind::Kafka) { BLOCKING_IN_FLIGHT_MAX } else { IN_FLIGHT_MAX };
     if !(1..=limit).contains(&in_flight) {
@@ -375,11 +380,13 @@ fn adapter(
         report_error(at, &format!("in_flight is {in_flight}"), &format!("give a number from 1 to {limit}"));
     }
     let in_flight_max = in_flight.clamp(1, limit) as usize;
+
     if let Some(rate) = raw.rate.as_ref().filter(|rate| !(1..=RATE_MAX).contains(&rate.value)) {
         let message = format!("rate is {}", rate.value);
         report_error(rate.at, &message, &format!("give messages per second, from 1 to {RATE_MAX}"));
     }
     let rate = raw.rate.as_ref().map(|rate| rate.value.clamp(1, RATE_MAX) as u32);
+
     if let Some(connections) = &raw.connections {
         if !matches!(kind, Kind::Webhook | Kind::Http | Kind::Smtp) {
             report_error(
@@ -392,6 +399,7 @@ fn adapter(
             report_error(connections.at, &message, &format!("give a number from 1 to {CONNECTIONS_MAX}"));
         }
     }
+
     if let Some(share) = raw.bounces_max.as_ref().filter(|share| !(0.0..=1.0).contains(&share.value)) {
         report_error(
             share.at,
@@ -400,6 +408,7 @@ fn adapter(
         );
     }
     let bounces_max = raw.bounces_max.as_ref().map_or(BOUNCES_MAX, |share| share.value);
+
     Adapter {
         csv_columns: super::csv_columns::compile(raw, label, cx),
         destination: Some(destination),

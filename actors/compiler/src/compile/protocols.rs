@@ -45,6 +45,7 @@ pub fn smpp(raw: &Raw, label: &str, cx: &mut CompileContext<'_>) -> Option<Desti
     let mut settings = Settings { raw, label, cx };
     let is_tls = settings.keyword("tls", &[("false", false), ("true", true)]);
     let (host, port) = settings.server(if is_tls { 3550 } else { 2775 });
+
     let ascii = |max: usize| {
         move |text: &str| {
             let is_valid =
@@ -59,23 +60,28 @@ pub fn smpp(raw: &Raw, label: &str, cx: &mut CompileContext<'_>) -> Option<Desti
             let is_number = text.strip_prefix('+').unwrap_or(text).bytes().all(|byte| byte.is_ascii_digit());
             ascii(if is_number { 20 } else { 11 })(text)
         });
+
     let binds_max = raw.rate.as_ref().map_or(BINDS_MAX, |rate| rate.value.clamp(1, BINDS_MAX.into()) as u32);
     let binds = settings.optional("binds", &format!("give a number from 1 to {binds_max}"), |text| {
         text.parse().ok().filter(|binds| (1..=binds_max).contains(binds))
     });
+
     let id_formats = [("auto", ReceiptIds::Auto), ("hex", ReceiptIds::Hex), ("decimal", ReceiptIds::Decimal)];
     let receipt_ids = settings.keyword("receipt_ids", &id_formats);
     let alphabets = [("gsm", Alphabet::Gsm), ("latin1", Alphabet::Latin1), ("ascii", Alphabet::Ascii)];
     let alphabet = settings.keyword("alphabet", &alphabets);
+
     let keep_alive_ms = settings.duration("keep_alive", KEEP_ALIVE_MS);
     let sends_validity = settings.get("validity").is_none_or(|text| text.value != "none");
     let validity_ms =
         if sends_validity { settings.duration("validity", CONTACT_TTL_MS) } else { CONTACT_TTL_MS };
+
     let failover = settings.failover(port);
     let has_separate_binds = settings.keyword("bind", &[("transceiver", false), ("separate", true)]);
     let service_type = settings.optional("service_type", "give up to 5 ASCII characters", ascii(5));
     let source_type = settings.address_type("source", sender_type(sender.as_deref().unwrap_or_default()));
     let destination_type = settings.address_type("destination", [1, 1]);
+
     let modes = [
         ("udh", Concatenation::Udh),
         ("sar", Concatenation::Sar),
@@ -87,16 +93,19 @@ pub fn smpp(raw: &Raw, label: &str, cx: &mut CompileContext<'_>) -> Option<Desti
         settings.optional("permanent_statuses", "give error statuses such as 0x410", |list| {
             list.split(", ").map(|status| smpp_number(status).filter(|status| *status != 0)).collect()
         });
+
     let mut tlvs = Vec::new();
     for (tag, value) in &raw.tlvs {
-        match tlv_tag(tag).filter(|_| value.value.len() <= TLV_BYTES_MAX) {
-            Some(tag) => tlvs.push((tag, value.value.as_str().into())),
-            None => {
-                let fix = format!("give a tag from 0x0000 to 0xffff and up to {TLV_BYTES_MAX} bytes of text");
-                cx.error(value.at, format!("{label}: {tag} in tlvs is not a valid optional parameter"), fix);
-            }
+        if let Some(number) = tlv_tag(tag)
+            && value.value.len() <= TLV_BYTES_MAX
+        {
+            tlvs.push((number, value.value.as_str().into()));
+        } else {
+            let fix = format!("give a tag from 0x0000 to 0xffff and up to {TLV_BYTES_MAX} bytes of text");
+            cx.error(value.at, format!("{label}: {tag} in tlvs is not a valid optional parameter"), fix);
         }
     }
+
     let account = SmppAccount {
         host: host?,
         port,

@@ -31,7 +31,9 @@ pub async fn sign_in<E: EntryRouter>(
     if let Err(refusal) = check_linkable([customer, anonymous_id]) {
         return Ok(Err(refusal));
     }
+
     let customer = record_id_kind(router, customer, IdKind::Known).await?.0;
+    // An id without a profile has no history to merge, so a link suffices.
     if resolve_id(router, anonymous_id).await?.is_none() {
         let list_step = IdentityStep::RecordAnonymousId(anonymous_id.clone());
         match link(router, &customer, anonymous_id, list_step).await? {
@@ -41,6 +43,7 @@ pub async fn sign_in<E: EntryRouter>(
             Err(refusal) => return Ok(Err(refusal)),
         }
     }
+
     let (holder, kind) = record_id_kind(router, anonymous_id, IdKind::Anonymous).await?;
     if holder == customer {
         return Ok(Ok(()));
@@ -55,6 +58,7 @@ pub async fn sign_in<E: EntryRouter>(
             "the anonymous id is a known customer's; a sign-in never merges two customers".to_owned();
         return Ok(Err(CommandError { code: "alias_is_customer", detail }));
     }
+
     match run_merge(router, &customer, IdentityStep::OpenSignIn { merge_id, from: holder }).await? {
         Ok(_) => drop_surplus_ids(router, &customer).await.map(Ok),
         Err(refusal) => Ok(Err(refusal)),
@@ -71,6 +75,7 @@ pub async fn link_previous_id<E: EntryRouter>(
     if let Err(refusal) = check_linkable([customer, previous]) {
         return Ok(Err(refusal));
     }
+
     if customer != previous && resolve_id(router, previous).await?.is_none() {
         match import_alias(router, customer, previous, None).await? {
             // Without room for a permanent alias it is kept as an anonymous id.
@@ -78,6 +83,7 @@ pub async fn link_previous_id<E: EntryRouter>(
             result => return Ok(result.map(drop)),
         }
     }
+
     match sign_in(router, customer, previous, Name::clone(&merge_id)).await? {
         Err(refusal) if refusal.code == "alias_is_customer" => {
             Ok(merge(router, customer, previous, merge_id).await?.map(drop))

@@ -63,9 +63,15 @@ impl Shard {
         let span = TraceSpan::child("turn", SpanKind::Internal, &mut call.traceparent);
         span.record("rapport.command", turn_metrics.command);
         span.record("rapport.shard", i64::from(self.id.0));
+
         let mut timers = TimerChanges::default();
         let result = self.apply_and_save(&call, &mut timers).await;
         span.end(turn_metrics.record(result.as_ref().err(), started_at.elapsed()));
+
+        if let Err(error) = &result {
+            let command = turn_metrics.command;
+            tracing::debug!(shard = self.id.0, customer = call.customer.pseudonym(), command, %error, "a turn failed");
+        }
         let finished_timers = if result.is_ok() { self.finished_rows(&call, &timers) } else { Vec::new() };
         (result, finished_timers)
     }
@@ -265,16 +271,18 @@ impl Shard {
             tracing::error!(shard = self.id.0, customer = call.customer.pseudonym(), "a turn panicked");
             TurnError::Corrupt("a turn of this customer failed; nothing was changed".to_owned())
         })?;
-        match update {
-            EntryUpdate::Save(snapshot) if snapshot.len() > bytes_max(&call.command) => Ok((
-                Outcome::refused("customer_too_large", too_large_message(snapshot.len())),
-                EntryUpdate::Unchanged,
-            )),
-            _ if self.waits_for_channel(call, &outcome) => {
-                Ok((Outcome::refused(CHANNEL_BUSY, "the channel's queue is full"), EntryUpdate::Unchanged))
-            }
-            update => Ok((outcome, update)),
+
+        if let EntryUpdate::Save(snapshot) = &update
+            && snapshot.len() > bytes_max(&call.command)
+        {
+            let refusal = Outcome::refused("customer_too_large", too_large_message(snapshot.len()));
+            return Ok((refusal, EntryUpdate::Unchanged));
         }
+        if self.waits_for_channel(call, &outcome) {
+            let refusal = Outcome::refused(CHANNEL_BUSY, "the channel's queue is full");
+            return Ok((refusal, EntryUpdate::Unchanged));
+        }
+        Ok((outcome, update))
     }
 
     /// Whether a campaign run or a bulk timer would add a message to a busy channel. Such a timer is parked until the channel has room.
@@ -288,8 +296,11 @@ impl Shard {
             Command::Decide(request) => request.run.is_some() && find_busy().is_some(),
             Command::EnterJourney(_) => find_busy().is_some(),
             Command::Timer(at) if call.priority == CallPriority::Bulk && outcome.timers.has_fired => {
-                let may_wait = outcome.effects.dispatches.iter().all(OutboundMessage::is_bulk);
-                let Some(message) = find_busy().filter(|_| may_wait) else { return false };
+                if !outcome.effects.dispatches.iter().all(OutboundMessage::is_bulk) {
+                    return false;
+                }
+                let Some(message) = find_busy() else { return false };
+
                 let row = Row::new(self.id.0, at.ms(), call.customer.to_arc());
                 self.shared.timers.queue(TimerClass::Bulk).record_busy_channel(&row, &message.channel);
                 true

@@ -239,6 +239,7 @@ impl LinkTask {
         let mut pending: HashMap<u64, oneshot::Sender<Result<Vec<CallOutcome>, PeerError>>> = HashMap::new();
         let mut pings = interval(PING_INTERVAL);
         let mut last_frame_at = Instant::now();
+
         let reason = loop {
             let mut batch: Vec<Bytes> = Vec::new();
             tokio::select! {
@@ -285,6 +286,8 @@ impl LinkTask {
                     batch.push(frame::encode(&Frame::Ping));
                 }
             }
+
+            // Whatever else is queued shares this write. Cluster messages go first, because leases depend on them.
             while batch.len() < BATCH_MAX {
                 if let Ok(message) = self.messages.try_recv() {
                     batch.push(message);
@@ -294,6 +297,7 @@ impl LinkTask {
                     break;
                 }
             }
+
             let write_batch = async {
                 for bytes in batch {
                     sink.feed(bytes).await?;
@@ -306,6 +310,7 @@ impl LinkTask {
                 Err(_) => break "the node did not read for too long".to_owned(),
             }
         };
+
         if !pending.is_empty() {
             warn!(address = self.address, reason = reason, calls = pending.len(), "lost calls to a node");
         }

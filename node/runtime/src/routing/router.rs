@@ -124,6 +124,7 @@ impl Router {
         Box::pin(async move {
             let mut admitted = self.admit_unless_shed(priority, || self.is_essential(&command))?;
             admitted.deadline -= self.deadline.saturating_sub(timeout);
+
             let customer = admitted.resolve_id(customer).await?;
             command.mark_undated_opt_outs(random::nonce);
             actors::serving::identity::call(&admitted, &customer, Arc::new(command)).await
@@ -142,12 +143,18 @@ impl Router {
         is_essential: impl Fn() -> bool,
     ) -> Result<AdmittedCall<'_>, CallError> {
         self.node.require_region()?;
+
         let is_shed = self.shedder.should_refuse(priority);
-        let permit = if is_shed { None } else { self.admission.admit(priority) };
-        match permit.or_else(|| is_essential().then(|| self.admission.admit(Priority::Care))?) {
-            Some(permit) => self.begin_call(permit, priority),
-            None => Err(self.overloaded()),
+        let mut permit = if is_shed { None } else { self.admission.admit(priority) };
+        if permit.is_none() && is_essential() {
+            permit = self.admission.admit(Priority::Care);
         }
+
+        let Some(permit) = permit else {
+            tracing::debug!(?priority, is_shed, "refused a call: the node is overloaded");
+            return Err(self.overloaded());
+        };
+        self.begin_call(permit, priority)
     }
 
     pub(super) fn is_essential(&self, command: &Command) -> bool {
@@ -276,6 +283,7 @@ impl AdmittedCall<'_> {
             let call = PeerCall { customer, via, traceparent, command };
             let mut owner = self.router.find_owner(&call, None);
             let mut delay = RETRY_DELAY_MIN;
+
             loop {
                 let attempt = if owner.node == *self.router.node.ownership().node() {
                     self.call_local(call.clone(), owner.epoch).await
@@ -306,9 +314,11 @@ impl AdmittedCall<'_> {
                 } else {
                     owner = next;
                 }
+
                 if Instant::now() >= self.deadline {
                     return Err(error);
                 }
+                tracing::debug!(customer = call.customer.pseudonym(), owner = %owner.node, %error, "retrying a call");
                 metrics::count_retried_call();
             }
         })
@@ -342,6 +352,7 @@ impl AdmittedCall<'_> {
             deadline: self.deadline,
             priority: self.priority.store_priority(),
         };
+
         let _timed = self.router.shedder.start_call(self.priority);
         let result = self.region.serve_call(call, epoch, self.router.deadline).await;
         result.map_err(|error| (error, None))
@@ -356,23 +367,25 @@ impl AdmittedCall<'_> {
         let Some(address) = self.router.node.ownership().address(&owner.node) else {
             return Err(unreachable(format!("no address is known for node {}", owner.node)));
         };
+
         metrics::count_forwarded_calls(1);
         let span = TraceSpan::child("forward", SpanKind::Client, &mut call.traceparent);
         span.record("rapport.owner", tracing::field::display(&owner.node));
         let call = RoutedCall::new(call, owner.epoch, self.priority);
-        let result: Result<CallResponse, FailedAttempt> =
-            match peers.send_call(&address, &owner.node, call, self.deadline).await {
-                Ok(CallOutcome::Succeeded(response)) => Ok(response.into()),
-                Ok(CallOutcome::Failed { error, hint }) => Err((error, hint)),
-                Ok(CallOutcome::Relayed(_)) => Err((missing_response(), None)),
-                Err(PeerError::NotSent(detail)) => Err(unreachable(detail)),
-                Err(PeerError::OutcomeUnknown(detail)) => Err((TurnError::MaybeApplied(detail).into(), None)),
-                Err(PeerError::Full) => {
-                    let resource = "calls being forwarded to the owner";
-                    let retry_after_ms = self.router.retry_after_ms;
-                    Err((TurnError::Overloaded { queue: resource, retry_after_ms }.into(), None))
-                }
-            };
+        let sent = peers.send_call(&address, &owner.node, call, self.deadline).await;
+
+        let result: Result<CallResponse, FailedAttempt> = match sent {
+            Ok(CallOutcome::Succeeded(response)) => Ok(response.into()),
+            Ok(CallOutcome::Failed { error, hint }) => Err((error, hint)),
+            Ok(CallOutcome::Relayed(_)) => Err((missing_response(), None)),
+            Err(PeerError::NotSent(detail)) => Err(unreachable(detail)),
+            Err(PeerError::OutcomeUnknown(detail)) => Err((TurnError::MaybeApplied(detail).into(), None)),
+            Err(PeerError::Full) => {
+                let resource = "calls being forwarded to the owner";
+                let retry_after_ms = self.router.retry_after_ms;
+                Err((TurnError::Overloaded { queue: resource, retry_after_ms }.into(), None))
+            }
+        };
         span.end(result.as_ref().err().map(|(error, _)| error.code()));
         result
     }
