@@ -43,7 +43,12 @@ fn three_days_of_the_demo_are_counted_exactly_and_survive_a_restart() {
 
     // The node's clock has reached the present.
     let decision = client.decide("c-000023", &json!({"channel": "app", "look": true})).ok();
-    assert!(decision["items"][0]["reasons"].to_string().contains("you"), "no personal reason: {decision}");
+    // Exploration depends on the time, and may put any offer before the best one.
+    let first_two = &decision["items"].as_array().unwrap()[..2];
+    assert!(
+        first_two.iter().any(|item| item["reasons"].to_string().contains("you")),
+        "no personal reason: {decision}"
+    );
     let at = decision["at"].as_str().unwrap();
     let started = fs::metadata(home.path()).unwrap().modified().unwrap();
     let started_ms = started.duration_since(std::time::UNIX_EPOCH).unwrap().as_millis() as i64;
