@@ -438,7 +438,7 @@ fn a_message_of_a_journey_is_a_contact_like_any_other() {
     let dispatch = sent_out(&outcome).clone();
     assert_eq!((&*dispatch.channel, &*dispatch.offer), ("push", "welcome"));
     assert!(
-        send(&mut ann, "j1/s1", "marketing").expect("known").dispatches.is_empty(),
+        send(&mut ann, "j1/s1", "marketing").expect("known").effects.dispatches.is_empty(),
         "one key, one message"
     );
     report(&mut ann, &dispatch, DispatchResult::Sent);
@@ -465,7 +465,7 @@ fn a_message_in_quiet_hours_leaves_when_they_end() {
         content: Value::Null,
         origin: None,
     };
-    assert!(ann.send(&message).expect("deferred").dispatches.is_empty());
+    assert!(ann.send(&message).expect("deferred").effects.dispatches.is_empty());
     let outcome = fire_timer(&mut ann);
     assert_eq!((ann.now, sent_out(&outcome).attempt), (at("2026-11-11T07:00:00Z"), 1));
 }

@@ -207,7 +207,7 @@ fn a_journeys_message_takes_its_slot_and_waits_until_it_is_released() {
         origin: None,
     };
     let sent = ann.send(&message).expect("it waits");
-    assert!(sent.dispatches.is_empty() && sent.contacts[0].holds_slot());
+    assert!(sent.effects.dispatches.is_empty() && sent.effects.contacts[0].holds_slot());
     assert!(fire_timer(&mut ann).effects.dispatches.is_empty());
     release(&mut ann);
     assert_eq!(fire_timer(&mut ann).effects.dispatches.len(), 1);

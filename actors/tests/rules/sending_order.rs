@@ -122,7 +122,7 @@ fn service_leaves_before_marketing_and_other_channels_wait_for_nobody() {
     ann.wait(1);
     assert_eq!(send_text(&mut ann, "outage", "service").effects.dispatches.len(), 1, "no advert holds it up");
     let push = message("elsewhere", "marketing", "push");
-    assert_eq!(ann.send(&push).expect("sent").dispatches.len(), 1);
+    assert_eq!(ann.send(&push).expect("sent").effects.dispatches.len(), 1);
     assert!(
         report(&mut ann, &first, DispatchResult::Sent).effects.dispatches.is_empty(),
         "the outage comes first"
@@ -169,7 +169,7 @@ fn held_message_does_not_block_others() {
     };
     ann.active.holds = Arc::new(Holds::new(vec![hold]));
     let other = MessageToSend { subject: "welcome".into(), ..message("other", "service", "sms") };
-    assert_eq!(ann.send(&other).expect("sent").dispatches.len(), 1);
+    assert_eq!(ann.send(&other).expect("sent").effects.dispatches.len(), 1);
 }
 
 #[test]

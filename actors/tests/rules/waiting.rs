@@ -71,7 +71,7 @@ fn messages_deferred_by_quiet_hours_are_listed() {
         origin: None,
     };
     ann.wait(HOUR_MS);
-    assert!(ann.send(&welcome).expect("it waits").dispatches.is_empty());
+    assert!(ann.send(&welcome).expect("it waits").effects.dispatches.is_empty());
     let waiting = pending(&ann);
     let listed: Vec<_> = waiting
         .iter()
