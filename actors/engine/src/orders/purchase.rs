@@ -110,6 +110,7 @@ impl Customer {
         if response.kind != ResponseKind::Accepted {
             return None;
         }
+
         let playbook = &*turn.active.playbook;
         let id = &target.subject.offer;
         let offer = turn.active.offer_or_removed(id);
@@ -121,6 +122,8 @@ impl Customer {
             || Some(self.offer_origin(id, Origin::Inbound, playbook)),
             |contact| contact.origin.clone(),
         );
+
+        // The offer's own order, and those of the journeys that are making it.
         let mut orders = Vec::from_iter(offer.and_then(Offer::order));
         let mut journeys = Vec::new();
         for instance in self.journeys.running().filter(|instance| instance.offer.as_ref() == Some(id)) {
@@ -131,6 +134,8 @@ impl Customer {
                 orders.extend(journey.orders_after_acceptance(step));
             }
         }
+
+        // Otherwise those of a step that made it earlier.
         let mut is_step_left = false;
         if journeys.is_empty() {
             is_step_left =
@@ -150,11 +155,13 @@ impl Customer {
                 }
             }
         }
+
         let templates: Vec<_> =
             orders.into_iter().filter_map(|order| find_template(order, Some(id), turn)).collect();
         if templates.is_empty() {
             return None;
         }
+
         let sale = Sale {
             terms: self.accepted_terms(response, target, turn)?,
             accepted_at,

@@ -53,6 +53,7 @@ impl ProfileMut<'_> {
         let playbook = &turn.active.playbook;
         let as_of = as_of.unwrap_or(turn.now);
         check_timestamp("as_of", as_of, turn.now)?;
+
         let mut plain = Vec::with_capacity(changes.len());
         let mut others = Vec::new();
         let mut failed: Option<(&TagChange<'_>, CommandError)> = None;
@@ -72,8 +73,10 @@ impl ProfileMut<'_> {
             effects.metrics.rejected_tag = change.value.and(change.tag).map(|tag| tag.number);
             return Err(refusal);
         }
+
         let source: Name = source.into();
         let mut writes = self.tags_mut().merge(plain, as_of, &source);
+
         // The plain tags may include the billing day and the zone.
         let local_now = self.local_now(playbook, turn.now);
         let applied_event = AppliedEvent { playbook, data: &Value::Null, at: as_of, local_now };
@@ -93,6 +96,7 @@ impl ProfileMut<'_> {
             };
             writes.push((tag.number, write));
         }
+
         let mut patched = PatchOutcome::default();
         let mut affects_decisions = false;
         let mut refreshed = false;
@@ -108,6 +112,7 @@ impl ProfileMut<'_> {
                     patched.is_older || write == TagWrite::Ignored && self.has_newer_state(number, as_of);
             }
         }
+
         if patched.changed > 0 {
             self.advance_lifecycle(None, &applied_event);
         }

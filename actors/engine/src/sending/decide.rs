@@ -103,10 +103,12 @@ impl SendingMut<'_> {
         let playbook = &turn.active.playbook;
         record_prices(&mut decided, playbook);
         let origin = self.attribute_contacts(&mut decided, &request, turn);
+
         // Must run before the decision changes the customer.
         let trial = Trial::from_decision(self, playbook, &request, &env, &decided);
         let counts =
             self.as_measurement().record_decision_exposures(&decided.decision, pending.request, &env, turn);
+
         **self.decision_count_mut() += 1;
         for contact in &decided.contacts {
             self.as_policy().reserve_contact(contact.clone());
@@ -119,6 +121,7 @@ impl SendingMut<'_> {
         if let Some(hash) = request.request_id.as_deref().map(IdHash::request) {
             self.recent_mut().record_request(hash, &env.decision_id, turn.now);
         }
+
         let decision = Arc::new(decided.decision);
         let contact_summary = decided.contact_summary.map(ContactHistory::from_summary);
         // A decision for later display is not an impression yet.
@@ -128,10 +131,12 @@ impl SendingMut<'_> {
         } else {
             None
         };
+
         let reserved =
             decided.contacts.iter().map(|contact| facts::from_contact(contact, "reserved", turn.now));
         let mut decision_fact = facts::from_decision(&decision, &request);
         decision_fact.body = facts::with_origin(decision_fact.body, Some(&origin));
+
         // A request that waits is recorded when it is given up.
         let may_wait = pending.give_up_at.is_some()
             || decided.quiet_hold.is_some_and(|hold| hold.on_hit == OnQuiet::Defer);
@@ -139,18 +144,22 @@ impl SendingMut<'_> {
         let code = is_withheld.then(|| main_reason(&decision.withheld, decision.basis));
         let missed_messages = Vec::from_iter(code.map(|code| MissedMessage::from_request(&request, code)));
         decision_fact.body = decision_fact.body.with_optional_field("code", code);
+
         if self.repeats_offer(pending, &decision) {
             // Cancelling the earlier message took its impression back.
             decision_fact.body = decision_fact.body.with("state", "repeated").with("impressions", 1.0);
         }
+
         let trial = trial.filter(|trial| self.as_measurement().start_trial(trial, turn));
         if let Some(trial) = &trial {
             let group = if trial.is_treated { "treated" } else { "untreated" };
             decision_fact.body = decision_fact.body.with("trial", group).with("trial_offer", &trial.offer);
         }
+
         let new_facts = std::iter::once(decision_fact.with_counts(counts)).chain(reserved).collect();
         let required =
             decision.items.iter().flat_map(|item| self.stock_units(&item.offer, &request, turn)).collect();
+
         let logged = LoggedDecision {
             decision: Arc::clone(&decision),
             request,
@@ -166,6 +175,7 @@ impl SendingMut<'_> {
             revision: env.revision.0,
             inputs_expired: false,
         };
+
         let mut effects = Effects {
             facts: new_facts,
             metrics: TurnMetrics { missed_messages, ..TurnMetrics::default() },
@@ -175,6 +185,7 @@ impl SendingMut<'_> {
             units: UnitChanges { taken: decided.taken_units, required, ..UnitChanges::default() },
             ..Effects::changed()
         };
+
         if pending.request.delivery.uses_outbox() {
             self.enqueue_decision(pending, &decision, decided.quiet_hold, turn, &mut effects);
         } else if let Some(contact) =

@@ -160,6 +160,7 @@ impl Customer {
             pending_changes: _,
             arithmetic: _,
         } = self;
+
         let undeclared = tags.iter().filter(|entry| {
             !playbook.tags.contains_key(&entry.number) && !playbook.is_list_tag(entry.number)
         });
@@ -169,12 +170,14 @@ impl Customer {
             as_of: entry.as_of,
             source: Name::clone(tags.source(entry)),
         });
+
         let mut outbox = Outbox::clone(outbox);
         for message in outbox.waiting_mut() {
             if let Some(content) = expand(&message.content, playbook).map(Cow::into_owned) {
                 message.content = content;
             }
         }
+
         let state = ExportState {
             undeclared_tags: undeclared_tags.collect(),
             derivations: (**derivations).clone(),

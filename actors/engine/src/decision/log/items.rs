@@ -74,10 +74,12 @@ pub(super) fn put_items(out: &mut Vec<u8>, items: &[Item], previous: &[u8], seed
             fingerprints.extend_from_slice(fingerprint.as_flattened());
         }
         older_positions.push(older.iter().position(|hash| *hash == fingerprint[0]));
+
         let same_item = previous.clone().enumerate().find(|(_, other)| other[0] == fingerprint[0]);
         if same_item.is_some_and(|(_, other)| other[2] != fingerprint[2]) {
             new_reasons[position / 8] |= 1 << (position % 8);
         }
+
         let flag = |flag: u8, is_set: bool| if is_set { flag } else { 0 };
         all_flags.push(
             same_item.map_or(0, |(slot, _)| slot as u8 + 1)
@@ -91,9 +93,11 @@ pub(super) fn put_items(out: &mut Vec<u8>, items: &[Item], previous: &[u8], seed
         );
         trend.record(item.shown_probability);
     }
+
     put_count(out, items.len());
     out.extend_from_slice(&all_flags);
     out.extend_from_slice(&new_reasons);
+
     let is_other_list = all_flags.iter().all(|flags| flags & SLOT == 0);
     let moved = previous.filter(|_| is_other_list).map(|fingerprint| &fingerprint[0]);
     fingerprints.extend(moved.chain(older).take(OLDER_MAX).flatten());
@@ -105,6 +109,7 @@ pub(super) fn put_items(out: &mut Vec<u8>, items: &[Item], previous: &[u8], seed
         repeated.map(|(_, (item, _))| item)
     };
     let mut reasons: Vec<&ReasonText> = unchanged().flat_map(|item| &item.reasons).collect();
+
     let blank = blank();
     let mut trend = Trend::default();
     let mut neighbour = unchanged().next().unwrap_or(&blank);
@@ -121,6 +126,8 @@ pub(super) fn put_items(out: &mut Vec<u8>, items: &[Item], previous: &[u8], seed
             item.contact_id.iter().for_each(|id| put_text(out, id, "c-"));
             put_reasons(out, item, &mut reasons);
         }
+
+        // The numbers that the flags do not determine.
         if flags & SAME_PROPENSITY == 0 {
             put_number(out, item.propensity, 0.0);
         }
@@ -133,6 +140,7 @@ pub(super) fn put_items(out: &mut Vec<u8>, items: &[Item], previous: &[u8], seed
         if flags & RANK_IS_POSITION == 0 {
             put_count(out, item.rank);
         }
+
         trend.record(item.shown_probability);
         neighbour = item;
     }
