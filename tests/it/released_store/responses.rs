@@ -53,6 +53,11 @@ impl RecordedResponse {
             }
             for contact in body["contacts"].as_array_mut().expect("a list") {
                 contact["state"] = json!(null);
+
+                // A response window that was open in the store closes on some later day.
+                if contact["answer"] == "ignored" {
+                    contact["answer"] = json!(null);
+                }
             }
         }
         body
