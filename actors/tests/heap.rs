@@ -78,6 +78,7 @@ fn sample_customer(active: &PlaybookState) -> (Customer, DecisionEnv) {
         holds: Arc::default(),
         address: None,
         revision: Revision::active(),
+        assumes_full_rollout: false,
     };
     (customer, moment)
 }

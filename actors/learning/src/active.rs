@@ -40,6 +40,8 @@ pub struct PlaybookState {
     pub contacts_max: usize,
     /// Set only in a served turn. Without it, deferred messages are not spread.
     pub send_slots: Option<Arc<SendSlots>>,
+    /// Set only in a forecast, to treat every use case as fully rolled out.
+    pub assumes_full_rollout: bool,
 }
 
 impl PlaybookState {
@@ -60,6 +62,7 @@ impl PlaybookState {
             holds: Arc::default(),
             contacts_max: CONTACTS_MAX,
             send_slots: None,
+            assumes_full_rollout: false,
         }
     }
 

@@ -83,9 +83,9 @@ fn customer_with_little_history_gets_the_default_hour_or_no_delay() {
     record_activity(&mut ann, 4, "11:20");
     assert_eq!(waits_until(&mut ann).as_deref(), Some("2026-11-10T17:00:00Z"), "six in the evening");
     let mut bob = ann_under(&RULE.replace(", otherwise: 18", ""));
-    assert_eq!(deliver(&mut bob).1.dispatches.len(), 1);
+    assert_eq!(deliver(&mut bob).1.effects.dispatches.len(), 1);
     let mut eve = ann_under(&RULE.replace("looks_min: 5", "looks_min: 5, within: 2h"));
-    assert_eq!(deliver(&mut eve).1.dispatches.len(), 1, "it is too far away");
+    assert_eq!(deliver(&mut eve).1.effects.dispatches.len(), 1, "it is too far away");
 }
 
 #[test]
@@ -100,12 +100,12 @@ fn without_consent_to_profiling_the_customers_own_hours_are_not_used() {
 fn message_is_sent_in_its_hour_or_however_late_its_timer_fires() {
     let mut ann = ann_under(RULE);
     ann.now = at("2026-11-10T17:59:00Z");
-    assert_eq!(deliver(&mut ann).1.dispatches.len(), 1);
+    assert_eq!(deliver(&mut ann).1.effects.dispatches.len(), 1);
     let mut bob = ann_under(RULE);
     waits_until(&mut bob).expect("it waits");
     let due = bob.customer().next_due().expect("it waits");
     bob.now = at("2026-11-10T19:30:00Z");
-    assert_eq!(bob.apply(&Command::Timer(due)).dispatches.len(), 1);
+    assert_eq!(bob.apply(&Command::Timer(due)).effects.dispatches.len(), 1);
 }
 
 #[test]
@@ -115,7 +115,7 @@ fn only_deliveries_that_match_the_rule_wait() {
     decision_request.delivery = Delivery::Caller;
     assert!(!ann.decide_with(decision_request).items.is_empty());
     let mut bob = ann_under(&RULE.replace("c.purpose == 'marketing'", "c.channel == 'push'"));
-    assert_eq!(deliver(&mut bob).1.dispatches.len(), 1);
+    assert_eq!(deliver(&mut bob).1.effects.dispatches.len(), 1);
 }
 
 #[test]
@@ -138,7 +138,7 @@ fn quiet_hour_is_skipped_for_the_next_best() {
         "not at eleven in the evening"
     );
     let mut bob = ann_under(&RULE.replace("otherwise: 18", "otherwise: 2"));
-    assert_eq!(deliver(&mut bob).1.dispatches.len(), 1, "nobody gets it at two in the morning");
+    assert_eq!(deliver(&mut bob).1.effects.dispatches.len(), 1, "nobody gets it at two in the morning");
     let mut eve = ann_under(&RULE.replace("otherwise: 18", "otherwise: 8"));
     assert_eq!(
         waits_until(&mut eve).as_deref(),
@@ -154,7 +154,7 @@ fn message_is_not_delayed_into_an_exclusive_campaign() {
     );
     let mut ann = Subject::consenting(with_channels(&[("family_max: 3", &section)]));
     ann.tag("age", Value::Int(34));
-    assert_eq!(deliver(&mut ann).1.dispatches.len(), 1);
+    assert_eq!(deliver(&mut ann).1.effects.dispatches.len(), 1);
 }
 
 #[test]
@@ -204,6 +204,7 @@ fn a_decision_to_wait_replays_to_the_same_bytes() {
         holds: Arc::default(),
         address: None,
         revision: Revision::active(),
+        assumes_full_rollout: false,
     };
     assert_eq!(decide(&customer, playbook, &logged.request, &moment).decision, *logged.decision);
 }

@@ -4,12 +4,15 @@ use crate::delivery::to_deliver;
 use crate::fixture::ExplainExactly;
 use crate::fixture::{Subject, playbook_of, request};
 use engine::decision::reasons::main_reason::main_reason;
-use engine::forecast::reach::{Reach, has_control_group};
+use engine::forecast::reach::has_control_group;
+use engine::forecast::run::RunForecast;
+use engine::inputs::Turn;
 use engine::turn::{Command, Reply};
 use playbook::base::consent::ConsentState;
 use playbook::base::decision_request::{DecisionRequest, Direction, OfferFilter};
 use playbook::base::timestamp::HOUR_MS;
 use playbook::base::value::Value;
+use playbook::base::version::ClusterVersion;
 
 const PLAYBOOK: &str = "
 tenant: {zone: UTC}
@@ -74,43 +77,40 @@ fn deferred_request_is_decided_again_among_the_same_offers() {
     ann.wait(11 * HOUR_MS);
     let woken = ann.apply(&Command::Timer(ann.now));
     assert!(matches!(woken.reply, Reply::TimerFired { .. }));
-    let sent: Vec<&str> = woken.dispatches.iter().map(|message| &*message.offer).collect();
+    let sent: Vec<&str> = woken.effects.dispatches.iter().map(|message| &*message.offer).collect();
     assert_eq!(sent, ["small"]);
 }
 
 #[test]
 fn reach_reports_who_could_would_and_does_get_a_message() {
     let active = aged(20).active;
-    let count = |subjects: &[Subject], question: &DecisionRequest| {
-        let mut reach = Reach::default();
-        for subject in subjects {
-            let mut customer = subject.customer();
-            customer.refresh(&active.playbook, subject.now);
-            reach.count(&customer, question, &active, subject.now);
-        }
-        reach
+    let check = |subject: &Subject, request: &DecisionRequest, expected: (bool, bool, Option<&str>)| {
+        let mut customer = subject.customer();
+        customer.refresh(&active.playbook, subject.now);
+        let turn = Turn::new(&active, subject.now, ClusterVersion::active());
+        let forecast = RunForecast::for_request(&customer, request, turn);
+        assert_eq!((forecast.could_get, forecast.would_get, forecast.reason()), expected, "{forecast:?}");
     };
+
     let mut silent = aged(25);
     silent.wait(1);
     silent.consent("marketing", "any", ConsentState::Withdrawn);
     silent.wait(-1);
     let mut contacted = aged(22);
     (0..2).for_each(|_| drop(contacted.decide_with(request_for(&["best"]))));
-    let crowd = [aged(20), aged(50), silent, contacted];
-    let small = count(&crowd, &request_for(&["small"]));
-    assert_eq!((small.customers, small.could_get, small.gets_now, small.parts), (4, 3, 1, 1), "{small:?}");
-    let out: Vec<(&str, u64)> = small.excluded.iter().map(|(code, count)| (code.as_str(), *count)).collect();
-    assert_eq!(out, [("cap", 1), ("consent", 1), ("not_eligible", 1)]);
+
+    let small = request_for(&["small"]);
+    check(&aged(20), &small, (true, true, None));
+    check(&aged(50), &small, (false, false, Some("not_eligible")));
+    check(&silent, &small, (true, false, Some("consent")));
+    check(&contacted, &small, (true, false, Some("cap")));
+
     let wave =
         DecisionRequest { offer_filter: Some(OfferFilter::UseCase("later".into())), ..to_deliver("sms") };
-    let wave_reach = count(&crowd[..2], &wave);
-    assert_eq!(
-        (wave_reach.could_get, wave_reach.would_get, wave_reach.gets_now),
-        (2, 2, 0),
-        "{wave_reach:?}"
-    );
-    assert_eq!(wave_reach.excluded.get("not_rolled_out"), Some(&2));
-    let now = crowd[0].now;
+    check(&aged(20), &wave, (true, true, Some("not_rolled_out")));
+    check(&contacted, &wave, (true, false, Some("not_rolled_out")));
+
+    let now = silent.now;
     assert!(has_control_group(&request_for(&["small"]), &active.playbook, now));
     assert!(!has_control_group(&request_for(&["best"]), &active.playbook, now));
 }

@@ -34,6 +34,7 @@ fn fall_back(subject: &Subject, reading: Reading, direction: Direction) -> Decis
         holds: Arc::clone(&subject.active.holds),
         address: None,
         revision: Revision::active(),
+        assumes_full_rollout: false,
     };
     let customer = subject.customer();
     let saved = (reading == Reading::Saved).then_some(&customer);

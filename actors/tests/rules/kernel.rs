@@ -38,6 +38,7 @@ fn decided(
         holds: Arc::clone(&subject.active.holds),
         address: None,
         revision: Revision::active(),
+        assumes_full_rollout: false,
     };
     let decided = decide_with(way, &customer, &subject.active.playbook, request, &moment);
     let bytes = rmp_serde::to_vec(&decided.decision).expect("plain data");

@@ -255,6 +255,7 @@ pub fn moment(active: &PlaybookState, now: Timestamp, decision_id: String) -> De
         holds: Arc::default(),
         address: None,
         revision: Revision::active(),
+        assumes_full_rollout: false,
     }
 }
 

@@ -76,6 +76,7 @@ impl Catalogue {
             holds: Arc::default(),
             address: None,
             revision: Revision::active(),
+            assumes_full_rollout: false,
         };
         Catalogue { playbook, id, snapshots, request, moment }
     }

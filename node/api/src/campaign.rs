@@ -10,9 +10,7 @@ use crate::strict;
 use crate::time::Time;
 use playbook::arms::BUCKETS;
 use playbook::base::decision_request::{DecisionRequest, Delivery, Direction, OfferFilter, RunParams};
-use playbook::base::version::ClusterVersion;
 use playbook::channels::PREFERRED;
-use playbook::rules::RuleError;
 use playbook::{Name, Playbook};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -267,10 +265,6 @@ impl CampaignBody {
                 "bad_campaign",
                 "budget_amount must be above 0, and can't be combined with budget",
             ));
-        }
-        if self.notice && !ClusterVersion::V2.is_active() {
-            let RuleError { message, fix } = RuleError::needs_version("notice", ClusterVersion::V2);
-            return Err(FieldError::new("bad_campaign", format!("{message}; {fix}")));
         }
         let has_budget = self.budget.is_some() || self.budget_amount.is_some();
         let has_send_options =
@@ -555,6 +549,12 @@ pub struct ReachPage {
     pub out: BTreeMap<String, u64>,
     /// Billable message parts for the customers in `gets_now`.
     pub parts: u64,
+    /// Customers in `out` who get the message after a wait, by the same code: `quiet_hours` or `best_hour`.
+    #[serde(default)]
+    pub later: BTreeMap<String, u64>,
+    /// Billable message parts for the customers in `later`.
+    #[serde(default)]
+    pub later_parts: u64,
     /// Some customers of the segment, at most 10; none if the segment reads a private tag that the caller may not see.
     pub examples: Vec<SegmentExample>,
     /// True if the counts depend on a private tag that the caller may not see: they are rounded to tens, and small ones are 0.
@@ -592,11 +592,27 @@ impl ReachPage {
         self.would_get += page.would_get;
         self.gets_now += page.gets_now;
         self.parts += page.parts;
+        self.later_parts += page.later_parts;
         self.rounded |= page.rounded;
+
+        for (code, count) in &page.later {
+            *self.later.entry(code.clone()).or_default() += count;
+        }
         for (code, count) in &page.out {
             *self.out.entry(code.clone()).or_default() += count;
         }
+
         self.examples.extend(page.examples.iter().cloned());
         self.examples.truncate(examples_max);
+    }
+
+    /// The customers who get no message, neither now nor later, by reason code.
+    pub fn excluded(&self) -> BTreeMap<String, u64> {
+        let mut excluded = self.out.clone();
+        for (code, count) in &mut excluded {
+            *count = count.saturating_sub(self.later.get(code).copied().unwrap_or(0));
+        }
+        excluded.retain(|_, count| *count > 0);
+        excluded
     }
 }

@@ -4,6 +4,7 @@
 
 use super::ranking::bucket;
 use super::run::{CampaignRun, RunSpec};
+use engine::inputs::Turn;
 use engine::profile::segment::CampaignSegment;
 use engine::rendering::links::link_chars;
 use engine::sending::campaign::Forecast;
@@ -14,6 +15,7 @@ use node_api::campaign::audience_rule;
 use node_web::scan::compile_segment;
 use playbook::base::customer_id::CustomerId;
 use playbook::base::decision_request::OfferFilter;
+use playbook::base::version::ClusterVersion;
 use playbook::offer::Offer;
 use playbook::{Playbook, Rule, Timestamp};
 use std::sync::Arc;
@@ -87,7 +89,7 @@ impl Selector {
         };
         let mut forecast = || {
             customer.refresh(playbook, now);
-            customer.forecast(&run.request(&member), &self.active, now)
+            customer.forecast(&run.request(&member), Turn::new(&self.active, now, ClusterVersion::active()))
         };
         let pass = run.pass.unwrap_or_default();
         Some(match pass.cutoff.filter(|_| !was_evaluated) {

@@ -1,4 +1,4 @@
-//! The launch check: decides and renders a campaign's message for a sample of its audience, as the run would, and records nothing.
+//! The launch check: sums the [dry run](crate::dry_run) of a sample of a campaign's audience, and shows some of its messages.
 //!
 //! For the faults of configuration that it reports, see [`faults`].
 
@@ -6,25 +6,20 @@ mod faults;
 
 use crate::approval::{to_run, version};
 use crate::audience::Member;
-use crate::reach::{DryRun, Roundings};
+use crate::dry_run::{DryRun, Roundings};
 use crate::run::CampaignRun;
 use actix_web::{HttpRequest, web};
 use engine::forecast::reach::has_control_group;
-use engine::inputs::Turn;
-use engine::inputs::addresses::AddressLookups;
+use engine::forecast::run::{ExpectedMessage, ExpectedResult, RunForecast};
 use engine::rendering::plain_text::with_plain_text;
-use engine::sending::campaign::ExpectedMessage;
 use engine::state::Customer;
-use futures_util::{StreamExt, stream};
 use learning::active::PlaybookState;
 use node_api::campaign::{CampaignBody, CampaignTargeting};
 use node_api::campaign_check::{
     ExampleMessage, LaunchCheck, LaunchCheckQuery, LaunchFinding, ORIGINAL_LANGUAGE,
 };
 use node_api::limits::{NAME_BYTES_MAX, check_optional_name};
-use node_api::scan::ScanPage;
 use node_api::value::to_json;
-use node_delivery::addresses::Addresses;
 use node_playbooks::edits::try_edits;
 use node_playbooks::{Playbooks, as_if_active, draft_hidden_tag_usage};
 use node_web::Core;
@@ -35,20 +30,12 @@ use node_web::error::Problem;
 use node_web::masks::TagMask;
 use node_web::reply::{self, ApiResult};
 use node_web::request::Body;
-use node_web::sample::{SAMPLE_TIME, should_continue};
-use node_web::scan::{compile_active_segment, fold_page};
+use node_web::sample::{SAMPLE_TIME, Sampler};
 use playbook::addresses::AddressSource;
-use playbook::base::version::ClusterVersion;
 use playbook::{Name, Playbook, TagNumber, Timestamp};
 use std::collections::BTreeMap;
 use std::sync::Arc;
-use storage::ScanCursor;
-use tokio::time::Instant;
 
-/// Customers read between two checks of the time.
-const PAGE_ROWS: usize = 200;
-/// Customers whose addresses are looked up at the same time.
-const LOOKUPS_MAX: usize = 32;
 /// Bounds the response, since an example may be a whole designed e-mail.
 const EXAMPLES_MAX: usize = 6;
 
@@ -84,17 +71,15 @@ pub async fn check(
         }
         None => core.node.require_playbook()?,
     };
+
     let run = to_run(&body, &active, (core.clock)())?;
     run.settings.check()?;
     let targeting = CampaignTargeting { request: run.request(&Member::default()), ..body.targeting()? };
-    if let Some(segment) = &targeting.segment {
-        compile_active_segment(segment, &active)?;
-    }
-    let dry_run = Arc::new(DryRun::new(&core, targeting, active)?);
+    let dry_run = Arc::new(DryRun::from_request(&core, targeting, active)?);
     let roundings = dry_run.roundings(&request, &mask, None)?;
     let Tally { mut check, pseudonyms, misaddressed } = Box::pin(sample(&core, &dry_run, roundings)).await?;
+
     let playbook = &dry_run.active.playbook;
-    let recipients = check.recipients;
     let is_hidden = |number: TagNumber| playbook.tags.get(&number).is_some_and(|tag| mask.hides(tag));
     let may_see_customers = caller.has_right(Right::Look) || caller.has_right(Right::SeeCustomer);
     if !may_see_customers || roundings.offers.is_rounded() || dry_run.tags_read().into_iter().any(is_hidden) {
@@ -108,7 +93,10 @@ pub async fn check(
             example.to = None;
         }
     }
+
+    let recipients = check.recipients;
     round(&mut check, roundings);
+
     check.findings = faults::in_messages(&run.spec, playbook);
     if !check.rounded {
         check.findings.extend(
@@ -118,6 +106,7 @@ pub async fn check(
     check.findings.extend(faults::in_reach(&check));
     check.findings.extend(run_findings(&run, &dry_run).await);
     check.findings.sort_by_key(|finding| !finding.blocks);
+
     check.version = version(&body, &run.spec, playbook);
     Ok(reply::json(&check))
 }
@@ -131,60 +120,34 @@ async fn with_draft(core: &Core, mask: &TagMask, id: &str) -> Result<PlaybookSta
 }
 
 async fn sample(core: &Core, dry_run: &Arc<DryRun>, roundings: Roundings) -> Result<Tally, Problem> {
-    let started = Instant::now();
     let mut tally = Tally::default();
-    let mut after: Option<ScanCursor> = None;
-    loop {
-        let selector = Arc::clone(dry_run);
-        let select =
-            move |(members, unreadable): &mut (Vec<Customer>, u64), mut customer: Customer| match selector
-                .contains(&mut customer)
-            {
-                Some(true) => members.push(customer),
-                Some(false) => {}
-                None => *unreadable += 1,
-            };
-        let page = roundings.offers.page(ScanPage::full_range(after, PAGE_ROWS));
-        let ((members, without_consent), scanned, next) =
-            fold_page(core, page, (Vec::new(), 0), select).await?;
-        tally.check.scanned += scanned as u64;
-        tally.check.without_consent += without_consent;
-        let playbook = &dry_run.active.playbook;
-        let look_up = |customer| Addresses::from_core(core).look_up_all(customer, playbook, dry_run.now);
-        let lookups: Vec<AddressLookups> =
-            stream::iter(members.iter().map(look_up)).buffered(LOOKUPS_MAX).collect().await;
-        let evaluator = Arc::clone(dry_run);
-        let evaluate = move || {
-            for (mut customer, addresses) in members.into_iter().zip(&lookups) {
-                tally.add(&mut customer, addresses, &evaluator);
-            }
-            tally
-        };
-        tally = core.blocking_pool.run(evaluate).await?;
-        after = next.map(ScanCursor::from);
-        tally.check.share = after.as_ref().map_or(Some(1.0), ScanCursor::progress);
-        if after.is_none() || !should_continue(started.elapsed(), SAMPLE_TIME, tally.check.share) {
-            return Ok(tally);
+    let mut sampler = Sampler::new(SAMPLE_TIME, None);
+    while let Some(page) = sampler.next_page() {
+        let (forecasts, scanned, next) = dry_run.read_page(core, roundings.offers.page(page)).await?;
+        sampler.advance(scanned, next);
+
+        tally.check.without_consent += forecasts.without_consent;
+        for (customer, forecast) in forecasts.members {
+            tally.add(&customer, forecast, dry_run);
         }
     }
+
+    tally.check.scanned = sampler.scanned;
+    tally.check.share = sampler.share;
+    Ok(tally)
 }
 
 impl Tally {
-    fn add(&mut self, customer: &mut Customer, addresses: &AddressLookups, dry_run: &DryRun) {
-        let DryRun { active, now, entry, .. } = dry_run;
-        let turn = Turn { addresses: Some(addresses), ..Turn::new(active, *now, ClusterVersion::active()) };
-        let outcome = match entry {
-            Some(entry) => {
-                customer.entry_refusal_code(entry, active, *now).map_or(Ok(None), |code| Err(code.to_owned()))
-            }
-            None => customer.expected_message(&dry_run.request_for(customer.customer_id()), turn).map(Some),
-        };
+    fn add(&mut self, customer: &Customer, forecast: RunForecast, dry_run: &DryRun) {
         self.check.customers += 1;
-        self.check.recipients += u64::from(outcome.is_ok());
-        match outcome {
-            Ok(Some(message)) => self.add_message(customer, message, &active.playbook, *now),
-            Ok(None) => {}
-            Err(code) => *self.check.excluded.entry(code).or_default() += 1,
+        match forecast.result {
+            ExpectedResult::Excluded(code) => *self.check.excluded.entry(code).or_default() += 1,
+            ExpectedResult::Entered => self.check.recipients += 1,
+            ExpectedResult::Message(message) => {
+                self.check.recipients += 1;
+                self.check.deferred += u64::from(forecast.deferred_by.is_some());
+                self.add_message(customer, message, &dry_run.active.playbook, dry_run.now);
+            }
         }
     }
 
@@ -195,14 +158,15 @@ impl Tally {
         playbook: &Playbook,
         now: Timestamp,
     ) {
-        let ExpectedMessage { channel, content, language, parts, is_deferred } = message;
+        let ExpectedMessage { channel, content, language, parts } = message;
         let check = &mut self.check;
-        check.deferred += u64::from(is_deferred);
         check.parts += u64::from(parts);
         *check.languages.entry(language.as_deref().unwrap_or(ORIGINAL_LANGUAGE).to_owned()).or_default() += 1;
+
         if faults::is_misaddressed(customer.id(), &channel, playbook) {
             *self.misaddressed.entry(channel.clone()).or_default() += 1;
         }
+
         let is_new =
             !check.examples.iter().any(|example| example.channel == channel && example.language == language);
         if is_new && check.examples.len() < EXAMPLES_MAX {

@@ -6,10 +6,8 @@
 use super::audience::Member;
 use super::run::{CampaignRun, RunCounts};
 use engine::decision::Decision;
-use engine::decision::objectives::best_hour;
-use engine::decision::reasons::main_reason::main_reason;
+use engine::decision::reasons::main_reason::{deferral_reason, main_reason};
 use engine::effects::logged_decision::LoggedDecision;
-use engine::policy::blocklists::retry_after_ms;
 use engine::turn::{Command, Reply};
 use node_api::campaign::CampaignReject;
 use node_outbound::signature::hmac_sha256;
@@ -169,19 +167,15 @@ impl EvaluationOutcome {
 
     /// Classifies a decision. `charged` is the number of message parts charged, which earlier releases did not log.
     fn from_decision(decision: &Decision, charged: Option<u32>) -> Self {
-        let charged = charged.map(u64::from);
         if let Some(item) = decision.items.first() {
             let estimate_parts = || {
                 if is_named_sms(&decision.channel) { count_parts(&item.content, Alphabet::Gsm) } else { 1 }
             };
-            return EvaluationOutcome::Queued(charged.unwrap_or_else(|| estimate_parts() as u64));
+            return EvaluationOutcome::Queued(charged.map_or_else(|| estimate_parts() as u64, u64::from));
         }
-        let is_deferral = |code: &&str| {
-            *code == "quiet_hours" || *code == best_hour::CODE || retry_after_ms(code).is_some()
-        };
-        let deferral = decision.withheld.iter().map(|withheld| &*withheld.code).find(is_deferral);
-        match deferral.filter(|_| charged != Some(0)) {
-            Some(code) => EvaluationOutcome::Deferred(code.to_owned(), charged.unwrap_or(1)),
+
+        match deferral_reason(decision, charged) {
+            Some(code) => EvaluationOutcome::Deferred(code.to_owned(), charged.map_or(1, u64::from)),
             None => EvaluationOutcome::Withheld(main_reason(&decision.withheld, decision.basis).to_owned()),
         }
     }

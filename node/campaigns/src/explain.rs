@@ -12,6 +12,7 @@ use crate::run::{CampaignRun, RunEnd};
 use actix_web::{HttpRequest, web};
 use engine::decision::reasons::main_reason::PROFILING;
 use engine::effects::logged_decision::LoggedDecision;
+use engine::inputs::Turn;
 use engine::journeys::entry::RunEntry;
 use engine::profile::segment::CampaignSegment;
 use engine::sending::campaign::{OVER_BUDGET, RUN_ENDED};
@@ -28,6 +29,7 @@ use node_web::masks::TagMask;
 use node_web::reply::{self, ApiResult};
 use node_web::scan::read_stored_segment;
 use playbook::base::customer_id::CustomerId;
+use playbook::base::version::ClusterVersion;
 use playbook::{Rule, Timestamp};
 use storage::Page;
 
@@ -134,8 +136,13 @@ fn current_exclusion_reason(
         return if lacks_consent { PROFILING } else { "not_in_audience" }.to_owned();
     }
     let exclusion_reason = match run.journey_entry() {
-        None => customer.forecast(&run.request(&Member::default()), active, now).priority.err(),
-        Some(entry) => customer.entry_refusal_code(&entry, active, now).map(str::to_owned),
+        None => customer
+            .forecast(&run.request(&Member::default()), Turn::new(active, now, ClusterVersion::active()))
+            .priority
+            .err(),
+        Some(entry) => customer
+            .entry_refusal_code(&entry, Turn::new(active, now, ClusterVersion::active()))
+            .map(str::to_owned),
     };
     let fallback = match run.ended_by {
         Some(RunEnd::Budget | RunEnd::Done) if run.settings.best_first == Some(true) => BELOW_CUTOFF,

@@ -22,6 +22,7 @@ pub mod daily;
 mod rounding;
 mod pass;
 mod http;
+mod dry_run;
 mod reach;
 mod messages;
 mod check;

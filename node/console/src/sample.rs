@@ -3,10 +3,8 @@
 use crate::api_client::ApiError;
 use crate::formatting::format_count;
 
-use node_api::cursor::parse_store_cursor;
-use node_web::sample::should_continue;
+use node_web::sample::Sampler;
 use std::time::Duration;
-use tokio::time::Instant;
 
 /// The part of the customer base that a sample covers.
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
@@ -53,17 +51,13 @@ impl SampleCoverage {
 /// number of customers that a page scanned, and its next cursor. The returned cursor resumes an unfinished scan.
 pub async fn scan(
     time_budget: Duration,
-    mut cursor: Option<String>,
+    cursor: Option<String>,
     mut read_page: impl AsyncFnMut(Option<String>) -> Result<(usize, Option<String>), ApiError>,
 ) -> Result<(SampleCoverage, Option<String>), ApiError> {
-    let mut scanned = 0;
-    let started = Instant::now();
-    loop {
-        let (page_scanned, next) = read_page(cursor).await?;
-        (scanned, cursor) = (scanned + page_scanned as u64, next);
-        let share = cursor.as_deref().map_or(Some(1.0), |cursor| parse_store_cursor(cursor).ok()?.progress());
-        if cursor.is_none() || !should_continue(started.elapsed(), time_budget, share) {
-            return Ok((SampleCoverage { scanned, share }, cursor));
-        }
+    let mut sampler = Sampler::new(time_budget, cursor);
+    while sampler.next_page().is_some() {
+        let (scanned, next) = read_page(sampler.cursor.clone()).await?;
+        sampler.advance(scanned, next);
     }
+    Ok((SampleCoverage { scanned: sampler.scanned, share: sampler.share }, sampler.cursor))
 }

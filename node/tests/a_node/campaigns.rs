@@ -3,6 +3,7 @@
 mod tenant;
 mod backpressure;
 mod dry_runs;
+mod forecasts;
 mod dependencies;
 mod origins;
 mod deliveries;

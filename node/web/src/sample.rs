@@ -18,6 +18,42 @@ const FULL_COUNT_MAX: Duration = Duration::from_secs(3);
 /// The number of customers read between two checks of the time.
 const PAGE_ROWS: usize = 200;
 
+/// The position of a sample, and the rule that ends it. The caller reads the pages, from the store or through the API.
+pub struct Sampler {
+    /// The number of customers scanned.
+    pub scanned: u64,
+    /// The share of all customers before the cursor, if the store reports it.
+    pub share: Option<f64>,
+    /// Where the next page starts; `None` at the start and at the end.
+    pub cursor: Option<String>,
+    started: Instant,
+    sample_time: Duration,
+    is_over: bool,
+}
+
+impl Sampler {
+    pub fn new(sample_time: Duration, cursor: Option<String>) -> Sampler {
+        Sampler { scanned: 0, share: None, cursor, started: Instant::now(), sample_time, is_over: false }
+    }
+
+    /// `None` after the last page, or once the time is spent and the scan is not nearly done.
+    pub fn next_page(&self) -> Option<ScanPage> {
+        if self.is_over {
+            return None;
+        }
+        Some(ScanPage::full_range(self.cursor.clone().map(ScanCursor::from), PAGE_ROWS))
+    }
+
+    /// Moves past a page of so many customers.
+    pub fn advance(&mut self, scanned: usize, next: Option<String>) {
+        self.scanned += scanned as u64;
+        self.share = next.clone().map_or(Some(1.0), |cursor| ScanCursor::from(cursor).progress());
+        self.is_over =
+            next.is_none() || !should_continue(self.started.elapsed(), self.sample_time, self.share);
+        self.cursor = next;
+    }
+}
+
 /// Folds customers into `state` for the default sampling time. Also returns the share of all customers covered.
 pub async fn fold<T: Send + 'static>(
     core: &Core,
@@ -36,25 +72,24 @@ pub async fn fold_for<T: Send + 'static>(
     mut state: T,
     accumulate: fn(&mut T, &Customer, Timestamp),
 ) -> Result<(T, Option<f64>), Problem> {
-    let started = Instant::now();
     let now = (core.clock)();
-    let mut after: Option<ScanCursor> = None;
-    while should_continue(started.elapsed(), sample_time, after.as_ref().and_then(ScanCursor::progress)) {
+    let mut sampler = Sampler::new(sample_time, None);
+    while let Some(page) = sampler.next_page() {
         let playbook = Arc::clone(playbook);
         let visit = move |state: &mut T, mut customer: Customer| {
             customer.refresh(&playbook, now);
             accumulate(state, &customer, now);
         };
-        let next;
-        (state, _, next) = fold_page(core, ScanPage::full_range(after, PAGE_ROWS), state, visit).await?;
-        let Some(next) = next else { return Ok((state, Some(1.0))) };
-        after = Some(next.into());
+
+        let (folded, scanned, next) = fold_page(core, page, state, visit).await?;
+        state = folded;
+        sampler.advance(scanned, next);
     }
-    Ok((state, after.and_then(|cursor| cursor.progress())))
+    Ok((state, sampler.share))
 }
 
 /// Whether a sample that has covered this share of all customers reads another page.
-pub fn should_continue(elapsed: Duration, sample_time: Duration, share: Option<f64>) -> bool {
+fn should_continue(elapsed: Duration, sample_time: Duration, share: Option<f64>) -> bool {
     elapsed < sample_time || share.is_some_and(|share| elapsed < FULL_COUNT_MAX.mul_f64(share))
 }
 

@@ -66,6 +66,14 @@ async fn map_page<T: Send + 'static>(
     Ok((results.into_iter().flatten().collect(), count, next))
 }
 
+/// Runs further work on scanned customers in a slot of the throttle, so that it yields to live traffic as the scan does.
+pub async fn throttled<T>(core: &Core, work: impl Future<Output = T>) -> T {
+    let slot = core.scan_throttle.take_slot().await;
+    let result = work.await;
+    core.scan_throttle.release(slot, core.router.live_call_total());
+    result
+}
+
 /// A page size that gives each of this node's threads a slice.
 pub fn parallel_rows(core: &Core) -> usize {
     core.scan_throttle.slot_count().saturating_mul(throttle::SLICE_ROWS)

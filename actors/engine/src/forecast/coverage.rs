@@ -6,7 +6,7 @@ use crate::decision::reasons::main_reason::{NO_OFFER, PROFILING, main_reason};
 use crate::decision::reasons::reason::ExclusionReason;
 use crate::decision::{DecisionEnv, decide};
 use crate::effects::decision::{Basis, Decision};
-use crate::forecast::reach::{ReachEvaluator, simulated_env};
+use crate::forecast::offer_screen::{OfferScreen, simulated_env};
 use crate::state::Customer;
 use crate::state::profile::consent::is_service;
 use learning::active::PlaybookState;
@@ -190,16 +190,12 @@ impl Coverage {
 
     fn count_reasons(&mut self, customer: &Customer, env: &DecisionEnv, decisions: &[Decision]) {
         let playbook = &*self.active.playbook;
-        let evaluators: Vec<ReachEvaluator<'_>> = self
-            .requests
-            .iter()
-            .map(|request| ReachEvaluator::new(customer, playbook, request, env))
-            .collect();
+        let screens = OfferScreen::for_requests(customer, playbook, &self.requests, env);
+
         let mut codes: BTreeMap<_, u64> = BTreeMap::new();
-        for (ix, offer) in playbook.offers.iter().enumerate().filter(|(_, offer)| is_relevant(offer)) {
-            let reasons = evaluators
-                .iter()
-                .map(|evaluator| evaluator.evaluate(ix, offer).1.unwrap_or(ExclusionReason::Outranked));
+        for (ix, _) in playbook.offers.iter().enumerate().filter(|(_, offer)| is_relevant(offer)) {
+            let reasons =
+                screens.iter().map(|screen| screen.check(ix).err().unwrap_or(ExclusionReason::Outranked));
             let Some(reason) = reasons.max_by_key(|reason| reason.code().0) else { continue };
             let layer = match reason {
                 ExclusionReason::Rule(layer) | ExclusionReason::MissingTag(layer) => Some(layer),
@@ -208,6 +204,7 @@ impl Coverage {
             *self.rules.entry((ix, reason.code().1, layer)).or_default() += 1;
             *codes.entry(reason.code()).or_default() += 1;
         }
+
         let furthest = codes.into_iter().max_by_key(|((stage, _), offers)| (*stage, *offers));
         let code = match furthest.map(|((_, code), _)| code) {
             None => NO_OFFER,

@@ -1,6 +1,8 @@
 //! What a playbook or a campaign would do, found on copies of customers. Nothing is stored.
 
+pub mod run;
 pub mod reach;
+mod offer_screen;
 pub mod preflight;
 pub mod calendar;
 pub mod coverage;

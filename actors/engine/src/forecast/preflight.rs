@@ -9,11 +9,11 @@ use crate::decision::{DecisionEnv, decide};
 use crate::effects::decision::Basis;
 use crate::forecast::calendar::{CalendarOverlap, CalendarOverlaps};
 use crate::forecast::coverage::{Coverage, CoverageReport};
-use crate::forecast::reach::{OfferReach, ReachEvaluator, request_for, sending_channels, simulated_env};
+use crate::forecast::offer_screen::{OfferScreen, simulated_env};
+use crate::forecast::reach::outbound_request;
 use crate::profile::context::DecisionInputs;
 use crate::state::Customer;
 use crate::state::profile::consent::is_service;
-use crate::state::revision::Revision;
 use learning::active::PlaybookState;
 use playbook::base::decision_request::{DecisionRequest, Direction};
 use playbook::base::sort::SharedSort;
@@ -217,16 +217,20 @@ impl Preflight {
     pub fn count_reach(&mut self, customer: &Customer, now: Timestamp) {
         let playbook = &*self.active.playbook;
         let env = simulated_env(&self.active, now);
-        let requests: Vec<DecisionRequest> = sending_channels(playbook).cloned().map(request_for).collect();
-        let evaluators: Vec<ReachEvaluator<'_>> =
-            requests.iter().map(|request| ReachEvaluator::new(customer, playbook, request, &env)).collect();
-        for ix in &self.eligible_offers {
-            let mut reach = OfferReach::default();
-            evaluators
-                .iter()
-                .for_each(|evaluator| reach.add(evaluator.evaluate(*ix, &playbook.offers[*ix]).0));
-            self.counts[*ix].would_get += u64::from(reach.would_get);
-            self.counts[*ix].gets_now += u64::from(reach.gets_now);
+        let requests = Vec::from_iter(sending_channels(playbook).cloned().map(outbound_request));
+        let screens = OfferScreen::for_requests(customer, playbook, &requests, &env);
+
+        let mut rolled_out_screens = Vec::new();
+        if playbook.use_cases.iter().any(|use_case| !use_case.is_rolled_out_to(customer.id())) {
+            let env = DecisionEnv { assumes_full_rollout: true, ..env };
+            rolled_out_screens = OfferScreen::for_requests(customer, playbook, &requests, &env);
+        }
+
+        for &ix in &self.eligible_offers {
+            let gets_now = screens.iter().any(|screen| screen.check(ix).is_ok());
+            let would_get = gets_now || rolled_out_screens.iter().any(|screen| screen.check(ix).is_ok());
+            self.counts[ix].gets_now += u64::from(gets_now);
+            self.counts[ix].would_get += u64::from(would_get);
         }
     }
 
@@ -238,16 +242,8 @@ impl Preflight {
     /// Decides for the customer in every channel. Returns the number of decisions.
     pub fn decide(&mut self, customer: &Customer, now: Timestamp) -> u64 {
         for channel in &self.channels {
-            let env = DecisionEnv {
-                units_left: Vec::new(),
-                now,
-                decision_id: format!("preflight-{}", self.decisions),
-                learning_since: self.active.learning_since,
-                priors: std::sync::Arc::clone(&self.active.priors),
-                holds: std::sync::Arc::default(),
-                address: None,
-                revision: Revision::active(),
-            };
+            let decision_id = format!("preflight-{}", self.decisions);
+            let env = DecisionEnv { decision_id, ..simulated_env(&self.active, now) };
             let playbook = &self.active.playbook;
             let decision = decide(customer, playbook, &inbound_request(channel.clone()), &env).decision;
             self.decisions += 1;
@@ -497,6 +493,13 @@ fn rules_need_context(offer: &Offer) -> bool {
 
 fn inbound_request(channel: Name) -> DecisionRequest {
     DecisionRequest::new(channel, Direction::Inbound)
+}
+
+/// The channels that send messages to customers.
+fn sending_channels(playbook: &Playbook) -> impl Iterator<Item = &Name> {
+    let sending =
+        playbook.channels.iter().filter(|(_, channel)| channel.adapter.is_some() && !channel.orders_only);
+    sending.map(|(name, _)| name)
 }
 
 /// The playbook's declared channels, or else those that its offers name, or else `app`.

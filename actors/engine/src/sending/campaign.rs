@@ -5,7 +5,6 @@
 
 use crate::decision::experiments::reference::best_priority;
 use crate::decision::reasons::main_reason::main_reason;
-use crate::decision::stages::offer_checks::DecisionContext;
 use crate::decision::{DecisionEffects, DecisionEnv};
 use crate::effects::Effects;
 use crate::effects::decision::Decision;
@@ -13,9 +12,8 @@ use crate::effects::units::TakenUnit;
 use crate::inputs::Turn;
 use crate::policy::holds::CODE;
 use crate::rendering::links::{NO_LINKS_URL, NO_LINKS_URL_DETAIL, lacks_links_url, parts_sent};
-use crate::rendering::localiser::Localiser;
 use crate::sending::SendingMut;
-use crate::sending::spreading::PausedWork;
+use crate::sending::deferral::spreading::PausedWork;
 use crate::state::Customer;
 use crate::state::policy::contact_history::Unit;
 use crate::state::sending::outbox::DeferredRequest;
@@ -24,8 +22,7 @@ use playbook::base::command_error::CommandError;
 use playbook::base::decision_request::{DecisionRequest, Delivery, RunParams};
 use playbook::base::hold::{Hold, HoldAttributes};
 use playbook::base::timestamp::Timestamp;
-use playbook::base::value::{Name, Value};
-use playbook::base::version::ClusterVersion;
+use playbook::base::value::Name;
 use playbook::base::word::InternedStr;
 use playbook::contact_rules::OnQuiet;
 
@@ -47,18 +44,6 @@ pub struct Forecast {
     pub parts: u32,
     /// Whether the message could not be sent for want of a `links_url`.
     pub lacks_links_url: bool,
-}
-
-/// The message that a run would send to a customer.
-#[derive(Clone, Debug)]
-pub struct ExpectedMessage {
-    pub channel: Name,
-    pub content: Value,
-    /// The language of the translation; `None` for the original text.
-    pub language: Option<Name>,
-    pub parts: u32,
-    /// Whether it waits for the end of quiet hours, or for the customer's best hour.
-    pub is_deferred: bool,
 }
 
 impl SendingMut<'_> {
@@ -86,9 +71,10 @@ impl SendingMut<'_> {
 }
 
 impl Customer {
-    /// Evaluates a run's request without recording a decision. Ignores blocklists and quotas.
-    pub fn forecast(&self, request: &DecisionRequest, active: &PlaybookState, now: Timestamp) -> Forecast {
-        let turn = Turn::new(active, now, ClusterVersion::active());
+    /// The cost and priority of a run's request, by which it is charged and ranked. Ignores the turn's blocklists and quotas.
+    pub fn forecast(&self, request: &DecisionRequest, turn: Turn<'_>) -> Forecast {
+        let active = turn.active;
+        let turn = Turn::new(active, turn.now, turn.version);
         let (request, decision, env) = &self.decide_when_due(request, turn);
         let playbook = &*active.playbook;
         let best =
@@ -104,38 +90,6 @@ impl Customer {
             ),
             lacks_links_url: is_unsendable(decision, active),
         }
-    }
-
-    /// Renders the message for a run's request without recording a decision. Ignores quotas.
-    ///
-    /// # Errors
-    /// The code of the reason why the customer gets nothing.
-    pub fn expected_message(
-        &self,
-        request: &DecisionRequest,
-        turn: Turn<'_>,
-    ) -> Result<ExpectedMessage, String> {
-        let (request, decision, env) = self.decide_when_due(request, turn);
-        let item = decision
-            .items
-            .first()
-            .ok_or_else(|| main_reason(&decision.withheld, decision.basis).to_owned())?;
-        let playbook = &*turn.active.playbook;
-        let request = DecisionRequest { channel: Name::clone(&decision.channel), ..request };
-        let cx = DecisionContext::new(self, playbook, &request, &env);
-        let language = playbook.offer(&item.offer).and_then(|offer| {
-            Localiser::new(&cx.inputs, cx.revision)
-                .content(&offer.content, offer.variants(), &request.channel)?
-                .1
-        });
-        let link_chars = request.run.as_ref().map_or(0, |params| params.link_chars);
-        Ok(ExpectedMessage {
-            channel: Name::clone(&decision.channel),
-            content: item.content.clone(),
-            language: language.map(Name::from),
-            parts: message_parts(&decision, link_chars, turn.active),
-            is_deferred: env.now > turn.now,
-        })
     }
 
     /// Decides a request now, or when its deferral ends. Also returns the request and the environment of that decision.
@@ -178,7 +132,7 @@ impl Customer {
         }
         let (parts, lacks_links_url) = match deferred_until(decided) {
             Some(_) if params.parts_charged == 0 => {
-                let forecast = self.forecast(request, turn.active, turn.now);
+                let forecast = self.forecast(request, turn);
                 (forecast.parts.max(1), forecast.lacks_links_url)
             }
             _ => (

@@ -59,6 +59,7 @@ impl Region {
             holds: active.holds,
             address: None,
             revision: Revision::active(),
+            assumes_full_rollout: false,
         };
         let playbook = &active.playbook;
         let Some((mut customer, line)) = saved else {

@@ -166,22 +166,27 @@ pub async fn section(context: &PageContext, request: &ReachBody) -> Markup {
 /// Renders the matching and reachable counts, and the reasons for exclusion.
 pub fn panel(context: &PageContext, sample: &Sample) -> Markup {
     let Sample { totals, coverage, list_size, .. } = sample;
-    let figure = |label: &str, observed: u64, total: u64, base_label: &str, remark: Option<String>| {
+    let figure = |label: &str, observed: u64, total: u64, base_label: &str, remarks: Vec<String>| {
         let share = (total > 0)
             .then(|| format!("{} of {base_label}", percent(Share { count: observed, total }.rate())));
-        let note: Vec<String> = sample.bounds(observed).into_iter().chain(share).chain(remark).collect();
+        let note: Vec<String> = sample.bounds(observed).into_iter().chain(share).chain(remarks).collect();
         ui::figure(label, sample.format_count(observed), note.join(" · "))
     };
-    // Quiet hours depend on the time at which somebody looks, not on the audience.
-    let in_quiet_hours = totals.out.get(QUIET_HOURS).copied().unwrap_or(0);
-    let remark =
-        (in_quiet_hours > 0).then(|| format!("{} after quiet hours", sample.format_count(in_quiet_hours)));
+
+    // A wait depends on the time at which somebody looks, not on the audience.
+    let reachable = totals.gets_now + totals.later.values().sum::<u64>();
+    let mut waits = Vec::new();
+    for (code, count) in &totals.later {
+        let when = if code == QUIET_HOURS { "after quiet hours" } else { "at their best hour" };
+        waits.push(format!("{} {when}", sample.format_count(*count)));
+    }
+
     html! {
         div.reach {
             div.figures {
                 @if list_size.is_some() { (ui::figure("Customers on the list", sample.format_audience_size(), "")) }
-                @else { (figure("Matching customers", totals.customers, coverage.scanned, "all", None)) }
-                (figure("Reachable", totals.gets_now + in_quiet_hours, totals.customers, "those matching", remark))
+                @else { (figure("Matching customers", totals.customers, coverage.scanned, "all", Vec::new())) }
+                (figure("Reachable", reachable, totals.customers, "those matching", waits))
             }
             (exclusions(context, sample))
         }
@@ -191,8 +196,8 @@ pub fn panel(context: &PageContext, sample: &Sample) -> Markup {
 /// Renders the reasons for exclusion, and describes the sample.
 pub fn exclusions(context: &PageContext, sample: &Sample) -> Markup {
     let Sample { totals, coverage, rule, .. } = sample;
-    let mut reasons: Vec<(&String, &u64)> =
-        totals.out.iter().filter(|(code, _)| *code != QUIET_HOURS).collect();
+    let excluded = totals.excluded();
+    let mut reasons = Vec::from_iter(&excluded);
     reasons.sort_by_key(|(_, count)| std::cmp::Reverse(**count));
     let bar = |(code, count): (&String, &u64)| {
         (capitalize(&reason(code)), *count as f64, sample.format_count(*count))
@@ -203,7 +208,6 @@ pub fn exclusions(context: &PageContext, sample: &Sample) -> Markup {
         p.quiet.small {
             @if sample.is_complete() { "From the whole base of " (pluralize(coverage.scanned, "customer")) "." }
             @else { "From a sample of " (pluralize(coverage.scanned, "customer")) ", with 95 % confidence intervals." }
-            @if totals.out.contains_key(QUIET_HOURS) { " Control groups are left out only when quiet hours end." }
             @if totals.rounded { " The counts depend on a private attribute, so they are rounded, and small ones show as 0." }
             @if totals.not_looked_at > 0 {
                 " " (percent(totals.not_looked_at as f64 / coverage.scanned as f64))

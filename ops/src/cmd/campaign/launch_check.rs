@@ -20,6 +20,7 @@ pub fn run(
     Ok(client.post::<LaunchCheck>(&path, campaign)?.into_inner())
 }
 
+/// The check as a forecast of its own.
 pub fn describe(check: &LaunchCheck) -> String {
     let mut lines = vec![format!(
         "launch check of {} customers in the segment: {} would be reached, {} of them later",
@@ -27,14 +28,23 @@ pub fn describe(check: &LaunchCheck) -> String {
         format_count(check.recipients),
         format_count(check.deferred)
     )];
-    let languages = check
-        .languages
-        .iter()
-        .map(|(language, count)| format!("{} {}", format_count(*count), language.show()));
-    lines.extend(
-        languages.reduce(|all, next| format!("{all}; {next}")).map(|all| format!("  languages: {all}")),
-    );
     lines.extend(reasons(&check.excluded).map(|summary| format!("  nothing: {summary}")));
+    lines.extend(describe_messages(check));
+    lines.join("\n")
+}
+
+/// The lines for the sample's languages, its example messages and the findings.
+pub fn describe_messages(check: &LaunchCheck) -> Vec<String> {
+    let mut lines = Vec::new();
+
+    let mut languages = Vec::new();
+    for (language, count) in &check.languages {
+        languages.push(format!("{} {}", format_count(*count), language.show()));
+    }
+    if !languages.is_empty() {
+        lines.push(format!("  languages in the sample: {}", languages.join("; ")));
+    }
+
     for example in &check.examples {
         let texts =
             ["subject", "title", "text", "body"].into_iter().filter_map(|key| example.content[key].as_str());
@@ -42,6 +52,7 @@ pub fn describe(check: &LaunchCheck) -> String {
         let text: String = text.chars().take(TEXT_CHARS_MAX).collect();
         lines.push(format!("  {} to {}: {}", example.channel.show(), example.to.show(), text.show()));
     }
+
     for finding in &check.findings {
         lines.push(format!(
             "  {}: {}",
@@ -49,5 +60,5 @@ pub fn describe(check: &LaunchCheck) -> String {
             finding.text.show()
         ));
     }
-    lines.join("\n")
+    lines
 }

@@ -1,34 +1,40 @@
-//! `rapport campaign run --dry-run`: estimates the reach from a sample, has all nodes count it, and runs the launch check.
+//! `rapport campaign run --dry-run`: runs the launch check on a sample, has all nodes count the reach, and prints one forecast.
 
 use super::run_text::{describe_unprofiled, reasons};
 use super::{CampaignRunArgs, launch_check};
-use crate::client::{Client, pages};
-use crate::clock::Stopwatch;
 use crate::cmd::segment_scan::run_count;
 use crate::error::Failure;
 use crate::output::{OutputFormat, format_count, print, print_json, print_status};
 use node_api::campaign::{ReachBody, ReachCountAnswer, ReachPage};
-use node_api::cursor::parse_store_cursor;
+use node_api::campaign_check::LaunchCheck;
 use node_api::estimate::{bounds, extrapolate};
 use serde_json::json;
-use std::time::Duration;
 
-/// Customers scanned per request.
-const PAGE_ROWS: i64 = 100;
-/// How long the sample may take.
-const SAMPLE_TIME: Duration = Duration::from_millis(600);
-/// Example customers in the JSON output.
-const EXAMPLES_MAX: usize = 10;
+/// Customers among whom the examples of the JSON output are sought.
+const EXAMPLE_ROWS: i64 = 1_000;
 
 /// Counts the reach and prints it.
 pub fn run(args: &CampaignRunArgs) -> Result<(), Failure> {
     let (client, format) = args.call.client_and_format();
     let client = client.with_reconnects()?;
-    let reach = count(&client, args)?;
+    let first_page = ReachBody { limit: Some(EXAMPLE_ROWS), ..args.reach_body() };
+    let examples = client.post::<ReachPage>("/v1/reach", &first_page)?.into_inner().examples;
+
     // Only the count decides the exit code. An older node has no launch check.
     let check = launch_check::run(&client, &args.campaign_body(None), None)
         .inspect_err(|error| print_status(&format!("warning: the launch check failed: {error}")))
         .ok();
+    if let Some(estimate) = check.as_ref().and_then(describe_estimate) {
+        print_status(&estimate);
+    }
+
+    let count =
+        run_count(&client, "/v1/reach/counts", &args.reach_body(), |count: &ReachCountAnswer| &count.job)?;
+    let Some(reach) = count.into_inner().reach else {
+        return Err(Failure::Failed("the node returned no count".to_owned()));
+    };
+    let reach = ReachPage { examples, ..reach };
+
     match format {
         OutputFormat::Json => {
             let counts = json!({
@@ -43,60 +49,31 @@ pub fn run(args: &CampaignRunArgs) -> Result<(), Failure> {
         }
         OutputFormat::Text => {
             print(&describe(&reach, args.journey.as_deref()));
-            check.iter().for_each(|check| print(&launch_check::describe(check)));
+            let messages = check.as_ref().map(launch_check::describe_messages).unwrap_or_default();
+            if !messages.is_empty() {
+                print(&format!("launch check:\n{}", messages.join("\n")));
+            }
         }
     }
     Ok(())
 }
 
-fn count(client: &Client, args: &CampaignRunArgs) -> Result<ReachPage, Failure> {
-    let (sample, share) = sample(client, args)?;
-    if let Some(estimate) = share.and_then(|share| describe_estimate(&sample, share)) {
-        print_status(&estimate);
+/// Extrapolates a partial sample to all customers. Rounded counts are shown only once the count is complete.
+fn describe_estimate(sample: &LaunchCheck) -> Option<String> {
+    let share = sample.share?;
+    if sample.rounded || share <= 0.0 || share >= 1.0 {
+        return None;
     }
-    let response =
-        run_count(client, "/v1/reach/counts", &args.reach_body(), |response: &ReachCountAnswer| {
-            &response.job
-        })?;
-    let reach = response
-        .into_inner()
-        .reach
-        .ok_or_else(|| Failure::Failed("the node returned no count".to_owned()))?;
-    Ok(ReachPage { examples: sample.examples, ..reach })
-}
 
-/// Returns the totals of the first pages, and the share of all customers that they cover.
-fn sample(client: &Client, args: &CampaignRunArgs) -> Result<(ReachPage, Option<f64>), Failure> {
-    let mut totals = ReachPage::default();
-    let stopwatch = Stopwatch::start();
-    let request = |cursor| ReachBody { limit: Some(PAGE_ROWS), cursor, ..args.reach_body() };
-    for page in pages(|cursor| client.post::<ReachPage>("/v1/reach", &request(cursor))) {
-        let page = page?;
-        totals.add(&page, EXAMPLES_MAX);
-        if let Some(cursor) = page.next_cursor.as_ref().filter(|_| stopwatch.elapsed() >= SAMPLE_TIME) {
-            return Ok((totals, parse_store_cursor(cursor).ok().and_then(|position| position.progress())));
-        }
-    }
-    Ok((totals, Some(1.0)))
-}
-
-/// Extrapolates the sample to all customers. Returns `None` for rounded counts, which are shown only once the count is complete.
-fn describe_estimate(sample: &ReachPage, share: f64) -> Option<String> {
-    let extrapolate = |observed: u64| {
+    let estimate = |observed: u64| {
         let (low, high) = bounds(observed, share, None);
-        format!(
-            "about {} ({} to {})",
-            format_count(extrapolate(observed, share)),
-            format_count(low),
-            format_count(high)
-        )
+        let count = format_count(extrapolate(observed, share));
+        format!("about {count} ({} to {})", format_count(low), format_count(high))
     };
-    (!sample.rounded && share > 0.0).then(|| {
-        let size = format_count(sample.walked as u64);
-        let members = extrapolate(sample.customers);
-        let reached = extrapolate(sample.gets_now);
-        format!("estimate from {size} customers: {members} in the segment, {reached} get it now")
-    })
+    let size = format_count(sample.scanned);
+    let members = estimate(sample.customers);
+    let reached = estimate(sample.recipients);
+    Some(format!("estimate from {size} customers: {members} in the segment, {reached} get it"))
 }
 
 fn describe(reach: &ReachPage, journey: Option<&str>) -> String {
@@ -106,6 +83,7 @@ fn describe(reach: &ReachPage, journey: Option<&str>) -> String {
         format_count(reach.customers),
         describe_unprofiled(reach.not_looked_at)
     )];
+
     match journey {
         Some(id) => lines.push(format!("{} would enter journey {id} now", format_count(reach.gets_now))),
         None => lines.extend([
@@ -121,7 +99,15 @@ fn describe(reach: &ReachPage, journey: Option<&str>) -> String {
             ),
         ]),
     }
-    lines.extend(reasons(&reach.out).map(|summary| format!("excluded: {summary}")));
+    if !reach.later.is_empty() {
+        lines.push(format!(
+            "{} get it after quiet hours or at their best hour, in {} billable message parts",
+            format_count(reach.later.values().sum()),
+            format_count(reach.later_parts)
+        ));
+    }
+
+    lines.extend(reasons(&reach.excluded()).map(|summary| format!("excluded: {summary}")));
     lines.extend(reach.rounded.then(|| "the counts depend on a private tag, so they are rounded".to_owned()));
     lines.push("a dry run makes no decision requests".to_owned());
     lines.join("\n")
@@ -134,24 +120,24 @@ mod tests {
 
     #[test]
     fn an_estimate_has_bounds_and_rounded_counts_have_none() {
-        let sample = ReachPage { walked: 1_000, customers: 100, ..ReachPage::default() };
-        let expected = "estimate from 1,000 customers: about 1,000 (830 to 1,300) in the segment, about 0 (0 to 35) get it now";
-        assert_eq!(describe_estimate(&sample, 0.1).as_deref(), Some(expected));
-        assert_eq!(describe_estimate(&ReachPage { rounded: true, ..sample }, 0.1), None);
+        let sample =
+            LaunchCheck { scanned: 1_000, share: Some(0.1), customers: 100, ..LaunchCheck::default() };
+        let expected = "estimate from 1,000 customers: about 1,000 (830 to 1,300) in the segment, about 0 (0 to 35) get it";
+        assert_eq!(describe_estimate(&sample).as_deref(), Some(expected));
+        assert_eq!(describe_estimate(&LaunchCheck { share: Some(1.0), ..sample.clone() }), None);
+        assert_eq!(describe_estimate(&LaunchCheck { rounded: true, ..sample }), None);
     }
 
     #[test]
     fn pages_add_up() {
-        let page: ReachPage =
-            fixture(json!({"walked": 5, "could_get": 4, "gets_now": 1, "out": {"cap": 2, "consent": 1}}));
-        let mut totals = ReachPage::default();
-        totals.add(&page, EXAMPLES_MAX);
-        totals.add(&page, EXAMPLES_MAX);
-        assert_eq!((totals.walked, totals.could_get, totals.gets_now), (10, 8, 2));
-        assert!(
-            describe(&totals, Some("welcome"))
-                .contains("segment\n2 would enter journey welcome now\nexcluded")
+        let page: ReachPage = fixture(
+            json!({"walked": 5, "could_get": 4, "gets_now": 1, "out": {"cap": 2, "consent": 1, "quiet_hours": 3}, "later": {"quiet_hours": 3}, "later_parts": 4}),
         );
-        assert!(describe(&totals, None).contains("excluded: 4 frequency cap reached; 2 no consent"));
+        let mut totals = ReachPage::default();
+        totals.add(&page, 0);
+        totals.add(&page, 0);
+        assert_eq!((totals.walked, totals.could_get, totals.gets_now), (10, 8, 2));
+        assert!(describe(&totals, Some("welcome")).contains("segment\n2 would enter journey welcome now\n"));
+        assert!(describe(&totals, None).contains("6 get it after quiet hours or at their best hour, in 8 billable message parts\nexcluded: 4 frequency cap reached; 2 no consent\n"));
     }
 }

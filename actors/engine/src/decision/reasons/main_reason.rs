@@ -2,10 +2,11 @@
 //!
 //! Reach estimates and campaign runs count customers by it. For per-offer reasons, see [`super::explanation`].
 
+use crate::decision::objectives::best_hour;
 use crate::decision::reasons::explanation::DecisionStage;
 use crate::decision::reasons::reason::{ExclusionReason, NO_TEXT};
-use crate::effects::decision::{Basis, Withheld};
-use crate::policy::blocklists::AddressExclusion;
+use crate::effects::decision::{Basis, Decision, Withheld};
+use crate::policy::blocklists::{AddressExclusion, retry_after_ms};
 use playbook::base::timestamp::Timestamp;
 use playbook::layers::Layer;
 use std::collections::HashMap;
@@ -87,6 +88,17 @@ pub fn main_reason(withheld: &[Withheld], basis: Basis) -> &str {
         Some("missing_tag" | NO_TEXT) if basis == Basis::ContextOnly => PROFILING,
         Some(code) => code,
     }
+}
+
+/// The reason code if a campaign run's decision is deferred. A turn charges message parts for every request that it defers; earlier
+/// releases did not log them.
+pub fn deferral_reason(decision: &Decision, parts_charged: Option<u32>) -> Option<&str> {
+    if !decision.items.is_empty() || parts_charged == Some(0) {
+        return None;
+    }
+
+    let mut codes = decision.withheld.iter().map(|withheld| &*withheld.code);
+    codes.find(|code| *code == "quiet_hours" || *code == best_hour::CODE || retry_after_ms(code).is_some())
 }
 
 #[cfg(test)]

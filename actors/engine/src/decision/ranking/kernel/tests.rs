@@ -83,6 +83,7 @@ fn buffers_do_not_grow_after_the_first_decision() {
             holds: Arc::default(),
             address: None,
             revision: Revision::active(),
+            assumes_full_rollout: false,
         };
         let decided = decide(&customer, &active.playbook, &request, &env);
         assert!(decided.decision.items.len() <= 13);
