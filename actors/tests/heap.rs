@@ -77,7 +77,7 @@ fn sample_customer(active: &PlaybookState) -> (Customer, DecisionEnv) {
         priors: Arc::clone(&active.priors),
         holds: Arc::default(),
         address: None,
-        revision: Revision::active(),
+        revision: Revision::for_version(ClusterVersion::active()),
         assumes_full_rollout: false,
     };
     (customer, moment)

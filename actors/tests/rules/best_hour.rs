@@ -12,6 +12,7 @@ use playbook::base::decision_request::{Delivery, Direction};
 use playbook::base::response::ResponseKind;
 use playbook::base::timestamp::DAY_MS;
 use playbook::base::value::Value;
+use playbook::base::version::ClusterVersion;
 use std::sync::Arc;
 
 const RULE: &str = "{match: \"c.purpose == 'marketing'\", looks_min: 5, otherwise: 18}";
@@ -203,7 +204,7 @@ fn a_decision_to_wait_replays_to_the_same_bytes() {
         priors: Arc::new(PriorTable::from_playbook(playbook)),
         holds: Arc::default(),
         address: None,
-        revision: Revision::active(),
+        revision: Revision::for_version(ClusterVersion::active()),
         assumes_full_rollout: false,
     };
     assert_eq!(decide(&customer, playbook, &logged.request, &moment).decision, *logged.decision);

@@ -9,6 +9,7 @@ use playbook::base::consent::ConsentState;
 use playbook::base::decision_request::Direction;
 use playbook::base::timestamp::DAY_MS;
 use playbook::base::value::Value;
+use playbook::base::version::ClusterVersion;
 use std::sync::Arc;
 use std::time::Duration;
 use storage::faulty::{Fault, Gate, Operation};
@@ -33,7 +34,7 @@ fn fall_back(subject: &Subject, reading: Reading, direction: Direction) -> Decis
         priors: Arc::clone(&subject.active.priors),
         holds: Arc::clone(&subject.active.holds),
         address: None,
-        revision: Revision::active(),
+        revision: Revision::for_version(ClusterVersion::active()),
         assumes_full_rollout: false,
     };
     let customer = subject.customer();

@@ -16,6 +16,7 @@ use learning::uplift::with_effects;
 use learning::{InteractionTable, TrainingExample};
 use playbook::base::decision_request::{DecisionRequest, Delivery, Direction};
 use playbook::base::value::Value;
+use playbook::base::version::ClusterVersion;
 use playbook::{Objective, Playbook, TagValue, Timestamp};
 use proptest::prelude::*;
 use std::collections::BTreeSet;
@@ -37,7 +38,7 @@ fn decided(
         priors: Arc::clone(&subject.active.priors),
         holds: Arc::clone(&subject.active.holds),
         address: None,
-        revision: Revision::active(),
+        revision: Revision::for_version(ClusterVersion::active()),
         assumes_full_rollout: false,
     };
     let decided = decide_with(way, &customer, &subject.active.playbook, request, &moment);

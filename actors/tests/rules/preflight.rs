@@ -1,11 +1,13 @@
 //! A preflight reports failures only where its counts make them certain.
 
 use crate::fixture::{Subject, playbook_of};
+use engine::decision::Revision;
 use engine::forecast::coverage::{Group, TagGroups};
 use engine::forecast::impact::Impact;
 use engine::forecast::preflight::{Extent, FindingSeverity, Preflight, PreflightLimits, Report};
 use playbook::base::consent::ConsentState;
 use playbook::base::value::Value;
+use playbook::base::version::ClusterVersion;
 use playbook::{Name, Playbook};
 use std::sync::Arc;
 
@@ -22,7 +24,8 @@ partners: [{id: cafe, tags: [age], audience_min: 50}]
 /// Looks at so many customers of 20 to 29 years.
 fn run_preflight(customers: i64, extent: Extent) -> Report {
     let mut subject = Subject::consenting(playbook_of(PLAYBOOK));
-    let mut preflight = Preflight::new(subject.active.clone());
+    let mut preflight =
+        Preflight::new(subject.active.clone(), Revision::for_version(ClusterVersion::active()));
     for n in 0..customers {
         subject.tag("age", Value::Int(20 + n % 10));
         let customer = subject.customer();
@@ -68,7 +71,8 @@ offers:
   - {id: wrong, value: {clv: 1}, rules: {eligible: \"t.age > 200\", applicable: \"t.score > 5\"}}
 ",
     ));
-    let mut preflight = Preflight::new(subject.active.clone());
+    let mut preflight =
+        Preflight::new(subject.active.clone(), Revision::for_version(ClusterVersion::active()));
     subject.tag("age", Value::Int(30));
     (0..100).for_each(|_| preflight.count_rules(&subject.customer(), subject.now));
     let report = preflight.report(Extent::All);
@@ -108,7 +112,9 @@ channels: {sms: {kind: file, path: s}}
 fn calendar_suppressions_are_counted_by_customer() {
     let mut subject = Subject::consenting(playbook_of(CALENDAR));
     let limits = PreflightLimits { reach_min: Some(50), starved_max: Some(0) };
-    let mut preflight = Preflight::new(subject.active.clone()).with_limits(limits);
+    let mut preflight =
+        Preflight::new(subject.active.clone(), Revision::for_version(ClusterVersion::active()))
+            .with_limits(limits);
     for n in 0..200 {
         subject.tag("age", Value::Int(20 + n % 10));
         let customer = subject.customer();
@@ -179,7 +185,8 @@ offers:
 fn the_underserved_are_counted_by_rule_and_offer_rates_by_group() {
     let playbook = playbook_of(UNEVEN);
     let mut subject = Subject::consenting(Arc::clone(&playbook));
-    let mut preflight = Preflight::new(subject.active.clone());
+    let mut preflight =
+        Preflight::new(subject.active.clone(), Revision::for_version(ClusterVersion::active()));
     for n in 0..400 {
         subject.tag("age", Value::Int(20 + n / 8));
         subject.tag("woman", Value::Bool(n % 2 == 0));

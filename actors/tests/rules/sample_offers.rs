@@ -2,12 +2,14 @@
 
 use crate::fixture::{Subject, request};
 use crate::sample_playbook::telco_without_exploring;
+use engine::decision::Revision;
 use engine::forecast::preflight::{Extent, Preflight};
 use engine::policy::external_contact::ExternalContact;
 use engine::turn::{Command, Reply};
 use playbook::base::decision_request::{DecisionRequest, Direction};
 use playbook::base::timestamp::DAY_MS;
 use playbook::base::value::Value;
+use playbook::base::version::ClusterVersion;
 use playbook::offer::Offer;
 
 fn text(text: &str) -> Value {
@@ -31,7 +33,7 @@ fn travels(ann: &mut Subject, zone: &str, days: i64) {
 
 /// The offers of this kind that the customer's rules let through.
 fn may_get(ann: &Subject, is_meant: impl Fn(&Offer) -> bool) -> Vec<String> {
-    let mut preflight = Preflight::new(ann.active.clone());
+    let mut preflight = Preflight::new(ann.active.clone(), Revision::for_version(ClusterVersion::active()));
     let mut customer = ann.customer();
     customer.refresh(preflight.playbook(), ann.now);
     preflight.count_rules(&customer, ann.now);

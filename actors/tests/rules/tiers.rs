@@ -16,6 +16,7 @@ use playbook::affinity::logit;
 use playbook::arms::tie_break;
 use playbook::base::decision_request::Direction;
 use playbook::base::value::Value;
+use playbook::base::version::ClusterVersion;
 use playbook::{Dictionary, Playbook, TagNumber, TagValue, Timestamp};
 use std::sync::Arc;
 use std::time::Duration;
@@ -254,7 +255,7 @@ pub fn moment(active: &PlaybookState, now: Timestamp, decision_id: String) -> De
         priors: Arc::clone(&active.priors),
         holds: Arc::default(),
         address: None,
-        revision: Revision::active(),
+        revision: Revision::for_version(ClusterVersion::active()),
         assumes_full_rollout: false,
     }
 }

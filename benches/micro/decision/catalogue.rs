@@ -75,7 +75,7 @@ impl Catalogue {
             priors: Arc::clone(&active.priors),
             holds: Arc::default(),
             address: None,
-            revision: Revision::active(),
+            revision: Revision::for_version(ClusterVersion::active()),
             assumes_full_rollout: false,
         };
         Catalogue { playbook, id, snapshots, request, moment }

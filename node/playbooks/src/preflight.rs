@@ -3,6 +3,7 @@
 //! Only one runs at a time, to bound the load. For the checks, see [`engine::forecast::preflight`].
 
 use crate::http::playbooks::active_id;
+use engine::decision::Revision;
 use engine::forecast::preflight::{Extent, Finding, FindingSeverity, Preflight, PreflightLimits};
 use engine::state::snapshot::Snapshot;
 use engine::turn::entry::StoredEntry;
@@ -20,6 +21,7 @@ use node_web::scan::fold_rows;
 use node_web::tasks::{Concurrency, Task, TaskKind, TaskState};
 use parking_lot::Mutex;
 use playbook::base::customer_id::CustomerId;
+use playbook::base::version::ClusterVersion;
 use playbook::{Name, Playbook, TagNumber};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
@@ -169,7 +171,9 @@ pub async fn scan(
 ) -> Result<(), Problem> {
     let started = Instant::now();
     let playbook = Arc::clone(&active.playbook);
-    let mut state = Box::new((Preflight::new(active).with_limits(limits.counts), ScanStats::default()));
+    let revision = Revision::for_version(ClusterVersion::active());
+    let mut state =
+        Box::new((Preflight::new(active, revision).with_limits(limits.counts), ScanStats::default()));
     let mut cursor = None;
     let customers_max = budget.customers_max.unwrap_or(u64::MAX);
     loop {

@@ -8,6 +8,7 @@ use crate::forecast::coverage::Coverage;
 use crate::forecast::preflight::channels;
 use crate::profile::context::DecisionInputs;
 use crate::state::Customer;
+use crate::state::revision::Revision;
 use learning::active::PlaybookState;
 use playbook::Playbook;
 use playbook::base::decision_request::{DecisionRequest, Direction};
@@ -42,11 +43,11 @@ pub struct TopOfferSums {
 
 impl PlaybookComparison {
     /// Compares a baseline and a candidate in the candidate's channels.
-    pub fn new(playbooks: [PlaybookState; 2]) -> Self {
+    pub fn new(playbooks: [PlaybookState; 2], revision: Revision) -> Self {
         let channels = channels(&playbooks[1].playbook);
         PlaybookComparison {
             playbooks: playbooks.each_ref().map(|active| Arc::clone(&active.playbook)),
-            coverage: playbooks.map(|active| Coverage::new(active, &channels)),
+            coverage: playbooks.map(|active| Coverage::new(active, &channels, revision)),
             customers: 0,
             decisions: 0,
             changed: 0,

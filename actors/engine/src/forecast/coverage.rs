@@ -9,6 +9,7 @@ use crate::effects::decision::{Basis, Decision};
 use crate::forecast::offer_screen::{OfferScreen, simulated_env};
 use crate::state::Customer;
 use crate::state::profile::consent::is_service;
+use crate::state::revision::Revision;
 use learning::active::PlaybookState;
 use playbook::affinity::tag_as_f64;
 use playbook::base::decision_request::{DecisionRequest, Direction};
@@ -43,6 +44,7 @@ const OTHER: &str = "(other)";
 /// Accumulates a coverage report one customer at a time.
 pub struct Coverage {
     active: PlaybookState,
+    revision: Revision,
     requests: Vec<DecisionRequest>,
     customers: u64,
     reasons: BTreeMap<String, u64>,
@@ -115,7 +117,7 @@ enum GroupKey {
 
 impl Coverage {
     /// Evaluates customers in each of `channels`, using the playbook and learned models of `active`.
-    pub fn new(active: PlaybookState, channels: &[Name]) -> Coverage {
+    pub fn new(active: PlaybookState, channels: &[Name], revision: Revision) -> Coverage {
         let is_compared = |tag: &&Tag| !tag.learn && tag.kind != TagKind::Time && tag.purposes().is_empty();
         let mut tags: Vec<&Tag> = active.playbook.tags.values().filter(is_compared).collect();
         tags.shared_sort_by(|a, b| a.id.cmp(&b.id));
@@ -124,6 +126,7 @@ impl Coverage {
             groups: tags.into_iter().take(TAGS_MAX).map(|tag| (tag.number, BTreeMap::new())).collect(),
             requests: channels.iter().map(request).collect(),
             active,
+            revision,
             customers: 0,
             reasons: BTreeMap::new(),
             rules: BTreeMap::new(),
@@ -136,7 +139,7 @@ impl Coverage {
         self.customers += 1;
         let env = DecisionEnv {
             decision_id: format!("coverage-{}", self.customers),
-            ..simulated_env(&self.active, now)
+            ..simulated_env(&self.active, now, self.revision)
         };
         let playbook = &*std::sync::Arc::clone(&self.active.playbook);
         let decisions: Vec<Decision> =

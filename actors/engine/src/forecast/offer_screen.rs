@@ -52,7 +52,7 @@ impl<'a> OfferScreen<'a> {
 }
 
 /// The environment of a simulated decision.
-pub(super) fn simulated_env(active: &PlaybookState, now: Timestamp) -> DecisionEnv {
+pub(super) fn simulated_env(active: &PlaybookState, now: Timestamp, revision: Revision) -> DecisionEnv {
     DecisionEnv {
         units_left: Vec::new(),
         now,
@@ -62,6 +62,6 @@ pub(super) fn simulated_env(active: &PlaybookState, now: Timestamp) -> DecisionE
         holds: Arc::clone(&active.holds),
         address: None,
         assumes_full_rollout: false,
-        revision: Revision::active(),
+        revision,
     }
 }

@@ -14,6 +14,7 @@ use crate::forecast::reach::outbound_request;
 use crate::profile::context::DecisionInputs;
 use crate::state::Customer;
 use crate::state::profile::consent::is_service;
+use crate::state::revision::Revision;
 use learning::active::PlaybookState;
 use playbook::base::decision_request::{DecisionRequest, Direction};
 use playbook::base::sort::SharedSort;
@@ -32,6 +33,7 @@ const LAYERS: [Layer; 3] = [Layer::Eligible, Layer::Applicable, Layer::Suitable]
 /// Accumulates the results of simulating a playbook.
 pub struct Preflight {
     active: PlaybookState,
+    revision: Revision,
     channels: Vec<Name>,
     counts: Vec<OfferCount>,
     /// The indices of the offers whose rules the last counted customer passed.
@@ -134,7 +136,7 @@ impl Report {
 
 impl Preflight {
     /// Only the coverage report uses the learned models of `active`, so that passing does not depend on them.
-    pub fn new(active: PlaybookState) -> Self {
+    pub fn new(active: PlaybookState, revision: Revision) -> Self {
         let channels = channels(&active.playbook);
         let counts = vec![OfferCount::default(); active.playbook.offers.len()];
         let calendar_overlaps = CalendarOverlaps::new(&active.playbook);
@@ -146,7 +148,8 @@ impl Preflight {
         Preflight {
             empty_tags,
             active: PlaybookState::new(std::sync::Arc::clone(&active.playbook), active.learning_since),
-            coverage: Coverage::new(active, &channels),
+            coverage: Coverage::new(active, &channels, revision),
+            revision,
             channels,
             counts,
             eligible_offers: Vec::new(),
@@ -216,7 +219,7 @@ impl Preflight {
     /// Counts the customer towards each offer's outbound reach. Call after [`Preflight::count_rules`] for the same customer.
     pub fn count_reach(&mut self, customer: &Customer, now: Timestamp) {
         let playbook = &*self.active.playbook;
-        let env = simulated_env(&self.active, now);
+        let env = simulated_env(&self.active, now, self.revision);
         let requests = Vec::from_iter(sending_channels(playbook).cloned().map(outbound_request));
         let screens = OfferScreen::for_requests(customer, playbook, &requests, &env);
 
@@ -243,7 +246,7 @@ impl Preflight {
     pub fn decide(&mut self, customer: &Customer, now: Timestamp) -> u64 {
         for channel in &self.channels {
             let decision_id = format!("preflight-{}", self.decisions);
-            let env = DecisionEnv { decision_id, ..simulated_env(&self.active, now) };
+            let env = DecisionEnv { decision_id, ..simulated_env(&self.active, now, self.revision) };
             let playbook = &self.active.playbook;
             let decision = decide(customer, playbook, &inbound_request(channel.clone()), &env).decision;
             self.decisions += 1;

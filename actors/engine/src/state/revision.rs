@@ -20,12 +20,6 @@ impl Revision {
     /// Release 0.4. It decides like `R2`.
     pub const R3: Revision = Revision(3);
 
-    /// The revision of new decisions. Decision logic reads [`crate::decision::DecisionEnv::revision`] instead.
-    #[inline]
-    pub fn active() -> Revision {
-        Revision::for_version(ClusterVersion::active())
-    }
-
     /// Since `R2`, rules, formulas and windowed sums are exact for decimal amounts.
     pub fn arithmetic(self) -> Arithmetic {
         if self >= Revision::R2 { Arithmetic::Decimal } else { Arithmetic::Binary }

@@ -14,6 +14,7 @@ use playbook::base::command_error::CommandError;
 use playbook::base::customer_id::CustomerId;
 use playbook::base::decision_request::DecisionRequest;
 use playbook::base::value::Name;
+use playbook::base::version::ClusterVersion;
 use std::sync::atomic::{AtomicU64, Ordering};
 use storage::CustomerKey;
 use tokio::sync::Semaphore;
@@ -58,7 +59,7 @@ impl Region {
             priors: active.priors,
             holds: active.holds,
             address: None,
-            revision: Revision::active(),
+            revision: Revision::for_version(ClusterVersion::active()),
             assumes_full_rollout: false,
         };
         let playbook = &active.playbook;

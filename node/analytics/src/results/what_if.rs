@@ -2,6 +2,7 @@
 
 use super::backtest_run::{DecisionSpan, replay};
 use crate::http::backtest::report;
+use engine::decision::Revision;
 use engine::forecast::comparison::{PlaybookComparison, TopOfferSums};
 use learning::active::PlaybookState;
 use node_api::backtest::OfferShift;
@@ -16,6 +17,7 @@ use node_web::scan::fold_page;
 use node_web::tasks::{Concurrency, Task, TaskKind, TaskState};
 use parking_lot::Mutex;
 use playbook::Name;
+use playbook::base::version::ClusterVersion;
 use serde::{Deserialize, Serialize};
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
@@ -81,7 +83,8 @@ async fn run(
 ) -> Result<(), Problem> {
     let now = (core.clock)();
     let started = Instant::now();
-    let mut comparison = PlaybookComparison::new(playbooks.clone());
+    let mut comparison =
+        PlaybookComparison::new(playbooks.clone(), Revision::for_version(ClusterVersion::active()));
     let mut cursor = None;
     loop {
         let count = move |comparison: &mut PlaybookComparison, customer| comparison.count(customer, now);

@@ -82,7 +82,7 @@ fn buffers_do_not_grow_after_the_first_decision() {
             priors: Arc::clone(&active.priors),
             holds: Arc::default(),
             address: None,
-            revision: Revision::active(),
+            revision: Revision::for_version(ClusterVersion::active()),
             assumes_full_rollout: false,
         };
         let decided = decide(&customer, &active.playbook, &request, &env);
