@@ -72,7 +72,7 @@ fn the_engine_reads_no_state_of_the_process() {
         }
 
         // Booking a send slot is the one exception.
-        let may_book = source.path == "sending/spreading.rs";
+        let may_book = source.path == "sending/deferral/spreading.rs";
         assert!(may_book || !source.code.contains(".send_slots"), "{} uses the send slots", source.path);
     }
 }

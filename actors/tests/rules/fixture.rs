@@ -4,6 +4,7 @@ use compiler::compile::compile;
 use engine::conversation::respond::ResponseOutcome;
 use engine::decision::Decision;
 use engine::decision::reasons::explanation::Explanation;
+use engine::inputs::addresses::AddressLookups;
 
 use engine::effects::logged_decision::LoggedDecision;
 use engine::inputs::event::{Event, EventOutcome};
@@ -105,6 +106,9 @@ pub struct Subject {
     pub snapshot: Vec<u8>,
     pub logged: Vec<LoggedDecision>,
     pub left: Vec<UnitsLeft>,
+    /// The cluster version of its turns; `None` follows the process.
+    pub version: Option<ClusterVersion>,
+    pub lookups: Option<AddressLookups>,
     events: u64,
 }
 
@@ -123,6 +127,8 @@ impl Subject {
             snapshot: Vec::new(),
             logged: Vec::new(),
             left: Vec::new(),
+            version: None,
+            lookups: None,
             events: 0,
         }
     }
@@ -148,14 +154,19 @@ impl Subject {
         }
     }
 
+    fn turn(&self) -> Turn<'_> {
+        Turn {
+            before: &self.snapshot,
+            units_left: &self.left,
+            addresses: self.lookups.as_ref(),
+            ..Turn::new(&self.active, self.now, self.version.unwrap_or_else(ClusterVersion::active))
+        }
+    }
+
     pub fn apply(&mut self, command: &Command) -> Outcome {
         let command = &self.with_logged_decision(command.clone());
         let mut customer = self.customer();
-        let turn = Turn {
-            before: &self.snapshot,
-            units_left: &self.left,
-            ..Turn::new(&self.active, self.now, ClusterVersion::active())
-        };
+        let turn = self.turn();
         let outcome = customer.apply(command, turn);
         if outcome.effects.changed {
             self.snapshot = customer.encode();
@@ -167,11 +178,7 @@ impl Subject {
     /// Sends a message as a journey does, then dispatches the due messages as at the end of a turn.
     pub fn send(&mut self, message: &MessageToSend) -> Result<Outcome, Objection> {
         let mut customer = self.customer();
-        let turn = Turn {
-            before: &self.snapshot,
-            units_left: &self.left,
-            ..Turn::new(&self.active, self.now, ClusterVersion::active())
-        };
+        let turn = self.turn();
         let mut sent = customer.as_sending().send_message(message, turn)?;
         customer.as_sending().send_due_messages(turn, &mut sent);
         self.snapshot = customer.encode();

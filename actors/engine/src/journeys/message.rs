@@ -9,16 +9,17 @@ use crate::decision::reasons::reason::CONTACTS_FULL;
 use crate::effects::{Effects, facts};
 use crate::inputs::Turn;
 use crate::journeys::JourneysMut;
+use crate::policy::clearance::Objection;
+use crate::sending::deferral::Delay;
 use crate::sending::send_and_retry::MessageToSend;
 use crate::state::Customer;
-use crate::state::journey::{JourneyInstance, PausedMessage, SENDING_DELAY_MS_MAX};
+use crate::state::journey::{JourneyInstance, PausedMessage};
 use crate::state::orders::order::JourneyRef;
 use crate::state::sending::outbox::UnsentMessage;
 use crate::state::sending::outbox::drafts::MessageStepRef;
 use playbook::base::value::Name;
 use playbook::base::word::InternedStr;
 use playbook::channels::PREFERRED;
-use playbook::contact_rules::OnQuiet;
 use playbook::journeys::MessageStep;
 
 impl JourneysMut<'_> {
@@ -57,6 +58,8 @@ impl JourneysMut<'_> {
         turn: Turn<'_>,
         effects: &mut Effects,
     ) -> Result<NextStep, (InternedStr, String)> {
+        let to_reason = |objection: Objection| (objection.code, objection.detail);
+
         let key = message_key(instance, instance.step_count);
         if self.has_message(&key) {
             return Ok(NextStep::To(step.then));
@@ -64,6 +67,7 @@ impl JourneysMut<'_> {
         if instance.sending.deadline.is_some_and(|at| at <= turn.now) {
             return Err((TOO_LATE, TOO_LATE_DETAIL.to_owned()));
         }
+
         let step_ref = MessageStepRef {
             version: Name::clone(&instance.version),
             step: Name::clone(&instance.step),
@@ -82,27 +86,22 @@ impl JourneysMut<'_> {
             subject: Name::clone(&instance.journey),
             origin: Some(instance.origin()),
         };
+
         let channels = self.message_channels(&message, turn);
-        let mut route = self.as_sending().route_message(&message, &channels, turn);
-        if route.as_ref().is_err_and(|objection| objection.on_hit == Some(OnQuiet::SwitchChannel)) {
-            let others = self.channels_instead_of(&channel, &turn.active.playbook);
-            route = self.as_sending().route_message(&message, &others, turn).or(route);
-        }
-        let route = route.map_err(|objection| (objection.code, objection.detail))?;
+        let route = self.as_sending().route_or_switch(&message, &channels, turn).map_err(to_reason)?;
         if let Some(check_at) = route.pause_check_at {
-            let give_up_at = instance.since.plus_ms(SENDING_DELAY_MS_MAX);
-            if turn.now >= give_up_at {
-                return Err(("expired", "sending was paused for longer than it may wait".to_owned()));
-            }
-            instance.due_at = Some(check_at.min(give_up_at));
+            let deferral =
+                Delay::for_paused_step(check_at).plan(instance.since, None, turn).map_err(to_reason)?;
+            instance.due_at = Some(deferral.next_at);
             instance.sending.paused = Some(PausedMessage {
                 channel: Name::clone(&route.contact.channel),
                 purpose: message.purpose,
             });
             return Ok(NextStep::Stay);
         }
+
         let queued = self.as_sending().queue_message(&message, Some(&step_ref), route, None, turn);
-        effects.absorb(queued.map_err(|objection| (objection.code, objection.detail))?);
+        effects.absorb(queued.map_err(to_reason)?);
         instance.sending.message_deadline = instance.sending.deadline;
         if let Some(treatment) = treatment {
             let counts = self.as_measurement().expose_to_arm(&treatment, &channel, 1, turn);

@@ -11,14 +11,17 @@ use crate::decision::{Arm, DecisionEffects};
 use crate::effects::Effects;
 use crate::inputs::Turn;
 use crate::journeys::JourneysMut;
+use crate::policy::blocklists::retry_after_ms;
 use crate::policy::holds::{self, offer_hold_attributes};
+use crate::sending::deferral::spreading::PausedWork;
+use crate::sending::deferral::{Delay, EXPIRED};
 use crate::sending::send_and_retry::PendingRequest;
-use crate::sending::spreading::PausedWork;
 use crate::state::journey::{JourneyInstance, SENDING_DELAY_MS_MAX};
-use crate::state::sending::outbox::UnsentMessage;
+use crate::state::sending::outbox::{Deferral, UnsentMessage};
 use playbook::base::decision_request::{DecisionRequest, Delivery, Direction, OfferFilter};
 use playbook::base::timestamp::{DAY_MS, Timestamp};
 use playbook::base::value::Name;
+use playbook::base::version::ClusterVersion;
 use playbook::contact_rules::OnQuiet;
 use playbook::journeys::{Action, OfferStep};
 
@@ -85,14 +88,20 @@ impl JourneysMut<'_> {
         let active_journey = turn.active.playbook.journeys.get(&instance.journey);
         let (next, reason_code) = if instance.sending.deadline.is_some_and(|at| at <= turn.now) {
             (NextAttempt::Never, Some(Name::from(TOO_LATE)))
+        } else if instance.sending.deferral.is_some_and(|deferral| deferral.give_up_at <= turn.now) {
+            (NextAttempt::Never, Some(EXPIRED.into()))
         } else if active_journey.is_some_and(|journey| journey.is_rolled_out_to(self.id())) {
             self.try_send_offer(step, instance, turn, effects)
         } else {
             (NextAttempt::At(turn.now.plus_ms(RETRY_INTERVAL_MS)), Some("not_rolled_out".into()))
         };
+
         let withheld = reason_code.and_then(|code| withheld_offer(instance, step, &code, turn.now));
         self.as_sending().revise_withheld(instance, withheld, turn.now, effects);
+
         instance.next_attempt_at = None;
+        instance.sending.deferral =
+            if let NextAttempt::Deferred(deferral) = next { Some(deferral) } else { None };
         match next {
             NextAttempt::Never => {}
             NextAttempt::Sent => {
@@ -104,10 +113,11 @@ impl JourneysMut<'_> {
             }
             NextAttempt::At(at) => {
                 // A retry after the deadline would only hide the real reason.
-                instance.next_attempt_at =
-                    Some(at).filter(|at| instance.sending.deadline.is_none_or(|deadline| *at < deadline));
+                if instance.sending.deadline.is_none_or(|deadline| at < deadline) {
+                    instance.next_attempt_at = Some(at);
+                }
             }
-            NextAttempt::Delayed(at) => {
+            NextAttempt::Deferred(Deferral { next_at: at, .. }) | NextAttempt::Delayed(at) => {
                 let at = instance.sending.deadline.map_or(at, |deadline| at.min(deadline));
                 instance.next_attempt_at = Some(at);
                 if step.ignore.counts_from_sending && at.since_ms(instance.since) < SENDING_DELAY_MS_MAX {
@@ -147,6 +157,7 @@ impl JourneysMut<'_> {
         if let Some(refusal) = self.check_delivery_channel(&step_request, playbook) {
             return (retry_later, Some(refusal.code.into()));
         }
+
         let is_first = |decided: &DecisionEffects| {
             decided.decision.items.first().is_some_and(|first| first.offer == step.offer)
         };
@@ -161,6 +172,7 @@ impl JourneysMut<'_> {
             env.decision_id = self.next_decision_id(turn.now.plus_ms(attempt));
             (request, decided) = self.decide_across_channels(&step_request, turn, &mut env);
         }
+
         if is_first(&decided) {
             let before = self.encode();
             // If the message waits and is decided again, it must not turn into another offer.
@@ -170,37 +182,68 @@ impl JourneysMut<'_> {
             effects.absorb(sent.effects);
             return (NextAttempt::Sent, None);
         }
+
         let hold_attributes = offer_hold_attributes(offer, &request.channel, self);
         if let Some(hold) = turn.active.holds.find_blocking(&hold_attributes) {
             let paused = PausedWork::for_step(self.id(), &offer.purpose, turn.now);
-            return (
-                NextAttempt::Delayed(self.next_pause_check(hold, paused, turn)),
-                Some(holds::CODE.into()),
-            );
+            let check_at = self.next_pause_check(hold, paused, turn);
+            if turn.version < ClusterVersion::V3 {
+                return (NextAttempt::Delayed(check_at), Some(holds::CODE.into()));
+            }
+            return defer_attempt(instance, Delay::for_paused_step(check_at), holds::CODE, turn);
         }
-        if let Some(capped) = step.capped.filter(|_| self.is_capped(offer, turn)) {
+        if let Some(capped) = step.capped
+            && self.is_capped(offer, turn)
+        {
             let resume_at = turn.now.plus_ms(capped.after_ms);
             return (NextAttempt::Capped { resume_at }, Some("cap".into()));
         }
-        let quiet_hold = decided.quiet_hold.filter(|quiet_hold| quiet_hold.on_hit == OnQuiet::Defer);
-        // Decide for this offer alone, because the decision's reasons cover all offers.
-        let isolated = if step.arbitrates {
+
+        // Decide for this offer alone, because the decision's reasons and quiet hours cover all offers.
+        let any_quiet_hold = decided.quiet_hold;
+        if step.arbitrates {
             let request = DecisionRequest { offer_filter, ..step_request };
-            self.decide_across_channels(&request, turn, &mut env).1.decision
-        } else {
-            decided.decision
-        };
+            (_, decided) = self.decide_across_channels(&request, turn, &mut env);
+        }
+        let isolated = &decided.decision;
         let code = if isolated.items.is_empty() {
             main_reason(&isolated.withheld, isolated.basis)
         } else {
             "outranked"
         };
-        let next = match quiet_hold {
+
+        if let Some(hold) = decided.quiet_hold
+            && turn.version >= ClusterVersion::V3
+            && (code == "quiet_hours" || retry_after_ms(code).is_some())
+        {
+            if hold.on_hit != OnQuiet::Defer {
+                return (NextAttempt::Never, Some(code.into()));
+            }
+            return defer_attempt(instance, Delay::Quiet(hold), code, turn);
+        }
+
+        let next = match any_quiet_hold.filter(|hold| hold.on_hit == OnQuiet::Defer) {
             Some(hold) if hold.until < turn.now.plus_ms(hold.expire_ms) => NextAttempt::Delayed(hold.until),
             Some(hold) => NextAttempt::At(hold.until),
             None => retry_later,
         };
         (next, Some(code.into()))
+    }
+}
+
+/// The next attempt of an offer that only has to wait, and the code under which it is listed.
+fn defer_attempt(
+    instance: &JourneyInstance,
+    delay: Delay,
+    code: &str,
+    turn: Turn<'_>,
+) -> (NextAttempt, Option<Name>) {
+    let earlier = instance.sending.deferral;
+    let since = earlier.map_or(turn.now, |earlier| earlier.since);
+
+    match delay.plan(since, earlier.map(|earlier| earlier.give_up_at), turn) {
+        Ok(deferral) => (NextAttempt::Deferred(deferral), Some(code.into())),
+        Err(objection) => (NextAttempt::Never, Some(objection.code.into())),
     }
 }
 
@@ -216,12 +259,15 @@ pub(super) fn withheld_offer(
 }
 
 /// When the step next tries to send its offer.
+#[derive(Clone, Copy)]
 enum NextAttempt {
     Sent,
     Never,
     /// The offer is withheld, which may have changed by then.
     At(Timestamp),
     /// The offer only waits, as for quiet hours or a sending pause.
+    Deferred(Deferral),
+    /// The same without an expiry: before `ClusterVersion::V3`, and if the offer is also withheld for another reason.
     Delayed(Timestamp),
     /// Caps are exhausted, so the journey takes its `capped` branch.
     Capped {

@@ -226,6 +226,7 @@ impl JourneysMut<'_> {
             instance.since
         };
         let next_attempt_at = instance.next_attempt_at;
+        let deferral = instance.sending.deferral;
         instance.version = Name::clone(&newer.version);
         let event = if instance.step == step.id { JourneyEvent::Migrated } else { JourneyEvent::Step };
         instance.move_to_step(&step.id, turn.now);
@@ -237,6 +238,7 @@ impl JourneysMut<'_> {
         let was_sent = matches!(former, Some(Action::Offer(former)) if former.send.is_some());
         if was_sent && instance.next_attempt_at.is_some() {
             instance.next_attempt_at = next_attempt_at;
+            instance.sending.deferral = deferral;
         }
         self.run_steps(instance, newer, next, turn, effects);
     }

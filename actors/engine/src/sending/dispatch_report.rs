@@ -181,7 +181,13 @@ impl SendingMut<'_> {
                     origin: self.contacts.get(failed_id)?.origin.clone(),
                 };
                 let step = self.outbox.draft(failed_id).and_then(|draft| draft.step.clone());
-                self.send_step_message(&message, step.as_ref(), turn).ok()
+                if self.has_message(&message.key) {
+                    return None;
+                }
+
+                // The message must not switch channels, which could take it back to the one that failed.
+                let route = self.route_message(&message, std::slice::from_ref(channel), turn).ok()?;
+                self.queue_message(&message, step.as_ref(), route, None, turn).ok()
             }
         }
     }

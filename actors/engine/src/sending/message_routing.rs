@@ -7,15 +7,15 @@ use crate::effects::units::TakenUnit;
 use crate::effects::{Effects, facts};
 use crate::inputs::{Turn, UnitsLeft};
 use crate::policy::blocklists::retry_after_ms;
-use crate::policy::clearance::{Objection, caps_matched, message_quota_units, quiet_hold, send_objections};
+use crate::policy::clearance::{Objection, caps_matched, message_quota_units, send_objections};
 use crate::policy::contact_policy::QuietHold;
 use crate::policy::holds::find_blocking_hold;
 use crate::sending::SendingMut;
-use crate::sending::send_and_retry::{MessageToSend, PendingRequest, deferred_until};
-use crate::sending::spreading::PausedWork;
+use crate::sending::deferral::spreading::PausedWork;
+use crate::sending::deferral::{Delay, deferring_quiet_hours};
+use crate::sending::send_and_retry::{MessageToSend, PendingRequest};
 use crate::sending::unit_reuse::unit_limits;
 use crate::state::Customer;
-use crate::state::journey::SENDING_DELAY_MS_MAX;
 use crate::state::policy::contact_history::{Contact, ContactSubject, MESSAGE, Reservation};
 use crate::state::sending::outbox::drafts::{MessageDraft, MessageStepRef};
 use crate::state::sending::outbox::{DeferredMessage, DeferredRequest, DeliveryState, WaitingMessage};
@@ -23,6 +23,8 @@ use playbook::base::decision_request::{DecisionRequest, Delivery, Direction};
 use playbook::base::limits::CONTACT_TTL_MS;
 use playbook::base::timestamp::Timestamp;
 use playbook::base::value::Name;
+use playbook::base::version::ClusterVersion;
+use playbook::contact_rules::OnQuiet;
 
 /// The channel on which a message may be sent, and any delay there.
 pub(crate) struct MessageRoute {
@@ -55,8 +57,9 @@ impl SendingMut<'_> {
         if self.has_message(&message.key) {
             return Ok(Effects::default());
         }
+
         let channels = self.message_channels(message, turn);
-        let route = self.route_message(message, &channels, turn)?;
+        let route = self.route_outside_step(message, &channels, turn)?;
         self.queue_message(message, step, route, None, turn)
     }
 
@@ -78,24 +81,65 @@ impl SendingMut<'_> {
             origin: request.explicit_origin.as_deref().cloned(),
         };
         let channels = Vec::from_iter(message.channel.iter().chain(&deferred.fallback_channels).cloned());
-        let route = self.route_message(&message, &channels, turn);
-        if let Some(check_at) = route.as_ref().ok().and_then(|route| route.pause_check_at) {
-            // It waits as long as a step that meets the pause before creating its message.
-            let give_up_at = pending.since.plus_ms(SENDING_DELAY_MS_MAX);
-            return self.outbox_mut().defer(DeferredRequest {
-                request: request.clone(),
-                since: pending.since,
-                next_at: check_at,
-                give_up_at: pending.give_up_at.map_or(give_up_at, |at| at.max(give_up_at)),
-                awaits_blocklist: false,
+        let route = self.route_outside_step(&message, &channels, turn);
+
+        let result = route.and_then(|route| {
+            let Some(check_at) = route.pause_check_at else {
+                effects.absorb(self.queue_message(
+                    &message,
+                    deferred.step.as_ref(),
+                    route,
+                    Some(pending),
+                    turn,
+                )?);
+                return Ok(());
+            };
+
+            let delay = if deferred.step.is_some() || turn.version < ClusterVersion::V3 {
+                Delay::for_paused_step(check_at)
+            } else {
+                Delay::Pause { check_at, wait_ms_max: 0 }
+            };
+            let deferral = delay.plan(pending.since, pending.give_up_at, turn)?;
+            self.outbox_mut().defer(DeferredRequest {
                 message: Some(deferred),
+                ..DeferredRequest::new(request.clone(), deferral)
             });
+            Ok(())
+        });
+
+        if let Err(objection) = result {
+            self.abandon_request(request, objection.code, &objection.detail, turn, effects);
         }
-        let step = deferred.step.as_ref();
-        match route.and_then(|route| self.queue_message(&message, step, route, Some(pending), turn)) {
-            Ok(queued) => effects.absorb(queued),
-            Err(objection) => self.abandon_request(request, objection.code, &objection.detail, turn, effects),
+    }
+
+    /// Before `ClusterVersion::V3`, a message switches its channel only when its step creates it.
+    fn route_outside_step(
+        &mut self,
+        message: &MessageToSend,
+        channels: &[Name],
+        turn: Turn<'_>,
+    ) -> Result<MessageRoute, Objection> {
+        if turn.version < ClusterVersion::V3 {
+            return self.route_message(message, channels, turn);
         }
+        self.route_or_switch(message, channels, turn)
+    }
+
+    /// Like [`Self::route_message`], and tries the customer's other channels in quiet hours with `switch_channel`.
+    pub(crate) fn route_or_switch(
+        &mut self,
+        message: &MessageToSend,
+        channels: &[Name],
+        turn: Turn<'_>,
+    ) -> Result<MessageRoute, Objection> {
+        let route = self.route_message(message, channels, turn);
+        if !route.as_ref().is_err_and(|objection| objection.on_hit == Some(OnQuiet::SwitchChannel)) {
+            return route;
+        }
+
+        let others = self.channels_instead_of(&channels[0], &turn.active.playbook);
+        self.route_message(message, &others, turn).or(route)
     }
 
     /// Selects the first channel whose only objections are deferring quiet hours, preferring one that is not paused.
@@ -115,6 +159,7 @@ impl SendingMut<'_> {
         if !self.has_contact_capacity(turn.active) {
             return Err(objection(CONTACTS_FULL, "too many contacts of this customer are still needed"));
         }
+
         let id = self.message_id(&message.key);
         let mut last_objection = objection("no_adapter", "none of its candidate channels has an adapter");
         let mut delayed = None;
@@ -122,18 +167,19 @@ impl SendingMut<'_> {
             let Some(adapter) = playbook.adapter(channel) else { continue };
             let mut contact = self.contact_for(&id, message, channel, turn);
             let mut objections = send_objections(&contact, self, playbook, turn.now);
+
             // A message that only awaits a blocklist is queued anyway.
             let address_objection = self.address_objection(&contact, turn);
             objections.extend(address_objection.filter(|objection| retry_after_ms(objection.code).is_none()));
             let units = message_quota_units(&contact, self, playbook, turn.now);
             objections.extend(quota_objection(&units, turn.units_left));
-            let quiet_hold =
-                deferred_until(&objections).and_then(|_| quiet_hold(&contact, self, playbook, turn.now));
+            let quiet_hold = deferring_quiet_hours(&objections, &contact, self, turn);
             if !objections.is_empty() && quiet_hold.is_none() {
                 let decisive = objections.iter().position(|objection| objection.on_hit.is_none());
                 last_objection = objections.swap_remove(decisive.unwrap_or(0));
                 continue;
             }
+
             contact.units = units.iter().map(|taken| taken.unit.clone()).collect();
             let pause = find_blocking_hold(&contact, self, playbook, &turn.active.holds);
             let paused = PausedWork::for_step(&id, &message.purpose, turn.now);
@@ -145,7 +191,9 @@ impl SendingMut<'_> {
                 units,
                 quiet_hold,
             };
-            let would_expire = quiet_hold.is_some_and(|hold| hold.until >= turn.now.plus_ms(hold.expire_ms));
+
+            let would_expire =
+                quiet_hold.is_some_and(|hold| Delay::Quiet(hold).plan(turn.now, None, turn).is_err());
             if route.pause_check_at.is_none() && !would_expire {
                 return Ok(route);
             }
@@ -165,6 +213,7 @@ impl SendingMut<'_> {
     ) -> Result<Effects, Objection> {
         let mut effects = Effects::changed();
         let MessageRoute { contact, fallback_channels, .. } = route;
+
         if let Some(quiet_hold) = route.quiet_hold {
             let request = DecisionRequest {
                 purpose: Some(Name::clone(&message.purpose)),
@@ -172,12 +221,11 @@ impl SendingMut<'_> {
                 explicit_origin: message.origin.clone().map(Box::new),
                 ..DecisionRequest::new(Name::clone(&contact.channel), Direction::Outbound)
             };
-            let pending = PendingRequest {
-                request: &request,
-                since: earlier.map_or(turn.now, |earlier| earlier.since),
-                give_up_at: earlier.and_then(|earlier| earlier.give_up_at),
-            };
-            let mut deferred = self.plan_deferral(&pending, quiet_hold, turn.now)?;
+            let since = earlier.map_or(turn.now, |earlier| earlier.since);
+            let deferral =
+                Delay::Quiet(quiet_hold).plan(since, earlier.and_then(|earlier| earlier.give_up_at), turn)?;
+
+            let mut deferred = DeferredRequest::new(request, deferral);
             deferred.message = Some(Box::new(DeferredMessage {
                 key: message.key.clone(),
                 journey: Name::clone(&message.subject),
@@ -188,6 +236,7 @@ impl SendingMut<'_> {
             self.outbox_mut().defer(deferred);
             return Ok(effects);
         }
+
         self.outbox_mut().enqueue(WaitingMessage {
             contact_id: contact.id.clone(),
             content: message.content.clone(),
@@ -208,6 +257,7 @@ impl SendingMut<'_> {
                 unit_limits: unit_limits(&contact, &turn.active.playbook),
             });
         }
+
         self.as_policy().reserve_contact(contact.clone());
         effects.emit(facts::from_contact(&contact, "reserved", turn.now));
         effects.contacts.push(contact);

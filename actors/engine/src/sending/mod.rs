@@ -1,11 +1,11 @@
 //! Records decisions, and takes their messages through the outbox: deferral, clearance, retries, expiry and receipts.
 
-pub(crate) mod step_text;
+pub mod step_text;
 pub(crate) mod decide;
 pub mod campaign;
 pub mod send_and_retry;
 pub(crate) mod sending_order;
-pub(crate) mod spreading;
+pub(crate) mod deferral;
 pub(crate) mod message_refresh;
 pub(crate) mod message_routing;
 pub mod dispatch_report;

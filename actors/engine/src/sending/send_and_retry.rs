@@ -4,7 +4,7 @@
 //! The shard dispatches an [`OutboundMessage`] after the save. The contact id is its idempotency key at the gateway. Clearance is
 //! rechecked before every attempt ([`crate::policy::clearance`]). A contact that meets quiet hours is decided again when they
 //! end. A held contact keeps its slot and polls for release ([`playbook::base::hold`]). A message for the preferred channel falls
-//! back to the next one on failure. For ordering, see `super::sending_order`; for the times of deferred and held messages, `super::spreading`.
+//! back to the next one on failure. For ordering, see `super::sending_order`; for the times of deferred and held messages, `super::deferral`.
 
 use crate::decision::objectives::best_hour;
 use crate::decision::reasons::main_reason::main_reason;
@@ -13,22 +13,22 @@ use crate::effects::decision::Decision;
 use crate::effects::outbound::OutboundMessage;
 use crate::inputs::Turn;
 use crate::policy::blocklists::retry_after_ms;
-use crate::policy::clearance::{Objection, arrival_deadline, send_objections};
+use crate::policy::clearance::{arrival_deadline, send_objections};
 use crate::policy::contact_policy::QuietHold;
 use crate::policy::holds::{contact_hold_attributes, customer_keys, find_blocking_hold};
 use crate::sending::SendingMut;
 use crate::sending::at_most_once::{self, DOUBTFUL};
 use crate::sending::attempts::Retried;
 use crate::sending::campaign::RUN_ENDED;
+use crate::sending::deferral::spreading::PausedWork;
+use crate::sending::deferral::{Delay, EXPIRED, deferring_quiet_hours};
 use crate::sending::dispatch_report::truncate_error;
 use crate::sending::not_sent::DECIDED_AGAIN;
-use crate::sending::spreading::PausedWork;
 use crate::sending::unit_reuse::unit_limits;
 use crate::sending::waiting::DelayReason;
-use crate::state::Customer;
 use crate::state::sending::outbox::drafts::MessageDraft;
 use crate::state::sending::outbox::{
-    DeferredRequest, DeliveryState, OpenResponseWindow, UnsentMessage, WaitingMessage,
+    Deferral, DeferredRequest, DeliveryState, OpenResponseWindow, UnsentMessage, WaitingMessage,
 };
 use crate::state::sending::trace::TraceEvent;
 use playbook::base::decision_request::{DecisionRequest, Delivery};
@@ -114,21 +114,27 @@ impl SendingMut<'_> {
     ) {
         let delivery = Delivery::OutboxNow;
         let request = DecisionRequest { request_id: None, delivery, ..pending.request.clone() };
-        match self.plan_deferral(&PendingRequest { request: &request, ..*pending }, quiet_hold, turn.now) {
-            Ok(deferred) => {
-                let awaits_blocklist = QuietHold::for_blocklist(decision).is_some();
-                let mut latest = deferred.give_up_at;
-                if decision.withheld.iter().any(|withheld| *withheld.code == *best_hour::CODE) {
-                    let zone = self.zone(&turn.active.playbook, turn.now);
-                    let minute = zone.to_datetime(deferred.next_at.to_jiff()).minute();
-                    latest = latest.min(deferred.next_at.plus_ms(HOUR_MS - i64::from(minute) * MINUTE_MS));
-                }
-                self.defer_in_slot(DeferredRequest { awaits_blocklist, ..deferred }, latest, turn);
-            }
+        let deferral = match Delay::Quiet(quiet_hold).plan(pending.since, pending.give_up_at, turn) {
+            Ok(deferral) => deferral,
             Err(objection) => {
-                self.abandon_request(&request, objection.code, &objection.detail, turn, effects);
+                return self.abandon_request(&request, objection.code, &objection.detail, turn, effects);
             }
+        };
+
+        // A run's slot must not lie after the best hour.
+        let mut latest = deferral.give_up_at;
+        if decision.withheld.iter().any(|withheld| *withheld.code == *best_hour::CODE) {
+            let zone = self.zone(&turn.active.playbook, turn.now);
+            let minute = zone.to_datetime(deferral.next_at.to_jiff()).minute();
+            latest = latest.min(deferral.next_at.plus_ms(HOUR_MS - i64::from(minute) * MINUTE_MS));
         }
+
+        let awaits_blocklist = QuietHold::for_blocklist(decision).is_some();
+        self.defer_in_slot(
+            DeferredRequest { awaits_blocklist, ..DeferredRequest::new(request, deferral) },
+            latest,
+            turn,
+        );
     }
 
     /// Decides deferred requests that are due. Returns the response windows that have closed.
@@ -184,7 +190,7 @@ impl SendingMut<'_> {
         if turn.now >= message.give_up_at {
             let last_error = message.last_error.as_deref().unwrap_or("no response was received");
             let detail = format!("it was not sent in time; {last_error}");
-            return self.end_message(contact_id, "expired", detail, turn, effects);
+            return self.end_message(contact_id, EXPIRED, detail, turn, effects);
         }
         let is_decided_now =
             message.request.is_some() && effects.contacts.iter().any(|other| other.id == *contact_id);
@@ -225,13 +231,10 @@ impl SendingMut<'_> {
             }
             return;
         };
-        match deferred_until(&objections) {
-            Some(until) => self.defer_for_quiet_hours(contact_id, until, turn, effects),
-            None => {
-                let code = first.code;
-                let detail = first.detail.clone();
-                self.end_message(contact_id, code, detail, turn, effects);
-            }
+
+        match deferring_quiet_hours(&objections, contact, self, turn) {
+            Some(hold) => self.defer_for_quiet_hours(contact_id, hold, turn, effects),
+            None => self.end_message(contact_id, first.code, first.detail.clone(), turn, effects),
         }
     }
 
@@ -247,19 +250,30 @@ impl SendingMut<'_> {
     fn defer_for_quiet_hours(
         &mut self,
         contact_id: &str,
-        until: Timestamp,
+        hold: QuietHold,
         turn: Turn<'_>,
         effects: &mut Effects,
     ) {
         let Some(message) = self.outbox_mut().message_mut(contact_id) else { return };
-        if message.request.is_some() && !message.is_doubtful() && until < message.give_up_at {
-            if let Some(deferred) = self.cancel_and_recover_request(contact_id, until, turn, effects) {
-                let latest = deferred.give_up_at;
-                self.defer_in_slot(deferred, latest, turn);
-            }
+        message.next_at = hold.until.min(message.give_up_at);
+        if hold.until >= message.give_up_at {
+            // It expires at its own time, and is then listed with the gateway's last error.
             return;
         }
-        message.next_at = until.min(message.give_up_at);
+
+        let give_up_at = match Delay::Quiet(hold).plan(turn.now, Some(message.give_up_at), turn) {
+            Ok(deferral) => deferral.give_up_at,
+            Err(objection) => {
+                return self.end_message(contact_id, objection.code, objection.detail, turn, effects);
+            }
+        };
+
+        if message.request.is_some()
+            && !message.is_doubtful()
+            && let Some(deferred) = self.cancel_and_recover_request(contact_id, hold.until, turn, effects)
+        {
+            self.defer_in_slot(DeferredRequest { give_up_at, ..deferred }, give_up_at, turn);
+        }
     }
 
     /// Releases the slot of a message that was certainly not sent, and recovers its request for a later decision.
@@ -275,58 +289,45 @@ impl SendingMut<'_> {
         self.record_contact_status(contact_id, ResponseKind::Cancelled, turn.now, turn, effects);
         let note = format!("{DECIDED_AGAIN}: quiet hours began or the playbook changed while it waited");
         self.feedback_mut().trace.record(contact_id, TraceEvent::Abandoned, turn.now, Some(&note));
-        let request = *message.request?;
-        Some(DeferredRequest {
-            request,
-            since,
-            next_at,
-            give_up_at: message.give_up_at,
-            awaits_blocklist: false,
-            message: None,
-        })
+
+        let deferral = Deferral { since, next_at, give_up_at: message.give_up_at };
+        Some(DeferredRequest::new(*message.request?, deferral))
     }
 
     pub(crate) fn decide_again(&mut self, deferred: DeferredRequest, turn: Turn<'_>, effects: &mut Effects) {
-        let DeferredRequest { request, since, give_up_at, message, .. } = deferred;
+        let DeferredRequest { ref request, since, give_up_at, .. } = deferred;
         if turn.now >= give_up_at {
-            return self.abandon_request(&request, "expired", "it waited too long", turn, effects);
+            return self.abandon_request(request, EXPIRED, "it waited too long", turn, effects);
         }
-        let pending = PendingRequest { request: &request, since, give_up_at: Some(give_up_at) };
-        if let Some(message) = message {
+
+        let pending = PendingRequest { request, since, give_up_at: Some(give_up_at) };
+        if let Some(message) = deferred.message {
             return self.send_deferred_message(&pending, message, turn, effects);
         }
-        if let Some(refusal) = self.check_delivery_channel(&request, &turn.active.playbook) {
-            return self.abandon_request(&request, refusal.code, &refusal.detail, turn, effects);
+        if let Some(refusal) = self.check_delivery_channel(request, &turn.active.playbook) {
+            return self.abandon_request(request, refusal.code, &refusal.detail, turn, effects);
         }
+
         self.as_policy().free_contact_capacity(turn);
         let before = self.encode();
         let mut env = self.decision_env(turn);
-        let (effective_request, decided) = self.decide_across_channels(&request, turn, &mut env);
-        if let Some(hold) = decided.decision.holds.first().filter(|_| decided.decision.items.is_empty()) {
+        let (effective_request, decided) = self.decide_across_channels(request, turn, &mut env);
+
+        // A pause or an unusable blocklist is polled, and no decision is logged meanwhile.
+        if let Some(hold) = decided.decision.holds.first()
+            && decided.decision.items.is_empty()
+        {
             let next_at =
-                self.next_pause_check(hold, PausedWork::for_request(self.id(), &request, give_up_at), turn);
-            return self.outbox_mut().defer(DeferredRequest {
-                request,
-                since,
-                next_at,
-                give_up_at,
-                awaits_blocklist: false,
-                message: None,
-            });
+                self.next_pause_check(hold, PausedWork::for_request(self.id(), request, give_up_at), turn);
+            return self.outbox_mut().defer(DeferredRequest { next_at, awaits_blocklist: false, ..deferred });
         }
         if let Some(wait) = QuietHold::for_blocklist(&decided.decision) {
             let next_at = wait.until.min(give_up_at);
-            return self.outbox_mut().defer(DeferredRequest {
-                request,
-                since,
-                next_at,
-                give_up_at,
-                awaits_blocklist: true,
-                message: None,
-            });
+            return self.outbox_mut().defer(DeferredRequest { next_at, awaits_blocklist: true, ..deferred });
         }
-        effects
-            .absorb(self.record_decision(&pending, effective_request, decided, env, &before, turn).effects);
+
+        let recorded = self.record_decision(&pending, effective_request, decided, env, &before, turn);
+        effects.absorb(recorded.effects);
     }
 
     fn send_to_adapter(
@@ -370,30 +371,6 @@ impl SendingMut<'_> {
     }
 }
 
-impl Customer {
-    /// The outbox entry with which an offer or a message waits for the end of quiet hours, unless it would expire first.
-    pub(crate) fn plan_deferral(
-        &self,
-        pending: &PendingRequest<'_>,
-        quiet_hold: QuietHold,
-        now: Timestamp,
-    ) -> Result<DeferredRequest, Objection> {
-        let give_up_at = pending.give_up_at.unwrap_or_else(|| now.plus_ms(quiet_hold.expire_ms));
-        if quiet_hold.until >= give_up_at || self.outbox.is_full() {
-            let detail = "quiet hours last longer than it may wait".to_owned();
-            return Err(Objection { code: "expired", detail, until: None, on_hit: None });
-        }
-        Ok(DeferredRequest {
-            request: pending.request.clone(),
-            since: pending.since,
-            next_at: quiet_hold.until,
-            give_up_at,
-            awaits_blocklist: false,
-            message: None,
-        })
-    }
-}
-
 /// A decision request in progress.
 pub(crate) struct PendingRequest<'a> {
     /// The request as received.
@@ -402,12 +379,4 @@ pub(crate) struct PendingRequest<'a> {
     pub since: Timestamp,
     /// Until when it may wait; `None`: the first quiet hours that delay it set the limit.
     pub give_up_at: Option<Timestamp>,
-}
-
-/// When all objections end, if they are all quiet hours that defer.
-pub(crate) fn deferred_until(objections: &[Objection]) -> Option<Timestamp> {
-    let deferral_end =
-        |objection: &Objection| objection.until.filter(|_| objection.on_hit == Some(OnQuiet::Defer));
-    let until: Option<Vec<Timestamp>> = objections.iter().map(deferral_end).collect();
-    until?.into_iter().max()
 }

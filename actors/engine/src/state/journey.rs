@@ -3,6 +3,7 @@
 //! A step's effects and the new position are saved in one turn, so no step is repeated or skipped. For transitions, see
 //! [`crate::journeys`].
 
+use crate::state::sending::outbox::Deferral;
 use playbook::base::origin::{Origin, RunRound};
 use playbook::base::timestamp::{DAY_MS, Timestamp};
 use playbook::base::value::{Name, Value};
@@ -133,6 +134,9 @@ pub struct SendingState {
     pub message_deadline: Option<Timestamp>,
     /// All steps are done. The instance ends with this reason once its message has left.
     pub end_reason: Option<Name>,
+    /// Set while an offer step waits to send its offer. Since `ClusterVersion::V3`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub deferral: Option<Deferral>,
 }
 
 impl SendingState {
@@ -252,6 +256,7 @@ impl JourneyInstance {
         self.next_attempt_at = None;
         self.sending.blocked_until = None;
         self.sending.paused = None;
+        self.sending.deferral = None;
     }
 
     /// The earliest timer. A blocked step makes no attempt to send.

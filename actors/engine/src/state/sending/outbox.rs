@@ -72,6 +72,15 @@ pub enum DeliveryState {
     Doubtful,
 }
 
+/// The times of a message that waits. Since `ClusterVersion::V3`.
+#[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
+pub struct Deferral {
+    /// When the message was first due.
+    pub since: Timestamp,
+    pub next_at: Timestamp,
+    pub give_up_at: Timestamp,
+}
+
 /// A decision request or a journey's message, to be evaluated again later.
 #[derive(Clone, Debug, PartialEq, Deserialize)]
 pub struct DeferredRequest {
@@ -89,6 +98,13 @@ pub struct DeferredRequest {
     /// Sent in place of a decision; `request` then only supplies channel, purpose and origin. Since `ClusterVersion::V2`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub message: Option<Box<DeferredMessage>>,
+}
+
+impl DeferredRequest {
+    pub(crate) fn new(request: DecisionRequest, deferral: Deferral) -> Self {
+        let Deferral { since, next_at, give_up_at } = deferral;
+        DeferredRequest { request, since, next_at, give_up_at, awaits_blocklist: false, message: None }
+    }
 }
 
 /// Rows are positional, so only trailing fields may be omitted.
