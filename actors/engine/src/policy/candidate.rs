@@ -7,7 +7,7 @@ use crate::policy::contact_policy::{counts_against, is_capped, is_evaluated_on_r
 use crate::policy::totals::is_quota;
 use crate::profile::context::{ContactInputs, DecisionInputs, request_field};
 use crate::state::Customer;
-use crate::state::policy::contact_history::{Contact, ContactEntry};
+use crate::state::policy::contact_history::{Contact, ContactEntry, EXTERNAL, MESSAGE};
 use crate::state::revision::Revision;
 use playbook::base::decision_request::{DecisionRequest, Direction};
 use playbook::contact_rules::Cap;
@@ -60,6 +60,8 @@ impl<'a> Candidate<'a> {
         playbook: &'a Playbook,
         now: Timestamp,
     ) -> Self {
+        // A journey or another tool's campaign may have the id of an offer.
+        let is_offer = !matches!(&*contact.kind, MESSAGE | EXTERNAL);
         Candidate {
             customer,
             playbook,
@@ -67,7 +69,7 @@ impl<'a> Candidate<'a> {
             occasion: Occasion::Sending { contact },
             channel: &contact.channel,
             purpose: &contact.purpose,
-            offer: playbook.offer(&contact.offer),
+            offer: if is_offer { playbook.offer(&contact.offer) } else { None },
             may_profile: customer.consents.permits_profiling(&contact.channel, &playbook.default_bases, now),
         }
     }

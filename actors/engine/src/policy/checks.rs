@@ -12,7 +12,7 @@ use crate::policy::off_limits::off_limits_until;
 use crate::policy::protection::{active_pauses, blocking_campaign, exclusive_campaigns};
 use crate::policy::quiet_hours::QuietPeriods;
 use crate::policy::totals::{is_quota, required_quota_units, total_use};
-use crate::state::policy::contact_history::{MESSAGE, Unit};
+use crate::state::policy::contact_history::Unit;
 use crate::state::policy::overrides::{Override, OverrideAction};
 use crate::state::policy::suppression::OfferSuppression;
 use crate::state::profile::consent::is_service;
@@ -131,9 +131,6 @@ impl<'a> ContactPolicy<'a> {
 
     /// The override that blocks the candidate's offer.
     pub fn block(&self, candidate: &Candidate<'_>) -> Option<&'a Override> {
-        if matches!(candidate.occasion, Occasion::Sending { contact } if *contact.kind == *MESSAGE) {
-            return None;
-        }
         let offer = candidate.offer?;
         self.blocks.iter().copied().find(|block| block.offer == offer.id)
     }

@@ -1,0 +1,51 @@
+//! Deciding and sending follow one contact policy: what a decision reserves is cleared, and what it withholds is objected to.
+
+use crate::fixture::{Subject, map, playbook_of};
+use engine::sending::send_and_retry::MessageToSend;
+use playbook::Value;
+
+/// Offers, channels and journeys, without any policy.
+const PLAYBOOK: &str = r#"
+tags: [{id: level, type: int}]
+events: [{type: joined}]
+channels: {sms: {kind: file, path: sms}, email: {kind: file, path: email}, app: {kind: inbound}}
+explore: {start: 0, steady: 0, ramp: 60d}
+offers:
+  - {id: data, title: Data, family: data, value: {clv: 9}}
+  - {id: roaming, title: Roaming, family: travel, value: {clv: 8}}
+  - {id: gift, title: Gift, family: gifts, value: {clv: 7}}
+  - {id: help, title: Help, purpose: service, value: {clv: 2}}
+  - {id: terms, title: Terms, purpose: regulatory, value: {clv: 1}}
+journeys:
+  - {id: gift, entry: {on: joined}, steps: [{id: show, offer: data, on_ignore: {after: 7d, then: end}}]}
+"#;
+const FAIR: &str = "id: fair, from: 2026-11-01, to: 2026-11-30, exclusive: true";
+
+/// With a calendar, `gift` belongs to its entry.
+fn text_with(policy: &str) -> String {
+    let text = format!("{PLAYBOOK}{policy}");
+    if policy.contains(FAIR) { text.replace("family: gifts", "family: gifts, campaign: fair") } else { text }
+}
+
+fn ann_under(policy: &str) -> Subject {
+    Subject::consenting(playbook_of(&text_with(policy)))
+}
+
+/// Sends a message of the journey `gift`. An error is the code of the objection.
+fn send_message(ann: &mut Subject) -> Result<(), &'static str> {
+    let message = MessageToSend {
+        key: "k".into(),
+        channel: Some("sms".into()),
+        purpose: "marketing".into(),
+        subject: "gift".into(),
+        content: map(&[("text", Value::Text("hello".into()))]),
+        origin: None,
+    };
+    ann.send(&message).map(drop).map_err(|objection| objection.code)
+}
+
+#[test]
+fn a_journey_does_not_join_the_campaign_of_an_offer_with_its_id() {
+    let mut ann = ann_under(&format!("calendar: [{{{FAIR}}}]"));
+    assert_eq!(send_message(&mut ann), Err("calendar"));
+}
