@@ -1,8 +1,14 @@
 //! Deciding and sending follow one contact policy: what a decision reserves is cleared, and what it withholds is objected to.
 
-use crate::fixture::{Subject, map, playbook_of};
+use crate::clearance::objections;
+use crate::fixture::{Subject, map, playbook_of, request, response};
+use engine::decision::Decision;
+use engine::inputs::response::Response;
+use engine::policy::clearance::Objection;
 use engine::sending::send_and_retry::MessageToSend;
-use playbook::Value;
+use playbook::base::decision_request::{DecisionRequest, Delivery, Direction, OfferFilter};
+use playbook::base::response::ResponseKind;
+use playbook::{Name, Value};
 
 /// Offers, channels and journeys, without any policy.
 const PLAYBOOK: &str = r#"
@@ -31,6 +37,31 @@ fn ann_under(policy: &str) -> Subject {
     Subject::consenting(playbook_of(&text_with(policy)))
 }
 
+fn request_for(offer: &str, delivery: Delivery) -> DecisionRequest {
+    let offer_filter = Some(OfferFilter::Offers(vec![offer.into()]));
+    DecisionRequest { offer_filter, delivery, ..request("sms", Direction::Outbound) }
+}
+
+fn first_contact(decision: &Decision) -> Option<String> {
+    decision.items.first()?.contact_id.clone()
+}
+
+fn codes(objections: &[Objection]) -> Vec<&'static str> {
+    objections.iter().map(|objection| objection.code).collect()
+}
+
+/// Rejects the first offer of an inbound decision, if it has one.
+fn reject_best_offer(ann: &mut Subject) {
+    let decision = ann.decide("app", Direction::Inbound);
+    let Some(item) = decision.items.first() else { return };
+    let offer = Some(Name::clone(&item.offer));
+    ann.respond(Response {
+        decision_id: Some(decision.decision_id),
+        offer,
+        ..response(ResponseKind::Rejected)
+    });
+}
+
 /// Sends a message of the journey `gift`. An error is the code of the objection.
 fn send_message(ann: &mut Subject) -> Result<(), &'static str> {
     let message = MessageToSend {
@@ -48,4 +79,16 @@ fn send_message(ann: &mut Subject) -> Result<(), &'static str> {
 fn a_journey_does_not_join_the_campaign_of_an_offer_with_its_id() {
     let mut ann = ann_under(&format!("calendar: [{{{FAIR}}}]"));
     assert_eq!(send_message(&mut ann), Err("calendar"));
+}
+
+#[test]
+fn an_offer_that_moves_into_a_refused_family_is_not_sent() {
+    let suppress = "suppress: [{on: rejected, scope: family, then: forever}]";
+    let mut ann = ann_under(suppress);
+    reject_best_offer(&mut ann);
+    let contact =
+        first_contact(&ann.decide_with(request_for("roaming", Delivery::Caller))).expect("reserved");
+
+    ann.active.playbook = playbook_of(&text_with(suppress).replace("family: travel", "family: data"));
+    assert_eq!(codes(&objections(&mut ann, &contact)), ["refused"]);
 }

@@ -231,9 +231,10 @@ impl Refusals {
             if *contact.kind == *MESSAGE {
                 return !is_service(&contact.purpose) && suppression.covers_message(&subject, playbook);
             }
-            let plan_offer = playbook.offer(&contact.offer).filter(|offer| offer.price_plan().is_some());
+            // The offer may have changed its family, group or owner since the contact was reserved.
+            let offer = playbook.offer(&contact.offer);
             let is_covered = suppression.covers_subject(&subject)
-                || plan_offer.is_some_and(|offer| suppression.covers(offer, playbook));
+                || offer.is_some_and(|offer| suppression.covers(offer, playbook));
             is_covered && suppression.applies_to_purpose(&contact.purpose)
         });
         matching.max_by_key(|suppression| suppression.until.map_or(i64::MAX, Timestamp::ms))
