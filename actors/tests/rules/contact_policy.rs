@@ -8,6 +8,7 @@ use engine::policy::clearance::Objection;
 use engine::sending::send_and_retry::MessageToSend;
 use playbook::base::decision_request::{DecisionRequest, Delivery, Direction, OfferFilter};
 use playbook::base::response::ResponseKind;
+use playbook::base::timestamp::HOUR_MS;
 use playbook::{Name, Value};
 
 /// Offers, channels and journeys, without any policy.
@@ -91,4 +92,29 @@ fn an_offer_that_moves_into_a_refused_family_is_not_sent() {
 
     ann.active.playbook = playbook_of(&text_with(suppress).replace("family: travel", "family: data"));
     assert_eq!(codes(&objections(&mut ann, &contact)), ["refused"]);
+}
+
+#[test]
+fn a_queued_offer_is_cleared_with_the_context_of_its_request() {
+    let check = |rule: &str, context: &[(&str, Value)], expected: &[&str]| {
+        let mut ann = ann_under(&format!("quiet_hours: [{{match: \"{rule}\", local: ['13:00-15:00']}}]"));
+        let request = DecisionRequest { context: map(context), ..request_for("data", Delivery::Outbox) };
+        let contact = first_contact(&ann.decide_with(request)).expect("reserved");
+
+        ann.wait(2 * HOUR_MS);
+        assert_eq!(codes(&objections(&mut ann, &contact)), expected, "{rule} with {context:?}");
+    };
+    let place = |name: &str| [("place", Value::Text(name.into()))];
+
+    check("c.place == 'home'", &place("shop"), &[]);
+    check("c.place == 'home'", &[], &[]);
+    check("c.place == 'home'", &place("home"), &["quiet_hours"]);
+    check("has(c.place)", &place("home"), &["quiet_hours"]);
+}
+
+#[test]
+fn without_its_request_a_contact_is_subject_to_quiet_hours_that_read_it() {
+    let mut ann = ann_under("quiet_hours: [{match: \"c.place == 'home'\", local: ['11:00-15:00']}]");
+    let contact = first_contact(&ann.decide_with(request_for("data", Delivery::Caller))).expect("reserved");
+    assert_eq!(codes(&objections(&mut ann, &contact)), ["quiet_hours"]);
 }

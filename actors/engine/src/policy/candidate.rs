@@ -11,6 +11,7 @@ use crate::state::policy::contact_history::{Contact, ContactEntry, EXTERNAL, MES
 use crate::state::revision::Revision;
 use playbook::base::decision_request::{DecisionRequest, Direction};
 use playbook::contact_rules::Cap;
+use playbook::fields::STORED_CONTACT_FIELDS;
 use playbook::offer::Offer;
 use playbook::rules::PastResponse;
 use playbook::{Name, Playbook, Rule, RuleInputs, Scalar, TagNumber, TagValue, Timestamp};
@@ -21,7 +22,8 @@ pub enum Occasion<'a> {
     /// A decision looks for an offer. It may be a replay.
     Deciding { request: &'a DecisionRequest, revision: Revision },
     /// A contact is about to be sent: a reserved one, or a journey's new message.
-    Sending { contact: &'a Contact },
+    /// The outbox keeps the request of an offer; a sender with its own queue has none to show.
+    Sending { contact: &'a Contact, request: Option<&'a DecisionRequest> },
 }
 
 /// An offer in a decision, or a contact that is about to be sent.
@@ -62,11 +64,12 @@ impl<'a> Candidate<'a> {
     ) -> Self {
         // A journey or another tool's campaign may have the id of an offer.
         let is_offer = !matches!(&*contact.kind, MESSAGE | EXTERNAL);
+        let request = customer.outbox.message(&contact.id).and_then(|message| message.request.as_deref());
         Candidate {
             customer,
             playbook,
             now,
-            occasion: Occasion::Sending { contact },
+            occasion: Occasion::Sending { contact, request },
             channel: &contact.channel,
             purpose: &contact.purpose,
             offer: if is_offer { playbook.offer(&contact.offer) } else { None },
@@ -89,15 +92,17 @@ impl<'a> Candidate<'a> {
             return true;
         }
 
-        let Occasion::Sending { contact } = self.occasion else { return false };
-        rule.reads_request() || ContactInputs::new(contact, &self.playbook.vocabulary).has_unknown_fields()
+        let Occasion::Sending { contact, request } = self.occasion else { return false };
+        let lacks_request = request.is_none();
+        (lacks_request && rule.reads_request())
+            || ContactInputs::new(contact, &self.playbook.vocabulary).has_unknown_fields()
     }
 
     /// Whether a cap counts the candidate. A contact counts as it was when it was reserved.
     pub fn counts_in(&self, cap: &Cap) -> bool {
         match self.occasion {
             Occasion::Deciding { .. } => is_capped(self.purpose) && self.is_subject_to(&cap.matches),
-            Occasion::Sending { contact } => {
+            Occasion::Sending { contact, .. } => {
                 counts_against(cap, &ContactEntry::from_contact(contact), &self.playbook.vocabulary)
             }
         }
@@ -123,7 +128,10 @@ impl RuleInputs for Candidate<'_> {
     fn context(&self, path: &str) -> Option<Scalar<'_>> {
         match self.occasion {
             Occasion::Deciding { request, .. } => request_field(request, self.offer, self.playbook, path),
-            Occasion::Sending { contact } => {
+            Occasion::Sending { request: Some(request), .. } if !STORED_CONTACT_FIELDS.contains(&path) => {
+                request_field(request, None, self.playbook, path)
+            }
+            Occasion::Sending { contact, .. } => {
                 ContactInputs::new(contact, &self.playbook.vocabulary).field(path)
             }
         }

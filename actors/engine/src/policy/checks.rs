@@ -51,7 +51,7 @@ impl<'a> ContactPolicy<'a> {
         let (until, line, contact) = match candidate.occasion {
             Occasion::Deciding { request, .. } if is_inbound => (now.plus_ms(1), &request.line, None),
             Occasion::Deciding { request, .. } => (now.plus_ms(CONTACT_TTL_MS), &request.line, None),
-            Occasion::Sending { contact } => {
+            Occasion::Sending { contact, .. } => {
                 (contact.expires_at.max(now.plus_ms(1)), &contact.line, Some(contact))
             }
         };
@@ -125,7 +125,7 @@ impl<'a> ContactPolicy<'a> {
             Occasion::Deciding { revision, .. } => {
                 customer.refusals.find_in_revision(offer?, playbook, channel, now, revision)
             }
-            Occasion::Sending { contact } => customer.refusals.find_for_contact(contact, playbook, now),
+            Occasion::Sending { contact, .. } => customer.refusals.find_for_contact(contact, playbook, now),
         }
     }
 
@@ -176,7 +176,7 @@ impl<'a> ContactPolicy<'a> {
         let Candidate { customer, playbook, now, offer, .. } = *candidate;
         let action = match candidate.occasion {
             Occasion::Deciding { .. } => MarketingAction::from_offer(offer?, playbook, now),
-            Occasion::Sending { contact } => MarketingAction::from_contact(contact, playbook, now)?,
+            Occasion::Sending { contact, .. } => MarketingAction::from_contact(contact, playbook, now)?,
         };
         action.applicable_holdout(customer.id())
     }
