@@ -118,3 +118,17 @@ fn without_its_request_a_contact_is_subject_to_quiet_hours_that_read_it() {
     let contact = first_contact(&ann.decide_with(request_for("data", Delivery::Caller))).expect("reserved");
     assert_eq!(codes(&objections(&mut ann, &contact)), ["quiet_hours"]);
 }
+
+#[test]
+fn a_cap_on_a_placement_does_not_count_a_journeys_message() {
+    let cap = "id: banner, match: \"c.placement == 'top'\", limit: 1, window: {calendar: day}, counts: shown";
+    let banner = DecisionRequest { placement: Some("top".into()), ..request("app", Direction::Inbound) };
+
+    let mut ann = ann_under(&format!("caps: [{{{cap}}}]"));
+    ann.decide_with(banner.clone());
+    assert_eq!(send_message(&mut ann), Ok(()), "a full cap stops no message");
+
+    let mut ann = ann_under(&format!("caps: [{{{cap}}}]"));
+    assert_eq!(send_message(&mut ann), Ok(()));
+    assert_eq!(&*ann.decide_with(banner).items[0].offer, "data", "a message takes no slot");
+}

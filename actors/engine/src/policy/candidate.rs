@@ -93,7 +93,8 @@ impl<'a> Candidate<'a> {
         }
 
         let Occasion::Sending { contact, request } = self.occasion else { return false };
-        let lacks_request = request.is_none();
+        // A journey's message has no request, so nothing about it is unknown.
+        let lacks_request = request.is_none() && *contact.kind != *MESSAGE;
         (lacks_request && rule.reads_request())
             || ContactInputs::new(contact, &self.playbook.vocabulary).has_unknown_fields()
     }

@@ -153,9 +153,7 @@ pub fn message_quota_units(
     for cap in playbook.caps.iter().filter(|cap| cap.counts != CountedContacts::Accepted) {
         let applies = match cap.subject {
             CapSubject::Shared(_) => for_shared.is_subject_to(&cap.matches),
-            CapSubject::OfferTotal => {
-                cap.matches.holds(&for_total).unwrap_or(!for_total.may_profile && cap.matches.is_profiling())
-            }
+            CapSubject::OfferTotal => for_total.is_subject_to(&cap.matches),
             CapSubject::Customer | CapSubject::Line => false,
         };
         if applies {
