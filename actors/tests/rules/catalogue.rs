@@ -334,9 +334,10 @@ fn policy(rng: &mut SeededRng, offers: u64, text: &mut String) {
             .expect("text");
     }
     let exclusive = rng.happens_percent(40);
+    let offers = rng.clone().pick(&["", "", " && c.group != 'g1'"]);
     writeln!(
         text,
-        "calendar: [{{id: xmas, segment: \"t.a0 > 1\", from: 2026-11-01, to: 2026-11-20, exclusive: {exclusive}}}]"
+        "calendar: [{{id: xmas, segment: \"t.a0 > 1{offers}\", from: 2026-11-01, to: 2026-11-20, exclusive: {exclusive}}}]"
     )
     .expect("text");
     // Draws of its own: those that follow stay as they are.
@@ -387,9 +388,10 @@ fn treatments(rng: &mut SeededRng, offers: u64, text: &mut String) {
     }
     if rng.happens_percent(40) {
         let when = rng.pick(&["t.b0", "t.a0 > 3", "owns('p1')", "t.n1 < 1"]);
+        let offers = rng.clone().pick(&["", " && c.family == 'f1'", " || c.offer == 'o2'"]);
         writeln!(
             text,
-            "pauses: [{{id: rest, when: \"{when}\", purposes: [{}]}}]",
+            "pauses: [{{id: rest, when: \"{when}{offers}\", purposes: [{}]}}]",
             rng.pick(&["marketing", "telesales", "service"])
         )
         .expect("text");

@@ -2,7 +2,7 @@
 
 use crate::clearance::objections;
 use crate::fixture::{Subject, map, playbook_of, request, response};
-use engine::decision::Decision;
+use engine::decision::{Decision, Revision};
 use engine::inputs::response::Response;
 use engine::policy::clearance::Objection;
 use engine::sending::send_and_retry::MessageToSend;
@@ -131,4 +131,25 @@ fn a_cap_on_a_placement_does_not_count_a_journeys_message() {
     let mut ann = ann_under(&format!("caps: [{{{cap}}}]"));
     assert_eq!(send_message(&mut ann), Ok(()));
     assert_eq!(&*ann.decide_with(banner).items[0].offer, "data", "a message takes no slot");
+}
+
+/// The first offer of the latest decision, replayed under a revision.
+fn first_offer_in(ann: &Subject, revision: Revision) -> Option<String> {
+    let mut logged = ann.logged.last().expect("a decision").clone();
+    logged.revision = revision.0;
+    let replayed = logged.replay(&ann.id, &ann.active.playbook, &ann.active.priors).expect("readable");
+    replayed.items.first().map(|item| item.offer.to_string())
+}
+
+#[test]
+fn pauses_and_the_calendar_read_the_offer_in_a_decision_too() {
+    for policy in [
+        "pauses: [{id: rest, when: \"c.family == 'data'\"}]".to_owned(),
+        format!("calendar: [{{{FAIR}, segment: \"c.offer == 'data'\"}}]"),
+    ] {
+        let mut ann = ann_under(&policy);
+        ann.decide("sms", Direction::Outbound);
+        assert_eq!(first_offer_in(&ann, Revision::R3).as_deref(), Some("roaming"), "{policy}");
+        assert_eq!(first_offer_in(&ann, Revision::R2).as_deref(), Some("data"), "{policy}");
+    }
 }

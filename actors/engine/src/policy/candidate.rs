@@ -82,6 +82,11 @@ impl<'a> Candidate<'a> {
         matches!(self.occasion, Occasion::Deciding { request, .. } if request.direction == Direction::Inbound)
     }
 
+    /// Whether the policy of this revision applies. Only a decision may follow an earlier one.
+    pub fn follows(&self, revision: Revision) -> bool {
+        !matches!(self.occasion, Occasion::Deciding { revision: decided_in, .. } if decided_in < revision)
+    }
+
     /// Whether the rule of a cap or of quiet hours applies. It does if it needs inputs that may not be used or are no longer known, so
     /// that neither leads to more contacts.
     pub fn is_subject_to(&self, rule: &Rule) -> bool {

@@ -9,7 +9,7 @@ use crate::policy::candidate::{Candidate, Occasion};
 use crate::policy::contact_policy::{RequestedSlot, SendingSpan, cap_use};
 use crate::policy::holdout::MarketingAction;
 use crate::policy::off_limits::off_limits_until;
-use crate::policy::protection::{active_pauses, blocking_campaign, exclusive_campaigns};
+use crate::policy::protection::{active_pauses, blocking_campaign, blocking_pause, exclusive_campaigns};
 use crate::policy::quiet_hours::QuietPeriods;
 use crate::policy::totals::{is_quota, required_quota_units, total_use};
 use crate::state::policy::contact_history::Unit;
@@ -115,7 +115,7 @@ impl<'a> ContactPolicy<'a> {
 
     /// The pause of sales that covers the candidate, such as an open complaint.
     pub fn pause(&self, candidate: &Candidate<'_>) -> Option<&'a Pause> {
-        self.pauses.iter().copied().find(|pause| pause.suspends(candidate.purpose))
+        blocking_pause(&self.pauses, candidate)
     }
 
     /// The refusal or suppression that covers the candidate.

@@ -17,7 +17,8 @@ impl Revision {
     /// the values that were stored while it was an `int`.
     /// Exploration below `kind: nothing` samples only marketing offers, and so gets its full share.
     pub const R2: Revision = Revision(2);
-    /// Release 0.4. It decides like `R2`.
+    /// Release 0.4.
+    /// Pauses and calendar segments read the offer's fields.
     pub const R3: Revision = Revision(3);
 
     /// Since `R2`, rules, formulas and windowed sums are exact for decimal amounts.

@@ -35,7 +35,8 @@ impl<'a> DecisionContext<'a> {
         self.passes_consent_and_calendar(offer)
     }
 
-    /// Checks broad holds, consent, the address, the calendar and pauses. Depends on the offer's purpose and campaign.
+    /// Checks broad holds, consent, the address, the calendar and pauses. Depends on the offer's purpose and campaign, and on the
+    /// offer fields that their rules read.
     pub fn passes_consent_and_calendar(&self, offer: &'a Offer) -> Result<(), ExclusionReason> {
         let candidate = &self.candidate(offer);
         if self.broad_hold(offer).is_some() {
