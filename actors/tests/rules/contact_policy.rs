@@ -2,14 +2,16 @@
 
 use crate::clearance::objections;
 use crate::fixture::{Subject, map, playbook_of, request, response};
-use engine::decision::{Decision, Revision};
+use engine::decision::{Decision, DecisionEffects, DecisionEnv, Revision, decide};
 use engine::inputs::response::Response;
 use engine::policy::clearance::Objection;
 use engine::sending::send_and_retry::MessageToSend;
 use playbook::base::decision_request::{DecisionRequest, Delivery, Direction, OfferFilter};
 use playbook::base::response::ResponseKind;
 use playbook::base::timestamp::HOUR_MS;
+use playbook::contact_rules::OnQuiet;
 use playbook::{Name, Value};
+use std::sync::Arc;
 
 /// Offers, channels and journeys, without any policy.
 const PLAYBOOK: &str = r#"
@@ -152,4 +154,40 @@ fn pauses_and_the_calendar_read_the_offer_in_a_decision_too() {
         assert_eq!(first_offer_in(&ann, Revision::R3).as_deref(), Some("roaming"), "{policy}");
         assert_eq!(first_offer_in(&ann, Revision::R2).as_deref(), Some("data"), "{policy}");
     }
+}
+
+#[test]
+fn overlapping_quiet_hours_treat_offers_and_messages_alike() {
+    for (earlier_rule, is_deferred) in [("drop", false), ("switch_channel", true)] {
+        let hours = format!(
+            "quiet_hours: [{{match: 'true', local: ['11:00-13:00'], on_hit: {earlier_rule}}}, {{match: 'true', local: ['11:00-15:00']}}]"
+        );
+
+        let mut ann = ann_under(&hours);
+        ann.decide_with(request_for("data", Delivery::Outbox));
+        assert_eq!(ann.customer().outbox.deferred().count(), usize::from(is_deferred), "{earlier_rule}");
+
+        let expected = if is_deferred { Ok(()) } else { Err("quiet_hours") };
+        assert_eq!(send_message(&mut ann_under(&hours)), expected, "{earlier_rule}");
+
+        let on_hit = decide_in(&ann, Revision::R2).quiet_hold.map(|hold| hold.on_hit);
+        assert_eq!(on_hit, Some(OnQuiet::Defer), "the earlier revision follows the rule that ends last");
+    }
+}
+
+/// Repeats the latest request under a revision.
+fn decide_in(ann: &Subject, revision: Revision) -> DecisionEffects {
+    let logged = ann.logged.last().expect("a decision");
+    let env = DecisionEnv {
+        now: ann.now,
+        decision_id: logged.decision.decision_id.clone(),
+        learning_since: logged.learning_since,
+        units_left: Vec::new(),
+        priors: Arc::clone(&ann.active.priors),
+        holds: Arc::clone(&ann.active.holds),
+        address: None,
+        assumes_full_rollout: false,
+        revision,
+    };
+    decide(&ann.customer(), &ann.active.playbook, &logged.request, &env)
 }

@@ -87,10 +87,14 @@ pub fn send_objections(
         let detail = format!("cap {} is used {} of {} times", usage.id, usage.used, usage.limit);
         object("cap", detail, usage.next_free_at);
     }
-    for (hours, _) in policy.quiet.matching(candidate) {
+    if let Some(hold) = policy.quiet.hold(candidate) {
         let detail = "contacts of this kind are suppressed".to_owned();
-        let until = policy.quiet.end_at(candidate, now);
-        objections.push(Objection { code: "quiet_hours", detail, until, on_hit: Some(hours.on_hit) });
+        objections.push(Objection {
+            code: "quiet_hours",
+            detail,
+            until: Some(hold.until),
+            on_hit: Some(hold.on_hit),
+        });
     }
     objections
 }

@@ -3,9 +3,10 @@
 use crate::policy::candidate::Candidate;
 use crate::policy::contact_policy::QuietHold;
 use crate::policy::windows::{quiet_until, quiet_until_all};
+use crate::state::revision::Revision;
 use jiff::tz::TimeZone;
 use playbook::Timestamp;
-use playbook::contact_rules::QuietHours;
+use playbook::contact_rules::{OnQuiet, QuietHours};
 
 /// A customer's quiet hours at one moment.
 pub struct QuietPeriods<'a> {
@@ -21,14 +22,11 @@ impl<'a> QuietPeriods<'a> {
         QuietPeriods { current: rules.iter().filter_map(with_end).collect(), zone }
     }
 
-    /// The current rules that match the candidate.
-    pub fn matching(&self, candidate: &Candidate<'_>) -> impl Iterator<Item = &(&'a QuietHours, Timestamp)> {
-        self.current.iter().filter(|(hours, _)| candidate.is_subject_to(&hours.matches))
-    }
-
-    /// The quiet hours that stop the candidate now. Of several rules, the one that ends last is followed.
+    /// The quiet hours that stop the candidate now. Of several rules, one that drops it is followed, or else the one that ends last.
     pub fn hold(&self, candidate: &Candidate<'_>) -> Option<QuietHold> {
-        let (hours, _) = self.matching(candidate).max_by_key(|(_, until)| *until)?;
+        let drops = |hours: &QuietHours| hours.on_hit == OnQuiet::Drop && candidate.follows(Revision::R3);
+        let matching = self.current.iter().filter(|(hours, _)| candidate.is_subject_to(&hours.matches));
+        let (hours, _) = matching.max_by_key(|(hours, until)| (drops(hours), *until))?;
         let until = self.end_at(candidate, candidate.now)?;
         Some(QuietHold { on_hit: hours.on_hit, until, expire_ms: hours.expire_ms })
     }

@@ -19,6 +19,7 @@ impl Revision {
     pub const R2: Revision = Revision(2);
     /// Release 0.4.
     /// Pauses and calendar segments read the offer's fields.
+    /// Of overlapping quiet hours, those that drop a contact take precedence.
     pub const R3: Revision = Revision(3);
 
     /// Since `R2`, rules, formulas and windowed sums are exact for decimal amounts.
