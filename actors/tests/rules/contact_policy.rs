@@ -191,3 +191,21 @@ fn decide_in(ann: &Subject, revision: Revision) -> DecisionEffects {
     };
     decide(&ann.customer(), &ann.active.playbook, &logged.request, &env)
 }
+
+#[test]
+fn a_presented_offer_is_shown_but_not_sent_again_after_a_rollback() {
+    let at_stage = |stage: &str| {
+        let text = text_with(&format!("use_cases: [{{id: plans, stage: {stage}}}]"));
+        playbook_of(&text.replace("family: data", "family: data, use_case: plans"))
+    };
+    let mut ann = Subject::consenting(at_stage("scale"));
+    let contact = first_contact(&ann.decide("sms", Direction::Outbound)).expect("reserved");
+    ann.receipt(&contact, ResponseKind::Sent);
+
+    ann.active.playbook = at_stage("pilot, share: 0.001");
+    assert_eq!(ann.top_offer("app"), "data");
+
+    ann.decide("sms", Direction::Outbound);
+    assert_eq!(first_offer_in(&ann, Revision::R3).as_deref(), Some("roaming"));
+    assert_eq!(first_offer_in(&ann, Revision::R2).as_deref(), Some("data"));
+}

@@ -20,6 +20,7 @@ impl Revision {
     /// Release 0.4.
     /// Pauses and calendar segments read the offer's fields.
     /// Of overlapping quiet hours, those that drop a contact take precedence.
+    /// A presented offer is sent again only within its use case's rollout.
     pub const R3: Revision = Revision(3);
 
     /// Since `R2`, rules, formulas and windowed sums are exact for decimal amounts.

@@ -111,7 +111,8 @@ fn may_be_shown<'a>(cx: &DecisionContext<'a>, offer: &'a Offer, presented: &Pres
 
 /// Whether the offer may be resent, which is subject to the same checks as any contact.
 fn may_be_sent<'a>(cx: &DecisionContext<'a>, offer: &'a Offer) -> bool {
-    cx.passes_request_filter(offer).is_ok()
+    (cx.revision < Revision::R3 || offer.is_rolled_out_to(cx.inputs.customer.id()))
+        && cx.passes_request_filter(offer).is_ok()
         && cx.passes_consent_and_calendar(offer).is_ok()
         && cx.passes_refusals_and_limits(offer).is_ok()
 }
