@@ -1,12 +1,13 @@
 //! Deciding and sending follow one contact policy: what a decision reserves is cleared, and what it withholds is objected to.
 
 use crate::clearance::objections;
-use crate::fixture::{Subject, map, playbook_of, request, response};
+use crate::fixture::{Subject, at, map, playbook_of, request, response};
 use engine::decision::{Decision, DecisionEffects, DecisionEnv, Revision, decide};
 use engine::inputs::response::Response;
 use engine::policy::clearance::Objection;
 use engine::sending::send_and_retry::MessageToSend;
 use playbook::base::decision_request::{DecisionRequest, Delivery, Direction, OfferFilter};
+use playbook::base::hold::{Hold, HoldScope, Holds};
 use playbook::base::response::ResponseKind;
 use playbook::base::timestamp::HOUR_MS;
 use playbook::contact_rules::OnQuiet;
@@ -63,6 +64,20 @@ fn reject_best_offer(ann: &mut Subject) {
         offer,
         ..response(ResponseKind::Rejected)
     });
+}
+
+fn hold(scope: HoldScope, subject: &str) -> Hold {
+    Hold {
+        scope,
+        subject: subject.into(),
+        reason: "wrong price".into(),
+        by: "ops".into(),
+        at: at("2026-11-01T00:00:00Z"),
+        marketing_only: false,
+        stops_experiment: false,
+        is_recovery: false,
+        stops_orders: false,
+    }
 }
 
 /// Sends a message of the journey `gift`. An error is the code of the objection.
@@ -208,4 +223,15 @@ fn a_presented_offer_is_shown_but_not_sent_again_after_a_rollback() {
     ann.decide("sms", Direction::Outbound);
     assert_eq!(first_offer_in(&ann, Revision::R3).as_deref(), Some("roaming"));
     assert_eq!(first_offer_in(&ann, Revision::R2).as_deref(), Some("data"));
+}
+
+#[test]
+fn stopping_an_experiment_does_not_hold_the_offer_of_a_journey_with_its_id() {
+    let mut ann = ann_under("");
+    ann.event("joined", &[]);
+    let stop = Hold { stops_experiment: true, ..hold(HoldScope::Journey, "gift") };
+    ann.active.holds = Arc::new(Holds::new(vec![stop]));
+
+    assert!(first_contact(&ann.decide_with(request_for("data", Delivery::Caller))).is_some());
+    assert!(decide_in(&ann, Revision::R2).decision.items.is_empty());
 }

@@ -101,7 +101,9 @@ impl<'a> DecisionContext<'a> {
                 open_experiment::budget_phase(assignment.experiment, &env.units_left)
             }),
             pins,
-            held_offers: holds.as_ref().map_or_else(Vec::new, |holds| offers_held(holds, customer, playbook)),
+            held_offers: holds
+                .as_ref()
+                .map_or_else(Vec::new, |holds| offers_held(holds, customer, playbook, env.revision)),
             holds,
             has_contact_room: !env.units_left.iter().any(|total| *total.name == *CONTACT_CAPACITY),
             address: address_for_request(&inputs, env),

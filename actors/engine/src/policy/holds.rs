@@ -6,6 +6,7 @@ use crate::policy::clearance::Objection;
 use crate::state::Customer;
 use crate::state::orders::order::Order;
 use crate::state::policy::contact_history::{Contact, MESSAGE};
+use crate::state::revision::Revision;
 use crate::state::sending::outbox::WaitingMessage;
 use learning::active::PlaybookState;
 use playbook::Playbook;
@@ -125,12 +126,17 @@ pub fn offer_hold_attributes(offer: &Offer, channel: &Name, customer: &Customer)
 }
 
 /// The offers that are held directly, or through a journey that currently offers them to the customer.
-pub fn offers_held<'a>(holds: &Holds, customer: &'a Customer, playbook: &'a Playbook) -> Vec<&'a Name> {
+pub fn offers_held<'a>(
+    holds: &Holds,
+    customer: &'a Customer,
+    playbook: &'a Playbook,
+    revision: Revision,
+) -> Vec<&'a Name> {
     let named = holds.iter().filter(|hold| hold.scope == HoldScope::Offer);
     let named = named.filter_map(|hold| playbook.offer(&hold.subject)).map(|offer| &offer.id);
-    let is_held = |journey: &Name| {
-        holds.iter().any(|hold| hold.scope == HoldScope::Journey && hold.subject == *journey)
-    };
+    let holds_journey =
+        |hold: &Hold| hold.scope == HoldScope::Journey && (!hold.stops_experiment || revision < Revision::R3);
+    let is_held = |journey: &Name| holds.iter().any(|hold| holds_journey(hold) && hold.subject == *journey);
     let instances = customer.journeys.running().filter(|instance| is_held(&instance.journey));
     named.chain(instances.filter_map(|instance| instance.offer.as_ref())).collect()
 }

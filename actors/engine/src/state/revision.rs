@@ -21,6 +21,7 @@ impl Revision {
     /// Pauses and calendar segments read the offer's fields.
     /// Of overlapping quiet hours, those that drop a contact take precedence.
     /// A presented offer is sent again only within its use case's rollout.
+    /// Stopping an experiment does not hold a journey with the same id.
     pub const R3: Revision = Revision(3);
 
     /// Since `R2`, rules, formulas and windowed sums are exact for decimal amounts.
