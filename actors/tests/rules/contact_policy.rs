@@ -1,17 +1,27 @@
 //! Deciding and sending follow one contact policy: what a decision reserves is cleared, and what it withholds is objected to.
 
+use crate::catalogue::SeededRng;
 use crate::clearance::objections;
-use crate::fixture::{Subject, at, map, playbook_of, request, response};
+use crate::fixture::{ExplainExactly, Subject, at, map, playbook_of, request, response};
 use engine::decision::{Decision, DecisionEffects, DecisionEnv, Revision, decide};
 use engine::inputs::response::Response;
-use engine::policy::clearance::Objection;
+use engine::policy::candidate::Candidate;
+use engine::policy::clearance::{Objection, send_objections};
+use engine::policy::external_contact::ExternalContact;
+use engine::policy::holds::{find_blocking_hold, objection};
 use engine::sending::send_and_retry::MessageToSend;
+use engine::state::policy::contact_history::{Contact, Reservation};
+use engine::state::policy::overrides::{Override, OverrideAction};
+use engine::turn::Command;
+use playbook::base::consent::ConsentState;
 use playbook::base::decision_request::{DecisionRequest, Delivery, Direction, OfferFilter};
 use playbook::base::hold::{Hold, HoldScope, Holds};
 use playbook::base::response::ResponseKind;
-use playbook::base::timestamp::HOUR_MS;
+use playbook::base::timestamp::{DAY_MS, HOUR_MS};
 use playbook::contact_rules::OnQuiet;
 use playbook::{Name, Value};
+use proptest::prelude::*;
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 /// Offers, channels and journeys, without any policy.
@@ -29,6 +39,21 @@ offers:
 journeys:
   - {id: gift, entry: {on: joined}, steps: [{id: show, offer: data, on_ignore: {after: 7d, then: end}}]}
 "#;
+const OFFERS: [&str; 5] = ["data", "roaming", "gift", "help", "terms"];
+/// The codes that the policy has for both occasions.
+const POLICY_CODES: [&str; 11] = [
+    "held",
+    "consent",
+    "calendar",
+    "off_limits",
+    "paused",
+    "refused",
+    "suppressed",
+    "blocked",
+    "cap",
+    "quiet_hours",
+    "holdout",
+];
 const FAIR: &str = "id: fair, from: 2026-11-01, to: 2026-11-30, exclusive: true";
 
 /// With a calendar, `gift` belongs to its entry.
@@ -234,4 +259,194 @@ fn stopping_an_experiment_does_not_hold_the_offer_of_a_journey_with_its_id() {
 
     assert!(first_contact(&ann.decide_with(request_for("data", Delivery::Caller))).is_some());
     assert!(decide_in(&ann, Revision::R2).decision.items.is_empty());
+}
+
+/// A rule over what both occasions know of a contact and its customer.
+fn random_rule(rng: &mut SeededRng) -> &'static str {
+    rng.pick(&[
+        "true",
+        "c.purpose == 'marketing'",
+        "c.channel == 'sms'",
+        "c.family == 'data'",
+        "c.offer != 'gift' && t.level > 1",
+        "t.level > 1",
+        "!has(t.level)",
+        "c.line == 'first'",
+    ])
+}
+
+fn random_policy(rng: &mut SeededRng) -> String {
+    let mut sections = Vec::new();
+
+    let mut caps = Vec::new();
+    for ix in 0..rng.below(3) {
+        let rule = random_rule(rng);
+        let limit = 1 + rng.below(3);
+        let window = rng.pick(&["calendar: day", "calendar: month", "rolling: 36h"]);
+        let keys = rng.pick(&["counts: reserved", "counts: shown", "subject: line"]);
+        caps.push(format!(
+            "{{id: cap{ix}, match: \"{rule}\", limit: {limit}, window: {{{window}}}, {keys}}}"
+        ));
+    }
+    sections.push(format!("caps: [{}]", caps.join(", ")));
+
+    let mut quiet_hours = Vec::new();
+    for _ in 0..rng.below(3) {
+        let rule = random_rule(rng);
+        let hours = rng.pick(&["21:00-08:00", "06:00-13:00"]);
+        let on_hit = rng.pick(&["defer", "drop"]);
+        quiet_hours.push(format!("{{match: \"{rule}\", local: ['{hours}'], on_hit: {on_hit}}}"));
+    }
+    sections.push(format!("quiet_hours: [{}]", quiet_hours.join(", ")));
+
+    let scope = rng.pick(&["offer", "family", "all"]);
+    sections.push(format!(
+        "suppress: [{{on: rejected, scope: {scope}, then: {}}}]",
+        rng.pick(&["forever", "2d"])
+    ));
+
+    let optional = [
+        format!("pauses: [{{id: rest, when: \"{}\"}}]", random_rule(rng)),
+        format!("calendar: [{{{FAIR}, segment: \"{}\"}}]", random_rule(rng)),
+        "off_limits: {for: 1d}".to_owned(),
+        "holdouts: [{id: control, share: 1.0, salt: s, match: \"c.family == 'travel'\"}]".to_owned(),
+    ];
+    for section in optional {
+        if rng.happens_percent(35) {
+            sections.push(section);
+        }
+    }
+    sections.join("\n")
+}
+
+/// Lets time pass, and changes something that the policy reads.
+fn change_something(ann: &mut Subject, rng: &mut SeededRng) {
+    ann.wait(1 + rng.below(12 * HOUR_MS as u64) as i64);
+    let at = ann.now;
+    let offer = rng.pick(&OFFERS);
+
+    match rng.below(8) {
+        0 | 1 => {
+            let state = if rng.happens_percent(50) { ConsentState::Granted } else { ConsentState::Withdrawn };
+            ann.consent(rng.pick(&["marketing", "profiling"]), rng.pick(&["any", "sms"]), state);
+        }
+        2 | 3 => drop(ann.tag("level", Value::Int(rng.below(4) as i64))),
+        4 => reject_best_offer(ann),
+        5 => {
+            let action = OverrideAction::Block;
+            let expires_at = at.plus_ms(DAY_MS);
+            let block = Override {
+                offer: offer.into(),
+                action,
+                reason: "asked".into(),
+                by: "desk".into(),
+                at,
+                expires_at,
+            };
+            ann.apply(&Command::PutOverride(block));
+        }
+        6 => {
+            let contact = ExternalContact {
+                source: "classic".into(),
+                id: at.ms().to_string().into(),
+                campaign: "spring".into(),
+                channel: "sms".into(),
+                purpose: "marketing".into(),
+                at,
+                line: None,
+            };
+            ann.apply(&Command::RecordExternalContact(Box::new(contact)));
+        }
+        _ => {
+            let holds = [
+                hold(HoldScope::Offer, offer),
+                hold(HoldScope::Channel, "email"),
+                hold(HoldScope::Campaign, "fair"),
+            ];
+            ann.active.holds = Arc::new(Holds::new(vec![holds[rng.below(3) as usize].clone()]));
+        }
+    }
+    // Of two contacts that are reserved at the same time, either may get a cap's last slot.
+    ann.wait(1);
+}
+
+/// The objections to the contact that a request would have reserved for an offer.
+fn objections_if_reserved(ann: &Subject, request: &DecisionRequest, offer: &str) -> Vec<Objection> {
+    let customer = ann.customer();
+    let playbook = &ann.active.playbook;
+    let reservation = Reservation {
+        id: "withheld".into(),
+        decision_id: String::new(),
+        channel: Name::clone(&request.channel),
+        line: request.line.clone(),
+        provider: None,
+        direction: Direction::Outbound,
+        at: ann.now,
+        expires_at: ann.now.plus_ms(DAY_MS),
+        matched_caps: Vec::new(),
+        units: Vec::new(),
+        response_window_ms: None,
+    };
+    let mut contact = Contact::reserve(reservation, playbook.offer(offer).expect("an offer").into());
+    contact.matched_caps = Candidate::from_contact(&contact, &customer, playbook, ann.now).matched_caps();
+
+    let mut objections = send_objections(&contact, &customer, playbook, ann.now);
+    objections.extend(find_blocking_hold(&contact, &customer, playbook, &ann.active.holds).map(objection));
+    objections
+}
+
+/// Compares each decision in a random history with the clearance. Returns the codes with which its offers were shown or withheld.
+fn decisions_agree_with_clearance(seed: u64) -> Result<BTreeSet<&'static str>, TestCaseError> {
+    let rng = &mut SeededRng::seeded(seed);
+    let policy = random_policy(rng);
+    let mut ann = ann_under(&policy);
+    let mut seen = BTreeSet::new();
+
+    for step in 0..16 {
+        change_something(&mut ann, rng);
+        let offer = rng.pick(&OFFERS);
+        let request = DecisionRequest {
+            channel: rng.pick(&["sms", "email"]).into(),
+            line: rng.happens_percent(50).then(|| rng.pick(&["first", "second"]).into()),
+            ..request_for(offer, Delivery::Caller)
+        };
+        let decision = ann.decide_with(request.clone());
+
+        let logged = ann.logged.last().expect("a decision");
+        let explanation = logged.explain_exactly(&ann.id, &ann.active.playbook, &ann.active.priors);
+        let results = explanation.expect("readable").offer_results;
+        let code = results.iter().find(|result| *result.offer == *offer).expect("a result").code;
+        seen.insert(code);
+
+        let context = format!("seed {seed}, step {step}: {offer} is {code} under\n{policy}");
+        if let Some(contact) = first_contact(&decision) {
+            prop_assert_eq!(objections(&mut ann, &contact), [], "{}", context);
+            let receipt =
+                [ResponseKind::Sent, ResponseKind::Seen, ResponseKind::Failed][rng.below(3) as usize];
+            if rng.happens_percent(70) {
+                ann.receipt(&contact, receipt);
+            }
+        } else {
+            let found = codes(&objections_if_reserved(&ann, &request, offer));
+            prop_assert!(found.contains(&code), "{found:?} at {context}");
+        }
+    }
+    Ok(seen)
+}
+
+proptest! {
+    #![proptest_config(ProptestConfig::with_cases(128))]
+    #[test]
+    fn what_is_reserved_is_cleared_and_what_is_withheld_is_objected_to(seed: u64) {
+        decisions_agree_with_clearance(seed)?;
+    }
+}
+
+#[test]
+fn the_random_histories_meet_every_check_of_the_policy() {
+    let mut seen = BTreeSet::new();
+    for seed in 0..60 {
+        seen.extend(decisions_agree_with_clearance(seed).expect("they agree"));
+    }
+    assert_eq!(seen, POLICY_CODES.into_iter().chain(["shown"]).collect());
 }
