@@ -3,11 +3,12 @@
 //! Reads only the playbook. For what a run does with a customer, see [`super::run`].
 
 use crate::effects::decision::Basis;
-use crate::policy::contact_policy::{is_capped, protective_rule_applies};
+use crate::policy::candidate::Candidate;
 use crate::policy::holdout::MarketingAction;
 use crate::profile::context::DecisionInputs;
 use crate::state::Customer;
 use crate::state::profile::consent::is_service;
+use crate::state::revision::Revision;
 use playbook::Playbook;
 use playbook::base::customer_id::CustomerId;
 use playbook::base::decision_request::{DecisionRequest, Delivery, Direction, OfferFilter};
@@ -33,7 +34,7 @@ pub fn may_be_capped(cap: &Cap, offer: &Offer, channel: &Name, playbook: &Playbo
     let request = &outbound_request(Name::clone(channel));
     let inputs =
         DecisionInputs { customer, playbook, request, basis: Basis::ContextOnly, now, offer: Some(offer) };
-    is_capped(&offer.purpose) && protective_rule_applies(&cap.matches, &inputs)
+    Candidate::from_decision(inputs, Revision::R3).counts_in(cap)
 }
 
 /// The offers that a run's request chooses from.

@@ -9,6 +9,7 @@ use crate::profile::context::{ContactInputs, DecisionInputs, request_field};
 use crate::state::Customer;
 use crate::state::policy::contact_history::{Contact, ContactEntry, EXTERNAL, MESSAGE};
 use crate::state::revision::Revision;
+use playbook::base::arithmetic::Arithmetic;
 use playbook::base::decision_request::{DecisionRequest, Direction};
 use playbook::contact_rules::Cap;
 use playbook::fields::STORED_CONTACT_FIELDS;
@@ -123,7 +124,7 @@ impl<'a> Candidate<'a> {
 }
 
 impl RuleInputs for Candidate<'_> {
-    fn arithmetic(&self) -> playbook::base::arithmetic::Arithmetic {
+    fn arithmetic(&self) -> Arithmetic {
         self.customer.arithmetic
     }
 

@@ -3,19 +3,19 @@
 //! Invariant I4: no cap is ever exceeded. An unsent contact counts in every window in which it could be sent. For example, one reserved
 //! just before the end of a month counts in both months until its send time is known.
 
-use crate::effects::decision::{Basis, CapUse, Decision};
+use crate::effects::decision::{CapUse, Decision};
 use crate::policy::blocklists;
 use crate::policy::windows::{calendar_window, next_calendar_windows};
-use crate::profile::context::{ContactInputs, DecisionInputs};
+use crate::profile::context::ContactInputs;
 use crate::state::policy::contact_history::{Contact, ContactEntry, ContactHistory};
 use jiff::tz::TimeZone;
+use playbook::Vocabulary;
 use playbook::base::decision_request::Direction;
 use playbook::base::limits::CONTACT_TTL_MS;
 use playbook::base::timestamp::Timestamp;
 use playbook::base::value::Name;
 use playbook::contact_rules::OnQuiet;
 use playbook::contact_rules::{Cap, CapSubject, CapWindow, CountedContacts};
-use playbook::{Rule, Vocabulary};
 
 /// The interval in which a contact reserved now may be sent.
 #[derive(Clone, Copy, Debug)]
@@ -121,13 +121,6 @@ pub fn is_evaluated_on_reservation(cap: &Cap) -> bool {
 /// Regulatory messages are exempt from caps. Each cap's rule decides whether it covers service messages.
 pub fn is_capped(purpose: &str) -> bool {
     purpose != "regulatory"
-}
-
-/// Whether a protective rule (of a cap or quiet hours) applies to this contact. A rule that needs a tag applies if tags may not be used, so
-/// that refusing profiling never leads to more contacts.
-pub fn protective_rule_applies(rule: &Rule, inputs: &DecisionInputs<'_>) -> bool {
-    let lacks_consent = || inputs.basis == Basis::ContextOnly && rule.is_profiling();
-    rule.holds(inputs).unwrap_or_else(lacks_consent)
 }
 
 /// The highest contact count in any window and on any line that the requested contact could use.
