@@ -17,7 +17,8 @@ use playbook::offer::Offer;
 use playbook::rules::PastResponse;
 use playbook::{Name, Playbook, Rule, RuleInputs, Scalar, TagNumber, TagValue, Timestamp};
 
-/// Why the policy is asked.
+/// Why the policy is asked. Only a decision checks quotas, a cap's `reserve`, a run's control group and the room for another contact:
+/// a reserved contact already has what these would deny it.
 #[derive(Clone, Copy)]
 pub enum Occasion<'a> {
     /// A decision looks for an offer. It may be a replay.

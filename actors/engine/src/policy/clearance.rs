@@ -112,6 +112,7 @@ pub fn arrival_deadline(
     matching.filter_map(|hours| next_quiet_start(hours, now, &zone)).fold(contact.expires_at, Timestamp::min)
 }
 
+/// See [`Candidate::matched_caps`].
 pub fn caps_matched(
     contact: &Contact,
     customer: &Customer,
