@@ -85,11 +85,50 @@ pub enum DirectionWord {
 
 impl DecisionQuestion {
     /// Validates the body and converts it to the engine's request.
-    pub fn into_request(self) -> Result<DecisionRequest, FieldError> {
+    pub fn into_request(mut self) -> Result<DecisionRequest, FieldError> {
         let limit = usize::try_from(self.limit.unwrap_or(ITEMS_MAX as i64)).unwrap_or(0);
         if !(1..=ITEMS_MAX).contains(&limit) {
             return Err(FieldError::new("bad_limit", format!("limit must be 1 to {ITEMS_MAX}")));
         }
+        self.check_names()?;
+
+        let context = self.context.take().unwrap_or_default();
+        let context_line = match context.get("line") {
+            None | Some(Value::Null) => None,
+            Some(Value::Text(line)) => {
+                limits::check_name("context.line", line, NAME_BYTES_MAX)?;
+                Some(Name::from(line.as_str()))
+            }
+            Some(_) => return Err(FieldError::new("bad_request", "context.line must be a line's name")),
+        };
+        self.check_options()?;
+        limits::check_context(&context)?;
+
+        Ok(DecisionRequest {
+            channel: self.channel,
+            placement: self.placement,
+            direction: match self.direction {
+                Some(DirectionWord::Outbound) => Direction::Outbound,
+                Some(DirectionWord::Inbound) | None => Direction::Inbound,
+            },
+            purpose: self.purpose,
+            context: Value::Map(context),
+            limit,
+            request_id: self.request_id,
+            line: self.line.or(context_line),
+            delivery: match (self.deliver == Some(true), self.precomputed == Some(true)) {
+                (true, _) => Delivery::Outbox,
+                (false, true) => Delivery::Prefetch,
+                (false, false) => Delivery::Caller,
+            },
+            offer_filter: self.offers.map(OfferFilter::Offers),
+            contact_key: None,
+            run: None,
+            explicit_origin: None,
+        })
+    }
+
+    fn check_names(&self) -> Result<(), FieldError> {
         if self.channel.is_empty() {
             return Err(FieldError::new("bad_channel", "channel is empty"));
         }
@@ -102,6 +141,7 @@ impl DecisionQuestion {
         ] {
             limits::check_optional_name(field, name.map(|name| &**name), NAME_BYTES_MAX)?;
         }
+
         if self.offers.as_ref().is_some_and(|ids| !(1..=ITEMS_MAX).contains(&ids.len())) {
             let detail = format!("offers must name 1 to {ITEMS_MAX}; omit it for all");
             return Err(FieldError::new("bad_request", detail));
@@ -109,16 +149,11 @@ impl DecisionQuestion {
         for (ix, id) in self.offers.iter().flatten().enumerate() {
             limits::check_name(&format!("offers[{ix}]"), id, NAME_BYTES_MAX)?;
         }
-        let context = self.context.unwrap_or_default();
-        let context_line = match context.get("line") {
-            None | Some(Value::Null) => None,
-            Some(Value::Text(line)) => {
-                limits::check_name("context.line", line, NAME_BYTES_MAX)?;
-                Some(Name::from(line.as_str()))
-            }
-            Some(_) => return Err(FieldError::new("bad_request", "context.line must be a line's name")),
-        };
-        let line = self.line.or(context_line);
+        Ok(())
+    }
+
+    /// Refuses options that contradict each other, and a deadline that no decision can meet.
+    fn check_options(&self) -> Result<(), FieldError> {
         let deliver = self.deliver == Some(true);
         let is_precomputed = self.precomputed == Some(true);
         if is_precomputed && (deliver || matches!(self.direction, Some(DirectionWord::Outbound))) {
@@ -126,51 +161,27 @@ impl DecisionQuestion {
             return Err(FieldError::new("bad_request", detail));
         }
         if self.fallback == Some(true) && deliver {
-            let detail = "fallback applies only to decisions that the caller presents: omit deliver, or try again \
-                 later";
+            let detail = "fallback applies only to decisions that the caller presents: omit deliver, or try again later";
             return Err(FieldError::new("bad_request", detail));
         }
         if self.deadline_ms == Some(0) {
-            return Err(FieldError::new(
-                "bad_request",
-                "deadline_ms must be at least 1; omit it for the node's deadline",
-            ));
+            let detail = "deadline_ms must be at least 1; omit it for the node's deadline";
+            return Err(FieldError::new("bad_request", detail));
         }
+
         let dry_run_conflicts = [
             ("deliver", deliver),
             ("precomputed", is_precomputed),
             ("fallback", self.fallback == Some(true)),
             ("deadline_ms", self.deadline_ms.is_some()),
         ];
-        if let Some((field, _)) =
-            dry_run_conflicts.iter().find(|(_, is_set)| self.look == Some(true) && *is_set)
+        if self.look == Some(true)
+            && let Some((field, _)) = dry_run_conflicts.iter().find(|(_, is_set)| *is_set)
         {
             let detail = format!("{field} can't be combined with look, which is a preview: omit one of them");
             return Err(FieldError::new("bad_request", detail));
         }
-        limits::check_context(&context)?;
-        Ok(DecisionRequest {
-            channel: self.channel,
-            placement: self.placement,
-            direction: match self.direction {
-                Some(DirectionWord::Outbound) => Direction::Outbound,
-                Some(DirectionWord::Inbound) | None => Direction::Inbound,
-            },
-            purpose: self.purpose,
-            context: Value::Map(context),
-            limit,
-            request_id: self.request_id,
-            line,
-            delivery: match (deliver, is_precomputed) {
-                (true, _) => Delivery::Outbox,
-                (false, true) => Delivery::Prefetch,
-                (false, false) => Delivery::Caller,
-            },
-            offer_filter: self.offers.map(OfferFilter::Offers),
-            contact_key: None,
-            run: None,
-            explicit_origin: None,
-        })
+        Ok(())
     }
 }
 

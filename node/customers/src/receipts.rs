@@ -82,6 +82,7 @@ pub(crate) async fn record_address_response(
     let cause = suppression_cause(report);
     let reported_address =
         report.address.as_deref().map(|raw_address| required_address(Some(raw_address))).transpose()?;
+
     let view = match &customer {
         Some(customer) => Some(load_view(core, customer).await?.1),
         None => None,
@@ -91,6 +92,7 @@ pub(crate) async fn record_address_response(
     if let Some(channel) = contact.map(|contact| &contact.channel).or(report.channel.as_ref()) {
         require_channel(caller, channel)?;
     }
+
     let contact_address = view
         .zip(contact)
         .and_then(|(view, contact)| view.addresses.for_contact(&contact.channel, contact.at));
@@ -98,13 +100,19 @@ pub(crate) async fn record_address_response(
     if let (Some(SuppressionCause::Bounced), Some(bounced), Some(contact)) = (cause, address, contact) {
         // A late bounce of a message to the former holder must not block the next one.
         let retired_at = Addresses::from_core(core).look_up(bounced, &playbook).await?.retired_at;
-        address = address.filter(|_| retired_at.is_none_or(|at| at <= contact.at));
+        if retired_at.is_some_and(|at| at > contact.at) {
+            address = None;
+        }
     }
+
     let mut is_suppressed = false;
     match (cause, address, &customer) {
         (Some(cause), Some(address), _) => {
             is_suppressed = Addresses::from_core(core).suppress(&core.router, address, cause).await?;
-            if let Some(contact) = contact.filter(|_| is_suppressed && cause == SuppressionCause::Bounced) {
+            if is_suppressed
+                && cause == SuppressionCause::Bounced
+                && let Some(contact) = contact
+            {
                 core.state::<BounceCounts>().count_bounce(&contact.channel, contact.at);
             }
         }
@@ -124,11 +132,12 @@ pub(crate) async fn record_address_response(
         }
         _ => {}
     }
+
     response.contact_id = contact.map(|contact| contact.contact_id.clone()).or(response.contact_id);
     let has_target = response.contact_id.is_some() || response.decision_id.is_some();
-    let result = match customer.filter(|_| has_target) {
-        Some(customer) => record_response(core, caller, &customer, response).await,
-        None => Err(Problem::invalid("unknown_address", "no recent message was sent to this address")),
+    let result = match customer {
+        Some(customer) if has_target => record_response(core, caller, &customer, response).await,
+        _ => Err(Problem::invalid("unknown_address", "no recent message was sent to this address")),
     };
     let has_effect = cause == Some(SuppressionCause::Complained) || cause.is_some() && address.is_some();
     let outcome = match result {
@@ -138,13 +147,16 @@ pub(crate) async fn record_address_response(
         }
         Err(problem) => return Err(problem),
     };
+
     let mut body = ResponseAnswer::from(outcome);
     if is_suppressed {
         (body.applied, body.code) = (true, None);
-        body.detail.take_if(|_| body.contact_state.is_some());
+        if body.contact_state.is_some() {
+            body.detail = None;
+        }
     }
-    (body.matched, body.blocklisted) =
-        (Some(view.is_some_and(|view| view.is_known)), cause.map(|_| address.is_some()));
+    body.matched = Some(view.is_some_and(|view| view.is_known));
+    body.blocklisted = cause.map(|_| address.is_some());
     Ok(body)
 }
 

@@ -188,6 +188,8 @@ impl<'a> YamlFile<'a> {
             _ => return false,
         };
         let Some(last_kept) = new_values.iter().rposition(Option::is_some) else { return false };
+
+        // Existing members are patched or removed. A removal takes its separator or its line break with it.
         let indent = self.indent_of(node);
         let first_kept = new_values.iter().take_while(|value| value.is_none()).count();
         let line_prefix = &self.text[self.line_start(node.span.start)..node.span.start];
@@ -211,6 +213,7 @@ impl<'a> YamlFile<'a> {
             };
             out.push((removed, String::new()));
         }
+
         for (before, item) in inserted {
             let offset = match before.checked_sub(1) {
                 Some(previous) => self.line_end(children[previous].value.span.end),
@@ -218,6 +221,7 @@ impl<'a> YamlFile<'a> {
             };
             out.push((offset..offset, block_member(None, item, indent)));
         }
+
         let end = children[children.len() - 1].value.span.end;
         for (key, value) in added {
             out.push(match (node.is_flow, key) {

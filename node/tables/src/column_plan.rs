@@ -269,6 +269,7 @@ impl ColumnPlan {
         write_text(&mut row, self.kind.customer_field());
         row.push(b':');
         write_text(&mut row, customer);
+
         let mut set = Vec::new();
         let mut data = Vec::new();
         let mut unset = Vec::new();
@@ -285,18 +286,12 @@ impl ColumnPlan {
                 continue;
             }
             let value = value?;
-            let buffer = match column.section {
-                RowSection::TopLevel => &mut row,
-                RowSection::Set => &mut set,
-                RowSection::Data => &mut data,
-            };
             if matches!(value, CellValue::Empty) {
                 continue;
             }
-            if let Some(index) = self
-                .defaults
-                .iter()
-                .position(|(field, _)| column.section == RowSection::TopLevel && *field == column.rule.target)
+
+            if column.section == RowSection::TopLevel
+                && let Some(index) = self.defaults.iter().position(|(field, _)| *field == column.rule.target)
             {
                 overridden_defaults |= 1 << index;
             }
@@ -306,6 +301,12 @@ impl ColumnPlan {
                     CellValue::Json(state) => **state == "granted",
                     _ => false,
                 };
+
+            let buffer = match column.section {
+                RowSection::TopLevel => &mut row,
+                RowSection::Set => &mut set,
+                RowSection::Data => &mut data,
+            };
             match value {
                 CellValue::Unset => write_item(&mut unset, |list| write_text(list, &column.rule.target)),
                 CellValue::Literal(value) => {
@@ -329,6 +330,7 @@ impl ColumnPlan {
                 CellValue::Empty => {}
             }
         }
+
         for (index, (field, value)) in self.defaults.iter().enumerate() {
             // A grant without its own time must not get the default time, or it could override an opt-out.
             let skips_default = self.kind == RowKind::Consents && *field == "at" && is_grant;
@@ -336,6 +338,7 @@ impl ColumnPlan {
                 write_field(&mut row, field, |row| write_text(row, value));
             }
         }
+
         for (name, buffer, [open, close]) in
             [("set", set, *b"{}"), ("data", data, *b"{}"), ("unset", unset, *b"[]")]
         {

@@ -214,13 +214,12 @@ async fn apply_update(
         product["status"] = json!("terminated");
     }
     if !product["status"].as_str().is_some_and(|status| STATES.contains(&status.trim())) {
-        return Err(Problem::bad_request(
-            "bad_request",
-            format!("status must be one of {}", STATES.join(", ")),
-        ));
+        let detail = format!("status must be one of {}", STATES.join(", "));
+        return Err(Problem::bad_request("bad_request", detail));
     }
     check_size(&product)?;
     check_timestamp("eventTime", at.unwrap_or(now).max(now), now)?;
+
     let owner = resolve_owner(core, &product, existing.as_ref()).await?;
     let mut fingerprint = existing.as_ref().and_then(|existing| existing.fingerprint.clone());
     let id = match (&existing, product["id"].as_str(), &owner) {
@@ -234,6 +233,8 @@ async fn apply_update(
         }
         (None, None, None) => ids::generate("p")?,
     };
+
+    // The product remembers its latest events, to recognise a duplicate.
     let mut events = existing.as_ref().map(|existing| existing.events.clone()).unwrap_or_default();
     let event = event_id.as_deref().map(|id| digest(id)[..16].to_owned());
     if event.as_ref().is_some_and(|event| events.contains(event)) {
@@ -241,21 +242,24 @@ async fn apply_update(
     }
     events.extend(event);
     events.drain(..events.len().saturating_sub(EVENTS_MAX));
-    if let Some(newer) = existing.as_ref().filter(|existing| at.is_some_and(|at| at.ms() < existing.at_ms)) {
+
+    if let Some(newer) = &existing
+        && at.is_some_and(|at| at.ms() < newer.at_ms)
+    {
         if !newer.is_partial || !newer.exists() || is_deletion {
             return Ok(product);
         }
         // A status change arrived before this older event, which identifies the owner.
         (product["status"], at) = (newer.body["status"].clone(), Some(Timestamp::from_ms(newer.at_ms)));
     }
-    if let Some(existing) = existing
-        .as_ref()
-        .filter(|existing| owner.as_ref().is_none_or(|owner| !owner.ids.contains(&existing.holder)))
+    if let Some(existing) = &existing
+        && owner.as_ref().is_none_or(|owner| !owner.ids.contains(&existing.holder))
         && ["none", existing.holder.as_str()].iter().any(|id| product["billingAccount"] == json!({"id": id}))
     {
         // The account was filled in for the previous owner.
         product["billingAccount"] = Json::Null;
     }
+
     fill_defaults(request, &mut product, &id, owner.as_ref());
     let holder = match (&owner, &existing) {
         (Some(owner), Some(existing)) if owner.ids.contains(&existing.holder) => existing.holder.clone(),
@@ -269,6 +273,7 @@ async fn apply_update(
     let index = Some(digest(&id));
     let after =
         Resource { index, fingerprint, events, is_partial, ..Resource::new(holder, &id, at_ms, body) };
+
     let mut writes = RowWrites::new(core, existing.as_ref().map_or(0, |existing| existing.version));
     writes.expires_at_ms = is_deletion.then_some(now.ms() + TOMBSTONE_TTL_MS);
     let event_id = event_id.map_or_else(|| ids::generate("e"), Ok)?;
@@ -280,6 +285,7 @@ async fn apply_update(
         &event_id,
     ))
     .await?;
+
     let before = existing.as_ref().filter(|existing| existing.exists()).map(|existing| &existing.body);
     let (before, reported) = if is_deletion { (Some(&product), None) } else { (before, Some(&product)) };
     ResourceChange { collection: COLLECTION, customers: &[after.holder], before, after: reported }

@@ -34,12 +34,9 @@ pub async fn build_report(
 ) -> Result<ResultsAnswer, Problem> {
     let from = parse_day("from", query.from.as_deref())?;
     let to = parse_day("to", query.to.as_deref())?;
-    let mut holdouts = playbook.iter().flat_map(|playbook| &playbook.holdouts);
-    let is_programme = kind == ReportKind::Experiment
-        && query.legacy != Some(true)
-        && holdouts.any(|holdout| *holdout.id == *id && holdout.matches.is_none());
+    let span = Span { from: from.map(|day| day.to_string()), to: to.map(|day| day.to_string()) };
+
     let progress = Progress::read_for_totals(store).await?;
-    let mut span = Span { from: from.map(|day| day.to_string()), to: to.map(|day| day.to_string()) };
     let counts_id = report_id(&id.into(), query.phase.unwrap_or(1));
     let daily_groups = read_groups(store, kind.as_str(), &counts_id, &span).await?;
     // A 404 would reveal that a rounded run has selected nobody.
@@ -47,90 +44,54 @@ pub async fn build_report(
         && !rounding.is_rounded()
         && !playbook.is_some_and(|playbook| is_declared(playbook, kind, id))
     {
-        return Err(Problem::not_found(
-            "unknown_report",
-            explain_missing_report(store, kind, id, playbook).await?,
-        ));
+        let detail = explain_missing_report(store, kind, id, playbook).await?;
+        return Err(Problem::not_found("unknown_report", detail));
     }
-    let mut groups =
-        sum_groups(&daily_groups, &span, Filter { channel: query.channel.as_deref(), legacy: query.legacy });
-    let first_day = daily_groups.keys().next().and_then(|day| Day::parse(day));
-    let mut is_closed = !is_programme && have_windows_closed(&daily_groups, playbook, today);
-    let is_open = !is_programme && !is_closed && to.is_none_or(|to| to >= today);
-    let days = first_day.filter(|_| is_open).map(|first| f64::from(today.since(first).max(0) + 1));
-    let mut notes = Vec::new();
+
+    let filter = Filter { channel: query.channel.as_deref(), legacy: query.legacy };
+    let mut figures =
+        Figures { groups: sum_groups(&daily_groups, &span, filter), span, ..Figures::default() };
     if rounding.is_rounded() {
-        groups = round_groups(&groups, rounding);
-        notes.push(Caveat::Rounded.as_str().to_owned());
+        figures.groups = round_groups(&figures.groups, rounding);
+        figures.notes.push(Caveat::Rounded.as_str().to_owned());
     }
+
+    let is_programme =
+        kind == ReportKind::Experiment && query.legacy != Some(true) && is_universal_holdout(playbook, id);
     if is_programme {
-        // The shortest calendar period that contains both days.
-        let mut periods = from.or(to).into_iter().flat_map(Period::containing);
-        let period = periods.find(|period| to.unwrap_or(today) <= period.last());
-        is_closed = period.is_some_and(|period| period.last() < today);
-        let rows = read_groups(store, kind.as_str(), &counts_id, &Span::default()).await?;
-        let assigned = programme_groups(store, &counts_id, &rows, period).await?;
-        // After an upgrade, keep showing the legacy counts until customers have been assigned.
-        if !assigned.is_empty() {
-            if groups.values().any(GroupCounts::is_legacy) {
-                notes.push(
-                    "Counts of the earlier exposure rule are left out; legacy=true shows them.".to_owned(),
-                );
-            }
-            groups = assigned;
-            let day = |day: fn(Period) -> Day| period.map(|period| day(period).to_string());
-            span = Span { from: day(Period::first), to: day(Period::last) };
-            let time =
-                period.map_or_else(|| "since their assignment".to_owned(), |period| format!("in {period}"));
-            notes.push(format!(
-                "This is the whole programme: all assigned customers, in every channel, {time}."
-            ));
-        }
+        cover_programme(&mut figures, store, &counts_id, (from, to), today).await?;
+    } else if have_windows_closed(&daily_groups, playbook, today) {
+        figures.is_closed = true;
+    } else if to.is_none_or(|to| to >= today) {
+        let first_day = daily_groups.keys().next().and_then(|day| Day::parse(day));
+        figures.days = first_day.map(|first| f64::from(today.since(first).max(0) + 1));
     }
+    let Figures { groups, span, is_closed, days, notes } = figures;
+
     let subject = ReportSubject { kind, id, playbook, days };
     let order = subject.order(&groups);
     if let Some(unknown) = query.against.as_ref().filter(|against| !order.contains(against)) {
         let detail = format!("there is no group {unknown} here; there are {}", order.join(", "));
         return Err(Problem::bad_request("unknown_group", detail));
     }
+
     let against = query.against.clone().or_else(|| subject.control(&groups));
     let mut compared = subject.compare(&groups, against.as_deref());
     let mut segments = subject.compare_segments(&groups, against.as_deref());
-    compared
-        .iter_mut()
-        .chain(segments.values_mut().flatten())
-        .for_each(|group| group.window_closed = is_closed);
-    let legacy = groups.values().any(GroupCounts::is_legacy);
-    let mut summary = Vec::from_iter(legacy.then(|| Caveat::LegacyExposures.as_str().to_owned()));
-    let has_legacy_messages = groups.values().any(GroupCounts::has_legacy_messages);
-    summary.extend(has_legacy_messages.then(|| Caveat::LegacyMessages.as_str().to_owned()));
-    let mut holdouts = playbook.iter().flat_map(|playbook| &playbook.holdouts);
-    let covers_all_marketing =
-        holdouts.any(|holdout| holdout.matches.is_none() && against.as_deref() == Some(&*holdout.id));
-    if covers_all_marketing && kind != ReportKind::Experiment {
-        notes.push(format!(
-        "These figures cover all marketing to these customers, because the universal control group gets none. To measure this \
-         {} alone, give it a control group of its own.",
-        kind.as_str().replace('_', " ")
-    ));
+    for group in compared.iter_mut().chain(segments.values_mut().flatten()) {
+        group.window_closed = is_closed;
     }
-    summary.extend(summarize(
-        &compared,
-        against.as_deref(),
-        playbook.map(|playbook| &*playbook.tenant.currency),
-    ));
+
+    let mut summary = legacy_caveats(&groups);
+    let legacy = !summary.is_empty();
+    let currency = playbook.map(|playbook| &*playbook.tenant.currency);
+    summary.extend(summarize(&compared, against.as_deref(), currency));
     summary.extend(notes);
-    if groups.contains_key(FOLLOW_UP) && against.is_none() {
-        summary.push(Caveat::NeedsOwnHoldout.as_str().to_owned());
-    }
-    if playbook.is_some_and(|playbook| playbook.results.outcomes.is_empty()) {
-        summary.push(
-            "The playbook declares no outcomes, so only responses in experiments are counted.".to_owned(),
-        );
-    }
+    summary.extend(design_caveats(&subject, &groups, against.as_deref()));
     if progress.has_gap {
         summary.push(Caveat::MissingFacts.as_str().to_owned());
     }
+
     let experiment = subject.experiment();
     Ok(ResultsAnswer {
         kind: kind.as_str().into(),
@@ -150,13 +111,99 @@ pub async fn build_report(
         rounded: rounding.is_rounded(),
         kpi: playbook.map(|playbook| playbook.kpi.clone()),
         currency: playbook.map(|playbook| playbook.tenant.currency.clone()),
-        legacy: legacy || has_legacy_messages,
-        covers_all_marketing,
+        legacy,
+        covers_all_marketing: against.as_deref().is_some_and(|id| is_universal_holdout(playbook, id)),
         segments,
         against,
         groups: compared,
         told: summary,
     })
+}
+
+/// The counts that a report compares, and the time that they cover.
+#[derive(Default)]
+struct Figures {
+    groups: Groups,
+    span: Span,
+    /// Whether the time in which outcomes count has passed.
+    is_closed: bool,
+    /// The days since the first exposure, while customers are still being added.
+    days: Option<f64>,
+    /// What a reader should know about these counts.
+    notes: Vec<String>,
+}
+
+/// Replaces a universal holdout's figures with those of the whole programme, in the shortest calendar period that contains both days.
+async fn cover_programme(
+    figures: &mut Figures,
+    store: &dyn Store,
+    holdout: &str,
+    (from, to): (Option<Day>, Option<Day>),
+    today: Day,
+) -> Result<(), StoreError> {
+    let mut periods = from.or(to).into_iter().flat_map(Period::containing);
+    let period = periods.find(|period| to.unwrap_or(today) <= period.last());
+    figures.is_closed = period.is_some_and(|period| period.last() < today);
+
+    let rows = read_groups(store, ReportKind::Experiment.as_str(), holdout, &Span::default()).await?;
+    let assigned = programme_groups(store, holdout, &rows, period).await?;
+    if assigned.is_empty() {
+        // After an upgrade, keep showing the legacy counts until customers have been assigned.
+        return Ok(());
+    }
+
+    if figures.groups.values().any(GroupCounts::is_legacy) {
+        let note = "Counts of the earlier exposure rule are left out; legacy=true shows them.";
+        figures.notes.push(note.to_owned());
+    }
+    let time = period.map_or_else(|| "since their assignment".to_owned(), |period| format!("in {period}"));
+    figures
+        .notes
+        .push(format!("This is the whole programme: all assigned customers, in every channel, {time}."));
+
+    figures.groups = assigned;
+    figures.span.from = period.map(|period| period.first().to_string());
+    figures.span.to = period.map(|period| period.last().to_string());
+    Ok(())
+}
+
+/// The caveats for counts that follow the rules of an earlier release.
+fn legacy_caveats(groups: &Groups) -> Vec<String> {
+    let mut caveats = Vec::new();
+    if groups.values().any(GroupCounts::is_legacy) {
+        caveats.push(Caveat::LegacyExposures.as_str().to_owned());
+    }
+    if groups.values().any(GroupCounts::has_legacy_messages) {
+        caveats.push(Caveat::LegacyMessages.as_str().to_owned());
+    }
+    caveats
+}
+
+/// What the playbook's control groups and outcomes keep the report from measuring.
+fn design_caveats(subject: &ReportSubject<'_>, groups: &Groups, against: Option<&str>) -> Vec<String> {
+    let ReportSubject { kind, playbook, .. } = *subject;
+    let mut caveats = Vec::new();
+    if kind != ReportKind::Experiment && against.is_some_and(|id| is_universal_holdout(playbook, id)) {
+        caveats.push(format!(
+"These figures cover all marketing to these customers, because the universal control group gets none. To measure this \
+         {} alone, give it a control group of its own.",
+kind.as_str().replace('_', " ")
+));
+    }
+    if groups.contains_key(FOLLOW_UP) && against.is_none() {
+        caveats.push(Caveat::NeedsOwnHoldout.as_str().to_owned());
+    }
+    if playbook.is_some_and(|playbook| playbook.results.outcomes.is_empty()) {
+        let caveat = "The playbook declares no outcomes, so only responses in experiments are counted.";
+        caveats.push(caveat.to_owned());
+    }
+    caveats
+}
+
+/// Whether `id` is a holdout from all marketing.
+fn is_universal_holdout(playbook: Option<&Playbook>, id: &str) -> bool {
+    let mut holdouts = playbook.iter().flat_map(|playbook| &playbook.holdouts);
+    holdouts.any(|holdout| *holdout.id == *id && holdout.matches.is_none())
 }
 
 /// Whether the longest outcome window has passed since the last exposure.
@@ -203,13 +250,18 @@ pub(super) async fn programme_groups(
     let span = Span { from: None, to: period.map(|period| period.last().to_string()) };
     let filter = Filter { legacy: Some(false), channel: None };
     let mut groups = sum_groups(assigned, &span, filter);
-    if let Some(period) = period.filter(|_| !groups.is_empty()) {
+
+    if let Some(period) = period
+        && !groups.is_empty()
+    {
         let kind = ReportKind::Experiment.as_str();
         let id = period_id(holdout, period);
         let results = sum_groups(&read_groups(store, kind, &id, &span).await?, &span, filter);
         for (id, counts) in &mut groups {
             keep_customers_only(counts);
-            results.get(id).into_iter().for_each(|results| counts.merge(results));
+            if let Some(results) = results.get(id) {
+                counts.merge(results);
+            }
         }
     }
     Ok(groups)

@@ -36,11 +36,13 @@ pub(super) async fn perform(
     if let Some(step) = confirmation(context, form, customer) {
         return Ok(context.confirm(form, MenuItem::Customers, &step));
     }
+
     let path = api_path(context, "")?;
     let offer = Name::from(form.text("offer"));
     let now = (context.core.clock)();
     let [overrides, consents, erasure] =
         ["overrides", "consents", "erasure-request"].map(|rest| format!("{path}/{rest}"));
+
     let put_override = async |action, reason: &str, days: i64| {
         let by = context.caller.name().into();
         let expires_at = Time(now.plus_ms(days * DAY_MS));
@@ -61,6 +63,7 @@ pub(super) async fn perform(
         };
         context.api.send(Method::PUT, &consents, &[record]).await
     };
+
     let purpose = form.text("purpose");
     let channel = form.text("channel");
     let (result, message) = match form.text("do") {
@@ -100,9 +103,8 @@ pub(super) async fn perform(
             );
         }
         _ => {
-            return Err(
-                Problem::bad_request("bad_request", "the form names no action; reload the page").into()
-            );
+            let detail = "the form names no action; reload the page";
+            return Err(Problem::bad_request("bad_request", detail).into());
         }
     };
     result.map(|()| context.redirect_with_notice(context.request.path(), message))

@@ -88,51 +88,9 @@ async fn entries(context: &PageContext) -> Result<Vec<Entry>, ApiError> {
     let drafts = drafts::load(context).await?;
     let mut entries = Vec::new();
     if context.formatter.playbook().is_some() {
-        let ProposalsAnswer { proposals, offers } = context.api.get("/v1/proposals").await?;
-        let files = proposals.iter().filter(|proposal| proposal.state != ProposalState::InForce);
-        let files = files.map(|proposal| {
-            (
-                format!("All offers of {}", proposal.partner),
-                &proposal.partner,
-                None,
-                Some(proposal.at),
-                &proposal.reason,
-            )
-        });
-        let single_offers = offers.iter().map(|proposal| {
-            (
-                partner::title(proposal).to_owned(),
-                &proposal.partner,
-                Some(&*proposal.id),
-                proposal.proposed_at,
-                &proposal.reason,
-            )
-        });
-        for (title, partner, offer, at, reason) in files.chain(single_offers) {
-            let draft_id = at.map(|at| proposal::draft_id(partner, at));
-            if !drafts
-                .iter()
-                .any(|draft| Some(&draft.id) == draft_id.as_ref() && draft.state != DraftState::Open)
-            {
-                let path =
-                    format!("{CONSOLE_PREFIX}/approvals/proposals/{}", proposal::subpath(partner, offer));
-                let kind = "Partner proposal";
-                let status = State::Waiting.badge();
-                let author = partner.to_string();
-                entries.push(Entry {
-                    title,
-                    kind,
-                    path,
-                    status,
-                    author,
-                    at,
-                    rejection: reason.clone(),
-                    scheduled_at: None,
-                    is_submitted: true,
-                });
-            }
-        }
+        entries = proposal_entries(context, &drafts).await?;
     }
+
     let needs_publisher = |draft: &DraftAnswer| match draft.state {
         DraftState::Scheduled => draft.approvals_missing > 0 || draft.error.is_some(),
         state => state != DraftState::Open,
@@ -148,6 +106,7 @@ async fn entries(context: &PageContext) -> Result<Vec<Entry>, ApiError> {
         rejection: draft.rejection.map(|rejection| rejection.reason),
         title: draft.name,
     }));
+
     let is_open =
         |version: &Version| !matches!(version.state, State::Active | State::Earlier | State::Scheduled);
     entries.extend(versions::load(context).await?.into_iter().filter(is_open).map(|version| Entry {
@@ -161,6 +120,7 @@ async fn entries(context: &PageContext) -> Result<Vec<Entry>, ApiError> {
         at: version.entry.submitted_at.or(Some(version.entry.stored_at)),
         rejection: version.entry.rejection.map(|rejection| rejection.reason),
     }));
+
     let unlaunched = campaigns::drafts::load(context).await?.into_iter();
     entries.extend(unlaunched.map(|draft| Entry {
         is_submitted: draft.submitted,
@@ -173,7 +133,44 @@ async fn entries(context: &PageContext) -> Result<Vec<Entry>, ApiError> {
         at: Some(draft.updated_at),
         rejection: draft.rejection.map(|rejection| rejection.reason),
     }));
+
     entries.sort_by_key(|entry| std::cmp::Reverse(entry.at.map(|at| at.0)));
+    Ok(entries)
+}
+
+/// The partners' proposals, except those that a submitted draft already stands for.
+async fn proposal_entries(context: &PageContext, drafts: &[DraftAnswer]) -> Result<Vec<Entry>, ApiError> {
+    let ProposalsAnswer { proposals, offers } = context.api.get("/v1/proposals").await?;
+    let mut proposed = Vec::new();
+    for file in proposals.iter().filter(|file| file.state != ProposalState::InForce) {
+        let title = format!("All offers of {}", file.partner);
+        proposed.push((title, &file.partner, None, Some(file.at), &file.reason));
+    }
+    for offer in &offers {
+        let title = partner::title(offer).to_owned();
+        proposed.push((title, &offer.partner, Some(&*offer.id), offer.proposed_at, &offer.reason));
+    }
+
+    let mut entries = Vec::new();
+    for (title, partner, offer, at, reason) in proposed {
+        let draft_id = at.map(|at| proposal::draft_id(partner, at));
+        if drafts.iter().any(|draft| Some(&draft.id) == draft_id.as_ref() && draft.state != DraftState::Open)
+        {
+            continue;
+        }
+
+        entries.push(Entry {
+            title,
+            kind: "Partner proposal",
+            path: format!("{CONSOLE_PREFIX}/approvals/proposals/{}", proposal::subpath(partner, offer)),
+            status: State::Waiting.badge(),
+            author: partner.to_string(),
+            at,
+            rejection: reason.clone(),
+            scheduled_at: None,
+            is_submitted: true,
+        });
+    }
     Ok(entries)
 }
 
@@ -248,6 +245,7 @@ async fn page(context: &PageContext, id: &str, form: &Form) -> Result<HttpRespon
     let entry = &version.entry;
     let state = version.state;
     let path = context.request.path();
+
     let active = context
         .formatter
         .playbook()
@@ -260,6 +258,7 @@ async fn page(context: &PageContext, id: &str, form: &Form) -> Result<HttpRespon
     let query = with_query("", &ChangesQuery { from });
     let changes =
         context.api.get::<ChangesAnswer>(&format!("/v1/playbooks/{}/changes{query}", encode(id))).await;
+
     let is_candidate = !matches!(state, State::Active | State::Outdated | State::Rejected);
     let impact_estimate = if is_candidate && context.may(Right::Draft) {
         estimate_impact(context, id).await.ok()
@@ -272,6 +271,7 @@ async fn page(context: &PageContext, id: &str, form: &Form) -> Result<HttpRespon
         None
     };
     let items = changes.as_ref().map_or(&[][..], |changes| &changes.items);
+
     let (menu_item, list, list_path) = if path.contains("/approvals/") {
         (MenuItem::Drafts, "Drafts", "drafts")
     } else {
@@ -288,11 +288,13 @@ async fn page(context: &PageContext, id: &str, form: &Form) -> Result<HttpRespon
     let has_patch =
         changes.as_ref().is_ok_and(|changes| changes.patch.as_ref().is_some_and(|patch| !patch.is_empty()));
     let more = html! { @if has_patch { (ui::menu("More", html! { a href={ (path) "/patch" (query) } download { "Download patch" } })) } };
+
+    let rejection = if state == State::Rejected { entry.rejection.as_ref() } else { None };
     let body = html! {
         (Header::new(version.title()).back(list, &format!("{CONSOLE_PREFIX}/{list_path}")).badge(badge).description(description).actions(more))
         (form.errors())
         (version.schedule_notice(context))
-        @if let Some(rejection) = entry.rejection.as_ref().filter(|_| state == State::Rejected) {
+        @if let Some(rejection) = rejection {
             (ui::notice(Tone::Bad, html! { "Rejected by " bdi { (rejection.who) } ": " bdi { (rejection.reason) } }))
         }
         @if state == State::Outdated {

@@ -64,6 +64,7 @@ pub(super) async fn handle_action(
     let version = encode(form.text("version"));
     let section = form.text("section");
     let item = form.text("item");
+
     let mut calls = Vec::new();
     if form.has("approve") {
         calls.push((Method::POST, format!("/v1/playbooks/{version}/approve")));
@@ -96,9 +97,8 @@ pub(super) async fn handle_action(
         "schedule" => {
             let publish_at =
                 playbook::Timestamp::parse_in(form.required("at"), context.formatter.now().time_zone());
-            if publish_at.is_some_and(|publish_at| {
-                publish_at.ms() <= context.formatter.now().timestamp().as_millisecond()
-            }) {
+            let now_ms = context.formatter.now().timestamp().as_millisecond();
+            if publish_at.is_some_and(|publish_at| publish_at.ms() <= now_ms) {
                 form.fail("at", "Choose a time in the future.");
             }
             (Some(publish(Some(form.text("at")))), "The draft is scheduled.")
@@ -111,8 +111,13 @@ pub(super) async fn handle_action(
         "approve" => (None, "Approved."),
         _ => return Ok(redirect_to(&draft_path)),
     };
+    calls.extend(call);
+
     let reason = (action == "reject").then(|| RefusalBody { reason: form.required("reason").into() });
-    for (method, call) in calls.into_iter().chain(call).take_while(|_| form.is_valid()) {
+    for (method, call) in calls {
+        if !form.is_valid() {
+            break;
+        }
         match context.api.send(method, &call, &reason).await {
             Err(error) if error.problem.code == "unknown_draft" => {
                 return Ok(context
@@ -124,11 +129,12 @@ pub(super) async fn handle_action(
             result => result?,
         }
     }
-    Ok(match action {
-        _ if !form.is_valid() => Box::pin(page(&context, &id, &form)).await?,
-        "publish" | "discard" => context.redirect_with_notice(&list, message),
-        _ => context.redirect_with_notice(&draft_path, message),
-    })
+
+    if !form.is_valid() {
+        return Box::pin(page(&context, &id, &form)).await;
+    }
+    let next_page = if matches!(action, "publish" | "discard") { &list } else { &draft_path };
+    Ok(context.redirect_with_notice(next_page, message))
 }
 
 fn editor_path(section: &str, id: &str) -> Option<String> {

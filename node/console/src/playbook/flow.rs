@@ -33,6 +33,7 @@ pub(super) fn lay_out(sizes: Vec<Size>, links: Vec<Link>) -> Option<GraphLayout>
     if links.len() > LINKS_MAX {
         return None;
     }
+
     let mut graph: Graph<NodeLabel, EdgeLabel> =
         Graph::with_options(GraphOptions { directed: true, multigraph: true, compound: true });
     let names = Vec::from_iter((0..sizes.len()).map(|index| format!("n{index:03}")));
@@ -43,17 +44,13 @@ pub(super) fn lay_out(sizes: Vec<Size>, links: Vec<Link>) -> Option<GraphLayout>
         let label = EdgeLabel { width, height, labelpos: LabelPos::Center, ..EdgeLabel::default() };
         graph.set_edge(names[from].as_str(), names[to].as_str(), Some(label), None);
     }
-    let nodesep = 20.0;
-    let edgesep = 14.0;
-    let ranksep = 44.0;
-    let marginx = MARGIN;
-    let marginy = MARGIN;
+
     let options = LayoutOptions {
-        nodesep,
-        edgesep,
-        ranksep,
-        marginx,
-        marginy,
+        nodesep: 20.0,
+        edgesep: 14.0,
+        ranksep: 44.0,
+        marginx: MARGIN,
+        marginy: MARGIN,
         tie_keep_first: true,
         ..LayoutOptions::default()
     };
@@ -64,6 +61,7 @@ pub(super) fn lay_out(sizes: Vec<Size>, links: Vec<Link>) -> Option<GraphLayout>
     let routes = links.iter().map(|link| graph.edge(&names[link.from], &names[link.to], None));
     let routes: Vec<&EdgeLabel> = routes.collect::<Option<_>>()?;
     let labels: Vec<Size> = routes.iter().map(|route| route.x.zip(route.y)).collect::<Option<_>>()?;
+
     let boxes =
         nodes.iter().zip(sizes.iter().copied()).chain(labels.iter().zip(links.iter().map(|link| link.label)));
     let boxes = Vec::from_iter(boxes);
@@ -74,6 +72,7 @@ pub(super) fn lay_out(sizes: Vec<Size>, links: Vec<Link>) -> Option<GraphLayout>
             .map(|(_, size)| size.1)
             .fold(0.0, f64::max)
     };
+
     // A line is vertical within each row and bends only between rows, so it crosses no box.
     let line = |link: &Link, route: &EdgeLabel| {
         let bends = route.points.get(1..route.points.len().checked_sub(1)?)?;
@@ -85,6 +84,7 @@ pub(super) fn lay_out(sizes: Vec<Size>, links: Vec<Link>) -> Option<GraphLayout>
         };
         let start = port(link.from, bends.first()?.x);
         let end = port(link.to, bends.last()?.x);
+
         let mut last = (start.0, start.1 + half * sizes[link.from].1);
         let mut path = format!("M{:.0} {:.0}", last.0, last.1);
         let rows = bends
@@ -100,6 +100,7 @@ pub(super) fn lay_out(sizes: Vec<Size>, links: Vec<Link>) -> Option<GraphLayout>
     };
     let lines: Vec<String> =
         links.iter().zip(&routes).map(|(link, route)| line(link, route)).collect::<Option<_>>()?;
+
     let corners = boxes.iter().map(|((x, y), (width, height))| (x + width / 2.0, y + height / 2.0));
     let bends = routes.iter().flat_map(|route| &route.points).map(|point| (point.x, point.y));
     let (right, bottom) =

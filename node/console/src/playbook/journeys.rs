@@ -146,20 +146,24 @@ async fn page(context: &PageContext, id: &str, form: &Form) -> Result<HttpRespon
     let title = capitalize(&humanize(id));
     let path = journey_path(id);
     let state = status(context, &journey);
+
     let item = compiled::to_item(playbook, &journey);
     let mut dry_run = DryRun::new(context, playbook, &item, form);
     if form.text("do") == "run" {
         dry_run.run(form, id, &[]).await;
     }
+
     let delivery_counts = deliveries::load_journey_messages(context, id).await;
     let messages = html! { @if let Some(delivery_counts) = &delivery_counts { (deliveries::steps_table(context, delivery_counts)) } };
     let steps = delivery_counts.iter().flatten().flat_map(|counts| &counts.steps);
     let withheld: u64 = steps.flat_map(|step| step.messages.withheld.values()).sum();
     let reached = delivery_counts.and_then(Result::ok).map(|delivery_counts| delivery_counts.reached);
+
     let diagram =
         Diagram { reached, dry_run: dry_run.response.as_ref(), ..Diagram::new(context, &item) }.draw().await;
     let counts_url =
         (context.may(Right::Count) && dry_run.response.is_none()).then(|| format!("{path}/people"));
+
     let actions = html! {
         (pauses::journey_button(context, id))
         @if context.may(Right::Draft) {
@@ -170,10 +174,12 @@ async fn page(context: &PageContext, id: &str, form: &Form) -> Result<HttpRespon
     let used_by_card = Box::pin(used_by::card(context, UsedSection::Journeys, id)).await;
     let lift = Box::pin(uplift::card(context, "journey", id)).await;
     let period = PeriodFigures::load(context, ListKind::Journeys).await;
+    let hold = if context.may(Right::Hold) { pauses::journey_hold(context, id) } else { None };
+
     let body = html! {
         (Header::new(&title).back("Journeys", &format!("{CONSOLE_PREFIX}/journeys")).badge(ui::badge(state.0, state.1))
             .actions(actions))
-        @if let Some(hold) = pauses::journey_hold(context, id).filter(|_| context.may(Right::Hold)) {
+        @if let Some(hold) = hold {
             (ui::notice(Tone::Warn, html! {
                 "Paused by " bdi { (hold.by) } ": " bdi { (hold.reason) } ". It sends nothing until a publisher resumes it."
             }))

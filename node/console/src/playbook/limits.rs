@@ -26,6 +26,7 @@ pub(super) async fn show(context: PageContext) -> Result<HttpResponse, ApiError>
         })
     };
     let name_cell = |id: &str| Cell::text(capitalize(&humanize(id)));
+
     let caps = Table::new("caps", &playbook.caps)
         .title("Frequency caps")
         .column("Cap", |cap| name_cell(&cap.id))
@@ -33,6 +34,7 @@ pub(super) async fn show(context: PageContext) -> Result<HttpResponse, ApiError>
         .column("Applies when", |cap| rule_cell(Some(&cap.matches), ""))
         .actions(|cap| edit::link(&context, "caps", &cap.id))
         .empty(ui::empty("No frequency caps", "Nothing limits how often a customer is contacted.", ""));
+
     let quiet_hours = Vec::from_iter(playbook.quiet_hours.iter().enumerate());
     let quiet_hours = Table::new("quiet-hours", &quiet_hours)
         .title("Quiet hours")
@@ -49,6 +51,7 @@ pub(super) async fn show(context: PageContext) -> Result<HttpResponse, ApiError>
         .column("Applies when", |(_, quiet_hours)| rule_cell(Some(&quiet_hours.matches), ""))
         .actions(|(index, _)| edit::link(&context, "quiet_hours", &index.to_string()))
         .empty(ui::empty("No quiet hours", "Messages may be sent at any time of day.", ""));
+
     let suppression = Vec::from_iter(playbook.suppress.iter().enumerate());
     let suppression = Table::new("suppression", &suppression)
         .title("Suppression")
@@ -57,18 +60,10 @@ pub(super) async fn show(context: PageContext) -> Result<HttpResponse, ApiError>
                 .within_ms
                 .map(|ms| format!(" within {}", format_duration(ms / 1_000)))
                 .unwrap_or_default();
-            Cell::text(format!(
-                "{} {}{within}",
-                capitalize(policy.on.as_str()),
-                pluralize(policy.count.into(), "time")
-            ))
-            .note(
-                policy
-                    .matches
-                    .as_ref()
-                    .map(|rule| crate::rules::sentence(&context, rule.text()))
-                    .unwrap_or_default(),
-            )
+            let times = pluralize(policy.count.into(), "time");
+            let condition = policy.matches.as_ref().map(|rule| rules::sentence(&context, rule.text()));
+            Cell::text(format!("{} {times}{within}", capitalize(policy.on.as_str())))
+                .note(condition.unwrap_or_default())
         })
         .column("Suppresses", |(_, policy)| {
             let scope = match policy.scope {
@@ -88,6 +83,7 @@ pub(super) async fn show(context: PageContext) -> Result<HttpResponse, ApiError>
         })
         .actions(|(index, _)| edit::link(&context, "suppress", &index.to_string()))
         .empty(ui::empty("No suppression rules", "", ""));
+
     let groups = Table::new("control-groups", &playbook.holdouts)
         .title("Control groups")
         .column("Group", |group| name_cell(&group.id))
@@ -95,6 +91,7 @@ pub(super) async fn show(context: PageContext) -> Result<HttpResponse, ApiError>
         .column("Gets nothing when", |group| rule_cell(group.matches.as_ref(), "The contact is marketing"))
         .actions(|group| edit::link(&context, "holdouts", &group.id))
         .empty(ui::empty("No control group", "Without one, reports can't tell what marketing adds.", ""));
+
     let calendar = Table::new("calendar", &playbook.calendar)
         .title("Calendar entries")
         .column("Entry", |entry| {
@@ -104,6 +101,7 @@ pub(super) async fn show(context: PageContext) -> Result<HttpResponse, ApiError>
         .column("Ends", |entry| Cell::time(&context.formatter, Time(entry.to)))
         .column("Customers", |entry| rule_cell(entry.segment.as_ref(), "All"))
         .actions(|entry| edit::link(&context, "calendar", &entry.id));
+
     let actions = html! {
         @for section in ["holdouts", "suppress", "quiet_hours"] { (edit::new_link(&context, section, "")) }
         (edit::new_link(&context, "caps", "primary"))

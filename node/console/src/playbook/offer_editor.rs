@@ -115,10 +115,11 @@ impl<'a> Editor<'a> {
     async fn open(context: &'a PageContext, form: &mut Form) -> Result<Self, ApiError> {
         let is_partner = context.caller.partner().is_some();
         let is_first_load = !form.has(form::TOKEN_FIELD);
-        let (playbook, partner_offers) = match context.formatter.playbook().filter(|_| is_partner) {
-            Some(playbook) => (playbook, partner::offers(context).await?),
-            None => (context.require(Right::Draft).and_then(|()| active_playbook(context))?, Vec::new()),
+        let (playbook, partner_offers) = match context.formatter.playbook() {
+            Some(playbook) if is_partner => (playbook, partner::offers(context).await?),
+            _ => (context.require(Right::Draft).and_then(|()| active_playbook(context))?, Vec::new()),
         };
+
         let edited_id = context.request.match_info().load::<IdPath>().ok().map(|IdPath { id }| id);
         let source = edited_id.clone().or_else(|| form.raw("copy_of")).filter(|id| !id.is_empty());
         let mut item = match &source {
@@ -130,40 +131,41 @@ impl<'a> Editor<'a> {
             Some(id) => change::item(context, Some(form), "offers", id).await?,
             None => json!({}),
         };
-        if let Some(id) = source.as_ref().filter(|_| is_first_load && edited_id.is_none()) {
-            form.set("title", format!("Copy of {}", context.formatter.offer(id)));
-            ["valid.from", "valid.to"].into_iter().for_each(|name| form.set(name, ""));
-        }
-        if is_first_load {
-            let audience = context.query().text("audience").to_owned();
-            if playbook.audiences.contains_key(audience.as_str()) && source.is_none() && !is_partner {
-                item["rules"] = json!({"eligible": format!("in_audience('{audience}')")});
+
+        if is_first_load && let Some(id) = &source {
+            if edited_id.is_none() {
+                form.set("title", format!("Copy of {}", context.formatter.offer(id)));
+                form.set("valid.from", "");
+                form.set("valid.to", "");
             }
-            if let Some(id) = source.as_ref().filter(|_| !is_partner) {
+            if !is_partner {
                 ControlGroup::Offer(id).prefill(playbook, form);
             }
-            let channels = if source.is_some() { offer_channels(playbook, &item) } else { Vec::new() };
-            channels.iter().for_each(|channel| form.add("channels", channel));
-            let languages = playbook.languages.translated.iter().filter(|_| source.is_none());
-            languages.for_each(|language| form.add("languages", language));
+            for channel in &offer_channels(playbook, &item) {
+                form.add("channels", channel);
+            }
+        } else if is_first_load {
+            let audience = context.query().text("audience").to_owned();
+            if !is_partner && playbook.audiences.contains_key(audience.as_str()) {
+                item["rules"] = json!({"eligible": format!("in_audience('{audience}')")});
+            }
+            for language in &playbook.languages.translated {
+                form.add("languages", language);
+            }
         }
+
         languages::add(&mut item, form);
-        let variants = Vec::from_iter(
-            (0..item["variants"].as_array().map_or(0, Vec::len)).map(|index| index.to_string()),
-        );
-        let titles = variants
-            .iter()
-            .map(|index| Input::new(&item, &["variants", index, "title"], Kind::Text))
-            .collect();
-        let texts = placements(playbook, &item)
-            .into_iter()
-            .map(|placement| {
-                (
-                    placement.clone(),
-                    TranslatedMessage::new(playbook, &item, &placement, Location::ByChannel, form),
-                )
-            })
-            .collect();
+        let variant_count = item["variants"].as_array().map_or(0, Vec::len);
+        let mut titles = Vec::new();
+        for index in 0..variant_count {
+            titles.push(Input::new(&item, &["variants", &index.to_string(), "title"], Kind::Text));
+        }
+        let mut texts = Vec::new();
+        for placement in placements(playbook, &item) {
+            let message = TranslatedMessage::new(playbook, &item, &placement, Location::ByChannel, form);
+            texts.push((placement, message));
+        }
+
         let mut basics = basics(playbook, &item);
         let mut setting_groups = offer_settings::groups(playbook, &item, &basics);
         if is_partner {
@@ -174,6 +176,7 @@ impl<'a> Editor<'a> {
             basics.insert(2, fee);
             setting_groups.clear();
         }
+
         let name = form.text("title");
         // A proposal with the same name is replaced, so that a second click creates no second one.
         let is_taken = |id: &str| {
@@ -186,6 +189,7 @@ impl<'a> Editor<'a> {
             (_, id) => id.to_owned(),
         };
         let is_new = edited_id.is_none();
+
         let rules = RULES.map(|path| rule_field(context, &path, form, &item));
         let id = edited_id.unwrap_or_else(new_id);
         let has_rules =

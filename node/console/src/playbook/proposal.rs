@@ -91,17 +91,20 @@ pub(super) async fn decide(
 async fn respond(context: &PageContext, target: &Target, mut form: Form) -> Result<HttpResponse, ApiError> {
     let inbox = format!("{CONSOLE_PREFIX}/drafts");
     let Some(proposal) = load(context, target).await? else {
-        return Ok(
-            context.redirect_with_notice(&inbox, "This proposal has already been decided or withdrawn.")
-        );
+        let notice = "This proposal has already been decided or withdrawn.";
+        return Ok(context.redirect_with_notice(&inbox, notice));
     };
+
     let playbook = active_playbook(context)?;
     let id = draft_id(&target.partner, proposal.proposed_at);
-    let offer_edit = proposal.edits.first().filter(|_| target.offer.is_some());
-    let publisher_inputs = offer_edit
-        .and_then(|edit| edit.item.as_ref())
-        .map_or_else(Vec::new, |item| offer_editor::publisher_inputs(playbook, item));
-    publisher_inputs.iter().for_each(|input| input.prefill(&mut form));
+    let offer_edit = if target.offer.is_some() { proposal.edits.first() } else { None };
+    let offer_item = offer_edit.and_then(|edit| edit.item.as_ref());
+    let publisher_inputs =
+        offer_item.map_or_else(Vec::new, |item| offer_editor::publisher_inputs(playbook, item));
+    for input in &publisher_inputs {
+        input.prefill(&mut form);
+    }
+
     if form.has("do") && form.text("seen") != id {
         form.fail("", "The partner has changed this proposal. Review it again.");
     }
@@ -109,10 +112,8 @@ async fn respond(context: &PageContext, target: &Target, mut form: Form) -> Resu
         _ if !form.is_valid() => Ok(None),
         "reject" => {
             let path = format!("/v1/proposals/{}/refusal", subpath(&target.partner, target.offer.as_deref()));
-            let result = context
-                .api
-                .send(Method::POST, &path, &RefusalBody { reason: form.text("reason").into() })
-                .await;
+            let refusal = RefusalBody { reason: form.text("reason").into() };
+            let result = context.api.send(Method::POST, &path, &refusal).await;
             result.map(|()| Some(context.redirect_with_notice(&inbox, "The proposal was rejected.")))
         }
         "approve" => {
@@ -128,24 +129,21 @@ async fn respond(context: &PageContext, target: &Target, mut form: Form) -> Resu
         Err(error) if error.status.is_client_error() => form.add_api_error(&error, &[("reason", "reason")]),
         other => drop(other?),
     }
+
     let edit = PlaybookEdit { edits: proposal.edits.clone(), ..PlaybookEdit::default() };
     let check_result = context.api.post::<EditAnswer>("/v1/playbooks/edits/check", &edit).await;
     let items = check_result.as_ref().map_or(&[][..], |response| &response.items);
-    let audience = match offer_edit.and_then(|edit| edit.item.as_ref()) {
-        Some(item) => Some(
-            reach::section(
-                context,
-                &ReachBody { segment: partner::combined_rule(item), ..reach::default_request(context) },
-            )
-            .await,
-        ),
-        None => None,
-    };
+    let mut audience = None;
+    if let Some(item) = offer_item {
+        let request = ReachBody { segment: partner::combined_rule(item), ..reach::default_request(context) };
+        audience = Some(reach::section(context, &request).await);
+    }
     let minimum = playbook
         .partners
         .iter()
         .find(|partner| *partner.id == *target.partner)
         .map_or(0, |partner| partner.audience_min);
+
     let fields = html! { (context.form_fields()) input type="hidden" name="seen" value=(id); };
     let description = html! { "Proposed by the partner " bdi { (target.partner) } ", " (context.formatter.timestamp(proposal.proposed_at)) };
     let decision = html! {
@@ -162,6 +160,7 @@ async fn respond(context: &PageContext, target: &Target, mut form: Form) -> Resu
             button.danger name="do" value="reject" { "Reject" }
         }
     };
+
     let body = html! {
         (Header::new(&proposal.title).back("Drafts", &inbox).badge(ui::badge("Waiting for approval", Tone::Info)).description(description))
         (form.errors())

@@ -223,6 +223,8 @@ fn add_lever(playbook: &Playbook, form: &mut Form) {
 fn page(context: &PageContext, mut form: Form) -> Result<HttpResponse, ApiError> {
     let playbook = active_playbook(context)?;
     let levers = group_levers(playbook);
+
+    // Only so many groups fit: those with a lever, and then the largest.
     let mut sizes = BTreeMap::<&str, u64>::new();
     for offer in playbook.offers.iter().filter(|offer| !offer.group.is_empty()) {
         *sizes.entry(&offer.group).or_default() += 1;
@@ -231,6 +233,8 @@ fn page(context: &PageContext, mut form: Form) -> Result<HttpResponse, ApiError>
     groups.sort_by_key(|(id, size)| Reverse((levers.contains_key(id), *size)));
     groups.truncate(LEVERS_MAX);
     groups.sort_unstable();
+
+    // Fields that the form does not have yet show the playbook's values.
     let offers =
         playbook.offers.iter().filter(|offer| offer.lever != 0.0 && playbook.declares_offer(&offer.id));
     let number = |lever: Option<&f64>| lever.copied().map(numbers::to_input_value).unwrap_or_default();
@@ -239,18 +243,16 @@ fn page(context: &PageContext, mut form: Form) -> Result<HttpResponse, ApiError>
         ("objective".to_owned(), objective(playbook).to_owned()),
     ];
     current.extend(groups.iter().map(|(id, _)| (format!("group.{id}"), number(levers.get(id)))));
-    current.extend(
-        offers
-            .clone()
-            .take(LEVERS_MAX)
-            .map(|offer| (format!("offer.{}", offer.id), number(Some(&offer.lever)))),
-    );
+    for offer in offers.clone().take(LEVERS_MAX) {
+        current.push((format!("offer.{}", offer.id), number(Some(&offer.lever))));
+    }
     for (name, value) in current {
         if form.raw(&name).is_none() {
             form.set(&name, value);
         }
     }
     let unlisted = offers.count().saturating_sub(LEVERS_MAX) as u64;
+
     let kpis = playbook.kpis.iter().map(|(id, count)| match playbook.offers.len().saturating_sub(*count) {
         0 => (id, label(id)),
         missing_count => {
@@ -265,6 +267,7 @@ fn page(context: &PageContext, mut form: Form) -> Result<HttpResponse, ApiError>
         ).radios(OBJECTIVES))
         @if context.may(Right::Report) { p { a href="/console/reports/learning" { "See what the models have learned" } } }
     };
+
     let levers = html! {
         p.hint { "A lever raises or lowers the priority: 20 makes an offer count 1.2 times, and -50 half." }
         @if !groups.is_empty() {
@@ -284,6 +287,7 @@ fn page(context: &PageContext, mut form: Form) -> Result<HttpResponse, ApiError>
             button name="do" value="edit" { "Add lever" }
         }
     };
+
     let may_edit = context.may(Right::Draft);
     let actions = html! { @if may_edit {
         button.primary name="do" value="what-if" { "See what would change" }

@@ -211,43 +211,16 @@ impl QueueWorker {
         if !route.share.relay_to.is_empty() {
             return self.relay(queued, &route.share.relay_to).await;
         }
+
         let OutboundMessage { contact_id, attempt, hold_attributes, .. } = &queued.message;
         let _in_flight_guard = hold_attributes
             .as_ref()
             .map(|hold_attributes| self.context.in_flight.track(contact_id, *attempt, hold_attributes));
-        let holds = self.context.router.node().holds();
-        let order_hold = || {
-            let order = queued.message.order.as_deref()?;
-            let active = self.context.router.node().playbook()?;
-            holds.find_blocking_order(&order_hold_attributes(order, &active.playbook))
-        };
-        if let Some(hold) = hold_attributes.as_ref().map_or_else(
-            || recovery_hold(&holds).or_else(order_hold),
-            |hold_attributes| holds.find_blocking(hold_attributes),
-        ) {
-            metrics::count_message("held");
-            let not_before = Some(hold.next_check_at(contact_id, now));
-            return self
-                .report(queued, DispatchResult::NotSent { reason: hold.description(), not_before }, now)
-                .await;
+        if let Some(result) = self.find_obstacle(queued, &route, now).await {
+            tracing::debug!(channel = %self.channel, %contact_id, ?result, "did not attempt a message");
+            return self.report(queued, result, now).await;
         }
-        if now >= queued.message.begin_by {
-            // Queued too long: the customer must recheck whether it may be sent.
-            metrics::count_message("too_late");
-            let reason = DelayReason::ConcurrencyLimit.as_str().to_owned();
-            return self.report(queued, DispatchResult::NotSent { reason, not_before: None }, now).await;
-        }
-        if let Err(reason) = self.recheck_consent(&queued.message, now).await {
-            metrics::count_message("opted_out");
-            return self.report(queued, DispatchResult::NotSent { reason, not_before: None }, now).await;
-        }
-        let admission = self.with_breaker(&route, |breaker, now_ms| breaker.admit(now_ms));
-        if let Err(open_ms) = admission {
-            metrics::count_message("held_back");
-            let not_before = Some(now.plus_ms(i64::try_from(open_ms).unwrap_or(i64::MAX)));
-            let reason = DelayReason::GatewayFailing.as_str().to_owned();
-            return self.report(queued, DispatchResult::NotSent { reason, not_before }, now).await;
-        }
+
         let readiness = route.kind.as_ref().map_or(Ok(()), |kind| kind.check_ready());
         if readiness.is_ok() && queued.message.is_at_most_once && !self.claim(queued).await {
             return;
@@ -258,14 +231,16 @@ impl QueueWorker {
                 (_, Some(pool), Some(order)) => self.issue_code(pool, order).await,
                 _ => self.send_to_gateway(queued, &route).await,
             };
+
         if queued.message.to.is_some()
             && matches!(result, DispatchResult::Sent | DispatchResult::Refused { .. })
         {
             self.context.core.state::<BounceCounts>().count_message(&self.channel, now);
         }
-        if let Some(address) = queued.message.to.as_deref().filter(|_| is_hard_bounce) {
+        if is_hard_bounce && let Some(address) = queued.message.to.as_deref() {
             self.suppress(address, now).await;
         }
+
         let gateway_result = if is_recipient_error { &DispatchResult::Sent } else { &result };
         self.context.health.record_attempt(&queued.message.channel, now, gateway_result);
         self.with_breaker(&route, |breaker, now_ms| match gateway_result {
@@ -275,18 +250,67 @@ impl QueueWorker {
             }
         });
         metrics::count_message(failure_code(&result).unwrap_or("sent"));
+
         // A crash leaves an unreported at-most-once message in doubt, so `in_flight` bounds their number.
         let is_repeatable = queued.message.order.is_none() && !queued.message.is_at_most_once;
         let report = (is_repeatable && result == DispatchResult::Sent).then(|| Arc::clone(&self.reports));
         let _permit = report.and_then(|reports| reports.try_acquire_owned().ok()).unwrap_or(slot);
+
         let is_order = queued.message.order.is_some() && result == DispatchResult::Sent;
-        match OrderResult::parse_response(&response_body, contact_id).filter(|_| is_order) {
+        let order_result =
+            if is_order { OrderResult::parse_response(&response_body, contact_id) } else { None };
+        match order_result {
             Some(order_result) => {
                 self.context.health.record_result(&queued.message, &result);
                 self.deliver_result(queued, &Command::ReportOrder(order_result), REPORT_TRIES_MAX).await;
             }
             None => self.report(queued, result, (self.context.clock)()).await,
         }
+    }
+
+    /// The result to report instead of making an attempt, if something keeps the message back. The breaker comes last, so that
+    /// its single probe goes to a message that is sent.
+    async fn find_obstacle(
+        &self,
+        queued: &QueuedMessage,
+        route: &Route,
+        now: Timestamp,
+    ) -> Option<DispatchResult> {
+        let message = &queued.message;
+        let holds = self.context.router.node().holds();
+        let order_hold = || {
+            let order = message.order.as_deref()?;
+            let active = self.context.router.node().playbook()?;
+            holds.find_blocking_order(&order_hold_attributes(order, &active.playbook))
+        };
+        let hold = match &message.hold_attributes {
+            Some(hold_attributes) => holds.find_blocking(hold_attributes),
+            None => recovery_hold(&holds).or_else(order_hold),
+        };
+        if let Some(hold) = hold {
+            metrics::count_message("held");
+            let not_before = Some(hold.next_check_at(&message.contact_id, now));
+            return Some(DispatchResult::NotSent { reason: hold.description(), not_before });
+        }
+
+        if now >= message.begin_by {
+            // Queued too long: the customer must recheck whether it may be sent.
+            metrics::count_message("too_late");
+            let reason = DelayReason::ConcurrencyLimit.as_str().to_owned();
+            return Some(DispatchResult::NotSent { reason, not_before: None });
+        }
+        if let Err(reason) = self.recheck_consent(message, now).await {
+            metrics::count_message("opted_out");
+            return Some(DispatchResult::NotSent { reason, not_before: None });
+        }
+
+        if let Err(open_ms) = self.with_breaker(route, |breaker, now_ms| breaker.admit(now_ms)) {
+            metrics::count_message("held_back");
+            let not_before = Some(now.plus_ms(i64::try_from(open_ms).unwrap_or(i64::MAX)));
+            let reason = DelayReason::GatewayFailing.as_str().to_owned();
+            return Some(DispatchResult::NotSent { reason, not_before });
+        }
+        None
     }
 
     /// Passes a message to one of the channel's senders. That node sends it, and reports to the customer.

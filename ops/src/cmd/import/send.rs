@@ -131,11 +131,13 @@ pub fn send_and_count<R: Iterator<Item = std::io::Result<Row>>>(
         Ok(opened) => opened,
         Err(failure) => return (RowCounts::default(), Err(failure)),
     };
+
     let (client, format) = args.call.client_and_format();
     let normalized = Mutex::new(NormalizedValues::default());
     let unmatched = AtomicU64::new(0);
     let totals = Mutex::new(ImportCounts::default());
     let started = history::report_start(&client, route, file.path());
+
     let deliver = |rows: &[u8]| {
         let lines = &[header.as_deref().unwrap_or_default().as_bytes(), rows].concat();
         let row = |index: u64, code, detail, retryable| RejectedRow {
@@ -144,6 +146,7 @@ pub fn send_and_count<R: Iterator<Item = std::io::Result<Row>>>(
             detail,
             retryable,
         };
+
         if path == ImportRoute::EVENTS.path {
             let response = client.post_lines::<EventsAnswer>(path, lines)?.into_inner();
             totals.lock().merge(ImportCounts::from(&response));
@@ -157,6 +160,7 @@ pub fn send_and_count<R: Iterator<Item = std::io::Result<Row>>>(
                 rejected: rejected.collect(),
             });
         }
+
         let response = client.post_lines::<ImportAnswer>(path, lines)?.into_inner();
         unmatched.fetch_add(response.unmatched, Ordering::Relaxed);
         totals.lock().merge(ImportCounts::from(&response));
@@ -171,15 +175,17 @@ pub fn send_and_count<R: Iterator<Item = std::io::Result<Row>>>(
             rejected: rejected.collect(),
         })
     };
+
     let (counts, result) = transfer::run(watch(rows), &deliver, &mut rejects);
     bar.finish_and_clear();
     let result = result.and(rejects.finish());
+
     let normalized = normalized.into_inner();
     let unmatched = unmatched.into_inner();
     // The node counts retried rows again, and never sees those rejected here.
     let totals = ImportCounts { rejected: counts.rejected, ..totals.into_inner() };
     history::report(&client, &ImportSummary { finished: result.is_ok(), counts: totals, ..started });
-    let ImportCounts { created, older_than_stored, granted, withdrawn, .. } = totals;
+
     if unmatched > 0 {
         print_status(&format_args!(
             "{} opt-outs match no known customer, and are stored under their ids. If the file names \
@@ -191,35 +197,20 @@ pub fn send_and_count<R: Iterator<Item = std::io::Result<Row>>>(
         OutputFormat::Text => {
             print(&summary(&counts, outcomes));
             print_effects(&totals);
-            print_status(&format_args!("customers created: {}", format_count(created)));
+            print_status(&format_args!("customers created: {}", format_count(totals.created)));
             if normalized.rows > 0 {
                 print_status(&normalized);
             }
         }
         OutputFormat::Json => {
-            let mut report = json!({
-                "in": counts.rows, outcomes[0]: counts.changed, outcomes[1]: counts.unchanged,
-                "rejected": counts.rejected, "unanswered": counts.unacknowledged(), "created": created,
-            });
-            if normalized.rows > 0 {
-                report["understood_count"] = normalized.rows.into();
-                report["understood"] = json!(normalized.examples);
-            }
-            let subsets = [
-                ("unmatched", unmatched),
-                ("older_than_stored", older_than_stored),
-                ("granted", granted),
-                ("withdrawn", withdrawn),
-            ];
-            for (name, count) in subsets.into_iter().filter(|(_, count)| *count > 0) {
-                report[name] = count.into();
-            }
+            let mut report = json_report(&counts, outcomes, &totals, &normalized, unmatched);
             if file.assumes_utc() {
                 report["assumed_zone"] = "UTC".into();
             }
             print_json(&report);
         }
     }
+
     let result = result.map_err(|failure| {
         Failure::Failed(format!(
             "{failure}\nthe import stopped at row {}; {} rows sent were not acknowledged and may or may \
@@ -233,6 +224,37 @@ pub fn send_and_count<R: Iterator<Item = std::io::Result<Row>>>(
         ))
     });
     (counts, result)
+}
+
+/// The totals as JSON. Counts that most imports lack are left out when they are zero.
+fn json_report(
+    counts: &RowCounts,
+    outcomes: [&str; 2],
+    totals: &ImportCounts,
+    normalized: &NormalizedValues,
+    unmatched: u64,
+) -> serde_json::Value {
+    let mut report = json!({
+        "in": counts.rows, outcomes[0]: counts.changed, outcomes[1]: counts.unchanged,
+        "rejected": counts.rejected, "unanswered": counts.unacknowledged(), "created": totals.created,
+    });
+    if normalized.rows > 0 {
+        report["understood_count"] = normalized.rows.into();
+        report["understood"] = json!(normalized.examples);
+    }
+
+    let subsets = [
+        ("unmatched", unmatched),
+        ("older_than_stored", totals.older_than_stored),
+        ("granted", totals.granted),
+        ("withdrawn", totals.withdrawn),
+    ];
+    for (name, count) in subsets {
+        if count > 0 {
+            report[name] = count.into();
+        }
+    }
+    report
 }
 
 /// Prints the subsets of the applied and unchanged rows.

@@ -36,29 +36,8 @@ pub fn bind(
             model.features.join(", ")
         ));
     }
-    let mut bindings = Vec::new();
-    let mut unknown = Vec::new();
-    for name in &model.features {
-        let binding = match overrides.map.get(name) {
-            Some(input) => {
-                let (id, value) =
-                    input.split_once('=').map_or((&**input, None), |(id, value)| (id, Some(value)));
-                let no_tag = || format!("map.{name} names no tag of the playbook; write TAG or TAG=VALUE");
-                Some((playbook.tag(id).ok_or_else(no_tag)?, value))
-            }
-            None => resolve_feature_name(name, playbook),
-        };
-        match binding {
-            Some(binding) => bindings.push(binding),
-            None => unknown.push(&**name),
-        }
-    }
-    if !unknown.is_empty() {
-        return Err(format!(
-            "no tag is named like the features {:.1000}; declare them, or map each to TAG or TAG=VALUE",
-            unknown.join(", ")
-        ));
-    }
+
+    let bindings = bind_tags(model, playbook, overrides)?;
     let categories = categories(model, &bindings, overrides)?;
     if categories.values().copied().flatten().map(|name| name.len() + 16).sum::<usize>() > NAMES_BYTES_MAX {
         return Err("it has too many categories; group the rare ones".to_owned());
@@ -69,21 +48,20 @@ pub fn bind(
             _ => None,
         })
         .collect();
-    let feature = |(index, (name, (tag, value))): (usize, (&String, (&Tag, Option<&str>)))| {
-        let overridden_names = overrides
-            .categories
-            .get(name)
-            .map(|list| list.split(',').map(|category| category.trim().to_owned()).collect());
+
+    let mut features = Vec::new();
+    for (index, (name, (tag, value))) in model.features.iter().zip(bindings).enumerate() {
+        let category_names = match overrides.categories.get(name) {
+            Some(list) => Some(list.split(',').map(|category| category.trim().to_owned()).collect()),
+            None => categories.get(&index).map(|names| names.to_vec()),
+        };
         let codes_are_values = match &model.categories {
             Categories::Unknown => !by_category.contains(&(index as u32)),
             Categories::ByFeature(lists) => lists.get(index).is_none_or(Option::is_some),
             Categories::Unassigned { .. } => true,
         };
-        let encoding = match (
-            value,
-            overridden_names.or_else(|| categories.get(&index).map(|names| names.to_vec())),
-            tag.kind,
-        ) {
+
+        let encoding = match (value, category_names, tag.kind) {
             (Some(value), ..) => match any_value_if_missing(tag, value, playbook) {
                 Some(probe) => Encoding::IsMissing(probe),
                 None => Encoding::OneHot(value.to_owned()),
@@ -96,9 +74,38 @@ pub fn bind(
             }
             (None, None, _) => return Err(needs_categories(name)),
         };
-        Ok(Feature { name: name.clone(), tag: tag.id.to_string(), encoding })
-    };
-    model.features.iter().zip(bindings).enumerate().map(feature).collect()
+        features.push(Feature { name: name.clone(), tag: tag.id.to_string(), encoding });
+    }
+    Ok(features)
+}
+
+/// The tag of each feature, and the value that a one-hot feature stands for.
+fn bind_tags<'a>(
+    model: &'a TrainedModel,
+    playbook: &'a Playbook,
+    overrides: &'a FeatureOverrides,
+) -> Result<Vec<(&'a Tag, Option<&'a str>)>, String> {
+    let mut bindings = Vec::new();
+    let mut unknown = Vec::new();
+    for name in &model.features {
+        if let Some(input) = overrides.map.get(name) {
+            let (id, value) = input.split_once('=').map_or((&**input, None), |(id, value)| (id, Some(value)));
+            let no_tag = || format!("map.{name} names no tag of the playbook; write TAG or TAG=VALUE");
+            bindings.push((playbook.tag(id).ok_or_else(no_tag)?, value));
+        } else if let Some(binding) = resolve_feature_name(name, playbook) {
+            bindings.push(binding);
+        } else {
+            unknown.push(&**name);
+        }
+    }
+
+    if !unknown.is_empty() {
+        return Err(format!(
+            "no tag is named like the features {:.1000}; declare them, or map each to TAG or TAG=VALUE",
+            unknown.join(", ")
+        ));
+    }
+    Ok(bindings)
 }
 
 /// The file's category names, by feature index.

@@ -171,8 +171,26 @@ impl<'a> Panel<'a> {
     }
 
     fn add_step_fields(&mut self, step: &Json, form: &Form) {
-        let playbook = self.playbook;
         let kind = steps::kind(self.context, step);
+        self.add_basic_step_fields(kind, step, form);
+        self.basic_count = self.fields.len();
+
+        // A branch has its targets among its basic fields.
+        if kind != "branch" {
+            for transition in steps::transitions(self.context, step) {
+                let label = if transition.key == "then" {
+                    "Next step".to_owned()
+                } else {
+                    format!("Next step: {}", transition.label.to_lowercase())
+                };
+                self.add_target(&transition.key, &label, "").is_required = transition.key == "then";
+            }
+        }
+        self.add_advanced_step_fields(kind, step, form);
+    }
+
+    fn add_basic_step_fields(&mut self, kind: &str, step: &Json, form: &Form) {
+        let playbook = self.playbook;
         match kind {
             "message" => self.add_message_fields(),
             "offer" => {
@@ -186,12 +204,9 @@ impl<'a> Panel<'a> {
                     ("A response in any channel continues the journey.", choice(offers))
                 };
                 self.add_input("offer", "Offer", hint, control).is_required = true;
-                self.add_input(
-                    "send",
-                    "Send by",
-                    "Not set: it is shown when the customer visits a channel.",
-                    self.channels(),
-                );
+
+                let hint = "Not set: it is shown when the customer visits a channel.";
+                self.add_input("send", "Send by", hint, self.channels());
                 let hint = "Yes: it is sent only if it outranks all other offers. Default: yes in edition 1, no in later ones.";
                 self.add_input("arbitrate", "Compete before sending", hint, Kind::Flag);
                 self.add_duration("on_ignore.after", "Wait for a response", "Empty: 90 days.");
@@ -208,6 +223,7 @@ impl<'a> Panel<'a> {
                     let control = if date.len() == 10 { Kind::Date } else { Kind::Text };
                     self.add_input("wait.until", "Date", "", control).is_required = true;
                 }
+
                 let fixed =
                     (until.unwrap_or_else(|| steps::tomorrow(self.context)), "A fixed date".to_owned());
                 let dates = tags(playbook).into_iter().filter(|tag| tag.kind == TagKind::Time);
@@ -217,6 +233,7 @@ impl<'a> Panel<'a> {
                 if let Control::Input(input) = &mut field.control {
                     (input.name, field.is_required) = ("steps-date".to_owned(), true);
                 }
+
                 let hint = "Such as 3 hours. The next messages are never sent after the date.";
                 self.add_duration("wait.before", "Time before the date", hint);
                 self.add_duration("wait.after", "Time after the date", "Instead of a time before it.");
@@ -233,6 +250,7 @@ impl<'a> Panel<'a> {
                     field.is_required = true;
                     field.button = Some((format!("remove-path:{index}"), format!("Remove path {number}")));
                 }
+
                 let field =
                     self.add_target(&format!("branch.{}.then", count.saturating_sub(1)), "Otherwise", "");
                 (field.is_required, field.button) =
@@ -260,18 +278,13 @@ impl<'a> Panel<'a> {
             }
             _ => self.add_input("exit", "Reason", "", Kind::Text).is_required = true,
         }
+
         if matches!(kind, "event" | "condition") {
             self.add_duration("wait.timeout", "Timeout", "Empty: customers may wait for ever.");
         }
-        self.basic_count = self.fields.len();
-        for transition in steps::transitions(self.context, step).iter().filter(|_| kind != "branch") {
-            let label = if transition.key == "then" {
-                "Next step".to_owned()
-            } else {
-                format!("Next step: {}", transition.label.to_lowercase())
-            };
-            self.add_target(&transition.key, &label, "").is_required = transition.key == "then";
-        }
+    }
+
+    fn add_advanced_step_fields(&mut self, kind: &str, step: &Json, form: &Form) {
         match kind {
             "message" | "date" if step["else"].is_null() => {
                 let label = if kind == "date" { "Next step: no date" } else { "Next step: not sent" };
@@ -286,24 +299,18 @@ impl<'a> Panel<'a> {
                 let starts = choice([("step", "Reaching the step"), ("sent", "Sending the offer")]);
                 let hint = "Not set: reaching the step in edition 1, sending in later ones.";
                 self.add_input("on_ignore.from", "The wait counts from", hint, starts);
-                self.add_input(
-                    "on_ignore.max",
-                    "Times that it may be ignored",
-                    "Then the journey ends.",
-                    Kind::Number,
-                );
+                let hint = "Then the journey ends.";
+                self.add_input("on_ignore.max", "Times that it may be ignored", hint, Kind::Number);
             }
             "event" => {
                 self.add_input("wait.when", "Event condition", "Such as `data.amount >= 20`.", Kind::Lines);
             }
             _ => {}
         }
+
         if matches!(kind, "message" | "offer") {
-            self.add_duration(
-                "on_capped.after",
-                "If capped, continue after",
-                "Adds a path for customers at a frequency cap.",
-            );
+            let hint = "Adds a path for customers at a frequency cap.";
+            self.add_duration("on_capped.after", "If capped, continue after", hint);
         }
         if kind == "message" {
             let hint = "Yes: a reply answers this message, and accepts no earlier offer.";

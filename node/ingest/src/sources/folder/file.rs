@@ -73,6 +73,7 @@ pub async fn apply(
     allowlist.usable_path(&format!("{}/{}", source.path, file_name(path))).map_err(Failure::Refused)?;
     let playbook = core.node.require_playbook().map_err(transient)?.playbook;
     let (mapping, schema) = parse_source_mapping(source, &playbook).map_err(Failure::Refused)?;
+
     let owned_path = path.to_owned();
     let (body, created_ms) =
         web::block(move || open(&owned_path, stamp, needs_line_end)).await.map_err(transient)??;
@@ -80,6 +81,7 @@ pub async fn apply(
     let modified_ms = stamp.modified.0.saturating_mul(1_000);
     let created_ms = created_ms.unwrap_or(modified_ms);
     let file = IncomingFile { core, source, name: file_name(path), modified_ms, created_ms, body };
+
     let open_rows = async || -> Result<ImportRows, Failure> {
         let body = Arc::clone(&file.body);
         let source = source.clone();
@@ -99,12 +101,14 @@ pub async fn apply(
         let is_heartbeat = progress.rows == 0 && stem(&progress.name) != stem(&file.name);
         return Ok(if is_heartbeat { FileOutcome::Applied } else { FileOutcome::Duplicate });
     }
+
     let mut rows = open_rows().await?;
     progress = file.register(&id, &progress).await?;
     let rejects = path.with_file_name(REJECTS).join(format!("{}.{}.ndjson", progress.name, &id[..8]));
     let mut chain = Context::new(&SHA256);
     let mut rows_read = 0;
     chain.update(progress.name.as_bytes());
+
     while !progress.is_done {
         let row_batch;
         (row_batch, rows) = rows.next_batch().await.map_err(refused)?;
@@ -112,6 +116,8 @@ pub async fn apply(
         let mut batch: Vec<_> =
             row_batch.lines.into_iter().map(Ok).chain(row_batch.rejected.into_iter().map(Err)).collect();
         batch.sort_by_key(|row| row.as_ref().map_or_else(|reject| reject.line, |line| line.index + 1));
+
+        // Rows that an earlier run has applied are still hashed, because the ids of later rows depend on them.
         let settled = progress.rows.saturating_sub(rows_read);
         let bytes_max = core.options.line_bytes_max;
         rows_read += batch.len() as u64;
@@ -124,6 +130,7 @@ pub async fn apply(
         if rows_read <= progress.rows && !row_batch.is_last {
             continue;
         }
+
         let (rejected, created) = apply_events(core, source, events).await?;
         progress.created += created;
         progress.rejected += rejected.len() as u64;
@@ -135,9 +142,11 @@ pub async fn apply(
             progress.rejects_bytes =
                 result.map_err(|error| refused(format!("can't write {}: {error}", rejects.display())))?;
         }
+
         progress =
             file.advance(&id, &Progress { rows: rows_read, is_done: row_batch.is_last, ..progress }).await?;
     }
+
     let Progress { rows, rejected, created, .. } = progress;
     info!(source = &*source.id, file = %path.display(), rows, rejected, created, "a file is applied");
     Ok(FileOutcome::Applied)
