@@ -83,7 +83,7 @@ fn codes(objections: &[Objection]) -> Vec<&'static str> {
 fn reject_best_offer(ann: &mut Subject) {
     let decision = ann.decide("app", Direction::Inbound);
     let Some(item) = decision.items.first() else { return };
-    let offer = Some(Name::clone(&item.offer));
+    let offer = Some(item.offer.to_string());
     ann.respond(Response {
         decision_id: Some(decision.decision_id),
         offer,
