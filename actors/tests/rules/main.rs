@@ -5,6 +5,7 @@
 //! | rule | tests |
 //! |---|---|
 //! | consent: a record each with its proof, only ever added to | `consents::consent_history_is_append_only_and_keeps_its_proof` |
+//! | one policy: what a decision reserves is cleared, what it withholds is objected to | `contact_policy` |
 //! | words: every spelling decides as the right one; what names nothing is refused, or counts for all that it could mean | `spelling` |
 //! | consent: unknown denies everything but service and notices | `consents::unknown_consent_permits_only_service_and_notices`, `consents::without_consent_only_service_remains` |
 //! | consent: the latest record by event time, at decision and at dispatch | `clearance::latest_consent_wins_in_any_order_and_denial_wins_ties`, `clearance::no_contact_is_sent_without_valid_consent`, `clearance::a_consent_withdrawn_between_decision_and_dispatch_stops_the_contact`, `consents::a_withdrawal_counts_at_the_very_next_decision` |
@@ -28,7 +29,7 @@
 //! | off limits after another tool's contact, late files with their own time, the reverse as a feed | `off_limits` |
 //! | quiet hours: the customer's zone, then the tenant's; days, holidays; at decision and at dispatch | `caps::quiet_hours_block_sending_and_report_their_end`, `caps::the_customers_own_zone_counts_before_the_tenants`, `telesales::calls_are_allowed_on_weekdays_from_nine_to_eight_and_saturdays_until_four`, `clearance::quiet_hours_refusal_and_expiry_stop_a_contact` |
 //! | quiet hours: clocks go back, an hour comes twice; clocks go forward, an hour is missing | `clocks::the_night_in_which_clocks_go_back_is_quiet_to_its_end_at_decision_and_at_dispatch`, `clocks::the_night_in_which_clocks_go_forward_ends_where_its_last_hour_is_missing`, unit tests of `decision/windows` |
-//! | quiet hours: defer, drop, switch the channel; a deferred contact is decided again, never sent blind | `delivery::a_deferred_contact_is_decided_again_on_waking`, `delivery::quiet_hours_of_one_channel_switch_to_the_next_permitted_one`, `delivery::deferred_contact_expires_during_long_quiet_hours` |
+//! | quiet hours: defer, drop, switch the channel; a deferred contact is decided again, never sent blind | `delivery::a_deferred_contact_is_decided_again_on_waking`, `delivery::quiet_hours_of_one_channel_switch_to_the_next_permitted_one`, `delivery::deferred_contact_expires_during_long_quiet_hours`, `deferral` |
 //! | messages of a customer leave in order in each channel, service first, and what is pointless is dropped | `sending_order` |
 //! | journeys follow dates, texts and versions, and end a stage of life | `journeys_keep_up` |
 //! | sending is possible at the reported time | `caps::sending_is_possible_at_the_reported_time`, `best_hour` |
@@ -64,6 +65,7 @@ mod caps_model;
 mod caps_subjects;
 mod shared_caps;
 mod clearance;
+mod contact_policy;
 mod bursts;
 mod calendar;
 mod clocks;
@@ -76,6 +78,7 @@ mod fallback;
 mod dry_runs;
 mod templates;
 mod views;
+mod deferral;
 mod delivery;
 mod chosen_offers;
 mod holds;
