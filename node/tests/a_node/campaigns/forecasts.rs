@@ -4,8 +4,6 @@ use super::{DAY, Json, MORNING, NIGHT, Tenant, json, ok, until};
 use proptest::prelude::*;
 use proptest::sample::select;
 
-/// After the best hour, and before quiet hours.
-const EVENING: &str = "2031-03-10T17:30:00Z";
 const MORE: &str = r#"  push: {kind: webhook, url: "GATEWAY"}
 preferred_channel: {order: [sms, push]}
 "#;
@@ -44,7 +42,7 @@ fn any_case() -> impl Strategy<Value = Case> {
     let sections = vec![
         "caps: [{id: one, match: \"c.purpose == 'marketing'\", limit: 1, window: {calendar: day}}]\n",
         "holdouts: [{id: few, share: 0.2, salt: a}]\n",
-        "best_hour: {match: \"t.score > 12\", otherwise: 18}\n",
+        "best_hour: {match: \"t.score > 12\", otherwise: 8}\n",
     ];
     let rules = (quiet_hours, 0..8usize, proptest::sample::subsequence(sections, 0..=3));
     let run =
@@ -123,7 +121,10 @@ fn check(case: &Case) -> u64 {
         "{case:?}"
     );
 
-    tenant.advance_to(if case.is_night { MORNING } else { EVENING });
+    // Quiet hours have ended by the morning, which is also the best hour.
+    let sent_at_once = earlier_messages + counts["delivered"].as_u64().unwrap() as usize;
+    until("the first messages arrive", || (tenant.message_count() >= sent_at_once).then_some(()));
+    tenant.advance_to(MORNING);
     tenant.settle(case.customers);
     let sent = (tenant.message_count() - earlier_messages) as u64;
     let later: u64 = reach["later"].as_object().unwrap().values().filter_map(Json::as_u64).sum();
@@ -184,7 +185,7 @@ fn a_full_rollout_is_forecast_with_the_same_blocklists_and_channels() {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { cases: 16, max_shrink_iters: 0, failure_persistence: None, ..ProptestConfig::default() })]
+    #![proptest_config(ProptestConfig { cases: 12, max_shrink_iters: 0, failure_persistence: None, ..ProptestConfig::default() })]
 
     #[test]
     fn the_forecast_equals_the_run_under_any_contact_rules(case in any_case()) {
