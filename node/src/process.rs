@@ -33,7 +33,7 @@ use actix_web::dev::ServerHandle;
 use actix_web::rt;
 use actors::serving::options::{Clock, RegionOptions, Uptime};
 use actors::serving::region::Region;
-use first_playbook::{playbook_error, resume_playbook};
+use first_playbook::resume_playbook;
 use membership::Membership;
 use node_delivery::gateway::Gateway;
 use node_delivery::gateway::holds::{HoldError, HoldRegistry};
@@ -84,14 +84,18 @@ impl Node {
         let store_kind = if is_member { StoreKind::Scylla } else { options.store };
         NodeOptions { store: store_kind, ..options.clone() }.check()?;
         let options = options.with_machine_defaults();
-        let keyspace = (options.store == StoreKind::Scylla).then_some(options.keyspace.as_str());
-        version::select_release(keyspace).map_err(NodeError::Options)?;
+        #[cfg(feature = "test-util")]
+        version::select_test_release((options.store == StoreKind::Scylla).then_some(&options.keyspace))
+            .map_err(NodeError::Options)?;
+
         let describe = || FEATURES.iter().for_each(|feature| (feature.describe_metrics)());
         let recorder = telemetry::start(&options, &describe)?;
         configuration::misspelt_variables().iter().for_each(|warning| warn!("{warning}"));
         let authorities = || node_web::authorities(&options).map(|trusted| trusted.certificates().to_vec());
         telemetry::start_traces(&options.node_id, &authorities);
         time_zones::choose_newest();
+
+        // The port opens before the store, so that probes learn what a slow start waits for.
         let listen_error = |error: std::io::Error| NodeError::not_listening("--http", &options.http, &error);
         let listener = TcpListener::bind(&options.http).map_err(listen_error)?;
         let address = listener.local_addr().map_err(listen_error)?;
@@ -99,6 +103,7 @@ impl Node {
         if options.has_peer_options() && !is_member {
             warn!("this node is standalone: a cluster member needs both --peer and --store scylla");
         }
+
         let wait = StartWait::default();
         let jobs = Jobs::default();
         let routes = Arc::clone(&ROUTES);
@@ -113,6 +118,7 @@ impl Node {
         let store = node_runtime::store::tracked::track_writes(node_store.as_dyn());
         let clock = Arc::clone(&environment.clock);
         let mut states = States::default();
+
         check_staging(&node_store, &options).await?;
         // A keyspace may have other nodes, so only `store migrate` does this for it.
         if node_store.scylla().is_none() {
@@ -120,6 +126,7 @@ impl Node {
         }
         let finalized =
             version::adopt_store_version(&*store).await.map_err(|error| node_store.error(error))?;
+
         states.insert(recorder);
         states.insert(JournalFailure::default());
         for feature in FEATURES {
@@ -130,8 +137,7 @@ impl Node {
                 states: &mut states,
             })?;
         }
-        // Read before claiming shards, so that they are not unavailable meanwhile.
-        states.get::<Playbooks>().warm_up().await.map_err(playbook_error)?;
+
         let (ClaimedShards { ownership, renewal }, member) = if is_member {
             // A provided network has no ports.
             if environment.network.is_none() {
@@ -143,6 +149,7 @@ impl Node {
         } else {
             (node_store.claim(&options, &environment.uptime, clock().ms()).await?, None)
         };
+
         retention::set_cutoffs(&*store, &options, clock()).await?;
         let node = Arc::new(node_state(
             &options,
@@ -168,6 +175,7 @@ impl Node {
         check_staging(&node_store, &core.options).await?;
         version::advance(&*core.store, &ownership).await.map_err(|error| node_store.error(error))?;
         node_recovery::backup::prepare(&core).await?;
+
         // Load the holds before serving, so that no held message is sent.
         core.state::<HoldRegistry>().refresh(&core.node).await.map_err(|error| match error {
             HoldError::Store(error) => NodeError::Store(error),
@@ -176,6 +184,7 @@ impl Node {
         if !resume_playbook(&core, member.as_ref(), &wait).await? {
             warn!("no playbook is active: this node is not ready until one is posted to /v1/playbooks");
         }
+
         node_store.mark_started();
         core.node.mark_started();
         info!(
@@ -197,6 +206,7 @@ impl Node {
         if let Some(store) = node_store.scylla() {
             node_recovery::lost_datacenters::start_job(&core, store);
         }
+
         node_web::jobs::start(&core, audit_writer);
         start_core_jobs(&core);
         FEATURES.iter().for_each(|feature| (feature.start_jobs)(&core));

@@ -40,7 +40,6 @@ use node_runtime::store::kv::Revision;
 use node_runtime::store::model_tables::find_table;
 use node_web::Core;
 use playbook::base::timestamp::{DAY_MS, HOUR_MS};
-use playbook::base::version::ClusterVersion;
 use playbook::{ModelChoice, Playbook, Timestamp};
 use sample::{Entry, Pointer, Sample, Stratum};
 use shared::{LEARNER, LearnerState};
@@ -330,9 +329,6 @@ impl<'a> TrainingSession<'a> {
 
     /// The parts of the next table that monitor the models.
     async fn monitoring(&self, active: &PlaybookState) -> Result<TableSupplement, StoreError> {
-        if !ClusterVersion::V2.is_active() {
-            return Ok(TableSupplement::default());
-        }
         let predictions = self.read_predictions().await?;
         let imported = active.playbook.models.iter().filter_map(|model| model.offer.as_ref());
         let safeguards = Safeguards {
@@ -412,6 +408,7 @@ impl<'a> TrainingSession<'a> {
         {
             return Ok(None);
         }
+
         let examples = self.examples.read(store, &self.entries, &active.playbook).await?;
         let models =
             before.as_ref().map_or_else(Vec::new, |table| challenger_models(&active.playbook, table));
@@ -421,12 +418,14 @@ impl<'a> TrainingSession<'a> {
         if training_examples.is_empty() && stats.is_none() {
             return Ok(None);
         }
+
         let mut central = None;
         if active.playbook.learning.model() == ModelChoice::Central {
             self.histories.update(store, &self.entries, active).await?;
             central = self.histories.train(store, active, now).await?;
         }
         let central = central.or_else(|| before.as_ref()?.supplement.central.clone());
+
         let outcomes = before.as_ref().map_or(0, |table| {
             let new = examples
                 .iter()
@@ -437,7 +436,7 @@ impl<'a> TrainingSession<'a> {
         });
         let outcomes = outcomes.max(stats.as_ref().map_or(0, |stats| stats.rows));
         let outcomes = outcomes.max(training_examples.len() as u64);
-        let playbook = Arc::clone(&active.playbook);
+
         let supplement = TableSupplement { central, ..self.monitoring(active).await? };
         let mut checks = self.checks.clone();
         let mut last = before.clone();
@@ -448,25 +447,23 @@ impl<'a> TrainingSession<'a> {
             Arc::make_mut(table).supplement.drift = Drift::default();
             checks = ChallengerChecks::new(None);
         }
+
+        let playbook = Arc::clone(&active.playbook);
         let (table, checks) = run_blocking(move || {
-            let training_examples = &training_examples[..];
-            let stats = stats.as_ref();
-            let before = last.as_deref();
-            (
-                Training {
-                    training_examples,
-                    online: stats,
-                    outcomes,
-                    previous: before,
-                    playbook: &playbook,
-                    now,
-                    supplement,
-                }
-                .run(&mut checks),
-                checks,
-            )
+            let training = Training {
+                training_examples: &training_examples,
+                online: stats.as_ref(),
+                outcomes,
+                previous: last.as_deref(),
+                playbook: &playbook,
+                now,
+                supplement,
+            };
+            let table = training.run(&mut checks);
+            (table, checks)
         })
         .await?;
+
         self.checks = checks;
         before.iter().for_each(|before| log_changes(before, &table));
         Ok(Some(table))

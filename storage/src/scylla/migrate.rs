@@ -30,6 +30,7 @@ const FILES: [(&str, &str); 13] = [
     ("0013_cluster_version", include_str!("schema/0013_cluster_version.cql")),
 ];
 /// An extra migration, applied if [`ScyllaOptions::has_test_schema`] is set.
+#[cfg(feature = "test-util")]
 const TEST_FILE: (&str, &str) = ("test_release", "ALTER TABLE customers ADD test_release int");
 
 /// The version of the first release.
@@ -90,24 +91,29 @@ pub async fn migrate_checked(
         let text = create_keyspace(options, replicas, server_supports_tablets(&client).await?)?;
         run(&client, &text).await?;
     }
+
     let from = version(&client).await?.unwrap_or(0);
     // A current schema needs no schema statement, which ScyllaDB refuses while it lacks a majority of its servers.
     if from == 0 {
         run(&client, CREATE_VERSIONS_TABLE).await?;
     }
+
     let record = if from >= LAST_OFFLINE { version_record(&client).await? } else { None };
     // An unused keyspace gets its version from its first node, or from the data that is loaded into it.
     let is_used = record.is_some() || from >= FIRST_RELEASED && has_been_used(&client).await?;
     let new_record = if is_used { check(record.as_deref())? } else { None };
+
     let to = files(options).len() as u32;
     if from > to {
         Box::pin(check_and_prepare(&client, options)).await?;
         return Ok(MigrationReport { from, to: from, applied: Vec::new(), has_raised_version: false });
     }
+
     let moves_records = (FIRST_RELEASED..RECORDS).contains(&from);
     if new_record.is_some() || (FIRST_RELEASED..LAST_OFFLINE).contains(&from) {
         Box::pin(migrate_records::require_stopped(&client)).await?;
     }
+
     let mut applied = Vec::new();
     for (number, (name, text)) in (1..).zip(files(options)).filter(|(number, _)| *number > from) {
         for statement in statements(text) {
@@ -129,15 +135,18 @@ pub async fn migrate_checked(
         run(&client, &insert_version(number, name)).await?;
         applied.push(name);
     }
+
     // Existing tables with matching names were left untouched and may have any schema. Preparing the statements verifies them.
     let prepared = Box::pin(Statements::prepare(&client)).await;
     let prepared = prepared.map_err(|error| explain_schema_mismatch(&client, &error))?;
     if table_settings::apply(&client).await? && applied.is_empty() {
         applied.push("table_settings");
     }
+
     // Test lightweight transactions now, rather than failing at the first node's claim.
     client.compare_and_set(&prepared.renew, (0_i64, NO_EPOCH)).await?;
     Box::pin(migrate_records::move_notes(&client, Phase::Remove)).await?;
+
     if let Some(new_record) = &new_record {
         let values = (0_i32, new_record, None::<i64>, VERSION_KEY, VERSION_KEY, &record);
         if !client.compare_and_set(&prepared.put_record, values).await? {
@@ -150,8 +159,13 @@ pub async fn migrate_checked(
     Ok(MigrationReport { from, to, applied, has_raised_version: new_record.is_some() })
 }
 
+#[cfg_attr(not(feature = "test-util"), expect(unused_variables, reason = "only tests add a migration"))]
 fn files(options: &ScyllaOptions) -> Vec<(&'static str, &'static str)> {
-    FILES.into_iter().chain(options.has_test_schema.then_some(TEST_FILE)).collect()
+    #[cfg(feature = "test-util")]
+    if options.has_test_schema {
+        return [&FILES[..], &[TEST_FILE]].concat();
+    }
+    FILES.to_vec()
 }
 
 /// Refuses an older schema, and a newer one that lacks something that this program uses.

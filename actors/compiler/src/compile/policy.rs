@@ -47,6 +47,7 @@ pub fn tenant(source: &Source, cx: &mut CompileContext<'_>) -> Tenant {
     let mut tenant = tenant_default();
     tenant.requires_consent_state = Edition::from_source(source) >= Edition::SECOND;
     let Some(raw) = &source.tenant else { return tenant };
+
     let mut resolve_zone = |zone: &Text| {
         find_zone(&zone.value).or_else(|| {
             cx.fail(
@@ -63,6 +64,7 @@ pub fn tenant(source: &Source, cx: &mut CompileContext<'_>) -> Tenant {
         let is_tenant_zone = raw.zone.as_ref().is_some_and(|zone| zone.value == import_zone.value);
         if is_tenant_zone { Some(tenant.zone.clone()) } else { resolve_zone(import_zone) }
     });
+
     if let Some(currency) = &raw.currency {
         if currency.value.len() != 3 || !currency.value.bytes().all(|byte| byte.is_ascii_uppercase()) {
             cx.error(
@@ -73,8 +75,9 @@ pub fn tenant(source: &Source, cx: &mut CompileContext<'_>) -> Tenant {
         }
         tenant.currency = currency.value.as_str().into();
     }
-    if let Some(tag) = raw.zone_tag.as_ref().and_then(|id| cx.tag(id, "tenant"))
-        && let Some(id) = &raw.zone_tag
+
+    if let Some(id) = &raw.zone_tag
+        && let Some(tag) = cx.tag(id, "tenant")
     {
         if tag.kind != TagKind::Text {
             let message = format!("zone_tag {} is {}", tag.id, tag.kind.as_str());
@@ -82,6 +85,7 @@ pub fn tenant(source: &Source, cx: &mut CompileContext<'_>) -> Tenant {
         }
         tenant.zone_tag = Some(tag.number);
     }
+
     if let Some(id) = &raw.bill_day_tag
         && let Some(tag) = cx.tag(id, "tenant")
     {
@@ -91,16 +95,19 @@ pub fn tenant(source: &Source, cx: &mut CompileContext<'_>) -> Tenant {
         }
         tenant.bill_day_tag = Some(tag.number);
     }
+
     if let Some(country) = raw.country.as_ref().filter(|country| !is_country(&country.value)) {
         let message = format!("tenant: country {} is not known", country.value);
         cx.error(country.at, message, "give its two capital letters (ISO 3166), such as DE");
     }
+
     let is_plain = |url: &str| url.bytes().all(|byte| byte.is_ascii_graphic() && byte != b'\'');
     if let Some(url) = raw.links_url.as_ref().filter(|url| !is_links_url(&url.value) || !is_plain(&url.value))
     {
         let message = format!("tenant: links_url {} is not an address that customers can open", url.value);
         cx.error(url.at, message, "write it as https://go.example");
     }
+
     for id in raw.phone_tag.iter().chain(&raw.email_tag) {
         if cx.tag(id, "tenant").is_some_and(|tag| !matches!(tag.kind, TagKind::Text | TagKind::Int)) {
             cx.error(
@@ -110,6 +117,7 @@ pub fn tenant(source: &Source, cx: &mut CompileContext<'_>) -> Tenant {
             );
         }
     }
+
     let to_name = |text: &Option<Text>| text.as_ref().map(|text| text.value.as_str().into());
     Tenant {
         name: to_name(&raw.name),
@@ -198,41 +206,26 @@ pub fn caps(source: &Source, cx: &mut CompileContext<'_>) -> Vec<Cap> {
 
 fn cap(raw: &RawCap, cx: &mut CompileContext<'_>) -> Option<Cap> {
     let label = format!("cap {}", raw.id.value);
-    let shared_tag = raw.subject.as_ref().and_then(|subject| {
-        let id = subject.value.strip_prefix(SHARED_TAG_PREFIX)?.to_owned();
-        Some(Text { value: id, at: subject.at })
-    });
-    let subject = match raw.subject.as_ref() {
-        _ if shared_tag.is_some() => shared_tag
-            .and_then(|tag| cx.tag(&tag, format_args!("{label}, subject")))
-            .map(|tag| CapSubject::Shared(tag.number)),
-        Some(subject) => cx.keyword(
-            subject,
-            &label,
-            &[
-                ("customer", CapSubject::Customer),
-                ("line", CapSubject::Line),
-                ("offer_total", CapSubject::OfferTotal),
-            ],
-        ),
-        None => Some(CapSubject::Customer),
-    };
+    let subject = cap_subject(raw, &label, cx);
     let matches = cx.rule(&raw.matches, &label);
+
     let is_quota = subject == Some(CapSubject::OfferTotal);
     let limit_max = if is_quota { QUOTA_LIMIT_MAX } else { CAP_LIMIT_MAX };
     if !(0..=limit_max).contains(&raw.limit.value) {
         let message = format!("{label}: the limit is {}", raw.limit.value);
         cx.error(raw.limit.at, message, format!("give a number from 0 to {limit_max}"));
     }
+
     let choices = [
         ("reserved", CountedContacts::Reserved),
         ("shown", CountedContacts::Shown),
         ("accepted", CountedContacts::Accepted),
     ];
-    let counts = raw
-        .counts
-        .as_ref()
-        .map_or(Some(CountedContacts::Reserved), |text| cx.keyword(text, &label, &choices));
+    let counts = match &raw.counts {
+        Some(text) => cx.keyword(text, &label, &choices),
+        None => Some(CountedContacts::Reserved),
+    };
+
     let is_shared = matches!(subject, Some(CapSubject::Shared(_)));
     let window = match (&raw.calendar, &raw.rolling) {
         (None, None) if is_quota || counts == Some(CountedContacts::Accepted) => Some(CapWindow::Lifetime),
@@ -243,6 +236,7 @@ fn cap(raw: &RawCap, cx: &mut CompileContext<'_>) -> Option<Cap> {
         }
         _ => window(raw, &label, cx),
     };
+
     if let (Some(CapSubject::Shared(_)), Some(CapWindow::Rolling { length_ms }), Some(rolling)) =
         (subject, window, &raw.rolling)
         && length_ms < DAY_MS
@@ -250,6 +244,7 @@ fn cap(raw: &RawCap, cx: &mut CompileContext<'_>) -> Option<Cap> {
         let message = format!("{label} is shared and rolls by {}", rolling.value);
         cx.error(rolling.at, message, "give a day or more");
     }
+
     if let (Some(CountedContacts::Accepted), Some(text)) = (counts, &raw.counts) {
         let mut report = |problem: &str, fix: &str| {
             cx.error(text.at, format!("{label} counts acceptances, and {problem}"), fix.to_owned());
@@ -268,10 +263,13 @@ fn cap(raw: &RawCap, cx: &mut CompileContext<'_>) -> Option<Cap> {
             report(&format!("an acceptance has no c.{path}"), "match by the offer, the channel or tags");
         }
     }
+
     let limit = u32::try_from(raw.limit.value).ok();
-    let reserve = raw.reserve.as_ref();
-    let reserve =
-        reserve.and_then(|reserve| cx.check_range(reserve, 0.0, 1e12, format_args!("{label}: reserve")));
+    let reserve = raw
+        .reserve
+        .as_ref()
+        .and_then(|reserve| cx.check_range(reserve, 0.0, 1e12, format_args!("{label}: reserve")));
+
     Some(Cap {
         id: raw.id.value.as_str().into(),
         matches: matches?,
@@ -281,6 +279,24 @@ fn cap(raw: &RawCap, cx: &mut CompileContext<'_>) -> Option<Cap> {
         counts: counts?,
         reserve,
     })
+}
+
+/// Whose contacts a cap counts. `None` after an error.
+fn cap_subject(raw: &RawCap, label: &str, cx: &mut CompileContext<'_>) -> Option<CapSubject> {
+    let Some(subject) = &raw.subject else { return Some(CapSubject::Customer) };
+
+    if let Some(id) = subject.value.strip_prefix(SHARED_TAG_PREFIX) {
+        let id = Text { value: id.to_owned(), at: subject.at };
+        let tag = cx.tag(&id, format_args!("{label}, subject"))?;
+        return Some(CapSubject::Shared(tag.number));
+    }
+
+    let choices = [
+        ("customer", CapSubject::Customer),
+        ("line", CapSubject::Line),
+        ("offer_total", CapSubject::OfferTotal),
+    ];
+    cx.keyword(subject, label, &choices)
 }
 
 fn window(raw: &RawCap, label: &str, cx: &mut CompileContext<'_>) -> Option<CapWindow> {
@@ -493,11 +509,10 @@ pub fn learning(source: &Source, cx: &mut CompileContext<'_>) -> Learning {
     }
     let raw = source.learning_strength.as_ref();
     let strength = raw.and_then(|number| cx.check_range(number, 1.0, 1e9, "strength of learning"));
-    let model = source
-        .learning_model
-        .as_ref()
-        .filter(|text| !(text.value == "test_release" && ClusterVersion::TEST.is_supported()))
-        .and_then(|text| cx.keyword(text, "model of learning", &ModelChoice::NAMES));
+    let model = source.learning_model.as_ref();
+    #[cfg(feature = "test-util")]
+    let model = model.filter(|text| !(text.value == "test_release" && ClusterVersion::TEST.is_supported()));
+    let model = model.and_then(|text| cx.keyword(text, "model of learning", &ModelChoice::NAMES));
     Learning::Smoothed { strength: strength.unwrap_or(STRENGTH_DEFAULT), model: model.unwrap_or_default() }
 }
 
