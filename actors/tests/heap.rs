@@ -1,9 +1,9 @@
 //! Heap usage of a decision, measured in the allocator. The counters are global, so each test is isolated.
 
 use compiler::compile::compile;
+use engine::decision::context::DecisionContext;
 use engine::decision::ranking::full_scan::FullScan;
 use engine::decision::ranking::kernel::Kernel;
-use engine::decision::stages::offer_checks::DecisionContext;
 use engine::decision::{DecisionEnv, Ranker, Revision, decide_with};
 use engine::inputs::Turn;
 use engine::profile::tags::TagPatch;

@@ -3,11 +3,11 @@
 //! It is not stored, so it contains no capped offers, does not explore and accepts no responses. For how the customer is read,
 //! see `actors::serving::region`.
 
+use crate::decision::context::DecisionContext;
 use crate::decision::item::ItemWriter;
 use crate::decision::ranking::arbitration::Lead;
 use crate::decision::ranking::full_scan::{FullScan, rank};
 use crate::decision::ranking::presented::{present_again, price_in_texts};
-use crate::decision::stages::offer_checks::DecisionContext;
 use crate::decision::{Arm, DecisionEnv, LeadingOffer, ListedOffer, ends_at, lineage, recommendation_key};
 use crate::effects::decision::{Decision, Item, Withheld};
 use crate::rendering::localiser::Localiser;

@@ -1,7 +1,7 @@
 //! Renders a decision's items in the customer's language.
 
+use crate::decision::context::DecisionContext;
 use crate::decision::objectives::incremental;
-use crate::decision::stages::offer_checks::DecisionContext;
 use crate::decision::{ListedOffer, Ranker, price_plan, script};
 use crate::effects::decision::Item;
 use crate::rendering::localiser::Localiser;

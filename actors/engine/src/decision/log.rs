@@ -7,8 +7,8 @@ mod withheld;
 pub use crate::state::encoding::log_chain::CHAIN_SPAN_MS;
 pub use frames::Frame;
 
+use crate::decision::context::DecisionContext;
 use crate::decision::objectives::central;
-use crate::decision::stages::offer_checks::DecisionContext;
 use crate::effects::decision::{CapUse, Lineage};
 use crate::effects::logged_decision::LoggedDecision;
 use crate::policy::totals::is_quota;

@@ -57,6 +57,7 @@ pub mod reasons {
     pub(crate) mod talking_points;
 }
 
+use crate::decision::context::DecisionContext;
 use crate::decision::item::ItemWriter;
 use crate::decision::objectives::best_hour;
 use crate::decision::objectives::central::{self, SendPolicyChoice};
@@ -68,15 +69,14 @@ use crate::decision::ranking::presented;
 use crate::decision::reasons::reason;
 use crate::decision::reasons::withheld::WithheldCounts;
 use crate::decision::reserve::reserve;
-use crate::decision::stages::offer_checks::DecisionContext;
 use crate::decision::stages::trigger;
 pub use crate::effects::decision::{Basis, CapUse, Decision, Item, Lineage, ReasonText, Treatment, Withheld};
 use crate::effects::logged_decision::Trial;
 use crate::effects::units::TakenUnit;
 use crate::inputs::UnitsLeft;
 use crate::inputs::addresses::AddressCheck;
-use crate::policy::contact_policy::QuietHold;
 use crate::policy::holds;
+use crate::policy::quiet_hours::QuietHold;
 use crate::rendering::localiser::Localiser;
 use crate::state::Customer;
 pub use crate::state::offers::plans::PlanTerms;

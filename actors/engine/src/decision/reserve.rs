@@ -1,11 +1,11 @@
 //! Reserves a decision's contacts, and their units of global caps.
 
+use crate::decision::context::DecisionContext;
 use crate::decision::experiments::open_experiment::taken_by_contact;
-use crate::decision::stages::offer_checks::DecisionContext;
 use crate::decision::{ListedOffer, ends_at};
 use crate::effects::decision::Decision;
 use crate::effects::units::TakenUnit;
-use crate::policy::contact_policy::is_capped;
+use crate::policy::caps::is_capped;
 use crate::state::policy::contact_history::{Contact, Reservation};
 use playbook::base::decision_request::Direction;
 use playbook::base::limits::CONTACT_TTL_MS;

@@ -2,7 +2,7 @@
 //!
 //! Texts are localised by `crate::rendering::localiser` and filled by `crate::rendering::renderer`. A private tag is never named.
 
-use crate::decision::stages::offer_checks::DecisionContext;
+use crate::decision::context::DecisionContext;
 use crate::decision::targets::target_of;
 use crate::decision::{PlanTerms, Ranker};
 use crate::effects::decision::ReasonText;

@@ -3,10 +3,10 @@
 //! A turn for each offer and channel would cost too much, so these figures ignore blocklists, the best hour and the central policy.
 
 use crate::decision::DecisionEnv;
+use crate::decision::context::DecisionContext;
 use crate::decision::ranking::arbitration::value;
 use crate::decision::ranking::presented;
 use crate::decision::reasons::reason::ExclusionReason;
-use crate::decision::stages::offer_checks::DecisionContext;
 use crate::state::Customer;
 use crate::state::revision::Revision;
 use learning::active::PlaybookState;

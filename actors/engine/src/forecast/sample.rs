@@ -1,11 +1,11 @@
 //! Renders the message of an offer or a journey step for a preview, and finds why it would not be sent. Nothing is recorded.
 
+use crate::decision::context::DecisionContext;
 use crate::decision::item::ItemWriter;
 use crate::decision::ranking::arbitration::ScoredOffer;
 use crate::decision::ranking::full_scan::FullScan;
 use crate::decision::reasons::explanation::explain;
 use crate::decision::reasons::reason::NO_TEXT;
-use crate::decision::stages::offer_checks::DecisionContext;
 use crate::decision::{DecisionEnv, ListedOffer, decide, script};
 use crate::effects::decision::Basis;
 use crate::inputs::Turn;

@@ -5,8 +5,8 @@
 
 use super::offer::withheld_offer;
 use crate::decision::DecisionEnv;
+use crate::decision::context::DecisionContext;
 use crate::decision::reasons::reason::ExclusionReason;
-use crate::decision::stages::offer_checks::DecisionContext;
 use crate::effects::Effects;
 use crate::effects::facts::{self, JourneyEvent};
 use crate::inputs::Turn;

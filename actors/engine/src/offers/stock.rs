@@ -5,7 +5,7 @@ use crate::effects::decision::Basis;
 use crate::effects::units::TakenUnit;
 use crate::inputs::Turn;
 use crate::inputs::response::{Response, ResponseTarget};
-use crate::policy::contact_policy::{SendingSpan, is_capped};
+use crate::policy::caps::{SendingSpan, is_capped};
 use crate::policy::totals::required_quota_units;
 use crate::profile::context::DecisionInputs;
 use crate::state::Customer;

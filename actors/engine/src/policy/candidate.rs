@@ -3,7 +3,7 @@
 //! Deciding and sending evaluate the same rules. Wherever they differ, the code matches on [`Occasion`].
 
 use crate::effects::decision::Basis;
-use crate::policy::contact_policy::{counts_against, is_capped, is_evaluated_on_reservation};
+use crate::policy::caps::{counts_against, is_capped, is_evaluated_on_reservation};
 use crate::policy::totals::is_quota;
 use crate::profile::context::{ContactInputs, DecisionInputs, request_field};
 use crate::state::Customer;
@@ -17,14 +17,13 @@ use playbook::offer::Offer;
 use playbook::rules::PastResponse;
 use playbook::{Name, Playbook, Rule, RuleInputs, Scalar, TagNumber, TagValue, Timestamp};
 
-/// Why the policy is asked. Only a decision checks quotas, a cap's `reserve`, a run's control group and the room for another contact:
-/// a reserved contact already has what these would deny it.
+/// Why the policy is asked. Quotas and the room for another contact are checked only when a contact is reserved.
 #[derive(Clone, Copy)]
 pub enum Occasion<'a> {
     /// A decision looks for an offer. It may be a replay.
     Deciding { request: &'a DecisionRequest, revision: Revision },
     /// A contact is about to be sent: a reserved one, or a journey's new message.
-    /// The outbox keeps the request of an offer; a sender with its own queue has none to show.
+    /// The outbox keeps the request of an offer; that of a sender with its own queue is unknown.
     Sending { contact: &'a Contact, request: Option<&'a DecisionRequest> },
 }
 

@@ -6,7 +6,7 @@ use crate::effects::decision::CapUse;
 use crate::effects::units::TakenUnit;
 use crate::inputs::UnitsLeft;
 use crate::policy::candidate::{Candidate, Occasion};
-use crate::policy::contact_policy::{RequestedSlot, SendingSpan, cap_use};
+use crate::policy::caps::{RequestedSlot, SendingSpan, cap_use};
 use crate::policy::holdout::MarketingAction;
 use crate::policy::off_limits::off_limits_until;
 use crate::policy::protection::{active_pauses, blocking_campaign, blocking_pause, exclusive_campaigns};

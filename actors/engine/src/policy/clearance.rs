@@ -5,9 +5,9 @@
 
 use crate::effects::units::TakenUnit;
 use crate::policy::candidate::Candidate;
+use crate::policy::caps::{SendingSpan, is_capped};
 use crate::policy::checks::ContactPolicy;
-use crate::policy::contact_policy::{QuietHold, SendingSpan, is_capped};
-use crate::policy::quiet_hours::QuietPeriods;
+use crate::policy::quiet_hours::{QuietHold, QuietPeriods};
 use crate::policy::totals::required_quota_units;
 use crate::policy::windows::next_quiet_start;
 use crate::state::Customer;

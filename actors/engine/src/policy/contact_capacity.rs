@@ -6,7 +6,7 @@
 
 use crate::inputs::Turn;
 use crate::policy::PolicyMut;
-use crate::policy::contact_policy::counts_against;
+use crate::policy::caps::counts_against;
 use crate::policy::totals::is_quota;
 use crate::state::journey::Journeys;
 use crate::state::offers::recommendations::TopRecommendation;

@@ -1,6 +1,6 @@
 //! The contact policy: whether a customer may be contacted, by caps, quiet hours, refusals, pauses and control groups.
 
-pub(crate) mod contact_policy;
+pub(crate) mod caps;
 pub mod totals;
 pub mod windows;
 pub mod candidate;

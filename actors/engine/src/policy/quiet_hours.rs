@@ -1,12 +1,43 @@
 //! The quiet hours that apply to a contact, and what becomes of it during them. For local times, see [`super::windows`].
 
+use crate::effects::decision::Decision;
+use crate::policy::blocklists;
 use crate::policy::candidate::Candidate;
-use crate::policy::contact_policy::QuietHold;
 use crate::policy::windows::{quiet_until, quiet_until_all};
 use crate::state::revision::Revision;
 use jiff::tz::TimeZone;
 use playbook::Timestamp;
+use playbook::base::limits::CONTACT_TTL_MS;
 use playbook::contact_rules::{OnQuiet, QuietHours};
+
+/// Current quiet hours, and how a contact is handled during them.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct QuietHold {
+    pub on_hit: OnQuiet,
+    /// When the quiet hours end.
+    pub until: Timestamp,
+    /// How long a deferred contact may wait altogether.
+    pub expire_ms: i64,
+}
+
+impl QuietHold {
+    /// The hold for a decision that withheld its offers because a blocklist was stale or unavailable.
+    pub(crate) fn for_blocklist(decision: &Decision) -> Option<Self> {
+        let after_ms =
+            decision.withheld.iter().find_map(|withheld| blocklists::retry_after_ms(&withheld.code))?;
+        let hold = QuietHold {
+            on_hit: OnQuiet::Defer,
+            until: decision.at.plus_ms(after_ms),
+            expire_ms: CONTACT_TTL_MS,
+        };
+        decision.items.is_empty().then_some(hold)
+    }
+
+    /// Defers a contact to a better hour, from which it has the normal lifetime.
+    pub(crate) fn for_best_hour(until: Timestamp, now: Timestamp) -> Self {
+        QuietHold { on_hit: OnQuiet::Defer, until, expire_ms: until.since_ms(now) + CONTACT_TTL_MS }
+    }
+}
 
 /// A customer's quiet hours at one moment.
 pub struct QuietPeriods<'a> {

@@ -6,7 +6,7 @@
 
 use crate::effects::decision::CapUse;
 use crate::inputs::UnitsLeft;
-use crate::policy::contact_policy::SendingSpan;
+use crate::policy::caps::SendingSpan;
 use crate::policy::windows::calendar_window;
 use crate::state::Customer;
 use crate::state::policy::contact_history::Unit;

@@ -13,7 +13,7 @@ use crate::effects::{Effects, TurnMetrics, facts};
 use crate::inputs::{Turn, UnitsLeft};
 use crate::offers::presented_price::record_prices;
 use crate::policy::blocklists::{BLOCKLISTED, NO_ADDRESS};
-use crate::policy::contact_policy::QuietHold;
+use crate::policy::quiet_hours::QuietHold;
 use crate::policy::totals::CONTACT_CAPACITY;
 use crate::sending::SendingMut;
 use crate::sending::send_and_retry::PendingRequest;

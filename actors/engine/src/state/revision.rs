@@ -17,7 +17,8 @@ impl Revision {
     /// the values that were stored while it was an `int`.
     /// Exploration below `kind: nothing` samples only marketing offers, and so gets its full share.
     pub const R2: Revision = Revision(2);
-    /// Release 0.4.
+    /// Release 0.4. Decisions follow the same contact policy as the clearance before sending.
+    ///
     /// Pauses and calendar segments read the offer's fields.
     /// Of overlapping quiet hours, those that drop a contact take precedence.
     /// A presented offer is sent again only within its use case's rollout.

@@ -2,7 +2,7 @@
 
 use crate::decision::script::external_value;
 use crate::effects::decision::CapUse;
-use crate::policy::contact_policy::{RequestedSlot, SendingSpan, cap_use};
+use crate::policy::caps::{RequestedSlot, SendingSpan, cap_use};
 use crate::policy::totals::is_quota;
 use crate::state::Customer;
 use crate::state::journey::{JourneyInstance, MissedJourney};

@@ -3,8 +3,8 @@
 //!
 //! The actual decision would be biased: treated customers reject offers, fill caps, buy and opt out, and a control group never does.
 
+use crate::decision::context::DecisionContext;
 use crate::decision::ranking::kernel::Kernel;
-use crate::decision::stages::offer_checks::DecisionContext;
 use crate::decision::{DecisionEnv, Ranker};
 use crate::state::Customer;
 use playbook::Playbook;

@@ -3,8 +3,8 @@
 //! Uses the customer's own hour if there is enough usable data, otherwise the playbook's. Quiet hours are skipped for the next
 //! best hour. The function is pure, so a deferral can be replayed. For the waiting, see [`crate::sending::send_and_retry`].
 
+use crate::decision::context::DecisionContext;
 use crate::decision::ends_at;
-use crate::decision::stages::offer_checks::DecisionContext;
 use crate::effects::decision::Basis;
 use crate::policy::candidate::Candidate;
 use crate::policy::protection::{blocking_campaign, exclusive_campaigns};

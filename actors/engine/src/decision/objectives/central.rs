@@ -3,11 +3,11 @@
 //! It is opt-in and covers only outbound marketing: not service, journeys, pins or a marketer's own list. Half of the exploration
 //! share inverts the policy's choice, so that the value of silence can be learned. For training, see [`learning::central`].
 
+use crate::decision::context::DecisionContext;
 use crate::decision::objectives::incremental;
 use crate::decision::ranking::arbitration::{ScoredOffer, value};
 use crate::decision::ranking::kernel::Kernel;
 use crate::decision::reasons::reason::ExclusionReason;
-use crate::decision::stages::offer_checks::DecisionContext;
 use crate::decision::{DecisionEnv, LeadingOffer, Ranker, Selection, explore_share, recommendation_key};
 use crate::effects::decision::{Basis, Decision};
 use crate::effects::logged_decision::LoggedDecision;

@@ -5,11 +5,11 @@
 //! marketing takes the place of a withheld offer, so its [trials](super::trial) measure its own effect. For training, see
 //! [`learning::uplift`].
 
+use crate::decision::context::DecisionContext;
 use crate::decision::objectives::central::{self, SendPolicyChoice};
 use crate::decision::ranking::arbitration::{Lead, ScoredOffer, value};
 use crate::decision::ranking::full_scan::screen_all;
 use crate::decision::reasons::reason::ExclusionReason;
-use crate::decision::stages::offer_checks::DecisionContext;
 use crate::decision::{
     Arm, Choice, DecisionEnv, LeadingOffer, ListedOffer, Ranker, Selection, explore_or_choose,
 };

@@ -4,11 +4,11 @@
 //! treated customers, whom caps and refusals later exclude, the same weight as controls. A control group supplies trials only if no other
 //! marketing is withheld from it. For the randomisation, see [`super::incremental`].
 
+use crate::decision::context::DecisionContext;
 use crate::decision::objectives::incremental::{choose_and_steer, is_marketing};
 use crate::decision::ranking::arbitration::ScoredOffer;
 use crate::decision::ranking::kernel::Kernel;
 use crate::decision::reasons::reason::ExclusionReason;
-use crate::decision::stages::offer_checks::DecisionContext;
 use crate::decision::{DecisionEffects, DecisionEnv, LeadingOffer, Ranker, recommendation_key};
 use crate::effects::logged_decision::Trial;
 use crate::policy::holdout::{MarketingAction, withholding_run};

@@ -2,9 +2,9 @@
 //!
 //! The order is exact and total; nothing is sampled.
 
+use crate::decision::context::DecisionContext;
 use crate::decision::price_plan::PlanInputs;
 use crate::decision::reasons::reason::ExclusionReason;
-use crate::decision::stages::offer_checks::DecisionContext;
 use crate::decision::stages::{place, relations};
 use crate::effects::decision::CapUse;
 use crate::profile::context::DecisionInputs;

@@ -6,8 +6,8 @@
 //! offers. Sampling is seeded by the decision id, so it can be replayed.
 
 use crate::decision::Selection;
+use crate::decision::context::DecisionContext;
 use crate::decision::ranking::arbitration::ScoredOffer;
-use crate::decision::stages::offer_checks::DecisionContext;
 use crate::state::revision::Revision;
 use learning::OfferModel;
 use playbook::arms;

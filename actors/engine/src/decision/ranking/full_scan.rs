@@ -2,6 +2,7 @@
 //!
 //! It produces explanations and is the test oracle for the kernel. Its cost grows with the catalogue.
 
+use crate::decision::context::DecisionContext;
 use crate::decision::objectives::incremental::rescore_by_effect;
 use crate::decision::ranking::arbitration::{
     Lead, Ranking, ScoredOffer, active_weights, arrange, by_priority, sample_candidate, score,
@@ -9,7 +10,6 @@ use crate::decision::ranking::arbitration::{
 use crate::decision::ranking::propensity::{PropensityModel, Term};
 use crate::decision::reasons::reason::ExclusionReason;
 use crate::decision::reasons::withheld::WithheldCounts;
-use crate::decision::stages::offer_checks::DecisionContext;
 use crate::decision::{Ranker, Selection};
 use playbook::TagNumber;
 use playbook::base::limits::ITEMS_MAX;

@@ -12,10 +12,10 @@ mod screen;
 mod sums;
 mod best;
 
+use crate::decision::context::DecisionContext;
 use crate::decision::ranking::arbitration::{Lead, ScoredOffer, sample_candidate};
 use crate::decision::reasons::reason::ExclusionReason;
 use crate::decision::reasons::withheld::WithheldCounts;
-use crate::decision::stages::offer_checks::DecisionContext;
 use crate::decision::{Ranker, Selection};
 use best::Candidate;
 use playbook::TagNumber;

@@ -3,11 +3,11 @@
 //! Only eligibility and protective rules are rechecked, not suitability, triggers, places, weights or value. Resending it is a
 //! new contact, subject to all contact limits. A journey may still send another offer.
 
+use crate::decision::context::DecisionContext;
 use crate::decision::objectives::incremental::rescore_by_effect;
 use crate::decision::ranking::arbitration::{ScoredOffer, active_weights, score};
 use crate::decision::ranking::propensity::PropensityModel;
 use crate::decision::reasons::reason::ExclusionReason;
-use crate::decision::stages::offer_checks::DecisionContext;
 use crate::decision::stages::relations;
 use crate::effects::decision::Item;
 use crate::policy::totals::is_quota;

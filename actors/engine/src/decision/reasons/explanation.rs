@@ -1,5 +1,6 @@
 //! Replays a logged decision to explain the result for every offer.
 
+use crate::decision::context::DecisionContext;
 use crate::decision::objectives::{best_hour, central, incremental};
 use crate::decision::ranking::arbitration::{ScoredOffer, value};
 use crate::decision::ranking::full_scan::{rank, screen_all};
@@ -8,7 +9,6 @@ use crate::decision::reasons::reason::ExclusionReason;
 use crate::decision::reasons::talking_points::talking_points;
 use crate::decision::reasons::withheld::WithheldCounts;
 use crate::decision::script::check_text;
-use crate::decision::stages::offer_checks::DecisionContext;
 use crate::decision::{DecisionEnv, LeadingOffer, Selection, choose, price_plan, recommendation_key};
 use crate::effects::decision::{CapUse, Decision};
 use crate::rendering::localiser::Localiser;

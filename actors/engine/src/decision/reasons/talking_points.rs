@@ -3,7 +3,7 @@
 //! The decision's own reasons come first, supplemented by the offer's trigger and the tags that its rules read. A private tag is
 //! never named. For excluded offers, see [`super::explanation`].
 
-use crate::decision::stages::offer_checks::DecisionContext;
+use crate::decision::context::DecisionContext;
 use crate::effects::decision::Item;
 use crate::rendering::localiser::Localiser;
 use playbook::extras::TriggerTime;

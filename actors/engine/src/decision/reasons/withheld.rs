@@ -2,8 +2,8 @@
 //!
 //! Both rankers fill it, one offer at a time or in bulk, so they report the same.
 
+use crate::decision::context::DecisionContext;
 use crate::decision::reasons::reason::ExclusionReason;
-use crate::decision::stages::offer_checks::DecisionContext;
 use crate::effects::decision::Withheld;
 use playbook::base::timestamp::Timestamp;
 use playbook::offer::Offer;

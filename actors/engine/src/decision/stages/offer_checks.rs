@@ -3,13 +3,13 @@
 //! The order is fixed: validity, consent, calendar, eligible, applicable, suitable, refusals, caps, quiet hours, holdout. Reasons
 //! are small values without text, so that scanning all offers is cheap.
 
-pub use crate::decision::context::DecisionContext;
+use crate::decision::context::DecisionContext;
 use crate::decision::reasons::reason::ExclusionReason;
 use crate::decision::script::check_text;
 use crate::decision::stages::{extras, trigger};
 use crate::effects::decision::CapUse;
-use crate::policy::contact_policy::QuietHold;
 use crate::policy::holds::offer_hold_attributes;
+use crate::policy::quiet_hours::QuietHold;
 use crate::rendering::localiser::Localiser;
 use crate::state::profile::consent::is_service;
 use playbook::Name;

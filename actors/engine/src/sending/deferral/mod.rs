@@ -7,7 +7,7 @@ pub(crate) mod spreading;
 
 use crate::inputs::Turn;
 use crate::policy::clearance::{Objection, quiet_hold};
-use crate::policy::contact_policy::QuietHold;
+use crate::policy::quiet_hours::QuietHold;
 use crate::state::Customer;
 use crate::state::journey::SENDING_DELAY_MS_MAX;
 use crate::state::policy::contact_history::Contact;

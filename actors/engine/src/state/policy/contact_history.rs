@@ -1,7 +1,7 @@
 //! Contacts: the messages to a customer and their delivery state.
 //!
 //! A contact reserves its cap slot in the turn that decides. Receipts may be reordered or duplicated, so the state is a function
-//! of the set of receipts. For frequency caps, see `crate::policy::contact_policy`.
+//! of the set of receipts. For frequency caps, see `crate::policy::caps`.
 
 mod responses;
 mod history;

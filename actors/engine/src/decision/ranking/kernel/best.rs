@@ -5,13 +5,13 @@
 
 use super::Scratch;
 use super::sums::{ROW_BATCH_SIZE, sum_rows};
+use crate::decision::context::DecisionContext;
 use crate::decision::objectives::incremental;
 use crate::decision::ranking::arbitration::{
     Lead, RankedListBuilder, ScoredOffer, active_weights, by_priority, context_weight, rescore, score,
 };
 use crate::decision::ranking::propensity::{PROPENSITY_LOGARITHM_MIN, probability};
 use crate::decision::reasons::withheld::WithheldCounts;
-use crate::decision::stages::offer_checks::DecisionContext;
 use learning::scoring_time::RESCORED_MAX;
 use playbook::index::OfferIndex;
 use playbook::index::bits::Bits;

@@ -1,10 +1,10 @@
 //! The filter stages over sets of offers, in the same order as the full scan.
 
 use super::{Scratch, ValueBound};
+use crate::decision::context::DecisionContext;
 use crate::decision::ranking::arbitration::value;
 use crate::decision::reasons::reason::ExclusionReason;
 use crate::decision::reasons::withheld::WithheldCounts;
-use crate::decision::stages::offer_checks::DecisionContext;
 use playbook::contact_rules::SuppressScope;
 use playbook::index::OfferIndex;
 use playbook::layers::Layer;

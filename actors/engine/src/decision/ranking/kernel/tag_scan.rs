@@ -1,7 +1,7 @@
 //! One pass over the customer's tags.
 
 use super::{ActiveFeature, Scratch};
-use crate::decision::stages::offer_checks::DecisionContext;
+use crate::decision::context::DecisionContext;
 use crate::effects::decision::Basis;
 use crate::state::is_stale;
 use playbook::index::OfferIndex;

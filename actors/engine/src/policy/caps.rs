@@ -3,18 +3,15 @@
 //! Invariant I4: no cap is ever exceeded. An unsent contact counts in every window in which it could be sent. For example, one reserved
 //! just before the end of a month counts in both months until its send time is known.
 
-use crate::effects::decision::{CapUse, Decision};
-use crate::policy::blocklists;
+use crate::effects::decision::CapUse;
 use crate::policy::windows::{calendar_window, next_calendar_windows};
 use crate::profile::context::ContactInputs;
 use crate::state::policy::contact_history::{Contact, ContactEntry, ContactHistory};
 use jiff::tz::TimeZone;
 use playbook::Vocabulary;
 use playbook::base::decision_request::Direction;
-use playbook::base::limits::CONTACT_TTL_MS;
 use playbook::base::timestamp::Timestamp;
 use playbook::base::value::Name;
-use playbook::contact_rules::OnQuiet;
 use playbook::contact_rules::{Cap, CapSubject, CapWindow, CountedContacts};
 
 /// The interval in which a contact reserved now may be sent.
@@ -202,34 +199,5 @@ fn next_free(cap: &Cap, taken_slots: &[TakenSlot<'_>], slot: RequestedSlot<'_>) 
             let windows_max = WINDOWS_PER_CONTACT_MAX * (taken_slots.len() + 1);
             next_calendar_windows(unit, sending.from, slot.zone).take(windows_max).find(has_room)
         }
-    }
-}
-
-/// Current quiet hours, and how a contact is handled during them.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct QuietHold {
-    pub on_hit: OnQuiet,
-    /// When the quiet hours end.
-    pub until: Timestamp,
-    /// How long a deferred contact may wait altogether.
-    pub expire_ms: i64,
-}
-
-impl QuietHold {
-    /// The hold for a decision that withheld its offers because a blocklist was stale or unavailable.
-    pub(crate) fn for_blocklist(decision: &Decision) -> Option<Self> {
-        let after_ms =
-            decision.withheld.iter().find_map(|withheld| blocklists::retry_after_ms(&withheld.code))?;
-        let hold = QuietHold {
-            on_hit: OnQuiet::Defer,
-            until: decision.at.plus_ms(after_ms),
-            expire_ms: CONTACT_TTL_MS,
-        };
-        decision.items.is_empty().then_some(hold)
-    }
-
-    /// Defers a contact to a better hour, from which it has the normal lifetime.
-    pub(crate) fn for_best_hour(until: Timestamp, now: Timestamp) -> Self {
-        QuietHold { on_hit: OnQuiet::Defer, until, expire_ms: until.since_ms(now) + CONTACT_TTL_MS }
     }
 }
