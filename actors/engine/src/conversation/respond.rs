@@ -1,11 +1,9 @@
 //! Judges a response: whether it is new and counts, and what an acceptance buys. For its record, see [`crate::sending::receipts`].
 
 use crate::conversation::ConversationMut;
-use crate::effects::units::TakenUnit;
-use crate::effects::{Effects, facts};
+use crate::effects::{Effects, TakenUnit, facts};
 use crate::inputs::event::check_timestamp;
-use crate::inputs::response::{Response, ResponseTarget};
-use crate::inputs::{Trigger, Turn, idempotency};
+use crate::inputs::{Response, ResponseTarget, Trigger, Turn, idempotency};
 use crate::measurement::results::REACHED;
 use crate::offers::response_window::{EXPIRED, REPEATED};
 use crate::offers::stock::OUT_OF_STOCK;
@@ -13,15 +11,12 @@ use crate::offers::targets::NEEDS_EVENT;
 use crate::orders::OrderReceipt;
 use crate::orders::purchase::{PLAN_NOT_ISSUED, Purchase, refusal_detail};
 use crate::sending::receipts::{RecordedResponse, is_verdict};
-use crate::state::Customer;
-use crate::state::dedupe::{CallFingerprint, FingerprintMatch, IdHash};
-use crate::state::fact::{Fact, FactKind};
+use crate::state::dedupe::CallFingerprint;
 use crate::state::offers::plans::Acceptance;
-use crate::state::offers::recommendations::TopRecommendation;
-use crate::state::offers::targets::Target;
-use crate::state::orders::sales::OrderBound;
-use crate::state::policy::contact_history::ReceiptEffect;
-use crate::state::policy::suppression::ResponseSubject;
+use crate::state::{
+    Customer, Fact, FactKind, FingerprintMatch, IdHash, OrderBound, ReceiptEffect, ResponseSubject, Target,
+    TopRecommendation,
+};
 use playbook::Playbook;
 use playbook::base::command_error::CommandError;
 use playbook::base::customer_id::CustomerId;

@@ -2,15 +2,12 @@
 
 use crate::conversation::ConversationMut;
 use crate::effects::Effects;
-use crate::inputs::response::{Presentation, Response};
-use crate::inputs::{Trigger, Turn};
+use crate::inputs::response::Presentation;
+use crate::inputs::{Response, Trigger, Turn};
 use crate::orders::OrderCause;
-use crate::state::offers::targets::Target;
-use crate::state::orders::order::Order;
-use crate::state::orders::sales::AcceptedTerms;
+use crate::state::{AcceptedTerms, Order, Target};
 use playbook::base::response::ResponseKind;
-use playbook::base::timestamp::Timestamp;
-use playbook::base::value::Name;
+use playbook::{Name, Timestamp};
 
 impl ConversationMut<'_> {
     /// Runs once per turn, so that a recharge and its reversal in one batch accept nothing.

@@ -8,23 +8,19 @@ mod sales;
 use crate::conversation::ConversationMut;
 use crate::conversation::respond::ResponseError;
 use crate::effects::Effects;
-use crate::inputs::event::{Event, check_timestamp};
-use crate::inputs::response::{Response, TextReply};
-use crate::inputs::{Turn, idempotency};
+use crate::inputs::event::check_timestamp;
+use crate::inputs::{Event, Response, TextReply, Turn, idempotency};
 use crate::offers::response_window::REPEATED;
-use crate::state::Customer;
-use crate::state::dedupe::{FingerprintMatch, IdHash};
-use crate::state::policy::contact_history::Contact;
+use crate::state::{Contact, Customer, FingerprintMatch, IdHash};
 use playbook::base::case_folding::is_same_name;
 use playbook::base::command_error::CommandError;
 use playbook::base::decision_request::Direction;
 use playbook::base::limits::FUTURE_MAX_MS;
 use playbook::base::response::ResponseKind;
 use playbook::base::timestamp::{DAY_MS, Timestamp};
-use playbook::base::value::{Name, Value};
 use playbook::base::word::InternedStr;
 use playbook::replies::{REPLY_EVENT, ReplyIntent};
-use playbook::{Playbook, TagValue};
+use playbook::{Name, Playbook, TagValue, Value};
 
 /// The event source of replies, which is part of their deduplication key.
 const EVENT_SOURCE: &str = "reply";

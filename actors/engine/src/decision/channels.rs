@@ -1,11 +1,10 @@
 //! The order in which channels are tried for a decision request.
 
 use crate::state::Customer;
-use playbook::Playbook;
 use playbook::base::command_error::CommandError;
 use playbook::base::decision_request::{DecisionRequest, Direction};
-use playbook::base::value::Name;
 use playbook::channels::PREFERRED;
+use playbook::{Name, Playbook};
 
 impl Customer {
     /// Checks that the request's result can be delivered through the outbox.

@@ -9,18 +9,16 @@ use crate::decision::ranking::arbitration::Lead;
 use crate::decision::ranking::full_scan::{FullScan, rank};
 use crate::decision::ranking::presented::{present_again, price_in_texts};
 use crate::decision::{Arm, DecisionEnv, LeadingOffer, ListedOffer, ends_at, lineage, recommendation_key};
-use crate::effects::decision::{Decision, Item, Withheld};
+use crate::effects::{Decision, Item, Withheld};
 use crate::rendering::localiser::Localiser;
 use crate::state::Customer;
 use crate::state::profile::consent::is_service;
-use playbook::Playbook;
 use playbook::base::customer_id::CustomerId;
 use playbook::base::decision_request::{DecisionRequest, Direction};
 use playbook::base::limits::FALLBACK_TTL_MS;
-use playbook::base::timestamp::Timestamp;
-use playbook::base::value::Name;
 use playbook::layers::Layer;
 use playbook::offer::Offer;
+use playbook::{Name, Playbook, Timestamp};
 
 /// The prefix of a fallback decision's id. Regular decisions use `d-`.
 pub const FALLBACK_ID_PREFIX: &str = "f-";

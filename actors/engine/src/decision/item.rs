@@ -3,11 +3,11 @@
 use crate::decision::context::DecisionContext;
 use crate::decision::objectives::incremental;
 use crate::decision::{ListedOffer, Ranker, price_plan, script};
-use crate::effects::decision::Item;
+use crate::effects::Item;
 use crate::rendering::localiser::Localiser;
-use crate::state::offers::plans::PlanTerms;
+use crate::state::PlanTerms;
+use playbook::Name;
 use playbook::base::decision_request::Direction;
-use playbook::base::value::Name;
 use std::sync::LazyLock;
 
 pub(crate) struct ItemWriter<'a, 'b, W> {

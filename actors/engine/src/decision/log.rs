@@ -9,13 +9,13 @@ pub use frames::Frame;
 
 use crate::decision::context::DecisionContext;
 use crate::decision::objectives::central;
-use crate::effects::decision::{CapUse, Lineage};
-use crate::effects::logged_decision::LoggedDecision;
+use crate::effects::decision::Lineage;
+use crate::effects::{CapUse, LoggedDecision};
 use crate::policy::totals::is_quota;
 use crate::state::policy::contact_history::{CapSummary, ContactSummary};
+use playbook::Name;
 use playbook::base::msgpack;
 use playbook::base::unreadable::Unreadable;
-use playbook::base::value::Name;
 use serde::Deserialize;
 
 /// Up to this many contacts (about 3 KB) are logged in full. Beyond that, only what the decision derived from them.

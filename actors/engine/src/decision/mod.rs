@@ -71,32 +71,26 @@ use crate::decision::reasons::withheld::WithheldCounts;
 use crate::decision::reserve::reserve;
 use crate::decision::stages::trigger;
 pub use crate::effects::decision::{Basis, CapUse, Decision, Item, Lineage, ReasonText, Treatment, Withheld};
-use crate::effects::logged_decision::Trial;
-use crate::effects::units::TakenUnit;
-use crate::inputs::UnitsLeft;
-use crate::inputs::addresses::AddressCheck;
+use crate::effects::{TakenUnit, Trial};
+use crate::inputs::{AddressCheck, UnitsLeft};
 use crate::policy::holds;
 use crate::policy::quiet_hours::QuietHold;
 use crate::rendering::localiser::Localiser;
-use crate::state::Customer;
 pub use crate::state::offers::plans::PlanTerms;
-use crate::state::offers::recommendations::{PresentedOffer, RecommendationKey, TopRecommendation};
-use crate::state::policy::contact_history::{Contact, ContactSummary};
-use crate::state::policy::overrides::Override;
+use crate::state::offers::recommendations::RecommendationKey;
+use crate::state::policy::contact_history::ContactSummary;
+use crate::state::{Contact, Customer, Override, PresentedOffer, TopRecommendation};
 use learning::PriorTable;
 pub use playbook::arms::Arm;
 use playbook::base::decision_request::{DecisionRequest, Delivery, Direction};
 use playbook::base::hold::Holds;
 use playbook::base::limits::{DECISION_TTL_MS, ITEMS_MAX};
 use playbook::base::sort::SharedSort;
-use playbook::base::timestamp::Timestamp;
-use playbook::base::value::Name;
 use playbook::contact_rules::OnQuiet;
 use playbook::offer::Offer;
-use playbook::{Playbook, TagNumber};
+use playbook::{Name, Playbook, TagNumber, Timestamp, arms};
 
 pub use crate::state::revision::Revision;
-use playbook::arms;
 use std::sync::Arc;
 
 /// A decision's time, random seed and other external inputs.

@@ -6,15 +6,13 @@
 use crate::decision::ranking::arbitration::has_all_inputs;
 use crate::decision::reasons::reason::ExclusionReason;
 use crate::profile::context::DecisionInputs;
-use crate::state::offers::plans::PlanTerms;
+use crate::state::PlanTerms;
 use playbook::base::arithmetic::Arithmetic;
-use playbook::base::timestamp::Timestamp;
-use playbook::base::value::Name;
 use playbook::fields::reads_plan_fields;
 use playbook::offer::Offer;
 use playbook::price_plans::{PricePlan, to_major_units};
 use playbook::rules::explain::REDACTED_VALUE;
-use playbook::{Formula, RuleInputs, Scalar, TagNumber, TagValue};
+use playbook::{Formula, Name, RuleInputs, Scalar, TagNumber, TagValue, Timestamp};
 
 /// A price plan's volume and price for one customer.
 #[derive(Clone, Copy, Debug, PartialEq)]

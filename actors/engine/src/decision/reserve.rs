@@ -3,14 +3,13 @@
 use crate::decision::context::DecisionContext;
 use crate::decision::experiments::open_experiment::taken_by_contact;
 use crate::decision::{ListedOffer, ends_at};
-use crate::effects::decision::Decision;
-use crate::effects::units::TakenUnit;
+use crate::effects::{Decision, TakenUnit};
 use crate::policy::caps::is_capped;
-use crate::state::policy::contact_history::{Contact, Reservation};
+use crate::state::{Contact, Reservation};
+use playbook::Name;
 use playbook::base::decision_request::Direction;
 use playbook::base::limits::CONTACT_TTL_MS;
 use playbook::base::response::ResponseKind;
-use playbook::base::value::Name;
 use playbook::contact_rules::CountedContacts;
 
 /// Reserves a contact for the top recommendation of an outbound decision, and for each displayed item that a cap counts.

@@ -5,7 +5,7 @@
 use crate::decision::context::DecisionContext;
 use crate::decision::targets::target_of;
 use crate::decision::{PlanTerms, Ranker};
-use crate::effects::decision::ReasonText;
+use crate::effects::ReasonText;
 use crate::profile::context::DecisionInputs;
 use crate::rendering::filters::Operand;
 use crate::rendering::large_content::RenderedContent;
@@ -13,10 +13,9 @@ use crate::rendering::localiser::Localiser;
 use crate::rendering::renderer::Renderer;
 use crate::rendering::template::{MissingValuePolicy, RenderError};
 use playbook::arms::AssignedArm;
-use playbook::base::value::{Name, Value};
 use playbook::fields::{PRICE, TARGET};
 use playbook::offer::Offer;
-use playbook::{Playbook, RuleInputs, Tag, TagNumber, TagValue};
+use playbook::{Name, Playbook, RuleInputs, Tag, TagNumber, TagValue, Value};
 use smallvec::SmallVec;
 use std::borrow::Cow;
 

@@ -2,13 +2,11 @@
 //!
 //! These types are logged as they are, so changing them changes the format of the decision log.
 
-use crate::state::offers::plans::PlanTerms;
-use crate::state::policy::overrides::Override;
+use crate::state::{Override, PlanTerms};
 use playbook::arms::{Arm, AssignedArm};
 use playbook::base::decision_request::Direction;
 use playbook::base::hold::Hold;
-use playbook::base::timestamp::Timestamp;
-use playbook::base::value::{Name, Value};
+use playbook::{Name, Timestamp, Value};
 use serde::{Deserialize, Serialize};
 
 /// A decision, as returned to the caller and logged.

@@ -3,22 +3,17 @@
 //! Names and fields are part of the public API ([reference](../../../../docs/reference/facts.md)).
 
 use crate::effects::decision::Decision;
-use crate::inputs::event::Event;
-use crate::inputs::response::Response;
-use crate::state::fact::{Fact, FactFields, FactKind};
-use crate::state::journey::JourneyInstance;
-use crate::state::offers::plans::LedgerEntry;
-use crate::state::orders::order::{Order, OrderState};
-use crate::state::policy::contact_history::Contact;
-use crate::state::policy::overrides::Override;
+use crate::inputs::{Event, Response};
+use crate::state::{
+    Contact, Fact, FactFields, FactKind, JourneyInstance, LedgerEntry, Order, OrderState, Override,
+};
 use playbook::base::consent::ConsentRecord;
 use playbook::base::decision_request::DecisionRequest;
 use playbook::base::origin::Origin;
 use playbook::base::response::{ResponseBy, ResponseKind};
-use playbook::base::timestamp::Timestamp;
-use playbook::base::value::Name;
 use playbook::base::word::InternedStr;
 use playbook::outcomes::OutcomeDefinition;
+use playbook::{Name, Timestamp};
 
 /// Adds the fields of an origin to a fact's body.
 pub(crate) fn with_origin(body: FactFields, origin: Option<&Origin>) -> FactFields {

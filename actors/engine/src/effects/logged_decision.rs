@@ -1,11 +1,9 @@
 //! A logged decision: its result and all inputs needed to replay it. For its encoding, see [`crate::decision::log`].
 
 use crate::effects::decision::Decision;
-use crate::inputs::UnitsLeft;
-use crate::inputs::addresses::AddressCheck;
+use crate::inputs::{AddressCheck, UnitsLeft};
 use playbook::base::decision_request::DecisionRequest;
-use playbook::base::timestamp::Timestamp;
-use playbook::base::value::Name;
+use playbook::{Name, Timestamp};
 use serde::Deserialize;
 use serde::Serialize;
 use std::sync::Arc;

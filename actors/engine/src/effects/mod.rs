@@ -7,14 +7,14 @@ pub(crate) mod facts;
 pub(crate) mod decision;
 pub mod logged_decision;
 
-use crate::effects::logged_decision::LoggedDecision;
-use crate::effects::outbound::OutboundMessage;
+// The types that most areas use.
+pub(crate) use decision::{Basis, CapUse, Decision, Item, ReasonText, Treatment, Withheld};
+pub(crate) use logged_decision::{LoggedDecision, Trial};
+pub(crate) use outbound::OutboundMessage;
+pub(crate) use units::{TakenUnit, UnitChanges};
+
 use crate::effects::regulatory::MissedMessage;
-use crate::effects::units::UnitChanges;
-use crate::state::fact::Fact;
-use crate::state::offers::plans::LedgerEntry;
-use crate::state::orders::order::Order;
-use crate::state::policy::contact_history::Contact;
+use crate::state::{Contact, Fact, LedgerEntry, Order};
 use learning::OutcomeChange;
 use playbook::TagNumber;
 

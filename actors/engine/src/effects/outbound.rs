@@ -1,13 +1,11 @@
 //! A message, order or billing instruction on its way to an adapter.
 
+use crate::state::Order;
 use crate::state::orders::billing::Instruction;
-use crate::state::orders::order::Order;
 use crate::state::profile::consent::is_service;
 use playbook::base::customer_id::CustomerId;
 use playbook::base::hold::HoldAttributes;
-use playbook::base::timestamp::Timestamp;
-use playbook::base::value::Name;
-use playbook::base::value::Value;
+use playbook::{Name, Timestamp, Value};
 
 /// One attempt to send a contact, dispatched to its channel's adapter once the turn is saved.
 #[derive(Clone, Debug, PartialEq, serde::Serialize, serde::Deserialize)]

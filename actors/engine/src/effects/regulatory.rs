@@ -1,7 +1,7 @@
 //! Counts the regulatory messages that a turn withheld or gave up, for their alert.
 
 use crate::effects::TurnMetrics;
-use crate::state::sending::outbox::{OutboundContent, UnsentMessage};
+use crate::state::{OutboundContent, UnsentMessage};
 use playbook::base::decision_request::DecisionRequest;
 use playbook::base::origin::Origin;
 use playbook::journeys::Action;

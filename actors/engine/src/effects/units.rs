@@ -1,7 +1,7 @@
 //! The units of quotas that a turn takes and releases. For what a quota is, see [`crate::policy::totals`].
 
+use crate::state::Unit;
 use crate::state::orders::sales::Spending;
-use crate::state::policy::contact_history::Unit;
 
 /// A unit that a decision takes, with the limit of its quota.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -5,16 +5,15 @@
 //! decisions involved no choice, so they are compared but not evaluated.
 
 use crate::decision::Arm;
-use crate::effects::decision::{Decision, Item};
-use crate::effects::logged_decision::LoggedDecision;
-use crate::state::revision::Revision;
+use crate::effects::{Decision, Item, LoggedDecision};
+use crate::state::Revision;
 use learning::active::PlaybookState;
 use learning::{InteractionTable, OutcomeCountsTable};
+use playbook::Name;
 use playbook::arms::{explore_share, shown_probability};
 use playbook::base::customer_id::CustomerId;
 use playbook::base::decision_request::Delivery;
 use playbook::base::unreadable::Unreadable;
-use playbook::base::value::Name;
 use playbook::statistics::off_policy::{PolicyValue, WeightedRow, evaluate_against_baseline};
 use std::collections::BTreeMap;
 use std::sync::Arc;

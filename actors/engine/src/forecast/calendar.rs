@@ -3,9 +3,8 @@
 //! For enforcement, see [`crate::policy::protection`]; for static overlap checks, `compiler::compile`.
 
 use crate::profile::context::DecisionInputs;
-use playbook::Playbook;
-use playbook::base::timestamp::Timestamp;
 use playbook::contact_rules::CalendarEntry;
+use playbook::{Playbook, Timestamp};
 
 /// Bounds the cost: each pair is evaluated for each customer.
 const PAIRS_MAX: usize = 1_000;

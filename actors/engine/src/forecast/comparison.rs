@@ -3,17 +3,14 @@
 //! Each customer gets a decision in every channel, as in a preflight. Exploration is ignored.
 
 use crate::decision::ranking::arbitration::value_from_inputs;
-use crate::effects::decision::{Decision, Item};
+use crate::effects::{Decision, Item};
 use crate::forecast::coverage::Coverage;
 use crate::forecast::preflight::channels;
 use crate::profile::context::DecisionInputs;
-use crate::state::Customer;
-use crate::state::revision::Revision;
+use crate::state::{Customer, Revision};
 use learning::active::PlaybookState;
-use playbook::Playbook;
 use playbook::base::decision_request::{DecisionRequest, Direction};
-use playbook::base::timestamp::Timestamp;
-use playbook::base::value::Name;
+use playbook::{Name, Playbook, Timestamp};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 

@@ -5,20 +5,17 @@
 use crate::decision::reasons::main_reason::{NO_OFFER, PROFILING, main_reason};
 use crate::decision::reasons::reason::ExclusionReason;
 use crate::decision::{DecisionEnv, decide};
-use crate::effects::decision::{Basis, Decision};
+use crate::effects::{Basis, Decision};
 use crate::forecast::offer_screen::{OfferScreen, simulated_env};
-use crate::state::Customer;
 use crate::state::profile::consent::is_service;
-use crate::state::revision::Revision;
+use crate::state::{Customer, Revision};
 use learning::active::PlaybookState;
 use playbook::affinity::tag_as_f64;
 use playbook::base::decision_request::{DecisionRequest, Direction};
 use playbook::base::sort::SharedSort;
-use playbook::base::timestamp::Timestamp;
-use playbook::base::value::Name;
 use playbook::layers::Layer;
 use playbook::offer::{Offer, OfferKind};
-use playbook::{Playbook, Tag, TagKind, TagNumber, TagValue};
+use playbook::{Name, Playbook, Tag, TagKind, TagNumber, TagValue, Timestamp};
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 

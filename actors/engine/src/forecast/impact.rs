@@ -1,13 +1,11 @@
 //! The impact of a playbook change: customers who gain or lose eligibility for an offer, or are at a changed journey step.
 
-use crate::effects::decision::Basis;
+use crate::effects::Basis;
 use crate::forecast::preflight::passes_offer_rules;
 use crate::profile::context::DecisionInputs;
 use crate::state::Customer;
-use playbook::Playbook;
 use playbook::base::decision_request::{DecisionRequest, Direction};
-use playbook::base::timestamp::Timestamp;
-use playbook::base::value::Name;
+use playbook::{Name, Playbook, Timestamp};
 use std::sync::Arc;
 
 /// Counts the customers affected by a change.

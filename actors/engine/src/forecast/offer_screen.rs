@@ -7,12 +7,10 @@ use crate::decision::context::DecisionContext;
 use crate::decision::ranking::arbitration::value;
 use crate::decision::ranking::presented;
 use crate::decision::reasons::reason::ExclusionReason;
-use crate::state::Customer;
-use crate::state::revision::Revision;
+use crate::state::{Customer, Revision};
 use learning::active::PlaybookState;
-use playbook::Playbook;
 use playbook::base::decision_request::DecisionRequest;
-use playbook::base::timestamp::Timestamp;
+use playbook::{Playbook, Timestamp};
 use std::sync::Arc;
 
 /// The stages of one request for one customer.

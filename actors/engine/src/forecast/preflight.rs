@@ -6,24 +6,21 @@ use crate::decision::ranking::arbitration::value_from_inputs;
 use crate::decision::reasons::reason::ExclusionReason;
 use crate::decision::stages::{extras, relations};
 use crate::decision::{DecisionEnv, decide};
-use crate::effects::decision::Basis;
+use crate::effects::Basis;
 use crate::forecast::calendar::{CalendarOverlap, CalendarOverlaps};
 use crate::forecast::coverage::{Coverage, CoverageReport};
 use crate::forecast::offer_screen::{OfferScreen, simulated_env};
 use crate::forecast::reach::outbound_request;
 use crate::profile::context::DecisionInputs;
-use crate::state::Customer;
 use crate::state::profile::consent::is_service;
-use crate::state::revision::Revision;
+use crate::state::{Customer, Revision};
 use learning::active::PlaybookState;
 use playbook::base::decision_request::{DecisionRequest, Direction};
 use playbook::base::sort::SharedSort;
-use playbook::base::timestamp::Timestamp;
-use playbook::base::value::Name;
 use playbook::layers::Layer;
 use playbook::offer::{Offer, OfferKind};
 use playbook::use_cases::RolloutStage;
-use playbook::{Formula, Playbook, Rule, TagNumber};
+use playbook::{Formula, Name, Playbook, Rule, TagNumber, Timestamp};
 use std::collections::BTreeSet;
 
 /// The fewest customers for which it is significant that a rule matches all or none of them.

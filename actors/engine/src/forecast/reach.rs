@@ -2,20 +2,17 @@
 //!
 //! Reads only the playbook. For what a run does with a customer, see [`super::run`].
 
-use crate::effects::decision::Basis;
+use crate::effects::Basis;
 use crate::policy::candidate::Candidate;
 use crate::policy::holdout::MarketingAction;
 use crate::profile::context::DecisionInputs;
-use crate::state::Customer;
 use crate::state::profile::consent::is_service;
-use crate::state::revision::Revision;
-use playbook::Playbook;
+use crate::state::{Customer, Revision};
 use playbook::base::customer_id::CustomerId;
 use playbook::base::decision_request::{DecisionRequest, Delivery, Direction, OfferFilter};
-use playbook::base::timestamp::Timestamp;
-use playbook::base::value::Name;
 use playbook::contact_rules::Cap;
 use playbook::offer::Offer;
+use playbook::{Name, Playbook, Timestamp};
 
 /// Whether a holdout covers any of the requested offers, so that their effect can be measured. Also true if all are service offers, which
 /// need none.

@@ -4,8 +4,7 @@
 //! membership, see [`CampaignSegment`](crate::profile::segment::CampaignSegment).
 
 use crate::decision::reasons::main_reason::{deferral_reason, main_reason};
-use crate::effects::decision::Basis;
-use crate::effects::logged_decision::LoggedDecision;
+use crate::effects::{Basis, LoggedDecision};
 use crate::forecast::preflight::passes_offer_rules;
 use crate::forecast::reach::requested_offers;
 use crate::inputs::Turn;
@@ -14,14 +13,13 @@ use crate::policy::blocklists::BLOCKLIST_UNAVAILABLE;
 use crate::profile::context::DecisionInputs;
 use crate::rendering::links::parts_sent;
 use crate::rendering::localiser::Localiser;
-use crate::state::Customer;
-use crate::state::revision::Revision;
+use crate::state::{Customer, Revision};
 use crate::turn::outcome::Outcome;
 use crate::turn::{Command, Reply};
 use learning::active::PlaybookState;
 use playbook::base::decision_request::DecisionRequest;
-use playbook::base::value::{Name, Value};
 use playbook::offer::Offer;
+use playbook::{Name, Value};
 
 /// Distinguishes the forecast's request from those that the customer has deferred before.
 const CONTACT_KEY: u64 = u64::MAX;

@@ -7,7 +7,7 @@ use crate::decision::ranking::full_scan::FullScan;
 use crate::decision::reasons::explanation::explain;
 use crate::decision::reasons::reason::NO_TEXT;
 use crate::decision::{DecisionEnv, ListedOffer, decide, script};
-use crate::effects::decision::Basis;
+use crate::effects::Basis;
 use crate::inputs::Turn;
 use crate::rendering::localiser::Localiser;
 use crate::sending::step_text::{MessageSample, no_profiling};

@@ -3,8 +3,7 @@
 //! A turn can't read the store. It records the addresses that it needs; the shard looks them up and applies the command again.
 
 use crate::inputs::Turn;
-use playbook::base::timestamp::Timestamp;
-use playbook::base::value::Name;
+use playbook::{Name, Timestamp};
 use serde::Deserialize;
 use serde::Serialize;
 use std::cell::RefCell;

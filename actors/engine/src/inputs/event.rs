@@ -1,11 +1,9 @@
 //! An event, and the checks of the time that a caller states.
 
 use playbook::base::command_error::CommandError;
-use playbook::base::limits::FUTURE_MAX_MS;
-use playbook::base::limits::PAST_MAX_MS;
-use playbook::base::timestamp::Timestamp;
-use playbook::base::value::Value;
+use playbook::base::limits::{FUTURE_MAX_MS, PAST_MAX_MS};
 use playbook::base::value_map::ShortText;
+use playbook::{Timestamp, Value};
 
 /// An incoming customer event.
 #[derive(Clone, Debug, PartialEq, serde::Serialize, serde::Deserialize)]

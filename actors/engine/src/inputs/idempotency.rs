@@ -9,8 +9,7 @@ use playbook::base::case_folding::fold_name;
 use playbook::base::command_error::CommandError;
 use playbook::base::decision_request::{DecisionRequest, Delivery, OfferFilter};
 use playbook::base::response::ResponseBy;
-use playbook::base::timestamp::Timestamp;
-use playbook::base::value::Value;
+use playbook::{Timestamp, Value};
 
 /// The refusal for an idempotency key that was already used with other content.
 pub(crate) fn id_taken(field: &str, id: &str) -> CommandError {

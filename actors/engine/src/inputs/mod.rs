@@ -6,12 +6,16 @@ pub mod event;
 pub mod response;
 pub(crate) mod idempotency;
 
+// The types that most areas use.
+pub(crate) use addresses::AddressCheck;
+pub(crate) use event::{Event, EventOutcome};
+pub(crate) use response::{Response, ResponseTarget, TextReply};
+
 use crate::inputs::addresses::AddressLookups;
-use crate::state::policy::contact_history::Unit;
+use crate::state::Unit;
 use learning::active::PlaybookState;
-use playbook::base::timestamp::Timestamp;
-use playbook::base::value::Name;
 use playbook::base::version::ClusterVersion;
+use playbook::{Name, Timestamp};
 use serde::Deserialize;
 use serde::Serialize;
 

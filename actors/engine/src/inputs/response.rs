@@ -1,12 +1,9 @@
 //! A response to an offer or a message, and what it refers to.
 
-use crate::state::offers::recommendations::PresentedPrice;
-use crate::state::policy::suppression::ResponseSubject;
+use crate::state::{PresentedPrice, ResponseSubject};
 use playbook::base::decision_request::Direction;
-use playbook::base::response::ResponseBy;
-use playbook::base::response::ResponseKind;
-use playbook::base::timestamp::Timestamp;
-use playbook::base::value::Name;
+use playbook::base::response::{ResponseBy, ResponseKind};
+use playbook::{Name, Timestamp};
 
 /// A delivery receipt for a contact, or a reaction to an offer.
 #[derive(Clone, Debug, PartialEq, serde::Serialize, serde::Deserialize)]

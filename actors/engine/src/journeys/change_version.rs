@@ -6,8 +6,8 @@
 use crate::effects::Effects;
 use crate::inputs::Turn;
 use crate::journeys::JourneysMut;
+use playbook::Name;
 use playbook::base::command_error::CommandError;
-use playbook::base::value::Name;
 use playbook::journeys::StepTarget;
 use std::collections::BTreeMap;
 use std::sync::Arc;

@@ -8,15 +8,14 @@ use crate::effects::{Effects, facts};
 use crate::inputs::Turn;
 use crate::journeys::JourneysMut;
 use crate::profile::journey_inputs::{CurrentEvent, JourneyInputs};
-use crate::state::Customer;
-use crate::state::journey::{JourneyInstance, MissedJourney};
+use crate::state::journey::MissedJourney;
+use crate::state::{Customer, JourneyInstance};
 use playbook::arms::is_in_run_control;
 use playbook::base::command_error::CommandError;
 use playbook::base::origin::RunRound;
 use playbook::base::timestamp::{DAY_MS, Timestamp};
-use playbook::base::value::Name;
 use playbook::journeys::Reentry;
-use playbook::{Journey, Scalar};
+use playbook::{Journey, Name, Scalar};
 use std::sync::Arc;
 
 /// Limits cascades of steps whose tags trigger further entries. More indicates a configuration error.

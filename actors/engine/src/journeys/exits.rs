@@ -9,13 +9,10 @@ use crate::effects::Effects;
 use crate::inputs::Turn;
 use crate::journeys::JourneysMut;
 use crate::profile::journey_inputs::{CurrentEvent, JourneyInputs};
-use crate::state::Customer;
-use crate::state::journey::JourneyInstance;
-use crate::state::orders::order::{JourneyRef, Order};
-use playbook::Journey;
+use crate::state::{Customer, JourneyInstance, JourneyRef, Order};
 use playbook::base::command_error::CommandError;
-use playbook::base::value::Name;
 use playbook::journeys::ExitCondition;
+use playbook::{Journey, Name};
 
 /// The code of a message that was cancelled with its instance.
 const JOURNEY_EXITED: &str = "journey_exited";

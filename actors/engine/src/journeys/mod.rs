@@ -19,8 +19,8 @@ use crate::orders::OrdersMut;
 use crate::profile::ProfileMut;
 use crate::sending::SendingMut;
 use crate::state::area::area;
-use crate::state::journey::{ChangedTags, Journeys};
-use crate::state::section::Section;
+use crate::state::journey::ChangedTags;
+use crate::state::{Journeys, Section};
 
 area! {
     as_journeys: JourneysMut

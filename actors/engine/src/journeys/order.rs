@@ -7,17 +7,12 @@ use crate::inputs::{Trigger, Turn};
 use crate::journeys::JourneysMut;
 use crate::orders::OrderCause;
 use crate::policy::holdout::MarketingAction;
-use crate::state::Customer;
-use crate::state::journey::JourneyInstance;
-use crate::state::orders::order::{JourneyRef, Order, OrderState};
-use crate::state::orders::sales::OrderBound;
 use crate::state::profile::consent::is_service;
-use crate::state::sending::outbox::UnsentMessage;
-use playbook::Journey;
+use crate::state::{Customer, JourneyInstance, JourneyRef, Order, OrderBound, OrderState, UnsentMessage};
 use playbook::base::response::{ResponseBy, ResponseKind};
 use playbook::base::timestamp::{MINUTE_MS, Timestamp};
-use playbook::base::value::{Name, Value};
 use playbook::journeys::{Action, ORDER_CODE, OrderStep};
+use playbook::{Journey, Name, Value};
 
 /// The prefix of the saved field with the time at which an order counts towards its limit. The order's id follows.
 const TRIGGERED_AT: &str = "order.triggered_at:";

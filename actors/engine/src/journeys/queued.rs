@@ -7,16 +7,12 @@ use super::steps::NextStep;
 use crate::effects::Effects;
 use crate::inputs::Turn;
 use crate::journeys::JourneysMut;
-use crate::state::Customer;
-use crate::state::journey::JourneyInstance;
-use crate::state::orders::order::JourneyRef;
-use crate::state::sending::outbox::drafts::MessageStepRef;
-use crate::state::sending::outbox::{DeferredRequest, DeliveryState, WaitingMessage};
-use playbook::Journey;
+use crate::state::{
+    Customer, DeferredRequest, DeliveryState, JourneyInstance, JourneyRef, MessageStepRef, WaitingMessage,
+};
 use playbook::base::origin::Origin;
-use playbook::base::timestamp::Timestamp;
-use playbook::base::value::Name;
 use playbook::journeys::{Action, WaitCondition};
+use playbook::{Journey, Name, Timestamp};
 
 /// The code of a message that has missed the date of `wait.before`.
 pub(super) const TOO_LATE: &str = "too_late";

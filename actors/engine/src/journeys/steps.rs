@@ -14,17 +14,13 @@ use crate::journeys::JourneysMut;
 use crate::policy::holdout::MarketingAction;
 use crate::profile::event::AppliedEvent;
 use crate::profile::journey_inputs::JourneyInputs;
-use crate::state::Customer;
-use crate::state::journey::JourneyInstance;
-use crate::state::profile::tags::TagWrite;
-use crate::state::sending::outbox::OpenResponseWindow;
+use crate::state::{Customer, JourneyInstance, OpenResponseWindow, TagWrite};
 use playbook::base::decision_request::{DecisionRequest, Direction};
 use playbook::base::response::ResponseKind;
 use playbook::base::timestamp::{HOUR_MS, MINUTE_MS, Timestamp};
-use playbook::base::value::{Name, Value};
 use playbook::journeys::{Action, OfferStep, StepTarget};
 use playbook::offer::Offer;
-use playbook::{Journey, Playbook, Rule, TagNumber, TagValue};
+use playbook::{Journey, Name, Playbook, Rule, TagNumber, TagValue, Value};
 use std::sync::Arc;
 
 /// The limit per journey; remaining steps run a minute later. A safeguard only, since the compiler detects cycles.

@@ -6,31 +6,25 @@
 
 use crate::decision::experiments::reference::{History, best_offer, eligible_offers};
 use crate::decision::{Arm, DecisionEnv};
-use crate::effects::decision::{Decision, Treatment};
-use crate::effects::facts;
+use crate::effects::{Decision, Treatment, facts};
 use crate::inputs::Turn;
 use crate::measurement::MeasurementMut;
 use crate::measurement::results::OFFERED;
 use crate::policy::holdout::{MarketingAction, ordered_holdouts, withholding_run};
 use crate::profile::context::DecisionInputs;
 use crate::rendering::localiser::Localiser;
-use crate::state::Customer;
-use crate::state::fact::{Fact, FactFields};
-use crate::state::journey::JourneyInstance;
 use crate::state::measurement::results::{
-    AssignedGroup, ExposureContext, FOLLOW_UP, OPTIMISED, RUN_CONTROL, ReportKind, ReportOutcome, TEST,
+    AssignedGroup, ExposureContext, FOLLOW_UP, OPTIMISED, RUN_CONTROL, ReportKind, TEST,
 };
-use crate::state::revision::Revision;
+use crate::state::{Customer, Fact, FactFields, JourneyInstance, ReportOutcome, Revision};
 use playbook::arms::{BUCKETS, is_in_holdout, is_in_run_control};
 use playbook::base::decision_request::{DecisionRequest, Direction};
 use playbook::base::origin::{Origin, RunRound};
-use playbook::base::timestamp::Timestamp;
-use playbook::base::value::Name;
 use playbook::experiments::{Experiment, Holdout};
 use playbook::holdout_phases::{HoldoutPhase, HoldoutPhases};
 use playbook::journeys::Action;
 use playbook::offer::Offer;
-use playbook::{Journey, Playbook};
+use playbook::{Journey, Name, Playbook, Timestamp};
 
 impl MeasurementMut<'_> {
     /// Records the exposures that a decision causes. Call this before the decision changes the customer.

@@ -4,13 +4,11 @@ use crate::decision::DecisionEffects;
 use crate::decision::experiments::open_experiment::is_budget;
 use crate::inputs::Turn;
 use crate::rendering::links::{link_chars, parts_sent};
-use crate::state::Customer;
-use crate::state::policy::contact_history::{Charge, Contact};
-use playbook::Playbook;
+use crate::state::{Charge, Contact, Customer};
 use playbook::base::decision_request::{DecisionRequest, Direction};
 use playbook::base::origin::{Origin, RunRound};
-use playbook::base::value::{Name, Value};
 use playbook::offer::Offer;
+use playbook::{Name, Playbook, Value};
 
 impl Customer {
     /// Sets the origin and cost of a decision's contacts, and returns the decision's origin.

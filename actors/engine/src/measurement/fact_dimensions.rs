@@ -7,16 +7,13 @@ use crate::inputs::Turn;
 use crate::measurement::attribution::acceptance_cost;
 use crate::measurement::results::{REACHED, is_holdout_report};
 use crate::profile::context::DecisionInputs;
-use crate::state::Customer;
-use crate::state::fact::{Fact, FactFields, FactKind};
-use crate::state::policy::contact_history::{Charge, Contact};
+use crate::state::{Charge, Contact, Customer, Fact, FactFields, FactKind};
 use learning::active::PlaybookState;
 use playbook::base::consent::ANY_CHANNEL;
 use playbook::base::decision_request::{DecisionRequest, Direction};
-use playbook::base::timestamp::Timestamp;
-use playbook::base::value::Name;
 use playbook::outcomes::DEFAULT_OUTCOME_WINDOW_MS;
 use playbook::phases::parse_report_id;
+use playbook::{Name, Timestamp};
 
 impl Customer {
     /// Adds dimensions to the turn's facts that reports count.

@@ -1,15 +1,12 @@
 //! Adds the fields to a receipt or response by which reports match it with its impression.
 
-use crate::inputs::Turn;
-use crate::inputs::response::Response;
-use crate::state::Customer;
-use crate::state::fact::FactFields;
-use crate::state::policy::contact_history::{Contact, EXTERNAL, MESSAGE};
+use crate::inputs::{Response, Turn};
+use crate::state::policy::contact_history::{EXTERNAL, MESSAGE};
+use crate::state::{Contact, Customer, FactFields};
 use playbook::base::day::Day;
 use playbook::base::decision_request::Direction;
 use playbook::base::response::ResponseKind;
-use playbook::base::timestamp::Timestamp;
-use playbook::base::value::Name;
+use playbook::{Name, Timestamp};
 
 /// Where a response belongs in the funnel.
 #[derive(Clone, Copy)]

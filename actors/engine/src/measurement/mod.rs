@@ -7,11 +7,11 @@ pub(crate) mod outcome_counting;
 pub(crate) mod fact_dimensions;
 pub(crate) mod funnel;
 
+use crate::state::Section;
 use crate::state::area::area;
 use crate::state::measurement::exposure::InboundImpressions;
 use crate::state::measurement::hours::EngagementHours;
 use crate::state::measurement::results::ExperimentsWithResults;
-use crate::state::section::Section;
 
 area! {
     as_measurement: MeasurementMut

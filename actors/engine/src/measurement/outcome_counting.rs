@@ -3,25 +3,18 @@
 use crate::decision::experiments::open_experiment::{assign, experiment_states};
 use crate::decision::objectives::best_hour::local_hour;
 use crate::decision::ranking::propensity::affinities;
-use crate::effects::Effects;
-use crate::effects::decision::{Basis, Decision};
-use crate::effects::logged_decision::Trial;
-use crate::inputs::Turn;
-use crate::inputs::response::{Response, ResponseTarget};
+use crate::effects::{Basis, Decision, Effects, Trial};
+use crate::inputs::{Response, ResponseTarget, Turn};
 use crate::measurement::MeasurementMut;
 use crate::profile::context::DecisionInputs;
-use crate::state::Customer;
-use crate::state::policy::contact_history::Contact;
+use crate::state::{Contact, Customer};
 use learning::impressions::Impression;
 use learning::prediction_counts::LoggedPrediction;
 use learning::{OutcomeChange, Outcomes};
-use playbook::Playbook;
 use playbook::base::consent::ANY_CHANNEL;
 use playbook::base::decision_request::{DecisionRequest, Direction};
-use playbook::base::response::ResponseBy;
-use playbook::base::response::ResponseKind;
-use playbook::base::timestamp::Timestamp;
-use playbook::base::value::Name;
+use playbook::base::response::{ResponseBy, ResponseKind};
+use playbook::{Name, Playbook, Timestamp};
 
 impl MeasurementMut<'_> {
     /// Counts an inbound top recommendation as an impression. An outbound one counts when it is sent.

@@ -4,34 +4,26 @@
 //! see `command::assignment`.
 
 use crate::decision::ranking::arbitration;
-use crate::effects::decision::Basis;
-use crate::effects::{Effects, facts};
-use crate::inputs::Turn;
-use crate::inputs::event::Event;
-use crate::inputs::response::Response;
+use crate::effects::{Basis, Effects, facts};
+use crate::inputs::{Event, Response, Turn};
 use crate::measurement::MeasurementMut;
 use crate::measurement::assignment::offer_reports;
 use crate::measurement::attribution::acceptance_cost;
 use crate::policy::holdout::MarketingAction;
 use crate::profile::context::DecisionInputs;
 use crate::profile::event::AppliedEvent;
-use crate::state::Customer;
-use crate::state::fact::{Fact, FactFields};
-use crate::state::measurement::results::{LISTED, ReportKind, ReportMembership, ReportOutcome};
-use crate::state::orders::order::Order;
-use crate::state::orders::sales::Sale;
-use crate::state::policy::contact_history::{Charge, Contact, EXTERNAL, MESSAGE};
-use playbook::Formula;
+use crate::state::measurement::results::{LISTED, ReportKind, ReportMembership};
+use crate::state::policy::contact_history::{EXTERNAL, MESSAGE};
+use crate::state::{Charge, Contact, Customer, Fact, FactFields, Order, ReportOutcome, Sale};
 use playbook::base::day::Day;
 use playbook::base::decision_request::{DecisionRequest, Direction};
 use playbook::base::origin::Origin;
 use playbook::base::response::ResponseKind;
-use playbook::base::timestamp::Timestamp;
-use playbook::base::value::Name;
 use playbook::base::word::InternedStr;
 use playbook::experiments::step_key;
 use playbook::offer::Offer;
 use playbook::phases::parse_report_id;
+use playbook::{Formula, Name, Timestamp};
 
 /// Counted once for a customer who was offered something in an experiment.
 pub const OFFERED: &str = "offered";

@@ -8,10 +8,9 @@ pub(crate) mod stock;
 pub mod plans;
 
 use crate::state::area::area;
-use crate::state::offers::plans::Plans;
 use crate::state::offers::recommendations::TopRecommendations;
 use crate::state::offers::targets::Targets;
-use crate::state::section::Section;
+use crate::state::{Plans, Section};
 
 area! {
     as_offers: OffersMut

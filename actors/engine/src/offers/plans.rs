@@ -1,20 +1,15 @@
 //! The price plans that a customer is shown, and issues by accepting.
 
-use crate::effects::Effects;
-use crate::effects::decision::Decision;
+use crate::effects::{Decision, Effects};
 use crate::inputs::Turn;
 use crate::inputs::event::check_timestamp;
 use crate::offers::OffersMut;
-use crate::state::Customer;
-use crate::state::offers::plans::{Acceptance, CancelledPlan, IssuedPlans, LedgerEntry, OfferedPlan};
-use crate::state::orders::sales::Sale;
-use crate::state::policy::contact_history::Contact;
-use playbook::Playbook;
+use crate::state::offers::plans::{Acceptance, CancelledPlan, IssuedPlans, OfferedPlan};
+use crate::state::{Contact, Customer, LedgerEntry, Sale};
 use playbook::base::command_error::CommandError;
 use playbook::base::decision_request::Direction;
 use playbook::base::response::ResponseBy;
-use playbook::base::timestamp::Timestamp;
-use playbook::base::value::Name;
+use playbook::{Name, Playbook, Timestamp};
 
 impl OffersMut<'_> {
     /// Stores the plans that a decision presented, so that they can be accepted. Top recommendations and sent offers outlast

@@ -3,17 +3,14 @@
 //! An offer is presented when it is passed to a gateway, or read out by an agent or a voice menu. Appearing in a list does not
 //! count. For the effect on later decisions, see `crate::decision::ranking::presented`.
 
-use crate::inputs::Turn;
-use crate::inputs::response::{Response, ResponseTarget};
+use crate::inputs::{Response, ResponseTarget, Turn};
 use crate::offers::OffersMut;
-use crate::state::Customer;
-use crate::state::offers::recommendations::{ChannelPresentation, PresentedOffer, TopRecommendation};
-use crate::state::policy::suppression::ResponseSubject;
+use crate::state::offers::recommendations::ChannelPresentation;
+use crate::state::{Customer, PresentedOffer, ResponseSubject, TopRecommendation};
 use playbook::arms::Arm;
 use playbook::base::decision_request::Direction;
 use playbook::base::response::{ResponseBy, ResponseKind};
-use playbook::base::timestamp::Timestamp;
-use playbook::base::value::Name;
+use playbook::{Name, Timestamp};
 
 /// The presentation that a response refers to.
 struct PresentationSource {

@@ -3,10 +3,9 @@
 //! A response is resolved through a contact, a top recommendation, a target or the decision log, so each of them carries the price.
 
 use crate::decision::DecisionEffects;
-use crate::effects::decision::Decision;
-use crate::inputs::response::{Response, ResponseTarget};
-use crate::state::Customer;
-use crate::state::offers::recommendations::PresentedPrice;
+use crate::effects::Decision;
+use crate::inputs::{Response, ResponseTarget};
+use crate::state::{Customer, PresentedPrice};
 use playbook::Playbook;
 
 /// Copies a decision's prices to its contacts and its top recommendation.

@@ -2,16 +2,14 @@
 //!
 //! A rejection counts towards suppression whenever it arrives. For the effects of a response, see [`crate::conversation::respond`].
 
-use crate::effects::logged_decision::LoggedDecision;
-use crate::inputs::response::{Presentation, Response, ResponseTarget};
-use crate::state::Customer;
-use crate::state::offers::recommendations::{PresentedPrice, TopRecommendation};
-use playbook::Playbook;
+use crate::effects::LoggedDecision;
+use crate::inputs::response::Presentation;
+use crate::inputs::{Response, ResponseTarget};
+use crate::state::{Customer, PresentedPrice, TopRecommendation};
 use playbook::base::decision_request::{Delivery, Direction};
 use playbook::base::response::ResponseKind;
-use playbook::base::timestamp::Timestamp;
-use playbook::base::value::Name;
 use playbook::base::word::InternedStr;
+use playbook::{Name, Playbook, Timestamp};
 
 /// The response arrived after its window closed.
 pub const EXPIRED: InternedStr = "expired";

@@ -1,23 +1,18 @@
 //! Caps with `counts: accepted`: a global or household stock from which each acceptance takes a unit. Presenting the offer takes none, and
 //! stops when the stock is exhausted.
 
-use crate::effects::decision::Basis;
-use crate::effects::units::TakenUnit;
-use crate::inputs::Turn;
-use crate::inputs::response::{Response, ResponseTarget};
+use crate::effects::{Basis, TakenUnit};
+use crate::inputs::{Response, ResponseTarget, Turn};
 use crate::policy::caps::{SendingSpan, is_capped};
 use crate::policy::totals::required_quota_units;
 use crate::profile::context::DecisionInputs;
-use crate::state::Customer;
-use crate::state::policy::contact_history::ReceiptEffect;
+use crate::state::{Customer, ReceiptEffect};
 use playbook::base::decision_request::{DecisionRequest, Direction};
 use playbook::base::response::ResponseKind;
-use playbook::base::timestamp::Timestamp;
-use playbook::base::value::Name;
 use playbook::base::word::InternedStr;
 use playbook::contact_rules::{Cap, CountedContacts};
 use playbook::rules::PastResponse;
-use playbook::{RuleInputs, Scalar, TagNumber, TagValue};
+use playbook::{Name, RuleInputs, Scalar, TagNumber, TagValue, Timestamp};
 
 /// The acceptance arrived after the stock was exhausted.
 pub const OUT_OF_STOCK: InternedStr = "out_of_stock";

@@ -2,21 +2,19 @@
 //! it is an acceptance like any other ([`crate::conversation::respond`]).
 
 use crate::decision::targets::{AMOUNT_MAX, target_of};
-use crate::effects::decision::Decision;
-use crate::inputs::Turn;
-use crate::inputs::event::Event;
-use crate::inputs::response::{Response, ResponseTarget};
+use crate::effects::Decision;
+use crate::inputs::{Event, Response, ResponseTarget, Turn};
 use crate::offers::OffersMut;
 use crate::offers::presented_price::price_to_store;
 use crate::profile::context::DecisionInputs;
 use crate::profile::event::AppliedEvent;
-use crate::state::offers::targets::{Amount, Target, TargetState};
+use crate::state::Target;
+use crate::state::offers::targets::{Amount, TargetState};
 use playbook::base::decision_request::{DecisionRequest, Delivery, Direction};
 use playbook::base::response::ResponseKind;
-use playbook::base::timestamp::Timestamp;
-use playbook::base::value::{Name, Value};
 use playbook::base::word::InternedStr;
 use playbook::offer::Offer;
+use playbook::{Name, Timestamp, Value};
 
 /// A response tried to accept an offer that can only be accepted through events.
 pub const NEEDS_EVENT: InternedStr = "needs_event";

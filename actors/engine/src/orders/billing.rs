@@ -1,19 +1,15 @@
 //! Sends ledger entries to billing in order, retrying each until it is acknowledged.
 
-use crate::effects::Effects;
-use crate::effects::outbound::OutboundMessage;
+use crate::effects::{Effects, OutboundMessage};
 use crate::inputs::Turn;
 use crate::orders::OrdersMut;
 use crate::sending::attempts::{Attempts, Retried};
 use crate::sending::dispatch_report::{DispatchReport, DispatchResult};
-use crate::state::offers::plans::LedgerEntry;
 use crate::state::orders::billing::{Instruction, NO_BILLING_RETRY_MS, PendingInstruction};
-use crate::state::sending::outbox::DeliveryState;
-use playbook::Adapter;
+use crate::state::{DeliveryState, LedgerEntry};
 use playbook::base::customer_id::CustomerId;
-use playbook::base::timestamp::Timestamp;
-use playbook::base::value::Name;
 use playbook::channels::BILLING;
+use playbook::{Adapter, Name, Timestamp};
 
 impl OrdersMut<'_> {
     /// Queues this turn's ledger entries for billing and starts sending them.

@@ -6,11 +6,9 @@ use crate::effects::{Effects, facts};
 use crate::inputs::Turn;
 use crate::measurement::results::{ORDER_FAILED, ORDER_PLACED, ORDER_RESTORED};
 use crate::orders::OrdersMut;
-use crate::state::fact::Fact;
-use crate::state::measurement::results::ReportOutcome;
-use crate::state::orders::order::{Order, OrderState};
 use crate::state::orders::sales::Booking;
-use playbook::base::value::Name;
+use crate::state::{Fact, Order, OrderState, ReportOutcome};
+use playbook::Name;
 
 impl OrdersMut<'_> {
     /// Emits the facts of the turn's orders, and charges new ones to their budgets. An order's last fact carries the changes to reports.

@@ -6,16 +6,13 @@ use super::OrderCause;
 use crate::inputs::Turn;
 use crate::orders::OrdersMut;
 use crate::policy::windows::calendar_window;
-use crate::state::Customer;
-use crate::state::orders::order::JourneyRef;
-use crate::state::orders::sales::{OrderAccount, OrderBound, Spending};
-use crate::state::policy::contact_history::Unit;
-use playbook::Playbook;
+use crate::state::orders::sales::{OrderAccount, Spending};
+use crate::state::{Customer, JourneyRef, OrderBound, Unit};
 use playbook::base::arithmetic::Arithmetic;
 use playbook::base::timestamp::{DAY_MS, Timestamp};
-use playbook::base::value::Name;
 use playbook::contact_rules::CapWindow;
 use playbook::orders::{COST_MAX, OrderBudget, OrderLimit, OrderTemplate};
+use playbook::{Name, Playbook};
 
 /// Quota units per unit of the currency. Stored quotas depend on it, so it must never change.
 const BUDGET_SCALE: f64 = 10_000.0;

@@ -5,9 +5,8 @@ use crate::inputs::Turn;
 use crate::orders::OrdersMut;
 use crate::sending::at_most_once::{AttemptClaim, DOUBTFUL, detail};
 use crate::sending::attempts::Retried;
-use crate::state::orders::order::OrderState;
-use crate::state::sending::outbox::UnsentMessage;
-use playbook::base::value::Name;
+use crate::state::{OrderState, UnsentMessage};
+use playbook::Name;
 
 impl OrdersMut<'_> {
     /// Grants the claim if the attempt is the latest one and nothing has ended the order.

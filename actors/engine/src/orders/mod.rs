@@ -10,8 +10,8 @@ pub(crate) mod billing;
 pub(crate) mod purchase;
 pub(crate) mod doubtful;
 
-use crate::effects::Effects;
-use crate::effects::outbound::{ORDER, OutboundMessage};
+use crate::effects::outbound::ORDER;
+use crate::effects::{Effects, OutboundMessage};
 use crate::inputs::event::check_timestamp;
 use crate::inputs::{Trigger, Turn};
 use crate::measurement::MeasurementMut;
@@ -23,22 +23,18 @@ use crate::profile::journey_inputs::JourneyInputs;
 use crate::sending::attempts::{Attempts, Retried};
 use crate::sending::dispatch_report::{DispatchReport, DispatchResult, truncate_error};
 use crate::sending::{SendingMut, at_most_once};
-use crate::state::Customer;
 use crate::state::area::area;
-use crate::state::offers::targets::Target;
-use crate::state::orders::order::{BillingWithOrders, JourneyRef, Order, OrderState};
-use crate::state::orders::sales::{AcceptedTerms, OrderBound};
-use crate::state::section::Section;
-use crate::state::sending::outbox::DeliveryState;
+use crate::state::orders::order::BillingWithOrders;
+use crate::state::{
+    AcceptedTerms, Customer, DeliveryState, JourneyRef, Order, OrderBound, OrderState, Section, Target,
+};
 use playbook::base::command_error::CommandError;
 use playbook::base::limits::CONTACT_TTL_MS;
 use playbook::base::origin::Origin;
-use playbook::base::timestamp::Timestamp;
-use playbook::base::value::{Name, Value};
 use playbook::offer::Offer;
 use playbook::orders::{DoneWhen, OrderTemplate};
 use playbook::rules::PastResponse;
-use playbook::{Adapter, RuleInputs, Scalar, TagNumber, TagValue};
+use playbook::{Adapter, Name, RuleInputs, Scalar, TagNumber, TagValue, Timestamp, Value};
 
 area! {
     as_orders: OrdersMut

@@ -1,26 +1,19 @@
 //! Acceptances that place an order, directly or through `on_accept`. Such an acceptance has its whole effect, or is refused.
 
 use crate::effects::Effects;
-use crate::inputs::response::{Response, ResponseTarget};
-use crate::inputs::{Trigger, Turn};
+use crate::inputs::{Response, ResponseTarget, Trigger, Turn};
 use crate::measurement::attribution::acceptance_cost;
 use crate::offers::response_window::REPEATED;
 use crate::orders::{OrderCause, OrdersMut, find_template};
-use crate::state::Customer;
-use crate::state::offers::plans::LedgerEntry;
-use crate::state::offers::targets::Target;
-use crate::state::orders::order::{JourneyRef, OrderState};
-use crate::state::orders::sales::{AcceptedTerms, OrderBound, Sale};
-use playbook::Journey;
+use crate::state::{AcceptedTerms, Customer, JourneyRef, LedgerEntry, OrderBound, OrderState, Sale, Target};
 use playbook::base::decision_request::{DecisionRequest, Direction};
 use playbook::base::origin::Origin;
 use playbook::base::response::ResponseKind;
-use playbook::base::timestamp::Timestamp;
-use playbook::base::value::Name;
 use playbook::base::word::InternedStr;
 use playbook::journeys::Action;
 use playbook::layers::Layer;
 use playbook::offer::Offer;
+use playbook::{Journey, Name, Timestamp};
 
 const OFFER_ENDED: InternedStr = "offer_ended";
 const STEP_LEFT: InternedStr = "step_left";

@@ -2,12 +2,11 @@
 //! For reports, see [`super::booking`].
 
 use crate::effects::Effects;
-use crate::inputs::Turn;
-use crate::inputs::event::Event;
+use crate::inputs::{Event, Turn};
 use crate::orders::OrdersMut;
-use crate::state::orders::order::{Order, OrderState};
-use playbook::base::value::{Name, Value};
+use crate::state::{Order, OrderState};
 use playbook::orders::RESULT_EVENT;
+use playbook::{Name, Value};
 
 impl OrdersMut<'_> {
     /// Applies the results that orders have received since the last call, and returns those orders.

@@ -2,13 +2,13 @@
 //!
 //! The lookup is an input of the turn ([`crate::inputs::addresses`]), and is logged with the decision.
 
-use crate::inputs::addresses::{AddressCheck, BlocklistStatus};
+use crate::inputs::AddressCheck;
+use crate::inputs::addresses::BlocklistStatus;
 use crate::state::Customer;
-use playbook::Playbook;
 use playbook::addresses::SUPPRESSION;
 use playbook::base::timestamp::{MINUTE_MS, Timestamp};
-use playbook::base::value::Name;
 use playbook::lawful::needs_consent;
+use playbook::{Name, Playbook};
 
 /// The customer has no address on the channel.
 pub const NO_ADDRESS: &str = "no_address";

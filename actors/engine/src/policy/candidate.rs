@@ -2,13 +2,12 @@
 //!
 //! Deciding and sending evaluate the same rules. Wherever they differ, the code matches on [`Occasion`].
 
-use crate::effects::decision::Basis;
+use crate::effects::Basis;
 use crate::policy::caps::{counts_against, is_capped, is_evaluated_on_reservation};
 use crate::policy::totals::is_quota;
 use crate::profile::context::{ContactInputs, DecisionInputs, request_field};
-use crate::state::Customer;
-use crate::state::policy::contact_history::{Contact, ContactEntry, EXTERNAL, MESSAGE};
-use crate::state::revision::Revision;
+use crate::state::policy::contact_history::{EXTERNAL, MESSAGE};
+use crate::state::{Contact, ContactEntry, Customer, Revision};
 use playbook::base::arithmetic::Arithmetic;
 use playbook::base::decision_request::{DecisionRequest, Direction};
 use playbook::contact_rules::Cap;

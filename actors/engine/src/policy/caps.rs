@@ -3,16 +3,14 @@
 //! Invariant I4: no cap is ever exceeded. An unsent contact counts in every window in which it could be sent. For example, one reserved
 //! just before the end of a month counts in both months until its send time is known.
 
-use crate::effects::decision::CapUse;
+use crate::effects::CapUse;
 use crate::policy::windows::{calendar_window, next_calendar_windows};
 use crate::profile::context::ContactInputs;
-use crate::state::policy::contact_history::{Contact, ContactEntry, ContactHistory};
+use crate::state::{Contact, ContactEntry, ContactHistory};
 use jiff::tz::TimeZone;
-use playbook::Vocabulary;
 use playbook::base::decision_request::Direction;
-use playbook::base::timestamp::Timestamp;
-use playbook::base::value::Name;
 use playbook::contact_rules::{Cap, CapSubject, CapWindow, CountedContacts};
+use playbook::{Name, Timestamp, Vocabulary};
 
 /// The interval in which a contact reserved now may be sent.
 #[derive(Clone, Copy, Debug)]

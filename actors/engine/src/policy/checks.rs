@@ -2,8 +2,7 @@
 //!
 //! Sending pauses ([`super::holds`]) and addresses ([`super::blocklists`]) are inputs of the turn, so its callers match those.
 
-use crate::effects::decision::CapUse;
-use crate::effects::units::TakenUnit;
+use crate::effects::{CapUse, TakenUnit};
 use crate::inputs::UnitsLeft;
 use crate::policy::candidate::{Candidate, Occasion};
 use crate::policy::caps::{RequestedSlot, SendingSpan, cap_use};
@@ -12,10 +11,10 @@ use crate::policy::off_limits::off_limits_until;
 use crate::policy::protection::{active_pauses, blocking_campaign, blocking_pause, exclusive_campaigns};
 use crate::policy::quiet_hours::QuietPeriods;
 use crate::policy::totals::{is_quota, required_quota_units, total_use};
-use crate::state::policy::contact_history::Unit;
-use crate::state::policy::overrides::{Override, OverrideAction};
+use crate::state::policy::overrides::OverrideAction;
 use crate::state::policy::suppression::OfferSuppression;
 use crate::state::profile::consent::is_service;
+use crate::state::{Override, Unit};
 use playbook::arms::is_in_holdout;
 use playbook::base::limits::CONTACT_TTL_MS;
 use playbook::contact_rules::{CalendarEntry, Cap, CountedContacts};

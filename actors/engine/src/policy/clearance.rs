@@ -3,15 +3,15 @@
 //!
 //! Invariant I5: no contact is dispatched without valid consent.
 
-use crate::effects::units::TakenUnit;
+use crate::effects::TakenUnit;
 use crate::policy::candidate::Candidate;
 use crate::policy::caps::{SendingSpan, is_capped};
 use crate::policy::checks::ContactPolicy;
 use crate::policy::quiet_hours::{QuietHold, QuietPeriods};
 use crate::policy::totals::required_quota_units;
 use crate::policy::windows::next_quiet_start;
-use crate::state::Customer;
-use crate::state::policy::contact_history::{Contact, EXTERNAL, MESSAGE};
+use crate::state::policy::contact_history::{EXTERNAL, MESSAGE};
+use crate::state::{Contact, Customer};
 use playbook::base::word::InternedStr;
 use playbook::contact_rules::{CapSubject, CountedContacts, OnQuiet};
 use playbook::offer::Offer;

@@ -1,11 +1,11 @@
 //! Changes to the contact history, which caps count: reservations and receipts.
 
-use crate::effects::units::UnitChanges;
+use crate::effects::UnitChanges;
 use crate::policy::PolicyMut;
-use crate::state::policy::contact_history::{Charge, Contact, ReceiptEffect, Unit};
+use crate::state::{Charge, Contact, ReceiptEffect, Unit};
 use learning::Outcomes;
+use playbook::Timestamp;
 use playbook::base::response::ResponseKind;
-use playbook::base::timestamp::Timestamp;
 
 /// What a response did to its contact.
 pub(crate) struct ContactUpdate {

@@ -6,18 +6,15 @@ use crate::inputs::Turn;
 use crate::inputs::event::check_timestamp;
 use crate::policy::PolicyMut;
 use crate::policy::clearance::caps_matched;
-use crate::state::journey::JourneyInstance;
-use crate::state::policy::contact_history::{Charge, Contact, ContactSubject, EXTERNAL, Reservation};
-use crate::state::{Customer, contact_retention_ms};
-use playbook::Playbook;
+use crate::state::policy::contact_history::{ContactSubject, EXTERNAL};
+use crate::state::{Charge, Contact, Customer, JourneyInstance, Reservation, contact_retention_ms};
 use playbook::base::case_folding::is_same_name;
 use playbook::base::command_error::CommandError;
 use playbook::base::decision_request::Direction;
 use playbook::base::limits::REPORTED_CONTACTS_FACTOR;
 use playbook::base::origin::Origin;
 use playbook::base::response::ResponseKind;
-use playbook::base::timestamp::Timestamp;
-use playbook::base::value::Name;
+use playbook::{Name, Playbook, Timestamp};
 
 impl PolicyMut<'_> {
     /// Records an external contact at its own time, however late it is reported. Deduplicated by source and id.

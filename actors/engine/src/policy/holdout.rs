@@ -3,17 +3,16 @@
 //! It is evaluated for decisions, when a contact is reserved and dispatched, when a journey places an order, and when reports assign
 //! groups.
 
-use crate::state::policy::contact_history::{Contact, EXTERNAL, MESSAGE};
+use crate::state::Contact;
+use crate::state::policy::contact_history::{EXTERNAL, MESSAGE};
 use crate::state::profile::consent::is_service;
 use playbook::arms::{BUCKETS, is_in_holdout, is_in_run_control};
 use playbook::base::decision_request::DecisionRequest;
-use playbook::base::timestamp::Timestamp;
-use playbook::base::value::Name;
 use playbook::experiments::Holdout;
 use playbook::journeys::Action;
 use playbook::offer::Offer;
 use playbook::vocabulary::OWN;
-use playbook::{Journey, Playbook, RuleInputs, Scalar};
+use playbook::{Journey, Name, Playbook, RuleInputs, Scalar, Timestamp};
 
 /// An offer, message or order, as the input to a holdout's `match` rule.
 #[derive(Clone, Copy)]

@@ -3,18 +3,14 @@
 //! For holds, see [`playbook::base::hold`]; for held messages, [`crate::sending::send_and_retry`].
 
 use crate::policy::clearance::Objection;
-use crate::state::Customer;
-use crate::state::orders::order::Order;
-use crate::state::policy::contact_history::{Contact, MESSAGE};
-use crate::state::revision::Revision;
-use crate::state::sending::outbox::WaitingMessage;
+use crate::state::policy::contact_history::MESSAGE;
+use crate::state::{Contact, Customer, Order, Revision, WaitingMessage};
 use learning::active::PlaybookState;
-use playbook::Playbook;
 use playbook::base::customer_id::CustomerId;
 use playbook::base::hold::{Hold, HoldAttributes, HoldScope, Holds};
-use playbook::base::value::Name;
 use playbook::lawful::needs_consent;
 use playbook::offer::Offer;
+use playbook::{Name, Playbook};
 use std::borrow::Cow;
 use std::sync::Arc;
 

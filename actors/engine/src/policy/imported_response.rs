@@ -6,7 +6,7 @@ use crate::effects::Effects;
 use crate::inputs::Turn;
 use crate::inputs::event::check_timestamp;
 use crate::policy::PolicyMut;
-use crate::state::policy::suppression::{Refusals, ResponseSubject, SuppressionInput};
+use crate::state::{Refusals, ResponseSubject, SuppressionInput};
 use playbook::base::command_error::CommandError;
 use playbook::base::nearest::suggest;
 use playbook::base::response::{ResponseBy, ResponseKind};

@@ -20,10 +20,8 @@ pub(crate) mod suppression;
 pub(crate) mod contacts;
 
 use crate::state::area::area;
-use crate::state::policy::contact_history::ContactHistory;
 use crate::state::policy::overrides::Overrides;
-use crate::state::policy::suppression::Refusals;
-use crate::state::section::Section;
+use crate::state::{ContactHistory, Refusals, Section};
 
 area! {
     as_policy: PolicyMut

@@ -1,9 +1,8 @@
 //! Suspends our marketing for a while after another campaign has contacted the customer.
 
 use crate::profile::context::ContactInputs;
-use crate::state::policy::contact_history::{ContactEntry, ContactHistory};
-use playbook::Playbook;
-use playbook::base::timestamp::Timestamp;
+use crate::state::{ContactEntry, ContactHistory};
+use playbook::{Playbook, Timestamp};
 
 /// The time until which the customer is off limits for our own marketing, if they are now.
 pub fn off_limits_until(playbook: &Playbook, contacts: &ContactHistory, now: Timestamp) -> Option<Timestamp> {

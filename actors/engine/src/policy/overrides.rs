@@ -3,7 +3,8 @@
 use crate::effects::{Effects, facts};
 use crate::inputs::Turn;
 use crate::policy::PolicyMut;
-use crate::state::policy::overrides::{OVERRIDE_DURATION_MS_MAX, OVERRIDES_MAX, Override};
+use crate::state::Override;
+use crate::state::policy::overrides::{OVERRIDE_DURATION_MS_MAX, OVERRIDES_MAX};
 use playbook::base::command_error::CommandError;
 
 impl PolicyMut<'_> {

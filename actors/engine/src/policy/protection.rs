@@ -1,8 +1,8 @@
 //! Exclusive campaigns and pauses of sales, which restrict a customer as a whole. [`super::checks`] applies them.
 
 use crate::policy::candidate::Candidate;
+use crate::state::Revision;
 use crate::state::profile::consent::is_service;
-use crate::state::revision::Revision;
 use playbook::contact_rules::CalendarEntry;
 use playbook::index::rules::reads_offer_fields;
 use playbook::offer::Offer;

@@ -1,10 +1,10 @@
 //! The quiet hours that apply to a contact, and what becomes of it during them. For local times, see [`super::windows`].
 
-use crate::effects::decision::Decision;
+use crate::effects::Decision;
 use crate::policy::blocklists;
 use crate::policy::candidate::Candidate;
 use crate::policy::windows::{quiet_until, quiet_until_all};
-use crate::state::revision::Revision;
+use crate::state::Revision;
 use jiff::tz::TimeZone;
 use playbook::Timestamp;
 use playbook::base::limits::CONTACT_TTL_MS;

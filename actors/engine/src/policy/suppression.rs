@@ -1,9 +1,9 @@
 //! Selects the responses that a suppression rule counts.
 
 use crate::policy::PolicyMut;
-use crate::state::orders::sales::Sale;
-use crate::state::policy::contact_history::{Contact, MESSAGE};
-use crate::state::policy::suppression::{JOURNEY_PREFIX, Refusals, ResponseSubject, SuppressionInput};
+use crate::state::policy::contact_history::MESSAGE;
+use crate::state::policy::suppression::JOURNEY_PREFIX;
+use crate::state::{Contact, Refusals, ResponseSubject, Sale, SuppressionInput};
 use playbook::base::case_folding::is_same_name;
 use playbook::contact_rules::{SuppressScope, SuppressionRule};
 use playbook::vocabulary::OWN;

@@ -4,17 +4,14 @@
 //! global balance: its input, which is logged, lists the quotas that are locally low or exhausted. For how units are allocated,
 //! see `actors::serving::shard`.
 
-use crate::effects::decision::CapUse;
+use crate::effects::CapUse;
 use crate::inputs::UnitsLeft;
 use crate::policy::caps::SendingSpan;
 use crate::policy::windows::calendar_window;
-use crate::state::Customer;
-use crate::state::policy::contact_history::Unit;
+use crate::state::{Customer, Unit};
 use jiff::tz::TimeZone;
-use playbook::TagValue;
-use playbook::base::timestamp::Timestamp;
-use playbook::base::value::Name;
 use playbook::contact_rules::{Cap, CapSubject, CapWindow};
+use playbook::{Name, TagValue, Timestamp};
 
 /// Passed with the quotas when the customer has no room for another contact. Their names contain `@`, so none collides.
 pub const CONTACT_CAPACITY: &str = "contacts";

@@ -10,9 +10,7 @@ use crate::profile::event::AppliedEvent;
 use crate::state::Customer;
 use playbook::audiences::Audience;
 use playbook::base::command_error::CommandError;
-use playbook::base::timestamp::Timestamp;
-use playbook::base::value::{Name, Value};
-use playbook::{Playbook, TagValue};
+use playbook::{Name, Playbook, TagValue, Timestamp, Value};
 use serde::{Deserialize, Serialize};
 
 /// A change of a customer's membership.

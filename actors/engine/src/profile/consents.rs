@@ -6,15 +6,13 @@
 use crate::effects::{Effects, facts};
 use crate::inputs::Turn;
 use crate::profile::{ProfileMut, undated};
-use crate::state::Customer;
-use crate::state::fact::Fact;
 use crate::state::profile::consent::RECORDS_MAX;
-use playbook::Vocabulary;
+use crate::state::{Customer, Fact};
 use playbook::base::command_error::CommandError;
 use playbook::base::consent::{CONSENT_AT_MS_MIN, ConsentRecord, ConsentState};
 use playbook::base::limits::FUTURE_MAX_MS;
-use playbook::base::timestamp::Timestamp;
 use playbook::base::version::ClusterVersion;
+use playbook::{Timestamp, Vocabulary};
 
 /// The fields of the reply to a call with consents.
 pub(crate) struct ConsentOutcome {

@@ -1,14 +1,13 @@
 //! The inputs of a decision's rules: the customer's tags (if usable), the request context and the current offer.
 
-use crate::effects::decision::Basis;
-use crate::state::Customer;
-use crate::state::policy::contact_history::{Contact, ContactEntry, EXTERNAL};
+use crate::effects::Basis;
+use crate::state::policy::contact_history::EXTERNAL;
+use crate::state::{Contact, ContactEntry, Customer};
 use playbook::base::arithmetic::Arithmetic;
 use playbook::base::decision_request::DecisionRequest;
-use playbook::base::timestamp::Timestamp;
 use playbook::offer::Offer;
 use playbook::rules::PastResponse;
-use playbook::{Playbook, Rule, RuleInputs, Scalar, TagNumber, TagValue, Vocabulary};
+use playbook::{Playbook, Rule, RuleInputs, Scalar, TagNumber, TagValue, Timestamp, Vocabulary};
 
 /// The data available to a decision's rules.
 #[derive(Clone, Copy)]

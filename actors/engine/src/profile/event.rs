@@ -1,24 +1,21 @@
 //! Applies an event: the updates that its type declares, in order and atomically.
 
-use crate::inputs::Turn;
-use crate::inputs::event::{Event, check_timestamp};
+use crate::inputs::event::check_timestamp;
+use crate::inputs::{Event, Turn};
 use crate::profile::ProfileMut;
-use crate::state::Customer;
 use crate::state::profile::derived_tags::dwell::{FENCES_MAX, LocationSample};
 use crate::state::profile::derived_tags::interval_join::JoinSide;
 use crate::state::profile::derived_tags::ledger::LedgerStep;
 use crate::state::profile::derived_tags::thresholds::ThresholdUnit;
-use crate::state::profile::derived_tags::{LocalNow, TagInput, value_hash};
-use crate::state::profile::tags::TagWrite;
+use crate::state::profile::derived_tags::{TagInput, value_hash};
+use crate::state::{Customer, LocalNow, TagWrite};
 use playbook::base::command_error::CommandError;
 use playbook::base::limits::FUTURE_MAX_MS;
-use playbook::base::timestamp::Timestamp;
-use playbook::base::value::{Name, Value};
 use playbook::dictionary::{tag_value, to_exact_int};
 use playbook::rules::PastResponse;
 use playbook::{
-    Derived, EventChange, EventType, FoldOp, Formula, Playbook, RuleInputs, Scalar, Tag, TagKind, TagNumber,
-    TagValue, Update, affinity,
+    Derived, EventChange, EventType, FoldOp, Formula, Name, Playbook, RuleInputs, Scalar, Tag, TagKind,
+    TagNumber, TagValue, Timestamp, Update, Value, affinity,
 };
 
 /// The event data field in which an inventory summarises the customer's other products of the same offering: `still_owned`, whether any of

@@ -3,16 +3,8 @@
 use crate::inputs::Turn;
 use crate::state::Customer;
 use crate::state::profile::consent::is_service;
-use playbook::Journey;
-use playbook::Playbook;
-use playbook::RuleInputs;
-use playbook::Scalar;
-use playbook::TagNumber;
-use playbook::TagValue;
-use playbook::base::timestamp::Timestamp;
-use playbook::base::value::Name;
-use playbook::base::value::Value;
 use playbook::rules::PastResponse;
+use playbook::{Journey, Name, Playbook, RuleInputs, Scalar, TagNumber, TagValue, Timestamp, Value};
 
 /// The inputs of a journey's rules.
 pub(crate) struct JourneyInputs<'a> {

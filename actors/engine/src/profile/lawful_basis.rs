@@ -5,8 +5,7 @@
 use crate::profile::ProfileMut;
 use crate::state::Customer;
 use playbook::base::command_error::CommandError;
-use playbook::base::timestamp::Timestamp;
-use playbook::{Playbook, Tag, TagNumber};
+use playbook::{Playbook, Tag, TagNumber, Timestamp};
 
 impl ProfileMut<'_> {
     /// Deletes tags whose consent has ended, regardless of their source.

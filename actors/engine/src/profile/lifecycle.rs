@@ -2,11 +2,8 @@
 
 use crate::profile::ProfileMut;
 use crate::profile::event::AppliedEvent;
-use crate::state::Customer;
-use crate::state::profile::tags::TagWrite;
-use playbook::LifeCycle;
-use playbook::Playbook;
-use playbook::{StageTransition, TagValue};
+use crate::state::{Customer, TagWrite};
+use playbook::{LifeCycle, Playbook, StageTransition, TagValue};
 
 impl ProfileMut<'_> {
     /// Applies the transitions triggered by an event of this type or, if `event` is `None`, by a tag change.

@@ -18,14 +18,14 @@ pub mod tag_quality;
 pub(crate) mod journey_inputs;
 pub(crate) mod refresh;
 
+use crate::state::Section;
 use crate::state::area::area;
 use crate::state::journey::ChangedTags;
 use crate::state::profile::consent::Consents;
 use crate::state::profile::derived_tags::Derivations;
 use crate::state::profile::lifecycle::StageHistory;
 use crate::state::profile::tags::TagVector;
-use crate::state::section::Section;
-use playbook::base::value::Name;
+use playbook::Name;
 use std::collections::BTreeSet;
 
 area! {

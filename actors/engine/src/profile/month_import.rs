@@ -2,8 +2,8 @@
 
 use crate::profile::ProfileMut;
 use crate::profile::event::AppliedEvent;
+use crate::state::TagWrite;
 use crate::state::profile::derived_tags::months::MonthImport;
-use crate::state::profile::tags::TagWrite;
 use playbook::affinity::tag_as_f64;
 use playbook::{Derived, MonthSelector, Tag, TagValue};
 

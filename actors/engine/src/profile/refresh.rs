@@ -1,20 +1,11 @@
 //! Recomputes the consents and tags that depend on the time or on the playbook, and passes tag changes on.
 
 use crate::profile::ProfileMut;
-use crate::state::Customer;
-use crate::state::profile::derived_tags::{DerivedValue, LocalNow};
+use crate::state::profile::derived_tags::DerivedValue;
 use crate::state::profile::tags::DERIVED_SOURCE;
-use crate::state::section::Section;
-use playbook::Derived;
-use playbook::EventType;
-use playbook::Playbook;
-use playbook::Tag;
-use playbook::TagKind;
-use playbook::TagNumber;
-use playbook::TagValue;
-use playbook::Update;
-use playbook::base::timestamp::MINUTE_MS;
-use playbook::base::timestamp::Timestamp;
+use crate::state::{Customer, LocalNow, Section};
+use playbook::base::timestamp::{MINUTE_MS, Timestamp};
+use playbook::{Derived, EventType, Playbook, Tag, TagKind, TagNumber, TagValue, Update};
 
 impl ProfileMut<'_> {
     pub(crate) fn refresh_consents_and_tags(&mut self, playbook: &Playbook, now: Timestamp) {

@@ -2,11 +2,9 @@
 //! once.
 
 use crate::profile::ProfileMut;
-use crate::state::Customer;
-use crate::state::section::Section;
-use playbook::base::timestamp::Timestamp;
+use crate::state::{Customer, Section};
 use playbook::models::ImportedModel;
-use playbook::{Playbook, TagValue};
+use playbook::{Playbook, TagValue, Timestamp};
 
 impl ProfileMut<'_> {
     /// Re-evaluates all models after a tag change, and records which scores changed.

@@ -1,12 +1,10 @@
 //! Segment membership: a rule evaluated on the customer alone, without an offer or request context.
 
-use crate::effects::decision::Basis;
+use crate::effects::Basis;
 use crate::profile::context::DecisionInputs;
 use crate::state::Customer;
 use playbook::base::decision_request::{DecisionRequest, Direction};
-use playbook::base::timestamp::Timestamp;
-use playbook::base::value::Name;
-use playbook::{Playbook, Rule};
+use playbook::{Name, Playbook, Rule, Timestamp};
 
 /// The rule that selects a campaign's customers.
 #[derive(Clone, Copy)]

@@ -1,8 +1,7 @@
 //! Data quality of a customer's tags: present, stale or out of range. Consent is not considered.
 
 use crate::state::{Customer, is_stale};
-use playbook::base::timestamp::Timestamp;
-use playbook::{Playbook, TagNumber};
+use playbook::{Playbook, TagNumber, Timestamp};
 
 /// A declared tag that a customer has.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -7,9 +7,7 @@ use crate::inputs::Turn;
 use crate::profile::ProfileMut;
 use crate::profile::tags::{PatchOutcome, TagChange};
 use playbook::base::command_error::CommandError;
-use playbook::base::timestamp::Timestamp;
-use playbook::base::value::Value;
-use playbook::{Playbook, Tag, TagNumber};
+use playbook::{Playbook, Tag, TagNumber, Timestamp, Value};
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
 

@@ -5,17 +5,14 @@ use crate::inputs::Turn;
 use crate::inputs::event::check_timestamp;
 use crate::profile::ProfileMut;
 use crate::profile::event::AppliedEvent;
-use crate::state::Customer;
+use crate::state::profile::derived_tags::TagInput;
 use crate::state::profile::derived_tags::ledger::LedgerStep;
-use crate::state::profile::derived_tags::{LocalNow, TagInput};
-use crate::state::profile::tags::TagWrite;
+use crate::state::{Customer, LocalNow, TagWrite};
 use playbook::affinity::tag_as_f64;
 use playbook::base::command_error::CommandError;
-use playbook::base::timestamp::Timestamp;
-use playbook::base::value::{Name, Value};
 use playbook::base::zones::find_zone;
 use playbook::dictionary::tag_value;
-use playbook::{Derived, Playbook, Tag, TagNumber, TagValue};
+use playbook::{Derived, Name, Playbook, Tag, TagNumber, TagValue, Timestamp, Value};
 
 /// One tag of a patch or a row, before validation.
 pub(crate) struct TagChange<'a> {

@@ -6,9 +6,9 @@
 //! * The turn recognises the router's retry.
 //! * An owner of release 0.3 dates it like any time before 1900. It would store `ConsentRecord::undated` itself, which every grant overrides.
 
-use crate::state::dedupe::IdHash;
+use crate::state::IdHash;
+use playbook::Timestamp;
 use playbook::base::consent::ConsentRecord;
-use playbook::base::timestamp::Timestamp;
 use std::ops::Range;
 
 /// The years 227 to 784, in which no database has its value for "no date".

@@ -3,9 +3,7 @@
 use crate::effects::facts::with_origin;
 use crate::inputs::Turn;
 use crate::profile::consents::opt_out_time;
-use crate::state::Customer;
-use crate::state::fact::Fact;
-use crate::state::policy::contact_history::Contact;
+use crate::state::{Contact, Customer, Fact};
 use playbook::base::consent::{ConsentRecord, ConsentState};
 use playbook::base::decision_request::Direction;
 use playbook::base::timestamp::DAY_MS;

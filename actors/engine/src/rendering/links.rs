@@ -9,9 +9,8 @@ use crate::rendering::large_content::expand;
 use authored::AuthoredUrls;
 use find::{links_in, visit_link_fields};
 use learning::active::PlaybookState;
-use playbook::Playbook;
-use playbook::base::value::{Name, Value};
 use playbook::text_message::{TextMessageLength, collect_texts, count_parts};
+use playbook::{Name, Playbook, Value};
 use std::borrow::Cow;
 use std::collections::{BTreeSet, HashMap};
 

@@ -6,10 +6,8 @@
 use crate::profile::context::DecisionInputs;
 use crate::rendering::filters::{Operand, TimeValue};
 use crate::rendering::template::NumberStyle;
-use crate::state::Customer;
-use crate::state::revision::Revision;
+use crate::state::{Customer, Revision};
 use jiff::tz::TimeZone;
-use playbook::base::value::Name;
 use playbook::conditions::Syntax;
 use playbook::contents::{ANY_CHANNEL, Content, Contents};
 use playbook::experiments::ExperimentArm;
@@ -18,7 +16,7 @@ use playbook::locale::{
     FormatOverrides, LOCALES, LOCALES_0_2, Locale, LocaleTable, look_up_language, matches_language,
 };
 use playbook::offer::Offer;
-use playbook::{Playbook, RuleInputs, Scalar, Tag, TagNumber, TagValue, Timestamp};
+use playbook::{Name, Playbook, RuleInputs, Scalar, Tag, TagNumber, TagValue, Timestamp};
 
 static NO_OVERRIDES: FormatOverrides =
     FormatOverrides { thousands: None, decimal: None, date: None, money: None };

@@ -3,8 +3,8 @@
 //! `{{ t.first_name | 'there' }}` becomes the customer's name, or else `there`. Substituted values are never expanded again. The
 //! caller resolves the values.
 
+use playbook::Value;
 use playbook::base::decision_request::{DecisionRequest, Direction};
-use playbook::base::value::Value;
 use playbook::conditions::{Syntax, select_branches};
 use playbook::contents::Content;
 use playbook::escaping::{Escaper, TextFormat};

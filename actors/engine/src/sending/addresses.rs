@@ -1,15 +1,13 @@
 //! The addresses to which a turn sends, and their blocklist status. For the lookups, see [`crate::inputs::addresses`].
 
 use crate::effects::{Effects, RecipientChange};
-use crate::inputs::Turn;
-use crate::inputs::addresses::AddressCheck;
+use crate::inputs::{AddressCheck, Turn};
 use crate::policy::clearance::Objection;
 use crate::sending::SendingMut;
-use crate::state::Customer;
-use crate::state::policy::contact_history::Contact;
 use crate::state::sending::addresses::UsedAddress;
+use crate::state::{Contact, Customer};
+use playbook::Name;
 use playbook::addresses::SUPPRESSION;
-use playbook::base::value::Name;
 
 impl SendingMut<'_> {
     /// Records that a contact goes to the customer's current address, and returns the address in the form sent to the gateway.

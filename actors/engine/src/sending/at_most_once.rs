@@ -6,7 +6,7 @@
 
 use crate::sending::SendingMut;
 use crate::sending::attempts::Retried;
-use crate::state::sending::outbox::UnsentMessage;
+use crate::state::UnsentMessage;
 use playbook::{Adapter, Playbook};
 
 /// The code of an unsent message or order that may have been sent.

@@ -2,13 +2,11 @@
 //!
 //! Each of these stores the state in a format of its own, and decides what follows from a success, a refusal or an expiry.
 
-use crate::effects::outbound::OutboundMessage;
+use crate::effects::OutboundMessage;
 use crate::sending::dispatch_report::{DispatchResult, truncate_error};
-use crate::state::sending::outbox::{DeliveryState, WaitingMessage};
-use playbook::Adapter;
+use crate::state::{DeliveryState, WaitingMessage};
 use playbook::base::customer_id::CustomerId;
-use playbook::base::timestamp::Timestamp;
-use playbook::base::value::{Name, Value};
+use playbook::{Adapter, Name, Timestamp, Value};
 
 /// The next attempt is scheduled when one starts, so a lost result loses nothing.
 #[derive(Clone, Debug)]

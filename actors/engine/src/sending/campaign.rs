@@ -6,25 +6,20 @@
 use crate::decision::experiments::reference::best_priority;
 use crate::decision::reasons::main_reason::main_reason;
 use crate::decision::{DecisionEffects, DecisionEnv};
-use crate::effects::Effects;
-use crate::effects::decision::Decision;
-use crate::effects::units::TakenUnit;
+use crate::effects::{Decision, Effects, TakenUnit};
 use crate::inputs::Turn;
 use crate::policy::holds::CODE;
 use crate::rendering::links::{NO_LINKS_URL, NO_LINKS_URL_DETAIL, lacks_links_url, parts_sent};
 use crate::sending::SendingMut;
 use crate::sending::deferral::spreading::PausedWork;
-use crate::state::Customer;
-use crate::state::policy::contact_history::Unit;
-use crate::state::sending::outbox::DeferredRequest;
+use crate::state::{Customer, DeferredRequest, Unit};
 use learning::active::PlaybookState;
 use playbook::base::command_error::CommandError;
 use playbook::base::decision_request::{DecisionRequest, Delivery, RunParams};
 use playbook::base::hold::{Hold, HoldAttributes};
-use playbook::base::timestamp::Timestamp;
-use playbook::base::value::Name;
 use playbook::base::word::InternedStr;
 use playbook::contact_rules::OnQuiet;
+use playbook::{Name, Timestamp};
 
 /// The run's budget can't pay for the message.
 pub const OVER_BUDGET: InternedStr = "budget";

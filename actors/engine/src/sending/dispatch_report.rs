@@ -8,14 +8,12 @@ use crate::sending::SendingMut;
 use crate::sending::at_most_once::{self, DOUBTFUL};
 use crate::sending::attempts::Retried;
 use crate::sending::send_and_retry::{MessageToSend, PendingRequest};
-use crate::state::policy::contact_history::Contact;
-use crate::state::sending::outbox::{OutboundContent, UnsentMessage};
+use crate::state::{Contact, OutboundContent, UnsentMessage};
 use playbook::base::decision_request::DecisionRequest;
 use playbook::base::limits::SEND_ERROR_BYTES_MAX;
 use playbook::base::response::ResponseKind;
-use playbook::base::timestamp::Timestamp;
-use playbook::base::value::Name;
 use playbook::contact_rules::OnQuiet;
+use playbook::{Name, Timestamp};
 
 impl SendingMut<'_> {
     /// Records an attempt's result. A message with a response counts as delivered, whatever the gateway reports.

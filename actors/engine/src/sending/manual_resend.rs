@@ -5,12 +5,12 @@ use crate::inputs::Turn;
 use crate::policy::holds::CODE;
 use crate::sending::SendingMut;
 use crate::sending::send_and_retry::{MessageToSend, PendingRequest};
-use crate::state::sending::outbox::OutboundContent;
+use crate::state::OutboundContent;
+use playbook::Name;
 use playbook::base::command_error::CommandError;
 use playbook::base::decision_request::{DecisionRequest, RunParams};
 use playbook::base::hold::HoldAttributes;
 use playbook::base::origin::Origin;
-use playbook::base::value::Name;
 
 impl SendingMut<'_> {
     /// Resends as a new contact. A request is decided again; a fixed message passes the pre-send checks again.

@@ -3,8 +3,7 @@
 //! From there it takes the same path as an offer; see [`super::send_and_retry`].
 
 use crate::decision::reasons::reason::CONTACTS_FULL;
-use crate::effects::units::TakenUnit;
-use crate::effects::{Effects, facts};
+use crate::effects::{Effects, TakenUnit, facts};
 use crate::inputs::{Turn, UnitsLeft};
 use crate::policy::blocklists::retry_after_ms;
 use crate::policy::clearance::{Objection, caps_matched, message_quota_units, send_objections};
@@ -15,16 +14,17 @@ use crate::sending::deferral::spreading::PausedWork;
 use crate::sending::deferral::{Delay, deferring_quiet_hours};
 use crate::sending::send_and_retry::{MessageToSend, PendingRequest};
 use crate::sending::unit_reuse::unit_limits;
-use crate::state::Customer;
-use crate::state::policy::contact_history::{Contact, ContactSubject, MESSAGE, Reservation};
-use crate::state::sending::outbox::drafts::{MessageDraft, MessageStepRef};
-use crate::state::sending::outbox::{DeferredMessage, DeferredRequest, DeliveryState, WaitingMessage};
+use crate::state::policy::contact_history::{ContactSubject, MESSAGE};
+use crate::state::sending::outbox::DeferredMessage;
+use crate::state::sending::outbox::drafts::MessageDraft;
+use crate::state::{
+    Contact, Customer, DeferredRequest, DeliveryState, MessageStepRef, Reservation, WaitingMessage,
+};
 use playbook::base::decision_request::{DecisionRequest, Delivery, Direction};
 use playbook::base::limits::CONTACT_TTL_MS;
-use playbook::base::timestamp::Timestamp;
-use playbook::base::value::Name;
 use playbook::base::version::ClusterVersion;
 use playbook::contact_rules::OnQuiet;
+use playbook::{Name, Timestamp};
 
 /// The channel on which a message may be sent, and any delay there.
 pub(crate) struct MessageRoute {

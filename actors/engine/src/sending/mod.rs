@@ -24,10 +24,9 @@ use crate::measurement::MeasurementMut;
 use crate::offers::OffersMut;
 use crate::policy::PolicyMut;
 use crate::state::area::area;
-use crate::state::section::Section;
-use crate::state::sending::addresses::UsedAddresses;
 use crate::state::sending::feedback::Feedback;
 use crate::state::sending::outbox::drafts::OutboxWithDrafts;
+use crate::state::{Section, UsedAddresses};
 
 area! {
     as_sending: SendingMut

@@ -8,14 +8,13 @@ use crate::effects::regulatory::MissedMessage;
 use crate::inputs::Turn;
 use crate::sending::SendingMut;
 use crate::sending::at_most_once::DOUBTFUL;
-use crate::state::fact::{Fact, FactFields, FactKind};
-use crate::state::journey::JourneyInstance;
-use crate::state::policy::contact_history::Contact;
-use crate::state::sending::outbox::{DeferredRequest, OutboundContent, UnsentMessage, WaitingMessage};
+use crate::state::{
+    Contact, DeferredRequest, Fact, FactFields, FactKind, JourneyInstance, OutboundContent, UnsentMessage,
+    WaitingMessage,
+};
 use playbook::base::decision_request::DecisionRequest;
 use playbook::base::origin::Origin;
-use playbook::base::timestamp::Timestamp;
-use playbook::base::value::Name;
+use playbook::{Name, Timestamp};
 
 /// The code of a contact that was cancelled so that its request could be decided again.
 pub(crate) const DECIDED_AGAIN: &str = "decided_again";

@@ -3,19 +3,14 @@
 //! Whether an answer counts, and what an acceptance buys, is up to [`crate::conversation`].
 
 use crate::effects::Effects;
-use crate::inputs::Turn;
 use crate::inputs::event::check_timestamp;
-use crate::inputs::response::{Response, ResponseTarget};
+use crate::inputs::{Response, ResponseTarget, Turn};
 use crate::sending::SendingMut;
-use crate::state::policy::contact_history::ReceiptEffect;
-use crate::state::policy::suppression::{ResponseSubject, SuppressionInput};
 use crate::state::sending::feedback::AgentFeedback;
-use crate::state::sending::outbox::Outbox;
-use playbook::base::response::ResponseBy;
-use playbook::base::response::ResponseKind;
-use playbook::base::timestamp::Timestamp;
-use playbook::base::value::Name;
+use crate::state::{Outbox, ReceiptEffect, ResponseSubject, SuppressionInput};
+use playbook::base::response::{ResponseBy, ResponseKind};
 use playbook::base::word::InternedStr;
+use playbook::{Name, Timestamp};
 
 /// What a response has changed.
 pub(crate) struct RecordedResponse {

@@ -8,9 +8,7 @@
 
 use crate::decision::objectives::best_hour;
 use crate::decision::reasons::main_reason::main_reason;
-use crate::effects::Effects;
-use crate::effects::decision::Decision;
-use crate::effects::outbound::OutboundMessage;
+use crate::effects::{Decision, Effects, OutboundMessage};
 use crate::inputs::Turn;
 use crate::policy::blocklists::retry_after_ms;
 use crate::policy::clearance::{arrival_deadline, send_objections};
@@ -27,18 +25,16 @@ use crate::sending::not_sent::DECIDED_AGAIN;
 use crate::sending::unit_reuse::unit_limits;
 use crate::sending::waiting::DelayReason;
 use crate::state::sending::outbox::drafts::MessageDraft;
-use crate::state::sending::outbox::{
-    Deferral, DeferredRequest, DeliveryState, OpenResponseWindow, UnsentMessage, WaitingMessage,
+use crate::state::{
+    Deferral, DeferredRequest, DeliveryState, OpenResponseWindow, TraceEvent, UnsentMessage, WaitingMessage,
 };
-use crate::state::sending::trace::TraceEvent;
 use playbook::base::decision_request::{DecisionRequest, Delivery};
 use playbook::base::hold::HoldAttributes;
 use playbook::base::origin::Origin;
 use playbook::base::response::ResponseKind;
 use playbook::base::timestamp::{HOUR_MS, MINUTE_MS, Timestamp};
-use playbook::base::value::{Name, Value};
 use playbook::contact_rules::OnQuiet;
-use playbook::{Adapter, Destination};
+use playbook::{Adapter, Destination, Name, Value};
 
 /// A message sent without a decision, such as by a journey step.
 #[derive(Clone, Debug, PartialEq)]

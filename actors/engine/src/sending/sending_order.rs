@@ -9,12 +9,10 @@ use crate::inputs::Turn;
 use crate::policy::holds::find_blocking_hold;
 use crate::sending::SendingMut;
 use crate::sending::waiting::DelayReason;
-use crate::state::Customer;
-use crate::state::policy::contact_history::Contact;
 use crate::state::profile::consent::is_service;
-use crate::state::sending::outbox::{DeliveryState, WaitingMessage};
+use crate::state::{Contact, Customer, DeliveryState, WaitingMessage};
+use playbook::Timestamp;
 use playbook::base::limits::OUTBOX_MAX;
-use playbook::base::timestamp::Timestamp;
 
 /// The number of attempts for which a message with an unknown result blocks those behind it. A gateway that fails on one message must not
 /// block the customer's whole channel.

@@ -5,8 +5,7 @@
 use crate::effects::Effects;
 use crate::inputs::Turn;
 use crate::sending::SendingMut;
-use crate::state::Customer;
-use crate::state::policy::contact_history::{Contact, Unit};
+use crate::state::{Contact, Customer, Unit};
 use playbook::Playbook;
 
 /// The cap limit for each of a contact's units; 0 if the unit belongs to no cap.

@@ -8,21 +8,19 @@ use crate::policy::holds::CODE;
 use crate::policy::windows::quiet_until;
 use crate::sending::attempts::{Attempts, Retried};
 use crate::sending::campaign::RUN_ENDED_DETAIL;
-use crate::state::Customer;
-use crate::state::journey::{JourneyInstance, SENDING_DELAY_MS_MAX};
+use crate::state::journey::SENDING_DELAY_MS_MAX;
 use crate::state::orders::billing::PendingInstruction;
-use crate::state::orders::order::{Order, OrderState};
-use crate::state::policy::contact_history::{Contact, MESSAGE};
-use crate::state::sending::outbox::{DeferredRequest, DeliveryState, WaitingMessage};
-use playbook::Playbook;
+use crate::state::policy::contact_history::MESSAGE;
+use crate::state::{
+    Contact, Customer, DeferredRequest, DeliveryState, JourneyInstance, Order, OrderState, WaitingMessage,
+};
 use playbook::base::hold::{HoldAttributes, Holds};
 use playbook::base::origin::Origin;
 use playbook::base::sort::SharedSort;
-use playbook::base::timestamp::Timestamp;
-use playbook::base::value::Name;
 use playbook::channels::BILLING;
 use playbook::contact_rules::OnQuiet;
 use playbook::lawful::needs_consent;
+use playbook::{Name, Playbook, Timestamp};
 
 playbook::string_enum! {
     /// The reason why a message has not been sent yet.

@@ -4,15 +4,10 @@
 //! difference becomes the field `waiting` of a fact that the turn emits anyway.
 
 use crate::effects::Effects;
-use crate::state::Customer;
-use crate::state::fact::{Fact, FactFields, FactKind};
-use crate::state::policy::contact_history::ContactHistory;
-use crate::state::section::Section;
-use crate::state::sending::outbox::Outbox;
 use crate::state::sending::outbox::drafts::OutboxWithDrafts;
+use crate::state::{ContactHistory, Customer, Fact, FactFields, FactKind, Outbox, Section};
 use playbook::base::origin::Origin;
-use playbook::base::timestamp::Timestamp;
-use playbook::base::value::Name;
+use playbook::{Name, Timestamp};
 use std::collections::BTreeMap;
 
 /// The sections that determine the waiting messages. Decoded lazily.

@@ -7,9 +7,8 @@ mod packed;
 
 use learning::OutcomeChange;
 use playbook::base::msgpack;
-use playbook::base::timestamp::Timestamp;
 use playbook::base::unreadable::Unreadable;
-use playbook::base::value::Name;
+use playbook::{Name, Timestamp};
 use serde::{Deserialize, Serialize, Serializer};
 use serde_bytes::Bytes;
 use std::borrow::Cow;

@@ -6,8 +6,7 @@
 use crate::state::sending::outbox::Deferral;
 use playbook::base::origin::{Origin, RunRound};
 use playbook::base::timestamp::{DAY_MS, Timestamp};
-use playbook::base::value::{Name, Value};
-use playbook::{Journey, TagNumber};
+use playbook::{Journey, Name, TagNumber, Value};
 use serde::ser::SerializeStruct;
 use serde::{Deserialize, Serialize, Serializer};
 

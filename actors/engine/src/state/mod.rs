@@ -68,22 +68,48 @@ pub(crate) mod encoding {
     pub(crate) mod compact;
 }
 
+// The types that most areas use.
+pub(crate) use dedupe::{FingerprintMatch, IdHash};
+pub(crate) use encoding::compact::Input;
+pub(crate) use fact::{Fact, FactFields, FactKind};
+pub(crate) use journey::{JourneyInstance, Journeys};
+pub(crate) use measurement::results::ReportOutcome;
+pub(crate) use offers::plans::{LedgerEntry, PlanTerms, Plans};
+pub(crate) use offers::recommendations::{PresentedOffer, PresentedPrice, TopRecommendation};
+pub(crate) use offers::targets::Target;
+pub(crate) use orders::order::{JourneyRef, Order, OrderState};
+pub(crate) use orders::sales::{AcceptedTerms, OrderBound, Sale};
+pub(crate) use policy::contact_history::{
+    Charge, Contact, ContactEntry, ContactHistory, ReceiptEffect, Reservation, Unit,
+};
+pub(crate) use policy::overrides::Override;
+pub(crate) use policy::suppression::{Refusals, ResponseSubject, SuppressionInput};
+pub(crate) use profile::derived_tags::LocalNow;
+pub(crate) use profile::merges::MergeStage;
+pub(crate) use profile::tags::TagWrite;
+pub(crate) use revision::Revision;
+pub(crate) use section::Section;
+pub(crate) use sending::addresses::UsedAddresses;
+pub(crate) use sending::outbox::drafts::MessageStepRef;
+pub(crate) use sending::outbox::{
+    Deferral, DeferredRequest, DeliveryState, OpenResponseWindow, OutboundContent, Outbox, UnsentMessage,
+    WaitingMessage,
+};
+pub(crate) use sending::trace::TraceEvent;
+
 pub use crate::state::profile::identity::ANONYMOUS_IDS_MAX;
 
 use crate::state::encoding::log_chain;
 use crate::state::measurement::exposure::InboundImpressions;
 use crate::state::measurement::hours::EngagementHours;
 use crate::state::measurement::results::ExperimentsWithResults;
-use crate::state::offers::plans::Plans;
 use crate::state::offers::recommendations::TopRecommendations;
 use crate::state::offers::targets;
 use crate::state::orders::order::{BillingWithOrders, Orders};
-use crate::state::policy::contact_history::ContactHistory;
 use crate::state::policy::overrides::Overrides;
-use crate::state::policy::suppression::Refusals;
 use crate::state::profile::consent::Consents;
+use crate::state::profile::derived_tags::Derivations;
 use crate::state::profile::derived_tags::calendar::Calendar;
-use crate::state::profile::derived_tags::{Derivations, LocalNow};
 use crate::state::profile::identity::Identity;
 use crate::state::profile::lifecycle::StageHistory;
 use crate::state::profile::retirements;
@@ -92,18 +118,15 @@ use crate::state::sending::addresses;
 use crate::state::sending::feedback::Feedback;
 use crate::state::sending::outbox::drafts::OutboxWithDrafts;
 use dedupe::RecentIds;
-use journey::{ChangedTags, Journeys};
+use journey::ChangedTags;
 use playbook::audiences::NOT_A_MEMBER;
 use playbook::base::arithmetic::Arithmetic;
 use playbook::base::customer_id::CustomerId;
 use playbook::base::identity::LinkState;
 use playbook::base::limits::{CLOCK_STEP_MS_MAX, CONTACT_RETENTION_MS_MIN, CONTACT_TTL_MS};
-use playbook::base::timestamp::Timestamp;
-use playbook::base::value::Name;
 use playbook::base::zones::find_zone;
 use playbook::contact_rules::CapWindow;
-use playbook::{Derived, Playbook, Tag, TagNumber, TagValue};
-use section::Section;
+use playbook::{Derived, Name, Playbook, Tag, TagNumber, TagValue, Timestamp};
 use std::collections::BTreeSet;
 
 /// The complete state of one customer.

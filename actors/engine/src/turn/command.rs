@@ -1,8 +1,7 @@
 //! The commands that a customer accepts.
 
-use crate::effects::outbound::OutboundMessage;
-use crate::inputs::event::Event;
-use crate::inputs::response::{Response, TextReply};
+use crate::effects::OutboundMessage;
+use crate::inputs::{Event, Response, TextReply};
 use crate::journeys::change_version::JourneyMigration;
 use crate::journeys::entry::RunEntry;
 use crate::offers::plans::PlanCancel;
@@ -13,14 +12,13 @@ use crate::profile::tags::TagPatch;
 use crate::profile::{audiences, tag_row, undated};
 use crate::sending::at_most_once::AttemptClaim;
 use crate::sending::dispatch_report::DispatchReport;
-use crate::state::policy::overrides::Override;
+use crate::state::Override;
 use crate::turn::journal::{ErasureRequestChange, JournalRecord};
 use playbook::base::consent::ConsentRecord;
 use playbook::base::decision_request::DecisionRequest;
 use playbook::base::identity::IdentityStep;
-use playbook::base::timestamp::Timestamp;
-use playbook::base::value::Name;
 use playbook::base::version::ClusterVersion;
+use playbook::{Name, Timestamp};
 
 /// An operation on one customer.
 #[derive(Clone, Debug, PartialEq, serde::Serialize, serde::Deserialize)]

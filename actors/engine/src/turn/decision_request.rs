@@ -1,16 +1,13 @@
 //! A caller's decision request, and its dry run.
 
-use crate::effects::Effects;
-use crate::effects::units::UnitChanges;
+use crate::effects::{Effects, UnitChanges};
 use crate::inputs::{Turn, idempotency};
 use crate::policy::blocklists::BLOCKLIST_UNAVAILABLE;
 use crate::sending::send_and_retry::PendingRequest;
-use crate::state::Customer;
-use crate::state::dedupe::{FingerprintMatch, IdHash};
+use crate::state::{Customer, FingerprintMatch, IdHash};
 use crate::turn::Reply;
 use playbook::base::command_error::CommandError;
-use playbook::base::decision_request::DecisionRequest;
-use playbook::base::decision_request::Direction;
+use playbook::base::decision_request::{DecisionRequest, Direction};
 
 /// The id prefix of dry runs. Decisions use `d-`.
 pub const DRY_RUN_ID_PREFIX: &str = "look-";

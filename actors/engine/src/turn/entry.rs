@@ -11,12 +11,12 @@ use crate::state::snapshot::Snapshot;
 use crate::turn::outcome::Outcome;
 use crate::turn::timer::TimerChanges;
 use crate::turn::{Command, Reply};
+use playbook::Timestamp;
 use playbook::base::customer_id::CustomerId;
 use playbook::base::identity::{
     AliasRoute, AliasTarget, IdentityRedirect, IdentityReply, IdentityStep, MergeRef, UnfinishedMerge,
     UnfinishedStage,
 };
-use playbook::base::timestamp::Timestamp;
 use playbook::base::unreadable::Unreadable;
 use serde_bytes::ByteBuf;
 use std::sync::Arc;

@@ -1,13 +1,10 @@
 //! Takes an event or a change of tags through the areas that react to it.
 
 use crate::effects::Effects;
-use crate::inputs::event::{Event, EventOutcome};
-use crate::inputs::{Trigger, Turn};
+use crate::inputs::{Event, EventOutcome, Trigger, Turn};
 use crate::journeys::entry::triggered_journeys;
 use crate::profile::journey_inputs::CurrentEvent;
-use crate::state::Customer;
-use crate::state::dedupe::IdHash;
-use crate::state::revision::Revision;
+use crate::state::{Customer, IdHash, Revision};
 use playbook::orders::RESULT_EVENT;
 
 impl Customer {

@@ -3,12 +3,10 @@
 use crate::decision::ranking::propensity::{
     LearnedModel, PropensityInput, PropensityModel, affinities, probability,
 };
-use crate::effects::decision::{Basis, Item};
-use crate::effects::logged_decision::LoggedDecision;
+use crate::effects::{Basis, Item, LoggedDecision};
 use crate::profile::context::DecisionInputs;
-use crate::state::Customer;
 use crate::state::profile::tags::TagEntry;
-use crate::state::revision::Revision;
+use crate::state::{Customer, Revision};
 use learning::active::PlaybookState;
 use learning::prediction_counts::LoggedPrediction;
 use learning::uplift::TrialExample;
@@ -16,10 +14,8 @@ use learning::{OfferModel, TrainingExample};
 use playbook::affinity::logit;
 use playbook::base::customer_id::CustomerId;
 use playbook::base::decision_request::Delivery;
-use playbook::base::timestamp::Timestamp;
 use playbook::base::unreadable::Unreadable;
-use playbook::base::value::Name;
-use playbook::{Playbook, TagNumber, TagValue};
+use playbook::{Name, Playbook, TagNumber, TagValue, Timestamp};
 use std::sync::Arc;
 
 /// Longer strings are unlikely to be categorical values.

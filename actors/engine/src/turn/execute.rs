@@ -2,8 +2,7 @@
 
 use crate::conversation::respond::{ResponseError, ResponseOutcome};
 use crate::effects::Effects;
-use crate::inputs::Turn;
-use crate::inputs::event::EventOutcome;
+use crate::inputs::{EventOutcome, Turn};
 use crate::policy::external_contact::external_contact_id;
 use crate::profile::consents::ConsentOutcome;
 use crate::state::Customer;

@@ -3,33 +3,27 @@
 //! The customer is destructured exhaustively, so a new field does not compile until the export handles it.
 
 use crate::rendering::large_content::expand;
-use crate::state::Customer;
 use crate::state::dedupe::RecentIds;
-use crate::state::journey::Journeys;
 use crate::state::measurement::experiments::ExperimentTallies;
 use crate::state::measurement::exposure::InboundImpressions;
 use crate::state::measurement::hours::EngagementHours;
 use crate::state::measurement::results::ReportMemberships;
-use crate::state::offers::plans::Plans;
-use crate::state::offers::recommendations::{PresentedOffer, TopRecommendation};
 use crate::state::offers::targets::Targets;
 use crate::state::orders::billing::Billing;
 use crate::state::orders::order::Orders;
 use crate::state::orders::sales::SalesLedger;
 use crate::state::policy::overrides::Overrides;
-use crate::state::policy::suppression::Refusals;
 use crate::state::profile::derived_tags::Derivations;
 use crate::state::profile::identity::Identity;
 use crate::state::profile::lifecycle::StageHistory;
 use crate::state::profile::retirements::Retirements;
-use crate::state::sending::addresses::UsedAddresses;
-use crate::state::sending::outbox::Outbox;
 use crate::state::sending::trace::Trace;
+use crate::state::{
+    Customer, Journeys, Outbox, Plans, PresentedOffer, Refusals, TopRecommendation, UsedAddresses,
+};
 use crate::turn::view::CustomerView;
 use playbook::base::consent::ConsentRecord;
-use playbook::base::timestamp::Timestamp;
-use playbook::base::value::Name;
-use playbook::{Playbook, TagNumber, TagValue};
+use playbook::{Name, Playbook, TagNumber, TagValue, Timestamp};
 use serde::Serialize;
 use std::borrow::Cow;
 

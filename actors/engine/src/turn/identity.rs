@@ -16,8 +16,7 @@ use playbook::base::customer_id::CustomerId;
 use playbook::base::identity::{
     AliasRoute, AliasTarget, IdKind, IdentityRedirect, IdentityReply, IdentityStep, Link, LinkState,
 };
-use playbook::base::timestamp::Timestamp;
-use playbook::base::value::Name;
+use playbook::{Name, Timestamp};
 
 impl Customer {
     /// The redirect, if any, for a call that came through an alias.

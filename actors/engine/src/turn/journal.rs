@@ -5,18 +5,16 @@
 
 use crate::effects::Effects;
 use crate::inputs::Turn;
-use crate::state::Customer;
-use crate::state::fact::{Fact, FactFields, FactKind};
 use crate::state::profile::alias::Alias;
+use crate::state::{Customer, Fact, FactFields, FactKind};
 use crate::turn::Reply;
 use crate::turn::entry::{EntryUpdate, StoredEntry};
 use crate::turn::outcome::Outcome;
 use playbook::base::customer_id::CustomerId;
 use playbook::base::identity::IdentityReply;
-use playbook::base::timestamp::Timestamp;
-use playbook::base::value::Name;
 use playbook::feeds::has_subscriber;
 use playbook::vouchers::voucher_pool_name;
+use playbook::{Name, Timestamp};
 use serde::{Deserialize, Serialize};
 
 /// Reserved entries: enough to spread the bounces of a large campaign over a cluster.

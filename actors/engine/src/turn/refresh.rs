@@ -2,13 +2,10 @@
 
 use crate::inputs::Turn;
 use crate::state::encoding::log_chain;
-use crate::state::revision::Revision;
-use crate::state::section::Section;
-use crate::state::{Customer, contact_retention_ms};
+use crate::state::{Customer, Revision, Section, contact_retention_ms};
 use crate::turn::command::Command;
 use playbook::Playbook;
-use playbook::base::timestamp::DAY_MS;
-use playbook::base::timestamp::Timestamp;
+use playbook::base::timestamp::{DAY_MS, Timestamp};
 
 impl Customer {
     /// Advances all time-dependent state to `now`. Idempotent.

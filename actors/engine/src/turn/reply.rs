@@ -2,21 +2,19 @@
 
 use crate::conversation::respond::ResponseOutcome;
 use crate::conversation::text_reply::TextOutcome;
-use crate::effects::decision::Decision;
-use crate::effects::logged_decision::LoggedDecision;
-use crate::inputs::event::EventOutcome;
+use crate::effects::{Decision, LoggedDecision};
+use crate::inputs::EventOutcome;
 use crate::orders::OrderReceipt;
 use crate::policy::clearance::Objection;
 use crate::profile::tags::PatchOutcome;
 use crate::state::offers::plans::IssuedPlans;
 use crate::turn::export::Export;
 use crate::turn::view::CustomerView;
+use playbook::Timestamp;
 use playbook::base::command_error::CommandError;
 use playbook::base::consent::ConsentRecord;
 use playbook::base::customer_id::CustomerId;
-use playbook::base::identity::IdentityRedirect;
-use playbook::base::identity::IdentityReply;
-use playbook::base::timestamp::Timestamp;
+use playbook::base::identity::{IdentityRedirect, IdentityReply};
 use std::sync::Arc;
 
 /// The reply to a command.

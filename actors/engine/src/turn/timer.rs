@@ -4,13 +4,11 @@
 //! earliest of them, and [`TimerChanges`] describes how a turn moves it. For the scheduler, see `actors::serving::timers`.
 
 use crate::effects::Effects;
-use crate::inputs::Turn;
-use crate::inputs::response::Response;
-use crate::state::Customer;
+use crate::inputs::{Response, Turn};
 use crate::state::schedule::{Timer, TimerClass};
-use crate::state::sending::outbox::OpenResponseWindow;
+use crate::state::{Customer, OpenResponseWindow};
+use playbook::Timestamp;
 use playbook::base::response::ResponseKind;
-use playbook::base::timestamp::Timestamp;
 
 /// How a turn moves its customer's row in the due index.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]

@@ -7,13 +7,13 @@ use crate::inputs::Turn;
 use crate::offers::response_window::EXPIRED;
 use crate::sending::dispatch_report::DispatchResult;
 use crate::sending::waiting::DelayReason;
-use crate::state::Customer;
 use crate::state::policy::contact_history::MESSAGE;
-use crate::state::sending::trace::{TraceEvent, summarize_content};
+use crate::state::sending::trace::summarize_content;
+use crate::state::{Customer, TraceEvent};
 use crate::turn::outcome::{ContactTrace, Outcome};
 use crate::turn::{Command, Reply};
+use playbook::Timestamp;
 use playbook::base::response::ResponseKind;
-use playbook::base::timestamp::Timestamp;
 use playbook::base::word::InternedStr;
 use playbook::replies::ReplyIntent;
 

@@ -1,32 +1,28 @@
 //! The human-readable view of a customer. The node serialises it as JSON.
 
 use crate::decision::script::external_value;
-use crate::effects::decision::CapUse;
+use crate::effects::CapUse;
 use crate::policy::caps::{RequestedSlot, SendingSpan, cap_use};
 use crate::policy::totals::is_quota;
-use crate::state::Customer;
-use crate::state::journey::{JourneyInstance, MissedJourney};
-use crate::state::offers::recommendations::{ChannelPresentation, TopRecommendation};
-use crate::state::orders::order::Order;
-use crate::state::policy::contact_history::{Contact, ContactView};
-use crate::state::policy::overrides::Override;
+use crate::state::journey::MissedJourney;
+use crate::state::offers::recommendations::ChannelPresentation;
+use crate::state::policy::contact_history::ContactView;
 use crate::state::policy::suppression::OfferSuppression;
 use crate::state::profile::tags::TagEntry;
-use crate::state::sending::addresses::UsedAddresses;
 use crate::state::sending::feedback::AgentFeedback;
-use crate::state::sending::outbox::Outbox;
-use crate::state::sending::trace::{TraceEvent, TraceStep};
-use playbook::Playbook;
+use crate::state::sending::trace::TraceStep;
+use crate::state::{
+    Contact, Customer, JourneyInstance, Order, Outbox, Override, TopRecommendation, TraceEvent, UsedAddresses,
+};
 use playbook::base::consent::ConsentRecord;
 use playbook::base::customer_id::CustomerId;
 use playbook::base::identity::Link;
 use playbook::base::limits::CONTACT_TTL_MS;
 use playbook::base::response::ResponseKind;
 use playbook::base::sort::SharedSort;
-use playbook::base::timestamp::Timestamp;
-use playbook::base::value::{Name, Value};
 use playbook::base::word::InternedStr;
 use playbook::contact_rules::SuppressScope;
+use playbook::{Name, Playbook, Timestamp, Value};
 
 /// The 360-degree view.
 #[derive(Clone, Debug, PartialEq, serde::Serialize, serde::Deserialize)]

@@ -5,12 +5,10 @@
 use super::TextOutcome;
 use crate::conversation::ConversationMut;
 use crate::effects::Effects;
-use crate::inputs::Turn;
-use crate::inputs::response::TextReply;
+use crate::inputs::{TextReply, Turn};
 use crate::profile::unsubscribes::in_reply_to;
-use crate::state::Customer;
-use crate::state::policy::contact_history::Contact;
 use crate::state::profile::consent::REPLY_SOURCE;
+use crate::state::{Contact, Customer};
 use playbook::base::consent::{ConsentRecord, ConsentState, MARKETING};
 use playbook::lawful::needs_consent;
 use playbook::replies::ReplyIntent;

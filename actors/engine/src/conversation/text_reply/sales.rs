@@ -2,21 +2,16 @@
 
 use crate::conversation::ConversationMut;
 use crate::effects::Effects;
-use crate::inputs::Turn;
-use crate::inputs::response::TextReply;
+use crate::inputs::{TextReply, Turn};
 use crate::offers::response_window::EXPIRED;
 use crate::offers::stock::OUT_OF_STOCK;
 use crate::orders::purchase::refusal_detail;
 use crate::sending::send_and_retry::MessageToSend;
-use crate::state::Customer;
-use crate::state::dedupe::IdHash;
-use crate::state::policy::contact_history::Contact;
-use crate::state::sending::outbox::UnsentMessage;
+use crate::state::{Contact, Customer, IdHash, UnsentMessage};
 use playbook::base::origin::Origin;
-use playbook::base::value::Value;
 use playbook::journeys::Action;
 use playbook::replies::{REFUSAL_SUBJECT, ReplyIntent};
-use playbook::{Name, Timestamp};
+use playbook::{Name, Timestamp, Value};
 
 impl ConversationMut<'_> {
     /// Sends the playbook's `refused` text, once for each message that made an offer.

@@ -2,12 +2,11 @@
 
 use crate::decision::ranking::arbitration::includes;
 use crate::policy::holdout::MarketingAction;
-use playbook::Playbook;
 use playbook::arms::is_in_holdout;
-use playbook::base::timestamp::Timestamp;
 use playbook::experiments::{Experiment, ExperimentArm, Holdout};
 use playbook::journeys::Action;
 use playbook::offer::Offer;
+use playbook::{Playbook, Timestamp};
 
 /// `experiment` must be one of the playbook's.
 pub(crate) fn is_excluded(

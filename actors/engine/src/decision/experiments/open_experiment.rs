@@ -3,13 +3,13 @@
 //! For arm assignment, see [`playbook::arms`].
 
 use crate::decision::experiments::experiment_holdouts::is_excluded;
-use crate::effects::units::TakenUnit;
+use crate::effects::TakenUnit;
 use crate::inputs::UnitsLeft;
 use crate::profile::context::DecisionInputs;
-use crate::state::policy::contact_history::Unit;
+use crate::state::Unit;
 use learning::active::PlaybookState;
+use playbook::Name;
 use playbook::arms::{AssignedArm, assign_arm};
-use playbook::base::value::Name;
 use playbook::experiments::Experiment;
 use playbook::phases::report_id;
 

@@ -7,16 +7,16 @@
 
 use super::items::{ItemLayout, put_items, take_items};
 use super::withheld;
-use crate::effects::decision::{Decision, Item};
-use crate::effects::logged_decision::LoggedDecision;
-use crate::state::encoding::compact::{Input, put_bytes, put_count, put_signed, put_text};
+use crate::effects::{Decision, Item, LoggedDecision};
+use crate::state::Input;
+use crate::state::encoding::compact::{put_bytes, put_count, put_signed, put_text};
 use crate::state::encoding::log_chain::{CHAIN_SPAN_MS, LogChain};
 use crate::state::profile::derived_tags::delta::{self as derivations, DirtyDerivations};
 use crate::state::profile::tags::delta::{DirtyTags, apply_deltas};
 use crate::state::snapshot::logged::{DERIVATIONS, TAGS, join_sections, split_sections};
+use playbook::Timestamp;
 use playbook::base::decision_request::DecisionRequest;
 use playbook::base::msgpack;
-use playbook::base::timestamp::Timestamp;
 use playbook::base::unreadable::Unreadable;
 use std::sync::Arc;
 use xxhash_rust::xxh3::xxh3_64_with_seed;

@@ -3,12 +3,13 @@
 //! An item whose offer, terms and texts appear in the previous frame is stored as a reference. Any other is delta-encoded against
 //! its neighbour, which usually shares part of its price, wording and reasons.
 
-use crate::effects::decision::{Item, ReasonText};
-use crate::state::encoding::compact::{Input, Trend, finite, put_bytes, put_count, put_number, put_text};
+use crate::effects::{Item, ReasonText};
+use crate::state::Input;
+use crate::state::encoding::compact::{Trend, finite, put_bytes, put_count, put_number, put_text};
 use playbook::base::msgpack;
 use playbook::base::unreadable::Unreadable;
-use playbook::base::value::{Name, Value};
 use playbook::base::value_map::ValueMap;
+use playbook::{Name, Value};
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 
 /// The item's position in the frame before, plus one; 0 for a new item.

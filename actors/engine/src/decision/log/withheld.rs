@@ -1,7 +1,8 @@
 //! The part of a frame that holds the withheld offers and the request id. Its counts change with most decisions.
 
-use crate::effects::decision::Withheld;
-use crate::state::encoding::compact::{Input, put_bytes, put_count, put_text};
+use crate::effects::Withheld;
+use crate::state::Input;
+use crate::state::encoding::compact::{put_bytes, put_count, put_text};
 use playbook::base::msgpack;
 use playbook::base::unreadable::Unreadable;
 

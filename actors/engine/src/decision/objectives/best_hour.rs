@@ -5,7 +5,7 @@
 
 use crate::decision::context::DecisionContext;
 use crate::decision::ends_at;
-use crate::effects::decision::Basis;
+use crate::effects::Basis;
 use crate::policy::candidate::Candidate;
 use crate::policy::protection::{blocking_campaign, exclusive_campaigns};
 use jiff::tz::TimeZone;

@@ -9,8 +9,7 @@ use crate::decision::ranking::arbitration::{ScoredOffer, value};
 use crate::decision::ranking::kernel::Kernel;
 use crate::decision::reasons::reason::ExclusionReason;
 use crate::decision::{DecisionEnv, LeadingOffer, Ranker, Selection, explore_share, recommendation_key};
-use crate::effects::decision::{Basis, Decision};
-use crate::effects::logged_decision::LoggedDecision;
+use crate::effects::{Basis, Decision, LoggedDecision};
 use crate::state::policy::contact_history::ContactPressure;
 use crate::state::profile::consent::is_service;
 use learning::active::PlaybookState;
@@ -20,8 +19,7 @@ use playbook::base::customer_id::CustomerId;
 use playbook::base::decision_request::{Delivery, Direction};
 use playbook::base::timestamp::DAY_MS;
 use playbook::base::unreadable::Unreadable;
-use playbook::base::value::Name;
-use playbook::{ModelChoice, Objective, TagNumber, TagValue, arms};
+use playbook::{ModelChoice, Name, Objective, TagNumber, TagValue, arms};
 
 /// The lookback window for contact pressure.
 const PRESSURE_DAYS: i64 = 30;

@@ -13,10 +13,10 @@ use crate::decision::reasons::reason::ExclusionReason;
 use crate::decision::{
     Arm, Choice, DecisionEnv, LeadingOffer, ListedOffer, Ranker, Selection, explore_or_choose,
 };
-use crate::effects::logged_decision::Trial;
+use crate::effects::Trial;
 use crate::policy::holdout::MarketingAction;
+use crate::state::Revision;
 use crate::state::profile::consent::is_service;
-use crate::state::revision::Revision;
 use playbook::arms;
 use playbook::base::decision_request::Direction;
 use playbook::offer::{Offer, OfferKind};

@@ -10,15 +10,14 @@ use crate::decision::ranking::arbitration::ScoredOffer;
 use crate::decision::ranking::kernel::Kernel;
 use crate::decision::reasons::reason::ExclusionReason;
 use crate::decision::{DecisionEffects, DecisionEnv, LeadingOffer, Ranker, recommendation_key};
-use crate::effects::logged_decision::Trial;
+use crate::effects::Trial;
 use crate::policy::holdout::{MarketingAction, withholding_run};
 use crate::state::Customer;
 use crate::state::profile::consent::is_service;
-use playbook::arms::{self, BUCKETS};
+use playbook::arms::BUCKETS;
 use playbook::base::decision_request::{DecisionRequest, Delivery, OfferFilter};
-use playbook::base::value::Name;
 use playbook::offer::Offer;
-use playbook::{Playbook, Timestamp};
+use playbook::{Name, Playbook, Timestamp, arms};
 
 impl Trial {
     pub(crate) fn new(offer: &Offer, scored: &ScoredOffer, probability: f64, is_treated: bool) -> Trial {

@@ -6,16 +6,15 @@ use crate::decision::context::DecisionContext;
 use crate::decision::price_plan::PlanInputs;
 use crate::decision::reasons::reason::ExclusionReason;
 use crate::decision::stages::{place, relations};
-use crate::effects::decision::CapUse;
+use crate::effects::CapUse;
 use crate::profile::context::DecisionInputs;
 use learning::scoring_time::RESCORED_MAX;
 use playbook::arms::{sample_offer_index, tie_break};
 use playbook::base::decision_request::Direction;
 use playbook::base::limits::ITEMS_MAX;
-use playbook::base::value::Name;
 use playbook::contact_rules::{Cap, CountedContacts};
 use playbook::offer::{ContextWeight, Offer, OfferKind, OfferScope};
-use playbook::{Formula, Rule, RuleInputs};
+use playbook::{Formula, Name, Rule, RuleInputs};
 use smallvec::SmallVec;
 use std::cmp::Ordering;
 

@@ -8,7 +8,7 @@
 use crate::decision::Selection;
 use crate::decision::context::DecisionContext;
 use crate::decision::ranking::arbitration::ScoredOffer;
-use crate::state::revision::Revision;
+use crate::state::Revision;
 use learning::OfferModel;
 use playbook::arms;
 use playbook::base::limits::ITEMS_MAX;

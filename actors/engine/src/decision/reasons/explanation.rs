@@ -10,17 +10,15 @@ use crate::decision::reasons::talking_points::talking_points;
 use crate::decision::reasons::withheld::WithheldCounts;
 use crate::decision::script::check_text;
 use crate::decision::{DecisionEnv, LeadingOffer, Selection, choose, price_plan, recommendation_key};
-use crate::effects::decision::{CapUse, Decision};
+use crate::effects::{CapUse, Decision};
 use crate::rendering::localiser::Localiser;
 use crate::state::Customer;
 use playbook::base::decision_request::{DecisionRequest, OfferFilter};
 use playbook::base::limits::ITEMS_MAX;
 use playbook::base::sort::SharedSort;
-use playbook::base::timestamp::Timestamp;
-use playbook::base::value::Name;
 use playbook::offer::Offer;
 use playbook::rules::explain::REDACTED_VALUE;
-use playbook::{Playbook, Tag, Verdict};
+use playbook::{Name, Playbook, Tag, Timestamp, Verdict};
 
 /// A logged decision, replayed to give the result for each offer.
 #[derive(Clone, Debug, PartialEq)]

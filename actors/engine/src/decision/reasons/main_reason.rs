@@ -5,9 +5,9 @@
 use crate::decision::objectives::best_hour;
 use crate::decision::reasons::explanation::DecisionStage;
 use crate::decision::reasons::reason::{ExclusionReason, NO_TEXT};
-use crate::effects::decision::{Basis, Decision, Withheld};
+use crate::effects::{Basis, Decision, Withheld};
 use crate::policy::blocklists::{AddressExclusion, retry_after_ms};
-use playbook::base::timestamp::Timestamp;
+use playbook::Timestamp;
 use playbook::layers::Layer;
 use std::collections::HashMap;
 use std::sync::LazyLock;

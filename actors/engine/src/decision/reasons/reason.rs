@@ -4,7 +4,7 @@ use crate::decision::objectives::best_hour;
 use crate::decision::reasons::explanation::DecisionStage;
 use crate::policy::blocklists::AddressExclusion;
 use crate::policy::holds;
-use playbook::base::timestamp::Timestamp;
+use playbook::Timestamp;
 use playbook::layers::Layer;
 
 /// The code of [`ExclusionReason::ContactsFull`], and of messages that are not sent for the same reason.

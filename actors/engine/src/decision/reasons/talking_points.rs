@@ -4,7 +4,7 @@
 //! never named. For excluded offers, see [`super::explanation`].
 
 use crate::decision::context::DecisionContext;
-use crate::effects::decision::Item;
+use crate::effects::Item;
 use crate::rendering::localiser::Localiser;
 use playbook::extras::TriggerTime;
 use playbook::offer::Offer;

@@ -4,8 +4,8 @@
 
 use crate::decision::context::DecisionContext;
 use crate::decision::reasons::reason::ExclusionReason;
-use crate::effects::decision::Withheld;
-use playbook::base::timestamp::Timestamp;
+use crate::effects::Withheld;
+use playbook::Timestamp;
 use playbook::offer::Offer;
 use smallvec::SmallVec;
 

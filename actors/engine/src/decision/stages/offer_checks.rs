@@ -7,7 +7,7 @@ use crate::decision::context::DecisionContext;
 use crate::decision::reasons::reason::ExclusionReason;
 use crate::decision::script::check_text;
 use crate::decision::stages::{extras, trigger};
-use crate::effects::decision::CapUse;
+use crate::effects::CapUse;
 use crate::policy::holds::offer_hold_attributes;
 use crate::policy::quiet_hours::QuietHold;
 use crate::rendering::localiser::Localiser;

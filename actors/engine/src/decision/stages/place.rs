@@ -4,9 +4,8 @@ use crate::decision::reasons::reason::ExclusionReason;
 use crate::policy::windows::{add_days, first_instant};
 use crate::profile::context::DecisionInputs;
 use jiff::tz::TimeZone;
-use playbook::base::timestamp::Timestamp;
 use playbook::extras::OpenHours;
-use playbook::{Extras, RuleInputs};
+use playbook::{Extras, RuleInputs, Timestamp};
 
 /// Checks that the offer's place is within range and open.
 ///

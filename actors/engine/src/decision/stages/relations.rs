@@ -3,7 +3,7 @@
 //! An owned component is never sold again, in a bundle or beside one. For how relations are declared, see [`playbook`].
 
 use crate::decision::reasons::reason::ExclusionReason;
-use crate::effects::decision::Basis;
+use crate::effects::Basis;
 use crate::profile::context::DecisionInputs;
 use playbook::extras::Relations;
 use playbook::offer::Offer;

@@ -2,10 +2,9 @@
 
 use crate::decision::reasons::reason::ExclusionReason;
 use crate::profile::context::DecisionInputs;
-use playbook::base::timestamp::Timestamp;
 use playbook::extras::{Trigger, TriggerTime};
 use playbook::offer::Offer;
-use playbook::{RuleInputs, Scalar, TagValue};
+use playbook::{RuleInputs, Scalar, TagValue, Timestamp};
 
 /// Checks that the trigger has fired and has not expired.
 ///

@@ -5,11 +5,11 @@
 
 use super::find::{links_in, visit_link_fields};
 use learning::active::PlaybookState;
-use playbook::base::value::{Name, Value};
 use playbook::conditions::{Syntax, Token, tokens};
 use playbook::experiments::step_key;
 use playbook::journeys::Action;
 use playbook::placeholder::Piece;
+use playbook::{Name, Value};
 use std::collections::BTreeSet;
 use std::ops::Bound;
 

@@ -5,7 +5,7 @@
 use crate::rendering::html::tokenize;
 use html5gum::emitters::callback::CallbackEvent;
 use linkify::{LinkFinder, LinkKind};
-use playbook::base::value::Value;
+use playbook::Value;
 use playbook::escaping::TextFormat;
 use std::borrow::Cow;
 use std::ops::Range;

@@ -8,11 +8,9 @@ pub(crate) mod spreading;
 use crate::inputs::Turn;
 use crate::policy::clearance::{Objection, quiet_hold};
 use crate::policy::quiet_hours::QuietHold;
-use crate::state::Customer;
 use crate::state::journey::SENDING_DELAY_MS_MAX;
-use crate::state::policy::contact_history::Contact;
-use crate::state::sending::outbox::Deferral;
-use playbook::base::timestamp::Timestamp;
+use crate::state::{Contact, Customer, Deferral};
+use playbook::Timestamp;
 use playbook::base::version::ClusterVersion;
 use playbook::contact_rules::OnQuiet;
 

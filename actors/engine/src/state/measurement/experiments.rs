@@ -6,8 +6,7 @@
 use learning::Outcomes;
 use learning::lift::FunnelProgress;
 use playbook::base::sort::SharedSort;
-use playbook::base::timestamp::Timestamp;
-use playbook::base::value::Name;
+use playbook::{Name, Timestamp};
 use serde::{Deserialize, Serialize};
 
 /// Maximum experiments per customer, about 60 bytes each. The newest are kept.

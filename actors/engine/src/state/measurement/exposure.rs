@@ -7,8 +7,7 @@ use learning::Outcomes;
 use playbook::base::limits::{DECISION_TTL_MS, EXPOSURE_RETENTION_MS, EXPOSURES_MAX};
 use playbook::base::response::ResponseKind;
 use playbook::base::sort::SharedSort;
-use playbook::base::timestamp::Timestamp;
-use playbook::base::value::Name;
+use playbook::{Name, Timestamp};
 use serde::{Deserialize, Serialize};
 use xxhash_rust::xxh3::xxh3_64;
 

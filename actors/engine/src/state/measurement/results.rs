@@ -20,9 +20,8 @@ use crate::state::section::{SectionBytes, SectionFormat, read_with_extension};
 use playbook::base::day::TimeZone;
 use playbook::base::msgpack;
 use playbook::base::origin::RunRound;
-use playbook::base::timestamp::Timestamp;
 use playbook::base::unreadable::Unreadable;
-use playbook::base::value::Name;
+use playbook::{Name, Timestamp};
 use serde::{Deserialize, Serialize};
 use std::ops::{Deref, DerefMut};
 

@@ -6,6 +6,7 @@
 
 use crate::state::Customer;
 use crate::state::orders::billing::BillingState;
+use playbook::Name;
 use playbook::base::customer_id::CustomerId;
 use playbook::base::identity::{Link, LinkState};
 use playbook::base::msgpack;
@@ -13,7 +14,6 @@ use playbook::base::response::ResponseBy;
 use playbook::base::sort::SharedSort;
 use playbook::base::timestamp::{DAY_MS, Timestamp};
 use playbook::base::unreadable::Unreadable;
-use playbook::base::value::Name;
 use playbook::price_plans::to_major_units;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;

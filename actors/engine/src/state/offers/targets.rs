@@ -8,7 +8,7 @@ use playbook::base::arithmetic::Arithmetic;
 use playbook::base::decision_request::Direction;
 use playbook::base::sort::SharedSort;
 use playbook::base::timestamp::{DAY_MS, Timestamp};
-use playbook::base::value::{Name, Value};
+use playbook::{Name, Value};
 use serde::{Deserialize, Serialize};
 
 /// Maximum targets per customer, about 200 bytes each.

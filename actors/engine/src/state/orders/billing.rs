@@ -7,10 +7,9 @@
 
 use crate::state::Customer;
 use crate::state::offers::plans::LedgerEntry;
-use playbook::Playbook;
 use playbook::base::customer_id::CustomerId;
 use playbook::base::timestamp::{HOUR_MS, Timestamp};
-use playbook::base::value::Name;
+use playbook::{Name, Playbook};
 use serde::{Deserialize, Serialize};
 
 /// Maximum queued instructions per customer, about 400 bytes each. While the queue is full, no plan is issued or cancelled.

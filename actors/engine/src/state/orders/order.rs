@@ -13,7 +13,7 @@ use playbook::base::msgpack;
 use playbook::base::sort::SharedSort;
 use playbook::base::timestamp::{DAY_MS, Timestamp};
 use playbook::base::unreadable::Unreadable;
-use playbook::base::value::{Name, Value};
+use playbook::{Name, Value};
 use serde::{Deserialize, Serialize};
 use std::ops::{Deref, DerefMut};
 

@@ -8,8 +8,7 @@ use crate::state::policy::contact_history::Unit;
 use crate::state::policy::suppression::Refusals;
 use playbook::base::origin::Origin;
 use playbook::base::response::ResponseBy;
-use playbook::base::timestamp::Timestamp;
-use playbook::base::value::Name;
+use playbook::{Name, Timestamp};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 

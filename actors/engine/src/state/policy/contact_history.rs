@@ -17,11 +17,10 @@ use playbook::base::decision_request::Direction;
 use playbook::base::msgpack;
 use playbook::base::origin::Origin;
 use playbook::base::response::ResponseKind;
-use playbook::base::timestamp::Timestamp;
-use playbook::base::value::Name;
 use playbook::base::word::InternedStr;
 pub use playbook::fields::{EXTERNAL, MESSAGE};
 use playbook::replies::REFUSAL_SUBJECT;
+use playbook::{Name, Timestamp};
 use serde::{Deserialize, Serialize};
 pub use summary::{CapSummary, ContactPressure, ContactSummary};
 

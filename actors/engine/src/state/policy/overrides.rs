@@ -2,8 +2,8 @@
 //!
 //! An override never bypasses a consent, rule, refusal, cap or control group. For its effect, see [`crate::decision`].
 
+use playbook::Name;
 use playbook::base::timestamp::{DAY_MS, Timestamp};
-use playbook::base::value::Name;
 use serde::{Deserialize, Serialize};
 
 /// Maximum overrides per customer. More call for a playbook rule.

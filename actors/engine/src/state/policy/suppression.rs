@@ -5,16 +5,15 @@
 use crate::state::policy::contact_history::{Contact, MESSAGE};
 use crate::state::profile::consent::is_service;
 use crate::state::revision::Revision;
-use playbook::Playbook;
 use playbook::base::case_folding::is_same_name;
 use playbook::base::limits::{RESPONSE_RETENTION_MS, RESPONSES_MAX};
 use playbook::base::response::{ResponseBy, ResponseKind};
 use playbook::base::sort::SharedSort;
 use playbook::base::timestamp::{DAY_MS, Timestamp};
-use playbook::base::value::Name;
 use playbook::contact_rules::{SuppressScope, SuppressionRule};
 use playbook::offer::Offer;
 use playbook::rules::expr::{ANY_OFFER, PastResponse};
+use playbook::{Name, Playbook};
 use serde::{Deserialize, Serialize};
 
 /// The scope id of a suppression that covers all offers.

@@ -7,9 +7,8 @@ use crate::state::snapshot::Snapshot;
 use playbook::base::customer_id::CustomerId;
 use playbook::base::identity::AliasTarget;
 use playbook::base::msgpack;
-use playbook::base::timestamp::Timestamp;
 use playbook::base::unreadable::Unreadable;
-use playbook::base::value::Name;
+use playbook::{Name, Timestamp};
 use serde::{Deserialize, Serialize};
 use serde_bytes::ByteBuf;
 

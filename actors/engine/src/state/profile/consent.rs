@@ -2,12 +2,11 @@
 //!
 //! Fails closed: without a grant nothing is allowed, except service and regulatory messages and purposes with a default basis.
 
-use playbook::Vocabulary;
 use playbook::base::case_folding::is_same_name;
 use playbook::base::consent::{ANY_CHANNEL, ConsentRecord, ConsentState};
 use playbook::base::sort::SharedSort;
-use playbook::base::timestamp::Timestamp;
 use playbook::lawful::{DefaultBases, needs_consent};
+use playbook::{Timestamp, Vocabulary};
 use serde::{Deserialize, Serialize};
 use std::cmp::Reverse;
 

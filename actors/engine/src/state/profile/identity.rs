@@ -9,8 +9,7 @@ use crate::state::profile::merges::{Merge, MergeStage};
 use crate::state::section::Section;
 use playbook::base::customer_id::CustomerId;
 use playbook::base::identity::{AliasRoute, AliasTarget, IdentityRedirect, Link, LinkState};
-use playbook::base::timestamp::Timestamp;
-use playbook::base::value::Name;
+use playbook::{Name, Timestamp};
 use serde::{Deserialize, Serialize};
 
 /// Maximum aliases per customer. More indicate a loop in a client.

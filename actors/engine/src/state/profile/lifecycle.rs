@@ -4,9 +4,7 @@
 //! has the time at which the condition was first seen to hold.
 
 use crate::state::profile::derived_tags::reorder_buffer::{OrderedStep, ReorderBuffer};
-use playbook::base::timestamp::Timestamp;
-use playbook::base::value::Name;
-use playbook::{LifeCycle, StageTransition};
+use playbook::{LifeCycle, Name, StageTransition, Timestamp};
 use serde::{Deserialize, Serialize};
 
 /// Size of the reorder buffer.

@@ -5,8 +5,7 @@ use playbook::base::customer_id::CustomerId;
 use playbook::base::identity::{
     AliasTarget, IdentityRedirect, Link, LinkState, MergeRef, UnfinishedMerge, UnfinishedStage,
 };
-use playbook::base::timestamp::Timestamp;
-use playbook::base::value::Name;
+use playbook::{Name, Timestamp};
 use serde::{Deserialize, Serialize};
 use serde_bytes::ByteBuf;
 use std::collections::BTreeSet;

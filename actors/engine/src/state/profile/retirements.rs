@@ -3,9 +3,8 @@
 //! Other systems keep sending them in attributes and alias files, so deleting them would not be enough.
 
 use crate::state::Customer;
-use playbook::Playbook;
 use playbook::base::identity::LinkState;
-use playbook::base::timestamp::Timestamp;
+use playbook::{Playbook, Timestamp};
 use serde::{Deserialize, Serialize};
 
 /// Maximum retirements per customer, which is also the most ids that one can have. The oldest are dropped.

@@ -15,9 +15,7 @@ pub(crate) mod delta;
 pub(crate) mod tests;
 
 use block::Block;
-use playbook::base::timestamp::Timestamp;
-use playbook::base::value::Name;
-use playbook::{TagNumber, TagValue};
+use playbook::{Name, TagNumber, TagValue, Timestamp};
 use sources::{SourceNumber, Sources};
 use std::fmt;
 use std::sync::LazyLock;

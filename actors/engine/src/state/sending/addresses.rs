@@ -5,9 +5,7 @@
 use crate::state::Customer;
 use playbook::addresses::{ADDRESS_BYTES_MAX, AddressKind, AddressSource};
 use playbook::base::identity::LinkState;
-use playbook::base::timestamp::Timestamp;
-use playbook::base::value::Name;
-use playbook::{Playbook, TagValue, phone};
+use playbook::{Name, Playbook, TagValue, Timestamp, phone};
 use serde::{Deserialize, Serialize};
 
 /// Maximum addresses stored per customer, across all channels.

@@ -7,9 +7,8 @@ use crate::state::section::{SectionBytes, SectionFormat};
 use crate::state::sending::trace::Trace;
 use playbook::base::msgpack;
 use playbook::base::response::ResponseKind;
-use playbook::base::timestamp::Timestamp;
 use playbook::base::unreadable::Unreadable;
-use playbook::base::value::Name;
+use playbook::{Name, Timestamp};
 use serde::{Deserialize, Serialize};
 
 /// Maximum entries per customer; the newest are kept.

@@ -12,8 +12,7 @@ use playbook::base::decision_request::DecisionRequest;
 use playbook::base::limits::{OPEN_RESPONSE_WINDOWS_MAX, OUTBOX_MAX, UNSENT_MAX, UNSENT_RETENTION_MS};
 use playbook::base::origin::Origin;
 use playbook::base::sort::SharedSort;
-use playbook::base::timestamp::Timestamp;
-use playbook::base::value::{Name, Value};
+use playbook::{Name, Timestamp, Value};
 use serde::ser::SerializeStruct;
 use serde::{Deserialize, Serialize, Serializer};
 

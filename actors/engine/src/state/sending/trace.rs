@@ -10,9 +10,8 @@ use playbook::base::limits::{
 use playbook::base::msgpack;
 use playbook::base::response::ResponseKind;
 use playbook::base::sort::SharedSort;
-use playbook::base::timestamp::Timestamp;
 use playbook::base::unreadable::Unreadable;
-use playbook::base::value::{Name, Value};
+use playbook::{Name, Timestamp, Value};
 use serde::{Deserialize, Serialize};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]

@@ -6,17 +6,17 @@
 
 use crate::effects::Effects;
 use crate::inputs::Turn;
-use crate::state::Customer;
 use crate::state::profile::identity::AliasLink;
-use crate::state::profile::merges::{MERGES_MAX, Merge, MergeStage, MergeUndo};
+use crate::state::profile::merges::{MERGES_MAX, Merge, MergeUndo};
+use crate::state::{Customer, MergeStage};
 use crate::turn::identity::identity_outcome;
 use crate::turn::outcome::Outcome;
 use crate::turn::{Command, Reply};
+use playbook::Name;
 use playbook::base::consent::{ConsentRecord, ConsentState};
 use playbook::base::customer_id::CustomerId;
 use playbook::base::identity::{AliasRoute, IdKind, IdentityReply, MergeRef, ReleasedState};
 use playbook::base::unreadable::Unreadable;
-use playbook::base::value::Name;
 use std::sync::Arc;
 
 /// Maximum links per customer, including those inherited through merges.

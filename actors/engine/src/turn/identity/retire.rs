@@ -5,9 +5,8 @@
 
 use crate::effects::Effects;
 use crate::inputs::Turn;
-use crate::state::Customer;
-use crate::state::profile::merges::{MERGES_MAX, MergeStage};
-use crate::state::sending::outbox::DeferredRequest;
+use crate::state::profile::merges::MERGES_MAX;
+use crate::state::{Customer, DeferredRequest, MergeStage};
 use crate::turn::Reply;
 use crate::turn::identity::identity_outcome;
 use crate::turn::outcome::Outcome;
@@ -15,8 +14,7 @@ use playbook::base::customer_id::CustomerId;
 use playbook::base::decision_request::Direction;
 use playbook::base::identity::{IdentityReply, Link, LinkState};
 use playbook::base::response::ResponseKind;
-use playbook::base::timestamp::Timestamp;
-use playbook::base::value::Name;
+use playbook::{Name, Timestamp};
 
 /// The code of messages cancelled because they would reach the new owner.
 const CODE: &str = "id_retired";

@@ -5,18 +5,14 @@
 //! up; for other attributes the newest value wins. The survivor's values before and after are recorded, so that an unmerge can
 //! revert those unchanged since.
 
-use crate::state::Customer;
-use crate::state::offers::plans::Plans;
-use crate::state::profile::derived_tags::LocalNow;
 use crate::state::profile::merges::MergeUndo;
 use crate::state::profile::tags::TagVector;
 use crate::state::sending::feedback::Feedback;
+use crate::state::{Customer, LocalNow, Plans};
 use playbook::base::arithmetic::Arithmetic;
 use playbook::base::consent::{ConsentRecord, ConsentState};
 use playbook::base::customer_id::CustomerId;
-use playbook::base::timestamp::Timestamp;
-use playbook::base::value::Name;
-use playbook::{FoldOp, Playbook, Tag, TagNumber, TagValue};
+use playbook::{FoldOp, Name, Playbook, Tag, TagNumber, TagValue, Timestamp};
 use serde_bytes::ByteBuf;
 use std::collections::BTreeSet;
 

@@ -4,9 +4,8 @@
 //! Records stored by earlier releases count as known. For the order of steps, see `actors::serving::identity`.
 
 use crate::inputs::Turn;
-use crate::state::Customer;
 use crate::state::profile::identity::ANONYMOUS_IDS_MAX;
-use crate::state::profile::merges::MergeStage;
+use crate::state::{Customer, MergeStage};
 use crate::turn::identity::identity_outcome;
 use crate::turn::outcome::Outcome;
 use crate::turn::{Command, Reply};

@@ -2,7 +2,7 @@
 
 use super::{ActiveFeature, Scratch};
 use crate::decision::context::DecisionContext;
-use crate::effects::decision::Basis;
+use crate::effects::Basis;
 use crate::state::is_stale;
 use playbook::index::OfferIndex;
 use playbook::index::rules::apply_shared;

@@ -4,17 +4,14 @@ use super::*;
 use crate::decision::{DecisionEnv, decide};
 use crate::inputs::Turn;
 use crate::profile::tags::TagPatch;
-use crate::state::Customer;
-use crate::state::revision::Revision;
+use crate::state::{Customer, Revision};
 use crate::turn::Command;
 use compiler::compile::compile;
 use learning::active::PlaybookState;
-use playbook::Dictionary;
 use playbook::base::customer_id::CustomerId;
 use playbook::base::decision_request::{DecisionRequest, Direction};
-use playbook::base::timestamp::Timestamp;
-use playbook::base::value::Value;
 use playbook::base::version::ClusterVersion;
+use playbook::{Dictionary, Timestamp, Value};
 use std::sync::Arc;
 
 fn active(offers: usize) -> PlaybookState {

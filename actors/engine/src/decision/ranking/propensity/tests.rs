@@ -5,9 +5,8 @@ use compiler::compile::compile;
 use learning::impressions::Impression;
 use learning::{OutcomeChange, OutcomeCounts, OutcomeCountsTable, Outcomes};
 use playbook::affinity::tag_as_f64;
-use playbook::base::timestamp::Timestamp;
 use playbook::rules::inputs_map::InputsMap;
-use playbook::{Dictionary, Playbook, TagValue};
+use playbook::{Dictionary, Playbook, TagValue, Timestamp};
 use proptest::prelude::*;
 
 const PLAYBOOK: &str = r#"

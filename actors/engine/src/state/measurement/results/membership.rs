@@ -4,8 +4,7 @@ use super::rounds::{ROUNDS_SERIES, RoundTotals, series_values};
 use super::{AssignedGroup, ExposureContext, ReportKind, ReportOutcome, UNCOMPARED};
 use crate::state::fact::FactFields;
 use playbook::base::day::Day;
-use playbook::base::timestamp::Timestamp;
-use playbook::base::value::Name;
+use playbook::{Name, Timestamp};
 use serde::{Deserialize, Serialize};
 
 /// The version of the exposure rule. Memberships without one date from when every decision extended the outcome window.

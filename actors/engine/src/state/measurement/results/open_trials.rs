@@ -1,7 +1,7 @@
 //! The customer's trials of the incremental objective that may still get an outcome.
 
+use playbook::Name;
 use playbook::base::timestamp::{DAY_MS, Timestamp};
-use playbook::base::value::Name;
 use serde::{Deserialize, Serialize};
 
 /// An outcome that happened in time may be reported this much later.

@@ -5,8 +5,8 @@
 
 use super::{AssignedGroup, ExposureContext, ReportMembership, ReportMemberships, ReportOutcome};
 use crate::state::fact::FactFields;
+use playbook::Name;
 use playbook::base::day::{Day, Period};
-use playbook::base::value::Name;
 
 /// The number of days after its end for which a period accepts late events.
 const LATE_DAYS: i32 = 35;

@@ -1,9 +1,9 @@
 //! A contact's response window and response, and when no response counts as ignored.
 
 use super::Contact;
+use playbook::Timestamp;
 use playbook::base::decision_request::Direction;
 use playbook::base::response::ResponseKind;
-use playbook::base::timestamp::Timestamp;
 use playbook::base::word::InternedStr;
 
 /// An extra bit in the receipt set: accepted after the response window.

@@ -3,8 +3,7 @@
 //! The decision log stores it in place of a long history, which keeps the row size independent of the number of contacts and
 //! still allows replay.
 
-use playbook::base::timestamp::Timestamp;
-use playbook::base::value::Name;
+use playbook::{Name, Timestamp};
 use serde::{Deserialize, Serialize};
 
 /// The results of all queries that a decision makes on contacts.

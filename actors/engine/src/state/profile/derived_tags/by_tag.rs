@@ -2,10 +2,9 @@
 
 use crate::state::encoding::packed::SectionReader;
 use crate::state::section::{Section, SectionBytes, SectionFormat};
-use playbook::TagNumber;
-use playbook::base::timestamp::Timestamp;
 use playbook::base::unreadable::Unreadable;
 use playbook::base::varint::put_unsigned;
+use playbook::{TagNumber, Timestamp};
 use serde::{Serialize, Serializer};
 use std::fmt;
 

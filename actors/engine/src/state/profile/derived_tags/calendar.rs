@@ -4,7 +4,7 @@
 
 use jiff::civil::Date;
 use jiff::tz::TimeZone;
-use playbook::base::timestamp::Timestamp;
+use playbook::Timestamp;
 use playbook::contact_rules::CalendarUnit;
 
 /// A customer's zone and billing day.

@@ -7,9 +7,8 @@ use super::window::SlidingWindow;
 use super::{DerivationState, Derivations};
 use crate::state::encoding::compact::{Input, put_count};
 use crate::state::section::{Section, SectionBytes, SectionFormat};
-use playbook::TagNumber;
-use playbook::base::timestamp::Timestamp;
 use playbook::base::unreadable::Unreadable;
+use playbook::{TagNumber, Timestamp};
 use serde::{Deserialize, Serialize};
 use smallvec::{SmallVec, smallvec};
 

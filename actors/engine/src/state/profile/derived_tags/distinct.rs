@@ -6,7 +6,7 @@
 //! counting for small cardinalities.
 
 use super::window::{bucket_ms, first_bucket};
-use playbook::base::timestamp::Timestamp;
+use playbook::Timestamp;
 use serde::{Deserialize, Serialize};
 
 /// The largest cardinality that is counted exactly.

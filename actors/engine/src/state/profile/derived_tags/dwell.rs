@@ -4,8 +4,8 @@
 //! newest [`SAMPLES_MAX`] are replayed. Only the nearby geofences are stored, never positions.
 
 use super::reorder_buffer::{OrderedStep, ReorderBuffer};
+use playbook::Name;
 use playbook::base::timestamp::{HOUR_MS, Timestamp};
-use playbook::base::value::Name;
 use serde::{Deserialize, Serialize};
 
 /// Size of the reorder buffer.

@@ -4,10 +4,9 @@
 //! of each kind are buffered for the maximum event lateness.
 
 use super::window::{SlidingWindow, WindowEnd};
-use playbook::WindowFold;
 use playbook::base::arithmetic::Arithmetic;
 use playbook::base::limits::LATE_MAX_MS;
-use playbook::base::timestamp::Timestamp;
+use playbook::{Timestamp, WindowFold};
 use serde::{Deserialize, Serialize};
 
 /// Maximum buffered events per side; the newest are kept.

@@ -1,8 +1,8 @@
 //! A number that events both set and increment. These operations do not commute, so they are replayed in event-time order.
 
 use super::reorder_buffer::{OrderedStep, ReorderBuffer};
+use playbook::Timestamp;
 use playbook::base::arithmetic::Arithmetic;
-use playbook::base::timestamp::Timestamp;
 use serde::{Deserialize, Serialize};
 
 /// Size of the reorder buffer.

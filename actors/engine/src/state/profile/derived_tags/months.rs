@@ -3,10 +3,9 @@
 use super::calendar::Calendar;
 use super::packed::{put_buckets, take_buckets};
 use crate::state::encoding::compact::{Input, put_count, put_signed};
-use playbook::MonthSelector;
 use playbook::base::arithmetic::Arithmetic;
-use playbook::base::timestamp::Timestamp;
 use playbook::base::unreadable::Unreadable;
+use playbook::{MonthSelector, Timestamp};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 

@@ -2,9 +2,9 @@
 //!
 //! Older steps are folded into a *settled* state, so the cost per event is bounded by the buffer size.
 
+use playbook::Timestamp;
 use playbook::base::limits::LATE_MAX_MS;
 use playbook::base::sort::SharedSort;
-use playbook::base::timestamp::Timestamp;
 use serde::{Deserialize, Serialize};
 
 /// A state transition.

@@ -2,8 +2,8 @@
 //!
 //! Negative amounts are ignored, so the sum is monotonic and event order is irrelevant.
 
+use playbook::Timestamp;
 use playbook::base::arithmetic::Arithmetic;
-use playbook::base::timestamp::Timestamp;
 use serde::{Deserialize, Serialize};
 
 /// Amounts by period, and the thresholds they crossed.

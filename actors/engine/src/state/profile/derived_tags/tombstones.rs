@@ -2,10 +2,8 @@
 //!
 //! They are kept for the maximum event lateness. Above [`TOMBSTONES_MAX`] of a kind, the oldest is evicted.
 
-use playbook::TagNumber;
 use playbook::base::limits::LATE_MAX_MS;
-use playbook::base::timestamp::Timestamp;
-use playbook::base::value::Name;
+use playbook::{Name, TagNumber, Timestamp};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 

@@ -6,8 +6,7 @@
 
 use super::window::WindowEnd;
 use super::{DerivationState, Derivations, JoinBounds, LocalNow};
-use playbook::base::timestamp::Timestamp;
-use playbook::{Derived, TagNumber};
+use playbook::{Derived, TagNumber, Timestamp};
 
 impl Derivations {
     /// Whether both have mergeable state for the tag.

@@ -5,10 +5,9 @@
 
 use super::packed::{put_buckets, take_buckets};
 use crate::state::encoding::compact::{Input, put_count, put_signed};
-use playbook::WindowFold;
 use playbook::base::arithmetic::Arithmetic;
-use playbook::base::timestamp::Timestamp;
 use playbook::base::unreadable::Unreadable;
+use playbook::{Timestamp, WindowFold};
 use serde::{Deserialize, Serialize};
 
 /// Above this many buckets, about two windows' worth, recording also drops expired ones.

@@ -5,10 +5,8 @@
 use super::{TagEntry, TagVector};
 use crate::state::section::{SectionBytes, SectionFormat};
 use playbook::base::msgpack;
-use playbook::base::timestamp::Timestamp;
 use playbook::base::unreadable::Unreadable;
-use playbook::base::value::Name;
-use playbook::{TagNumber, TagValue};
+use playbook::{Name, TagNumber, TagValue, Timestamp};
 use serde::{Deserialize, Serialize};
 use serde_bytes::ByteBuf;
 

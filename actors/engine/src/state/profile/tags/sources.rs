@@ -2,8 +2,8 @@
 //!
 //! Names are reference-counted, and the slot of an unused one is freed immediately.
 
+use playbook::Name;
 use playbook::base::unreadable::Unreadable;
-use playbook::base::value::Name;
 
 /// A source's index in the table.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -7,7 +7,7 @@ use super::TagEntry;
 use super::bits::{BitReader, BitWriter};
 use super::encoding::unreadable;
 use super::sources::SourceNumber;
-use playbook::base::timestamp::Timestamp;
+use playbook::Timestamp;
 use playbook::base::unreadable::Unreadable;
 use playbook::base::varint::{unzigzag, zigzag};
 

@@ -6,10 +6,9 @@
 use super::bits::{BitReader, BitWriter};
 use super::encoding::unreadable;
 use super::stamps::{EPOCH_MS, whole_units};
-use playbook::TagValue;
-use playbook::base::timestamp::Timestamp;
 use playbook::base::unreadable::Unreadable;
 use playbook::base::varint::{unzigzag, zigzag};
+use playbook::{TagValue, Timestamp};
 
 /// Kind codes. The first seven take three bits, the others [`kind::MORE`] plus four bits. Never reuse a released code.
 mod kind {

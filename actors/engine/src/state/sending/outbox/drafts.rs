@@ -7,7 +7,7 @@ use crate::state::orders::order::JourneyRef;
 use crate::state::section::{SectionBytes, SectionFormat};
 use playbook::base::msgpack;
 use playbook::base::unreadable::Unreadable;
-use playbook::base::value::{Name, Value};
+use playbook::{Name, Value};
 use serde::{Deserialize, Serialize};
 use std::ops::{Deref, DerefMut};
 

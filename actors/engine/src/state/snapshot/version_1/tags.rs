@@ -3,11 +3,9 @@
 use crate::state::encoding::packed::SectionReader;
 use crate::state::profile::tags::TagVector;
 use crate::state::section::SectionBytes;
-use playbook::base::timestamp::Timestamp;
 use playbook::base::unreadable::Unreadable;
-use playbook::base::value::Name;
 use playbook::base::varint::unzigzag;
-use playbook::{TagNumber, TagValue};
+use playbook::{Name, TagNumber, TagValue, Timestamp};
 
 const FORMAT_NAME: &str = "tag vector";
 
