@@ -422,6 +422,7 @@ async fn to_response(
     let now = (core.clock)();
     let scan = count_pass(core, &mut run).await?;
     let warnings = crate::dependencies::warnings(&run, &active.playbook, now).await;
+
     let state = match (run.state, rounds::step(core, &run)) {
         // Report an ended run as running until its scan finishes, because only then are its counts final.
         (RunState::Ended, _) if run.pass.is_some() && run.stopped_at.is_none() => "running",
@@ -430,6 +431,7 @@ async fn to_response(
         (RunState::Running, RunStep::Wait(_)) => "waiting",
         (RunState::Running, _) => "running",
     };
+
     let (share, scanned) = match (&scan, &run.cursor) {
         (Some(scan), _) => (Some(scan.progress.max(run.progress)), run.round_scanned + scan.scanned),
         _ if run.ended_by == Some(RunEnd::Done) => {
@@ -440,6 +442,7 @@ async fn to_response(
         }
         (None, _) => (Some(run.progress), 0),
     };
+
     let customers_total = share
         .filter(|share| *share > 0.0 && scanned > 0)
         .map(|share| (scanned as f64 / share).round() as u64);
@@ -461,6 +464,7 @@ async fn to_response(
         Some(OfferFilter::Offers(ids)) => (Some(ids), None),
         Some(OfferFilter::UseCase(id)) => (None, Some(id)),
     };
+
     let counts = run.counts;
     let node = jobs::owner(&run_key(&run.run), core.node.ownership()).node.to_string();
     let exact = CampaignAnswer {
@@ -528,6 +532,7 @@ async fn to_response(
         waiting,
         warnings,
     };
+
     Ok(round_response(exact, rounding))
 }
 

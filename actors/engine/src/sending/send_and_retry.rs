@@ -160,6 +160,7 @@ impl SendingMut<'_> {
             self.outbox_mut().take(contact_id);
             return;
         };
+
         if !matches!(contact.state(turn.now), "reserved" | "expired") {
             // A receipt arrived before the adapter's result.
             let contact = &contact.clone();
@@ -173,21 +174,25 @@ impl SendingMut<'_> {
             }
             return;
         }
+
         if message.is_doubtful() && at_most_once::applies(playbook, &contact.channel) {
             let detail = at_most_once::detail(message.last_error.as_deref());
             let at = turn.now;
             self.as_offers().record_maybe_presented(contact_id, at, turn);
             return self.end_message(contact_id, DOUBTFUL, detail, turn, effects);
         }
+
         let deadline = message.run().and_then(|run| turn.active.holds.deadline(run));
         if let Some(cancellation) = deadline.and_then(|deadline| deadline.cancellation.as_ref()) {
             return self.end_message(contact_id, RUN_ENDED, cancellation.reason.to_string(), turn, effects);
         }
+
         if turn.now >= message.give_up_at {
             let last_error = message.last_error.as_deref().unwrap_or("no response was received");
             let detail = format!("it was not sent in time; {last_error}");
             return self.end_message(contact_id, EXPIRED, detail, turn, effects);
         }
+
         let is_decided_now =
             message.request.is_some() && effects.contacts.iter().any(|other| other.id == *contact_id);
         let mut objections = Vec::new();
@@ -202,8 +207,11 @@ impl SendingMut<'_> {
                 None => objections.extend(address_objection),
             }
         }
-        let hold = find_blocking_hold(contact, self, playbook, &turn.active.holds);
-        if let Some(hold) = hold.filter(|_| objections.is_empty()) {
+
+        // A sending pause only delays a message that could otherwise leave.
+        if objections.is_empty()
+            && let Some(hold) = find_blocking_hold(contact, self, playbook, &turn.active.holds)
+        {
             let paused = PausedWork {
                 key: contact_id,
                 request: message.request.as_deref(),
@@ -217,6 +225,7 @@ impl SendingMut<'_> {
             }
             return;
         }
+
         let Some(first) = objections.first() else {
             let Some(adapter) = playbook.adapter(&contact.channel) else {
                 let detail = format!("channel {} has no adapter any more", contact.channel);

@@ -397,6 +397,7 @@ fn describe_extras_exclusion(
     let relations = &extras.relations;
     let id_at =
         |ids: &[Name], ix: u16| ids.get(usize::from(ix)).map_or_else(String::new, |id| id.to_string());
+
     match reason {
         ExclusionReason::NotInJourney => mismatch("a journey offers it".into(), "none does now".into()),
         ExclusionReason::NotInCampaign => {
