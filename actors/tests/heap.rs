@@ -67,7 +67,7 @@ fn sample_customer(active: &PlaybookState) -> (Customer, DecisionEnv) {
         zone_shift_ms: 0,
     };
     for command in [Command::PutConsents(vec![profiling]), Command::PatchTags(patch)] {
-        assert!(customer.apply(&command, Turn::new(active, now, ClusterVersion::active())).changed);
+        assert!(customer.apply(&command, Turn::new(active, now, ClusterVersion::active())).effects.changed);
     }
     let moment = DecisionEnv {
         units_left: Vec::new(),

@@ -395,6 +395,7 @@ fn snapshot_history() -> Vec<Arc<[u8]>> {
     assert!(
         customer
             .apply(&Command::PatchTags(patch), Turn::new(&active, at(0), ClusterVersion::active()))
+            .effects
             .changed
     );
     let mut snapshots: Vec<Arc<[u8]>> = vec![customer.encode().into()];
@@ -409,7 +410,7 @@ fn snapshot_history() -> Vec<Arc<[u8]>> {
             data: Value::Map([("mb".to_owned(), Value::Number(n as f64 * 3.7))].into()),
         };
         let turn = Turn { before: &before, ..Turn::new(&active, at(7 * n), ClusterVersion::active()) };
-        assert!(customer.apply(&Command::Events(vec![event]), turn).changed);
+        assert!(customer.apply(&Command::Events(vec![event]), turn).effects.changed);
         snapshots.push(customer.encode().into());
     }
     snapshots

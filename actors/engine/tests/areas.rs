@@ -1,4 +1,5 @@
 //! The rules of the engine's layout that the compiler does not check. See "The engine" in ARCHITECTURE.md.
+#![allow(clippy::unwrap_used, reason = "a test")]
 
 use std::collections::BTreeMap;
 use std::fs;

@@ -348,7 +348,7 @@ fn change_something(ann: &mut Subject, rng: &mut SeededRng) {
         6 => {
             let contact = ExternalContact {
                 source: "classic".into(),
-                id: at.ms().to_string().into(),
+                id: at.ms().to_string(),
                 campaign: "spring".into(),
                 channel: "sms".into(),
                 purpose: "marketing".into(),

@@ -91,7 +91,7 @@ fn a_decision_chain_of_cluster_version_1_is_not_continued() {
 
 /// The first sample with this name, unescaped.
 fn golden_sample(version: &str, name: &str) -> Vec<u8> {
-    let golden = fs::read_to_string(GOLDEN).unwrap();
+    let golden = fs::read_to_string(GOLDEN).expect("the golden file");
     let prefix = format!("{version} {name}: ");
     let mut rest = golden.lines().find_map(|line| line.strip_prefix(&prefix)).expect(name);
     let escapes = Vec::from_iter((0..=u8::MAX).map(|byte| (byte, byte.escape_ascii().to_string())));

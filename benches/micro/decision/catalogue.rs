@@ -245,7 +245,7 @@ fn snapshot(
     for command in
         [Command::PutConsents(vec![consent("marketing"), consent("profiling")]), Command::PatchTags(patch)]
     {
-        assert!(customer.apply(&command, Turn::new(active, now, ClusterVersion::active())).changed);
+        assert!(customer.apply(&command, Turn::new(active, now, ClusterVersion::active())).effects.changed);
     }
     customer.snapshot()
 }

@@ -332,9 +332,9 @@ async fn control_group_gets_a_journeys_promises_but_not_its_marketing() {
     // The purposes of its messages, and how many orders there are.
     let walk = |tenant: &mut Tenant, person: &mut Person, then: &str| {
         tenant.now = day(1.0);
-        let sent = tenant.event(person, "recharge", 0.0).dispatches;
+        let sent = tenant.event(person, "recharge", 0.0).effects.dispatches;
         (tenant.now, tenant.active) = (day(3.0), active(&format!("{PLAYBOOK}{BONUS}{then}")));
-        let orders = tenant.apply(person, &Command::Timer(tenant.now)).orders.len().min(1);
+        let orders = tenant.apply(person, &Command::Timer(tenant.now)).effects.orders.len().min(1);
         (Vec::from_iter(sent.iter().map(|message| message.purpose.to_string())).join(" "), orders)
     };
     for scope in ["", ", match: \"c.purpose == 'marketing'\"", ", use_case: loyalty"] {

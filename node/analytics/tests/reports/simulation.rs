@@ -117,7 +117,8 @@ impl World {
             match step {
                 Step::Visit => self.visit(&mut person, &mut life),
                 Step::Recharge => {
-                    let is_sent = !self.tenant.event(&mut person, "recharge", 0.0).dispatches.is_empty();
+                    let is_sent =
+                        !self.tenant.event(&mut person, "recharge", 0.0).effects.dispatches.is_empty();
                     self.record(&life, "email", [false, is_sent]);
                     self.plant(&mut person, 2, None, is_sent);
                 }

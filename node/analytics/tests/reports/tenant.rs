@@ -153,7 +153,7 @@ impl Tenant {
             let contact_id = message.contact_id.clone();
             let attempt = message.attempt;
             let report = DispatchReport { contact_id, attempt, result: DispatchResult::Sent, at: self.now };
-            released.extend(self.apply(person, &Command::Dispatched(report)).dispatches);
+            released.extend(self.apply(person, &Command::Dispatched(report)).effects.dispatches);
         }
         outcome.effects.dispatches.extend(released);
         outcome
@@ -172,7 +172,7 @@ impl Tenant {
 
     pub fn visit(&mut self, person: &mut Person, channel: &str) -> LoggedDecision {
         let request = DecisionRequest { limit: 2, ..DecisionRequest::new(channel, Direction::Inbound) };
-        self.apply(person, &Command::Decide(Box::new(request))).decisions.remove(0)
+        self.apply(person, &Command::Decide(Box::new(request))).effects.decisions.remove(0)
     }
 
     /// A round of the run `weekly` evaluates the customer. Returns the contact that it sends.
