@@ -4,7 +4,7 @@
 //! is a sequence of idempotent steps, each a turn of one entry. A crash between steps leaves a consistent state, and retrying the
 //! call completes the change.
 //!
-//! Entries are reached through [`EntryRouter`], whatever their shard or node. For the steps, see [`engine::state`].
+//! Entries are reached through [`EntryRouter`], whatever their shard or node. For the steps, see [`engine::turn`].
 
 mod alias;
 mod merge;

@@ -42,7 +42,7 @@ pub struct LoggedDecision {
     /// The trial, under the incremental objective. A trailing field.
     #[serde(skip)]
     pub trial: Option<Trial>,
-    /// The [`Revision`] that took the decision. A trailing field.
+    /// The [revision](crate::state::Revision) that took the decision. A trailing field.
     #[serde(skip)]
     pub revision: u8,
     /// Whether `snapshot` has expired, so that the decision can be neither replayed nor learned from.

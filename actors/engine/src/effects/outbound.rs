@@ -33,7 +33,7 @@ pub struct OutboundMessage {
     /// The attributes that holds match on; `None`: exempt from holds.
     #[serde(rename = "marks")]
     pub hold_attributes: Option<HoldAttributes>,
-    /// Whether the attempt must be [claimed](super::at_most_once) before it is sent.
+    /// Whether the attempt must be [claimed](crate::sending::at_most_once) before it is sent.
     pub is_at_most_once: bool,
     #[serde(rename = "handed_at")]
     pub dispatched_at: Timestamp,

@@ -82,7 +82,7 @@ pub enum Command {
     LogErasureRequest(Box<ErasureRequestChange>),
     /// Enter a journey, for a campaign run.
     EnterJourney(Box<RunEntry>),
-    /// Record that a send attempt is about to start, under `delivery: at_most_once`. The reply is [`Reply::Dispatched`].
+    /// Record that a send attempt is about to start, under `delivery: at_most_once`. The reply is [`super::Reply::Dispatched`].
     ClaimAttempt(AttemptClaim),
     /// Queue a message on the node that owns the called id, which names a session with a gateway. No customer is read.
     /// The number is the epoch of the owner that dispatched it.

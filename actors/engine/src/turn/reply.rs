@@ -10,6 +10,8 @@ use crate::profile::tags::PatchOutcome;
 use crate::state::offers::plans::IssuedPlans;
 use crate::turn::export::Export;
 use crate::turn::view::CustomerView;
+#[cfg(doc)]
+use crate::{state::Customer, turn::Command};
 use playbook::Timestamp;
 use playbook::base::command_error::CommandError;
 use playbook::base::consent::ConsentRecord;
