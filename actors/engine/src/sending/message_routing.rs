@@ -4,7 +4,7 @@
 
 use crate::decision::reasons::reason::CONTACTS_FULL;
 use crate::effects::{Effects, TakenUnit, facts};
-use crate::inputs::{Turn, UnitsLeft};
+use crate::inputs::Turn;
 use crate::policy::blocklists::retry_after_ms;
 use crate::policy::clearance::{Objection, caps_matched, message_quota_units, send_objections};
 use crate::policy::holds::find_blocking_hold;
@@ -172,7 +172,7 @@ impl SendingMut<'_> {
             let address_objection = self.address_objection(&contact, turn);
             objections.extend(address_objection.filter(|objection| retry_after_ms(objection.code).is_none()));
             let units = message_quota_units(&contact, self, playbook, turn.now);
-            objections.extend(quota_objection(&units, turn.units_left));
+            objections.extend(quota_objection(&units, turn));
             let quiet_hold = deferring_quiet_hours(&objections, &contact, self, turn);
             if !objections.is_empty() && quiet_hold.is_none() {
                 let decisive = objections.iter().position(|objection| objection.on_hit.is_none());
@@ -317,11 +317,8 @@ impl Customer {
 }
 
 /// An objection if a quota is exhausted.
-fn quota_objection(units: &[TakenUnit], units_left: &[UnitsLeft]) -> Option<Objection> {
-    let is_full = |taken: &&TakenUnit| {
-        units_left.iter().any(|quota| quota.units == 0 && quota.name == taken.unit.name())
-    };
-    let full = units.iter().find(is_full)?;
+fn quota_objection(units: &[TakenUnit], turn: Turn<'_>) -> Option<Objection> {
+    let full = units.iter().find(|taken| turn.is_exhausted(&taken.unit))?;
     let cap = full.unit.cap.split('/').next().unwrap_or_default();
     let detail = format!("the shared cap {cap} is used up by other customers");
     Some(Objection { code: "cap", detail, until: full.unit.to, on_hit: None })
