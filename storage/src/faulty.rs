@@ -69,6 +69,8 @@ pub struct Call<'a> {
     pub customer: Option<&'a CustomerKey>,
     /// The fence of a save or an erasure.
     pub fence: Option<Fence>,
+    /// The key of a record that is written.
+    pub record: Option<&'a str>,
 }
 
 /// The fault injected into one call.
@@ -246,7 +248,7 @@ macro_rules! forward {
 }
 
 fn call_for<'a>(operation: Operation) -> Call<'a> {
-    Call { operation, customer: None, fence: None }
+    Call { operation, customer: None, fence: None, record: None }
 }
 
 forward! {
@@ -262,7 +264,7 @@ forward! {
     }
 
     async fn scan(&self, tokens: TokenRange, rows_max: usize) -> Result<CustomerPage, StoreError> {
-        let call = Call { operation: Operation::Scan, customer: None, fence: None };
+        let call = call_for(Operation::Scan);
         let counted = async move {
             let page = self.inner.scan(tokens, rows_max).await?;
             self.script().rows_scanned += page.customers.len();
@@ -273,13 +275,13 @@ forward! {
 
     async fn save(&self, save: Save) -> Result<(), StoreError> {
         let (customer, fence) = (save.customer.clone(), save.fence);
-        let call = Call { operation: Operation::Save, customer: Some(&customer), fence: Some(fence) };
+        let call = Call { customer: Some(&customer), fence: Some(fence), ..call_for(Operation::Save) };
         self.run_with_fault(call, self.inner.save(save)).await
     }
 
     async fn restore(&self, save: Save) -> Result<(), StoreError> {
         let (customer, fence) = (save.customer.clone(), save.fence);
-        let call = Call { operation: Operation::Restore, customer: Some(&customer), fence: Some(fence) };
+        let call = Call { customer: Some(&customer), fence: Some(fence), ..call_for(Operation::Restore) };
         self.run_with_fault(call, self.inner.restore(save)).await
     }
 }
@@ -344,7 +346,8 @@ forward! {
     }
 
     async fn write_record(&self, write: RecordWrite<'_>) -> Result<bool, StoreError> {
-        let pending_write = self.run_with_fault(call_for(Operation::WriteRecord), self.inner.write_record(write));
+        let call = Call { record: Some(write.key), ..call_for(Operation::WriteRecord) };
+        let pending_write = self.run_with_fault(call, self.inner.write_record(write));
         self.listener.notify(write.key, pending_write.await)
     }
 

@@ -148,9 +148,10 @@ fn an_error_after_a_write_of_a_record_says_maybe_applied() {
     let site = OptOutFixture::start("marketing", "blocklists: [{id: dnd, kind: phone, channels: [sms]}]\n");
     for fault in [Fault::Pass, Fault::ApplyThenUnknown] {
         let mut faults = vec![fault];
-        site.store.set_fault_policy(move |call| match call.operation {
+        site.store.set_fault_policy(move |call| match call.record {
             _ if faults.is_empty() => unavailable(),
-            Operation::WriteRecord => faults.remove(0),
+            // Background jobs write other records.
+            Some("blocklists") => faults.remove(0),
             _ => Fault::Pass,
         });
         let reply = site.client.json("POST", "/v1/blocklists/dnd/loads", &Json::Null);
