@@ -48,6 +48,8 @@ pub struct Extras {
     pub order: Option<Name>,
     /// The events that accept the offer, instead of a reply.
     pub accepted_by: Option<Box<AcceptedBy>>,
+    /// Whether the offer has `learn: false`.
+    pub is_kept_from_learning: bool,
 }
 
 /// Events that accept an offer when their sum reaches a target.
@@ -108,6 +110,7 @@ impl Extras {
             response_windows: _,
             order: _,
             accepted_by: _,
+            is_kept_from_learning: _,
         } = self;
         [requires, excludes, follows, components, bundles].into_iter().any(|ids| !ids.is_empty())
             || volume_fit.is_some()
@@ -245,6 +248,9 @@ pub struct Languages {
     pub translated: BTreeSet<Name>,
 }
 
+/// Stands for the product's title in [`LanguagePhrases::because_bought`].
+pub const PRODUCT_PLACEHOLDER: &str = "{{ product }}";
+
 /// The standard phrases and formats of one language.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct LanguagePhrases {
@@ -252,6 +258,8 @@ pub struct LanguagePhrases {
     pub reasons_intro: Name,
     /// Precedes the channel and time of an earlier presentation.
     pub presented_before: Name,
+    /// Cites a purchase as a reason.
+    pub because_bought: Name,
     /// The rendering of `true`.
     pub yes: Name,
     /// The rendering of `false`.
@@ -264,6 +272,7 @@ impl Default for LanguagePhrases {
         LanguagePhrases {
             reasons_intro: "Why this:".into(),
             presented_before: "Already told:".into(),
+            because_bought: "Because you bought {{ product }}".into(),
             yes: "yes".into(),
             no: "no".into(),
             formats: FormatOverrides::default(),

@@ -436,6 +436,11 @@ impl Playbook {
         self.tags.get(&tag).is_some_and(Tag::is_learnable)
     }
 
+    /// Whether learning may read the purchases of a product. It may if the product is no offer.
+    pub fn is_learnable_product(&self, product: &str) -> bool {
+        self.offer(product).is_none_or(Offer::is_learnable)
+    }
+
     /// The names available to a rule that is compiled later, such as a run's segment.
     pub fn scope(&self) -> rules::Scope<'_> {
         let mut scope =

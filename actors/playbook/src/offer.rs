@@ -124,6 +124,13 @@ impl Offer {
         is_needed
     }
 
+    /// Whether buying it may be a feature, a reason or a condition. A purchase would reveal the private tags that its rules read.
+    pub fn is_learnable(&self) -> bool {
+        let mut rules = [&self.eligible, &self.applicable, &self.suitable].into_iter().flatten();
+        !self.extras.as_ref().is_some_and(|extras| extras.is_kept_from_learning)
+            && !rules.any(Rule::reads_private_tag)
+    }
+
     /// The offer's texts for other languages and tones.
     #[inline]
     pub fn variants(&self) -> &[crate::extras::Variant] {

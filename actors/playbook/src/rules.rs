@@ -338,6 +338,12 @@ impl Rule {
         self.rest().map(data_fields).unwrap_or_default()
     }
 
+    /// Whether the rule reads a private tag, also through an audience.
+    #[inline]
+    pub fn reads_private_tag(&self) -> bool {
+        !self.0.properties.private().is_empty()
+    }
+
     /// Whether the rule uses `owns()`.
     #[inline]
     pub fn reads_products(&self) -> bool {

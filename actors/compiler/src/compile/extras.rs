@@ -155,6 +155,7 @@ pub fn extras(
             None => response_windows(raw, label, cx),
         },
         accepted_by,
+        is_kept_from_learning: raw.learn.as_ref().is_some_and(|flag| !flag.value),
         order: raw.order.as_ref().and_then(|id| orders::resolve(id, dependencies.orders, label, cx)),
     }))
 }

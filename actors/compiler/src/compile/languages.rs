@@ -3,7 +3,7 @@
 use super::context::CompileContext;
 use crate::source::{Source, Text};
 use playbook::base::value::Name;
-use playbook::extras::LanguagePhrases;
+use playbook::extras::{LanguagePhrases, PRODUCT_PLACEHOLDER};
 use playbook::locale::{DAY_DIRECTIVES, FormatOverrides, has_only_directives, is_known_language};
 use playbook::{Languages, TagKind, TagNumber};
 use std::collections::{BTreeMap, BTreeSet};
@@ -31,6 +31,15 @@ pub fn languages(source: &Source, cx: &mut CompileContext<'_>) -> Languages {
                 "write one such as '# EUR'",
             );
         }
+        if let Some(reason) =
+            phrases.because_bought.as_ref().filter(|reason| !reason.value.contains(PRODUCT_PLACEHOLDER))
+        {
+            cx.error(
+                reason.at,
+                format!("languages: because_bought of {language} names no product"),
+                format!("write {PRODUCT_PLACEHOLDER} where its title belongs"),
+            );
+        }
         let default = LanguagePhrases::default();
         let text_or = |text: &Option<Text>, default: Name| {
             text.as_ref().map_or(default, |text| text.value.as_str().into())
@@ -38,6 +47,7 @@ pub fn languages(source: &Source, cx: &mut CompileContext<'_>) -> Languages {
         let phrases = LanguagePhrases {
             reasons_intro: text_or(&phrases.why_this, default.reasons_intro),
             presented_before: text_or(&phrases.presented_before, default.presented_before),
+            because_bought: text_or(&phrases.because_bought, default.because_bought),
             yes: text_or(&phrases.yes, default.yes),
             no: text_or(&phrases.no, default.no),
             formats: FormatOverrides {

@@ -32,6 +32,9 @@ sections! {
         /// Since `ClusterVersion::V2`.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         campaign_only: Option<Located<bool>>,
+        /// Since `ClusterVersion::V3`.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        learn: Option<Located<bool>>,
     }
     /// `accepted_by` of an offer
     AcceptedBy {
@@ -69,6 +72,8 @@ sections! {
         why_this: Option<Text>, presented_before: Option<Text>, yes: Option<Text>, no: Option<Text>, thousands: Option<Text>, decimal: Option<Text>,
         #[serde(default, skip_serializing_if = "Option::is_none")] date: Option<Text>,
         #[serde(default, skip_serializing_if = "Option::is_none")] money: Option<Text>,
+        /// Since `ClusterVersion::V3`.
+        #[serde(default, skip_serializing_if = "Option::is_none")] because_bought: Option<Text>,
     }
 }
 
@@ -95,6 +100,7 @@ pub(super) fn extras(fields: &mut Fields<'_>) -> Option<Box<Extras>> {
         cost: fields.number("cost"),
         accepted_by: accepted_by(fields),
         campaign_only: fields.flag("campaign_only"),
+        learn: fields.flag("learn"),
     };
     (fields.found_count() > found_before).then(|| Box::new(extras))
 }
@@ -201,6 +207,7 @@ pub(super) fn languages(mut fields: Fields<'_>) -> Languages {
         let phrases = LocaleSettings {
             why_this: fields.text("why_this"),
             presented_before: fields.text("told_before"),
+            because_bought: fields.text("because_bought"),
             yes: fields.text("yes"),
             no: fields.text("no"),
             thousands: fields.text("thousands"),

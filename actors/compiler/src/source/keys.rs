@@ -467,6 +467,8 @@ keys! {
         "journey_only": Flag => false;
         /// Only campaigns that name the offer send it.
         "campaign_only": Flag, since(ClusterVersion::V2) => false;
+        /// `false`: buying it is no feature, reason or segment condition. The same holds if its rules read a private tag.
+        "learn": Flag, since(ClusterVersion::V3) => true;
         /// Its entry in `use_cases`.
         "use_case": Text;
         /// The response window, 90 days at most: `14d`, or `{default: 14d, app: 24h}`. Default: 14 days for outbound messages, 24 hours
@@ -1499,6 +1501,8 @@ keys! {
         "why_this": Text => "Why this:";
         /// In a script, precedes the channel and time at which the offer was already presented.
         "told_before": Text => "Already told:";
+        /// The reason that cites a purchase. `{{ product }}` is the offer's title.
+        "because_bought": Text, since(ClusterVersion::V3) => "Because you bought {{ product }}";
         /// How `true` is written.
         "yes": Text => "yes";
         /// How `false` is written.

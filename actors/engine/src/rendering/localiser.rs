@@ -11,7 +11,7 @@ use jiff::tz::TimeZone;
 use playbook::conditions::Syntax;
 use playbook::contents::{ANY_CHANNEL, Content, Contents};
 use playbook::experiments::ExperimentArm;
-use playbook::extras::{LanguagePhrases, Variant};
+use playbook::extras::{LanguagePhrases, PRODUCT_PLACEHOLDER, Variant};
 use playbook::locale::{
     FormatOverrides, LOCALES, LOCALES_0_2, Locale, LocaleTable, look_up_language, matches_language,
 };
@@ -171,6 +171,16 @@ impl<'a> Localiser<'a> {
             Some(template) => template.replace("{{ value }}", &value),
             None => [&**text.unwrap_or(&tag.text), ": ", &*value].concat(),
         }
+    }
+
+    /// Formats a purchase as a reason: with the offer's title, or the id of a product that is no offer.
+    pub fn purchase_reason(&self, product: &str) -> String {
+        let title = match self.playbook.offer(product) {
+            Some(offer) if self.language.is_some() => self.title(offer).0,
+            Some(offer) => &offer.title,
+            None => product,
+        };
+        self.phrases.because_bought.replace(PRODUCT_PLACEHOLDER, title)
     }
 
     /// Whether a reason for this tag is available in the current language.

@@ -21,6 +21,7 @@ pub mod profile {
     pub(crate) mod identity;
     pub mod alias;
     pub(crate) mod merges;
+    pub mod purchases;
 }
 
 /// The sections that [`crate::policy`] changes.
@@ -28,6 +29,7 @@ pub mod policy {
     pub mod contact_history;
     pub mod suppression;
     pub mod overrides;
+    pub mod past_responses;
 }
 
 /// The sections that [`crate::offers`] changes.
@@ -107,11 +109,13 @@ use crate::state::offers::recommendations::TopRecommendations;
 use crate::state::offers::targets;
 use crate::state::orders::order::{BillingWithOrders, Orders};
 use crate::state::policy::overrides::Overrides;
+use crate::state::policy::past_responses::PastResponses;
 use crate::state::profile::consent::Consents;
 use crate::state::profile::derived_tags::Derivations;
 use crate::state::profile::derived_tags::calendar::Calendar;
 use crate::state::profile::identity::Identity;
 use crate::state::profile::lifecycle::StageHistory;
+use crate::state::profile::purchases::Purchases;
 use crate::state::profile::retirements;
 use crate::state::profile::tags::TagVector;
 use crate::state::sending::addresses;
@@ -177,6 +181,10 @@ pub struct Customer {
     pub(crate) log_chain: Section<log_chain::LogChain>,
     /// Since `ClusterVersion::V2`.
     pub retirements: Section<retirements::Retirements>,
+    /// The latest products bought, owned or not. Since `ClusterVersion::V3`.
+    pub purchases: Section<Purchases>,
+    /// Imported responses, for training. Since `ClusterVersion::V3`.
+    pub past_responses: Section<PastResponses>,
     /// Changes in this turn that may trigger journeys. Not stored.
     pub(crate) pending_changes: ChangedTags,
     /// For rules and for tags that are summed when read. Not stored; a replay sets that of its revision.

@@ -100,6 +100,10 @@ sections! {
     40 => log_chain,
     // Since `ClusterVersion::V2`.
     45 => retirements,
+    // Since `ClusterVersion::V3`.
+    46 => purchases,
+    // Since `ClusterVersion::V3`.
+    47 => past_responses,
 }
 
 /// The MessagePack sections that grow with a customer's age: refusals, plans, orders and report memberships.

@@ -13,6 +13,7 @@ use crate::state::orders::billing::Billing;
 use crate::state::orders::order::Orders;
 use crate::state::orders::sales::SalesLedger;
 use crate::state::policy::overrides::Overrides;
+use crate::state::policy::past_responses::PastResponses;
 use crate::state::profile::derived_tags::Derivations;
 use crate::state::profile::identity::Identity;
 use crate::state::profile::lifecycle::StageHistory;
@@ -108,6 +109,9 @@ pub struct ExportState {
     /// The acceptances behind the orders, and the use of their limits. Since `ClusterVersion::V2`.
     #[serde(default, skip_serializing_if = "SalesLedger::is_empty")]
     pub sales: SalesLedger,
+    /// Imported responses, kept for training. Since `ClusterVersion::V3`.
+    #[serde(default, skip_serializing_if = "PastResponses::is_empty")]
+    pub past_responses: PastResponses,
 }
 
 /// A tag that the active playbook does not declare.
@@ -150,6 +154,8 @@ impl Customer {
             addresses,
             targets,
             retirements,
+            purchases: _,
+            past_responses,
             log_chain: _,
             pending_changes: _,
             arithmetic: _,
@@ -198,6 +204,7 @@ impl Customer {
             targets: (**targets).clone(),
             trace: feedback.trace.clone(),
             retirements: (**retirements).clone(),
+            past_responses: (**past_responses).clone(),
         };
         Export { view: self.view(playbook, now), state: ExportPayload::Local(Box::new(state)) }
     }

@@ -31,6 +31,12 @@ impl Timestamp {
         self.0
     }
 
+    /// Days since 1970, in UTC.
+    #[inline]
+    pub fn utc_day(self) -> i32 {
+        self.0.div_euclid(DAY_MS) as i32
+    }
+
     /// Parses an RFC 3339 time with its offset, truncated to milliseconds. ["No end"](Timestamp::is_no_end) is [`Timestamp::MAX`].
     pub fn parse(text: &str) -> Option<Self> {
         match text.parse::<jiff::Timestamp>() {

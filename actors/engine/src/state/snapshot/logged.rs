@@ -16,7 +16,7 @@ pub const DERIVATIONS: u8 = NUMBERS[1];
 const UNDIVIDED: u8 = 0;
 
 /// Sections that a decision reads, directly or to refresh its inputs.
-const DECISION_SECTIONS: [&str; 12] = [
+const DECISION_SECTIONS: [&str; 13] = [
     "tags",
     "derivations",
     "consents",
@@ -29,6 +29,7 @@ const DECISION_SECTIONS: [&str; 12] = [
     "overrides",
     "hours",
     "targets",
+    "purchases",
 ];
 
 /// The sections of an encoded customer that a decision reads. `summary`, if given, replaces the contact history.
