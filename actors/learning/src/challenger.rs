@@ -29,9 +29,6 @@ const OFFERS_MAX: usize = 1_024;
 const WEIGHT_MAX: f64 = 1_000.0;
 /// The minimum effective sample size for evaluating a constant offer.
 const CONSTANT_MIN: f64 = 50.0;
-/// An offer that ranks first for a larger share of those who can get it is the model's own choice. If its reward is above the mean, that
-/// is because only some customers can get it.
-const PASSED_OVER_SHARE_MAX: f64 = 0.5;
 /// The sums are rescaled when the weight of the latest outcome exceeds this.
 const SCALE_MAX: f64 = 1e12;
 /// The AUC's resolution: predictions in the same bin count as tied.
@@ -138,14 +135,6 @@ impl DecayingSums {
     }
 }
 
-/// An offer's impressions, weighted to represent all decisions in which it was a candidate.
-#[derive(Clone, Copy, Debug, Default)]
-struct ConstantOffer {
-    rewards: DecayingSums,
-    /// Their mean is the share of those decisions in which it ranked first.
-    shown_probabilities: DecayingSums,
-}
-
 /// Evaluates a model by progressive validation: each outcome is predicted before it is trained on.
 #[derive(Clone, Debug)]
 pub struct ChallengerCheck {
@@ -157,7 +146,8 @@ pub struct ChallengerCheck {
     acceptances: u64,
     gains: DecayingSums,
     rewards: DecayingSums,
-    constants: BTreeMap<Name, ConstantOffer>,
+    /// Each offer's rewards, weighted to represent all decisions in which it could have been shown.
+    constants: BTreeMap<Name, DecayingSums>,
     /// Whether any decision could have shown another offer.
     has_explored: bool,
     /// The histograms of the tier below and of this tier.
@@ -214,8 +204,7 @@ impl ChallengerCheck {
         if self.constants.len() < OFFERS_MAX || self.constants.contains_key(&example.offer) {
             let weight = example.weight * (1.0 / example.shown_probability).min(WEIGHT_MAX);
             let constant = self.constants.entry(Name::clone(&example.offer)).or_default();
-            constant.rewards.add(self.reward_scale, weight, reward);
-            constant.shown_probabilities.add(self.reward_scale, weight, example.shown_probability);
+            constant.add(self.reward_scale, weight, reward);
         }
         self.reward_scale *= 1.0 + 1.0 / DECAY_OUTCOMES;
     }
@@ -230,10 +219,7 @@ impl ChallengerCheck {
         if self.reward_scale > SCALE_MAX {
             let scale = std::mem::replace(&mut self.reward_scale, 1.0);
             self.rewards.rescale(scale);
-            for constant in self.constants.values_mut() {
-                constant.rewards.rescale(scale);
-                constant.shown_probabilities.rescale(scale);
-            }
+            self.constants.values_mut().for_each(|constant| constant.rescale(scale));
         }
     }
 
@@ -246,23 +232,23 @@ impl ChallengerCheck {
         let z_score = if has_enough_acceptances { Z_SCORE_WORSE } else { Z_SCORE_MIN };
         let is_worse = self.gains.mean() < -z_score * error;
         let is_better = self.gains.mean() > if has_enough_acceptances { 0.0 } else { Z_SCORE_MIN * error };
-        let is_beaten = self.best_constant(PASSED_OVER_SHARE_MAX).is_some_and(|(_, constant)| {
-            let error =
-                (constant.variance(self.reward_scale) + self.rewards.variance(self.reward_scale)).sqrt();
-            constant.mean() - self.rewards.mean() > Z_SCORE_MIN * error
+        let is_beaten = self.best_constant().is_some_and(|(offer, reward)| {
+            let variance =
+                self.constants[offer].variance(self.reward_scale) + self.rewards.variance(self.reward_scale);
+            reward - self.rewards.mean() > Z_SCORE_MIN * variance.sqrt()
         });
         // While the base tier decides, rewards are not the model's, so it recovers by predictive accuracy.
         self.passes_check = if self.passes_check { !is_worse && !is_beaten } else { is_better && !is_beaten };
     }
 
-    /// The rewards of the best offer that ranks first in at most this share of the decisions in which it is a candidate.
-    fn best_constant(&self, share_max: f64) -> Option<(&Name, &DecayingSums)> {
-        let eligible = self.constants.iter().filter(|(_, constant)| {
-            constant.rewards.count(self.reward_scale) >= CONSTANT_MIN
-                && constant.shown_probabilities.mean() <= share_max
-        });
-        let rewards = eligible.map(|(offer, constant)| (offer, &constant.rewards));
-        rewards.max_by(|a, b| a.1.mean().total_cmp(&b.1.mean()))
+    /// The offer that would earn most if everybody got it, and its mean reward. It earns nothing from customers on whom it could not be
+    /// tried: among many offers, it is explored only on its likeliest buyers, who do not stand for the others.
+    fn best_constant(&self) -> Option<(&Name, f64)> {
+        let eligible =
+            self.constants.iter().filter(|(_, sums)| sums.count(self.reward_scale) >= CONSTANT_MIN);
+        let rewards =
+            eligible.map(|(offer, sums)| (offer, sums.values / sums.weights.max(self.rewards.weights)));
+        rewards.max_by(|a, b| a.1.total_cmp(&b.1))
     }
 
     /// How well the tier predicts now.
@@ -278,9 +264,7 @@ impl ChallengerCheck {
             evaluated: self.gains.count(self.scale),
             gain: self.gains.mean(),
             reward: self.rewards.mean(),
-            constant: self
-                .best_constant(f64::INFINITY)
-                .map(|(offer, sums)| (Name::clone(offer), sums.mean())),
+            constant: self.best_constant().map(|(offer, reward)| (Name::clone(offer), reward)),
         }
     }
 }
@@ -370,6 +354,26 @@ mod tests {
                 check.record(&outcome, 0.2, 0.2);
             }
             assert!(check.passes_check, "{shown_probability}, {rate}: {:?}", check.result());
+        }
+    }
+
+    #[test]
+    fn an_offer_that_was_tried_only_on_likely_buyers_demotes_no_model() {
+        let mut rng = SplitMix64::new(1);
+        let mut check = ChallengerCheck::new(true);
+        for _ in 0..20_000 {
+            // A fifth of the visitors have `popular` among their best offers, and accept it ten times as often as others accept theirs.
+            let is_likely_buyer = rng.random_bool(0.2);
+            let (offer, shown_probability, rate) = if is_likely_buyer && rng.random_bool(0.3) {
+                ("popular".to_owned(), 0.3, 0.2)
+            } else if is_likely_buyer {
+                ("related".to_owned(), 0.7, 0.2)
+            } else {
+                (rng.below(3_000).to_string(), 0.9, 0.02)
+            };
+            let outcome = example(false, &offer, rng.random_bool(rate));
+            check.record(&TrainingExample { shown_probability, ..outcome }, rate, rate);
+            assert!(check.passes_check, "{:?}", check.result());
         }
     }
 
