@@ -21,6 +21,7 @@ mod text_advice;
 mod tag_advice;
 mod extras;
 mod relations;
+mod purchases;
 mod orders;
 mod vouchers;
 mod partners;
@@ -490,7 +491,8 @@ fn id(canonical: &[u8]) -> Name {
 
 /// Tags whose change can change a decision.
 fn read_tags(playbook: &Playbook) -> HashSet<playbook::TagNumber> {
-    let mut tags: HashSet<_> = playbook.index.affinity.features.iter().map(|feature| feature.tag).collect();
+    let mut tags: HashSet<_> =
+        playbook.index.affinity.features.iter().filter_map(|feature| feature.tag).collect();
     for offer in &playbook.offers {
         collect_offer_tags(offer, playbook, &mut tags);
     }

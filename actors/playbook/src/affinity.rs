@@ -2,7 +2,7 @@
 //!
 //! For the conversion to a probability, see `engine::decision::ranking::propensity`.
 
-use crate::{TagNumber, TagValue};
+use crate::{Name, TagNumber, TagValue};
 
 /// Probabilities are clamped to `[PROBABILITY_MIN, 1 - PROBABILITY_MIN]`.
 pub const PROBABILITY_MIN: f64 = 1e-6;
@@ -38,6 +38,43 @@ pub enum Affinity {
         /// The value, of the tag's type.
         value: TagValue,
     },
+    /// `weight` when the tag is a number that reaches the threshold, else 0. Only learned.
+    AtLeast { tag: TagNumber, weight: f64, threshold: f64 },
+    /// `weight` when the product is among the customer's latest purchases, else 0.
+    Bought { product: Name, weight: f64 },
+}
+
+/// The source of a contribution to the log-odds.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Term<'a> {
+    Tag(TagNumber),
+    /// A product that the customer bought.
+    Purchase(&'a str),
+    /// A labelled term that belongs to neither, such as an offer's popularity.
+    Named(&'static str),
+}
+
+impl Affinity {
+    /// The tag that it reads, if any.
+    pub fn tag(&self) -> Option<TagNumber> {
+        match self {
+            Affinity::Number { tag, .. }
+            | Affinity::Odds { tag, .. }
+            | Affinity::Equals { tag, .. }
+            | Affinity::AtLeast { tag, .. } => Some(*tag),
+            Affinity::Bought { .. } => None,
+        }
+    }
+
+    pub(crate) fn weight(&self) -> f64 {
+        match self {
+            Affinity::Number { weight, .. }
+            | Affinity::Odds { weight, .. }
+            | Affinity::Equals { weight, .. }
+            | Affinity::AtLeast { weight, .. }
+            | Affinity::Bought { weight, .. } => *weight,
+        }
+    }
 }
 
 /// Computes `clamp((x - center) / scale, -4, 4) - mean_logit`; `None` if the value is not numeric.

@@ -151,7 +151,19 @@ pub fn shown_probability(ranked_at: usize, shown_at: usize, share: f64, pool_siz
 /// Breaks ties of priority: the order is total and equal on every node.
 #[inline]
 pub fn tie_break(offer: &str, customer: &str) -> u64 {
-    xxh3_64_with_seed(customer.as_bytes(), xxh3_64_with_seed(offer.as_bytes(), seed::TIE))
+    seeded_tie_break(tie_seed(offer), customer)
+}
+
+/// The part of [`tie_break`] that depends only on the offer.
+#[inline]
+pub fn tie_seed(offer: &str) -> u64 {
+    xxh3_64_with_seed(offer.as_bytes(), seed::TIE)
+}
+
+/// [`tie_break`] for an offer's [`tie_seed`].
+#[inline]
+pub fn seeded_tie_break(seed: u64, customer: &str) -> u64 {
+    xxh3_64_with_seed(customer.as_bytes(), seed)
 }
 
 /// Hashes a text to [0, 1).

@@ -11,6 +11,7 @@ pub mod rules;
 pub mod quantised;
 pub mod affinity;
 pub mod values;
+pub mod ties;
 
 use crate::base::value::Name;
 use crate::offer::{Offer, OfferKind};
@@ -21,6 +22,7 @@ use classes::{ById, ByName, Classes, OfferProjection, Scopes};
 use rules::RuleIndex;
 use slots::TagSlots;
 use std::sync::Arc;
+use ties::{TieKey, tie_keys};
 use values::ValueIndex;
 
 /// All offers of a playbook, indexed.
@@ -40,6 +42,8 @@ pub struct OfferIndex {
     pub affinity: AffinityIndex,
     /// Values and levers.
     pub values: ValueIndex,
+    /// By offer.
+    pub tie_keys: Box<[TieKey]>,
     /// Offers with texts that may have placeholders.
     pub templates: Bits,
     /// The offers not in `templates`, classed by the channels, languages and tones for which they have a text.
@@ -74,6 +78,8 @@ impl OfferIndex {
         let affinity = AffinityIndex::new(affinities, &mut slots);
         slots.load_max_ages(&playbook.tags);
         let templates = select_offers(offers, may_have_placeholders);
+        let scopes = Scopes::new(offers, &playbook.context_weights);
+        let values = ValueIndex::new(offers, &affinity.slack);
         OfferIndex {
             offer_count: offers.len(),
             validity_classes: Classes::from_key(offers, &rules.unindexed, |offer| {
@@ -82,10 +88,11 @@ impl OfferIndex {
             contact_classes: Classes::from_key(offers, &Bits::empty(offers.len()), |offer| {
                 projection.key(offer)
             }),
-            scopes: Scopes::new(offers, &playbook.context_weights),
+            tie_keys: tie_keys(offers, &values, &affinity, scopes.class_of()),
+            scopes,
             slots,
             rules,
-            values: ValueIndex::new(offers, &affinity.slack),
+            values,
             affinity,
             plain_texts: Classes::from_key(offers, &templates, text_shape),
             templates,
@@ -109,6 +116,7 @@ impl OfferIndex {
             + size_of_val(self.templates.words())
             + self.plain_texts.bytes()
             + self.values.bytes()
+            + size_of_val(&*self.tie_keys)
             + self.ids.bytes()
             + [&self.families, &self.groups, &self.owners].map(ByName::bytes).iter().sum::<usize>()
     }

@@ -60,6 +60,10 @@ pub trait RuleInputs {
     fn owns(&self, _product: &str) -> bool {
         false
     }
+    /// For affinities: whether the product is among the customer's latest purchases, and these may be used.
+    fn has_bought(&self, _product: &str) -> bool {
+        false
+    }
     /// `responded(..)`; `None` where there is no customer, or its behaviour may not be used.
     fn responded(&self, _past: &PastResponse) -> Option<bool> {
         None

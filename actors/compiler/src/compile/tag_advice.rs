@@ -26,9 +26,7 @@ pub fn lint_use_case_tags(
         let Some(use_case) = use_case.filter(|use_case| !use_case.tags.is_empty()) else { continue };
         let tags = tags_read.entry(&use_case.id).or_default();
         collect_offer_tags(offer, playbook, tags);
-        tags.extend(affinity.iter().map(|term| match term {
-            Affinity::Number { tag, .. } | Affinity::Odds { tag, .. } | Affinity::Equals { tag, .. } => *tag,
-        }));
+        tags.extend(affinity.iter().filter_map(Affinity::tag));
     }
     for use_case in &playbook.use_cases {
         let unlisted =

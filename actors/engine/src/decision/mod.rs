@@ -81,6 +81,7 @@ use crate::state::offers::recommendations::RecommendationKey;
 use crate::state::policy::contact_history::ContactSummary;
 use crate::state::{Contact, Customer, Override, PresentedOffer, TopRecommendation};
 use learning::PriorTable;
+use playbook::affinity::Term;
 pub use playbook::arms::Arm;
 use playbook::base::decision_request::{DecisionRequest, Delivery, Direction};
 use playbook::base::hold::Holds;
@@ -88,7 +89,7 @@ use playbook::base::limits::{DECISION_TTL_MS, ITEMS_MAX};
 use playbook::base::sort::SharedSort;
 use playbook::contact_rules::OnQuiet;
 use playbook::offer::Offer;
-use playbook::{Name, Playbook, TagNumber, Timestamp, arms};
+use playbook::{Name, Playbook, Timestamp, arms};
 
 pub use crate::state::revision::Revision;
 use std::sync::Arc;
@@ -153,8 +154,13 @@ pub trait Ranker {
     /// Screens and ranks all offers.
     fn select(&mut self, cx: &DecisionContext<'_>, lead: Option<Lead<'_>>) -> Selection;
 
-    /// Calls `visit` with each tag's contribution to the log-odds of an offer. `cx` must be the one last passed to `select`.
-    fn contributions(&self, cx: &DecisionContext<'_>, offer_ix: usize, visit: impl FnMut(TagNumber, f64));
+    /// Calls `visit` with each contribution to the log-odds of an offer. `cx` must be the one last passed to `select`.
+    fn contributions<'a>(
+        &self,
+        cx: &'a DecisionContext<'_>,
+        offer_ix: usize,
+        visit: impl FnMut(Term<'a>, f64),
+    );
 }
 
 /// Makes a decision. The same inputs always produce the same bytes, on every node and in every version (invariant I11).

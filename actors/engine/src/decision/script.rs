@@ -12,6 +12,7 @@ use crate::rendering::large_content::RenderedContent;
 use crate::rendering::localiser::Localiser;
 use crate::rendering::renderer::Renderer;
 use crate::rendering::template::{MissingValuePolicy, RenderError};
+use playbook::affinity::Term;
 use playbook::arms::AssignedArm;
 use playbook::fields::{PRICE, TARGET};
 use playbook::offer::Offer;
@@ -22,8 +23,8 @@ use std::borrow::Cow;
 /// The maximum number of reasons per offer.
 const REASONS_MAX: usize = 3;
 
-/// The tags that most favour an offer, strongest first, as readable reasons. They are in the customer's language if the offer and all of
-/// these tags are translated, and otherwise in the playbook's default language.
+/// The tags and purchases that most favour an offer, strongest first, as readable reasons. They are in the customer's language if the offer
+/// and all of these tags are translated, and otherwise in the playbook's default language.
 pub fn reasons(
     cx: &DecisionContext<'_>,
     offer_ix: usize,
@@ -32,34 +33,60 @@ pub fn reasons(
 ) -> Vec<ReasonText> {
     let playbook = cx.inputs.playbook;
     let inputs = cx.inputs.with_offer(&playbook.offers[offer_ix]);
-    let mut contributions: Vec<(TagNumber, f64)> = Vec::with_capacity(32);
-    ranker.contributions(cx, offer_ix, |number, contribution| {
-        match contributions.iter_mut().find(|(existing, _)| *existing == number) {
+    let mut contributions: Vec<(Term<'_>, f64)> = Vec::with_capacity(32);
+    ranker.contributions(cx, offer_ix, |term, contribution| {
+        match contributions.iter_mut().find(|(existing, _)| *existing == term) {
             Some((_, sum)) => *sum += contribution,
-            None => contributions.push((number, contribution)),
+            None => contributions.push((term, contribution)),
         }
     });
     contributions.retain(|(_, contribution)| *contribution > 0.0);
+
     // Look up tags only to break ties, and for the strongest contributions.
-    let id = |number: TagNumber| playbook.tags.get(&number).map(|tag| &tag.id);
+    let subject = |term| match term {
+        Term::Tag(number) => playbook.tags.get(&number).filter(|tag| !tag.private).map(Subject::Tag),
+        Term::Purchase(product) => Some(Subject::Purchase(product)),
+        Term::Named(_) => None,
+    };
+    let id = |term| subject(term).map(Subject::id);
     contributions.sort_by(|(a, x), (b, y)| y.total_cmp(x).then_with(|| id(*a).cmp(&id(*b))));
-    let public = |(number, contribution): &(TagNumber, f64)| {
-        let tag = playbook.tags.get(number).filter(|tag| !tag.private)?;
-        Some((tag, *contribution))
-    };
-    let strongest: Vec<(&Tag, f64)> = contributions.iter().filter_map(public).take(REASONS_MAX).collect();
+    let public =
+        contributions.iter().filter_map(|(term, contribution)| Some((subject(*term)?, *contribution)));
+    let strongest: Vec<(Subject<'_>, f64)> = public.take(REASONS_MAX).collect();
+
     let localiser = localiser.for_offer(&playbook.offers[offer_ix]);
-    let localiser = if strongest.iter().all(|(tag, _)| localiser.can_describe(tag)) {
-        localiser
-    } else {
-        localiser.in_default_language()
-    };
-    let reason = |(tag, contribution): (&Tag, f64)| ReasonText {
-        text: localiser.reason(tag, inputs.tag(tag.number)),
-        tag: Some(Name::clone(&tag.id)),
+    let mut tags = strongest.iter().filter_map(|(subject, _)| subject.tag());
+    let localiser =
+        if tags.all(|tag| localiser.can_describe(tag)) { localiser } else { localiser.in_default_language() };
+    let reason = |(subject, contribution): (Subject<'_>, f64)| ReasonText {
+        text: match subject {
+            Subject::Tag(tag) => localiser.reason(tag, inputs.tag(tag.number)),
+            Subject::Purchase(product) => localiser.purchase_reason(product),
+        },
+        tag: subject.tag().map(|tag| Name::clone(&tag.id)),
         contribution,
     };
     strongest.into_iter().map(reason).collect()
+}
+
+/// What a reason is about.
+#[derive(Clone, Copy)]
+enum Subject<'a> {
+    Tag(&'a Tag),
+    Purchase(&'a str),
+}
+
+impl<'a> Subject<'a> {
+    fn id(self) -> &'a str {
+        match self {
+            Subject::Tag(tag) => &tag.id,
+            Subject::Purchase(product) => product,
+        }
+    }
+
+    fn tag(self) -> Option<&'a Tag> {
+        if let Subject::Tag(tag) = self { Some(tag) } else { None }
+    }
 }
 
 /// The channel's content with its texts filled; just the title where the offer has none for the channel.
@@ -153,7 +180,12 @@ pub fn script(
         let title = renderer.title(localiser.title(offer)).unwrap_or_else(|_| offer.id.to_string());
         [title.trim_end_matches('.'), "."].concat()
     });
+    let tags = || reasons.iter().filter_map(|reason| cx.inputs.playbook.tag(reason.tag.as_ref()?));
     let translated = |reason: &ReasonText| {
+        if reason.tag.is_none() {
+            // A purchase, which is in the language of the other reasons.
+            return tags().all(|tag| localiser.can_describe(tag)).then(|| Cow::Owned(reason.text.clone()));
+        }
         let tag = cx.inputs.playbook.tag(reason.tag.as_ref()?).filter(|tag| localiser.can_describe(tag))?;
         Some(Cow::Owned(localiser.reason(tag, cx.inputs.tag(tag.number))))
     };

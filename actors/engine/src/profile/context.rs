@@ -59,6 +59,10 @@ impl RuleInputs for DecisionInputs<'_> {
         self.customer.owns(product)
     }
 
+    fn has_bought(&self, product: &str) -> bool {
+        self.basis == Basis::Full && self.customer.purchases.get(product).is_some()
+    }
+
     fn responded(&self, past: &PastResponse) -> Option<bool> {
         (self.basis == Basis::Full).then(|| self.customer.refusals.has_response(past, self.now))
     }

@@ -1,14 +1,14 @@
 //! The affinities of all offers as a sparse matrix, stored by row (offer to features) and as postings (feature to offers).
 //!
-//! A *feature* is a curve over a tag, or one value of a tag, and is shared between offers. It has one strength per customer, and
+//! A *feature* is a curve over a tag, a test of a tag or a purchase, and is shared between offers. It has one strength per customer, and
 //! an offer's term is weight times strength. Both forms hold quantised weights, so sums must allow for the rounding error. Exact
 //! weights are stored alongside the rows.
 
 use super::quantised::{BitSplit, PackedTerms};
 use super::slots::TagSlots;
-use crate::affinity::{PROBABILITY_MIN, feature_strength, logit, tag_as_f64};
+use crate::affinity::{PROBABILITY_MIN, Term, feature_strength, logit, tag_as_f64};
 use crate::base::sort::SharedSort;
-use crate::{Affinity, TagNumber, TagValue};
+use crate::{Affinity, Name, RuleInputs, TagNumber, TagValue};
 use std::collections::HashMap;
 use std::ops::Range;
 
@@ -26,6 +26,8 @@ pub struct AffinityIndex {
     distinct_of: Box<[u32]>,
     /// One representative feature per distinct transform.
     distinct: Box<[Feature]>,
+    /// The feature of each product whose purchase has a weight.
+    products: HashMap<Name, u32>,
     /// Per offer: the features that it uses.
     pub rows: PostingLists,
     /// The exact weight of each entry of `rows`.
@@ -66,6 +68,16 @@ impl PostingLists {
         PackedTerms { words: &self.words[self.range(ix)], step: self.steps[ix as usize] }
     }
 
+    /// Adds `strength` times each weight of a list to the sum at its index.
+    #[inline]
+    pub fn add_to(&self, ix: u32, strength: f32, sums: &mut [f32]) {
+        let PackedTerms { words, step } = self.list(ix);
+        let strength = strength * step;
+        for word in words {
+            sums[self.split.index(*word) as usize] += self.split.steps(*word) * strength;
+        }
+    }
+
     /// The total number of terms in all lists.
     #[inline]
     pub fn term_count(&self) -> usize {
@@ -87,10 +99,11 @@ impl PostingLists {
     }
 }
 
-/// A transformed tag value that offers assign a weight to.
+/// A transformed tag value, or a purchase, that offers assign a weight to.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Feature {
-    pub tag: TagNumber,
+    /// `None` for a purchase.
+    pub tag: Option<TagNumber>,
     transform: FeatureTransform,
 }
 
@@ -99,6 +112,8 @@ enum FeatureTransform {
     Curve { center: f64, scale: f64, mean_logit: f64 },
     Odds { mean_logit: f64 },
     Equals(TagValue),
+    AtLeast(f64),
+    Bought(Name),
 }
 
 /// A hashable identity of a feature, with floats as bits.
@@ -108,24 +123,21 @@ enum FeatureKey<'a> {
     Odds(TagNumber, u64),
     Number(TagNumber, u8, u64),
     Text(TagNumber, &'a str),
+    Bought(&'a str),
 }
 
 impl Feature {
-    fn from_affinity(affinity: &Affinity) -> (Feature, f64) {
-        match affinity {
-            Affinity::Number { tag, weight, center, scale, mean_logit } => {
-                let transform =
-                    FeatureTransform::Curve { center: *center, scale: *scale, mean_logit: *mean_logit };
-                (Feature { tag: *tag, transform }, *weight)
+    fn from_affinity(affinity: &Affinity) -> Feature {
+        let transform = match affinity {
+            &Affinity::Number { center, scale, mean_logit, .. } => {
+                FeatureTransform::Curve { center, scale, mean_logit }
             }
-            Affinity::Odds { tag, weight, mean_logit } => (
-                Feature { tag: *tag, transform: FeatureTransform::Odds { mean_logit: *mean_logit } },
-                *weight,
-            ),
-            Affinity::Equals { tag, weight, value } => {
-                (Feature { tag: *tag, transform: FeatureTransform::Equals(value.clone()) }, *weight)
-            }
-        }
+            &Affinity::Odds { mean_logit, .. } => FeatureTransform::Odds { mean_logit },
+            Affinity::Equals { value, .. } => FeatureTransform::Equals(value.clone()),
+            Affinity::AtLeast { threshold, .. } => FeatureTransform::AtLeast(*threshold),
+            Affinity::Bought { product, .. } => FeatureTransform::Bought(Name::clone(product)),
+        };
+        Feature { tag: affinity.tag(), transform }
     }
 
     /// The feature's strength for a value of its tag; `None`: it adds nothing.
@@ -140,8 +152,28 @@ impl Feature {
             (Some(probability), FeatureTransform::Odds { mean_logit }) => {
                 Some(logit(probability) - mean_logit)
             }
-            (None, FeatureTransform::Curve { .. } | FeatureTransform::Odds { .. }) => None,
+            (Some(number), FeatureTransform::AtLeast(threshold)) => (number >= *threshold).then_some(1.0),
             (_, FeatureTransform::Equals(expected)) => (value == expected).then_some(1.0),
+            _ => None,
+        }
+    }
+
+    /// The feature's strength for a customer.
+    #[inline]
+    pub fn strength_for(&self, inputs: &impl RuleInputs) -> Option<f64> {
+        match &self.transform {
+            FeatureTransform::Bought(product) => inputs.has_bought(product).then_some(1.0),
+            _ => self.strength(inputs.tag(self.tag?)?),
+        }
+    }
+
+    /// What explanations attribute its contribution to.
+    #[inline]
+    pub fn term(&self) -> Term<'_> {
+        match (self.tag, &self.transform) {
+            (Some(tag), _) => Term::Tag(tag),
+            (None, FeatureTransform::Bought(product)) => Term::Purchase(product),
+            (None, _) => unreachable!("only a purchase has no tag"),
         }
     }
 
@@ -149,7 +181,7 @@ impl Feature {
         match &self.transform {
             FeatureTransform::Curve { mean_logit, .. } => 4.0 + mean_logit.abs(),
             FeatureTransform::Odds { mean_logit } => logit(1.0) + mean_logit.abs(),
-            FeatureTransform::Equals(_) => 1.0,
+            FeatureTransform::Equals(_) | FeatureTransform::AtLeast(_) | FeatureTransform::Bought(_) => 1.0,
         }
     }
 }
@@ -161,6 +193,8 @@ impl<'a> FeatureKey<'a> {
                 FeatureKey::Curve(*tag, [center, scale, mean_logit].map(|number| number.to_bits()))
             }
             Affinity::Odds { tag, mean_logit, .. } => FeatureKey::Odds(*tag, mean_logit.to_bits()),
+            Affinity::AtLeast { tag, threshold, .. } => FeatureKey::Number(*tag, 5, threshold.to_bits()),
+            Affinity::Bought { product, .. } => FeatureKey::Bought(product),
             Affinity::Equals { tag, value, .. } => match value {
                 TagValue::Int(int) => FeatureKey::Number(*tag, 0, *int as u64),
                 TagValue::Number(number) => FeatureKey::Number(*tag, 1, number.to_bits()),
@@ -184,36 +218,59 @@ impl AffinityIndex {
         for affinities in offers {
             for affinity in affinities {
                 let number = *numbers.entry(FeatureKey::from_affinity(affinity)).or_insert_with(|| {
-                    features.push(Feature::from_affinity(affinity).0);
+                    features.push(Feature::from_affinity(affinity));
                     features.len() as u32 - 1
                 });
-                let weight = match affinity {
-                    Affinity::Number { weight, .. }
-                    | Affinity::Odds { weight, .. }
-                    | Affinity::Equals { weight, .. } => *weight,
-                };
-                terms.push((number, weight));
+                terms.push((number, affinity.weight()));
             }
             starts.push(terms.len() as u32);
         }
         drop(numbers);
         let features = renumber_by_tag(&features, &mut terms);
-        for (number, feature) in features.iter().enumerate() {
-            slots.add_feature(feature.tag, number as u32);
+
+        let mut products = HashMap::new();
+        for (feature, number) in features.iter().zip(0..) {
+            match feature.term() {
+                Term::Tag(tag) => slots.add_feature(tag, number),
+                Term::Purchase(product) => drop(products.insert(product.into(), number)),
+                Term::Named(_) => {}
+            }
         }
+
         let (posting_starts, transposed) = transpose(&starts, &terms, features.len());
         let postings = PostingLists::new(offers.len(), posting_starts, &transposed);
         let row_weights = terms.iter().map(|(_, weight)| *weight).collect();
         let rows = PostingLists::new(features.len(), starts, &terms);
         let slack = slack(&features, &rows, &postings, &terms);
         let (distinct_of, distinct) = distinct(&features);
-        AffinityIndex { features: features.into(), distinct_of, distinct, rows, row_weights, postings, slack }
+        AffinityIndex {
+            features: features.into(),
+            distinct_of,
+            distinct,
+            products,
+            rows,
+            row_weights,
+            postings,
+            slack,
+        }
     }
 
     /// [`Feature::strength`] of a feature by its number.
     #[inline]
     pub fn strength(&self, feature: u32, value: &TagValue) -> Option<f64> {
         self.distinct[self.distinct_of[feature as usize] as usize].strength(value)
+    }
+
+    /// Whether any offer has a weight for a purchase.
+    #[inline]
+    pub fn reads_purchases(&self) -> bool {
+        !self.products.is_empty()
+    }
+
+    /// The feature for the purchase of a product.
+    #[inline]
+    pub fn purchase_feature(&self, product: &str) -> Option<u32> {
+        self.products.get(product).copied()
     }
 
     /// An offer's features with their exact weights, in declaration order.
@@ -227,12 +284,15 @@ impl AffinityIndex {
     pub fn offer_affinities(&self, offer: u32) -> impl Iterator<Item = Affinity> {
         self.exact_row(offer).map(|(feature, weight)| {
             let Feature { tag, transform } = self.features[feature as usize].clone();
+            let tag = tag.unwrap_or(TagNumber(0));
             match transform {
                 FeatureTransform::Curve { center, scale, mean_logit } => {
                     Affinity::Number { tag, weight, center, scale, mean_logit }
                 }
                 FeatureTransform::Odds { mean_logit } => Affinity::Odds { tag, weight, mean_logit },
                 FeatureTransform::Equals(value) => Affinity::Equals { tag, weight, value },
+                FeatureTransform::AtLeast(threshold) => Affinity::AtLeast { tag, weight, threshold },
+                FeatureTransform::Bought(product) => Affinity::Bought { product, weight },
             }
         })
     }
@@ -241,6 +301,7 @@ impl AffinityIndex {
     pub fn bytes(&self) -> usize {
         (self.features.len() + self.distinct.len()) * size_of::<Feature>()
             + self.distinct_of.len() * 4
+            + self.products.len() * size_of::<(Name, u32)>()
             + self.rows.bytes()
             + self.row_weights.len() * size_of::<f64>()
             + self.postings.bytes()
@@ -385,7 +446,7 @@ mod tests {
             shares in prop::collection::vec(-1.0..1.0f64, 3),
         ) {
             let transform = FeatureTransform::Curve { center: 0.0, scale: 1.0, mean_logit: 0.5 };
-            let features = [0, 1, 2].map(|tag| Feature { tag: TagNumber(tag), transform: transform.clone() });
+            let features = [0, 1, 2].map(|tag| Feature { tag: Some(TagNumber(tag)), transform: transform.clone() });
             let strengths: Vec<f64> = shares.iter().map(|share| share * features[0].strength_max()).collect();
             let terms = offers.concat();
             let starts = offers.iter().scan(0, |end, terms| { *end += terms.len() as u32; Some(*end) });

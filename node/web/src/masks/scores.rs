@@ -96,7 +96,7 @@ impl TagMask {
             [
                 affinity
                     .exact_row(ix as u32)
-                    .any(|(feature, _)| hides(affinity.features[feature as usize].tag)),
+                    .any(|(feature, _)| affinity.features[feature as usize].tag.is_some_and(hides)),
                 weights.flat_map(|weight| weight.when.reads_tags()).any(hides),
                 offer.value.iter().flat_map(|value| value.reads_tags()).any(hides),
             ]

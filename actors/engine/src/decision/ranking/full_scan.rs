@@ -11,7 +11,6 @@ use crate::decision::ranking::propensity::{PropensityModel, Term};
 use crate::decision::reasons::reason::ExclusionReason;
 use crate::decision::reasons::withheld::WithheldCounts;
 use crate::decision::{Ranker, Selection};
-use playbook::TagNumber;
 use playbook::base::limits::ITEMS_MAX;
 use playbook::base::sort::SharedSort;
 
@@ -41,19 +40,14 @@ impl Ranker for FullScan {
         }
     }
 
-    fn contributions(
+    fn contributions<'a>(
         &self,
-        cx: &DecisionContext<'_>,
+        cx: &'a DecisionContext<'_>,
         offer_ix: usize,
-        mut visit: impl FnMut(TagNumber, f64),
+        visit: impl FnMut(Term<'a>, f64),
     ) {
-        let playbook = cx.inputs.playbook;
-        let inputs = cx.inputs.with_offer(&playbook.offers[offer_ix]);
-        cx.model().contributions(&cx.model_input(offer_ix, &inputs), |term, contribution| {
-            if let Term::Tag(tag) = term {
-                visit(tag, contribution);
-            }
-        });
+        let inputs = cx.inputs.with_offer(&cx.inputs.playbook.offers[offer_ix]);
+        cx.model().contributions(&cx.model_input(offer_ix, &inputs), visit);
     }
 }
 

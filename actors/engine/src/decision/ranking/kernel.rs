@@ -18,7 +18,7 @@ use crate::decision::reasons::reason::ExclusionReason;
 use crate::decision::reasons::withheld::WithheldCounts;
 use crate::decision::{Ranker, Selection};
 use best::Candidate;
-use playbook::TagNumber;
+use playbook::affinity::Term;
 use playbook::base::limits::ITEMS_MAX;
 use playbook::index::OfferIndex;
 use playbook::index::bits::Bits;
@@ -182,21 +182,23 @@ impl Ranker for Kernel {
         }
     }
 
-    fn contributions(
+    fn contributions<'a>(
         &self,
-        cx: &DecisionContext<'_>,
+        cx: &'a DecisionContext<'_>,
         offer_ix: usize,
-        mut visit: impl FnMut(TagNumber, f64),
+        mut visit: impl FnMut(Term<'a>, f64),
     ) {
         let index = &cx.inputs.playbook.index;
         for (feature, weight) in index.affinity.exact_row(offer_ix as u32) {
             let strength = self.scratch.strengths[feature as usize];
             if strength != 0.0 {
-                visit(index.affinity.features[feature as usize].tag, weight * strength);
+                visit(index.affinity.features[feature as usize].term(), weight * strength);
             }
         }
         if let Some(learned) = cx.learned_model() {
-            learned.model.contributions(offer_ix, learned.features, visit);
+            learned
+                .model
+                .contributions(offer_ix, learned.features, |tag, share| visit(Term::Tag(tag), share));
         }
     }
 }

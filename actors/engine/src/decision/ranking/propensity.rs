@@ -5,10 +5,10 @@
 
 use learning::offer_model::CustomerFeatures;
 use learning::{OfferModel, PriorTable};
-pub use playbook::affinity::{PROBABILITY_MIN, logit};
+use playbook::RuleInputs;
+pub use playbook::affinity::{PROBABILITY_MIN, Term, logit};
 use playbook::index::affinity::AffinityIndex;
 use playbook::offer::Offer;
-use playbook::{RuleInputs, TagNumber};
 use smallvec::SmallVec;
 
 /// The natural logarithm of the smallest probability, rounded down.
@@ -27,16 +27,8 @@ pub struct PropensityInput<'a, F> {
     pub seed: &'a str,
 }
 
-/// The source of a contribution to the log-odds.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Term {
-    Tag(TagNumber),
-    /// A labelled term that belongs to no single tag, such as an interaction or a random sample.
-    Named(&'static str),
-}
-
 /// Predicts propensities. The base tier, linear models, trees and bandits all fit this interface.
-pub trait PropensityModel {
+pub trait PropensityModel<'a> {
     /// Names the model and its version in explanations.
     fn id(&self) -> String;
 
@@ -44,7 +36,7 @@ pub trait PropensityModel {
     fn prior_logit(&self, input: &PropensityInput<'_, impl RuleInputs>) -> f64;
 
     /// Calls `visit` with every contribution to the log-odds apart from the prior.
-    fn contributions(&self, input: &PropensityInput<'_, impl RuleInputs>, visit: impl FnMut(Term, f64));
+    fn contributions(&self, input: &PropensityInput<'_, impl RuleInputs>, visit: impl FnMut(Term<'a>, f64));
 
     /// The probability, within [1e-6, 1 - 1e-6]. Not a number only if weights overflow.
     fn propensity(&self, input: &PropensityInput<'_, impl RuleInputs>) -> f64 {
@@ -61,7 +53,7 @@ pub struct AffinityModel<'a> {
     pub affinity: &'a AffinityIndex,
 }
 
-impl PropensityModel for AffinityModel<'_> {
+impl<'a> PropensityModel<'a> for AffinityModel<'a> {
     fn id(&self) -> String {
         "affinity-1".to_owned()
     }
@@ -70,8 +62,7 @@ impl PropensityModel for AffinityModel<'_> {
         self.priors.prior_logit(input.offer_ix, input.channel)
     }
 
-    fn contributions(&self, input: &PropensityInput<'_, impl RuleInputs>, mut visit: impl FnMut(Term, f64)) {
-        let visit = |tag, contribution| visit(Term::Tag(tag), contribution);
+    fn contributions(&self, input: &PropensityInput<'_, impl RuleInputs>, visit: impl FnMut(Term<'a>, f64)) {
         affinities(self.affinity, input.offer_ix, input.inputs, visit);
     }
 }
@@ -96,7 +87,7 @@ impl LearnedModel<'_> {
     }
 }
 
-impl PropensityModel for LearnedModel<'_> {
+impl<'a> PropensityModel<'a> for LearnedModel<'a> {
     fn id(&self) -> String {
         format!("{}-1", self.model.scorer().tier().as_str())
     }
@@ -105,10 +96,12 @@ impl PropensityModel for LearnedModel<'_> {
         self.model.baseline_logit(input.offer, input.offer_ix, input.channel, self.features)
     }
 
-    fn contributions(&self, input: &PropensityInput<'_, impl RuleInputs>, mut visit: impl FnMut(Term, f64)) {
-        affinities(self.affinity, input.offer_ix, input.inputs, |tag, contribution| {
-            visit(Term::Tag(tag), contribution);
-        });
+    fn contributions(
+        &self,
+        input: &PropensityInput<'_, impl RuleInputs>,
+        mut visit: impl FnMut(Term<'a>, f64),
+    ) {
+        affinities(self.affinity, input.offer_ix, input.inputs, &mut visit);
         self.model.contributions(input.offer_ix, self.features, |tag, contribution| {
             visit(Term::Tag(tag), contribution);
         });
@@ -129,7 +122,7 @@ pub enum TopTier<'a> {
     Learned(LearnedModel<'a>),
 }
 
-impl PropensityModel for TopTier<'_> {
+impl<'a> PropensityModel<'a> for TopTier<'a> {
     fn id(&self) -> String {
         match self {
             TopTier::Base(model) => model.id(),
@@ -144,7 +137,7 @@ impl PropensityModel for TopTier<'_> {
         }
     }
 
-    fn contributions(&self, input: &PropensityInput<'_, impl RuleInputs>, visit: impl FnMut(Term, f64)) {
+    fn contributions(&self, input: &PropensityInput<'_, impl RuleInputs>, visit: impl FnMut(Term<'a>, f64)) {
         match self {
             TopTier::Base(model) => model.contributions(input, visit),
             TopTier::Learned(model) => model.contributions(input, visit),
@@ -153,16 +146,16 @@ impl PropensityModel for TopTier<'_> {
 }
 
 /// Calls `visit` with the contribution of each of the offer's affinities to the log-odds.
-pub fn affinities(
-    index: &AffinityIndex,
+pub fn affinities<'a>(
+    index: &'a AffinityIndex,
     offer_ix: usize,
     inputs: &impl RuleInputs,
-    mut visit: impl FnMut(TagNumber, f64),
+    mut visit: impl FnMut(Term<'a>, f64),
 ) {
     for (feature, weight) in index.exact_row(offer_ix as u32) {
         let feature = &index.features[feature as usize];
-        if let Some(strength) = inputs.tag(feature.tag).and_then(|value| feature.strength(value)) {
-            visit(feature.tag, weight * strength);
+        if let Some(strength) = feature.strength_for(inputs) {
+            visit(feature.term(), weight * strength);
         }
     }
 }

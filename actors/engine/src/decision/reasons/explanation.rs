@@ -509,6 +509,7 @@ fn score(cx: &DecisionContext<'_>, scored: &ScoredOffer) -> Score {
                 Some(tag) => Name::clone(&tag.id),
                 None => "private".into(),
             },
+            Term::Purchase(product) => format!("bought:{product}").into(),
             Term::Named(name) => name.into(),
         };
         contributions.push((name, contribution));

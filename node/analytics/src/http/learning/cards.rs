@@ -52,7 +52,7 @@ fn tag_ids(playbook: &Playbook, tags: impl Iterator<Item = TagNumber>) -> Vec<Na
 fn cards(active: &PlaybookState) -> Vec<ModelCard> {
     let playbook = &active.playbook;
     let baseline = ModelCard {
-        reads: tag_ids(playbook, playbook.index.affinity.features.iter().map(|feature| feature.tag)),
+        reads: tag_ids(playbook, playbook.index.affinity.features.iter().filter_map(|feature| feature.tag)),
         since: Some(Time(active.learning_since)),
         learned_from: active
             .outcome_counts

@@ -87,12 +87,7 @@ fn sum_row(row: PackedTerms<'_>, split: BitSplit, strengths: &[f32]) -> f32 {
 
 fn sum_postings(index: &OfferIndex, scratch: &mut Scratch) {
     scratch.sums.fill(0.0);
-    let postings = &index.affinity.postings;
     for ActiveFeature { feature, strength } in &scratch.active {
-        let PackedTerms { words, step } = postings.list(*feature);
-        let strength = strength * step;
-        for word in words {
-            scratch.sums[postings.split.index(*word) as usize] += postings.split.steps(*word) * strength;
-        }
+        index.affinity.postings.add_to(*feature, *strength, &mut scratch.sums);
     }
 }

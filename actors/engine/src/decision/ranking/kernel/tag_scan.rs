@@ -37,6 +37,14 @@ pub fn scan_tags(cx: &DecisionContext<'_>, index: &OfferIndex, scratch: &mut Scr
             }
         });
     }
+    if inputs.basis == Basis::Full && index.affinity.reads_purchases() {
+        let purchases = inputs.customer.purchases.iter();
+        for feature in purchases.filter_map(|(product, _)| index.affinity.purchase_feature(product)) {
+            scratch.strengths[feature as usize] = 1.0;
+            scratch.active.push(ActiveFeature { feature, strength: 1.0 });
+        }
+    }
+
     for (group, _) in index.rules.groups.iter().zip(&scratch.has_value).filter(|(_, has_value)| !**has_value)
     {
         group.unknown_if_missing.add_to(&mut scratch.unknown[group.layer as usize], index.offer_count);

@@ -6,7 +6,7 @@ use learning::impressions::Impression;
 use learning::{OutcomeChange, OutcomeCounts, OutcomeCountsTable, Outcomes};
 use playbook::affinity::tag_as_f64;
 use playbook::rules::inputs_map::InputsMap;
-use playbook::{Dictionary, Playbook, TagValue, Timestamp};
+use playbook::{Dictionary, Playbook, TagNumber, TagValue, Timestamp};
 use proptest::prelude::*;
 
 const PLAYBOOK: &str = r#"
@@ -146,7 +146,7 @@ struct Linear {
     weights: Vec<(TagNumber, f64)>,
 }
 
-impl PropensityModel for Linear {
+impl PropensityModel<'static> for Linear {
     fn id(&self) -> String {
         "linear".into()
     }
@@ -155,7 +155,11 @@ impl PropensityModel for Linear {
         self.bias
     }
 
-    fn contributions(&self, offer: &PropensityInput<'_, impl RuleInputs>, mut visit: impl FnMut(Term, f64)) {
+    fn contributions(
+        &self,
+        offer: &PropensityInput<'_, impl RuleInputs>,
+        mut visit: impl FnMut(Term<'static>, f64),
+    ) {
         for (tag, weight) in &self.weights {
             if let Some(x) = offer.inputs.tag(*tag).and_then(tag_as_f64) {
                 visit(Term::Tag(*tag), weight * x);
@@ -172,7 +176,7 @@ struct Trees {
     threshold: f64,
 }
 
-impl PropensityModel for Trees {
+impl PropensityModel<'static> for Trees {
     fn id(&self) -> String {
         "trees".into()
     }
@@ -181,7 +185,11 @@ impl PropensityModel for Trees {
         self.base
     }
 
-    fn contributions(&self, offer: &PropensityInput<'_, impl RuleInputs>, mut visit: impl FnMut(Term, f64)) {
+    fn contributions(
+        &self,
+        offer: &PropensityInput<'_, impl RuleInputs>,
+        mut visit: impl FnMut(Term<'static>, f64),
+    ) {
         let heavy = offer.inputs.tag(self.usage).and_then(tag_as_f64).is_some_and(|x| x > self.threshold);
         visit(Term::Tag(self.usage), if heavy { 0.7 } else { -0.2 });
         let prepaid = offer.inputs.tag(self.prepaid) == Some(&TagValue::Bool(true));
@@ -199,7 +207,7 @@ struct Bandit<'a> {
     width: f64,
 }
 
-impl PropensityModel for Bandit<'_> {
+impl<'a> PropensityModel<'a> for Bandit<'a> {
     fn id(&self) -> String {
         "bandit".into()
     }
@@ -208,7 +216,11 @@ impl PropensityModel for Bandit<'_> {
         self.priors.prior_logit(offer.offer_ix, offer.channel)
     }
 
-    fn contributions(&self, offer: &PropensityInput<'_, impl RuleInputs>, mut visit: impl FnMut(Term, f64)) {
+    fn contributions(
+        &self,
+        offer: &PropensityInput<'_, impl RuleInputs>,
+        mut visit: impl FnMut(Term<'a>, f64),
+    ) {
         let draw = playbook::arms::tie_break(&offer.offer.id, offer.seed) as f64 / u64::MAX as f64;
         visit(Term::Named("draw"), (draw - 0.5) * self.width);
     }
@@ -216,7 +228,7 @@ impl PropensityModel for Bandit<'_> {
 
 #[test]
 fn every_model_adds_up() {
-    fn check(model: &impl PropensityModel, offer: &PropensityInput<'_, InputsMap>) {
+    fn check<'a>(model: &impl PropensityModel<'a>, offer: &PropensityInput<'_, InputsMap>) {
         let mut sum = model.prior_logit(offer);
         model.contributions(offer, |_, contribution| sum += contribution);
         let p = model.propensity(offer);
