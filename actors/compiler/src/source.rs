@@ -270,10 +270,13 @@ sections! {
         eligible: Option<Text>, applicable: Option<Text>, suitable: Option<Text>, channels: Vec<Text>,
         content: BTreeMap<String, Located<Value>>, extras: Option<Box<Extras>>,
     }
-    /// One of an offer's `affinity`
+    /// One of an offer's `affinity`; with `bought`, its `tag` is empty
     Affinity {
         tag: Text, weight: Located<f64>, center: Option<Located<f64>>, scale: Option<Located<f64>>,
         mean: Option<Located<f64>>, equals: Option<Located<Value>>,
+        /// Since `ClusterVersion::V3`.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        bought: Option<Text>,
     }
     /// One of `context_weights`
     ContextWeight {

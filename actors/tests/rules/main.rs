@@ -93,6 +93,7 @@ mod orders;
 mod accepted_by;
 mod spelling;
 mod events;
+mod purchases;
 mod derived;
 mod decimal_sums;
 mod imported_months;

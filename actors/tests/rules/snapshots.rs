@@ -111,8 +111,10 @@ fn check_newer_sections(snapshot: &[u8]) {
 /// A section that no golden file holds would be one that a later change makes unreadable without anybody seeing it.
 fn check_holds_every_section(description: &str, snapshot: Vec<u8>) {
     let sections = Snapshot::check(snapshot.into()).expect("readable").sections();
+    // `purchases.rs` pins the bytes of the last three.
+    let exempt = ["retirements", "purchases", "past_responses", "ownership_times"];
     let missing: Vec<_> =
-        SECTIONS.iter().filter(|name| !sections.contains(name) && **name != "retirements").collect();
+        SECTIONS.iter().filter(|name| !sections.contains(name) && !exempt.contains(name)).collect();
     assert!(
         missing.is_empty(),
         "{description} has nothing in {missing:?}. Let the customer of `with_history` in actors/tests/rules/golden_sample.rs do \

@@ -10,6 +10,7 @@ use crate::limits::{FieldError, NAME_BYTES_MAX, SOURCE_BYTES_MAX};
 use crate::order::OrderAnswer;
 use crate::outbound::OutboxAnswer;
 use crate::overrides::OverrideAnswer;
+use crate::purchase::PurchaseAnswer;
 use crate::response::{ByWord, ResponseWord};
 use crate::time::Time;
 use crate::{strict, value};
@@ -65,6 +66,9 @@ pub struct CustomerAnswer {
     pub merges: Vec<MergedAnswer>,
     /// Owned products.
     pub products: Vec<Name>,
+    /// The latest 256 distinct products that were bought, owned or not, sorted by product.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub purchases: Vec<PurchaseAnswer>,
     /// The list audiences that the customer is in.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub audiences: Vec<Name>,
@@ -253,6 +257,7 @@ impl CustomerAnswer {
             links: view.links.iter().map(LinkAnswer::from_link).collect(),
             merges: view.merges.iter().map(MergedAnswer::from_view).collect(),
             products: view.products.clone(),
+            purchases: view.purchases.iter().map(PurchaseAnswer::from_view).collect(),
             audiences: view.audiences.clone(),
             outbox: OutboxAnswer::from_outbox(&view.outbox),
             orders: view.orders.iter().map(OrderAnswer::from_order).collect(),

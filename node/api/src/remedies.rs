@@ -151,6 +151,7 @@ pub const IDENTITY: Remedies = &[
 
 /// Operator requests: playbooks, preflights and cluster changes.
 pub const OPERATION: Remedies = &[
+    ("not_finalized", "Finish the upgrade with `rapport cluster finalize`. Then repeat the request."),
     (
         "not_built",
         "Build `rapport` with the feature that `detail` names, or connect the channel by a webhook.",
@@ -223,9 +224,11 @@ pub const SELF_EXPLANATORY: &[&str] = &[
     "bad_value",
     "context_too_large",
     "head_too_large",
+    "history_running",
     "id_too_long",
     "invalid_playbook",
     "item_exists",
+    "learning_disabled",
     "may_have_been_sent",
     "merge_id_taken",
     "method_not_allowed",
@@ -235,6 +238,7 @@ pub const SELF_EXPLANATORY: &[&str] = &[
     "no_preflight",
     "not_found",
     "not_implemented",
+    "not_learnable",
     "not_outbound",
     "not_scheduled",
     "offer_needed",

@@ -48,6 +48,8 @@ pub(super) enum ImportFormat {
     },
     /// Since `ClusterVersion::V2`.
     Responses,
+    /// Since `ClusterVersion::V3`.
+    Purchases,
 }
 
 /// The lines for one node, each with its index in the body.

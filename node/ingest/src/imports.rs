@@ -1,9 +1,10 @@
-//! Imports of tags, aliases, external contacts, consents and events, as JSON Lines or tables.
+//! Imports of tags, aliases, external contacts, responses, purchases, consents and events, as JSON Lines or tables.
 //!
 //! For the sending hold during a consent import, see [`super::import_hold`].
 
 mod aliases;
 mod responses;
+mod purchases;
 pub(crate) mod drift;
 mod tag_lines;
 
@@ -47,7 +48,9 @@ use node_web::reply::{self, ApiResult};
 use node_web::{Core, request};
 use playbook::base::consent::ConsentState;
 use playbook::base::customer_id::CustomerId;
+use playbook::base::version::ClusterVersion;
 use playbook::{Timestamp, Vocabulary};
+use purchases::PurchaseLines;
 use responses::ResponseLines;
 use serde::de::DeserializeOwned;
 use std::sync::Arc;
@@ -101,6 +104,22 @@ pub async fn responses(
 ) -> ApiResult<ImportAnswer> {
     let mut tally = ImportTally::new(ResponseLines);
     import_rows(&request, &core, payload, &query, RowKind::Responses, &mut tally).await?;
+    tally.into_response()
+}
+
+/// `POST /v1/imports/purchases`
+pub async fn purchases(
+    request: HttpRequest,
+    core: web::Data<Core>,
+    query: web::Query<ImportQuery>,
+    payload: web::Payload,
+) -> ApiResult<ImportAnswer> {
+    if !ClusterVersion::V3.is_active() {
+        return Err(Problem::conflict("not_finalized", engine::profile::products::NOT_FINALIZED));
+    }
+
+    let mut tally = ImportTally::new(PurchaseLines);
+    import_rows(&request, &core, payload, &query, RowKind::Purchases, &mut tally).await?;
     tally.into_response()
 }
 
@@ -174,6 +193,7 @@ pub(super) async fn apply_relayed(core: &Core, format: ImportFormat, lines: Vec<
         ImportFormat::Tags { header } => apply(core, TagLines::for_relay(active, header).ok()?, lines).await,
         ImportFormat::Aliases => apply(core, AliasLines, lines).await,
         ImportFormat::Responses => apply(core, ResponseLines, lines).await,
+        ImportFormat::Purchases => apply(core, PurchaseLines, lines).await,
         ImportFormat::Contacts => apply(core, ContactLines, lines).await,
         ImportFormat::Consents { now, mapping, marker } => {
             apply(core, ConsentLines::new(now, marker, active, mapping).ok()?, lines).await
@@ -297,7 +317,7 @@ fn table_schema(kind: RowKind, core: &Core, query: &ImportQuery, mapping: &Mappi
         RowKind::Tags => vec![("source", source_or_default()), ("as_of", at)],
         RowKind::Consents => TableSchema::opt_out(source_or_default(), query.as_of.is_some().then_some(at)),
         RowKind::Events => vec![("specversion", "1.0".to_owned()), ("source", source_or_default())],
-        RowKind::Aliases | RowKind::Responses => Vec::new(),
+        RowKind::Aliases | RowKind::Responses | RowKind::Purchases => Vec::new(),
         _ => source.into_iter().map(|source| ("source", source)).collect(),
     };
     let zone = active.and_then(|active| active.playbook.tenant.import_zone.clone());

@@ -3,6 +3,7 @@
 use crate::{audiences, event_sink, events, import_history, imports, list_sizes, recent_events, segment};
 use node_api::event::CloudEvent;
 use node_api::import::{AliasLine, ConsentLine, ContactLine, TagLine};
+use node_api::purchase::PurchaseLine;
 use node_api::response_import::ResponseLine;
 use node_web::limits::Limits;
 use node_web::route;
@@ -111,6 +112,14 @@ pub(crate) const ROUTES: &[Route] = &[
             ("text/csv", schema_of::<String>),
         ])
         .errors(&[400, 413, 429, 503, 507]),
+    route!(Post, "/v1/imports/purchases", "importPurchases", Ingest, imports::purchases)
+        .summary("Record who got which product when, and who still has it: a stream of lines, or a table.")
+        .accepts(&[
+            (NDJSON, schema_of::<PurchaseLine>),
+            (OCTET_STREAM, schema_of::<PurchaseLine>),
+            ("text/csv", schema_of::<String>),
+        ])
+        .errors(&[400, 409, 413, 429, 503, 507]),
     route!(Post, "/v1/imports/consents", "importConsents", LoadConsents, imports::consents)
         .summary(
             "Import consents and opt-outs: a stream of lines, or a table. Messages that need consent are \

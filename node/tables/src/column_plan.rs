@@ -606,6 +606,7 @@ fn unknown_column(column: &str, target: &str, subject: &TableSchema) -> String {
         RowKind::Aliases => format!("an alias has the fields customer, alias and line, and no {target}"),
         RowKind::Contacts => format!("a contact has no field {target}"),
         RowKind::Responses => format!("a response has no field {target}"),
+        RowKind::Purchases => format!("a purchase has no field {target}"),
         RowKind::Consents => format!("a consent has no field {target}"),
         RowKind::Offers => format!("an offer has no field {target}"),
         RowKind::Codes | RowKind::Customers | RowKind::Addresses => {

@@ -17,6 +17,8 @@ pub enum RowKind {
     Contacts,
     /// Results of contacts, and responses to the offers of another tool.
     Responses,
+    /// Who got which product when.
+    Purchases,
     /// Consents and opt-outs.
     Consents,
     /// Campaigns of another tool, each with the id of an offer.
@@ -88,6 +90,7 @@ impl RowKind {
             | RowKind::Aliases
             | RowKind::Contacts
             | RowKind::Responses
+            | RowKind::Purchases
             | RowKind::Consents
             | RowKind::Customers => "customer",
         }
@@ -97,7 +100,12 @@ impl RowKind {
     pub fn may_be_list(self) -> bool {
         !matches!(
             self,
-            RowKind::Tags | RowKind::Events | RowKind::Aliases | RowKind::Contacts | RowKind::Responses
+            RowKind::Tags
+                | RowKind::Events
+                | RowKind::Aliases
+                | RowKind::Contacts
+                | RowKind::Responses
+                | RowKind::Purchases
         )
     }
 
@@ -126,6 +134,7 @@ impl RowKind {
                 ("reason", Text),
                 ("by", Text),
             ],
+            RowKind::Purchases => &[("product", Id), ("at", Time), ("ended_at", Time)],
             RowKind::Consents => &[
                 ("purpose", Text),
                 ("channel", Text),

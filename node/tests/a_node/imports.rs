@@ -417,3 +417,44 @@ fn imported_aliases_lead_recharges_to_their_customers_and_unknown_numbers_create
     assert_eq!(import("events", events)["created"], 0);
     setup.cluster.stop().unwrap();
 }
+
+#[test]
+fn imported_purchases_are_spread_over_the_nodes_shown_exported_and_erased() {
+    let setup = start(2, "");
+    let client = &setup.clients[0];
+    let import = |table: &str| {
+        let answer = client
+            .send("POST", "/v1/imports/purchases", &[("content-type", "text/csv")], table.as_bytes())
+            .json();
+        let codes =
+            Vec::from_iter(answer["rejected"].as_array().unwrap().iter().map(|row| row["code"].clone()));
+        json!([answer["applied"], answer["unchanged"], answer["created"], codes])
+    };
+    let mut table = "Customer,Product,At,Ended at\n".to_owned();
+    for number in 0..20 {
+        table += &format!(
+            "c{number},007,2031-03-01,\nc{number},007,2011-05-31,\nc{number},tv,2020-01-01,2021-01-01\n"
+        );
+    }
+    table += "c0,tv,2040-01-01,\nc0,tv,2020-01-02,2020-01-01\n";
+    assert_eq!(import(&table), json!([60, 0, 20, ["time_in_future", "bad_request"]]));
+    assert_eq!(import(&table), json!([0, 60, 0, ["time_in_future", "bad_request"]]));
+    assert_eq!(client.get("/v1/imports").json()["imports"][0]["kind"], "purchases");
+
+    let purchases = json!([
+        {"product": "007", "days": ["2011-05-31", "2031-03-01"]},
+        {"product": "tv", "days": ["2020-01-01"]}
+    ]);
+    for number in 0..20 {
+        let export = client.get(&format!("/v1/customers/c{number}/export")).json();
+        assert_eq!(
+            (&export["view"]["products"], &export["view"]["purchases"]),
+            (&json!(["007"]), &purchases)
+        );
+        assert!(export["state"]["ownership_times"]["products"]["tv"].is_object(), "{export}");
+    }
+
+    assert_eq!(client.send("DELETE", "/v1/customers/c0", &[], b"").status, 200);
+    assert_eq!(setup.view("c0")["purchases"], Json::Null);
+    setup.cluster.stop().unwrap();
+}

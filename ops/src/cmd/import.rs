@@ -9,6 +9,7 @@ mod aliases;
 mod events;
 mod contacts;
 mod responses;
+mod purchases;
 mod consents;
 mod blocklist;
 mod audience;
@@ -59,6 +60,9 @@ pub enum ImportCommand {
     /// Record a call centre's results, or the rejections that another tool collected
     #[command(after_help = responses::RESPONSES_HELP)]
     Responses(responses::ResponsesArgs),
+    /// Record who got which product when: customer, product, at
+    #[command(after_help = purchases::PURCHASES_HELP)]
+    Purchases(purchases::PurchasesArgs),
     /// Import opt-ins and opt-outs from another system; marketing to these customers pauses meanwhile
     #[command(after_help = CONSENTS_HELP)]
     Consents(ConsentsArgs),
@@ -80,6 +84,7 @@ pub fn run(command: &ImportCommand) -> Result<(), Failure> {
         ImportCommand::Events(args) => events::run(args),
         ImportCommand::Contacts(args) => contacts::run(args),
         ImportCommand::Responses(args) => responses::run(args),
+        ImportCommand::Purchases(args) => purchases::run(args),
         ImportCommand::Consents(args) => consents::run(args),
         ImportCommand::Blocklist(args) => blocklist::run(args),
         ImportCommand::Audience(args) => audience::run(args),

@@ -9,7 +9,7 @@ use super::shared_texts::SharedTexts;
 use super::text_advice::{Channels, lint_offer_texts};
 use super::texts::{OfferPlaceholders, PlaceholderScope, check_texts, check_title, content_key};
 use super::times::{DayBound, parse_time};
-use super::{partners, relations};
+use super::{partners, purchases, relations};
 use crate::source::{Affinity as RawAffinity, Located, Offer as RawOffer, Source, Text};
 use crate::text::{FilePosition, nearest};
 use jiff::tz::TimeZone;
@@ -114,6 +114,7 @@ pub fn offers(
         affinities.push(raw.affinity.iter().filter_map(|term| affinity(term, &label, cx)).collect());
     }
     relations::link(source, &mut offers, cx);
+    purchases::check_affinities(source, &offers, &mut affinities, dependencies.partners, cx);
     (offers, affinities)
 }
 
@@ -282,6 +283,10 @@ fn lever(raw: &RawOffer, label: &str, cx: &mut CompileContext<'_>) -> f64 {
 }
 
 fn affinity(raw: &RawAffinity, label: &str, cx: &mut CompileContext<'_>) -> Option<Affinity> {
+    if let Some(product) = &raw.bought {
+        return purchases::affinity(raw, product, label, cx);
+    }
+
     let label = format_args!("{label}, affinity {}", raw.tag.value);
     let tag = cx.tag(&raw.tag, label)?;
     let weight = cx.check_range(&raw.weight, -1000.0, 1000.0, format_args!("{label}: weight"))?;

@@ -426,7 +426,7 @@ keys! {
         "value": Map(&Expression), title("map of formulas");
         /// Expected acceptance rate before any learning: under `default`, or by channel.
         "prior": Map(&Number), title("map of numbers") => {"default": 0.01};
-        /// Customer attributes that change the propensity: each entry shifts the log-odds.
+        /// Customer attributes and purchases that change the propensity: each entry shifts the log-odds.
         "affinity": List(&Object(&AFFINITY));
         /// Percent on top of the priority. At -100 the offer comes last.
         "lever": Number => 0;
@@ -504,11 +504,13 @@ keys! {
         "to": Text, title("date");
     }
 
-    /// A shift of the log-odds: by a curve over a number, or when a tag equals a value.
+    /// A shift of the log-odds: by a curve over a number, when a tag equals a value, or after a purchase.
     AFFINITY {
-        /// The tag to read. A missing tag has no effect.
-        "tag": Text, required, title("tag");
-        /// Size of the shift: for one `scale`, or with `equals` as a whole.
+        /// The tag to read; required without `bought`. A missing tag has no effect.
+        "tag": Text, title("tag");
+        /// Shifts when this product is among the customer's latest purchases. Instead of `tag`.
+        "bought": Expression, title("product"), since(ClusterVersion::V3);
+        /// Size of the shift: for one `scale`, or with `equals` or `bought` as a whole.
         "weight": Number, required;
         /// The value that shifts nothing, for a number.
         "center": Number;

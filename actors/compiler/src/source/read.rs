@@ -449,5 +449,11 @@ fn affinity(fields: &mut Fields<'_>) -> Option<Affinity> {
     let scale = fields.number("scale");
     let mean = fields.number("mean");
     let equals = fields.value("equals");
-    Some(Affinity { tag: tag?, weight: weight?, center, scale, mean, equals })
+    let bought = fields.expression("bought");
+    if fields.node("tag").is_none() && fields.node("bought").is_none() {
+        fields.report_missing("tag");
+    }
+
+    let tag = if bought.is_some() { tag.unwrap_or_default() } else { tag? };
+    Some(Affinity { tag, weight: weight?, center, scale, mean, equals, bought })
 }

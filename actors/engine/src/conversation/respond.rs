@@ -22,7 +22,7 @@ use playbook::base::command_error::CommandError;
 use playbook::base::customer_id::CustomerId;
 use playbook::base::response::{ResponseBy, ResponseKind};
 use playbook::base::word::InternedStr;
-use playbook::offer::Offer;
+use playbook::offer::{Offer, OfferKind};
 
 impl ConversationMut<'_> {
     /// Applies a response. `reached_target` is set if events have accepted the offer.
@@ -141,6 +141,13 @@ impl ConversationMut<'_> {
 
         if may_buy {
             effects.units.taken = judged.stock;
+            if turn
+                .active
+                .offer_or_removed(offer)
+                .is_some_and(|offer| matches!(offer.kind, OfferKind::Offer | OfferKind::Retention))
+            {
+                self.as_profile().record_purchase(offer, at, turn.version);
+            }
         }
         if let Some(purchase) = purchase {
             self.as_orders().record_sale(purchase, judged.reached_target, turn, &mut effects);

@@ -1,6 +1,7 @@
 //! Responses to offers that another tool made. They count in suppression rules and in `responded()`, at their own time.
 //!
-//! They have no contact, so they place no order, take no stock, move no journey, and enter no report or model.
+//! They have no contact, so they place no order, take no stock, move no journey, and enter no report. Verdicts are kept for learning
+//! from history, however old they are.
 
 use crate::effects::Effects;
 use crate::inputs::Turn;
@@ -10,6 +11,7 @@ use crate::state::{Refusals, ResponseSubject, SuppressionInput};
 use playbook::base::command_error::CommandError;
 use playbook::base::nearest::suggest;
 use playbook::base::response::{ResponseBy, ResponseKind};
+use playbook::base::version::ClusterVersion;
 use playbook::{Name, Timestamp};
 
 /// Since `ClusterVersion::V2`.
@@ -22,7 +24,7 @@ pub struct ImportedResponse {
 }
 
 impl PolicyMut<'_> {
-    /// A repeat changes nothing, and neither does a response that is too old to have an effect.
+    /// Returns whether anything changed, which a repeat never does.
     pub(crate) fn on_imported_response(
         &mut self,
         response: &ImportedResponse,
@@ -47,11 +49,21 @@ impl PolicyMut<'_> {
             self.record_for_suppression(input, &ResponseSubject::from(offer), None, playbook);
             self.refusals_mut().remove_expired(turn.now);
         }
-        let applied = *self.refusals != before;
+        let mut applied = *self.refusals != before;
         if applied {
             self.invalidate_recommendations();
+        }
+
+        if turn.version >= ClusterVersion::V3 && is_training_example(response) {
+            let accepted = response.kind == ResponseKind::Accepted;
+            applied |= self.past_responses_mut().record(&offer.id, response.at.utc_day(), accepted);
         }
         effects.changed |= applied;
         Ok(applied)
     }
+}
+
+/// A click is no verdict.
+fn is_training_example(response: &ImportedResponse) -> bool {
+    matches!(response.kind, ResponseKind::Accepted | ResponseKind::Rejected | ResponseKind::Ignored)
 }

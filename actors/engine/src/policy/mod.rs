@@ -21,6 +21,7 @@ pub(crate) mod contacts;
 
 use crate::state::area::area;
 use crate::state::policy::overrides::Overrides;
+use crate::state::policy::past_responses::PastResponses;
 use crate::state::{ContactHistory, Refusals, Section};
 
 area! {
@@ -28,6 +29,7 @@ area! {
     changes {
         contacts_mut: contacts as Section<ContactHistory>,
         refusals_mut: refusals as Section<Refusals>,
+        past_responses_mut: past_responses as Section<PastResponses>,
         overrides_mut: overrides as Section<Overrides>,
     }
     calls {}

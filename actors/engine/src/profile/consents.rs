@@ -171,6 +171,8 @@ impl Customer {
             || !self.tags.is_empty()
             || !self.contacts.is_empty()
             || !self.products.is_empty()
+            || !self.purchases.is_empty()
+            || !self.past_responses.is_empty()
             || !self.journeys.is_idle()
             || self.ids().nth(1).is_some()
     }

@@ -3,6 +3,7 @@
 use crate::inputs::event::check_timestamp;
 use crate::inputs::{Event, Turn};
 use crate::profile::ProfileMut;
+use crate::profile::products::PRODUCT_BYTES_MAX;
 use crate::state::profile::derived_tags::dwell::{FENCES_MAX, LocationSample};
 use crate::state::profile::derived_tags::interval_join::JoinSide;
 use crate::state::profile::derived_tags::ledger::LedgerStep;
@@ -11,6 +12,7 @@ use crate::state::profile::derived_tags::{TagInput, value_hash};
 use crate::state::{Customer, LocalNow, TagWrite};
 use playbook::base::command_error::CommandError;
 use playbook::base::limits::FUTURE_MAX_MS;
+use playbook::base::version::ClusterVersion;
 use playbook::dictionary::{tag_value, to_exact_int};
 use playbook::rules::PastResponse;
 use playbook::{
@@ -21,8 +23,6 @@ use playbook::{
 /// The event data field in which an inventory summarises the customer's other products of the same offering: `still_owned`, whether any of
 /// them is still owned, and `as_of`, the time in milliseconds of the latest change to any of them.
 pub const INVENTORY: &str = "_inventory";
-/// The maximum length of a product name.
-const PRODUCT_BYTES_MAX: usize = 256;
 /// Larger amounts could overflow a sum.
 const AMOUNT_MAX: f64 = 1e200;
 
@@ -44,14 +44,20 @@ impl ProfileMut<'_> {
         self.check_values(event_type, &applied_event)?;
 
         for update in &event_type.updates {
-            self.on_update(update, &applied_event, source);
+            self.on_update(update, &applied_event, source, turn.version);
         }
         self.advance_lifecycle(Some(&event.kind), &applied_event);
         Ok(applied_event)
     }
 
     /// Applies one update. Skips it if its formula lacks an input, or if the tag may not be stored.
-    fn on_update(&mut self, update: &Update, event: &AppliedEvent<'_>, source: &Name) {
+    fn on_update(
+        &mut self,
+        update: &Update,
+        event: &AppliedEvent<'_>,
+        source: &Name,
+        version: ClusterVersion,
+    ) {
         if update
             .change
             .target_tag()
@@ -133,7 +139,10 @@ impl ProfileMut<'_> {
                     _ => event.at,
                 };
                 if owned || !matches!(inventory("still_owned"), Some(Value::Bool(true))) {
-                    self.record_product(product, owned, at);
+                    self.record_ownership(&product, owned, at, version);
+                }
+                if owned {
+                    self.record_purchase(&product, event.at, version);
                 }
             }
         }
@@ -155,19 +164,6 @@ impl ProfileMut<'_> {
             side.push(Name::clone(&nearby.fence.id));
         }
         self.record_tag_input(number, TagInput::Location(sample), event);
-    }
-
-    /// The latest timestamp wins, regardless of arrival order.
-    fn record_product(&mut self, product: Name, owned: bool, at: Timestamp) {
-        if !self.derivations_mut().tombstones.record_product(&product, at) {
-            return;
-        }
-        let changed =
-            if owned { self.products_mut().insert(product) } else { self.products_mut().remove(&product) };
-        if changed {
-            self.invalidate_recommendations();
-            self.pending_changes_mut().products = true;
-        }
     }
 
     fn set_from_event(

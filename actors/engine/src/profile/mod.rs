@@ -3,6 +3,7 @@
 pub(crate) mod context;
 pub mod segment;
 pub mod event;
+pub mod products;
 pub mod tags;
 pub mod tag_row;
 pub mod audiences;
@@ -24,6 +25,8 @@ use crate::state::journey::ChangedTags;
 use crate::state::profile::consent::Consents;
 use crate::state::profile::derived_tags::Derivations;
 use crate::state::profile::lifecycle::StageHistory;
+use crate::state::profile::ownership_times::OwnershipTimes;
+use crate::state::profile::purchases::Purchases;
 use crate::state::profile::tags::TagVector;
 use playbook::Name;
 use std::collections::BTreeSet;
@@ -35,6 +38,8 @@ area! {
         derivations_mut: derivations as Section<Derivations>,
         consents_mut: consents as Section<Consents>,
         products_mut: products as Section<BTreeSet<Name>>,
+        ownership_times_mut: ownership_times as Section<OwnershipTimes>,
+        purchases_mut: purchases as Section<Purchases>,
         lifecycle_mut: lifecycle as Section<StageHistory>,
         pending_changes_mut: pending_changes as ChangedTags,
     }

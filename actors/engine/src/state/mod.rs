@@ -22,6 +22,7 @@ pub mod profile {
     pub mod alias;
     pub(crate) mod merges;
     pub mod purchases;
+    pub mod ownership_times;
 }
 
 /// The sections that [`crate::policy`] changes.
@@ -115,6 +116,7 @@ use crate::state::profile::derived_tags::Derivations;
 use crate::state::profile::derived_tags::calendar::Calendar;
 use crate::state::profile::identity::Identity;
 use crate::state::profile::lifecycle::StageHistory;
+use crate::state::profile::ownership_times::OwnershipTimes;
 use crate::state::profile::purchases::Purchases;
 use crate::state::profile::retirements;
 use crate::state::profile::tags::TagVector;
@@ -185,6 +187,8 @@ pub struct Customer {
     pub purchases: Section<Purchases>,
     /// Imported responses, for training. Since `ClusterVersion::V3`.
     pub past_responses: Section<PastResponses>,
+    /// Since `ClusterVersion::V3`.
+    pub ownership_times: Section<OwnershipTimes>,
     /// Changes in this turn that may trigger journeys. Not stored.
     pub(crate) pending_changes: ChangedTags,
     /// For rules and for tags that are summed when read. Not stored; a replay sets that of its revision.

@@ -104,6 +104,8 @@ sections! {
     46 => purchases,
     // Since `ClusterVersion::V3`.
     47 => past_responses,
+    // Since `ClusterVersion::V3`.
+    48 => ownership_times,
 }
 
 /// The MessagePack sections that grow with a customer's age: refusals, plans, orders and report memberships.

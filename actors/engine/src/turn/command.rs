@@ -9,7 +9,7 @@ use crate::orders::OrderReport;
 use crate::policy::external_contact::ExternalContact;
 use crate::policy::imported_response;
 use crate::profile::tags::TagPatch;
-use crate::profile::{audiences, tag_row, undated};
+use crate::profile::{audiences, products, tag_row, undated};
 use crate::sending::at_most_once::AttemptClaim;
 use crate::sending::dispatch_report::DispatchReport;
 use crate::state::Override;
@@ -91,6 +91,8 @@ pub enum Command {
     ImportResponse(imported_response::ImportedResponse),
     /// Remove the customer from the journey with this id. Since `ClusterVersion::V2`.
     LeaveJourney(Name),
+    /// Record past purchases. The reply is [`super::Reply::Events`]. Since `ClusterVersion::V3`.
+    ImportPurchases(Vec<products::ImportedPurchase>),
 }
 
 impl Command {
@@ -108,7 +110,7 @@ impl Command {
             Command::Respond(response) => response.response_id.is_some(),
             Command::PatchTags(patch) => patch.as_of.is_some(),
             Command::ImportRow(row) => row.as_of.is_some(),
-            Command::SetMembership(_) | Command::ImportResponse(_) => true,
+            Command::SetMembership(_) | Command::ImportResponse(_) | Command::ImportPurchases(_) => true,
             Command::DryRun(_)
             | Command::Clearance(_)
             | Command::View

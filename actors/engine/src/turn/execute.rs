@@ -33,6 +33,9 @@ impl Customer {
                 self.follow_tag_changes(turn, effects);
                 Reply::Tags(patched)
             }
+            Command::ImportPurchases(purchases) => {
+                Reply::Events(self.as_profile().on_imported_purchases(purchases, turn, effects)?)
+            }
             Command::SetMembership(membership) => {
                 let changed = self.as_profile().on_membership(membership, turn, effects)?;
                 if changed {

@@ -17,6 +17,7 @@ use crate::state::policy::past_responses::PastResponses;
 use crate::state::profile::derived_tags::Derivations;
 use crate::state::profile::identity::Identity;
 use crate::state::profile::lifecycle::StageHistory;
+use crate::state::profile::ownership_times::OwnershipTimes;
 use crate::state::profile::retirements::Retirements;
 use crate::state::sending::trace::Trace;
 use crate::state::{
@@ -112,6 +113,9 @@ pub struct ExportState {
     /// Imported responses, kept for training. Since `ClusterVersion::V3`.
     #[serde(default, skip_serializing_if = "PastResponses::is_empty")]
     pub past_responses: PastResponses,
+    /// When each product was last acquired or given up. Since `ClusterVersion::V3`.
+    #[serde(default, skip_serializing_if = "OwnershipTimes::is_empty")]
+    pub ownership_times: OwnershipTimes,
 }
 
 /// A tag that the active playbook does not declare.
@@ -126,7 +130,7 @@ pub struct UndeclaredTag {
 
 impl Customer {
     pub(crate) fn export(&self, playbook: &Playbook, now: Timestamp) -> Export {
-        // The view already has all contacts, products and agent feedback. `swept_on` is not customer data, and `log_chain` adds nothing to
+        // The view already has all contacts, products, purchases and agent feedback. `swept_on` is not customer data, and `log_chain` adds nothing to
         // the logged decisions.
         let Customer {
             id: _,
@@ -156,6 +160,7 @@ impl Customer {
             retirements,
             purchases: _,
             past_responses,
+            ownership_times,
             log_chain: _,
             pending_changes: _,
             arithmetic: _,
@@ -205,6 +210,7 @@ impl Customer {
             trace: feedback.trace.clone(),
             retirements: (**retirements).clone(),
             past_responses: (**past_responses).clone(),
+            ownership_times: (**ownership_times).clone(),
         };
         Export { view: self.view(playbook, now), state: ExportPayload::Local(Box::new(state)) }
     }

@@ -6,6 +6,7 @@ mod merge;
 mod retire;
 mod visitor;
 pub(crate) mod union;
+mod history;
 
 use crate::inputs::Turn;
 use crate::state::Customer;

@@ -6,6 +6,7 @@ use crate::state::{Customer, Revision, Section, contact_retention_ms};
 use crate::turn::command::Command;
 use playbook::Playbook;
 use playbook::base::timestamp::{DAY_MS, Timestamp};
+use playbook::base::version::ClusterVersion;
 
 impl Customer {
     /// Advances all time-dependent state to `now`. Idempotent.
@@ -83,6 +84,9 @@ impl Customer {
     pub(super) fn refresh_for(&mut self, command: &Command, turn: Turn<'_>) {
         let playbook = &turn.active.playbook;
         let revision = Revision::for_version(turn.version);
+        if turn.version >= ClusterVersion::V3 && self.swept_on != i64::from(turn.now.utc_day()) {
+            self.as_profile().keep_product_tombstones();
+        }
 
         // An event refreshes only the tags that it reads. Models may read any tag, so they need a full refresh.
         if !matches!(command, Command::Events(_)) || !playbook.models.is_empty() {

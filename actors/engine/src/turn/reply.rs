@@ -22,7 +22,7 @@ use std::sync::Arc;
 /// The reply to a command.
 #[derive(Clone, Debug, PartialEq, serde::Serialize, serde::Deserialize)]
 pub enum Reply {
-    /// To [`Command::Events`]: one outcome for each, in order.
+    /// To [`Command::Events`] and [`Command::ImportPurchases`]: one outcome for each, in order.
     Events(Vec<EventOutcome>),
     /// To [`Command::Decide`].
     Decision(Arc<Decision>),

@@ -71,6 +71,17 @@ pub struct CustomerView {
     /// Orders to other systems, oldest first.
     #[serde(default)]
     pub orders: Vec<Order>,
+    /// The latest purchases, sorted by product. Since `ClusterVersion::V3`.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub purchases: Vec<PurchaseView>,
+}
+
+/// Since `ClusterVersion::V3`.
+#[derive(Clone, Debug, PartialEq, serde::Serialize, serde::Deserialize)]
+pub struct PurchaseView {
+    pub product: Name,
+    /// Since 1970, UTC; ascending.
+    pub days: Vec<i32>,
 }
 
 /// A response to an offer or a message.
@@ -243,6 +254,14 @@ impl Customer {
             journeys: self.journeys.running().map(journey).collect(),
             missed_journey: self.journeys.missed().cloned(),
             orders: self.orders().all().to_vec(),
+            purchases: self
+                .purchases
+                .iter()
+                .map(|(product, purchase)| PurchaseView {
+                    product: Name::clone(product),
+                    days: purchase.days().to_vec(),
+                })
+                .collect(),
         }
     }
 

@@ -207,10 +207,13 @@ pub(super) fn label(item: &Json, path: &[&str]) -> String {
             );
         }
         ["affinity", index, key] => {
-            return format!(
-                "Affinity to {}: {key}",
-                humanize(&plain_text(value_at(item, &["affinity", index, "tag"])))
-            );
+            return match value_at(item, &["affinity", index, "bought"]) {
+                Json::Null => format!(
+                    "Affinity to {}: {key}",
+                    humanize(&plain_text(value_at(item, &["affinity", index, "tag"])))
+                ),
+                product => format!("Affinity to buying {}: {key}", plain_text(product)),
+            };
         }
         ["answer_within", channel_id] => return format!("Response window, {}", channel(channel_id)),
         ["variants", index, rest @ ..] => {

@@ -31,7 +31,7 @@ pub fn add_offerings(
     for entry in catalogue.entries(ResourceKind::Offering).filter(|entry| entry.is_on_sale) {
         let id = Name::clone(&entry.id);
         let version = entry.cluster_version.map_or(ClusterVersion::V1, ClusterVersion);
-        match to_offer(&entry.resource().unwrap_or_default(), catalogue, &source) {
+        match to_offer(&entry.resource().unwrap_or_default(), catalogue, &source, version) {
             Ok(offer) => {
                 offers.push(AddedOffer { id, node: to_node(offer, position_of(offers.len())), version });
             }
@@ -43,7 +43,12 @@ pub fn add_offerings(
     Ok(playbook)
 }
 
-fn to_offer(offering: &Json, version: &CatalogueVersion, source: &Source) -> Result<Json, String> {
+fn to_offer(
+    offering: &Json,
+    version: &CatalogueVersion,
+    source: &Source,
+    stored_under: ClusterVersion,
+) -> Result<Json, String> {
     let price = price(offering, version, source)?;
     let value = characteristic(offering, "value")?.or(characteristic(offering, "margin")?).cloned();
     // An offer with no value would never be shown.
@@ -73,7 +78,9 @@ fn to_offer(offering: &Json, version: &CatalogueVersion, source: &Source) -> Res
     for (name, key) in RULES {
         offer["rules"][key] = json!(characteristic(offering, name)?);
     }
-    for key in KEYS {
+    // Earlier versions ignored a characteristic of this name.
+    let learn = (stored_under >= ClusterVersion::V3).then_some("learn");
+    for key in KEYS.into_iter().chain(learn) {
         if let Some(value) = characteristic(offering, key)? {
             offer[key] = value.clone();
         }

@@ -230,6 +230,19 @@ pub fn all(client: &RawClient) -> Vec<Body> {
         Body {
             sent: vec![BodyFormat::Lines],
             ..object(
+                "importPurchases",
+                "POST",
+                "/v1/imports/purchases".into(),
+                json!({
+                    "customer": "ann", "product": "router", "at": "2020-01-01T00:00:00Z",
+                    "ended_at": "2021-01-01T00:00:00Z"
+                }),
+                &["ended_at"],
+            )
+        },
+        Body {
+            sent: vec![BodyFormat::Lines],
+            ..object(
                 "importConsents",
                 "POST",
                 "/v1/imports/consents".into(),
@@ -514,11 +527,32 @@ pub fn all(client: &RawClient) -> Vec<Body> {
             ],
         ),
         object(
+            "learnFromHistory",
+            "POST",
+            "/v1/learning/history".into(),
+            json!({"dry_run": true, "keep_tags": ["age"]}),
+            &["dry_run", "keep_tags"],
+        ),
+        object(
             "findAlike",
             "POST",
             "/v1/learning/alike".into(),
             json!({"segment": "t.age < 30", "customers": ["ann"]}),
             &["segment", "customers"],
+        ),
+        object(
+            "discoverAudiences",
+            "POST",
+            "/v1/audiences/discoveries".into(),
+            json!({"offer": "data-xl"}),
+            &[],
+        ),
+        object(
+            "discoverAudiences",
+            "POST",
+            "/v1/audiences/discoveries".into(),
+            json!({"underserved": true, "threshold": 0.02, "channel": "app"}),
+            &["threshold", "channel"],
         ),
         object("showPlaybookImpact", "POST", "/v1/playbooks/impact".into(), json!({"files": [file]}), &[]),
         object("beginCampaign", "POST", "/v1/campaigns".into(), campaign(), OF_A_CAMPAIGN),

@@ -42,6 +42,7 @@ const IN_GOOD_ANSWERS: &[&str] = &[
     "node/ingest/src/sources/record.rs",
     "node/ingest/src/sources/reader.rs",
     "actors/engine/src/profile/event.rs",
+    "actors/engine/src/profile/products.rs",
     "actors/engine/src/state/offers/plans.rs",
 ];
 

@@ -31,6 +31,7 @@ pub fn render(view: &CustomerAnswer, preview: Option<&ExplanationAnswer>) -> Str
         ("Waiting to be sent", waiting(view)),
         ("Not sent", unsent(view)),
         ("Products", products(view)),
+        ("Latest purchases", purchases(view)),
         ("Not offered now", refusals(view)),
         ("Manual overrides", overrides(view)),
         ("Open decisions", open_decisions(view)),
@@ -120,6 +121,14 @@ fn consents(view: &CustomerAnswer) -> Table {
 fn products(view: &CustomerAnswer) -> Table {
     let mut table = Table::new(&["owns"]).indented(2);
     view.products.iter().for_each(|product| table.push(&[product]));
+    table
+}
+
+fn purchases(view: &CustomerAnswer) -> Table {
+    let mut table = Table::new(&["product", "last bought", "days"]).indented(2);
+    for purchase in &view.purchases {
+        table.push(&[&purchase.product, &purchase.days.last().cloned(), &purchase.days.len().to_string()]);
+    }
     table
 }
 

@@ -10,6 +10,29 @@ use serde_json::{Value as Json, json};
 /// their changes accumulate.
 const FEATURES: &[Feature] = &[
     Feature {
+        since: ClusterVersion::V3,
+        keyword: "purchases",
+        request: |client| {
+            let table = b"customer,product,at\nbuyer,router,2020-01-01\n";
+            client.send("POST", "/v1/imports/purchases", &[("content-type", "text/csv")], table)
+        },
+    },
+    Feature {
+        since: ClusterVersion::V3,
+        keyword: "bought",
+        request: |client| {
+            let affinity = json!([{"bought": "router", "weight": 1}]);
+            let offer =
+                json!({"value": {"clv": 1}, "requires": ["router"], "learn": false, "affinity": affinity});
+            publish_item(client, "offers", "mesh", &offer)
+        },
+    },
+    Feature {
+        since: ClusterVersion::V3,
+        keyword: "history",
+        request: |client| client.json("POST", "/v1/learning/history", &json!({"dry_run": true})),
+    },
+    Feature {
         since: ClusterVersion::TEST,
         keyword: "test_release",
         request: |client| publish_file(client, "key.yaml", "test_release: 1"),

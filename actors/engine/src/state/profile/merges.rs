@@ -80,7 +80,7 @@ impl Merge {
 /// The undo record of a merge.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub(crate) struct MergeUndo {
-    /// The merged tags, aggregation state and life cycle, encoded as an otherwise empty customer.
+    /// The merged tags, aggregation state, life cycle and purchase history, encoded as an otherwise empty customer.
     #[serde(rename = "taken")]
     pub merged: ByteBuf,
     /// The survivor's previous values of the same.

@@ -74,6 +74,7 @@ impl Customer {
         }
         self.as_profile().purge_tags_without_basis(playbook, now);
         self.merge_lifecycle(other, playbook, [&mut merged, &mut replaced]);
+        self.merge_history(other, [&mut merged, &mut replaced]);
         self.derivations.tombstones.absorb(&other.derivations.tombstones);
         let products: BTreeSet<Name> = other.products.difference(&self.products).cloned().collect();
         if !products.is_empty() {
@@ -110,6 +111,7 @@ impl Customer {
                 later.rebase_tag(&self.id, &merged, &replaced, tag);
             }
         }
+        self.revert_history(&merged, &replaced, other_undos);
         let removed_products =
             undo.owned.iter().filter(|product| !self.products.contains(*product)).cloned().collect();
         for product in &undo.products {
@@ -149,6 +151,9 @@ impl Customer {
         self.as_offers().invalidate_recommendations();
         for product in removed_products {
             self.products.remove(product);
+            if let Some(time) = survivor.ownership_times.products.get(product) {
+                self.ownership_times.record(product, *time);
+            }
         }
     }
 
@@ -292,11 +297,11 @@ impl MergeUndo {
         self.grants.extend(grants);
     }
 
-    fn merged(&self, id: &CustomerId) -> Option<Customer> {
+    pub(super) fn merged(&self, id: &CustomerId) -> Option<Customer> {
         Customer::decode(id, &self.merged).ok()
     }
 
-    fn replaced(&self, id: &CustomerId) -> Option<Customer> {
+    pub(super) fn replaced(&self, id: &CustomerId) -> Option<Customer> {
         Customer::decode(id, &self.replaced).ok()
     }
 

@@ -113,7 +113,8 @@ fn identifies_person(command: &Command) -> bool {
         Command::ReceiveText(_)
         | Command::PutOverride(_)
         | Command::RecordExternalContact(_)
-        | Command::ImportResponse(_) => true,
+        | Command::ImportResponse(_)
+        | Command::ImportPurchases(_) => true,
         Command::Identity(step) => {
             matches!(
                 **step,

@@ -43,6 +43,11 @@ impl Tombstones {
         self.tags.remove(&tag);
     }
 
+    /// When each product's ownership last changed. From cluster version 3 on, `OwnershipTimes` records it instead.
+    pub fn products(&self) -> &BTreeMap<Name, Timestamp> {
+        &self.products
+    }
+
     /// Records a change of ownership. Returns `false` if a newer one is known.
     pub fn record_product(&mut self, product: &Name, at: Timestamp) -> bool {
         if self.products.get(product).is_some_and(|changed_at| *changed_at > at) {

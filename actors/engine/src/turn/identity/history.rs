@@ -1,0 +1,99 @@
+//! Merging and unmerging purchases, past responses and the times of ownership.
+//!
+//! The undo record has both customers' history as it was before the merge. An unmerge takes back what only the merged customer had, and
+//! restores what the merge evicted. What was bought while they were merged stays with the survivor.
+
+use crate::state::profile::merges::MergeUndo;
+use crate::state::{Customer, Section};
+use playbook::Name;
+use serde_bytes::ByteBuf;
+use std::collections::BTreeSet;
+
+/// A product or an offer with a day, and for a response whether it is an acceptance.
+type HistoryEntry = (Name, i32, Option<bool>);
+
+impl Customer {
+    /// `undo_states` receive the other customer's history and this one's.
+    pub(super) fn merge_history(&mut self, other: &Customer, undo_states: [&mut Customer; 2]) {
+        let [merged, replaced] = undo_states;
+        let entries = other.history();
+        if entries.is_empty() && other.ownership_times.is_empty() {
+            return;
+        }
+
+        merged.copy_history_from(other);
+        replaced.copy_history_from(self);
+        self.add_history(&entries);
+        self.ownership_times.absorb(&other.ownership_times);
+    }
+
+    /// Reverts [`Customer::merge_history`], except for what the other merges have brought too.
+    pub(super) fn revert_history(
+        &mut self,
+        merged: &Customer,
+        replaced: &Customer,
+        other_undos: &mut [&mut MergeUndo],
+    ) {
+        if merged.history().is_empty() && merged.ownership_times.is_empty() {
+            return;
+        }
+
+        self.remove_merged_history(merged, replaced);
+        self.add_history(&replaced.history());
+        for undo in other_undos {
+            let (Some(other), Some(mut before)) = (undo.merged(&self.id), undo.replaced(&self.id)) else {
+                continue;
+            };
+            self.add_history(&other.history());
+            self.ownership_times.absorb(&other.ownership_times);
+
+            // Undoing a later merge must not restore this one's history.
+            before.remove_merged_history(merged, replaced);
+            undo.replaced = ByteBuf::from(before.encode());
+        }
+    }
+
+    fn remove_merged_history(&mut self, merged: &Customer, replaced: &Customer) {
+        let added = &merged.history() - &replaced.history();
+        let remaining = &self.history() - &added;
+        self.purchases = Section::default();
+        self.past_responses = Section::default();
+        self.add_history(&remaining);
+
+        let times = &mut self.ownership_times.products;
+        for (product, time) in &merged.ownership_times.products {
+            if times.get(product) == Some(time) {
+                match replaced.ownership_times.products.get(product) {
+                    Some(earlier) => times.insert(Name::clone(product), *earlier),
+                    None => times.remove(product),
+                };
+            }
+        }
+    }
+
+    fn copy_history_from(&mut self, other: &Customer) {
+        self.purchases.clone_from(&other.purchases);
+        self.past_responses.clone_from(&other.past_responses);
+        self.ownership_times.clone_from(&other.ownership_times);
+    }
+
+    fn history(&self) -> BTreeSet<HistoryEntry> {
+        let mut entries = BTreeSet::new();
+        for (product, purchase) in self.purchases.iter() {
+            entries.extend(purchase.days().iter().map(|day| (Name::clone(product), *day, None)));
+        }
+        for (offer, day, accepted) in self.past_responses.iter() {
+            entries.insert((Name::clone(offer), day, Some(accepted)));
+        }
+        entries
+    }
+
+    fn add_history(&mut self, entries: &BTreeSet<HistoryEntry>) {
+        for (name, day, response) in entries {
+            match response {
+                Some(accepted) => self.past_responses.record(name, *day, *accepted),
+                None => self.purchases.record(name, *day),
+            };
+        }
+    }
+}

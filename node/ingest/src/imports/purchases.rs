@@ -1,0 +1,111 @@
+//! The lines of an import of purchases. A customer's lines of one batch share a turn, since a customer may have thousands.
+
+use super::{BadLine, ByCustomer, Change, ImportLines, ImportTally, parse_customer_id, read_object};
+use crate::batches::{self, CommandQueue};
+use crate::import_relay::ImportFormat;
+use crate::lines::{Line, LineFormat};
+use engine::inputs::event::EventOutcome;
+use engine::profile::products::ImportedPurchase;
+use engine::turn::{Command, Reply};
+use node_api::import::RejectedLine;
+use node_api::purchase::PurchaseLine;
+use node_api::strict;
+use node_runtime::call_error::CallError;
+use node_web::Core;
+use playbook::base::customer_id::CustomerId;
+
+#[derive(Clone)]
+pub(super) struct PurchaseLines;
+
+impl ImportLines for PurchaseLines {
+    fn format(&self) -> ImportFormat {
+        ImportFormat::Purchases
+    }
+}
+
+impl LineFormat for PurchaseLines {
+    type Parsed = ImportedPurchase;
+    type Rejected = RejectedLine;
+
+    fn parse(&self, line: Line) -> Result<(CustomerId, ImportedPurchase), RejectedLine> {
+        let index = line.index;
+        read_object(line).and_then(validate).map_err(|invalid| invalid.into_rejected(index))
+    }
+
+    fn parse_without_diagnostics(&self, line: &Line) -> Option<(CustomerId, ImportedPurchase)> {
+        validate(strict::object_without_diagnostics(line.text.as_ref().ok()?)?).ok()
+    }
+}
+
+fn validate(line: PurchaseLine) -> Result<(CustomerId, ImportedPurchase), BadLine> {
+    let customer = parse_customer_id(&line.customer)?;
+    match line.into_purchase() {
+        Ok(purchase) => Ok((customer, purchase)),
+        Err(error) => Err(BadLine {
+            customer: Some(customer.as_str().to_owned()),
+            code: error.code,
+            detail: error.detail,
+        }),
+    }
+}
+
+impl Change for ImportedPurchase {
+    async fn apply_all<F>(core: &Core, changes: ByCustomer<Self>, tally: &mut ImportTally<F>) {
+        let calls = changes.into_iter().map(|(customer, lines)| {
+            let (indexes, purchases) = lines.into_iter().unzip();
+            PurchaseCall {
+                customer,
+                indexes,
+                command: Some(Command::ImportPurchases(purchases)),
+                reply: None,
+            }
+        });
+        let created = batches::run_queues(core, calls.collect(), |call| call.count(tally)).await;
+        tally.response.created += created;
+    }
+}
+
+/// One customer's lines.
+struct PurchaseCall {
+    customer: CustomerId,
+    indexes: Vec<u64>,
+    command: Option<Command>,
+    reply: Option<Result<Reply, CallError>>,
+}
+
+impl PurchaseCall {
+    fn count<F>(self, tally: &mut ImportTally<F>) {
+        match self.reply.expect("a drained queue has its reply") {
+            Ok(Reply::Events(outcomes)) => {
+                for (index, outcome) in self.indexes.into_iter().zip(outcomes) {
+                    match outcome {
+                        EventOutcome::Accepted => tally.response.applied += 1,
+                        EventOutcome::Duplicate => tally.response.unchanged += 1,
+                        EventOutcome::Rejected(refusal) => {
+                            tally.add(index, &self.customer, Ok(Reply::Refused(refusal)))
+                        }
+                    }
+                }
+            }
+            failure => {
+                for index in self.indexes {
+                    tally.add(index, &self.customer, failure.clone());
+                }
+            }
+        }
+    }
+}
+
+impl CommandQueue for PurchaseCall {
+    fn customer(&self) -> &CustomerId {
+        &self.customer
+    }
+
+    fn next(&mut self) -> Option<Command> {
+        self.command.take()
+    }
+
+    fn record_reply(&mut self, reply: Result<Reply, CallError>) {
+        self.reply = Some(reply);
+    }
+}

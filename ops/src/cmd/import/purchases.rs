@@ -1,0 +1,33 @@
+//! `rapport import purchases`: imports who got which product when, from a table or NDJSON.
+
+use super::declared_types::built_in_schema;
+use super::json_row::read_with_defaults;
+use super::opened_file::OpenedFile;
+use super::send::{ImportRoute, TransferArgs, send};
+use crate::error::Failure;
+use clap::Args;
+use node_tables::fields::RowKind;
+use std::path::PathBuf;
+
+pub const PURCHASES_HELP: &str = "\
+Columns are customer, product, at, and optionally ended_at. A row without ended_at makes the customer own the product, unless it was \
+removed later. Rows may come in any order, and repeating an import is harmless.
+
+Purchases enter no journey, place no order and count as no outcome. `rapport learning history` learns from them.";
+
+/// `rapport import purchases`.
+#[derive(Debug, Args)]
+pub struct PurchasesArgs {
+    /// A table (.csv, .tsv, .txt, .xlsx, .parquet) or JSON lines (.ndjson), optionally compressed (.gz)
+    pub file: PathBuf,
+    #[command(flatten)]
+    pub transfer: TransferArgs,
+}
+
+pub fn run(args: &PurchasesArgs) -> Result<(), Failure> {
+    let mapping = args.transfer.read_mapping()?;
+    let schema = || Ok(built_in_schema(&args.transfer, RowKind::Purchases)?.0);
+    let read_line = Box::new(|line, text: &str| read_with_defaults(line, text, &[]));
+    let file = OpenedFile::open(&args.file, &mapping, schema, read_line)?;
+    send(file, ImportRoute::import("/v1/imports/purchases"), &args.transfer)
+}
