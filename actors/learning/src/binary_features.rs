@@ -13,6 +13,8 @@ use std::collections::BTreeMap;
 
 /// The maximum number of features of a model that is trained on the sample.
 pub const FEATURES_MAX: usize = 256;
+/// No weight rests on fewer customers who have its feature, because it might reveal what they did.
+pub const CUSTOMERS_MIN: usize = 20;
 /// Maximum number of customers that features are derived from.
 const SAMPLE_SIZE_MAX: usize = 4_096;
 /// A feature has to separate at least this many customers.
@@ -20,7 +22,7 @@ const SUPPORT_MIN: usize = 3;
 /// A feature also has to separate at least one in this many customers.
 const SUPPORT_DIVISOR: usize = 500;
 /// The number of quantile bins of a numeric tag.
-const QUANTILE_BINS: usize = 8;
+pub(crate) const QUANTILE_BINS: usize = 8;
 
 /// A condition on a customer or request.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -139,6 +141,15 @@ pub(crate) fn min_support(customers: usize) -> usize {
 
 /// The features that split these customers most evenly, for models that have no single outcome to select them by.
 pub fn derive_features(customers: &[FeatureInputs<'_>], features_max: usize) -> Vec<BinaryFeature> {
+    derive_binned_features(customers, features_max, QUANTILE_BINS)
+}
+
+/// Like [`derive_features`], with this many quantile bins for a numeric tag.
+pub(crate) fn derive_binned_features(
+    customers: &[FeatureInputs<'_>],
+    features_max: usize,
+    bins: usize,
+) -> Vec<BinaryFeature> {
     let ObservedValues { customers: total, channels: mut candidates, values } = observed_values(customers);
     for (tag, values) in values {
         let mut add = |count, test| candidates.push((count, BinaryFeature::Tag(tag, test)));
@@ -147,7 +158,7 @@ pub fn derive_features(customers: &[FeatureInputs<'_>], features_max: usize) -> 
         if numbers.is_empty() {
             common_values(&values).into_iter().for_each(|(count, value)| add(count, TagTest::Is(value)));
         } else {
-            quantile_thresholds(numbers)
+            bin_thresholds(numbers, bins)
                 .into_iter()
                 .for_each(|(count, threshold)| add(count, TagTest::AtLeast(threshold)));
         }
@@ -177,10 +188,14 @@ pub(crate) fn common_values(values: &[&TagValue]) -> Vec<(usize, TagValue)> {
 }
 
 /// Thresholds, each with the number of values at or above it: between all distinct values if there are few, otherwise at quantiles.
-pub(crate) fn quantile_thresholds(mut numbers: Vec<f64>) -> Vec<(usize, f64)> {
+pub(crate) fn quantile_thresholds(numbers: Vec<f64>) -> Vec<(usize, f64)> {
+    bin_thresholds(numbers, QUANTILE_BINS)
+}
+
+fn bin_thresholds(mut numbers: Vec<f64>, bins: usize) -> Vec<(usize, f64)> {
     numbers.sort_unstable_by(f64::total_cmp);
     let mut starts: Vec<usize> = (1..numbers.len()).filter(|at| numbers[at - 1] < numbers[*at]).collect();
-    if starts.len() >= QUANTILE_BINS {
+    if starts.len() >= bins {
         // Quantiles are recomputed above a very common value, such as 0.
         let mut last = 0;
         let next = |bins_left: usize| {
@@ -188,7 +203,7 @@ pub(crate) fn quantile_thresholds(mut numbers: Vec<f64>) -> Vec<(usize, f64)> {
             last = *starts[after.saturating_sub(1)..].iter().find(|start| **start > last)?;
             Some(last)
         };
-        starts = (2..=QUANTILE_BINS).rev().map_while(next).collect();
+        starts = (2..=bins).rev().map_while(next).collect();
     }
     starts.into_iter().map(|start| (numbers.len() - start, numbers[start])).collect()
 }

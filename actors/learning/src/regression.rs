@@ -21,6 +21,9 @@ use playbook::base::value::Name;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
+/// The maximum number of tags for which an offer has weights of its own, which bounds the cost of scoring it.
+pub const OWN_TAGS_MAX: usize = 30;
+
 /// The loss function, which determines what is predicted.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Loss {

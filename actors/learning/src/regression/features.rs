@@ -2,8 +2,8 @@
 
 use super::{Linear, Row};
 use crate::binary_features::{
-    BinaryFeature, FeatureInputs, TagTest, active_features_of, common_values, min_support, observed_values,
-    quantile_thresholds,
+    BinaryFeature, CUSTOMERS_MIN, FeatureInputs, TagTest, active_features_of, common_values, min_support,
+    observed_values, quantile_thresholds,
 };
 use playbook::affinity::{logit, tag_as_f64};
 use playbook::base::sort::SharedSort;
@@ -16,8 +16,6 @@ use std::collections::BTreeSet;
 const CELLS_MAX: usize = 100_000_000;
 /// Maximum bins per tag. With more values, only the most common get their own bin.
 pub(super) const BINS_MAX: usize = 64;
-/// A text value shared by fewer customers might identify them.
-const TEXT_CUSTOMERS_MIN: usize = 20;
 /// The bin of a missing tag.
 const MISSING_BIN: usize = 0;
 /// The bin of the lowest numbers, or of rare values. The bin of each test follows.
@@ -64,8 +62,12 @@ pub(super) fn candidates(rows: &[Row<'_>], is_skipped: &dyn Fn(TagNumber) -> boo
     };
     let mut features = vec![Feature::new(None, most_common(observed.channels))];
     for (tag, values) in observed.values {
+        if !is_anonymous(&BinaryFeature::Tag(tag, TagTest::Known), rows) {
+            continue;
+        }
+
         let numbers: Vec<f64> = values.iter().filter_map(|value| tag_as_f64(value)).collect();
-        let tests = if numbers.is_empty() {
+        let mut tests = if numbers.is_empty() {
             let equality_test = |(count, value)| (count, BinaryFeature::Tag(tag, TagTest::Is(value)));
             most_common(common_values(&values).into_iter().map(equality_test).collect())
         } else {
@@ -74,6 +76,7 @@ pub(super) fn candidates(rows: &[Row<'_>], is_skipped: &dyn Fn(TagNumber) -> boo
                 .map(|(_, threshold)| BinaryFeature::Tag(tag, TagTest::AtLeast(threshold)))
                 .collect()
         };
+        tests.retain(|test| is_anonymous(test, rows));
         features.push(Feature::new(Some(tag), tests));
     }
     features
@@ -98,24 +101,19 @@ pub(super) fn assign_bins(features: &mut [&mut Feature], rows: &[Row<'_>], decay
     features.iter_mut().for_each(|feature| feature.update_bin_stats(decay));
 }
 
-/// Whether a feature can be stored without identifying anybody: it tests no text value, or one that at least `TEXT_CUSTOMERS_MIN` of these
-/// customers share.
+/// Whether a feature can be stored without identifying anybody: at least [`CUSTOMERS_MIN`] of these customers have it.
 pub(crate) fn is_anonymous(feature: &BinaryFeature, rows: &[Row<'_>]) -> bool {
     let mut customers = BTreeSet::new();
     let mut matching = rows
         .iter()
         .filter(|row| !active_features_of(std::slice::from_ref(feature), "", row.inputs.1).is_empty());
-    !matches!(feature, BinaryFeature::Tag(_, TagTest::Is(TagValue::Text(_))))
-        || matching.any(|row| customers.insert(row.customer) && customers.len() >= TEXT_CUSTOMERS_MIN)
+    feature.tag().is_none()
+        || matching.any(|row| customers.insert(row.customer) && customers.len() >= CUSTOMERS_MIN)
 }
 
 impl Feature {
     fn new(tag: Option<TagNumber>, tests: Vec<BinaryFeature>) -> Feature {
         Feature { tag, tests, bins: Vec::new(), counts: Vec::new(), trend: Vec::new(), splits: Vec::new() }
-    }
-
-    pub fn drop_rare_text(&mut self, rows: &[Row<'_>]) {
-        self.tests.retain(|test| is_anonymous(test, rows));
     }
 
     /// Gives the new values of a categorical feature a bin, while there is room.
@@ -176,6 +174,12 @@ impl Feature {
         linear
             .weights
             .extend((FIRST_BIN + 1..self.bin_count()).map(|bin| value(bin) - value(reference_bin(bin))));
+    }
+
+    /// The variance of an effect, given by bin, among the rows.
+    pub fn variance(&self, effect: &[f64]) -> f64 {
+        let squares: f64 = effect.iter().zip(&self.counts).map(|(value, count)| count * value * value).sum();
+        squares / self.counts.iter().sum::<f64>().max(1.0)
     }
 
     /// Merges neighbouring bins of a number that has a trend, which halves its features.

@@ -5,7 +5,7 @@ mod coupling;
 
 use super::effect::{ByBin, Effect, Histogram, Prior};
 use super::features::{BINS_MAX, Feature, features_of};
-use super::{Linear, Loss, Pools, Regression, Row};
+use super::{Linear, Loss, OWN_TAGS_MAX, Pools, Regression, Row};
 use crate::binary_features::FEATURES_MAX;
 use coupling::Coupling;
 use playbook::base::sort::SharedSort;
@@ -340,8 +340,7 @@ impl<'a> Solver<'a> {
         let linear = |level: usize, ix: usize| {
             let mut linear = Linear::default();
             if level == 0 || terms.iter().any(|term| ix < term.effects[level].len()) {
-                for term in terms {
-                    let effect = term.effects[level].get(ix).map_or(&[][..], |effect| &effect.mean);
+                for (term, effect) in terms.iter().zip(kept_effects(terms, level, ix)) {
                     term.feature.append_weights(effect, &mut linear);
                 }
             }
@@ -448,6 +447,22 @@ impl Point {
         let (residual, curvature) = loss.residual(self.target, self.prediction);
         (self.gradient, self.curvature) = (self.weight * residual, self.weight * curvature);
     }
+}
+
+/// Each term's effect in a pool. In the finest level, only the largest [`OWN_TAGS_MAX`] are kept. Effects have a mean of zero, so
+/// dropping one leaves the pool's mean as it is.
+fn kept_effects(terms: &[Term], level: usize, pool: usize) -> Vec<&[f64]> {
+    let effects =
+        terms.iter().map(|term| term.effects[level].get(pool).map_or(&[][..], |effect| &effect.mean));
+    let mut effects: Vec<&[f64]> = effects.collect();
+    if level == LEVELS - 1 {
+        let tags = (0..terms.len()).filter(|ix| terms[*ix].feature.tag.is_some());
+        let mut sizes: Vec<(usize, f64)> =
+            tags.map(|ix| (ix, terms[ix].feature.variance(effects[ix]))).collect();
+        sizes.shared_sort_by(|a, b| b.1.total_cmp(&a.1));
+        sizes.iter().skip(OWN_TAGS_MAX).for_each(|(ix, _)| effects[*ix] = &[]);
+    }
+    effects
 }
 
 /// The mean to subtract from the targets, and the unit to divide them by.

@@ -137,8 +137,7 @@ impl OnlineRegression {
         let find = |terms: &[Term], tag| terms.binary_search_by_key(&tag, |term| term.feature.tag);
         let is_well_binned =
             |tag| find(&self.terms, Some(tag)).is_ok_and(|ix| self.terms[ix].feature.is_well_binned());
-        for mut feature in candidates(rows, &is_well_binned) {
-            feature.drop_rare_text(rows);
+        for feature in candidates(rows, &is_well_binned) {
             match find(&self.terms, feature.tag) {
                 Ok(ix) if self.terms[ix].feature.is_outdated_by(&feature) => {
                     self.terms[ix] = Term::new(feature);
