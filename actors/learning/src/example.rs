@@ -16,6 +16,10 @@ pub struct TrainingExample {
     pub channel: Name,
     /// The log-odds by the playbook alone: its prior and affinities.
     pub prior_logit: f64,
+    /// What the history adds to them, before its calibration.
+    pub history_logit: f64,
+    /// Whether they are the score of an imported model, which is only calibrated.
+    pub is_imported: bool,
     /// The tags that models may use, sorted by number.
     pub tags: Vec<(TagNumber, TagValue)>,
     /// The acceptance probability that the decision predicted.
@@ -43,6 +47,8 @@ impl Default for TrainingExample {
             group: Name::default(),
             channel: Name::default(),
             prior_logit: 0.0,
+            history_logit: 0.0,
+            is_imported: false,
             tags: Vec::new(),
             predicted: 0.0,
             shown_probability: 0.0,

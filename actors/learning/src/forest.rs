@@ -86,7 +86,8 @@ impl Forest {
             active.chain(offer_features.iter().copied()).collect()
         };
         let rows: Vec<FeatureSet> = training_examples.iter().map(row).collect();
-        let mut logits: Vec<f64> = training_examples.iter().map(|example| example.prior_logit).collect();
+        let mut logits: Vec<f64> =
+            training_examples.iter().map(|example| example.prior_logit + example.history_logit).collect();
         for _ in 0..TREES {
             let residual = |((example, logit), age_weight): ((&&TrainingExample, &f64), &f64)| {
                 let predicted = 1.0 / (1.0 + (-logit).exp());

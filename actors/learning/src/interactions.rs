@@ -7,6 +7,8 @@ use crate::TrainingExample;
 use crate::binary_features::{BinaryFeature, active_features_of};
 use crate::challenger::ChallengerResult;
 use crate::drift::Drift;
+use crate::history::HistoryTable;
+use crate::platt::Line;
 use crate::regression::{Linear, Loss, OnlineRegression, Regression, Row};
 use crate::supplement::{TableSupplement, Touchpoint};
 use crate::table::content_id;
@@ -15,8 +17,10 @@ use playbook::base::sort::SharedSort;
 use playbook::base::timestamp::Timestamp;
 use playbook::base::unreadable::Unreadable;
 use playbook::base::value::Name;
+use playbook::base::version::ClusterVersion;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 
 /// Maximum offers with their own weights. Beyond that, the most often shown are kept.
 const OFFERS_MAX: usize = 2_048;
@@ -28,6 +32,9 @@ const ACCUMULATED_FEATURES_MAX: usize = 4_096;
 const FIXED_POINT_SCALE: f64 = 1_000.0;
 /// Minimum outcomes for a channel to get its own weights.
 const TOUCHPOINT_MIN: usize = 500;
+
+/// An intercept, and a weight for each feature, in thousandths.
+pub type Weights = (i32, Vec<i16>);
 
 /// A table of weights.
 #[derive(Clone, Debug, PartialEq)]
@@ -78,9 +85,18 @@ impl InteractionTable {
 
     /// Encodes the weights and the higher tiers as an immutable table.
     pub fn freeze(body: InteractionBody, supplement: TableSupplement) -> InteractionTable {
-        let mut bytes = msgpack::to_vec(&body);
-        if supplement != TableSupplement::default() {
+        let mut bytes = Vec::new();
+        if let Some(extension) = &supplement.extension {
+            let (mut body, mut extension) = (body.clone(), extension.clone());
+            body.offers.values_mut().chain(extension.families.values_mut()).for_each(compress_zeros);
+            msgpack::write(&mut bytes, &body);
             msgpack::write(&mut bytes, &supplement);
+            msgpack::write_named(&mut bytes, &extension);
+        } else {
+            msgpack::write(&mut bytes, &body);
+            if supplement != TableSupplement::default() {
+                msgpack::write(&mut bytes, &supplement);
+            }
         }
         InteractionTable { id: content_id(&bytes), body, supplement, bytes }
     }
@@ -96,14 +112,23 @@ impl InteractionTable {
             return Err(Unreadable::new("table of interactions", detail));
         }
         let mut input = msgpack::Reader::new(bytes);
-        let body = InteractionBody::deserialize(&mut input)
+        let mut body = InteractionBody::deserialize(&mut input)
             .map_err(|error| Unreadable::new("table of interactions", error))?;
+
+        // Higher tiers written by a newer release are ignored: the weights suffice to decide.
+        let mut supplement = TableSupplement::default();
+        if let Ok(stored) = TableSupplement::deserialize(&mut input) {
+            supplement = TableSupplement { extension: input.read().ok(), ..stored };
+        }
+        if let Some(extension) = &mut supplement.extension {
+            let rows = body.offers.values_mut().chain(extension.families.values_mut());
+            rows.for_each(|weights| expand_zeros(weights, body.features.len()));
+        }
+
         let is_complete = |weights: &Vec<i16>| weights.len() == body.features.len();
         if !is_complete(&body.shared) || !body.offers.values().all(|(_, weights)| is_complete(weights)) {
             return Err(Unreadable::new("table of interactions", "it lacks weights"));
         }
-        // Higher tiers written by a newer release are ignored: the weights suffice to decide.
-        let supplement = TableSupplement::deserialize(&mut input).unwrap_or_default();
         if !supplement.is_valid(body.features.len()) {
             return Err(Unreadable::new("table of interactions", "its upper model tiers are damaged"));
         }
@@ -118,23 +143,74 @@ impl InteractionTable {
     pub fn bytes(&self) -> &[u8] {
         &self.bytes
     }
+
+    /// `base`, or a table without weights, on top of this history.
+    pub fn with_history(base: Option<&InteractionTable>, history: Arc<HistoryTable>) -> InteractionTable {
+        let (body, mut supplement) = match base {
+            Some(table) => (table.body.clone(), table.supplement.clone()),
+            None => fit(&[], None, 0, history.learned_at(), TableSupplement::default()),
+        };
+        let extension = supplement.extension.get_or_insert_default();
+        extension.history_id = Some(Name::clone(history.id()));
+        extension.history = Some(history);
+        InteractionTable::freeze(body, supplement)
+    }
+
+    /// The history that the table builds on. A reader has to [attach](Self::attach_history) it.
+    pub fn history_id(&self) -> Option<&Name> {
+        self.supplement.extension.as_ref()?.history_id.as_ref()
+    }
+
+    pub fn history(&self) -> Option<&Arc<HistoryTable>> {
+        self.supplement.extension.as_ref()?.history.as_ref()
+    }
+
+    /// Supplies the table that [`Self::history_id`] names.
+    pub fn attach_history(&mut self, history: Arc<HistoryTable>) {
+        assert_eq!(self.history_id(), Some(history.id()), "a table gets the history that it names");
+        self.supplement.extension.get_or_insert_default().history = Some(history);
+    }
+}
+
+/// Replaces each run of zeros by one zero and its length.
+fn compress_zeros((_, weights): &mut Weights) {
+    let runs = weights.chunk_by(|a, b| *a == 0 && *b == 0);
+    *weights =
+        runs.flat_map(|run| [Some(run[0]), (run[0] == 0).then_some(run.len() as i16)]).flatten().collect();
+}
+
+/// Reverts [`compress_zeros`]. Stops beyond `length`, which a damaged row may exceed.
+fn expand_zeros((_, weights): &mut Weights, length: usize) {
+    let mut stored = std::mem::take(weights).into_iter();
+    while let Some(weight) = stored.next().filter(|_| weights.len() <= length) {
+        let count = if weight == 0 { stored.next().unwrap_or(0).max(0) } else { 1 };
+        weights.extend(std::iter::repeat_n(weight, count as usize));
+    }
+}
+
+/// Whether the weights and trees are fitted to an example.
+pub(crate) fn is_fitted(example: &TrainingExample) -> bool {
+    !example.is_imported || !ClusterVersion::V3.is_active()
 }
 
 /// Adds a batch of examples to the online regression.
 pub fn accumulate(online: &mut OnlineRegression, examples: &[TrainingExample]) {
-    let Some(at) = examples.iter().map(|example| example.at).max() else { return };
-    let rows: Vec<Row<'_>> = examples.iter().map(row).collect();
+    let examples = || examples.iter().filter(|example| is_fitted(example));
+    let Some(at) = examples().map(|example| example.at).max() else { return };
+    let history_lines = Line::of_history(examples());
+    let rows: Vec<Row<'_>> = examples().map(|example| row(example, &history_lines)).collect();
     let pools = online.counts().map(|(pools, _)| pools).chain(rows.iter().map(|row| row.pools));
     let offers = pools.map(|[.., offer]| offer).collect::<BTreeSet<_>>().len().min(OFFERS_MAX);
     online.add(&rows, at, Loss::Logistic, ACCUMULATED_FEATURES_MAX.min(WEIGHTS_MAX / offers));
 }
 
-fn row(example: &TrainingExample) -> Row<'_> {
+fn row<'a>(example: &'a TrainingExample, history_lines: &BTreeMap<Name, Line>) -> Row<'a> {
+    let history = history_lines.get(&example.channel).map_or(0.0, |line| line.apply(example.history_logit));
     Row {
         customer: example.customer,
         inputs: (Some(&example.channel), &example.tags),
         pools: [Some(&example.channel), Some(&example.family), Some(&example.offer)],
-        offset: example.prior_logit + example.oversampling,
+        offset: example.prior_logit + history + example.oversampling,
         target: f64::from(example.accepted),
         weight: 1.0,
     }
@@ -148,8 +224,15 @@ pub(crate) fn fit(
     now: Timestamp,
     mut supplement: TableSupplement,
 ) -> (InteractionBody, TableSupplement) {
+    let (fitted, imported): (Vec<&TrainingExample>, Vec<_>) =
+        training_examples.iter().partition(|example| is_fitted(example));
+    let history_lines = Line::of_history(fitted.iter().copied());
+
     // Exploration depends on these counts, so it widens after a change.
     let mut counts: BTreeMap<&Name, (f64, &Name)> = BTreeMap::new();
+    for example in imported {
+        counts.entry(&example.offer).or_insert((0.0, &example.family)).0 += 1.0;
+    }
     let (mut model, drift) = if let Some(online) = online {
         for (pools, rows) in online.counts() {
             let [_, Some(family), Some(offer)] = pools else { continue };
@@ -158,28 +241,41 @@ pub(crate) fn fit(
         (online.model(), Drift::from_last_change(online.changed_at))
     } else {
         let (rows, times): (Vec<_>, Vec<_>) =
-            training_examples.iter().map(|example| (row(example), example.at)).unzip();
+            fitted.iter().map(|example| (row(example, &history_lines), example.at)).unzip();
         let (model, drift) = supplement.drift.fit(&rows, &times, Loss::Logistic);
-        for example in training_examples {
+        for example in &fitted {
             counts.entry(&example.offer).or_insert((0.0, &example.family)).0 +=
                 drift.retained_weight(example.at);
         }
         (model, drift)
     };
-    supplement.touchpoints = touchpoints(training_examples, &mut model);
+    supplement.touchpoints = touchpoints(&fitted, &mut model);
+
     let mut top_offers: Vec<_> = counts.into_iter().collect();
     top_offers.shared_sort_by(|(_, (a, _)), (_, (b, _))| b.total_cmp(a));
     top_offers.truncate(OFFERS_MAX);
     top_offers.shared_sort_by_key(|(offer, _)| *offer);
-    let offer_weights = |offer: &Name, family: &Name| {
+
+    let sum = |pools: &[Option<&Linear>]| {
         let mut linear = Linear { intercept: 0.0, weights: vec![0.0; model.features.len()] };
-        [model.pools[1].get(family), model.pools[2].get(offer)]
-            .into_iter()
-            .flatten()
-            .for_each(|pool| linear.add(pool));
-        (Name::clone(offer), quantize(&linear))
+        pools.iter().flatten().for_each(|pool| linear.add(pool));
+        quantize(&linear)
     };
-    let offers = top_offers.iter().map(|(offer, (_, family))| offer_weights(offer, family)).collect();
+    let separates_families = ClusterVersion::V3.is_active();
+    let mut offers = BTreeMap::new();
+    let mut families = BTreeMap::new();
+    for (offer, (_, family)) in &top_offers {
+        let mut of_family = model.pools[1].get(*family);
+        if let Some(pool) = of_family.take_if(|_| separates_families) {
+            families.entry(Name::clone(family)).or_insert_with(|| sum(&[Some(pool)]));
+        }
+        offers.insert(Name::clone(offer), sum(&[of_family, model.pools[2].get(*offer)]));
+    }
+    if separates_families {
+        let extension = supplement.extension.get_or_insert_default();
+        (extension.families, extension.history_lines) = (families, history_lines);
+    }
+
     let (intercept, shared) = quantize(&model.shared);
     supplement.outcomes_by_offer = top_offers.iter().map(|(_, (count, _))| count.round() as u32).collect();
     (supplement.report.importance, supplement.report.examined, supplement.drift) =
@@ -237,9 +333,14 @@ fn touchpoints(training_examples: &[&TrainingExample], model: &mut Regression) -
     touchpoints
 }
 
-fn quantize(linear: &Linear) -> (i32, Vec<i16>) {
-    let weights = linear.weights.iter().map(|weight| (weight * FIXED_POINT_SCALE).round() as i16);
+fn quantize(linear: &Linear) -> Weights {
+    let weights = linear.weights.iter().map(|weight| thousandths(*weight));
     ((linear.intercept * FIXED_POINT_SCALE).round() as i32, weights.collect())
+}
+
+/// Converts log-odds to a stored weight.
+pub(crate) fn thousandths(log_odds: f64) -> i16 {
+    (log_odds * FIXED_POINT_SCALE).round() as i16
 }
 
 /// Converts a stored weight to log-odds.

@@ -4,9 +4,11 @@
 //! update the playbook's priors (`smoothing`, [`priors`]). [`active`] holds the active playbook with its priors; [`lift`]
 //! measures an experiment arm's gain.
 //!
+//! [`history`] adds weights from imported purchases and responses to it.
+//!
 //! Higher tiers train on individual examples (`example`). Regression ([`regression`], [`drift`], [`interactions`]) and boosted
-//! trees ([`boosting`], [`forest`]) predict acceptance from customer features ([`binary_features`]) and rescore the base tier's best
-//! offers ([`offer_model`]). [`tiers`] selects the highest tier that is accurate ([`challenger`]) and fast ([`scoring_time`]) enough. One
+//! trees ([`boosting`], [`forest`]) predict acceptance from customer features ([`binary_features`]) ([`offer_model`]),
+//! and calibrate given scores ([`platt`]). [`tiers`] selects the highest tier that is accurate ([`challenger`]) and fast ([`scoring_time`]) enough. One
 //! policy weighs long-term effects ([`fitted_q`], [`central`]). [`prediction_counts`] checks the tiers independently.
 //! [`calibration`] and [`lookalike`] serve reports. For storage and
 //! publication, see `actors::serving::outcome_counts`.
@@ -24,7 +26,10 @@ pub mod drift;
 pub mod challenger;
 pub mod interactions;
 pub mod offer_model;
+mod offer_weights;
 mod sparse_weights;
+pub mod platt;
+pub mod history;
 pub mod boosting;
 pub mod forest;
 pub mod fitted_q;
@@ -38,6 +43,7 @@ pub mod training;
 pub mod tiers;
 pub mod scoring_time;
 mod smoothing;
+pub mod ranking;
 pub mod priors;
 pub mod pinned_priors;
 pub mod active;

@@ -1,15 +1,16 @@
-//! A learned model, laid out to score the offers of one playbook.
+//! A learned tier, laid out to score the offers of one playbook.
 //!
-//! Weights are stored in rows by offer index, so a score takes a few dozen additions. An offer without outcomes gets the mean
-//! weights of its family, or else of its group.
+//! It adds linear weights (`offer_weights`) or trees to an offer's prior, affinities and history. An offer with an imported model gets
+//! only a calibration, since that model already accounts for the customer's tags.
 
-use crate::binary_features::{ActiveFeatures, BinaryFeature, FEATURES_MAX, active_features};
+use crate::binary_features::active_features;
 use crate::boosting::FeatureSet;
 use crate::forest::{Forest, OfferFeatures};
-use crate::interactions::{InteractionBody, InteractionTable, log_odds};
+use crate::interactions::InteractionTable;
+use crate::offer_weights::{ActiveWeights, OfferWeights};
 use crate::pinned_priors::PinnedPrior;
-use crate::sparse_weights::SparseWeights;
-use crate::supplement::Touchpoint;
+use crate::platt::{ImportedCalibration, Line};
+use crate::priors::PriorColumns;
 use crate::tiers::Scorer;
 use playbook::affinity::logit;
 use playbook::base::value::Name;
@@ -18,78 +19,62 @@ use playbook::{Playbook, TagNumber, TagValue};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-/// An intercept, and a weight for each feature.
-#[derive(Clone, Debug, Default, PartialEq)]
-struct WeightRow {
-    intercept: f64,
-    weights: Box<[f32]>,
-}
-
 /// A learned model for one playbook.
 #[derive(Clone, Debug, PartialEq)]
 pub struct OfferModel {
     table: Arc<InteractionTable>,
     scorer: Scorer,
-    /// Shared plus offer-specific weights. The first row is for offers without any data.
-    rows: Vec<WeightRow>,
-    /// The row of each offer, by offer index.
-    row_by_offer: Box<[u32]>,
-    /// Each channel's weights, which apply to every offer.
-    touchpoints: Vec<(Name, WeightRow)>,
+    weights: OfferWeights,
+    /// The playbook's priors.
+    priors: PriorColumns,
     /// By offer index: its features for the trees.
     offer_features: Box<[OfferFeatures]>,
     /// The number of outcomes, by offer index. Empty if the table has no such counts.
     outcomes_by_offer: Box<[u32]>,
-    /// The rows, followed by the touchpoints, of a large table. Small tables are summed by feature, to reproduce their logged decisions.
-    sparse: Option<SparseWeights>,
     /// By offer index: the pinned priors that differ from the playbook's.
     pinned_priors: BTreeMap<usize, PinnedPrior>,
+    /// By offer index.
+    imported: BTreeMap<usize, ImportedCalibration>,
 }
 
 /// A customer's active features.
 #[derive(Clone, Debug, Default)]
 pub struct CustomerFeatures {
-    active: ActiveFeatures,
+    weights: ActiveWeights,
     /// The active features as a bit set, for trees.
     feature_set: FeatureSet,
-    /// The index of the channel in the model's `touchpoints`.
-    touchpoint: Option<usize>,
-    /// With sparse weights, the bin of each tag; `active` then holds only channel features.
-    bins: Vec<u8>,
+    /// Calibrates the history's log-odds for the channel.
+    history: Line,
+}
+
+impl CustomerFeatures {
+    /// The factor of the history's contributions.
+    #[inline]
+    pub fn history_slope(&self) -> f64 {
+        self.history.slope
+    }
 }
 
 impl OfferModel {
     /// Lays out the parts of a table that `scorer` needs, for the playbook's offers.
     pub fn new(playbook: &Playbook, table: Arc<InteractionTable>, scorer: Scorer) -> OfferModel {
-        let (rows, row_by_offer) = weight_rows(playbook, &table.body);
-        let to_row = |touchpoint: &Touchpoint| WeightRow {
-            intercept: log_odds(touchpoint.intercept),
-            weights: touchpoint.weights.iter().map(|weight| log_odds(*weight) as f32).collect(),
-        };
         let touchpoints = table.supplement.touchpoints.iter().filter(|_| scorer == Scorer::Touchpoint);
-        let touchpoints: Vec<_> =
-            touchpoints.map(|(channel, touchpoint)| (Name::clone(channel), to_row(touchpoint))).collect();
         let forest = table.supplement.forest.as_ref().filter(|_| scorer == Scorer::Trees);
         let offer_features = forest.map_or_else(Box::default, |forest| {
             playbook.offers.iter().map(|offer| forest.offer_features(offer)).collect()
         });
-        let outcomes_by_offer = count_outcomes_by_offer(playbook, &table);
-        let all_weights = rows.iter().chain(touchpoints.iter().map(|(_, row)| row)).map(|row| &*row.weights);
-        let sparse = (table.body.features.len() > FEATURES_MAX)
-            .then(|| SparseWeights::new(&table.body.features, all_weights));
         let pinned_priors = playbook.offers.iter().enumerate().filter_map(|(ix, offer)| {
             Some((ix, table.pinned_prior(&offer.id).filter(|pinned| pinned.differs_from(offer))?.clone()))
         });
-        let pinned_priors = pinned_priors.collect();
+
         OfferModel {
-            sparse,
-            pinned_priors,
             scorer,
-            rows,
-            row_by_offer,
-            touchpoints,
+            weights: OfferWeights::new(playbook, &table, touchpoints),
+            priors: PriorColumns::declared(playbook),
             offer_features,
-            outcomes_by_offer,
+            outcomes_by_offer: count_outcomes_by_offer(playbook, &table),
+            pinned_priors: pinned_priors.collect(),
+            imported: ImportedCalibration::by_offer(playbook, &table),
             table,
         }
     }
@@ -124,54 +109,51 @@ impl OfferModel {
         channel: &str,
         tag: impl FnMut(TagNumber) -> Option<&'a TagValue>,
     ) -> CustomerFeatures {
-        match self.forest() {
-            Some(forest) => {
-                let feature_set = active_features(&forest.features, channel, tag).into_iter().collect();
-                CustomerFeatures { feature_set, ..CustomerFeatures::default() }
-            }
-            None => {
-                let features = &self.table.body.features;
-                let (active, bins) = match &self.sparse {
-                    None => (active_features(features, channel, tag), Vec::new()),
-                    Some(sparse) => {
-                        let channels =
-                            &features[..features.partition_point(|feature| feature.tag().is_none())];
-                        (active_features(channels, channel, |_| None), sparse.bins(tag))
-                    }
-                };
-                let touchpoint = self.touchpoints.iter().position(|(name, _)| **name == *channel);
-                CustomerFeatures { active, bins, touchpoint, feature_set: FeatureSet::default() }
-            }
+        if let Some(forest) = self.forest() {
+            let feature_set = active_features(&forest.features, channel, tag).into_iter().collect();
+            return CustomerFeatures { feature_set, ..CustomerFeatures::default() };
+        }
+
+        let extension = self.table.supplement.extension.as_ref();
+        let history = extension.and_then(|extension| extension.history_lines.get(channel));
+        CustomerFeatures {
+            weights: self.weights.active(channel, tag),
+            feature_set: FeatureSet::default(),
+            history: history.copied().unwrap_or_default(),
         }
     }
 
     /// The worst case for scoring: all features are active.
     pub(super) fn all_active(&self) -> CustomerFeatures {
-        let all = |features: &[BinaryFeature]| 0..features.len() as u16;
+        let feature_count = self.forest().map_or(0, |forest| forest.features.len());
         CustomerFeatures {
-            active: all(&self.table.body.features).collect(),
-            feature_set: self
-                .forest()
-                .map_or_else(FeatureSet::default, |forest| all(&forest.features).collect()),
-            touchpoint: self.touchpoints.first().map(|_| 0),
-            bins: vec![1; self.table.body.features.len()],
+            weights: self.weights.all_active(),
+            feature_set: (0..feature_count as u16).collect(),
+            history: Line::default(),
         }
     }
 
-    /// The log-odds of an acceptance, given the affinities' `terms`.
+    /// The factor of an offer's affinities: 1, unless they are an imported model's score.
+    #[inline]
+    pub fn affinity_slope(&self, offer_ix: usize, channel: &str) -> f64 {
+        self.imported.get(&offer_ix).map_or(1.0, |imported| imported.in_channel(channel).slope)
+    }
+
+    /// The log-odds of an acceptance, given the `terms` of affinities and history, each multiplied by its slope.
     pub fn logit(
         &self,
         (offer, offer_ix, channel): (&Offer, usize, &str),
         customer: &CustomerFeatures,
         terms: impl Iterator<Item = f64>,
     ) -> f64 {
-        if let Some(forest) = self.forest() {
+        if let Some(forest) = self.forest().filter(|_| !self.imported.contains_key(&offer_ix)) {
             let baseline = terms.fold(self.prior_logit(offer, offer_ix, channel), |sum, term| sum + term);
             return baseline + forest.predict(&self.feature_set(offer_ix, customer));
         }
+
         let baseline = self.baseline_logit(offer, offer_ix, channel, customer);
         let mut logit = terms.fold(baseline, |sum, term| sum + term);
-        self.for_each_weight(offer_ix, customer, |_, weight| logit += weight);
+        self.contributions(offer_ix, customer, |_, weight| logit += weight);
         logit
     }
 
@@ -183,28 +165,23 @@ impl OfferModel {
         channel: &str,
         customer: &CustomerFeatures,
     ) -> f64 {
+        if let Some(imported) = self.imported.get(&offer_ix) {
+            return imported.in_channel(channel).apply(logit(offer.prior_default));
+        }
+
         let prior_logit = self.prior_logit(offer, offer_ix, channel);
-        if let Some(forest) = self.forest() {
-            let mut channel_effect = 0.0;
-            let baseline = forest.contributions(&self.feature_set(offer_ix, customer), |feature, share| {
-                channel_effect += if matches!(feature, BinaryFeature::Channel(_)) { share } else { 0.0 };
-            });
-            return prior_logit + baseline + channel_effect;
-        }
-        let is_channel = |feature: &&u16| {
-            matches!(self.table.body.features[usize::from(**feature)], BinaryFeature::Channel(_))
+        let Some(forest) = self.forest() else {
+            return self.weights.add_baseline(
+                prior_logit + customer.history.intercept,
+                offer_ix,
+                &customer.weights,
+            );
         };
-        // Channel features are sorted before all tag features.
-        let channel_effect = |row: &WeightRow| {
-            let weights = customer.active.iter().take_while(is_channel);
-            weights.map(|feature| f64::from(row.weights[usize::from(*feature)])).sum::<f64>()
-        };
-        let row = &self.rows[self.row_by_offer[offer_ix] as usize];
-        let baseline = prior_logit + row.intercept + channel_effect(row);
-        match customer.touchpoint.map(|index| &self.touchpoints[index].1) {
-            Some(touchpoint) => baseline + touchpoint.intercept + channel_effect(touchpoint),
-            None => baseline,
-        }
+        let mut channel_effect = 0.0;
+        let baseline = forest.contributions(&self.feature_set(offer_ix, customer), |feature, share| {
+            channel_effect += if feature.tag().is_none() { share } else { 0.0 };
+        });
+        prior_logit + baseline + channel_effect
     }
 
     /// Calls `visit` with each tag's contribution to an offer's log-odds.
@@ -214,46 +191,44 @@ impl OfferModel {
         customer: &CustomerFeatures,
         mut visit: impl FnMut(TagNumber, f64),
     ) {
-        let Some(forest) = self.forest() else { return self.for_each_weight(offer_ix, customer, visit) };
+        if self.imported.contains_key(&offer_ix) {
+            return;
+        }
+        let Some(forest) = self.forest() else {
+            return self.weights.contributions(offer_ix, &customer.weights, visit);
+        };
+
         let mut by_tag: BTreeMap<u32, f64> = BTreeMap::new();
         forest.contributions(&self.feature_set(offer_ix, customer), |feature, share| {
-            if let BinaryFeature::Tag(tag, _) = feature {
+            if let Some(tag) = feature.tag() {
                 *by_tag.entry(tag.0).or_default() += share;
             }
         });
         by_tag.into_iter().for_each(|(tag, share)| visit(TagNumber(tag), share));
     }
 
+    /// Approximates [`OfferModel::logit`] of a linear tier without `terms`, for all offers but those with a pinned prior or an imported
+    /// model. Returns a bound on the error.
+    pub fn fill(&self, channel: &str, customer: &CustomerFeatures, logits: &mut [f32]) -> f32 {
+        for (logit, prior) in logits.iter_mut().zip(self.priors.column(channel)) {
+            *logit = (prior + customer.history.intercept) as f32;
+        }
+        self.weights.add_to(&customer.weights, 1.0, logits)
+    }
+
+    /// The indices of the offers whose pinned prior differs from the playbook's.
+    pub(crate) fn pinned_offers(&self) -> impl Iterator<Item = usize> {
+        self.pinned_priors.keys().copied()
+    }
+
+    pub(crate) fn weights(&self) -> &OfferWeights {
+        &self.weights
+    }
+
     #[inline]
     fn prior_logit(&self, offer: &Offer, offer_ix: usize, channel: &str) -> f64 {
         let pinned = self.pinned_priors.get(&offer_ix);
         logit(pinned.map_or_else(|| offer.prior_in(channel), |pinned| pinned.in_channel(channel)))
-    }
-
-    fn for_each_weight(
-        &self,
-        offer_ix: usize,
-        customer: &CustomerFeatures,
-        mut visit: impl FnMut(TagNumber, f64),
-    ) {
-        if let Some(sparse) = &self.sparse {
-            let rows = [
-                Some(self.row_by_offer[offer_ix] as usize),
-                customer.touchpoint.map(|ix| self.rows.len() + ix),
-            ];
-            return rows
-                .into_iter()
-                .flatten()
-                .for_each(|row| sparse.contributions(row, &customer.bins, &mut visit));
-        }
-        let row = &self.rows[self.row_by_offer[offer_ix] as usize];
-        let touchpoint = customer.touchpoint.map(|index| &self.touchpoints[index].1.weights);
-        for feature in &customer.active {
-            if let BinaryFeature::Tag(tag, _) = &self.table.body.features[usize::from(*feature)] {
-                let channel_weight = touchpoint.map_or(0.0, |weights| weights[usize::from(*feature)]);
-                visit(*tag, f64::from(row.weights[usize::from(*feature)] + channel_weight));
-            }
-        }
     }
 
     #[inline]
@@ -273,50 +248,4 @@ fn count_outcomes_by_offer(playbook: &Playbook, table: &InteractionTable) -> Box
         table.body.offers.keys().zip(&table.supplement.outcomes_by_offer).collect();
     let offers = playbook.offers.iter().filter(|_| !counts.is_empty());
     offers.map(|offer| counts.get(&offer.id).map_or(0, |count| **count)).collect()
-}
-
-/// Rows of weights, and which row each offer of the playbook has.
-fn weight_rows(playbook: &Playbook, body: &InteractionBody) -> (Vec<WeightRow>, Box<[u32]>) {
-    let mut rows = vec![row(body, &[])];
-    let mut row_by_id = BTreeMap::new();
-    let mut families = BTreeMap::<&Name, Vec<&Name>>::new();
-    let mut groups = BTreeMap::<&Name, Vec<&Name>>::new();
-    for offer in playbook.offers.iter().filter(|offer| body.offers.contains_key(&offer.id)) {
-        row_by_id.insert(&offer.id, rows.len() as u32);
-        rows.push(row(body, &[&offer.id]));
-        families.entry(&offer.family).or_default().push(&offer.id);
-        groups.entry(&offer.group).or_default().push(&offer.id);
-    }
-    let mut mean = |relatives: &BTreeMap<&Name, Vec<&Name>>| -> BTreeMap<Name, u32> {
-        let mut add = |(name, offers): (&&Name, &Vec<&Name>)| {
-            rows.push(row(body, offers));
-            (Name::clone(name), rows.len() as u32 - 1)
-        };
-        relatives.iter().map(&mut add).collect()
-    };
-    let families = mean(&families);
-    let groups = mean(&groups);
-    let row_of = |offer: &Offer| {
-        let related = || families.get(&offer.family).or_else(|| groups.get(&offer.group));
-        row_by_id.get(&offer.id).or_else(related).copied().unwrap_or(0)
-    };
-    let row_of = playbook.offers.iter().map(row_of).collect();
-    (rows, row_of)
-}
-
-/// The shared weights plus the mean of the given offers' own weights.
-fn row(body: &InteractionBody, offers: &[&Name]) -> WeightRow {
-    let offer_weights: Vec<&(i32, Vec<i16>)> =
-        offers.iter().filter_map(|offer| body.offers.get(*offer)).collect();
-    let share = 1.0 / offer_weights.len().max(1) as f64;
-    let intercept = offer_weights.iter().map(|(intercept, _)| log_odds(*intercept)).sum::<f64>() * share;
-    let weight = |(ix, shared): (usize, &i16)| {
-        (log_odds(*shared)
-            + offer_weights.iter().map(|(_, weights)| log_odds(weights[ix])).sum::<f64>() * share)
-            as f32
-    };
-    WeightRow {
-        intercept: log_odds(body.intercept) + intercept,
-        weights: body.shared.iter().enumerate().map(weight).collect(),
-    }
 }

@@ -4,6 +4,7 @@
 //! decision selects its column once.
 
 use crate::central::CentralPolicy;
+use crate::ranking::LinearRanking;
 use crate::smoothing::learned_logit;
 use crate::tiers::{Fallback, Scorer, TierFault};
 use crate::uplift::EffectModel;
@@ -18,17 +19,43 @@ use std::sync::Arc;
 #[derive(Clone, Debug, PartialEq)]
 pub struct PriorTable {
     counts_table_id: Option<Name>,
-    columns: BTreeMap<Name, Box<[f64]>>,
-    /// The column for channels that have neither a prior nor outcome counts.
-    default_column: Box<[f64]>,
+    columns: PriorColumns,
     learned: LearnedTiers,
+}
+
+/// By channel and offer index.
+#[derive(Clone, Debug, PartialEq)]
+pub(crate) struct PriorColumns {
+    by_channel: BTreeMap<Name, Box<[f64]>>,
+    /// The column for channels that have neither a prior nor outcome counts.
+    default: Box<[f64]>,
+}
+
+impl PriorColumns {
+    pub fn declared(playbook: &Playbook) -> PriorColumns {
+        let offers = &playbook.offers;
+        let channels: BTreeSet<&Name> =
+            offers.iter().flat_map(|offer| &offer.prior).map(|(channel, _)| channel).collect();
+        let column = |channel: &Name| offers.iter().map(|offer| logit(offer.prior_in(channel))).collect();
+        PriorColumns {
+            by_channel: channels.into_iter().map(|channel| (Name::clone(channel), column(channel))).collect(),
+            default: offers.iter().map(|offer| logit(offer.prior_default)).collect(),
+        }
+    }
+
+    #[inline]
+    pub fn column(&self, channel: &str) -> &[f64] {
+        self.by_channel.get(channel).unwrap_or(&self.default)
+    }
 }
 
 /// The learned tiers in use.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct LearnedTiers {
-    /// Rescores the best offers; `None`: the base tier decides.
+    /// `None`: the base tier decides.
     model: Option<Arc<OfferModel>>,
+    /// What ranks all offers.
+    ranking: Arc<LinearRanking>,
     /// The table whose central policy is in use.
     central: Option<Arc<InteractionTable>>,
     /// The table whose incremental model ranks marketing.
@@ -49,12 +76,15 @@ impl LearnedTiers {
             && table.supplement.central.as_ref().is_some_and(|policy| policy.passes_check);
         let has_effects = playbook.objective.window_ms().is_some()
             && table.supplement.effects.as_ref().is_some_and(|model| model.passes_check);
+        let model = is_learned.then(|| Arc::new(OfferModel::new(playbook, Arc::clone(table), scorer)));
+        let is_used = is_learned || uses_central || has_effects || table.history_id().is_some();
         LearnedTiers {
-            model: is_learned.then(|| Arc::new(OfferModel::new(playbook, Arc::clone(table), scorer))),
+            ranking: Arc::new(LinearRanking::new(playbook, table, model.as_ref())),
+            model,
             central: uses_central.then(|| Arc::clone(table)),
             effects: has_effects.then(|| Arc::clone(table)),
             effects_fault: None,
-            name: (is_learned || uses_central || has_effects).then(|| scorer.name(table.id())),
+            name: is_used.then(|| scorer.name(table.id())),
             fallback: None,
         }
     }
@@ -69,14 +99,9 @@ impl LearnedTiers {
 impl PriorTable {
     /// The playbook's declared priors.
     pub fn from_playbook(playbook: &Playbook) -> PriorTable {
-        let offers = &playbook.offers;
-        let channels: BTreeSet<&Name> =
-            offers.iter().flat_map(|offer| &offer.prior).map(|(channel, _)| channel).collect();
-        let column = |channel: &Name| offers.iter().map(|offer| logit(offer.prior_in(channel))).collect();
         PriorTable {
             counts_table_id: None,
-            columns: channels.into_iter().map(|channel| (Name::clone(channel), column(channel))).collect(),
-            default_column: offers.iter().map(|offer| logit(offer.prior_default)).collect(),
+            columns: PriorColumns::declared(playbook),
             learned: LearnedTiers::default(),
         }
     }
@@ -89,8 +114,8 @@ impl PriorTable {
         };
         for (offer, channel, counts) in table.counts().pairs() {
             let Some(ix) = playbook.offer_ix(offer) else { continue };
-            let column =
-                priors.columns.entry(Name::clone(channel)).or_insert_with(|| priors.default_column.clone());
+            let PriorColumns { by_channel, default } = &mut priors.columns;
+            let column = by_channel.entry(Name::clone(channel)).or_insert_with(|| default.clone());
             column[ix] = learned_logit(playbook.offers[ix].prior_in(channel), strength, counts);
         }
         priors.counts_table_id = Some(Name::clone(table.id()));
@@ -106,7 +131,12 @@ impl PriorTable {
         &self.learned
     }
 
-    /// The model that rescores the best offers; `None`: the base tier decides.
+    #[inline]
+    pub fn ranking(&self) -> &LinearRanking {
+        &self.learned.ranking
+    }
+
+    /// The model that gives the propensities; `None`: the base tier decides.
     #[inline]
     pub fn model(&self) -> Option<&Arc<OfferModel>> {
         self.learned.model.as_ref()
@@ -165,7 +195,7 @@ impl PriorTable {
     /// One channel's priors, by offer index.
     #[inline]
     pub fn column(&self, channel: &str) -> &[f64] {
-        self.columns.get(channel).unwrap_or(&self.default_column)
+        self.columns.column(channel)
     }
 
     /// The prior's log-odds of the offer at `offer_ix` of the playbook.

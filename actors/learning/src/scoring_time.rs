@@ -10,7 +10,7 @@ use std::time::{Duration, Instant};
 
 /// The time limit for scoring a decision's best offers, about a hundred times the usual time.
 pub const SCORING_MAX: Duration = Duration::from_millis(10);
-/// How many of the base tier's best offers the learned model reranks. Both tiers score each exactly.
+/// How many of the best offers a model that is not linear reranks. Before revision 3, linear models did so too.
 pub const RESCORED_MAX: usize = 80;
 const TRIES: usize = 3;
 

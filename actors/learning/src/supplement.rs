@@ -5,13 +5,17 @@ use crate::central::CentralPolicy;
 use crate::challenger::Accuracy;
 use crate::drift::Drift;
 use crate::forest::Forest;
+use crate::history::HistoryTable;
+use crate::interactions::Weights;
 use crate::pinned_priors::PinnedPrior;
+use crate::platt::{ImportedCalibration, Line};
 use crate::tiers::Scorer;
 use crate::uplift::EffectModel;
 use playbook::TagNumber;
 use playbook::base::value::Name;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 /// The other models of a table, and the diagnostics of all. Fields are serialised by position: add new ones at the end.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
@@ -45,6 +49,26 @@ pub struct TableSupplement {
     /// Since `ClusterVersion::V2`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub safeguards: Option<Safeguards>,
+    /// Since `ClusterVersion::V3`. Encoded after the other fields, with names.
+    #[serde(skip)]
+    pub extension: Option<TableExtension>,
+}
+
+/// Since `ClusterVersion::V3`. In a table that has it, an offer's weights exclude its family's, and runs of zeros are compressed.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct TableExtension {
+    /// The weights that the offers of a family share.
+    pub families: BTreeMap<Name, Weights>,
+    /// The table of weights from history, which is stored on its own.
+    pub history_id: Option<Name>,
+    /// That table, once it has been attached.
+    #[serde(skip)]
+    pub history: Option<Arc<HistoryTable>>,
+    /// By channel: the calibration of the history's log-odds.
+    pub history_lines: BTreeMap<Name, Line>,
+    /// By offer.
+    pub imported: BTreeMap<Name, ImportedCalibration>,
 }
 
 /// Since `ClusterVersion::V2`: state that protects the models against edits and faulty inputs.
@@ -101,6 +125,11 @@ impl TableSupplement {
     /// Whether stored tiers are valid for this number of features.
     pub fn is_valid(&self, feature_count: usize) -> bool {
         self.touchpoints.values().all(|touchpoint| touchpoint.weights.len() == feature_count)
+            && self
+                .extension
+                .iter()
+                .flat_map(|extension| extension.families.values())
+                .all(|(_, weights)| weights.len() == feature_count)
             && self.forest.as_ref().is_none_or(Forest::is_valid)
             && self.central.as_ref().is_none_or(CentralPolicy::is_valid)
             && self.effects.as_ref().is_none_or(EffectModel::is_valid)

@@ -7,6 +7,7 @@ use crate::calibration::Calibration;
 use crate::challenger::ChallengerCheck;
 use crate::forest::Forest;
 use crate::pinned_priors::pin_priors;
+use crate::platt::ImportedCalibration;
 use crate::regression::OnlineRegression;
 use crate::supplement::{TableSupplement, TierCheckResults};
 use crate::tiers::Scorer;
@@ -67,12 +68,20 @@ impl Training<'_> {
             safeguards.pinned_priors = pin_priors(offer_outcomes, previous, playbook, now);
         }
 
+        if let Some(extension) = &mut supplement.extension {
+            extension.history_id = previous.and_then(InteractionTable::history_id).cloned();
+            extension.history = previous.and_then(InteractionTable::history).cloned();
+            extension.imported = ImportedCalibration::fit(playbook, &examples);
+        }
+
         let has_changed = supplement.drift.has_changed_since(&previous_drift);
         if has_changed {
             *checks = ChallengerChecks::new(None);
         }
 
         // Once examples leave the sample, its size no longer shows how many are new.
+        let examples: Vec<_> =
+            examples.into_iter().filter(|example| interactions::is_fitted(example)).collect();
         let size = examples.len() as u64;
         let is_fresh = |forest: &Forest| {
             let new_examples = size.saturating_sub(forest.training_size);

@@ -45,7 +45,7 @@ pub enum Affinity {
 }
 
 /// The source of a contribution to the log-odds.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Term<'a> {
     Tag(TagNumber),
     /// A product that the customer bought.

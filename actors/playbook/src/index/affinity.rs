@@ -255,6 +255,11 @@ impl AffinityIndex {
         }
     }
 
+    /// For a caller that evaluates the features itself.
+    pub fn without_slots(offers: &[Vec<Affinity>]) -> AffinityIndex {
+        AffinityIndex::new(offers, &mut TagSlots::default())
+    }
+
     /// [`Feature::strength`] of a feature by its number.
     #[inline]
     pub fn strength(&self, feature: u32, value: &TagValue) -> Option<f64> {

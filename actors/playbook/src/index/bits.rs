@@ -154,6 +154,14 @@ impl OfferSet {
         OfferSet::Dense(bits)
     }
 
+    pub fn contains(&self, offer: u32) -> bool {
+        match self {
+            OfferSet::All => true,
+            OfferSet::Dense(bits) => bits.contains(offer),
+            OfferSet::Sparse(list) => list.binary_search(&offer).is_ok(),
+        }
+    }
+
     /// Inserts all members into `set`.
     #[inline]
     pub fn add_to(&self, set: &mut Bits, offer_count: usize) {

@@ -1,0 +1,217 @@
+//! Weights from a customer base's history: its purchases, and its responses to another tool's offers.
+//!
+//! A bounded `sample` of customers gives each offer its popularity, a few products that precede it (`neighbours`) and a few `attributes`
+//! of its buyers. The latest purchases are held out to weigh these (`blend`). Imported `responses` add a regression on tags. The result
+//! is an immutable table, which `model` lays out for a playbook.
+
+mod sample;
+mod neighbours;
+mod attributes;
+mod components;
+mod blend;
+mod responses;
+mod training;
+mod model;
+
+pub use model::{HistoryFeatures, HistoryModel, LatestPurchase};
+pub use sample::{CustomerHistory, HistorySample};
+
+use crate::binary_features::TagTest;
+use crate::{InteractionTable, content_id};
+use parking_lot::Mutex;
+use playbook::base::msgpack;
+use playbook::base::unreadable::Unreadable;
+use playbook::{Name, Playbook, TagNumber, Timestamp};
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
+use std::fmt;
+use std::sync::Arc;
+
+/// The maximum number of an offer's own weights.
+pub const WEIGHTS_MAX: usize = 30;
+const FORMAT_NAME: &str = "table of history";
+
+/// A content-addressed table of weights.
+pub struct HistoryTable {
+    id: Name,
+    bytes: Vec<u8>,
+    body: HistoryBody,
+    responses: Option<Arc<InteractionTable>>,
+    /// The layout for the playbook that asked last, with its id. Every new table of live weights needs it again.
+    model: Mutex<Option<(Name, Arc<HistoryModel>)>>,
+}
+
+/// Since `ClusterVersion::V3`.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+struct HistoryBody {
+    learned_at: Timestamp,
+    report: HistoryReport,
+    strengths: PurchaseStrengths,
+    features: Vec<HistoryFeature>,
+    /// The offers that somebody bought.
+    offers: BTreeMap<Name, OfferHistory>,
+    /// The encoded table of the regression on responses, or nothing.
+    responses: Vec<u8>,
+}
+
+/// Since `ClusterVersion::V3`.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub enum HistoryFeature {
+    Bought(Name),
+    Tag(TagNumber, TagTest),
+}
+
+/// Since `ClusterVersion::V3`: an offer's log-odds, in thousandths.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+struct OfferHistory {
+    /// For customers without consent to profiling, and for the others, whose tags' weights make up the difference on average.
+    popularity: [i16; 2],
+    /// By feature index, the most important first.
+    weights: Vec<(u32, i16)>,
+}
+
+/// Since `ClusterVersion::V3`: how much a purchase counts.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Serialize, Deserialize)]
+struct PurchaseStrengths {
+    half_life_days: f32,
+    /// The part of a purchase's strength that fades.
+    fading_share: f32,
+    /// The log-odds of buying a product again: at all, by the logarithm of its count, and by its recency.
+    repeats: [f32; 3],
+}
+
+/// Since `ClusterVersion::V3`: what a table was learned from, and how well it predicts.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+pub struct HistoryReport {
+    /// Those with a purchase or a response.
+    pub customers: u64,
+    /// Pairs of customer and product.
+    pub purchases: u64,
+    pub responses: u64,
+    /// The offers with a purchase or a response.
+    pub offers: u64,
+    /// The offers with weights of their own for purchases or tags.
+    pub offers_with_weights: u64,
+    /// `None` if too few customers bought something in a later period.
+    pub held_out: Option<HeldOutReport>,
+    /// Whether only recent popularity is used, because it did better.
+    pub is_fallback: bool,
+    /// The AUC on the responses of customers who were held out; `None`: too few.
+    pub response_auc: Option<f64>,
+    /// The tags that predict responses too well to have been known before them, with their AUC.
+    pub left_out: Vec<(TagNumber, f64)>,
+}
+
+/// Since `ClusterVersion::V3`: the test on the latest purchases.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct HeldOutReport {
+    /// The start of the period's first day.
+    pub from: Timestamp,
+    pub days: u32,
+    /// The customers who bought in it, and were judged.
+    pub customers: u64,
+    pub model: HitRates,
+    /// Of recent popularity.
+    pub popularity: HitRates,
+}
+
+/// Since `ClusterVersion::V3`: the share of recommended offers that the customer bought.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Serialize, Deserialize)]
+pub struct HitRates {
+    pub first: f64,
+    /// Over all places of the list.
+    pub listed: f64,
+}
+
+impl HistoryTable {
+    fn freeze(body: &HistoryBody) -> HistoryTable {
+        let bytes = msgpack::to_vec(body);
+        HistoryTable::read(&content_id(&bytes), &bytes).expect("a new table is valid")
+    }
+
+    /// Decodes a table and verifies its content hash.
+    ///
+    /// # Errors
+    /// [`Unreadable`] if it is corrupt, has another id, or is of a newer version.
+    pub fn read(expected_id: &str, bytes: &[u8]) -> Result<HistoryTable, Unreadable> {
+        let id = content_id(bytes);
+        if *id != *expected_id {
+            return Err(Unreadable::new(FORMAT_NAME, format!("expected {expected_id}, found {id}")));
+        }
+
+        let mut body: HistoryBody =
+            msgpack::from_slice(bytes).map_err(|error| Unreadable::new(FORMAT_NAME, error))?;
+        let mut weights = body.offers.values().flat_map(|offer| &offer.weights);
+        if weights.any(|(feature, _)| *feature as usize >= body.features.len()) {
+            return Err(Unreadable::new(FORMAT_NAME, "it lacks features"));
+        }
+
+        let responses = match &std::mem::take(&mut body.responses)[..] {
+            [] => None,
+            table => Some(Arc::new(InteractionTable::read(&content_id(table), table)?)),
+        };
+        Ok(HistoryTable { id, bytes: bytes.to_vec(), body, responses, model: Mutex::default() })
+    }
+
+    /// SHA-256 of the bytes, hexadecimal.
+    pub fn id(&self) -> &Name {
+        &self.id
+    }
+
+    pub fn bytes(&self) -> &[u8] {
+        &self.bytes
+    }
+
+    pub fn learned_at(&self) -> Timestamp {
+        self.body.learned_at
+    }
+
+    pub fn report(&self) -> &HistoryReport {
+        &self.body.report
+    }
+
+    /// The weights, laid out for a playbook.
+    pub fn model(&self, playbook: &Playbook) -> Arc<HistoryModel> {
+        let cached = self.model.lock().clone().filter(|(id, _)| *id == playbook.id);
+        if let Some((_, model)) = cached {
+            return model;
+        }
+
+        let model = Arc::new(HistoryModel::new(playbook, &self.body, self.responses.as_ref()));
+        *self.model.lock() = Some((Name::clone(&playbook.id), Arc::clone(&model)));
+        model
+    }
+}
+
+impl PartialEq for HistoryTable {
+    fn eq(&self, other: &Self) -> bool {
+        self.id == other.id
+    }
+}
+
+impl fmt::Debug for HistoryTable {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_tuple("HistoryTable").field(&self.id).finish()
+    }
+}
+
+/// 1 for today, and half of that for each half-life ago.
+fn recency(age_days: i32, half_life_days: f32) -> f32 {
+    (-age_days.max(0) as f32 / half_life_days).exp2()
+}
+
+/// The strength of each of a customer's purchases. One of many says less than one of few.
+fn dilution(purchase_count: usize) -> f32 {
+    (purchase_count as f32).sqrt().sqrt().recip()
+}
+
+/// The inputs that [`PurchaseStrengths::repeats`] weighs.
+fn repeat_inputs(count: usize, recency: f32) -> [f32; 3] {
+    [1.0, (count as f32).ln(), recency]
+}
+
+/// Whether an offer can be shown to a customer who owns it.
+fn is_repeatable(playbook: &Playbook, offer_ix: usize) -> bool {
+    let failing = playbook.index.rules.failed_by_owning(&playbook.offers[offer_ix].id);
+    !failing.into_iter().flatten().any(|offers| offers.contains(offer_ix as u32))
+}

@@ -1,0 +1,198 @@
+//! Weighs the components by how well they predict which offers customers bought in a held-out period: a multinomial logit.
+
+use super::HitRates;
+use super::components::{
+    ATTRIBUTES, COMPONENTS, Components, NEIGHBOURS, RECENT_NEIGHBOURS, REPEATS, Scores, dot,
+};
+use playbook::base::limits::ITEMS_MAX;
+
+/// The coefficients where nothing can be held out, which are also the prior's mean.
+pub(super) const DEFAULT: Scores = [0.3, 0.5, 8.0, 0.0, 0.7, 0.0, 0.0, 0.0];
+/// Recent popularity, with ties broken by all purchases.
+pub(super) const FALLBACK: Scores = [0.01, 1.0, 0.0, 0.0, 0.0, 0.0, 0.0, 0.0];
+/// The prior's standard deviations.
+const PRIOR_ERRORS: Scores = [1.0, 1.0, 100.0, 100.0, 1.0, 3.0, 1.0, 1.0];
+/// A negative coefficient of these would turn their reasons into the opposite.
+const NON_NEGATIVE: [usize; 3] = [NEIGHBOURS, RECENT_NEIGHBOURS, ATTRIBUTES];
+/// A customer's alternatives: this many of the best offers, and as many that stand for the rest.
+const ALTERNATIVES: usize = 100;
+const NEWTON_STEPS: usize = 10;
+const HALVINGS_MAX: usize = 8;
+
+type Vector = [f64; COMPONENTS];
+
+/// A held-out customer.
+struct Choice {
+    /// The square root of the number of purchases, so that a few heavy buyers don't decide.
+    weight: f64,
+    /// The mean scores of the offers bought.
+    bought: Vector,
+    /// Each with the number of offers that it stands for.
+    alternatives: Vec<(Scores, f64)>,
+}
+
+/// The coefficients that best explain the later purchases of these customers.
+pub(super) fn fit(components: &Components<'_>, customers: &[usize]) -> Scores {
+    let mut scores = Vec::new();
+    let choice = |customer: &usize| {
+        components.score(*customer, &mut scores);
+        Choice::new(&scores, &components.later_purchases(*customer), *customer)
+    };
+    let choices: Vec<Choice> = customers.iter().map(choice).collect();
+
+    let mut is_free = [true; COMPONENTS];
+    loop {
+        let coefficients = maximise(&choices, is_free);
+        match NON_NEGATIVE.into_iter().find(|component| coefficients[*component] < 0.0) {
+            Some(component) => is_free[component] = false,
+            None => return coefficients,
+        }
+    }
+}
+
+/// The hit rates of the lists that each set of coefficients gives these customers.
+pub(super) fn hit_rates<const N: usize>(
+    components: &Components<'_>,
+    customers: &[usize],
+    coefficients: [&Scores; N],
+) -> [HitRates; N] {
+    let mut rates = [HitRates::default(); N];
+    let mut scores = Vec::new();
+    for customer in customers {
+        components.score(*customer, &mut scores);
+        let bought = components.later_purchases(*customer);
+        for (rates, coefficients) in rates.iter_mut().zip(coefficients) {
+            let list = best(&scores, coefficients, ITEMS_MAX);
+            let hits = list.iter().filter(|offer| bought.contains(offer)).count();
+            rates.first += f64::from(bought.contains(&list[0])) / customers.len() as f64;
+            rates.listed += hits as f64 / (list.len() * customers.len()) as f64;
+        }
+    }
+    rates
+}
+
+/// The indices of the best offers, in order.
+pub(super) fn best(scores: &[Option<Scores>], coefficients: &Scores, count: usize) -> Vec<usize> {
+    let mut best: Vec<(f32, usize)> = Vec::with_capacity(count + 1);
+    for (ix, scores) in scores.iter().enumerate() {
+        let Some(score) = scores.as_ref().map(|scores| dot(scores, coefficients)) else { continue };
+        if best.len() < count || score > best[count - 1].0 {
+            best.insert(best.partition_point(|(other, _)| *other >= score), (score, ix));
+            best.truncate(count);
+        }
+    }
+    best.into_iter().map(|(_, ix)| ix).collect()
+}
+
+impl Choice {
+    /// `seed` varies which of the lesser offers are sampled.
+    fn new(scores: &[Option<Scores>], bought: &[usize], seed: usize) -> Choice {
+        let mut mean = Vector::default();
+        for scores in bought.iter().filter_map(|offer| scores[*offer]) {
+            mean.iter_mut()
+                .zip(scores)
+                .for_each(|(mean, score)| *mean += f64::from(score) / bought.len() as f64);
+        }
+
+        // The offers bought must be among the alternatives, or the likelihood has no maximum.
+        let mut is_certain = vec![false; scores.len()];
+        best(scores, &DEFAULT, ALTERNATIVES).iter().chain(bought).for_each(|offer| is_certain[*offer] = true);
+        let stride = scores.len().div_ceil(ALTERNATIVES);
+        let alternatives = scores.iter().enumerate().filter_map(|(ix, scores)| match *scores {
+            Some(scores) if is_certain[ix] || scores[REPEATS] > 0.0 => Some((scores, 1.0)),
+            Some(scores) if (ix + seed).is_multiple_of(stride) => Some((scores, stride as f64)),
+            _ => None,
+        });
+        Choice { weight: (bought.len() as f64).sqrt(), bought: mean, alternatives: alternatives.collect() }
+    }
+
+    /// Adds the choice's log-likelihood and its derivatives.
+    fn add_to(&self, coefficients: &Scores, sums: &mut Derivatives) {
+        let logits = || self.alternatives.iter().map(|(scores, _)| f64::from(dot(scores, coefficients)));
+        let largest = logits().fold(f64::MIN, f64::max);
+        let mut total = 0.0;
+        let mut means = Vector::default();
+        let mut products = [Vector::default(); COMPONENTS];
+        for (logit, (scores, count)) in logits().zip(&self.alternatives) {
+            let odds = count * (logit - largest).exp();
+            total += odds;
+            for (row, score) in scores.iter().enumerate().filter(|(_, score)| **score != 0.0) {
+                let weighted = odds * f64::from(*score);
+                means[row] += weighted;
+                products[row]
+                    .iter_mut()
+                    .zip(scores)
+                    .for_each(|(sum, score)| *sum += weighted * f64::from(*score));
+            }
+        }
+
+        sums.value -= self.weight * (largest + total.ln());
+        for row in 0..COMPONENTS {
+            sums.value += self.weight * self.bought[row] * f64::from(coefficients[row]);
+            sums.gradient[row] += self.weight * (self.bought[row] - means[row] / total);
+            for column in 0..COMPONENTS {
+                let covariance = (products[row][column] - means[row] * means[column] / total) / total;
+                sums.curvature[row][column] += self.weight * covariance;
+            }
+        }
+    }
+}
+
+/// The log-posterior at some coefficients.
+#[derive(Default)]
+struct Derivatives {
+    value: f64,
+    gradient: Vector,
+    curvature: [Vector; COMPONENTS],
+}
+
+impl Derivatives {
+    fn at(coefficients: &Scores, choices: &[Choice]) -> Derivatives {
+        let mut sums = Derivatives::default();
+        for ix in 0..COMPONENTS {
+            let precision = f64::from(PRIOR_ERRORS[ix]).powi(-2);
+            let distance = f64::from(coefficients[ix] - DEFAULT[ix]);
+            sums.value -= precision * distance * distance / 2.0;
+            sums.gradient[ix] = -precision * distance;
+            sums.curvature[ix][ix] = precision;
+        }
+        choices.iter().for_each(|choice| choice.add_to(coefficients, &mut sums));
+        sums
+    }
+
+    /// Solves for the free coefficients by Gauss-Jordan elimination. The prior keeps the pivots positive.
+    fn newton_step(&self, is_free: [bool; COMPONENTS]) -> Vector {
+        let (mut matrix, mut step) = (self.curvature, self.gradient);
+        for pivot in (0..COMPONENTS).filter(|pivot| is_free[*pivot]) {
+            let pivot_row = matrix[pivot];
+            for row in (0..COMPONENTS).filter(|row| *row != pivot) {
+                let factor = matrix[row][pivot] / pivot_row[pivot];
+                matrix[row].iter_mut().zip(pivot_row).for_each(|(entry, other)| *entry -= factor * other);
+                step[row] -= factor * step[pivot];
+            }
+        }
+        std::array::from_fn(|ix| if is_free[ix] { step[ix] / matrix[ix][ix] } else { 0.0 })
+    }
+}
+
+/// Newton's method, halving a step until it improves. Coefficients that are not free are zero.
+fn maximise(choices: &[Choice], is_free: [bool; COMPONENTS]) -> Scores {
+    let mut coefficients: Scores = std::array::from_fn(|ix| if is_free[ix] { DEFAULT[ix] } else { 0.0 });
+    let mut current = Derivatives::at(&coefficients, choices);
+    for _ in 0..NEWTON_STEPS {
+        let step = current.newton_step(is_free);
+        let gain: f64 = step.iter().zip(current.gradient).map(|(step, gradient)| step * gradient).sum();
+        if gain < 0.1 {
+            break;
+        }
+
+        let mut tries = (0..HALVINGS_MAX).map(|halvings| {
+            let next: Scores =
+                std::array::from_fn(|ix| coefficients[ix] + (step[ix] / f64::from(1 << halvings)) as f32);
+            (next, Derivatives::at(&next, choices))
+        });
+        let Some(better) = tries.find(|(_, next)| next.value > current.value) else { break };
+        (coefficients, current) = better;
+    }
+    coefficients
+}

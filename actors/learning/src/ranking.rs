@@ -1,0 +1,87 @@
+//! The learned weights that rank all offers of a playbook, and what a ranker needs to know about them in advance.
+
+use crate::history::HistoryModel;
+use crate::tiers::Scorer;
+use crate::{InteractionTable, OfferModel};
+use playbook::Playbook;
+use playbook::index::bits::Bits;
+use playbook::offer::Offer;
+use std::collections::HashMap;
+use std::sync::Arc;
+
+/// An offer without history is explored more until it has this many outcomes.
+const NEW_OFFER_OUTCOMES: u32 = 2_000;
+
+/// The default has no weights.
+#[derive(Debug, Default, PartialEq)]
+pub struct LinearRanking {
+    /// Part of every tier.
+    pub history: Option<Arc<HistoryModel>>,
+    /// The linear tier in use, or the one that finds the candidates of trees.
+    pub model: Option<Arc<OfferModel>>,
+    /// The offers that have to be scored one by one: those with a pinned prior or an imported model.
+    pub exceptions: Vec<u32>,
+    /// By offer index: equal for offers with the same prior and weights. Empty if there are no weights.
+    pub tie_classes: Vec<u32>,
+    /// The offers that neither history nor outcomes say much about. `None` without history, and under the incremental objective,
+    /// whose trials need uniform samples.
+    pub new_offers: Option<Bits>,
+}
+
+impl LinearRanking {
+    /// `model` is the tier in use.
+    pub(crate) fn new(
+        playbook: &Playbook,
+        table: &Arc<InteractionTable>,
+        model: Option<&Arc<OfferModel>>,
+    ) -> Self {
+        let history = table.history().map(|history| history.model(playbook));
+        let linear = match model {
+            Some(model) if model.scorer() != Scorer::Trees => Some(Arc::clone(model)),
+            Some(_) if table.body.check_result.passes_check => {
+                Some(Arc::new(OfferModel::new(playbook, Arc::clone(table), Scorer::Interactions)))
+            }
+            _ => None,
+        };
+
+        let imported = playbook.models.iter().filter_map(|model| playbook.offer_ix(model.offer.as_ref()?));
+        let pinned = linear.iter().flat_map(|model| model.pinned_offers());
+        let mut exceptions: Vec<u32> = imported.chain(pinned).map(|ix| ix as u32).collect();
+        exceptions.sort_unstable();
+
+        let new_offers =
+            history.as_ref().filter(|_| playbook.objective.window_ms().is_none()).map(|history| {
+                let outcomes = |ix| model.and_then(|model| model.offer_outcome_count(ix)).unwrap_or(0);
+                let mut new_offers = Bits::empty(playbook.offers.len());
+                for ix in history.unknown_offers().filter(|ix| outcomes(*ix as usize) < NEW_OFFER_OUTCOMES) {
+                    new_offers.insert(ix);
+                }
+                new_offers
+            });
+
+        let ranking =
+            LinearRanking { history, model: linear, exceptions, tie_classes: Vec::new(), new_offers };
+        LinearRanking { tie_classes: ranking.find_tie_classes(playbook), ..ranking }
+    }
+
+    fn find_tie_classes(&self, playbook: &Playbook) -> Vec<u32> {
+        if self.history.is_none() && self.model.is_none() {
+            return Vec::new();
+        }
+
+        let mut classes = HashMap::new();
+        let class_of = |(ix, offer): (usize, &Offer)| {
+            let priors = offer.prior.iter().map(|(channel, prior)| (channel.clone(), prior.to_bits()));
+            let key = (
+                self.exceptions.binary_search(&(ix as u32)).ok(),
+                offer.prior_default.to_bits(),
+                priors.collect::<Vec<_>>(),
+                self.history.as_ref().map(|history| history.tie_key(ix)),
+                self.model.as_ref().map(|model| model.weights().rows_of(ix)),
+            );
+            let next = classes.len() as u32;
+            *classes.entry(key).or_insert(next)
+        };
+        playbook.offers.iter().enumerate().map(class_of).collect()
+    }
+}
