@@ -5,7 +5,9 @@
 use crate::decision::DecisionEnv;
 use crate::decision::experiments::open_experiment;
 use crate::decision::ranking::arbitration::includes;
-use crate::decision::ranking::propensity::{AffinityModel, LearnedModel, PropensityInput, TopTier};
+use crate::decision::ranking::propensity::{
+    AffinityModel, History, LearnedModel, PropensityInput, TopTier, history_features,
+};
 use crate::effects::{Basis, CapUse};
 use crate::inputs::AddressCheck;
 use crate::policy::candidate::Candidate;
@@ -16,9 +18,12 @@ use crate::policy::totals::CONTACT_CAPACITY;
 use crate::profile::context::DecisionInputs;
 use crate::state::policy::overrides::OverrideAction;
 use crate::state::{Customer, Override, Revision};
-use learning::PriorTable;
+use learning::history::HistoryFeatures;
 use learning::offer_model::CustomerFeatures;
+use learning::ranking::LinearRanking;
+use learning::tiers::Scorer;
 use learning::uplift::{EffectModel, Rules};
+use learning::{OfferModel, PriorTable};
 use playbook::arms::{AssignedArm, find_global_holdout};
 use playbook::base::decision_request::{DecisionRequest, Direction};
 use playbook::base::hold::Holds;
@@ -55,6 +60,9 @@ pub struct DecisionContext<'a> {
     priors: Arc<PriorTable>,
     /// The customer's active features for the learned model.
     features: CustomerFeatures,
+    /// The same for the linear model that finds the candidates of trees.
+    ranking_features: Option<CustomerFeatures>,
+    history: HistoryFeatures,
     /// The rules of the incremental model that this customer meets.
     matching_rules: u128,
     decision_id: String,
@@ -90,6 +98,10 @@ impl<'a> DecisionContext<'a> {
 
         let holds = holds_for_request(request, &env.holds);
         let assignment = open_experiment::assign(&inputs, &env.units_left);
+        let features = |model: &Arc<OfferModel>| {
+            model.customer_features(&request.channel, |tag| inputs.training_tag(tag))
+        };
+        let ranking = env.priors.ranking();
         let cx = DecisionContext {
             inputs,
             policy,
@@ -106,9 +118,13 @@ impl<'a> DecisionContext<'a> {
             holds,
             has_contact_room: !env.units_left.iter().any(|total| *total.name == *CONTACT_CAPACITY),
             address: address_for_request(&inputs, env),
-            features: env.priors.model().map_or_else(CustomerFeatures::default, |model| {
-                model.customer_features(&request.channel, |tag| inputs.training_tag(tag))
-            }),
+            features: env.priors.model().map(features).unwrap_or_default(),
+            ranking_features: ranking.model.as_ref().filter(|_| has_trees(&env.priors)).map(features),
+            history: ranking
+                .history
+                .as_ref()
+                .map(|model| history_features(model, &inputs))
+                .unwrap_or_default(),
             matching_rules: env.priors.effects().map_or(0, |model| {
                 rules_for(model, basis).matching(&request.channel, &|tag| inputs.training_tag(tag))
             }),
@@ -177,7 +193,30 @@ impl<'a> DecisionContext<'a> {
     /// The learned model, if one is in use.
     pub fn learned_model(&self) -> Option<LearnedModel<'_>> {
         let affinity = &self.inputs.playbook.index.affinity;
-        self.priors.model().map(|model| LearnedModel { model, features: &self.features, affinity })
+        let history = self.history();
+        self.priors.model().map(|model| LearnedModel { model, features: &self.features, affinity, history })
+    }
+
+    /// The learned model that ranks all offers; `None`: the base tier does.
+    pub(crate) fn ranking_model(&self) -> Option<LearnedModel<'_>> {
+        let model = self.ranking().model.as_ref().filter(|_| self.revision >= Revision::R3)?;
+        let features = self.ranking_features.as_ref().unwrap_or(&self.features);
+        Some(LearnedModel { model, features, ..self.learned_model()? })
+    }
+
+    #[inline]
+    pub(crate) fn ranking(&self) -> &LinearRanking {
+        self.priors.ranking()
+    }
+
+    #[inline]
+    pub(crate) fn history(&self) -> Option<History<'_>> {
+        self.ranking().history.as_deref().map(|model| History { model, features: &self.history })
+    }
+
+    /// The learned model, if it is not the one that ranks all offers.
+    pub(crate) fn rescoring_model(&self) -> Option<LearnedModel<'_>> {
+        self.learned_model().filter(|_| self.revision < Revision::R3 || has_trees(&self.priors))
     }
 
     /// The incremental model's rules, if it is in use, and a bit mask of those that the customer meets.
@@ -189,18 +228,22 @@ impl<'a> DecisionContext<'a> {
     /// Whether exploration reaches beyond the best offers.
     pub(crate) fn explores_all_offers(&self) -> bool {
         self.priors.model().is_some()
+            || self.ranking().history.is_some()
             || self.inputs.playbook.objective.window_ms().is_some() && self.revision >= Revision::R1
     }
 
     /// Whether a learned model scores the best offers again.
     #[inline]
     pub(crate) fn rescores(&self) -> bool {
-        self.priors.model().is_some() || self.priors.effects().is_some()
+        self.rescoring_model().is_some() || self.priors.effects().is_some()
     }
 
-    /// The model for the initial ranking of all offers.
     pub fn base_tier(&self) -> AffinityModel<'_> {
-        AffinityModel { priors: &self.priors, affinity: &self.inputs.playbook.index.affinity }
+        AffinityModel {
+            priors: &self.priors,
+            affinity: &self.inputs.playbook.index.affinity,
+            history: self.history(),
+        }
     }
 
     /// The prior log-odds in the requested channel, by offer index.
@@ -263,6 +306,10 @@ fn address_for_request(inputs: &DecisionInputs<'_>, env: &DecisionEnv) -> Option
 
     // Estimates read no blocklist, but do detect a missing address.
     env.address.clone().or_else(|| AddressCheck::without_lookup(customer, &request.channel, playbook, now))
+}
+
+fn has_trees(priors: &PriorTable) -> bool {
+    priors.model().is_some_and(|model| model.scorer() == Scorer::Trees)
 }
 
 fn rules_for(model: &EffectModel, basis: Basis) -> &Rules {

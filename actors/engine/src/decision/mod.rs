@@ -63,7 +63,7 @@ use crate::decision::objectives::best_hour;
 use crate::decision::objectives::central::{self, SendPolicyChoice};
 use crate::decision::objectives::incremental::{SteeredChoice, choose_and_steer};
 use crate::decision::ranking::arbitration::{self, Lead, RankedList, ScoredOffer};
-use crate::decision::ranking::exploration::ExplorationSampler;
+use crate::decision::ranking::exploration::{CandidatePool, ExplorationSampler, is_new};
 use crate::decision::ranking::kernel::Kernel;
 use crate::decision::ranking::presented;
 use crate::decision::reasons::reason;
@@ -143,10 +143,7 @@ pub struct Selection {
     pub withheld: WithheldCounts,
     /// For a control group: the playbook index of the offer that the customer would have received.
     pub counterfactual: Option<usize>,
-    /// The number of offers that passed all checks and have a positive value, including the lead.
-    pub candidate_count: usize,
-    /// The index of a uniformly sampled candidate; `None` if exploration does not need one.
-    pub sampled_ix: Option<usize>,
+    pub pool: CandidatePool,
 }
 
 /// A ranking algorithm. All implementations give the same result and differ only in cost.
@@ -380,8 +377,8 @@ fn explore_beyond_best(
         return None;
     }
     let best = &selection.list;
-    let sampler = ExplorationSampler::new(cx, best, selection.candidate_count, explore_share(cx, env));
-    let sampled_ix = sampler.sample_uniform(&env.decision_id, selection)?;
+    let sampler = ExplorationSampler::new(cx, best, &selection.pool, explore_share(cx, env));
+    let sampled_ix = sampler.sample_uniform(&env.decision_id, &selection.pool)?;
     if best.iter().any(|candidate| candidate.ix == sampled_ix) {
         return None;
     }
@@ -391,14 +388,17 @@ fn explore_beyond_best(
             .list
             .shared_sort_by_key(|candidate| best.first().is_none_or(|first| first.ix != candidate.ix));
     }
-    let first = ListedOffer { scored: reselected.lead?, shown_probability: sampler.unlisted_probability() };
+    let first = ListedOffer {
+        scored: reselected.lead?,
+        shown_probability: sampler.unlisted_probability(is_new(cx, sampled_ix)),
+    };
     let others = reselected.list.iter().zip(1..).map(|(scored, shown_at)| {
         let position = best.iter().position(|candidate| candidate.ix == scored.ix);
         let shown_probability = match position {
             Some(position) if position == shown_at || position + 1 == shown_at => {
                 sampler.shown_probability(position, shown_at)
             }
-            _ => sampler.unlisted_probability(),
+            _ => sampler.unlisted_probability(is_new(cx, scored.ix)),
         };
         ListedOffer { scored: *scored, shown_probability }
     });
@@ -448,11 +448,11 @@ fn choose(
     }
     let pool_size = best.len();
     let share = if is_control { 0.0 } else { explore_share(cx, env) };
-    let sampler = ExplorationSampler::new(cx, best, selection.candidate_count, share);
+    let sampler = ExplorationSampler::new(cx, best, &selection.pool, share);
     let exploration_seed = exploration_seed(leading, cx.inputs.request, env);
     let explored = sampler.sample_position(
         &exploration_seed,
-        sampler.sample_uniform(&exploration_seed, selection),
+        sampler.sample_uniform(&exploration_seed, &selection.pool),
         best,
     );
     let mut order: Vec<usize> = (0..pool_size).collect();

@@ -34,11 +34,11 @@ pub fn reasons(
     let playbook = cx.inputs.playbook;
     let inputs = cx.inputs.with_offer(&playbook.offers[offer_ix]);
     let mut contributions: Vec<(Term<'_>, f64)> = Vec::with_capacity(32);
-    ranker.contributions(cx, offer_ix, |term, contribution| {
-        match contributions.iter_mut().find(|(existing, _)| *existing == term) {
-            Some((_, sum)) => *sum += contribution,
-            None => contributions.push((term, contribution)),
-        }
+    ranker.contributions(cx, offer_ix, |term, contribution| contributions.push((term, contribution)));
+    contributions.sort_by_key(|(term, _)| *term);
+    contributions.dedup_by(|(term, contribution), (earlier, sum)| {
+        *sum += if term == earlier { *contribution } else { 0.0 };
+        term == earlier
     });
     contributions.retain(|(_, contribution)| *contribution > 0.0);
 

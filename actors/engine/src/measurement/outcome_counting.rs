@@ -2,12 +2,13 @@
 
 use crate::decision::experiments::open_experiment::{assign, experiment_states};
 use crate::decision::objectives::best_hour::local_hour;
-use crate::decision::ranking::propensity::affinities;
+use crate::decision::ranking::propensity::{affinities, history_features};
 use crate::effects::{Basis, Decision, Effects, Trial};
 use crate::inputs::{Response, ResponseTarget, Turn};
 use crate::measurement::MeasurementMut;
 use crate::profile::context::DecisionInputs;
 use crate::state::{Contact, Customer};
+use learning::active::PlaybookState;
 use learning::impressions::Impression;
 use learning::prediction_counts::LoggedPrediction;
 use learning::{OutcomeChange, Outcomes};
@@ -21,9 +22,9 @@ impl MeasurementMut<'_> {
     pub(crate) fn record_inbound_impression(
         &mut self,
         decision: &Decision,
-        model_name: Option<&Name>,
-        playbook: &Playbook,
+        active: &PlaybookState,
     ) -> Option<OutcomeChange> {
+        let playbook = &*active.playbook;
         let first = decision.items.first().filter(|_| decision.direction == Direction::Inbound)?;
         if !is_learning_channel(playbook, &decision.channel) {
             return None;
@@ -38,15 +39,14 @@ impl MeasurementMut<'_> {
             window_ms,
         );
         let impression = Impression {
-            logit_shift: self.affinity_log_odds(&first.offer, &decision.channel, playbook, decision.at),
+            logit_shift: self.affinity_log_odds(&first.offer, &decision.channel, active, decision.at),
             window_closes_at: no_response_at(playbook, &first.offer, &decision.channel, decision.at),
             decided_at: Some(decision.at),
             is_outbound: false,
             matures_at: Some(inbound_maturity(decision.at, window_ms)),
-            prediction: decision
-                .lineage
-                .is_none()
-                .then(|| LoggedPrediction::new(first.propensity, model_name.map(|name| &**name))),
+            prediction: decision.lineage.is_none().then(|| {
+                LoggedPrediction::new(first.propensity, active.priors.learned_name().map(|name| &**name))
+            }),
         };
         outcome_change(&first.offer, &decision.channel, outcomes)
             .map(|change| OutcomeChange { impression, ..change })
@@ -79,8 +79,9 @@ impl MeasurementMut<'_> {
         response: &Response,
         target: &ResponseTarget,
         contact: Option<(&Contact, Outcomes)>,
-        playbook: &Playbook,
+        active: &PlaybookState,
     ) -> Option<OutcomeChange> {
+        let playbook = &*active.playbook;
         if let Some((contact, before)) =
             contact.filter(|(contact, _)| contact.direction == Direction::Outbound)
         {
@@ -90,7 +91,7 @@ impl MeasurementMut<'_> {
                 outcome_change(&contact.offer, &contact.channel, outcomes).filter(|_| is_learning)?;
             let affinity_log_odds = match outcomes.signed()[0] {
                 0 => 0.0,
-                _ => self.affinity_log_odds(&contact.offer, &contact.channel, playbook, contact.reserved_at),
+                _ => self.affinity_log_odds(&contact.offer, &contact.channel, active, contact.reserved_at),
             };
             let impression = Impression {
                 logit_shift: affinity_log_odds,
@@ -154,20 +155,24 @@ impl Customer {
         }
     }
 
-    /// The contribution of the customer's affinities to an offer's log-odds.
+    /// The contribution of the customer's affinities and the history to an offer's log-odds.
     pub(crate) fn affinity_log_odds(
         &self,
         offer: &Name,
         channel: &Name,
-        playbook: &Playbook,
+        active: &PlaybookState,
         now: Timestamp,
     ) -> f64 {
+        let playbook = &*active.playbook;
         let Some(ix) = playbook.offer_ix(offer) else { return 0.0 };
         let basis = self.basis_at(channel, playbook, now);
         let request = DecisionRequest::new(&**channel, Direction::Inbound);
         let inputs = DecisionInputs { customer: self, playbook, request: &request, basis, now, offer: None };
         let mut log_odds = 0.0;
         affinities(&playbook.index.affinity, ix, &inputs, |_, contribution| log_odds += contribution);
+        if let Some(history) = &active.priors.ranking().history {
+            log_odds += history.logit(ix, &history_features(history, &inputs));
+        }
         log_odds
     }
 }

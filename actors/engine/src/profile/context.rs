@@ -39,6 +39,15 @@ impl<'a> DecisionInputs<'a> {
     }
 }
 
+impl DecisionInputs<'_> {
+    /// A tag's value for the learned models. Rechecks that the tag is learnable, since that may have changed after training.
+    pub(crate) fn training_tag(&self, tag: TagNumber) -> Option<&TagValue> {
+        let tag =
+            self.playbook.tags.get(&tag).filter(|tag| self.basis == Basis::Full && tag.is_learnable())?;
+        self.customer.declared_tag(tag, self.now)
+    }
+}
+
 impl RuleInputs for DecisionInputs<'_> {
     fn arithmetic(&self) -> Arithmetic {
         self.customer.arithmetic

@@ -121,7 +121,7 @@ impl SendingMut<'_> {
         // A decision for later display is not an impression yet.
         let is_shown = request.delivery != Delivery::Prefetch;
         let count_change = if is_shown {
-            self.as_measurement().record_inbound_impression(&decision, env.priors.learned_name(), playbook)
+            self.as_measurement().record_inbound_impression(&decision, turn.active)
         } else {
             None
         };

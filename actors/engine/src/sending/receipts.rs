@@ -66,9 +66,12 @@ impl SendingMut<'_> {
             .as_ref()
             .and_then(|id| self.as_policy().record_on_contact(id, response.kind, at, &mut effects.units));
         let transition = update.as_ref().map(|update| (&update.contact, update.outcomes_before));
-        effects
-            .count_changes
-            .extend(self.as_measurement().count_response_outcome(response, target, transition, playbook));
+        effects.count_changes.extend(self.as_measurement().count_response_outcome(
+            response,
+            target,
+            transition,
+            turn.active,
+        ));
 
         let effect = update.as_ref().map_or(ReceiptEffect::First, |update| update.effect);
         if effect == ReceiptEffect::Duplicate {

@@ -1,7 +1,7 @@
 //! Turns a logged decision and its outcome into a training example.
 
 use crate::decision::ranking::propensity::{
-    LearnedModel, PropensityInput, PropensityModel, affinities, probability,
+    History, LearnedModel, PropensityInput, PropensityModel, affinities, history_features, probability,
 };
 use crate::effects::{Basis, Item, LoggedDecision};
 use crate::profile::context::DecisionInputs;
@@ -62,10 +62,16 @@ impl LoggedDecision {
         affinities(&playbook.index.affinity, offer_ix, &inputs, |_, contribution| {
             affinity_logit += contribution;
         });
+        let history =
+            active.priors.ranking().history.as_deref().map(|model| (model, history_features(model, &inputs)));
+        let history = history.as_ref().map(|(model, features)| History { model, features });
+        let history_logit = history.map_or(0.0, |history| history.model.logit(offer_ix, history.features));
+
         let channel = &*decision.channel;
         let learned = models.iter().map(|model| {
             let features = model.customer_features(channel, |tag| inputs.training_tag(tag));
-            let learned = LearnedModel { model, features: &features, affinity: &playbook.index.affinity };
+            let learned =
+                LearnedModel { model, features: &features, affinity: &playbook.index.affinity, history };
             let input = PropensityInput { offer, offer_ix, channel, inputs: &inputs, seed: "" };
             learned.propensity(&input)
         });
@@ -79,6 +85,8 @@ impl LoggedDecision {
             group: Name::clone(&offer.group),
             channel: Name::clone(&decision.channel),
             prior_logit: logit(prior) + affinity_logit,
+            history_logit,
+            is_imported: playbook.models.iter().any(|model| model.offer.as_ref() == Some(&offer.id)),
             tags: self.tags_at_decision(&customer, playbook),
             predicted: shown.propensity,
             shown_probability: shown.shown_probability,
@@ -88,7 +96,8 @@ impl LoggedDecision {
             oversampling: 0.0,
             at: now,
         };
-        let base_prediction = probability(active.priors.prior_logit(offer_ix, channel) + affinity_logit);
+        let base_prediction =
+            probability(active.priors.prior_logit(offer_ix, channel) + affinity_logit + history_logit);
         Ok(Some(ScoredExample { example, base_prediction, learned_predictions }))
     }
 
@@ -136,15 +145,6 @@ pub fn training_tags(customer: &Customer, playbook: &Playbook, now: Timestamp) -
         (playbook.is_learnable(entry.number) && !is_long).then(|| (entry.number, value.clone()))
     };
     customer.tags.iter().filter_map(tag).collect()
-}
-
-impl DecisionInputs<'_> {
-    /// A tag's value for the learned models. Rechecks that the tag is learnable, since that may have changed after training.
-    pub(crate) fn training_tag(&self, tag: TagNumber) -> Option<&TagValue> {
-        let tag =
-            self.playbook.tags.get(&tag).filter(|tag| self.basis == Basis::Full && tag.is_learnable())?;
-        self.customer.declared_tag(tag, self.now)
-    }
 }
 
 impl LoggedDecision {

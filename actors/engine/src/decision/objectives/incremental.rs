@@ -8,6 +8,7 @@
 use crate::decision::context::DecisionContext;
 use crate::decision::objectives::central::{self, SendPolicyChoice};
 use crate::decision::ranking::arbitration::{Lead, ScoredOffer, value};
+use crate::decision::ranking::exploration::CandidatePool;
 use crate::decision::ranking::full_scan::screen_all;
 use crate::decision::reasons::reason::ExclusionReason;
 use crate::decision::{
@@ -169,7 +170,7 @@ fn explore_below_silence(
     ranker: &mut impl Ranker,
 ) -> Option<Trial> {
     let offers = &cx.inputs.playbook.offers;
-    let mut offer = &offers[selection.sampled_ix.filter(|_| cx.revision >= Revision::R1)?];
+    let mut offer = &offers[selection.pool.sampled_ix.filter(|_| cx.revision >= Revision::R1)?];
     if cx.revision >= Revision::R2 && is_exempt(cx, offer) {
         let candidates = marketing_candidates(cx);
         let position = arms::sample_offer_index(&format!("{}/marketing", cx.decision_id()), candidates.len());
@@ -182,7 +183,7 @@ fn explore_below_silence(
         let candidate_count = if cx.revision >= Revision::R2 {
             marketing_candidates(cx).len().max(1)
         } else {
-            selection.candidate_count
+            selection.pool.count
         };
         choice.list.push(ListedOffer { scored, shown_probability: probability / candidate_count as f64 });
         choice.arm = if choice.arm == Arm::Control { Arm::Control } else { Arm::Test };
@@ -227,7 +228,7 @@ fn withhold_marketing(cx: &DecisionContext<'_>, selection: &mut Selection, reaso
     selection.list.retain(|scored| non_exempt_offer(cx, scored).is_none());
     // Count at least one, since the withheld offer may have been explored from outside the list.
     selection.withheld.record_indefinite(reason, (len_before - selection.list.len()).max(1));
-    (selection.candidate_count, selection.sampled_ix) = (selection.list.len(), None);
+    selection.pool = CandidatePool::unsampled(selection.list.len());
 }
 
 /// The offer, unless it is exempt from the objective.

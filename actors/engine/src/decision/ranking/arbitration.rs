@@ -4,12 +4,13 @@
 
 use crate::decision::context::DecisionContext;
 use crate::decision::price_plan::PlanInputs;
+use crate::decision::ranking::exploration::CandidatePool;
 use crate::decision::reasons::reason::ExclusionReason;
 use crate::decision::stages::{place, relations};
 use crate::effects::CapUse;
 use crate::profile::context::DecisionInputs;
 use learning::scoring_time::RESCORED_MAX;
-use playbook::arms::{sample_offer_index, tie_break};
+use playbook::arms::tie_break;
 use playbook::base::decision_request::Direction;
 use playbook::base::limits::ITEMS_MAX;
 use playbook::contact_rules::{Cap, CountedContacts};
@@ -71,10 +72,8 @@ pub struct Ranking {
     pub unlisted: Vec<(ScoredOffer, ExclusionReason)>,
     /// Offers without a positive, finite score.
     pub unscored: Vec<(usize, ExclusionReason)>,
-    /// The number of scored offers.
-    pub candidate_count: usize,
-    /// The index of a uniformly sampled candidate; `None` if exploration does not need one.
-    pub sampled_ix: Option<usize>,
+    /// The scored offers.
+    pub pool: CandidatePool,
 }
 
 /// Orders offers by descending priority. The order is total and identical on every node.
@@ -180,13 +179,7 @@ impl<'a> RankedListBuilder<'a> {
     }
 }
 
-/// Samples the candidate that this decision may explore, as an index among the candidates in playbook order.
-pub fn sample_candidate(cx: &DecisionContext<'_>, candidate_count: usize) -> Option<usize> {
-    (candidate_count > 0 && cx.explores_all_offers())
-        .then(|| sample_offer_index(cx.decision_id(), candidate_count))
-}
-
-/// Reranks the base tier's best offers with the learned model, if there is one. The rest keep their order.
+/// Reranks the best offers, if a model rescores them. The rest keep their order.
 pub fn rescore(
     cx: &DecisionContext<'_>,
     scored: &mut [ScoredOffer],
@@ -200,7 +193,7 @@ pub fn rescore(
     scored[..best].sort_unstable_by(|a, b| by_priority(cx, a, b));
 }
 
-/// Builds the list from offers sorted by the base tier, best first. For `model_score`, see [`rescore`].
+/// Builds the list from offers sorted by the ranking model, best first. For `model_score`, see [`rescore`].
 pub fn arrange(
     cx: &DecisionContext<'_>,
     mut scored: Vec<ScoredOffer>,

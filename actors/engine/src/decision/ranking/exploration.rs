@@ -3,15 +3,15 @@
 //! The base tier samples uniformly from the best offers. A learned model uses inverse gap weighting (Foster and Rakhlin 2020):
 //! the larger an offer's gap to the best, and the more data there is, the less often it is tried. An offer whose gap may be noise
 //! is tried more often, and so is one with far fewer outcomes than the others. One sample in ten is uniform over all eligible
-//! offers. Sampling is seeded by the decision id, so it can be replayed.
+//! offers, or half of them over those without history. Sampling is seeded by the decision id, so it can be replayed.
 
-use crate::decision::Selection;
 use crate::decision::context::DecisionContext;
 use crate::decision::ranking::arbitration::ScoredOffer;
 use crate::state::Revision;
 use learning::OfferModel;
 use playbook::arms;
 use playbook::base::limits::ITEMS_MAX;
+use playbook::index::bits::Bits;
 use smallvec::SmallVec;
 
 /// The share of samples that are uniform over all eligible offers.
@@ -23,6 +23,53 @@ const PRIOR_OUTCOMES: f64 = 20.0;
 /// An offer loses its minimum weight, and keeps only its share of the uniform samples, once its impressions would have earned the best
 /// offer this many acceptances.
 const FLOOR_ACCEPTANCES: f64 = 30.0;
+
+/// The offers that passed all checks and have a positive value, including the lead.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct CandidatePool {
+    pub count: usize,
+    /// How many of them are new: history says nothing about them, and they have few outcomes.
+    new_count: usize,
+    /// The index of the one that this decision may explore; `None` if exploration does not need one.
+    pub sampled_ix: Option<usize>,
+}
+
+impl CandidatePool {
+    pub(crate) fn new(cx: &DecisionContext<'_>, candidates: &Bits) -> CandidatePool {
+        let count = candidates.len();
+        if count == 0 || !cx.explores_all_offers() {
+            return CandidatePool::unsampled(count);
+        }
+
+        let new_offers = || cx.ranking().new_offers.iter().flat_map(|offers| candidates.iter_common(offers));
+        let new_count = new_offers().count();
+        let sampled = if new_count == 0 {
+            candidates.iter().nth(arms::sample_offer_index(cx.decision_id(), count))
+        } else {
+            let draw = arms::sample_offer_index(cx.decision_id(), 2 * count * new_count);
+            if draw.is_multiple_of(2) {
+                candidates.iter().nth(draw / 2 % count)
+            } else {
+                new_offers().nth(draw / 2 % new_count)
+            }
+        };
+        CandidatePool { count, new_count, sampled_ix: sampled.map(|offer| offer as usize) }
+    }
+
+    pub(crate) fn unsampled(count: usize) -> CandidatePool {
+        CandidatePool { count, new_count: 0, sampled_ix: None }
+    }
+
+    /// The probability of sampling any one offer, and what a new one has in addition, given that the decision explores.
+    fn probabilities(&self, listed_count: usize) -> [f64; 2] {
+        let per_offer = UNIFORM_SHARE / self.count.max(listed_count) as f64;
+        if self.new_count == 0 {
+            [per_offer, 0.0]
+        } else {
+            [per_offer / 2.0, UNIFORM_SHARE / 2.0 / self.new_count as f64]
+        }
+    }
+}
 
 /// The exploration distribution of one decision.
 #[derive(Debug)]
@@ -36,41 +83,52 @@ pub(crate) enum ExplorationSampler {
         probabilities: SmallVec<[f64; ITEMS_MAX]>,
         /// The total probability of the unlisted offers.
         unlisted_total: f64,
-        /// The probability of each unlisted offer.
-        per_unlisted: f64,
+        /// The part of each position's probability that is due to uniform samples.
+        uniform: SmallVec<[f64; ITEMS_MAX]>,
+        /// See [`CandidatePool::probabilities`].
+        per_unlisted: [f64; 2],
     },
 }
 
 impl ExplorationSampler {
-    /// The distribution for `list`, sorted best first, out of `candidate_count` eligible offers.
+    /// The distribution for `list`, sorted best first, out of the pool.
     pub(crate) fn new(
         cx: &DecisionContext<'_>,
         list: &[ScoredOffer],
-        candidate_count: usize,
+        pool: &CandidatePool,
         share: f64,
     ) -> ExplorationSampler {
         let by_gap = match cx.learned_model() {
             Some(learned) if !list.is_empty() => weigh_gaps(cx, learned.model, list),
-            None if cx.explores_all_offers() && (1..candidate_count).contains(&list.len()) => {
+            None if cx.explores_all_offers() && (1..pool.count).contains(&list.len()) => {
                 SmallVec::from_elem(1.0 / list.len() as f64, list.len())
             }
             _ => return ExplorationSampler::Uniform { share, pool_size: list.len() },
         };
-        let per_unlisted = UNIFORM_SHARE / candidate_count.max(list.len()) as f64;
-        let probabilities =
-            by_gap.iter().map(|probability| (1.0 - UNIFORM_SHARE) * probability + per_unlisted).collect();
-        let unlisted_total = per_unlisted * candidate_count.saturating_sub(list.len()) as f64;
-        ExplorationSampler::Weighted { share, probabilities, unlisted_total, per_unlisted }
+
+        let per_unlisted = pool.probabilities(list.len());
+        let uniform: SmallVec<_> =
+            list.iter().map(|scored| uniform_probability(per_unlisted, is_new(cx, scored.ix))).collect();
+        let probabilities = by_gap
+            .iter()
+            .zip(&uniform)
+            .map(|(by_gap, uniform)| (1.0 - UNIFORM_SHARE) * by_gap + uniform)
+            .collect();
+
+        let listed_new = list.iter().filter(|scored| is_new(cx, scored.ix)).count();
+        let unlisted_total = per_unlisted[0] * pool.count.saturating_sub(list.len()) as f64
+            + per_unlisted[1] * pool.new_count.saturating_sub(listed_new) as f64;
+        ExplorationSampler::Weighted { share, probabilities, unlisted_total, uniform, per_unlisted }
     }
 
     /// The offer that this decision samples from all candidates; `None` if it samples from the best offers or does not explore.
-    pub(crate) fn sample_uniform(&self, decision_id: &str, selection: &Selection) -> Option<usize> {
+    pub(crate) fn sample_uniform(&self, decision_id: &str, pool: &CandidatePool) -> Option<usize> {
         match self {
             ExplorationSampler::Weighted { share, .. }
                 if arms::explores(decision_id, *share)
                     && arms::uniform_exploration_sample(decision_id) < UNIFORM_SHARE =>
             {
-                selection.sampled_ix
+                pool.sampled_ix
             }
             _ => None,
         }
@@ -87,7 +145,7 @@ impl ExplorationSampler {
             ExplorationSampler::Uniform { share, pool_size } => {
                 arms::sample_explored_rank(decision_id, *share, *pool_size)
             }
-            ExplorationSampler::Weighted { share, probabilities, per_unlisted, .. } => {
+            ExplorationSampler::Weighted { share, probabilities, uniform, .. } => {
                 if !arms::explores(decision_id, *share) {
                     return None;
                 }
@@ -97,14 +155,15 @@ impl ExplorationSampler {
                     return Some(position);
                 }
                 let mut remaining = arms::rank_sample(decision_id) * (1.0 - UNIFORM_SHARE);
-                let mut advance = |probability: &f64| {
-                    remaining -= probability - per_unlisted;
+                let advance = |(probability, uniform): &(&f64, &f64)| {
+                    remaining -= *probability - *uniform;
                     remaining >= 0.0
                 };
                 Some(
                     probabilities
                         .iter()
-                        .take_while(|probability| advance(probability))
+                        .zip(uniform)
+                        .take_while(advance)
                         .count()
                         .min(probabilities.len() - 1),
                 )
@@ -136,12 +195,23 @@ impl ExplorationSampler {
     }
 
     /// The probability with which an offer that is not in the list is shown first.
-    pub(crate) fn unlisted_probability(&self) -> f64 {
+    pub(crate) fn unlisted_probability(&self, is_new: bool) -> f64 {
         match self {
             ExplorationSampler::Uniform { .. } => 0.0,
-            ExplorationSampler::Weighted { share, per_unlisted, .. } => share * per_unlisted,
+            ExplorationSampler::Weighted { share, per_unlisted, .. } => {
+                share * uniform_probability(*per_unlisted, is_new)
+            }
         }
     }
+}
+
+/// Whether an offer is among the new ones of [`CandidatePool`].
+pub(crate) fn is_new(cx: &DecisionContext<'_>, offer_ix: usize) -> bool {
+    cx.ranking().new_offers.as_ref().is_some_and(|offers| offers.contains(offer_ix as u32))
+}
+
+fn uniform_probability([per_offer, per_new]: [f64; 2], is_new: bool) -> f64 {
+    if is_new { per_offer + per_new } else { per_offer }
 }
 
 /// The probability of each position of a list that is not empty.
@@ -227,7 +297,8 @@ mod tests {
             share: 0.5,
             probabilities,
             unlisted_total: 0.04,
-            per_unlisted: 0.02,
+            uniform: SmallVec::from_elem(0.02, 3),
+            per_unlisted: [0.02, 0.0],
         };
         let scored = |ix| ScoredOffer {
             ix,
@@ -251,7 +322,7 @@ mod tests {
         }
         let listed_total: f64 = (0..3).map(|best| sampler.shown_probability(best, 0)).sum();
         assert!(
-            (listed_total + 2.0 * sampler.unlisted_probability() - 1.0).abs() < 1e-9,
+            (listed_total + 2.0 * sampler.unlisted_probability(false) - 1.0).abs() < 1e-9,
             "{listed_total}: some offer is always first"
         );
         assert!((sampler.shown_probability(1, 1) - (0.5 + 0.5 * 0.56)).abs() < 1e-12);

@@ -5,14 +5,16 @@
 use crate::decision::context::DecisionContext;
 use crate::decision::objectives::incremental::rescore_by_effect;
 use crate::decision::ranking::arbitration::{
-    Lead, Ranking, ScoredOffer, active_weights, arrange, by_priority, sample_candidate, score,
+    Lead, Ranking, ScoredOffer, active_weights, arrange, by_priority, score,
 };
+use crate::decision::ranking::exploration::CandidatePool;
 use crate::decision::ranking::propensity::{PropensityModel, Term};
 use crate::decision::reasons::reason::ExclusionReason;
 use crate::decision::reasons::withheld::WithheldCounts;
 use crate::decision::{Ranker, Selection};
 use playbook::base::limits::ITEMS_MAX;
 use playbook::base::sort::SharedSort;
+use playbook::index::bits::Bits;
 
 /// Ranks by scanning all offers.
 #[derive(Clone, Copy, Debug, Default)]
@@ -29,15 +31,8 @@ impl Ranker for FullScan {
         for (candidate, reason) in ranking.unlisted.iter().filter(|(_, reason)| reason.is_reported()) {
             withheld.record(cx, &cx.inputs.playbook.offers[candidate.ix], *reason, 1);
         }
-        let Ranking { lead, list, candidate_count, sampled_ix, .. } = ranking;
-        Selection {
-            lead,
-            list,
-            withheld,
-            counterfactual: counterfactual_offer(cx, &screened),
-            candidate_count,
-            sampled_ix,
-        }
+        let Ranking { lead, list, pool, .. } = ranking;
+        Selection { lead, list, withheld, counterfactual: counterfactual_offer(cx, &screened), pool }
     }
 
     fn contributions<'a>(
@@ -87,16 +82,23 @@ pub(crate) fn rank(
     for ix in survivors {
         let offer = &cx.inputs.playbook.offers[*ix];
         let inputs = cx.inputs.with_offer(offer);
-        let propensity = cx.base_tier().propensity(&cx.model_input(*ix, &inputs));
+        let input = cx.model_input(*ix, &inputs);
+        let propensity = match cx.ranking_model() {
+            Some(model) => model.propensity(&input),
+            None => cx.base_tier().propensity(&input),
+        };
         match score(cx, *ix, propensity, &weights) {
             Ok(candidate) => scored.push(candidate),
             Err(reason) => unscored.push((*ix, reason)),
         }
     }
-    let candidate_count = scored.len();
-    let sampled_ix = sample_candidate(cx, candidate_count).map(|position| scored[position].ix);
+
+    let mut candidates = Bits::empty(cx.inputs.playbook.offers.len());
+    scored.iter().for_each(|candidate| candidates.insert(candidate.ix as u32));
+    let pool = CandidatePool::new(cx, &candidates);
+
     scored.shared_sort_by(|a, b| by_priority(cx, a, b));
-    let model_score = |candidate: &ScoredOffer| match cx.learned_model() {
+    let model_score = |candidate: &ScoredOffer| match cx.rescoring_model() {
         Some(model) => {
             let inputs = cx.inputs.with_offer(&cx.inputs.playbook.offers[candidate.ix]);
             rescore_by_effect(
@@ -106,7 +108,7 @@ pub(crate) fn rank(
         }
         None => rescore_by_effect(cx, *candidate),
     };
-    Ranking { unscored, candidate_count, sampled_ix, ..arrange(cx, scored, limit, lead, model_score) }
+    Ranking { unscored, pool, ..arrange(cx, scored, limit, lead, model_score) }
 }
 
 /// For a control group: the offer the customer would have got.

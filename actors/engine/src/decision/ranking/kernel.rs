@@ -3,17 +3,21 @@
 //! 1. `tag_scan`: one pass over the customer's tags finds the failing rules and each feature's strength.
 //! 2. `screen`: runs the stages per class or set of offers, and counts exclusions by reason.
 //! 3. `sums`: approximates the survivors' log-odds from rows (lazily) or postings, whichever is cheaper.
-//! 4. `best`: upper bounds leave a few dozen candidates, which are scored exactly and arranged.
+//! 4. `learned`: approximates what priors, history and a linear tier add to them.
+//! 5. `best`: upper bounds leave a few dozen candidates, which are scored exactly and arranged. `ties` thins out identical offers.
 //!
 //! Rules are evaluated by the same functions as in the full scan. Buffers are reused, but carry no state between decisions.
 
 mod tag_scan;
 mod screen;
 mod sums;
+mod learned;
+mod ties;
 mod best;
 
 use crate::decision::context::DecisionContext;
-use crate::decision::ranking::arbitration::{Lead, ScoredOffer, sample_candidate};
+use crate::decision::ranking::arbitration::{Lead, ScoredOffer};
+use crate::decision::ranking::exploration::CandidatePool;
 use crate::decision::reasons::reason::ExclusionReason;
 use crate::decision::reasons::withheld::WithheldCounts;
 use crate::decision::{Ranker, Selection};
@@ -73,6 +77,10 @@ struct Scratch {
     values: Vec<ValueBound>,
     /// Per offer: the approximate sum of its terms, without the prior.
     sums: Vec<f32>,
+    /// Per offer: its approximate log-odds without affinities. Empty if these are just the priors.
+    offsets: Vec<f32>,
+    /// Bounds the error of `offsets`.
+    offset_slack: f32,
     /// Offers whose sum has been computed.
     summed: Bits,
     /// By class of context weights: upper bound of the logarithm of C.
@@ -154,13 +162,11 @@ impl Ranker for Kernel {
             scratch.held_out.union_with(&scratch.survivors);
         }
         sums::prepare(index, scratch, self.strategy, is_control);
+        learned::prepare(cx, index, scratch);
         best::compute_context_bounds(cx, index, scratch);
         best::drop_not_finite(cx, index, scratch, &mut withheld);
         let mut survivors = std::mem::take(&mut scratch.survivors);
-        let candidate_count = survivors.len();
-        let sampled_ix =
-            sample_candidate(cx, candidate_count).and_then(|position| survivors.iter().nth(position));
-        let sampled_ix = sampled_ix.map(|offer| offer as usize);
+        let pool = CandidatePool::new(cx, &survivors);
         let ranked = best::select_best(cx, index, scratch, &mut survivors, ITEMS_MAX, lead, &mut withheld);
         scratch.survivors = survivors;
         let counterfactual = is_control.then(|| {
@@ -172,14 +178,7 @@ impl Ranker for Kernel {
         });
         let lead = ranked.lead;
         let list = ranked.list;
-        Selection {
-            lead,
-            list,
-            withheld,
-            counterfactual: counterfactual.flatten(),
-            candidate_count,
-            sampled_ix,
-        }
+        Selection { lead, list, withheld, counterfactual: counterfactual.flatten(), pool }
     }
 
     fn contributions<'a>(
@@ -189,16 +188,20 @@ impl Ranker for Kernel {
         mut visit: impl FnMut(Term<'a>, f64),
     ) {
         let index = &cx.inputs.playbook.index;
+        let learned = cx.learned_model();
+        let slope =
+            learned.map_or(1.0, |learned| learned.model.affinity_slope(offer_ix, &cx.inputs.request.channel));
         for (feature, weight) in index.affinity.exact_row(offer_ix as u32) {
             let strength = self.scratch.strengths[feature as usize];
             if strength != 0.0 {
-                visit(index.affinity.features[feature as usize].term(), weight * strength);
+                visit(index.affinity.features[feature as usize].term(), slope * (weight * strength));
             }
         }
-        if let Some(learned) = cx.learned_model() {
-            learned
-                .model
-                .contributions(offer_ix, learned.features, |tag, share| visit(Term::Tag(tag), share));
+
+        match (learned, cx.history()) {
+            (Some(learned), _) => learned.learned_contributions(offer_ix, visit),
+            (None, Some(history)) => history.model.contributions(offer_ix, history.features, visit),
+            (None, None) => {}
         }
     }
 }

@@ -3,10 +3,14 @@
 //! Every model expresses its log-odds as a prior plus additive contributions, so explanations always add up. The base tier is `logit P =
 //! logit p0(offer, channel) + sum of w * (logit affinity - logit mean)`; missing tags add nothing.
 
+use crate::effects::Basis;
+use crate::profile::context::DecisionInputs;
+use learning::history::{HistoryFeatures, HistoryModel, LatestPurchase};
 use learning::offer_model::CustomerFeatures;
 use learning::{OfferModel, PriorTable};
 use playbook::RuleInputs;
 pub use playbook::affinity::{PROBABILITY_MIN, Term, logit};
+use playbook::base::timestamp::DAY_MS;
 use playbook::index::affinity::AffinityIndex;
 use playbook::offer::Offer;
 use smallvec::SmallVec;
@@ -46,11 +50,19 @@ pub trait PropensityModel<'a> {
     }
 }
 
-/// The base tier: prior log-odds plus affinities.
+/// The weights from history, with a customer's features.
+#[derive(Clone, Copy, Debug)]
+pub struct History<'a> {
+    pub model: &'a HistoryModel,
+    pub features: &'a HistoryFeatures,
+}
+
+/// The base tier: prior log-odds plus affinities and history.
 #[derive(Clone, Copy, Debug)]
 pub struct AffinityModel<'a> {
     pub priors: &'a PriorTable,
     pub affinity: &'a AffinityIndex,
+    pub history: Option<History<'a>>,
 }
 
 impl<'a> PropensityModel<'a> for AffinityModel<'a> {
@@ -62,28 +74,53 @@ impl<'a> PropensityModel<'a> for AffinityModel<'a> {
         self.priors.prior_logit(input.offer_ix, input.channel)
     }
 
-    fn contributions(&self, input: &PropensityInput<'_, impl RuleInputs>, visit: impl FnMut(Term<'a>, f64)) {
-        affinities(self.affinity, input.offer_ix, input.inputs, visit);
+    fn contributions(
+        &self,
+        input: &PropensityInput<'_, impl RuleInputs>,
+        mut visit: impl FnMut(Term<'a>, f64),
+    ) {
+        affinities(self.affinity, input.offer_ix, input.inputs, &mut visit);
+        if let Some(history) = self.history {
+            history.model.contributions(input.offer_ix, history.features, visit);
+        }
     }
 }
 
-/// A learned tier: trained effects on top of the playbook's priors and affinities.
+/// A learned tier: trained effects on top of the playbook's priors and affinities, and the history.
 #[derive(Clone, Copy, Debug)]
 pub struct LearnedModel<'a> {
     pub model: &'a OfferModel,
     /// The customer's active features.
     pub features: &'a CustomerFeatures,
     pub affinity: &'a AffinityIndex,
+    pub history: Option<History<'a>>,
 }
 
-impl LearnedModel<'_> {
-    /// The probability for precomputed affinity terms. Bit-identical to [`PropensityModel::propensity`].
-    pub fn propensity_with(
+impl<'a> LearnedModel<'a> {
+    /// The log-odds for precomputed affinity terms. Bit-identical to those of [`PropensityModel::propensity`].
+    pub fn logit_with(
         &self,
         (offer, offer_ix, channel): (&Offer, usize, &str),
         terms: impl Iterator<Item = f64>,
     ) -> f64 {
-        probability(self.model.logit((offer, offer_ix, channel), self.features, terms))
+        let slope = self.model.affinity_slope(offer_ix, channel);
+        let history = self
+            .history
+            .map(|history| self.features.history_slope() * history.model.logit(offer_ix, history.features));
+        self.model.logit(
+            (offer, offer_ix, channel),
+            self.features,
+            terms.map(|term| slope * term).chain(history),
+        )
+    }
+
+    /// The contributions other than affinities.
+    pub fn learned_contributions(&self, offer_ix: usize, mut visit: impl FnMut(Term<'a>, f64)) {
+        if let Some(history) = self.history {
+            let slope = self.features.history_slope();
+            history.model.contributions(offer_ix, history.features, |term, share| visit(term, slope * share));
+        }
+        self.model.contributions(offer_ix, self.features, |tag, share| visit(Term::Tag(tag), share));
     }
 }
 
@@ -101,16 +138,15 @@ impl<'a> PropensityModel<'a> for LearnedModel<'a> {
         input: &PropensityInput<'_, impl RuleInputs>,
         mut visit: impl FnMut(Term<'a>, f64),
     ) {
-        affinities(self.affinity, input.offer_ix, input.inputs, &mut visit);
-        self.model.contributions(input.offer_ix, self.features, |tag, contribution| {
-            visit(Term::Tag(tag), contribution);
-        });
+        let slope = self.model.affinity_slope(input.offer_ix, input.channel);
+        affinities(self.affinity, input.offer_ix, input.inputs, |term, share| visit(term, slope * share));
+        self.learned_contributions(input.offer_ix, visit);
     }
 
     fn propensity(&self, input: &PropensityInput<'_, impl RuleInputs>) -> f64 {
         let mut terms: SmallVec<[f64; 32]> = SmallVec::new();
         affinities(self.affinity, input.offer_ix, input.inputs, |_, contribution| terms.push(contribution));
-        self.propensity_with((input.offer, input.offer_ix, input.channel), terms.into_iter())
+        probability(self.logit_with((input.offer, input.offer_ix, input.channel), terms.into_iter()))
     }
 }
 
@@ -158,6 +194,19 @@ pub fn affinities<'a>(
             visit(feature.term(), weight * strength);
         }
     }
+}
+
+/// What the history reads of a customer: nothing without consent to profiling.
+pub fn history_features(model: &HistoryModel, inputs: &DecisionInputs<'_>) -> HistoryFeatures {
+    if inputs.basis != Basis::Full {
+        return HistoryFeatures::default();
+    }
+
+    let purchases = inputs.customer.purchases.iter();
+    let purchases = purchases.filter_map(|(product, purchase)| LatestPurchase::new(product, purchase.days()));
+    model.customer_features(inputs.now.ms().div_euclid(DAY_MS) as i32, purchases, |tag| {
+        inputs.training_tag(tag)
+    })
 }
 
 /// The probability of log-odds, within [1e-6, 1 - 1e-6].

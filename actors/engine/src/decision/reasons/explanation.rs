@@ -151,8 +151,7 @@ pub(crate) fn explain(
         list: ranking.list.clone(),
         withheld: WithheldCounts::default(),
         counterfactual,
-        candidate_count: ranking.candidate_count,
-        sampled_ix: ranking.sampled_ix,
+        pool: ranking.pool,
     };
     let choice = choose(&cx, &leading, &selection, counterfactual, env);
 

@@ -3,8 +3,9 @@
 //! Each offer has a lower and an upper bound on its log priority. An offer whose upper bound is below k lower bounds is not in
 //! the top k. The rest are scored exactly; if family and cap limits exhaust them, the search widens.
 
-use super::Scratch;
+use super::learned::{affinity_terms, exact_logit};
 use super::sums::{ROW_BATCH_SIZE, sum_rows};
+use super::{Scratch, ties};
 use crate::decision::context::DecisionContext;
 use crate::decision::objectives::incremental;
 use crate::decision::ranking::arbitration::{
@@ -27,9 +28,9 @@ const WIDENING_FACTOR: usize = 4;
 /// An offer that may be among the best.
 #[derive(Clone, Copy, Debug)]
 pub struct Candidate {
-    offer: u32,
+    pub offer: u32,
     /// Upper bound of the logarithm of its priority.
-    ceiling: f32,
+    pub ceiling: f32,
 }
 
 /// Computes C for every class of offers, if any weight is active.
@@ -159,6 +160,8 @@ fn find_candidates(
     scratch.candidates.clear();
     scratch.floors.clear();
     let mut floor = f32::NEG_INFINITY;
+    // The last factor and log-odds with their ceiling, which identical offers share.
+    let mut last = (f32::NAN, f32::NAN, f32::NAN);
     let mut batch = SmallVec::<[(u32, f32, f32); ROW_BATCH_SIZE]>::new();
     for band in &index.values.bands {
         if are_factors_static && band.ceiling < floor {
@@ -169,33 +172,39 @@ fn find_candidates(
             batch.clear();
             // No branch depends on these loads, so their cache misses overlap.
             for offer in offers.by_ref().take(ROW_BATCH_SIZE) {
-                batch.push((offer, factor_ceiling(cx, index, scratch, offer), priors[offer as usize] as f32));
+                let offset = scratch
+                    .offsets
+                    .get(offer as usize)
+                    .copied()
+                    .unwrap_or_else(|| priors[offer as usize] as f32);
+                batch.push((offer, factor_ceiling(cx, index, scratch, offer), offset));
             }
             batch.retain(|(_, factor, _)| *factor >= floor || factor.is_nan());
             sum_rows(index, scratch, batch.iter().map(|(offer, ..)| *offer));
-            for &(offer, factor, prior) in &batch {
-                let logit = scratch.sums[offer as usize] + prior;
+            for &(offer, factor, offset) in &batch {
+                let logit = scratch.sums[offer as usize] + offset + scratch.offset_slack;
                 // p <= exp(logit), which gives a cheap upper bound.
                 if factor + logit.clamp(PROPENSITY_LOGARITHM_MIN, 0.0) < floor {
                     continue;
                 }
-                let ceiling = factor + probability(f64::from(logit)).ln() as f32;
+                if (factor, logit) != (last.0, last.1) {
+                    last = (factor, logit, factor + probability(f64::from(logit)).ln() as f32);
+                }
+                let ceiling = last.2;
                 if ceiling < floor {
                     continue;
                 }
                 scratch.candidates.push(Candidate { offer, ceiling });
-                if ceiling.is_finite() {
-                    floor = add_floor(
-                        &mut scratch.floors,
-                        ceiling - 2.0 * index.affinity.slack[offer as usize],
-                        top_k,
-                    );
+                let bound = ceiling - 2.0 * (index.affinity.slack[offer as usize] + scratch.offset_slack);
+                if bound > floor && ceiling.is_finite() {
+                    floor = add_floor(&mut scratch.floors, bound, top_k);
                 }
             }
         }
     }
     // A NaN bound must not prune its offer.
     scratch.candidates.retain(|candidate| candidate.ceiling >= floor || candidate.ceiling.is_nan());
+    ties::thin_out(cx, index, scratch, top_k);
     scratch.candidates.len() == remaining.len()
 }
 
@@ -265,21 +274,21 @@ fn drop_blocked(
     silences.into_iter().for_each(|offer| remaining.insert(offer));
 }
 
-/// The score by the learned models, if there are any.
+/// The score by the models that rescore, if there are any.
 fn model_score(
     cx: &DecisionContext<'_>,
     index: &OfferIndex,
     scratch: &Scratch,
     scored_offer: &ScoredOffer,
 ) -> ScoredOffer {
-    let Some(learned) = cx.learned_model() else { return incremental::rescore_by_effect(cx, *scored_offer) };
+    let Some(learned) = cx.rescoring_model() else {
+        return incremental::rescore_by_effect(cx, *scored_offer);
+    };
     let offer = (&cx.inputs.playbook.offers[scored_offer.ix], scored_offer.ix, &*cx.inputs.request.channel);
-    let row = index.affinity.exact_row(scored_offer.ix as u32);
-    let terms = row.map(|(feature, weight)| weight * scratch.strengths[feature as usize]);
-    incremental::rescore_by_effect(cx, scored_offer.with_propensity(learned.propensity_with(offer, terms)))
+    let logit = learned.logit_with(offer, affinity_terms(index, scratch, scored_offer.ix as u32));
+    incremental::rescore_by_effect(cx, scored_offer.with_propensity(probability(logit)))
 }
 
-/// The exact score, with the same additions in the same order as the full scan.
 fn exact_score(
     cx: &DecisionContext<'_>,
     index: &OfferIndex,
@@ -287,10 +296,5 @@ fn exact_score(
     offer: u32,
     weights: &[&ContextWeight],
 ) -> Result<ScoredOffer, crate::decision::reasons::reason::ExclusionReason> {
-    let mut logit = cx.priors()[offer as usize];
-    for (feature, weight) in index.affinity.exact_row(offer) {
-        // A feature that the customer lacks has zero strength, so it does not change the sum.
-        logit += weight * scratch.strengths[feature as usize];
-    }
-    score(cx, offer as usize, probability(logit), weights)
+    score(cx, offer as usize, probability(exact_logit(cx, index, scratch, offer)), weights)
 }

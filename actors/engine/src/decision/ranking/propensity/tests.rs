@@ -93,7 +93,7 @@ fn the_base_tier_matches_worked_examples() {
     let playbook = playbook();
     let check = |channel: &str, usage, prepaid, priors: &PriorTable, expected: f64| {
         let facts = facts(&playbook, usage, prepaid);
-        let p = AffinityModel { priors, affinity: &playbook.index.affinity }
+        let p = AffinityModel { priors, affinity: &playbook.index.affinity, history: None }
             .propensity(&offer_at_moment(&playbook, channel, &facts));
         assert!((p - expected).abs() < 5e-7, "{p} for {expected}");
     };
@@ -130,7 +130,7 @@ proptest! {
         let p = |usage: f64, shown: i64, accepted: i64| {
             let facts = facts(&playbook, Some(usage), None);
             let priors = PriorTable::from_outcome_counts(&playbook, &outcome_counts("app", shown, accepted));
-            AffinityModel { priors: &priors, affinity: &playbook.index.affinity }.propensity(&offer_at_moment(&playbook, "app", &facts))
+            AffinityModel { priors: &priors, affinity: &playbook.index.affinity, history: None }.propensity(&offer_at_moment(&playbook, "app", &facts))
         };
         let now = p(usage, shown, accepted);
         prop_assert!((PROBABILITY_MIN..=1.0 - PROBABILITY_MIN).contains(&now));
@@ -242,7 +242,7 @@ fn every_model_adds_up() {
     for (mb, is_prepaid) in [(None, None), (Some(0.0), Some(true)), (Some(9_000.0), Some(true))] {
         let facts = facts(&playbook, mb, is_prepaid);
         let seen = offer_at_moment(&playbook, "app", &facts);
-        check(&AffinityModel { priors: &priors, affinity: &playbook.index.affinity }, &seen);
+        check(&AffinityModel { priors: &priors, affinity: &playbook.index.affinity, history: None }, &seen);
         check(&Linear { bias: -3.0, weights: vec![(usage, 1e-4)] }, &seen);
         check(&Trees { base: -3.0, usage, prepaid, threshold: 8_000.0 }, &seen);
         check(&Bandit { priors: &priors, width: 0.5 }, &seen);
