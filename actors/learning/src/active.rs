@@ -1,6 +1,7 @@
 //! A node's active playbook, with its activation time and the current holds.
 
 use crate::definitions::{Definition, DefinitionCache};
+use crate::history::HistoryTable;
 use crate::priors::LearnedTiers;
 use crate::tiers::{Scorer, TierFault};
 use crate::{InteractionTable, OfferModel, OutcomeCountsTable, PriorTable, scoring_time};
@@ -64,6 +65,11 @@ impl PlaybookState {
             send_slots: None,
             assumes_full_rollout: false,
         }
+    }
+
+    /// What has been learned from history, if anything.
+    pub fn history(&self) -> Option<&Arc<HistoryTable>> {
+        self.interactions.as_ref()?.history()
     }
 
     /// The hold that stops an experiment.

@@ -116,8 +116,8 @@ pub async fn read_with_base(
     Ok(Some(table))
 }
 
-/// Records that today's decisions may reference these tables.
-async fn record_used(store: &dyn Store, tables: &[Name], now: Timestamp) -> Result<(), StoreError> {
+/// Records that today's decisions may reference these tables. Unlike [`retain`], it reads none, and so omits their bases.
+pub async fn record_used(store: &dyn Store, tables: &[Name], now: Timestamp) -> Result<(), StoreError> {
     let mut add = |record: Option<&str>| {
         let mut ids = parse_table_ids(record);
         ids.extend(tables.iter().map(|table| &**table));

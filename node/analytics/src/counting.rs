@@ -159,7 +159,7 @@ async fn merge_until_superseded(core: &Core, job: &JobContext, mut merger: Merge
 }
 
 /// Notifies a singleton that watches `key`, wherever it runs. The notification may be lost.
-fn notify(core: &Core, singleton: &str, key: &str) {
+pub(crate) fn notify(core: &Core, singleton: &str, key: &str) {
     let ownership = core.node.ownership();
     let node = owner(singleton, ownership).node;
     if node == *ownership.node() {

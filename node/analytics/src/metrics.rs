@@ -41,7 +41,11 @@ pub(crate) fn count_too_late() {
 pub fn update_model_age(core: &Core) {
     let learning = core.node.playbook().filter(|active| active.playbook.learning.strength().is_some());
     let table = learning.and_then(|active| active.interactions);
-    let age_ms = table.map_or(0, |table| (core.clock)().since_ms(table.body.learned_at).max(0));
+    let learned_at = table.map(|table| match table.history() {
+        Some(history) if table.body.training_size == 0 => history.learned_at().max(table.body.learned_at),
+        _ => table.body.learned_at,
+    });
+    let age_ms = learned_at.map_or(0, |at| (core.clock)().since_ms(at).max(0));
     gauge!(MODEL_AGE).set(age_ms as f64 / 1_000.0);
 }
 

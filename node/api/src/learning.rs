@@ -1,6 +1,7 @@
 //! The priors and models learned from responses.
 
 use crate::enums::EnumStr;
+use crate::learning_history::HistoryModelAnswer;
 use crate::strict;
 use crate::time::Time;
 use playbook::Name;
@@ -34,6 +35,9 @@ pub struct LearningAnswer {
     pub evidence: Option<Name>,
     /// The learned model that refines the priors.
     pub model: LearnedModelAnswer,
+    /// The model learned from past purchases and imported responses, on which all tiers build.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub history: Option<HistoryModelAnswer>,
     /// Impressions in the `evidence` table, each counted once, whether accepted or not.
     #[serde(default)]
     pub impressions: u64,

@@ -127,7 +127,9 @@ async fn load_priors(
         None => LearnedTiers::default(),
         Some(name) => {
             let (id, scorer) = Scorer::parse_name(name);
-            LearnedTiers::new(playbook, &Arc::new(read_table(&*core.store, id).await?), scorer)
+            let history = core.node.playbook().and_then(|active| active.history().cloned());
+            let table = read_table(&*core.store, id, history.as_ref()).await?;
+            LearnedTiers::new(playbook, &Arc::new(table), scorer)
         }
     };
     Ok(Arc::new(priors.with_learned_tiers(learned)))

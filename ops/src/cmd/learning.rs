@@ -1,6 +1,7 @@
 //! `rapport learning`: inspects, imports and trains models.
 
 mod cards;
+mod history;
 mod import;
 mod ubjson;
 mod lookalike;
@@ -27,6 +28,8 @@ pub enum LearningCommand {
         #[command(flatten)]
         call: CallArgs,
     },
+    /// Learn from past purchases and imported responses, now and every week
+    History(history::HistoryArgs),
     /// Import a LightGBM or XGBoost model into the active playbook, as a tag or as an offer's propensity
     Import(import::ImportModelArgs),
     /// Find a lookalike audience for a segment or a list
@@ -40,6 +43,7 @@ pub enum LearningCommand {
 pub fn run(command: &LearningCommand) -> Result<(), Failure> {
     match command {
         LearningCommand::Show { offer, limit, call } => show(offer.as_deref(), *limit, call),
+        LearningCommand::History(args) => history::run(args),
         LearningCommand::Import(args) => import::run(args),
         LearningCommand::Alike(args) => lookalike::run(args),
         LearningCommand::Train(args) => train::run(args),
@@ -72,7 +76,8 @@ fn render(learned: &LearningAnswer) -> String {
         table.push(&[offer, channel, shown, clicked, accepted, &percent(*prior), &percent(*learned)]);
     }
     let more = if learned.truncated { "\n\nThere are more; raise --limit." } else { "" };
-    let model = describe_model(&learned.model);
+    let mut model = describe_model(&learned.model);
+    model.extend(learned.history.iter().map(history::render));
     format!(
         "{header}; {} impressions counted, {} of them accepted; {} updates not used yet\n{model}\n{table}{more}",
         learned.impressions, learned.accepted, learned.waiting,

@@ -1,5 +1,6 @@
 //! Deletes model tables that only expired decisions reference. For their storage, see [`actors::serving::tables`].
 
+use super::shared::retain_history;
 use actors::serving::tables;
 use node_runtime::jobs::Job;
 use node_runtime::store::retention::cutoffs_at;
@@ -25,10 +26,13 @@ pub(crate) fn start_job(core: &Arc<Core>) {
         let active = core.node.playbook();
         let counts_table =
             active.as_ref().and_then(|active| active.outcome_counts.as_ref()).map(|table| table.id());
-        let learned = active.as_ref().and_then(|active| active.interactions.as_ref()).map(|table| table.id());
+        let learned = active.as_ref().and_then(|active| active.interactions.as_ref());
         let mut renewal = Ok(());
-        for table in counts_table.into_iter().chain(learned) {
+        for table in counts_table.into_iter().chain(learned.map(|table| table.id())) {
             renewal = renewal.and(tables::retain(&*store, table, clock()).await);
+        }
+        if let Some(table) = learned {
+            renewal = renewal.and(retain_history(&*store, table, clock()).await);
         }
         let before = Timestamp::from_ms(cutoffs_at(&core.options, clock()).decisions_ms);
         let tables = renewal.and(tables::purge(&*store, before, clock()).await)?;

@@ -1,7 +1,7 @@
 //! State shared between the learner and all nodes: the tables, and the document that points to the active one.
 
 use super::accumulation::Checkpoint;
-use actors::serving::tables::DeltaChain;
+use actors::serving::tables::{self, DeltaChain};
 use learning::InteractionTable;
 use node_runtime::store::kv::Document;
 use playbook::{Name, Timestamp};
@@ -33,5 +33,16 @@ pub async fn store_table(
     table: &InteractionTable,
     now: Timestamp,
 ) -> Result<(), StoreError> {
+    retain_history(store, table, now).await?;
     DeltaChain::default().put(store, table.id(), table.bytes(), now).await
+}
+
+/// Retains the history table that a table names for another day.
+pub async fn retain_history(
+    store: &dyn Store,
+    table: &InteractionTable,
+    now: Timestamp,
+) -> Result<(), StoreError> {
+    let Some(id) = table.history_id() else { return Ok(()) };
+    tables::record_used(store, std::slice::from_ref(id), now).await
 }

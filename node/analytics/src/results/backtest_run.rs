@@ -10,6 +10,7 @@ use engine::effects::logged_decision::LoggedDecision;
 use engine::forecast::backtest::{Backtest, BacktestResult};
 use engine::state::fact::decode;
 use learning::active::PlaybookState;
+use learning::history::HistoryTable;
 use learning::tiers::Scorer;
 use learning::{InteractionTable, OutcomeCountsTable};
 use node_runtime::consumer::{Checkpoint, Consumer};
@@ -85,6 +86,7 @@ pub(crate) async fn replay(
     let accepted = Arc::new(accepted);
     let kpi = Name::clone(&candidate.playbook.kpi);
     let mut summary = BacktestSummary { logged: count, kpi, ..BacktestSummary::default() };
+    let mut history = baseline.history().cloned();
     let mut backtest = Backtest::new(baseline, candidate, Revision::for_version(ClusterVersion::active()));
     let mut sampled: Vec<DecisionRef> = sampled.into_values().collect();
     sampled.sort_unstable();
@@ -100,9 +102,12 @@ pub(crate) async fn replay(
         }
         let oldest = rows.first().filter(|_| batch_index % batches_per_model == 0);
         let model = match oldest.and_then(|(_, row)| LoggedDecision::decode(&row.body).ok()) {
-            Some(logged) => Some(load_model(store, &logged).await?),
+            Some(logged) => Some(load_model(store, &logged, history.as_ref()).await?),
             None => None,
         };
+        if let Some((_, Some(table))) = &model {
+            history = table.history().cloned();
+        }
         let accepted = Arc::clone(&accepted);
         // Use the blocking pool, since decisions over a large catalogue take milliseconds each.
         let task = tokio::task::spawn_blocking(move || {
@@ -129,6 +134,7 @@ pub(crate) async fn replay(
 async fn load_model(
     store: &dyn Store,
     logged: &LoggedDecision,
+    cached_history: Option<&Arc<HistoryTable>>,
 ) -> Result<(Option<Arc<OutcomeCountsTable>>, Option<Arc<InteractionTable>>), StoreError> {
     fn if_stored<T>(result: Result<T, StoreError>) -> Result<Option<Arc<T>>, StoreError> {
         match result {
@@ -141,7 +147,7 @@ async fn load_model(
         None => None,
     };
     let interactions = match logged.interactions.as_deref() {
-        Some(name) => if_stored(read_table(store, Scorer::parse_name(name).0).await)?,
+        Some(name) => if_stored(read_table(store, Scorer::parse_name(name).0, cached_history).await)?,
         None => None,
     };
     Ok((counts_table, interactions))

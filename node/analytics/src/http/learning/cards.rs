@@ -51,6 +51,7 @@ fn tag_ids(playbook: &Playbook, tags: impl Iterator<Item = TagNumber>) -> Vec<Na
 
 fn cards(active: &PlaybookState) -> Vec<ModelCard> {
     let playbook = &active.playbook;
+    let history = if active.history().is_some() { " and the weights learned from history" } else { "" };
     let baseline = ModelCard {
         reads: tag_ids(playbook, playbook.index.affinity.features.iter().filter_map(|feature| feature.tag)),
         since: Some(Time(active.learning_since)),
@@ -61,10 +62,13 @@ fn cards(active: &PlaybookState) -> Vec<ModelCard> {
         ..tier_card(
             active,
             ModelChoice::Bayes,
-            "Estimates the acceptance rate of each offer and channel, and adds the playbook's affinities.",
+            &format!(
+                "Estimates the acceptance rate of each offer and channel, and adds the playbook's affinities{history}."
+            ),
         )
     };
-    let learned = active.interactions.iter().flat_map(|table| learned_cards(active, table)).flatten();
+    let learned =
+        super::live_table(active).into_iter().flat_map(|table| learned_cards(active, table)).flatten();
     std::iter::once(baseline)
         .chain(learned)
         .chain(super::effect_card::card(active))

@@ -1,0 +1,264 @@
+//! Learns from the purchases and imported responses of stored customers, on request and then weekly. For the algorithm, see
+//! [`learning::history`].
+//!
+//! A run is a stored request that a singleton job carries out, so another node starts it again if this one stops. The job only stores
+//! the history table; the learner publishes it with the other models.
+
+use super::run_blocking;
+use super::shared::LEARNER;
+use crate::counting::{FALLBACK_INTERVAL, MERGED_KEY, notify};
+use actors::serving::tables::DeltaChain;
+use engine::state::Customer;
+use engine::turn::examples::training_tags;
+use learning::active::PlaybookState;
+use learning::history::{CustomerHistory, HistoryReport, HistorySample, HistoryTable};
+use node_api::scan::ScanPage;
+use node_runtime::jobs::Job;
+use node_runtime::store::kv::Document;
+use node_runtime::store::model_tables::find_history;
+use node_web::Core;
+use node_web::error::Problem;
+use node_web::scan::fold_page;
+use playbook::base::consent::ANY_CHANNEL;
+use playbook::base::customer_id::CustomerId;
+use playbook::base::timestamp::DAY_MS;
+use playbook::{Name, Playbook, Timestamp};
+use serde::{Deserialize, Serialize};
+use std::sync::Arc;
+use storage::{ScanCursor, Store, StoreError};
+use tracing::{info, warn};
+
+/// The name of the job and of its record. Since `ClusterVersion::V3`.
+const LEARNING_HISTORY: &str = "learning_history";
+const REPEAT_INTERVAL_MS: i64 = 7 * DAY_MS;
+/// Bounds a scan in which few customers have a history and consent.
+const SCANNED_MAX: u64 = 5_000_000;
+/// The customers read between two reports of progress.
+const PAGE_ROWS: usize = 10_000;
+/// A run that was interrupted this often has failed, since it may be what stops its node.
+const ATTEMPTS_MAX: u32 = 5;
+
+/// Since `ClusterVersion::V3`.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+pub(crate) struct HistoryRuns {
+    pub latest: Option<HistoryRun>,
+    pub next: Option<NextRun>,
+    /// The history table that the learner is to publish.
+    pub table: Option<Name>,
+}
+
+/// Since `ClusterVersion::V3`.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub(crate) struct HistoryRun {
+    pub id: String,
+    pub is_dry_run: bool,
+    pub kept_tags: Vec<Name>,
+    pub attempts: u32,
+    pub scanned: u64,
+    pub outcome: Option<RunOutcome>,
+}
+
+/// Since `ClusterVersion::V3`.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub(crate) enum RunOutcome {
+    Learned { at: Timestamp, report: HistoryReport },
+    Failed(String),
+}
+
+/// The weekly repetition. Since `ClusterVersion::V3`.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub(crate) struct NextRun {
+    pub at: Timestamp,
+    pub kept_tags: Vec<Name>,
+}
+
+impl HistoryRuns {
+    /// Since `ClusterVersion::V3`.
+    pub fn document(store: &dyn Store) -> Document<'_, HistoryRuns> {
+        Document::new(store, LEARNING_HISTORY)
+    }
+
+    pub fn running(&mut self) -> Option<&mut HistoryRun> {
+        self.latest.as_mut().filter(|run| run.outcome.is_none())
+    }
+
+    /// Makes this the latest run and, unless it is a dry run, schedules its repetition.
+    pub fn start(&mut self, run: HistoryRun, now: Timestamp) {
+        if !run.is_dry_run {
+            self.next =
+                Some(NextRun { at: now.plus_ms(REPEAT_INTERVAL_MS), kept_tags: run.kept_tags.clone() });
+        }
+        self.latest = Some(run);
+    }
+
+    /// Returns the run to work on, if one is unfinished or due.
+    fn begin_attempt(&mut self, now: Timestamp) -> Option<HistoryRun> {
+        if self.running().is_none() {
+            let next = self.next.take_if(|next| next.at <= now)?;
+            self.start(HistoryRun::new(format!("weekly-{}", now.ms()), next.kept_tags), now);
+        }
+
+        let run = self.running()?;
+        if run.attempts >= ATTEMPTS_MAX {
+            let detail = format!("it was interrupted {ATTEMPTS_MAX} times; check the nodes' logs and memory");
+            run.outcome = Some(RunOutcome::Failed(detail));
+            return None;
+        }
+        run.attempts += 1;
+        Some(run.clone())
+    }
+
+    /// Does nothing if another node has finished the run.
+    fn finish(&mut self, id: &str, outcome: &RunOutcome, table: Option<&Name>) {
+        let Some(run) = self.running().filter(|run| run.id == id) else { return };
+        run.outcome = Some(outcome.clone());
+        if let Some(table) = table {
+            self.table = Some(Name::clone(table));
+        }
+    }
+
+    fn replace_lost_table(&mut self, id: &Name) {
+        if self.table.take_if(|table| table == id).is_some()
+            && let Some(next) = &mut self.next
+        {
+            next.at = Timestamp::MIN;
+        }
+    }
+}
+
+impl HistoryRun {
+    pub fn new(id: String, kept_tags: Vec<Name>) -> Self {
+        HistoryRun { id, is_dry_run: false, kept_tags, attempts: 0, scanned: 0, outcome: None }
+    }
+}
+
+pub(crate) fn start_job(core: &Arc<Core>) {
+    let job = Job::periodic(LEARNING_HISTORY, FALLBACK_INTERVAL).watching(LEARNING_HISTORY);
+    core.singleton(job.retry_after(super::RETRY_AFTER), async |core, _| Ok(run_if_due(core).await?));
+}
+
+/// The latest history table, unless `active` has it. One that is lost, as after a restore, is learned again.
+pub(super) async fn unpublished_table(
+    store: &dyn Store,
+    active: &PlaybookState,
+) -> Result<Option<Arc<HistoryTable>>, StoreError> {
+    let Some(id) = HistoryRuns::document(store).peek_or_default().await?.table else { return Ok(None) };
+    if active.history().is_some_and(|history| *history.id() == id) {
+        return Ok(None);
+    }
+
+    match find_history(store, &id).await? {
+        Ok(history) => Ok(Some(history)),
+        Err((_, error)) => {
+            warn!(%error, "the history model can't be read and will be learned again");
+            HistoryRuns::document(store).update(|runs| runs.replace_lost_table(&id)).await?;
+            Ok(None)
+        }
+    }
+}
+
+async fn run_if_due(core: &Core) -> Result<(), StoreError> {
+    let Some(active) = core.node.playbook().filter(|active| active.playbook.learning.strength().is_some())
+    else {
+        return Ok(());
+    };
+    let now = (core.clock)();
+    let runs = || HistoryRuns::document(&*core.store);
+    // Most passes have nothing to do, and need no consensus to find that out.
+    let mut stored = runs().peek_or_default().await?;
+    if stored.running().is_none() && stored.next.is_none_or(|next| next.at > now) {
+        return Ok(());
+    }
+    let Some(run) = runs().update(|runs| runs.begin_attempt(now)).await? else { return Ok(()) };
+
+    let (table, report) = learn(core, &run, active.playbook, now).await?;
+    let outcome = if table.is_some() {
+        info!(dry_run = run.is_dry_run, "learned from history");
+        RunOutcome::Learned { at: now, report }
+    } else {
+        warn!("there is too little history to learn from");
+        RunOutcome::Failed(
+            "there is too little history to learn from. Load it with `rapport import purchases` or `rapport import \
+             responses`, and its customers' consent to `profiling` with `rapport import consents`"
+                .to_owned(),
+        )
+    };
+
+    let table = table.filter(|_| !run.is_dry_run);
+    if let Some(table) = &table {
+        let store = core.store.for_bulk().unwrap_or_else(|| Arc::clone(&core.store));
+        DeltaChain::default().put(&*store, table.id(), table.bytes(), (core.clock)()).await?;
+    }
+    runs().update(|runs| runs.finish(&run.id, &outcome, table.as_ref().map(HistoryTable::id))).await?;
+    notify(core, LEARNER, MERGED_KEY);
+    Ok(())
+}
+
+async fn learn(
+    core: &Core,
+    run: &HistoryRun,
+    playbook: Arc<Playbook>,
+    now: Timestamp,
+) -> Result<(Option<HistoryTable>, HistoryReport), StoreError> {
+    let kept_tags = playbook.tags.values().filter(|tag| run.kept_tags.contains(&tag.id));
+    let kept_tags = Vec::from_iter(kept_tags.map(|tag| tag.number));
+    let sample = read_sample(core, run, &playbook, now).await;
+    let sample = sample.map_err(|problem| StoreError::Unavailable(problem.to_string()))?;
+    run_blocking(move || sample.train(now, &kept_tags)).await
+}
+
+/// Stores scan in the order of id hashes, so the first customers are an unbiased sample.
+async fn read_sample(
+    core: &Core,
+    run: &HistoryRun,
+    playbook: &Arc<Playbook>,
+    now: Timestamp,
+) -> Result<HistorySample, Problem> {
+    let mut sample = HistorySample::new(Arc::clone(playbook));
+    let mut scanned = 0;
+    let mut cursor = None;
+    loop {
+        let playbook = Arc::clone(playbook);
+        let add = move |sample: &mut HistorySample, customer: Customer| {
+            if !sample.is_full()
+                && let Some(history) = customer_history(customer, &playbook, now)
+            {
+                sample.add(history);
+            }
+        };
+        let page = ScanPage::full_range(cursor.map(ScanCursor::from), PAGE_ROWS);
+        let count;
+        (sample, count, cursor) = fold_page(core, page, sample, add).await?;
+        scanned += count as u64;
+
+        let set_progress = |runs: &mut HistoryRuns| {
+            if let Some(running) = runs.running().filter(|running| running.id == run.id) {
+                running.scanned = scanned;
+            }
+        };
+        HistoryRuns::document(&*core.store).update(set_progress).await?;
+        if cursor.is_none() || sample.is_full() || scanned >= SCANNED_MAX {
+            return Ok(sample);
+        }
+    }
+}
+
+/// `None` for a customer without a history, or without consent to profiling.
+fn customer_history(mut customer: Customer, playbook: &Playbook, now: Timestamp) -> Option<CustomerHistory> {
+    if customer.purchases.is_empty() && customer.past_responses.is_empty() {
+        return None;
+    }
+    customer.refresh(playbook, now);
+    if !customer.consents.permits_profiling(ANY_CHANNEL, &playbook.default_bases, now) {
+        return None;
+    }
+
+    let purchases = customer.purchases.iter();
+    let responses = customer.past_responses.iter();
+    Some(CustomerHistory {
+        hash: CustomerId::hash_of(customer.id()),
+        tags: training_tags(&customer, playbook, now),
+        purchases: purchases.map(|(product, purchase)| (product.clone(), purchase.days().to_vec())).collect(),
+        responses: responses.map(|(offer, day, accepted)| (offer.clone(), day, accepted)).collect(),
+    })
+}

@@ -1,0 +1,112 @@
+//! Learning from past purchases and imported responses: request, progress and report.
+
+use crate::time::Time;
+use playbook::Name;
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+/// The options of a run, which its weekly repetitions keep.
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct HistoryRunRequest {
+    /// Only report; change neither the model nor the weekly repetition.
+    pub dry_run: Option<bool>,
+    /// Tags to learn from even if they predict the responses suspiciously well.
+    pub keep_tags: Option<Vec<String>>,
+}
+
+/// The progress and result of a run.
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+pub struct HistoryRunAnswer {
+    /// Its id.
+    pub run: String,
+    /// Its state.
+    pub state: HistoryRunState,
+    /// Whether it only reports.
+    pub dry_run: bool,
+    /// The tags that it was asked to keep.
+    pub keep_tags: Vec<Name>,
+    /// Customers read so far.
+    pub scanned: u64,
+    /// Why it failed.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub detail: Option<String>,
+    /// What it has learned.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub report: Option<HistoryModelAnswer>,
+    /// When the next weekly run is due.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub next_at: Option<Time>,
+}
+
+/// The state of a run.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "snake_case")]
+pub enum HistoryRunState {
+    /// Reading customers, or training.
+    Running,
+    /// The model is stored, but the node that responds does not use it yet.
+    Publishing,
+    /// The node that responds uses the model, unless this is a dry run.
+    Done,
+    /// Failed; the previous model stays in use.
+    Failed,
+}
+
+/// A model that was learned from history.
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+pub struct HistoryModelAnswer {
+    /// The time of training.
+    pub learned_at: Time,
+    /// The sampled customers, who have a history and consent to profiling.
+    pub customers: u64,
+    /// Their purchases, counting a product once per customer.
+    pub purchases: u64,
+    /// Their imported responses.
+    pub responses: u64,
+    /// The offers with a purchase or a response.
+    pub offers: u64,
+    /// The offers with weights of their own for purchases or tags.
+    pub offers_with_weights: u64,
+    /// The test on the latest purchases; null if there are too few.
+    pub held_out: Option<HeldOutAnswer>,
+    /// Whether purchases are predicted by recent popularity alone, because it did better than the model.
+    pub uses_popularity: bool,
+    /// The AUC on imported responses that were not trained on; null if there are too few.
+    pub response_auc: Option<f64>,
+    /// The tags that were left out, because each alone predicts the responses suspiciously well.
+    pub left_out: Vec<LeakingTagAnswer>,
+}
+
+/// How well the latest purchases were predicted from earlier ones.
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+pub struct HeldOutAnswer {
+    /// The start of the held-out period.
+    pub from: Time,
+    /// Its length.
+    pub days: u32,
+    /// The customers who were evaluated.
+    pub customers: u64,
+    /// The model's hits.
+    pub model: HitRatesAnswer,
+    /// The hits of recent popularity.
+    pub popularity: HitRatesAnswer,
+}
+
+/// The shares of recommended products that were then bought.
+#[derive(Clone, Copy, Debug, Serialize, Deserialize, JsonSchema)]
+pub struct HitRatesAnswer {
+    /// In first place.
+    pub first: f64,
+    /// Over all 13 places.
+    pub all: f64,
+}
+
+/// A tag that probably records the response itself.
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+pub struct LeakingTagAnswer {
+    /// The tag's id.
+    pub tag: Name,
+    /// The AUC that it reaches alone.
+    pub auc: f64,
+}

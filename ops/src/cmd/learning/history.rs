@@ -1,0 +1,108 @@
+//! `rapport learning history`: has the cluster learn from past purchases and responses, waits for the model and prints its report.
+
+use super::percent;
+use crate::cmd::flags::CallArgs;
+use crate::error::Failure;
+use crate::output::{Show, Table, format_count};
+use clap::Args;
+use indicatif::ProgressBar;
+use node_api::learning_history::{
+    HistoryModelAnswer, HistoryRunAnswer, HistoryRunRequest, HistoryRunState, LeakingTagAnswer,
+};
+use std::thread::sleep;
+use std::time::{Duration, Instant};
+
+const PATH: &str = "/v1/learning/history";
+const POLL_INTERVAL: Duration = Duration::from_millis(200);
+/// A run that is slower continues without the command.
+const WAIT_MAX: Duration = Duration::from_secs(3_600);
+
+/// `rapport learning history`.
+#[derive(Debug, Args)]
+pub struct HistoryArgs {
+    /// Only report; change neither the model nor the weekly repetition
+    #[arg(long)]
+    dry_run: bool,
+    /// Learn from this attribute although it alone predicts the responses suspiciously well; may be repeated
+    #[arg(long, value_name = "TAG")]
+    keep_tag: Vec<String>,
+    #[command(flatten)]
+    call: CallArgs,
+}
+
+pub fn run(args: &HistoryArgs) -> Result<(), Failure> {
+    let (client, format) = args.call.client_and_format();
+    let request = HistoryRunRequest { dry_run: Some(args.dry_run), keep_tags: Some(args.keep_tag.clone()) };
+    let started = client.post::<HistoryRunAnswer>(PATH, &request)?;
+
+    let deadline = Instant::now() + WAIT_MAX;
+    let bar = ProgressBar::new_spinner();
+    let finished = loop {
+        let response = client.get::<HistoryRunAnswer>(PATH)?;
+        if response.run != started.run {
+            return Err(Failure::Failed(
+                "another run has replaced this one; see `rapport learning show`".into(),
+            ));
+        }
+        if matches!(response.state, HistoryRunState::Done | HistoryRunState::Failed) {
+            break response;
+        }
+        if Instant::now() >= deadline {
+            let detail = "the run has not ended after an hour, and continues; check the jobs `learning_history` and \
+                `learner` with `rapport job list`";
+            return Err(Failure::Failed(detail.into()));
+        }
+        bar.set_message(format!("learning; {} customers read", format_count(response.scanned)));
+        bar.tick();
+        sleep(POLL_INTERVAL);
+    };
+    bar.finish_and_clear();
+
+    let Some(report) = &finished.report else {
+        return Err(Failure::Failed(format!("no model was learned: {}", finished.detail.show())));
+    };
+    let result = if finished.dry_run {
+        "Dry run: nothing was changed.".to_owned()
+    } else {
+        format!("The model is in use. It is learned again every week, next at {}.", finished.next_at.show())
+    };
+    finished.print(format, &format!("{}\n{result}", render(report)));
+    Ok(())
+}
+
+pub fn render(report: &HistoryModelAnswer) -> String {
+    let [customers, purchases, responses, offers] =
+        [report.customers, report.purchases, report.responses, report.offers].map(format_count);
+    let mut lines = vec![format!(
+        "Learned from the history of {customers} customers at {}: {purchases} purchases and {responses} imported \
+         responses.\n{offers} offers have a history, and {} have weights of their own.",
+        report.learned_at.show(),
+        format_count(report.offers_with_weights),
+    )];
+
+    if let Some(held_out) = &report.held_out {
+        let mut table = Table::new(&["recommended by", "first place>", "all 13>"]).indented(2);
+        for (method, hits) in [("the model", held_out.model), ("recent popularity", held_out.popularity)] {
+            table.row([method.to_owned(), percent(hits.first), percent(hits.all)]);
+        }
+        lines.push(format!(
+            "Recommendations that were then bought, by {} customers in the latest {} days, which were held out:\n{table}",
+            format_count(held_out.customers),
+            held_out.days,
+        ));
+    }
+    if report.uses_popularity {
+        lines.push("Recent popularity is used, because it predicted purchases better than the model.".into());
+    }
+    if let Some(auc) = report.response_auc {
+        lines.push(format!("Held-out responses are predicted with an AUC of {auc:.3}; 0.5 is chance."));
+    }
+    for LeakingTagAnswer { tag, auc } in &report.left_out {
+        lines.push(format!(
+            "Left out: {tag} alone reaches an AUC of {auc:.3}, so it probably records the response. If it was known \
+             beforehand, add --keep-tag {tag}.",
+            tag = tag.show(),
+        ));
+    }
+    lines.join("\n") + "\n"
+}
