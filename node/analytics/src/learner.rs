@@ -1,7 +1,7 @@
 //! Trains models on a sample of decisions and publishes them to all nodes.
 //!
-//! Every node samples its log while counting it (`sources`, `sample`). One node trains at a time: it reads matured decisions with
-//! their point-in-time tags (`examples`, `trials`) and some customers' histories (`histories`), evaluates the tiers and publishes
+//! Every node samples its log while counting it (`sources`, `sample`). One node trains at a time: it reads matured decisions (`watermark`)
+//! with their point-in-time tags (`examples`, `trials`) and some customers' histories (`histories`), evaluates the tiers and publishes
 //! immutable tables (`shared`). All nodes load the table that the learner's record points to. The only other state is the models'
 //! sufficient statistics (`accumulation`), so a successor loads those and the sample, and publishes immediately. For the algorithms, see
 //! [`learning`].
@@ -10,21 +10,25 @@ pub mod offer_events;
 pub(crate) mod sample;
 pub(crate) mod sources;
 mod accumulation;
+mod champions;
 mod examples;
 mod histories;
+pub(crate) mod history_runs;
 mod lateness;
 pub(crate) mod predictions;
 mod trials;
+mod watermark;
 pub(crate) mod shared;
 pub(crate) mod model_retention;
 pub mod model_files;
 
 use crate::counting::{FALLBACK_INTERVAL, MERGED_KEY, idle_with_timeout};
 use crate::metrics;
-use accumulation::{ModelStats, SETTLE_DELAY_MS, counted_until};
+use accumulation::ModelStats;
 use actors::serving::options::Clock;
 use examples::{CACHE_TTL, Examples};
 use histories::Histories;
+use lateness::MissedLabels;
 use learning::InteractionTable;
 use learning::active::PlaybookState;
 use learning::drift::Drift;
@@ -48,9 +52,10 @@ use std::collections::HashSet;
 use std::sync::Arc;
 use std::time::Duration;
 use storage::{Store, StoreError};
-use tokio::time::Instant;
+use tokio::time::{Instant, sleep};
 use tracing::{debug, info, warn};
 use trials::Trials;
+use watermark::Watermark;
 
 /// How often the jobs check their in-memory state.
 const TICK: Duration = Duration::from_millis(250);
@@ -58,6 +63,8 @@ const TICK: Duration = Duration::from_millis(250);
 const LARGER_TABLE_GRACE_MS: i64 = 30 * DAY_MS;
 /// How often a model that was too slow is retried, in case the machine was only busy.
 const SLOW_MODEL_RETRY_INTERVAL: Duration = Duration::from_secs(60);
+/// How long a caller that awaits the job is kept waiting for the watermark.
+const WATERMARK_WAIT_MAX: Duration = Duration::from_secs(10);
 /// The delay before a restart, which reads the sample again.
 const RETRY_AFTER: Duration = Duration::from_secs(2);
 
@@ -75,6 +82,7 @@ pub(crate) fn start_jobs(core: &Arc<Core>) {
     core.jobs.singleton(job(LEARNER, MERGED_KEY), &core.node, async move |job| {
         Ok(trainer.run_training(job).await?)
     });
+    watermark::start_job(core);
     let logged_fallback = Cell::new(None);
     let retried_at = Cell::new(Instant::now());
     core.jobs.on_every_node(job("models", LEARNER), async move |job| {
@@ -141,7 +149,7 @@ impl Learner {
         let state = LearnerState::document(&*self.store).get_or_default().await?;
         let current = active.interactions.as_ref().map(|table| table.id());
         let Some(id) = state.table.filter(|id| Some(id) != current) else { return Ok(()) };
-        match find_table(&*self.store, &id).await? {
+        match find_table(&*self.store, &id, active.history()).await? {
             Ok(table) => self.install_table(Arc::new(table)).await,
             Err((fault, error)) => {
                 // Keep using the previous table, if there is one.
@@ -195,7 +203,8 @@ struct TrainingSession<'a> {
     stats: ModelStats,
     sample: Sample,
     trial_sample: Sample,
-    /// The sample as last read. `matured_at` is the maturity cutoff of that read.
+    watermark: Watermark,
+    /// The sample as last read. `matured_at` is the watermark of that read.
     entries: Vec<Entry>,
     matured_at: Timestamp,
     /// The entries that the last table was trained on, and the number of entries added since.
@@ -207,8 +216,7 @@ struct TrainingSession<'a> {
     /// The playbook for which the three caches above were filled, and when.
     cached_for: Option<(Arc<Playbook>, Instant)>,
     checks: ChallengerChecks,
-    /// Whether the last table was trained while labels were missing, which looks like drift.
-    missed_labels: bool,
+    missed_labels: MissedLabels,
     /// The hour of the last calibration check.
     calibrated_hour: i64,
     trained_at: Instant,
@@ -231,6 +239,9 @@ impl<'a> TrainingSession<'a> {
             revision,
             sample: Sample::default(),
             trial_sample: Sample::default(),
+            watermark: Watermark::new(
+                table.as_ref().map_or(Timestamp::from_ms(0), |table| table.body.learned_at),
+            ),
             entries: Vec::new(),
             matured_at: Timestamp::MIN,
             trained_on: HashSet::new(),
@@ -240,7 +251,7 @@ impl<'a> TrainingSession<'a> {
             trials: Trials::default(),
             cached_for: None,
             checks: ChallengerChecks::new(table.as_deref()),
-            missed_labels: false,
+            missed_labels: MissedLabels::default(),
             calibrated_hour: 0,
             trained_at: Instant::now(),
             pause: TRAINING_INTERVAL_MIN,
@@ -250,8 +261,19 @@ impl<'a> TrainingSession<'a> {
     /// Returns when learning is disabled or another node has published.
     async fn run(&mut self, job: &JobContext) -> Result<(), StoreError> {
         let mut is_stale = true;
+        let mut is_notified = true;
         let mut next_read = Instant::now();
         while let Some(active) = self.learner.learning_playbook() {
+            if std::mem::take(&mut is_notified)
+                && let Some(history) = history_runs::unpublished_table(&*self.learner.store, &active).await?
+            {
+                let table = InteractionTable::with_history(active.interactions.as_deref(), history);
+                if !self.publish_table(table).await? {
+                    break;
+                }
+                continue;
+            }
+
             let is_outdated = |(playbook, since): &mut (Arc<Playbook>, Instant)| {
                 !Arc::ptr_eq(playbook, &active.playbook) || since.elapsed() >= CACHE_TTL
             };
@@ -260,26 +282,19 @@ impl<'a> TrainingSession<'a> {
                 self.histories.clear();
             }
             let now = (self.learner.clock)();
-            is_stale |= [&self.sample, &self.trial_sample]
-                .iter()
-                .any(|sample| sample.next_matures_at.is_some_and(|at| at <= now));
+            is_stale |= self.has_unread_entries(now);
             let mut stats_changed = self.stats.retain_learnable(&active.playbook);
             let mut calibration_changed = false;
             is_stale |= self.stats.is_behind(now);
             let may_read = Instant::now() >= next_read && !self.learner.jobs.is_deferred();
             if is_stale && (may_read || job.is_awaited()) {
                 let store = &*self.learner.store;
-                let delay_ms_before = (!self.entries.is_empty()).then_some(self.sample.delay_ms);
-                (self.entries, self.matured_at) = (self.sample.read(store, now, None).await?, now);
-                self.missed_labels |=
-                    delay_ms_before.is_some_and(|before| self.sample.delay_ms > before + SETTLE_DELAY_MS);
-                match active.playbook.objective.window_ms() {
-                    None => self.trial_sample = Sample::default(),
-                    window_ms => self.entries.extend(self.trial_sample.read(store, now, window_ms).await?),
-                }
-                self.new_entries =
-                    self.entries.iter().filter(|entry| !self.trained_on.contains(&entry.pointer)).count();
-                while self.stats.is_behind(now) && self.stats.advance(store, &active, now).await? {
+                self.read_sample(&active, job).await?;
+                let until = self.matured_at;
+                let late_min = lateness::material_count(&self.entries);
+                while self.stats.is_behind(until)
+                    && self.stats.advance(store, &active, (until, now), late_min).await?
+                {
                     stats_changed = true;
                     if !job.is_awaited() {
                         break;
@@ -296,8 +311,46 @@ impl<'a> TrainingSession<'a> {
                 break;
             }
             idle_with_timeout(job, TICK).await;
-            is_stale |= job.record_may_have_changed();
+            is_notified = job.record_may_have_changed();
+            is_stale |= is_notified;
         }
+        Ok(())
+    }
+
+    /// Whether a response window has closed since the watermark of the last read.
+    fn has_unread_entries(&self, now: Timestamp) -> bool {
+        [&self.sample, &self.trial_sample]
+            .iter()
+            .any(|sample| sample.next_matures_at.is_some_and(|at| at <= now))
+    }
+
+    /// Reads the sample up to the watermark. If the job is awaited, it first lets the watermark catch up with anything that is due.
+    async fn read_sample(&mut self, active: &PlaybookState, job: &JobContext) -> Result<(), StoreError> {
+        let store = &*self.learner.store;
+        let started = Instant::now();
+        let due_at = (self.learner.clock)();
+        loop {
+            let now = (self.learner.clock)();
+            let until = self.watermark.advance(store, &self.learner.node, &active.playbook, now).await?;
+            (self.entries, self.matured_at) = (self.sample.read(store, until, None).await?, until);
+            if self.missed_labels.update(&self.sample.late, until, &self.entries) {
+                self.stats.check_again();
+            }
+            match active.playbook.objective.window_ms() {
+                None => self.trial_sample = Sample::default(),
+                window_ms => self.entries.extend(self.trial_sample.read(store, until, window_ms).await?),
+            }
+
+            let has_work =
+                self.has_unread_entries(due_at) || self.stats.is_behind(due_at) && !self.entries.is_empty();
+            if until >= due_at || !has_work || !job.is_awaited() || started.elapsed() >= WATERMARK_WAIT_MAX {
+                break;
+            }
+            sleep(TICK).await;
+        }
+
+        self.new_entries =
+            self.entries.iter().filter(|entry| !self.trained_on.contains(&entry.pointer)).count();
         Ok(())
     }
 
@@ -322,9 +375,8 @@ impl<'a> TrainingSession<'a> {
     }
 
     async fn read_predictions(&self) -> Result<RecentPredictions, StoreError> {
-        let store = &*self.learner.store;
-        let closed_until = counted_until(store, self.matured_at).await?.plus_ms(-self.sample.delay_ms);
-        predictions::read_recent(store, closed_until).await
+        let closed_until = self.matured_at.plus_ms(-self.sample.delay_ms);
+        predictions::read_recent(&*self.learner.store, closed_until).await
     }
 
     /// The parts of the next table that monitor the models.
@@ -353,7 +405,8 @@ impl<'a> TrainingSession<'a> {
     fn is_due(&self, job: &JobContext) -> bool {
         let size = self.entries.len() as u64;
         let waited = self.trained_at.elapsed();
-        let has_enough_new_data = schedule::is_worth_training(self.new_entries as u64, size, waited);
+        let has_enough_new_data = self.missed_labels.are_material
+            || schedule::is_worth_training(self.new_entries as u64, size, waited);
         self.new_entries > 0 && (has_enough_new_data && waited >= self.pause || job.is_awaited())
     }
 
@@ -363,18 +416,26 @@ impl<'a> TrainingSession<'a> {
         let started = Instant::now();
         (self.trained_on, self.new_entries) = (self.entries.iter().map(|entry| entry.pointer).collect(), 0);
         self.cached_for.get_or_insert_with(|| (Arc::clone(&active.playbook), Instant::now()));
-        let store = &*self.learner.store;
         let effects = self.train_effects(active).await?;
         let table = self.train(active).await?;
-        if let Some(table) = with_effects(table, active.interactions.as_deref(), effects) {
-            shared::store_table(store, &table, (self.learner.clock)()).await?;
-            self.state.table = Some(table.id().clone());
-            if !LearnerState::document(store).replace(&mut self.revision, &self.state).await? {
-                return Ok(false);
-            }
-            self.learner.install_table(Arc::new(table)).await?;
+        if let Some(table) = with_effects(table, active.interactions.as_deref(), effects)
+            && !self.publish_table(table).await?
+        {
+            return Ok(false);
         }
         (self.trained_at, self.pause) = (Instant::now(), schedule::pause_after_training(started.elapsed()));
+        Ok(true)
+    }
+
+    /// Returns false if another node has published.
+    async fn publish_table(&mut self, table: InteractionTable) -> Result<bool, StoreError> {
+        let store = &*self.learner.store;
+        shared::store_table(store, &table, (self.learner.clock)()).await?;
+        self.state.table = Some(table.id().clone());
+        if !LearnerState::document(store).replace(&mut self.revision, &self.state).await? {
+            return Ok(false);
+        }
+        self.learner.install_table(Arc::new(table)).await?;
         Ok(true)
     }
 
@@ -440,7 +501,7 @@ impl<'a> TrainingSession<'a> {
         let supplement = TableSupplement { central, ..self.monitoring(active).await? };
         let mut checks = self.checks.clone();
         let mut last = before.clone();
-        if std::mem::take(&mut self.missed_labels)
+        if std::mem::take(&mut self.missed_labels.are_material)
             && let Some(table) = &mut last
         {
             // A real change is detected again.

@@ -19,3 +19,4 @@ pub mod peer;
 pub mod routing;
 pub mod jobs;
 pub mod consumer;
+pub mod timer_progress;

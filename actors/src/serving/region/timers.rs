@@ -14,6 +14,7 @@ use crate::serving::rate_limiter::RateLimiter;
 use crate::serving::region::Region;
 use crate::serving::timers::queue::{Row, ShardRead, TimerQueue};
 use crate::serving::timers::{self, CLASSES};
+use cluster::Placement;
 use engine::sending::campaign::CHANNEL_BUSY;
 use engine::state::schedule::TimerClass;
 use engine::turn::{Command, Reply};
@@ -154,6 +155,15 @@ impl Region {
     pub fn has_due_timers(&self) -> bool {
         let now_ms = (self.shared.clock)().ms();
         CLASSES.into_iter().any(|class| self.timers(class).has_due(now_ms))
+    }
+
+    /// The time up to which the timers of this node's shards in `placement` have fired. It is in the future while none is due, and a new
+    /// timer may lower it. It is [`Timestamp::MIN`] until all of these shards have been read.
+    pub fn timers_fired_until(&self, placement: &Placement) -> Timestamp {
+        let local_node = self.shared.ownership.node();
+        let owned_epoch = |shard| placement.owned_epoch(shard, local_node);
+        let [service_ms, bulk_ms] = CLASSES.map(|class| self.timers(class).first_unfired_ms(owned_epoch));
+        Timestamp::from_ms(service_ms.min(bulk_ms).saturating_sub(1))
     }
 
     fn timers_per_round(&self) -> usize {

@@ -21,6 +21,8 @@ const PARKED_MAX: usize = ROWS_MAX / 2;
 /// The initial delay of the exponential backoff after a failed timer or read.
 const RETRY_MS: i64 = 5_000;
 const RETRY_MS_MAX: i64 = 600_000;
+/// This many failing timers do not count as overdue, so that a few unreadable customers delay nothing else.
+const STUCK_ROWS_MAX: usize = 32;
 /// Read as soon as possible.
 const IMMEDIATELY: i64 = i64::MIN;
 
@@ -54,6 +56,8 @@ pub struct TimerQueue {
     shards: Vec<ShardTimers>,
     rows: BTreeMap<Row, TimerAttempt>,
     waiting: BTreeSet<(i64, Row)>,
+    /// The rows that have been taken but not finished, by their due time.
+    started: BTreeSet<(i64, Row)>,
     /// By the channel that they wait for. No set is empty.
     parked: BTreeMap<Name, BTreeSet<(i64, Row)>>,
     /// Breaks ties between shards whose rows are equally old. Rotates, so that no shard starves.
@@ -74,6 +78,8 @@ struct ShardTimers {
     epoch: Option<Epoch>,
     /// When to read the shard again. Rows due earlier are in memory.
     read_at_ms: i64,
+    /// During a read, the previous `read_at_ms`.
+    reading_from_ms: Option<i64>,
     /// The end of the backoff after a failed read.
     not_before_ms: i64,
     row_count: usize,
@@ -85,6 +91,7 @@ impl ShardTimers {
         ShardTimers {
             epoch,
             read_at_ms: IMMEDIATELY,
+            reading_from_ms: None,
             not_before_ms: i64::MIN,
             row_count: 0,
             read_failed_count: 0,
@@ -98,6 +105,7 @@ impl TimerQueue {
             shards: vec![ShardTimers::new(None); shard_count as usize],
             rows: BTreeMap::new(),
             waiting: BTreeSet::new(),
+            started: BTreeSet::new(),
             parked: BTreeMap::new(),
             first_shard: 0,
         }
@@ -153,6 +161,7 @@ impl TimerQueue {
         let shard = &mut self.shards[ix];
         let until_ms = now_ms.saturating_add(LOOKAHEAD_MS);
         let from_ms = std::mem::replace(&mut shard.read_at_ms, until_ms);
+        shard.reading_from_ms = Some(from_ms);
         let rows_max = shard.row_count + ROWS_PER_READ;
         Some(ShardRead { shard: ix as u32, epoch: shard.epoch?, from_ms, until_ms, rows_max })
     }
@@ -166,6 +175,7 @@ impl TimerQueue {
             self.add(row);
         }
         let shard = &mut self.shards[read.shard as usize];
+        shard.reading_from_ms = None;
         shard.read_failed_count = 0;
         if let Some(last_ms) = last_ms {
             shard.read_at_ms = shard.read_at_ms.min(last_ms);
@@ -177,6 +187,7 @@ impl TimerQueue {
         if shard.epoch == Some(read.epoch) {
             // Restore the read time, so that the shard's rows keep their order relative to other shards.
             shard.read_at_ms = shard.read_at_ms.min(read.from_ms);
+            shard.reading_from_ms = None;
             shard.not_before_ms = now_ms.saturating_add(retry_ms(shard.read_failed_count));
             shard.read_failed_count += 1;
         }
@@ -195,6 +206,7 @@ impl TimerQueue {
         if let Some(channel) = attempt.busy_channel.take() {
             self.unpark(&channel, &row);
         }
+        self.started.insert((row.at_ms, row.clone()));
         Some(row)
     }
 
@@ -209,6 +221,27 @@ impl TimerQueue {
         let in_memory = self.parked.values().chain([&self.waiting]).filter_map(|rows| Some(rows.first()?.0));
         let unread = self.shards.iter().map(|shard| shard.read_at_ms).filter(|at_ms| *at_ms != IMMEDIATELY);
         in_memory.chain(unread).min().map_or(0, |at_ms| now_ms.saturating_sub(at_ms).max(0))
+    }
+
+    /// The due time of the earliest timer that may not have fired, or `i64::MIN` if an owned shard has not been read under its epoch.
+    pub fn first_unfired_ms(&self, owned_epoch: impl Fn(ShardId) -> Option<Epoch>) -> i64 {
+        let mut first_ms = self.waiting.first().map_or(i64::MAX, |(at_ms, _)| *at_ms);
+        for (id, shard) in (0..).map(ShardId).zip(&self.shards) {
+            if shard.epoch != owned_epoch(id) {
+                return i64::MIN;
+            }
+            if shard.epoch.is_some() {
+                first_ms = first_ms.min(shard.read_at_ms).min(shard.reading_from_ms.unwrap_or(i64::MAX));
+            }
+        }
+
+        for (ix, (at_ms, row)) in self.started.iter().enumerate() {
+            let has_failed = self.rows.get(row).is_some_and(|attempt| attempt.failed_count > 0);
+            if !has_failed || ix == STUCK_ROWS_MAX {
+                return first_ms.min(*at_ms);
+            }
+        }
+        first_ms
     }
 
     /// Makes a row in flight wait for a channel once its attempt has ended.
@@ -237,6 +270,7 @@ impl TimerQueue {
     pub fn remove(&mut self, row: &Row) {
         let Some(attempt) = self.rows.remove(row) else { return };
         self.shards[row.shard as usize].row_count -= 1;
+        self.started.remove(&(row.at_ms, row.clone()));
         if let Some(at_ms) = attempt.at_ms {
             self.waiting.remove(&(at_ms, row.clone()));
         }
@@ -332,6 +366,30 @@ mod tests {
             queue.record_fired(row.clone(), true, now_ms);
         }
         due
+    }
+
+    #[test]
+    fn unread_running_and_many_failing_timers_count_as_unfired() {
+        let first_unfired = |queue: &TimerQueue| queue.first_unfired_ms(|_| Some(OWNED_EPOCH));
+        let store = FakeStore((0..40).map(|number| row(0, i64::from(number), number)).collect());
+        let mut queue = owned_queue();
+        let reads = queue.take_reads(100, 9);
+        assert_eq!(first_unfired(&queue), i64::MIN, "the shards are being read");
+
+        for read in &reads {
+            queue.record_read(read, &store.read(read));
+        }
+        let rows = queue.take_due(100, 40);
+        assert_eq!(first_unfired(&queue), 0, "all are in flight");
+
+        for row in &rows {
+            queue.record_fired(row.clone(), false, 100);
+        }
+        assert_eq!(first_unfired(&queue), STUCK_ROWS_MAX as i64);
+
+        rows[STUCK_ROWS_MAX..].iter().for_each(|row| queue.remove(row));
+        assert_eq!(first_unfired(&queue), 100 + RETRY_MS, "a few stuck timers are due at their retry");
+        assert_eq!(queue.first_unfired_ms(|_| Some(Epoch(2))), i64::MIN, "another owner may have added rows");
     }
 
     #[derive(Clone, Debug)]

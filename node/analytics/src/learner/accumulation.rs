@@ -9,7 +9,7 @@ use super::examples::{Examples, read_batch};
 use super::lateness::{LATENESS_MS_MAX, LateArrivals};
 use super::sample::{Backlog, Entry, Stratum};
 use super::{run_blocking, trials};
-use crate::counting::progress::{Progress, for_each_row};
+use crate::counting::progress::for_each_row;
 use engine::state::measurement::results::LATE_OUTCOME_MS;
 use learning::active::PlaybookState;
 use learning::interactions::accumulate;
@@ -25,6 +25,8 @@ use tracing::{info, warn};
 
 const PARTITION: &str = "learner/sums";
 const ROW_BYTES: usize = 256 * 1_024;
+/// With savepoints three days apart, the sums can be rewound by at least six days of examples, however long an outage lay between them.
+const SAVEPOINTS_MAX: usize = 3;
 /// An hour is added this long after its end, when its last responses are in the log.
 pub const SETTLE_DELAY_MS: i64 = 5 * MINUTE_MS;
 /// The statistics are stored after at most this many steps of an hour or a batch, so that a backlog does not delay the next table.
@@ -134,32 +136,37 @@ impl ModelStats {
         self.checked_hour < first_open_hour(now.ms())
     }
 
-    /// Adds the hours that are due, and returns whether there were any. After an error, the statistics must be reloaded.
+    /// Makes the statistics look for late arrivals before the next hour.
+    pub fn check_again(&mut self) {
+        self.checked_hour = 0;
+    }
+
+    /// Adds the hours before the watermark, and returns whether there were any. It takes `late_min` arrivals beyond [`LATENESS_MS_MAX`] to
+    /// rewind the sums for them. After an error, the statistics must be reloaded.
     pub async fn advance(
         &mut self,
         store: &dyn Store,
         active: &PlaybookState,
-        now: Timestamp,
+        (watermark, now): (Timestamp, Timestamp),
+        late_min: u64,
     ) -> Result<bool, StoreError> {
         let playbook = &*active.playbook;
-        // An impression must not be added before its acceptance is in the sample.
-        let counted_ms = counted_until(store, now).await?.ms();
         let size = batch_size(playbook.tags.values().filter(|tag| tag.is_learnable()).count());
         let backlog = Backlog::read(store, now).await?;
-        let is_rewound = self.rewind_for(backlog.late_arrivals());
+        let is_rewound = self.rewind_for(backlog.late_arrivals(), late_min);
         let first_hours = self.next_hours;
         for _ in 0..STEPS_MAX {
             let [impression_hour, trial_hour] = self.next_hours;
-            let hours = impression_hour..first_open_hour(counted_ms - self.late.delay_ms());
+            let hours = impression_hour..first_open_hour(watermark.ms() - self.late.delay_ms());
             if let Some(hours) = backlog.next_step(Stratum::Decisions, hours, size, self.propensity.is_some())
             {
                 let entries = backlog.entries(store, Stratum::Decisions, &hours).await?;
-                self.update_savepoints(first_open_hour(counted_ms - LATENESS_MS_MAX));
+                self.update_savepoints();
                 self.add_impressions(store, &entries, active, size).await?;
                 self.next_hours[0] = hours.end;
             }
             if let Some(window_ms) = playbook.objective.window_ms() {
-                let hours = trial_hour..first_open_hour(counted_ms - window_ms - LATE_OUTCOME_MS);
+                let hours = trial_hour..first_open_hour(watermark.ms() - window_ms - LATE_OUTCOME_MS);
                 if let Some(hours) = backlog.next_step(Stratum::Treated, hours, size, self.effects.is_some())
                 {
                     let entries = backlog.entries(store, Stratum::Treated, &hours).await?;
@@ -168,7 +175,7 @@ impl ModelStats {
                 }
             }
             if self.next_hours == [impression_hour, trial_hour] {
-                self.checked_hour = first_open_hour(counted_ms);
+                self.checked_hour = first_open_hour(watermark.ms());
                 break;
             }
         }
@@ -176,13 +183,12 @@ impl ModelStats {
     }
 
     /// Rewinds the propensity sums if an hour in them has new late arrivals. Returns whether it did.
-    fn rewind_for(&mut self, late: LateArrivals) -> bool {
-        let changed_hour = late.first_hour_changed_since(&self.late);
-        self.late = late;
-        let Some(hour) = changed_hour.filter(|hour| *hour < self.next_hours[0]) else { return false };
-        // Soon after an upgrade, even the oldest savepoint may be too recent.
-        let usable = self.savepoints.partition_point(|savepoint| savepoint.next_hour <= hour);
-        self.savepoints.truncate(usable.max(1));
+    fn rewind_for(&mut self, late: LateArrivals, late_min: u64) -> bool {
+        let earlier = std::mem::replace(&mut self.late, late);
+        let Some(oldest) = self.savepoints.first() else { return false };
+        let hours = oldest.next_hour..self.next_hours[0];
+        let Some(hour) = self.late.first_hour_to_relearn(&earlier, hours, late_min) else { return false };
+        self.savepoints.retain(|savepoint| savepoint.next_hour <= hour);
         let Some(savepoint) = self.savepoints.last().cloned() else { return false };
         info!(delay_ms = self.late.delay_ms(), "responses were reported late: learning their hours again");
         self.next_hours[0] = savepoint.next_hour;
@@ -191,8 +197,7 @@ impl ModelStats {
         true
     }
 
-    /// Keeps a savepoint at or before `first_unsettled_hour`, the earliest hour that can still get late arrivals.
-    fn update_savepoints(&mut self, first_unsettled_hour: i64) {
+    fn update_savepoints(&mut self) {
         let next_hour = self.next_hours[0];
         let is_due = self
             .savepoints
@@ -205,9 +210,7 @@ impl ModelStats {
                 weighted_counts: self.weighted_counts,
             });
         }
-        let settled =
-            self.savepoints.partition_point(|savepoint| savepoint.next_hour <= first_unsettled_hour);
-        self.savepoints.drain(..settled.saturating_sub(1));
+        self.savepoints.drain(..self.savepoints.len().saturating_sub(SAVEPOINTS_MAX));
     }
 
     async fn add_impressions(
@@ -252,17 +255,6 @@ impl Checkpoint {
     pub async fn delete_earlier(&self, store: &dyn Store) -> Result<(), StoreError> {
         store.delete_partition(PARTITION, self.version - 1).await
     }
-}
-
-/// The time up to which the facts of all logs have been counted.
-pub async fn counted_until(store: &dyn Store, now: Timestamp) -> Result<Timestamp, StoreError> {
-    let logs = store.fact_logs().await?;
-    let progress = Progress::read_for_totals(store).await?;
-    let positions = logs.iter().map(|info| (progress.position(info.log).unwrap_or(0), info.last_us));
-    let counted_ms = positions
-        .filter(|(at_us, last_us)| at_us < last_us)
-        .fold(now.ms(), |until, (at_us, _)| until.min(at_us / 1_000));
-    Ok(Timestamp::from_ms(counted_ms))
 }
 
 async fn add_batch<S: Default + Send + 'static, E: Send + 'static>(

@@ -2,6 +2,7 @@
 //!
 //! Customer data is cached for at most [`CACHE_TTL`], which bounds how long an erased customer stays in memory.
 
+use super::champions::Champions;
 use super::offer_events::{load_decision, turn_at};
 use super::sample::{Entry, Pointer, Stratum};
 use super::sources::{LOOKUP_CONCURRENCY, SampledDecision, sources_of};
@@ -16,7 +17,7 @@ use playbook::{Name, Playbook, Timestamp};
 use std::collections::{BTreeMap, HashMap, HashSet};
 use std::sync::Arc;
 use std::time::Duration;
-use storage::{Store, StoreError};
+use storage::{FactOffset, Store, StoreError};
 use tracing::warn;
 
 pub const CACHE_TTL: Duration = Duration::from_secs(3_600);
@@ -33,7 +34,12 @@ pub struct Example {
     pub weight: f64,
     /// The bias that sampling adds to the log-odds.
     oversampling: f64,
+    pub decided_at: Timestamp,
+    /// From the decision to the end of its response window.
+    pub window_ms: i64,
     pub matures_at: Timestamp,
+    /// Its first turn in the sample.
+    pub position: FactOffset,
     /// Whether the decision is sampled regardless of its outcome.
     is_unconditional: bool,
 }
@@ -85,10 +91,14 @@ impl Examples {
                     entry.levels[Stratum::Decisions as usize],
                     entry.levels[Stratum::Accepted as usize],
                 ),
+                decided_at: sampled.at,
+                window_ms: sampled.matures_at.since_ms(sampled.at),
                 matures_at: entry.matures_at,
+                position: entry.pointer.position,
                 is_unconditional: entry.level >= entry.levels[Stratum::Decisions as usize],
             });
             let stratum = entry.pointer.stratum;
+            example.position = example.position.min(entry.pointer.position);
             example.accepted |= stratum == Stratum::Accepted;
             example.weight = example.weight.min(f64::from(1_u32 << entry.levels[stratum as usize]));
             // If the impression would have been sampled, only the impression proves that the offer was presented.
@@ -110,22 +120,30 @@ impl Examples {
         let learned_at = active.interactions.as_ref().map(|table| table.body.learned_at);
         let presented: Vec<&Example> = examples.iter().filter(|example| example.offer.is_some()).collect();
         let mut cached = std::mem::take(&mut self.training_examples);
+        let is_unseen =
+            |example: &Example| !models.is_empty() && learned_at.is_some_and(|at| example.matures_at > at);
+        let mut judged = presented.clone();
+        judged.retain(|example| is_unseen(example) && !cached.contains_key(&example.decision_id));
+        let champions = Champions::load(store, judged, active).await?;
+        let champion = |example: &Example| if is_unseen(example) { champions.get(example) } else { None };
+
         let mut training_examples = Vec::new();
         let mut held_out = Vec::new();
         let mut tag_count = 0;
         for chunk in presented.chunks(LOOKUP_CONCURRENCY) {
             let missing: Vec<&Example> =
                 chunk.iter().copied().filter(|example| !cached.contains_key(&example.decision_id)).collect();
-            let loaded =
-                try_join_all(missing.iter().map(|example| read_example(store, example, active, models)))
-                    .await?;
+            let reads = missing
+                .iter()
+                .map(|example| read_example(store, example, champion(example).unwrap_or(active), models));
+            let loaded = try_join_all(reads).await?;
             for (example, scored) in missing.into_iter().zip(loaded) {
                 cached.insert(
                     example.decision_id.clone(),
                     scored.as_ref().map(|scored| scored.example.clone()),
                 );
                 if let Some(mut scored) = scored
-                    && learned_at.is_some_and(|at| example.matures_at > at)
+                    && champion(example).is_some()
                 {
                     scored.example.weight = example.weight;
                     held_out.push((example.matures_at, scored));
@@ -207,7 +225,7 @@ mod tests {
     use Stratum::{Accepted, Decisions};
     use compiler::compile::compile;
     use playbook::Dictionary;
-    use storage::{FactOffset, Memory};
+    use storage::Memory;
 
     #[tokio::test]
     async fn a_decision_is_one_example_weighted_by_its_highest_sampling_probability() {

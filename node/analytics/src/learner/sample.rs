@@ -32,7 +32,7 @@ pub const HOURS_PARTITION: &str = "sample/hours";
 /// How long rows are kept: a little longer than contact histories reach back.
 pub const TTL_MS: i64 = 190 * DAY_MS;
 
-/// How long the extra rows of impressions and acceptances are kept after they mature. The sums may be rewound by six days.
+/// How long the extra rows of impressions and acceptances are kept after they mature. A longer rewind of the sums does without them.
 const EXTRA_TTL_MS: i64 = 8 * DAY_MS;
 /// After the first batch, a step needs this many examples, unless it has waited for `STEP_WAIT_HOURS_MAX`.
 const STEP_EXAMPLES_MIN: usize = 2_000;
@@ -252,6 +252,8 @@ pub struct Sample {
     pub next_matures_at: Option<Timestamp>,
     /// The delay for late labels, which the last read added to the maturity of impressions and acceptances.
     pub delay_ms: i64,
+    /// As of the last read.
+    pub late: LateArrivals,
 }
 
 impl Sample {
@@ -264,7 +266,8 @@ impl Sample {
         outcome_window_ms: Option<i64>,
     ) -> Result<Vec<Entry>, StoreError> {
         let mut hours = read_hours(store, (now.ms() - TTL_MS).div_euclid(HOUR_MS)).await?;
-        let delay_ms = outcome_window_ms.unwrap_or_else(|| late_arrivals(&hours, now).delay_ms());
+        self.late = late_arrivals(&hours, now);
+        let delay_ms = outcome_window_ms.unwrap_or_else(|| self.late.delay_ms());
         if std::mem::replace(&mut self.delay_ms, delay_ms) != delay_ms {
             self.hours.clear();
         }

@@ -67,19 +67,14 @@ async fn candidates_of(
     let Some(customer) = &turn.customer else { return Ok(Default::default()) };
     let mut candidates = Vec::new();
     let mut responses = Vec::new();
-    let mut has_impression = false;
     for (index, source) in sources_of(turn, playbook).into_iter().enumerate() {
         let pointer = Pointer { position: turn.offset, index, stratum: source.stratum() };
         if let Some(decision) = source.decision(store, customer, playbook).await? {
             let SampledDecision { at, matures_at, .. } = decision;
             let arrived_at = Timestamp::from_ms(turn.offset.at_us / 1_000);
-            let is_too_late = arrived_at.since_ms(matures_at) > LATENESS_MS_MAX;
-            if is_too_late {
+            if arrived_at.since_ms(matures_at) > LATENESS_MS_MAX {
                 crate::metrics::count_too_late();
             }
-            // The sums can't be rewound that far, so the example counts from its arrival, unless it has counted as a non-response.
-            has_impression |= pointer.stratum == Stratum::Decisions;
-            let matures_at = if is_too_late && has_impression { arrived_at } else { matures_at };
             candidates.push(Candidate { pointer, level: level_of(&decision.decision_id), at, matures_at });
             let is_acceptance = pointer.stratum == Stratum::Accepted;
             responses.push(CountedResponse { customer: customer.clone(), decision, is_acceptance });

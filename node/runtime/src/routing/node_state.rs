@@ -5,6 +5,7 @@ use super::readiness::NotReady;
 use crate::call_error::CallError;
 use actors::serving::options::Uptime;
 use actors::serving::region::{Region, ResidentCounts};
+use cluster::Placement;
 use cluster::membership::Phase;
 use cluster::state::Refusal;
 use cluster::view::{JoinState, View};
@@ -14,11 +15,11 @@ use learning::scoring_time::SCORING_MAX;
 use learning::tiers::TierFault;
 use learning::{InteractionTable, OutcomeCountsTable};
 use parking_lot::RwLock;
-use playbook::TagNumber;
 use playbook::base::command_error::CommandError;
 use playbook::base::customer_id::CustomerId;
 use playbook::base::decision_request::DecisionRequest;
 use playbook::base::hold::Holds;
+use playbook::{TagNumber, Timestamp};
 use std::collections::HashMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -243,6 +244,11 @@ impl NodeState {
     /// Statistics on the customers in memory.
     pub fn residency(&self) -> ResidentCounts {
         self.region().map(|local| local.region.residency()).unwrap_or_default()
+    }
+
+    /// See [`Region::timers_fired_until`].
+    pub(crate) fn timers_fired_until(&self, placement: &Placement) -> Timestamp {
+        self.region().map_or(Timestamp::MIN, |local| local.region.timers_fired_until(placement))
     }
 
     /// Marks the node as not ready ahead of shutdown. Calls are still served.
