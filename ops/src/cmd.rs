@@ -21,6 +21,7 @@ pub mod store;
 pub mod bench;
 pub mod segment_scan;
 pub mod decide_many;
+mod audience;
 pub mod campaign;
 pub mod journey;
 pub mod message;
@@ -45,7 +46,7 @@ use remote::Remote;
 const GROUPS: [(&str, &[&str]); 5] = [
     ("Getting started", &["demo", "init"]),
     ("Marketers", &["playbook", "recipe", "campaign", "journey", "customer", "voucher", "partner", "report"]),
-    ("Data scientists", &["learning", "experiment", "backtest", "tags"]),
+    ("Data scientists", &["learning", "audience", "experiment", "backtest", "tags"]),
     ("Integrators", &["import", "export", "feed", "hub", "plan"]),
     (
         "Operators",
@@ -95,6 +96,9 @@ pub enum Command {
     /// Inspect and import models, and find lookalike audiences
     #[command(subcommand)]
     Learning(learning::LearningCommand),
+    /// Discover micro-segments of buyers or of underserved customers
+    #[command(subcommand)]
+    Audience(Remote<audience::AudienceCommand>),
     /// Compare the arms of an experiment (A/B test)
     #[command(subcommand)]
     Experiment(Remote<experiment::ExperimentCommand>),
@@ -187,6 +191,7 @@ pub fn run(cli: Cli) -> Result<(), Failure> {
         Command::Plan(Remote(command, call)) => plan::run(&command, &call),
         Command::Tags(command) => tags::run(&command),
         Command::Learning(command) => learning::run(&command),
+        Command::Audience(Remote(command, call)) => audience::run(command, &call),
         Command::Experiment(Remote(command, call)) => experiment::run(&command, &call),
         Command::Report(command) => report::run(&command),
         Command::Backtest(args) => backtest::run(&args),
@@ -280,6 +285,10 @@ mod tests {
         check("cluster status --json", true);
         check("learning show --offer data-xl --limit 20 --json", true);
         check("learning show --limit 0", false);
+        check("audience discover --offer tv --json", true);
+        check("audience discover --underserved --threshold 0.02 --channel app", true);
+        check("audience discover --offer tv --threshold 0.02", false);
+        check("audience discover", false);
         check("report use_case sports --from 2026-01-01 --to 2026-01-31 --against universal --csv", true);
         check("report experiment x --json", true);
         check("report offer", false);

@@ -1,5 +1,6 @@
 //! The route table, combined from all features. Both the router and the OpenAPI document are built from it, so they cannot diverge.
 
+use crate::Core;
 use crate::access::rights::Right;
 use crate::admission::authorize_and_handle;
 use crate::error::Problem;
@@ -62,6 +63,8 @@ pub struct Route {
     pub is_partial: bool,
     /// See [`route!`](crate::route).
     pub is_hot: bool,
+    /// See [`Route::unless`].
+    is_disabled: Option<fn(&Core) -> bool>,
     handler: fn(&mut Input) -> Result<ResponseFuture, Problem>,
 }
 
@@ -132,6 +135,7 @@ impl Route {
             },
             is_partial: false,
             is_hot: false,
+            is_disabled: None,
             handler,
         };
         route.with_sources(H::SOURCES)
@@ -202,6 +206,11 @@ impl Route {
     /// Omits unreadable records from the lists that it reads, and then sets the header [`INCOMPLETE`].
     pub const fn partial(self) -> Route {
         Route { is_partial: true, ..self }
+    }
+
+    /// For a new path that a released pattern also matches. It is tried first, but not while `is_disabled` returns true.
+    pub const fn unless(self, is_disabled: fn(&Core) -> bool) -> Route {
+        Route { is_disabled: Some(is_disabled), ..self }
     }
 
     #[doc(hidden)]
@@ -292,10 +301,16 @@ impl RouteTable {
         );
         let mut registered = HashSet::new();
         // Paths are tried in order, and each one with a parameter costs a regular expression.
-        let hot_first = self.iter().filter(|route| route.is_hot).chain(self.iter());
+        let hot = self.iter().filter(|route| route.is_hot);
+        let hot_first = hot.chain(self.iter().filter(|route| route.is_disabled.is_some())).chain(self.iter());
         for path in hot_first.map(|route| route.path).filter(|path| registered.insert(*path)) {
             let routes = || self.iter().filter(move |route| route.path == path);
-            let resource = web::resource(pattern(path)).name(path);
+            let mut resource = web::resource(pattern(path)).name(path);
+            if let Some(is_disabled) = routes().find_map(|route| route.is_disabled) {
+                resource = resource.guard(guard::fn_guard(move |request| {
+                    !request.app_data::<web::Data<Core>>().is_some_and(|core| is_disabled(core))
+                }));
+            }
             let resource = routes().fold(resource, |resource, route| {
                 let method = route.method.as_str().parse().expect("an HTTP method");
                 let handler = web::method(method);

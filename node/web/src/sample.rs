@@ -61,20 +61,23 @@ pub async fn fold<T: Send + 'static>(
     state: T,
     accumulate: fn(&mut T, &Customer, Timestamp),
 ) -> Result<(T, Option<f64>), Problem> {
-    fold_for(core, SAMPLE_TIME, playbook, state, accumulate).await
+    fold_for(core, SAMPLE_TIME, playbook, state, accumulate, |_| false).await
 }
 
-/// Like [`fold`], with a custom sampling time.
+/// Like [`fold`], with a custom sampling time. Also ends after the page that makes the state full.
 pub async fn fold_for<T: Send + 'static>(
     core: &Core,
     sample_time: Duration,
     playbook: &Arc<Playbook>,
     mut state: T,
     accumulate: fn(&mut T, &Customer, Timestamp),
+    is_full: fn(&T) -> bool,
 ) -> Result<(T, Option<f64>), Problem> {
     let now = (core.clock)();
     let mut sampler = Sampler::new(sample_time, None);
-    while let Some(page) = sampler.next_page() {
+    while !is_full(&state)
+        && let Some(page) = sampler.next_page()
+    {
         let playbook = Arc::clone(playbook);
         let visit = move |state: &mut T, mut customer: Customer| {
             customer.refresh(&playbook, now);

@@ -88,3 +88,23 @@ fn lookalikes_are_a_segment_of_the_reported_size() {
         assert_eq!(alike("--ids", ids.to_str().expect("a path")).0, expected);
     }
 }
+
+#[test]
+fn underserved_customers_are_discovered_as_a_segment() {
+    let home = home_of(&PLAYBOOK.replace("{clv: 1}", "{clv: 1}, rules: {eligible: t.age < 40}"));
+    let node = home.start();
+    for n in 0..140 {
+        node.client().grant(&format!("c{n}"));
+        node.client().tag(&format!("c{n}"), &json!({"age": 20 + n % 2 * 30})).ok();
+    }
+    let discover =
+        |flags: &[&str]| rapport(&[&["audience", "discover", "--server", node.server()], flags].concat());
+
+    let shown = discover(&["--underserved"]).assert_success().stdout;
+    assert!(
+        shown.contains("age: 50 or more") && shown.contains("segment  has(t.age) && t.age >= 50.0"),
+        "{shown}"
+    );
+    let found = discover(&["--offer", "top-up", "--json"]).assert_success().json();
+    assert_eq!((&found["sampled"], &found["groups"]), (&json!(140), &json!([])));
+}

@@ -289,7 +289,7 @@ impl GroupKey {
 }
 
 /// Whether this is a sales or retention offer, and not a service message.
-fn is_relevant(offer: &Offer) -> bool {
+pub(super) fn is_relevant(offer: &Offer) -> bool {
     matches!(offer.kind, OfferKind::Offer | OfferKind::Retention) && !is_service(&offer.purpose)
 }
 

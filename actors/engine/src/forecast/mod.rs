@@ -6,6 +6,7 @@ mod offer_screen;
 pub mod preflight;
 pub mod calendar;
 pub mod coverage;
+pub mod best_propensity;
 pub mod impact;
 pub mod comparison;
 pub mod backtest;

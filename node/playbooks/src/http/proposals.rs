@@ -176,9 +176,14 @@ pub async fn audience(
         return Err(Problem::forbidden("forbidden", detail));
     }
     let state = (0_u64, rule, Arc::clone(&active.playbook));
-    let sample = sample::fold_for(&core, SAMPLE_DURATION, &active.playbook, state, |state, customer, now| {
-        state.0 += u64::from(is_member(&state.1, customer, &state.2, &"".into(), now));
-    });
+    let sample = sample::fold_for(
+        &core,
+        SAMPLE_DURATION,
+        &active.playbook,
+        state,
+        |state, customer, now| state.0 += u64::from(is_member(&state.1, customer, &state.2, &"".into(), now)),
+        |_| false,
+    );
     let ((matched, ..), share) = sample.await?;
     let sampled_share = share.unwrap_or(1.0);
     let minimum = partner.audience_min.max(AUDIENCE_MIN);

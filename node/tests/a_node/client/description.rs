@@ -14,7 +14,8 @@ pub fn check_response(method: &str, path: &str, status: u16, kind: &str, body: &
     let body: Json = serde_json::from_slice(body).unwrap_or_else(|error| panic!("{method} {path}: {error}"));
     let problem = &ROUTES.description()["components"]["schemas"]["ProblemAnswer"];
     let path = path.split('?').next().unwrap();
-    let route = ROUTES.iter().find(|route| route.method.as_str() == method && fits(route.path, path));
+    let routes = ROUTES.iter().filter(|route| route.method.as_str() == method && fits(route.path, path));
+    let route = routes.min_by_key(|route| route.path != path);
     let schema = match route {
         Some(route) if !is_problem => {
             let answers = &ROUTES.description()["paths"][route.path][&method.to_lowercase()]["responses"];

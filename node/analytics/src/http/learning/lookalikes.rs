@@ -8,7 +8,8 @@ use engine::state::snapshot::Snapshot;
 use engine::turn::entry::StoredEntry;
 use engine::turn::examples::training_tags;
 use learning::binary_features::TagTest;
-use learning::lookalike::{LookalikeExample, LookalikeModel, SEEDS_MIN};
+use learning::lookalike::condition::{Condition, Feature};
+use learning::lookalike::{LookalikeExample, LookalikeModel, Profile, SEEDS_MIN};
 use node_api::lookalike::{AlikeAnswer, AlikeQuestion};
 use node_web::access::caller::Caller;
 use node_web::error::Problem;
@@ -19,7 +20,7 @@ use node_web::scan::compile_active_segment;
 use node_web::{Core, sample};
 use playbook::base::consent::ANY_CHANNEL;
 use playbook::base::customer_id::CustomerId;
-use playbook::{Playbook, Rule, TagNumber, TagValue, Timestamp};
+use playbook::{Playbook, Rule, TagValue, Timestamp};
 use std::collections::HashMap;
 use std::sync::Arc;
 use storage::CustomerKey;
@@ -91,14 +92,13 @@ impl LookalikeSearch {
     }
 
     fn to_example(&self, customer: &Customer, now: Timestamp) -> Option<LookalikeExample> {
-        if !customer.consents.permits_profiling(ANY_CHANNEL, &self.playbook.default_bases, now) {
-            return None;
-        }
-        let mut tags = training_tags(customer, &self.playbook, now);
+        let mut profile = tag_profile(customer, &self.playbook, now)?;
         // Exclude the segment's own tags, or the result would be the segment itself.
-        tags.retain(|(tag, _)| !self.segment.iter().flat_map(Rule::reads_tags).any(|used| used == *tag));
+        profile
+            .tags
+            .retain(|(tag, _)| !self.segment.iter().flat_map(Rule::reads_tags).any(|used| used == *tag));
         let matches_segment = |rule| is_member(rule, customer, &self.playbook, &ANY_CHANNEL.into(), now);
-        Some(LookalikeExample { tags, is_seed: self.segment.as_ref().is_some_and(matches_segment) })
+        Some(LookalikeExample { profile, is_seed: self.segment.as_ref().is_some_and(matches_segment) })
     }
 
     fn into_response(self) -> AlikeAnswer {
@@ -111,17 +111,12 @@ impl LookalikeSearch {
         let Some(model) = (seed_count >= SEEDS_MIN).then(|| LookalikeModel::find(&examples)).flatten() else {
             return response;
         };
-        for (index, example) in examples.iter().enumerate().filter(|(_, example)| model.matches(example)) {
+        for (index, example) in examples.iter().enumerate().filter(|(index, _)| model.matches(*index)) {
             response.overlap += u64::from(example.is_seed);
             response.others += u64::from(!example.is_seed);
             response.size += u64::from(index < sampled);
         }
-        let groups = model.groups().map(|group| {
-            group
-                .map(|condition| describe_condition(&self.playbook, condition))
-                .collect::<Vec<_>>()
-                .join("; ")
-        });
+        let groups = model.groups.iter().map(|group| describe_group(&self.playbook, group));
         AlikeAnswer {
             rule: Some(model.to_rule(&self.playbook.dictionary)),
             groups: groups.collect(),
@@ -130,7 +125,24 @@ impl LookalikeSearch {
     }
 }
 
-fn describe_condition(playbook: &Playbook, (tag, test, holds): (TagNumber, &TagTest, bool)) -> String {
+/// The customer's learnable tags, without products; `None` without consent to profiling in all channels.
+pub(super) fn tag_profile(customer: &Customer, playbook: &Playbook, now: Timestamp) -> Option<Profile> {
+    let may_profile = customer.consents.permits_profiling(ANY_CHANNEL, &playbook.default_bases, now);
+    may_profile.then(|| Profile { tags: training_tags(customer, playbook, now), products: Vec::new() })
+}
+
+pub(super) fn describe_group(playbook: &Playbook, conditions: &[Condition]) -> String {
+    conditions.iter().map(|condition| describe_condition(playbook, condition)).collect::<Vec<_>>().join("; ")
+}
+
+fn describe_condition(playbook: &Playbook, condition: &Condition) -> String {
+    let holds = condition.holds;
+    let (tag, test) = match &condition.feature {
+        Feature::Tag(tag, test) => (*tag, test),
+        Feature::Owns(product) if holds => return format!("owns {product}"),
+        Feature::Owns(product) => return format!("does not own {product}"),
+    };
+
     let not = if holds { "" } else { "not " };
     let rounded = |number: f64| (number * 1e3).round() / 1e3;
     let description = match test {

@@ -1,0 +1,186 @@
+//! Audience discovery on a sample of all customers. For the method, see [`learning::lookalike::discovery`].
+
+use super::lookalikes::{describe_group, tag_profile};
+use actix_web::web;
+use actors::serving::error::TurnError;
+use engine::forecast::best_propensity::BestPropensity;
+use engine::state::{Customer, Revision};
+use learning::active::PlaybookState;
+use learning::lookalike::condition::{Feature, to_rule};
+use learning::lookalike::discovery::{DiscoveredGroup, DiscoverySample, Restatements};
+use node_api::discovery::{DiscoveredGroupAnswer, DiscoveryAnswer, DiscoveryRequest};
+use node_runtime::call_error::CallError;
+use node_web::error::Problem;
+use node_web::reply::{self, ApiResult};
+use node_web::request::Body;
+use node_web::{Core, sample};
+use playbook::base::version::ClusterVersion;
+use playbook::channels::PREFERRED;
+use playbook::{Name, Playbook, Timestamp};
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::sync::Semaphore;
+
+/// Leaves time for the search within the 30 seconds that clients wait.
+const SAMPLE_TIME: Duration = Duration::from_secs(10);
+/// Bounds the memory of a discovery, and the time of its search.
+const SAMPLE_SIZE_MAX: usize = 50_000;
+/// The default threshold, as a share of the mean best propensity. Acceptance rates differ too much for a fixed one.
+const THRESHOLD_SHARE: f64 = 0.5;
+/// The retry delay suggested while another discovery runs.
+const RETRY_AFTER_MS: u64 = 3_000;
+
+/// A node runs one discovery at a time, to bound its memory.
+pub struct DiscoveryPermit(Semaphore);
+
+impl Default for DiscoveryPermit {
+    fn default() -> Self {
+        DiscoveryPermit(Semaphore::new(1))
+    }
+}
+
+/// Whom a discovery describes, with what it has found of each sampled customer.
+enum Target {
+    Buyers { offer: Name, has_bought: Vec<bool> },
+    Underserved { forecast: Box<BestPropensity>, threshold: Option<f64>, propensities: Vec<f64> },
+}
+
+/// The state of a discovery.
+struct DiscoverySearch {
+    playbook: Arc<Playbook>,
+    target: Target,
+    sample: DiscoverySample,
+}
+
+/// `POST /v1/audiences/discoveries`
+///
+/// # Errors
+/// 404 `unknown_offer`, 422 `not_learnable` or `unknown_channel`, 429 `overloaded`, and request and store errors.
+pub async fn discover(core: web::Data<Core>, body: Body<DiscoveryRequest>) -> ApiResult<DiscoveryAnswer> {
+    let request = body.read(&core).await?;
+    request.validate()?;
+    let active = core.node.require_playbook()?;
+    let playbook = Arc::clone(&active.playbook);
+    let target = match &request.offer {
+        Some(offer) => Target::from_offer(offer, &playbook)?,
+        None => Target::from_underserved(&request, active)?,
+    };
+
+    let Ok(_permit) = core.state::<DiscoveryPermit>().0.try_acquire() else {
+        let overloaded = TurnError::Overloaded { queue: "discoveries", retry_after_ms: RETRY_AFTER_MS };
+        return Err(CallError::from(overloaded).into());
+    };
+    let search =
+        DiscoverySearch { playbook: Arc::clone(&playbook), target, sample: DiscoverySample::default() };
+    let is_full = |search: &DiscoverySearch| search.sample.customer_count() >= SAMPLE_SIZE_MAX;
+    let (search, share) =
+        sample::fold_for(&core, SAMPLE_TIME, &playbook, search, DiscoverySearch::record, is_full).await?;
+
+    Ok(reply::json(&core.blocking_pool.run(move || search.into_response(share)).await?))
+}
+
+/// Whether the path belongs to a list audience, whose members are changed at `POST /v1/audiences/{id}`.
+pub fn is_path_taken(core: &Core) -> bool {
+    let Some(active) = core.node.playbook() else { return false };
+    active.playbook.audiences.get("discoveries").is_some_and(|audience| audience.list_tag().is_some())
+}
+
+impl Target {
+    fn from_offer(id: &str, playbook: &Playbook) -> Result<Target, Problem> {
+        if playbook.offer(id).is_none() {
+            return Err(Problem::not_found(
+                "unknown_offer",
+                format!("the active playbook has no offer {id:.128}"),
+            ));
+        }
+        if !playbook.is_learnable_product(id) {
+            let detail = format!(
+                "the buyers of offer {id} may not be profiled, because it has `learn: false` or its rules read a private tag; \
+                 choose another offer"
+            );
+            return Err(Problem::invalid("not_learnable", detail));
+        }
+        Ok(Target::Buyers { offer: id.into(), has_bought: Vec::new() })
+    }
+
+    fn from_underserved(request: &DiscoveryRequest, active: PlaybookState) -> Result<Target, Problem> {
+        let normalize = |channel: &str| active.playbook.vocabulary.normalize_channel(&channel.into());
+        let channel = request.channel.as_deref().map(normalize).transpose()?;
+        if channel.as_deref() == Some(PREFERRED) {
+            return Err(Problem::invalid("unknown_channel", "name one channel, or omit channel for all"));
+        }
+
+        let forecast = BestPropensity::new(active, channel, Revision::for_version(ClusterVersion::active()));
+        Ok(Target::Underserved {
+            forecast: Box::new(forecast),
+            threshold: request.threshold,
+            propensities: Vec::new(),
+        })
+    }
+}
+
+impl DiscoverySearch {
+    fn record(&mut self, customer: &Customer, now: Timestamp) {
+        let Some(mut profile) = tag_profile(customer, &self.playbook, now) else { return };
+        let products = customer.products.iter().filter(|product| self.playbook.is_learnable_product(product));
+        profile.products = products.cloned().collect();
+
+        match &mut self.target {
+            Target::Buyers { offer, has_bought } => {
+                profile.products.retain(|product| product != offer);
+                has_bought.push(customer.owns(offer) || customer.purchases.get(offer).is_some());
+            }
+            Target::Underserved { forecast, propensities, .. } => {
+                propensities.push(forecast.evaluate(customer, now))
+            }
+        }
+        self.sample.add(profile);
+    }
+
+    fn into_response(mut self, share: Option<f64>) -> DiscoveryAnswer {
+        let sampled = self.sample.customer_count() as u64;
+        let (found, threshold) = match &self.target {
+            Target::Buyers { has_bought, .. } => {
+                (self.sample.discover(has_bought, Restatements::LeaveOut), None)
+            }
+            Target::Underserved { threshold, propensities, .. } => {
+                let mean = propensities.iter().sum::<f64>() / sampled.max(1) as f64;
+                let threshold = threshold.unwrap_or(THRESHOLD_SHARE * mean);
+                let is_target = propensities.iter().map(|best| *best < threshold || *best == 0.0);
+                (self.sample.discover(&Vec::from_iter(is_target), Restatements::Keep), Some(threshold))
+            }
+        };
+
+        let playbook = &self.playbook;
+        let holdout = found.holdout;
+        let population = share.filter(|share| *share > 0.0).map(|share| sampled as f64 / share);
+        let to_answer = |group: &DiscoveredGroup| {
+            let rate = group.targets.interval();
+            let group_share = group.targets.total as f64 / holdout.total as f64;
+            DiscoveredGroupAnswer {
+                rule: to_rule(&group.conditions, &playbook.dictionary),
+                description: describe_group(playbook, &group.conditions),
+                size: population.map(|population| (population * group_share).round() as u64),
+                customers: group.targets.total,
+                targets: group.targets.count,
+                lift: group.lift,
+                lift_low: rate.low / holdout.rate(),
+                lift_high: rate.high / holdout.rate(),
+            }
+        };
+        let subject = |feature: &Feature| match feature {
+            Feature::Tag(tag, _) => playbook.tags[tag].id.to_string(),
+            Feature::Owns(product) => product.to_string(),
+        };
+
+        DiscoveryAnswer {
+            groups: found.groups.iter().map(to_answer).collect(),
+            threshold,
+            sampled,
+            share,
+            customers: holdout.total,
+            targets: holdout.count,
+            left_out: found.left_out.iter().map(subject).collect(),
+        }
+    }
+}
