@@ -20,7 +20,7 @@ struct Tenant {
 
 #[derive(Clone, Copy, Debug)]
 enum Outage {
-    Cluster,
+    OnlyNode,
     OneNodeOfThree,
 }
 
@@ -96,12 +96,11 @@ impl Tenant {
 
     fn suffer(mut self, outage: Outage, hours: u64) -> Tenant {
         match outage {
-            Outage::Cluster => {
+            Outage::OnlyNode => {
                 let Tenant { site, cluster } = self;
-                let nodes = cluster.nodes.len();
                 cluster.stop().unwrap();
                 site.clock.advance(Duration::from_secs(hours * 3_600));
-                let cluster = site.start(nodes);
+                let cluster = site.start(1);
                 Tenant { site, cluster }.ready()
             }
             Outage::OneNodeOfThree => {
@@ -117,7 +116,7 @@ impl Tenant {
 
 /// Half of a club's fans accept its offer, and nobody else does. The outage begins half a day before the campaign's windows close, and the
 /// acceptances of that time are reported after it.
-fn check_outage(outage: Outage, nodes: usize, days: u64) {
+fn check_outage(outage: Outage, days: u64) {
     let unused_tags: String = (0..4_000).map(|number| format!("{{id: t{number}, type: int}}, ")).collect();
     let playbook = format!(
         "tags: [{unused_tags}{{id: club, type: enum, values: [red, blue]}}]
@@ -128,7 +127,7 @@ offers:
   - {{id: red, purpose: service, value: {{clv: '1'}}, prior: {{default: 0.25}}, answer_within: 3d}}
   - {{id: blue, purpose: service, value: {{clv: '1'}}, prior: {{default: 0.25}}, answer_within: 3d}}"
     );
-    let tenant = Tenant::start(&playbook, nodes);
+    let tenant = Tenant::start(&playbook, if matches!(outage, Outage::OneNodeOfThree) { 3 } else { 1 });
     let sent_at = tenant.now();
     let mut accepted = Vec::new();
     for customer in 0..RECIPIENTS {
@@ -170,21 +169,21 @@ offers:
 
 #[test]
 fn an_outage_of_ten_days_costs_no_learning() {
-    check_outage(Outage::Cluster, 1, 10);
+    check_outage(Outage::OnlyNode, 10);
 }
 
 #[test]
 #[ignore = "needs --long"]
 fn shorter_outages_cost_no_learning() {
-    check_outage(Outage::Cluster, 1, 1);
-    check_outage(Outage::Cluster, 3, 3);
+    check_outage(Outage::OnlyNode, 1);
+    check_outage(Outage::OnlyNode, 3);
 }
 
 #[test]
 #[ignore = "needs --long"]
 fn the_outage_of_one_node_of_three_costs_no_learning() {
-    check_outage(Outage::OneNodeOfThree, 3, 1);
-    check_outage(Outage::OneNodeOfThree, 3, 10);
+    check_outage(Outage::OneNodeOfThree, 1);
+    check_outage(Outage::OneNodeOfThree, 10);
 }
 
 /// Each of 300 offers is accepted by the toss of a coin, in ten rounds. A round's responses are counted long before its windows close.
@@ -193,7 +192,9 @@ fn check_coin_tosses(tosses: usize, tolerance: f64) {
         format!("{{id: o{number}, purpose: service, value: {{clv: '1'}}, prior: {{default: 0.5}}}}, ")
     };
     let offers: String = (0..300).map(offer).collect();
-    let tenant = Tenant::start(&format!("channels: {{app: {{kind: inbound}}}}\noffers: [{offers}]"), 1);
+    let playbook =
+        format!("tags: [{{id: age, type: int}}]\nchannels: {{app: {{kind: inbound}}}}\noffers: [{offers}]");
+    let tenant = Tenant::start(&playbook, 1);
     let mut rng = SplitMix64::new(1);
     for customer in 0..tosses {
         let offers = [format!("o{}", rng.below(300))];
