@@ -30,6 +30,14 @@ pub(crate) const ROUTES: &[Route] = &[
     route!(Get, "/v1/learning/models/{id}", "getModel", Report, learning::cards::show)
         .summary("Get one model card.")
         .errors(&[400, 404, 503]),
+    route!(Post, "/v1/learning/history", "learnFromHistory", Publish, learning::history::start)
+        .summary(
+            "Start learning from past purchases and imported responses, now and weekly. Returns immediately.",
+        )
+        .errors(&[400, 409, 413, 422, 503]),
+    route!(Get, "/v1/learning/history", "showHistoryRun", Report, learning::history::show)
+        .summary("Get the progress and report of the latest run that learns from history.")
+        .errors(&[404, 503]),
     route!(Get, "/v1/learning/showings", "listShowings", Facts, learning::impressions::list)
         .summary("List impressions (top recommendations) with their features at decision time. Paginated.")
         .errors(&[400, 410, 503]),
@@ -39,6 +47,13 @@ pub(crate) const ROUTES: &[Route] = &[
              for one second.",
         )
         .errors(&[400, 413, 422, 503]),
+    route!(Post, "/v1/audiences/discoveries", "discoverAudiences", Count, learning::discoveries::discover)
+        .unless(learning::discoveries::is_path_taken)
+        .summary(
+            "Find up to eight micro-segments in which an offer's buyers or underserved customers are \
+             frequent: their rules, sizes and lifts. Samples for up to ten seconds.",
+        )
+        .errors(&[400, 404, 413, 422, 429, 503]),
     route!(Get, "/v1/experiments/{id}/report", "reportExperiment", Report, experiments::report)
         .summary(
             "Get each experiment arm's lift over the control arm, across all stored customers. Paginated.",

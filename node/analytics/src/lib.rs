@@ -12,11 +12,16 @@ use node_web::feature::Feature;
 /// Reports and learning.
 pub const FEATURE: Feature = Feature {
     routes: http::ROUTES,
+    init: |setup| {
+        setup.states.insert(http::learning::discoveries::DiscoveryPermit::default());
+        Ok(())
+    },
     start_jobs: |core| {
         counting::start_jobs(core);
         results::watch::start_jobs(core);
         results::enrolment::start_job(core);
         learner::start_jobs(core);
+        learner::history_runs::start_job(core);
         learner::model_retention::start_job(core);
     },
     scans: &[results::enrolment::SCAN],

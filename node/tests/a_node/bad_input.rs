@@ -47,6 +47,8 @@ const ALLOWED: &[(&str, &str, Kind, &str)] = &[
     ("replayJournal", "since", Kind::Late, "none is"),
     ("liftSuppressions", "from", Kind::Early, "the period starts before the first entry"),
     ("liftSuppressions", "to", Kind::Late, "the period ends now, as the response says"),
+    ("learnFromHistory", "", Kind::EmptyMap, "no option is required"),
+    ("learnFromHistory", "keep_tags", Kind::EmptyList, "no tag is kept"),
     ("importModel", "map", Kind::EmptyMap, "every feature is named like its tag"),
     ("importModel", "categories", Kind::EmptyMap, "the file names all categories"),
     ("importModel", "check", Kind::Control, "padding around a cell is not read"),
@@ -203,15 +205,22 @@ fn every_request_body_has_a_complete_example() {
             && !route.path.starts_with("/segment/")
             && route.path != "/v1/bounces"
     }) {
-        let body = bodies.iter().find(|body| body.operation == route.operation);
-        let body = body.unwrap_or_else(|| panic!("write down a body for {}", route.operation));
+        let mut examples = bodies.iter().filter(|body| body.operation == route.operation);
+        let body = examples.next().unwrap_or_else(|| panic!("write down a body for {}", route.operation));
+        // Fields that exclude each other are spread over several bodies.
+        let mut example = body.right.clone();
+        for (name, field) in examples.filter_map(|other| other.right.as_object()).flatten() {
+            if let Some(fields) = example.as_object_mut() {
+                fields.entry(name).or_insert_with(|| field.clone());
+            }
+        }
         let method = route.method.as_str().to_lowercase();
         let content = &document["paths"][route.path][&method]["requestBody"]["content"];
         for kind in content.as_object().unwrap().values() {
             let schema = kind["schema"].get("x-line").unwrap_or(&kind["schema"]);
             let of_item = if schema["type"] == "array" { &schema["items"] } else { schema };
-            let last = body.right.as_array().and_then(|items| items.last());
-            let value = last.unwrap_or(&body.right);
+            let last = example.as_array().and_then(|items| items.last());
+            let value = last.unwrap_or(&example);
             every_field(&document, of_item, value, route.operation);
         }
     }

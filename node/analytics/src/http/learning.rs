@@ -2,16 +2,18 @@
 
 pub mod cards;
 mod effect_card;
+pub mod history;
 pub mod import;
 pub mod impressions;
 pub mod lookalikes;
+pub mod discoveries;
 
 use crate::counting::progress::Progress;
 use actix_web::web;
 use engine::decision::ranking::propensity::probability;
-use learning::Outcomes;
 use learning::active::PlaybookState;
 use learning::tiers::{Fallback, TierFault};
+use learning::{InteractionTable, Outcomes};
 use node_api::learning::{LearnedModelAnswer, LearnedPriorAnswer, LearningAnswer, LearningQuery, PAIRS_MAX};
 use node_api::time::Time;
 use node_web::Core;
@@ -55,6 +57,9 @@ pub async fn show(core: web::Data<Core>, query: web::Query<LearningQuery>) -> Ap
         strength,
         evidence: active.priors.counts_table_id().cloned(),
         model: learned_model(&active),
+        history: active
+            .history()
+            .map(|table| history::model_response(table.report(), table.learned_at(), &active.playbook)),
         impressions: totals().map(Outcomes::shown).sum(),
         accepted: totals().map(Outcomes::accepted).sum(),
         counted,
@@ -69,7 +74,7 @@ fn learned_model(active: &PlaybookState) -> LearnedModelAnswer {
     let active_tier = priors.model().map_or(ModelChoice::Bayes, |model| model.scorer().tier());
     let fallback = priors.fallback();
     let choice = active.playbook.learning.model();
-    // Skip a learned table that holds only the uplift model and no trained propensity model.
+    // Skip a learned table that holds only the uplift or history model and no trained propensity model.
     let scoring = active.interactions.as_ref().filter(|table| table.body.training_size > 0);
 
     let reason = match (active.playbook.learning, fallback.map(|fallback| fallback.fault), scoring) {
@@ -77,6 +82,9 @@ fn learned_model(active: &PlaybookState) -> LearnedModelAnswer {
         (_, Some(TierFault::Missing), Some(_)) => "the playbook selects it, but there is no such model yet",
         (_, Some(TierFault::Broken), _) => "the learned model can't be read",
         (_, Some(TierFault::Slow), _) => "the learned model is too slow",
+        (.., None) if active.history().is_some() => {
+            "offers are ranked by what was learned from history, since no outcome has matured yet"
+        }
         (.., None) => "no outcome has matured yet",
         (_, Some(TierFault::Drifting), _)
             if fallback.is_some_and(|fallback| fallback.tier == ModelChoice::Central) =>
@@ -111,7 +119,7 @@ fn learned_model(active: &PlaybookState) -> LearnedModelAnswer {
         fallback: fallback.map(Fallback::text),
         ..LearnedModelAnswer::default()
     };
-    let Some(table) = &active.interactions else { return response };
+    let Some(table) = live_table(active) else { return response };
 
     let body = &table.body;
     let evaluation = &table.body.check_result;
@@ -138,6 +146,13 @@ fn learned_model(active: &PlaybookState) -> LearnedModelAnswer {
         best_for_all_reward: evaluation.constant.as_ref().map(|(_, reward)| *reward),
         ..response
     }
+}
+
+/// The active table, unless it only names a history table.
+fn live_table(active: &PlaybookState) -> Option<&InteractionTable> {
+    let table = active.interactions.as_deref()?;
+    let has_live_model = table.body.training_size > 0 || table.supplement.effects.is_some();
+    (has_live_model || table.history_id().is_none()).then_some(table)
 }
 
 /// Rejects unknown names, so that an empty result always refers to an existing offer and channel.

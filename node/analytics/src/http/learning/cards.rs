@@ -67,8 +67,7 @@ fn cards(active: &PlaybookState) -> Vec<ModelCard> {
             ),
         )
     };
-    let learned =
-        super::live_table(active).into_iter().flat_map(|table| learned_cards(active, table)).flatten();
+    let learned = active.interactions.iter().flat_map(|table| learned_cards(active, table)).flatten();
     std::iter::once(baseline)
         .chain(learned)
         .chain(super::effect_card::card(active))
