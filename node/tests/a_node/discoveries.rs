@@ -29,9 +29,9 @@ fn import_customers(client: &RawClient) {
     let mut tags = Vec::new();
     let mut consents = Vec::new();
     let mut purchases = Vec::new();
-    for n in 0..440 {
+    for n in 0..440_usize {
         let customer = format!("c{n}");
-        let is_buyer = n % 4 == 0 && n < 280 || n >= 400;
+        let is_buyer = n.is_multiple_of(4) && n < 280 || n >= 400;
         let plan = ["postpaid", "prepaid"][n % 2];
         let set = json!({"plan": plan, "has_tv": is_buyer, "ill": is_buyer, "origin": is_buyer});
         tags.push(json!({"customer": customer, "source": "crm", "set": set}));
@@ -49,7 +49,7 @@ fn import_customers(client: &RawClient) {
         }
         if is_buyer {
             let mut tv = purchase("tv");
-            if n % 3 == 0 {
+            if n.is_multiple_of(3) {
                 tv["ended_at"] = json!("2025-02-01T00:00:00Z");
             }
             purchases.extend([tv, purchase("dating"), purchase("care")]);
