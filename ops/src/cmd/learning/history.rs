@@ -1,6 +1,7 @@
 //! `rapport learning history`: has the cluster learn from past purchases and responses, waits for the model and prints its report.
 
 use super::percent;
+use crate::clock::Stopwatch;
 use crate::cmd::flags::CallArgs;
 use crate::error::Failure;
 use crate::output::{Show, Table, format_count};
@@ -10,7 +11,7 @@ use node_api::learning_history::{
     HistoryModelAnswer, HistoryRunAnswer, HistoryRunRequest, HistoryRunState, LeakingTagAnswer,
 };
 use std::thread::sleep;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 const PATH: &str = "/v1/learning/history";
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
@@ -35,7 +36,7 @@ pub fn run(args: &HistoryArgs) -> Result<(), Failure> {
     let request = HistoryRunRequest { dry_run: Some(args.dry_run), keep_tags: Some(args.keep_tag.clone()) };
     let started = client.post::<HistoryRunAnswer>(PATH, &request)?;
 
-    let deadline = Instant::now() + WAIT_MAX;
+    let stopwatch = Stopwatch::start();
     let bar = ProgressBar::new_spinner();
     let finished = loop {
         let response = client.get::<HistoryRunAnswer>(PATH)?;
@@ -47,7 +48,7 @@ pub fn run(args: &HistoryArgs) -> Result<(), Failure> {
         if matches!(response.state, HistoryRunState::Done | HistoryRunState::Failed) {
             break response;
         }
-        if Instant::now() >= deadline {
+        if stopwatch.elapsed() >= WAIT_MAX {
             let detail = "the run has not ended after an hour, and continues; check the jobs `learning_history` and \
                 `learner` with `rapport job list`";
             return Err(Failure::Failed(detail.into()));
