@@ -12,6 +12,7 @@ use engine::state::profile::purchases::{DAYS_MAX, PRODUCTS_MAX};
 use engine::state::section::SectionFormat;
 use engine::state::snapshot::Snapshot;
 use engine::turn::{Command, Reply};
+use playbook::base::consent::ConsentState;
 use playbook::base::decision_request::Direction;
 use playbook::base::response::{ResponseBy, ResponseKind};
 use playbook::base::timestamp::DAY_MS;
@@ -218,8 +219,8 @@ fn imported_responses_are_kept_however_old_with_one_for_each_day() {
         .map(|(kind, number)| import_response(&mut ann, kind, number));
     assert_eq!(changes, [true, true, false, false, true, false]);
     let customer = ann.customer();
-    let kept = Vec::from_iter(customer.past_responses.iter().map(|(_, day, accepted)| (day, accepted)));
-    assert_eq!(kept, [(day(1).utc_day(), true), (day(2).utc_day(), false)]);
+    let responses = Vec::from_iter(customer.past_responses.iter().map(|(_, day, accepted)| (day, accepted)));
+    assert_eq!(responses, [(day(1).utc_day(), true), (day(2).utc_day(), false)]);
     assert!(customer.purchases.is_empty());
 
     for number in 10..80 {
@@ -308,4 +309,24 @@ fn an_affinity_may_name_only_a_product_that_its_offer_may_read() {
     check("affinity: [{weight: 1}]", "tag");
     check("owner: 'partner:club', affinity: [{bought: sports, weight: 1}]", "");
     check("owner: 'partner:club', affinity: [{bought: tv, weight: 1}]", "its own offers");
+}
+
+#[test]
+fn a_purchase_is_a_reason_in_the_customers_language_and_only_with_consent() {
+    let affinities = "id: sports, affinity: [{bought: tv, weight: 2}, {bought: router, weight: 1}],";
+    let mut ann = Subject::consenting(playbook_of(&PLAYBOOK.replace("id: sports,", affinities)));
+    import(&mut ann, &[row("tv", 1, None), row("router", 1, Some(2))]);
+    let script = |ann: &mut Subject| {
+        ann.wait(2 * DAY_MS);
+        ann.decide("app", Direction::Inbound).items.remove(0).script
+    };
+
+    let english = script(&mut ann);
+    assert!(english.contains("you bought Family TV") && english.contains("you bought router"), "{english}");
+    ann.tag("language", Value::Text("de".into()));
+    let german = script(&mut ann);
+    assert!(german.contains("Sie Familien-TV gekauft haben"), "{german}");
+    ann.consent("profiling", "any", ConsentState::Withdrawn);
+    let unprofiled = script(&mut ann);
+    assert!(!unprofiled.contains("TV"), "{unprofiled}");
 }

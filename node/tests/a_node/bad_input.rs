@@ -47,6 +47,8 @@ const ALLOWED: &[(&str, &str, Kind, &str)] = &[
     ("replayJournal", "since", Kind::Late, "none is"),
     ("liftSuppressions", "from", Kind::Early, "the period starts before the first entry"),
     ("liftSuppressions", "to", Kind::Late, "the period ends now, as the response says"),
+    ("importPurchases", "at", Kind::Early, "a product may have been bought any number of years ago"),
+    ("importPurchases", "ended_at", Kind::Late, "an end that is still to come ends nothing"),
     ("learnFromHistory", "", Kind::EmptyMap, "no option is required"),
     ("learnFromHistory", "keep_tags", Kind::EmptyList, "no tag is kept"),
     ("importModel", "map", Kind::EmptyMap, "every feature is named like its tag"),

@@ -95,7 +95,7 @@ impl Purchases {
                 self.0.retain(|(product, _)| *product != oldest);
                 continue;
             }
-            for (product, purchase) in &mut self.0 {
+            for (product, purchase) in self.0.iter_mut().filter(|(_, purchase)| purchase.0[0] <= first_day) {
                 purchase.0.retain(|day| (*day, &*product) >= (first_day, &oldest));
             }
             return;
