@@ -90,7 +90,7 @@ pub(crate) use policy::suppression::{Refusals, ResponseSubject, SuppressionInput
 pub(crate) use profile::derived_tags::LocalNow;
 pub(crate) use profile::merges::MergeStage;
 pub(crate) use profile::tags::TagWrite;
-pub(crate) use revision::Revision;
+pub use revision::Revision;
 pub(crate) use section::Section;
 pub(crate) use sending::addresses::UsedAddresses;
 pub(crate) use sending::outbox::drafts::MessageStepRef;
