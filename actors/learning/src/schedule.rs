@@ -48,6 +48,25 @@ pub fn pause_after_training(elapsed: Duration) -> Duration {
     TRAINING_INTERVAL_MIN.max(elapsed * 4)
 }
 
+/// Limits the storage of model tables to about 3 GB a year, after a first 200 MB. Each is kept for as long as decisions refer to it.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct StorageBudget {
+    /// The bytes that the passage of time has not yet paid for.
+    debt_bytes: u64,
+}
+
+impl StorageBudget {
+    const BYTES_PER_SECOND: u64 = 100;
+    const FREE_BYTES: u64 = 200_000_000;
+
+    /// Records a table that follows the last one after `interval`. Returns the pause before the next.
+    pub fn spend(&mut self, bytes: usize, interval: Duration) -> Duration {
+        let paid_bytes = interval.as_secs() * Self::BYTES_PER_SECOND;
+        self.debt_bytes = self.debt_bytes.saturating_sub(paid_bytes) + bytes as u64;
+        Duration::from_secs(self.debt_bytes.saturating_sub(Self::FREE_BYTES) / Self::BYTES_PER_SECOND)
+    }
+}
+
 /// Whether to retrain on a sample of `size` entries: once 2 % are new, or after a maximum wait if any are.
 pub fn is_worth_training(new_entries: u64, size: u64, waited: Duration) -> bool {
     let wait_max = Duration::from_secs(if size < MANY_EXAMPLES { 5 } else { 24 * 3_600 });
@@ -62,6 +81,21 @@ pub fn pause_after_reading(size: u64) -> Duration {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_year_of_tables_takes_less_than_four_gigabytes_however_large_they_are() {
+        for bytes in [10_000, 500_000] {
+            let mut budget = StorageBudget::default();
+            let [mut elapsed, mut pause] = [Duration::ZERO; 2];
+            let mut stored = 0;
+            while elapsed.as_secs() < 365 * 86_400 {
+                pause = budget.spend(bytes, pause).max(TRAINING_INTERVAL_MIN);
+                elapsed += pause;
+                stored += bytes;
+            }
+            assert!((3_000_000_000..4_000_000_000).contains(&stored), "{stored}");
+        }
+    }
 
     #[test]
     fn tables_are_published_less_often_as_data_accumulates() {

@@ -33,7 +33,7 @@ use learning::InteractionTable;
 use learning::active::PlaybookState;
 use learning::drift::Drift;
 use learning::prediction_counts::RecentPredictions;
-use learning::schedule::{self, MANY_EXAMPLES, TRAINING_INTERVAL_MIN};
+use learning::schedule::{self, MANY_EXAMPLES, StorageBudget, TRAINING_INTERVAL_MIN};
 use learning::supplement::{Safeguards, TableSupplement};
 use learning::tiers::{Fallback, TierFault};
 use learning::training::{ChallengerChecks, Training, challenger_models};
@@ -222,6 +222,7 @@ struct TrainingSession<'a> {
     trained_at: Instant,
     /// How long to wait for the next table.
     pause: Duration,
+    storage: StorageBudget,
 }
 
 impl<'a> TrainingSession<'a> {
@@ -232,6 +233,8 @@ impl<'a> TrainingSession<'a> {
             checkpoint.delete_earlier(&*learner.store).await?;
         }
         let table = learner.node.playbook().and_then(|active| active.interactions);
+        // The time of a table that has only history is no watermark.
+        let trained = table.as_ref().filter(|table| table.body.training_size > 0);
         Ok(TrainingSession {
             learner,
             stats: ModelStats::load(&*learner.store, state.stats.as_ref()).await?,
@@ -239,9 +242,7 @@ impl<'a> TrainingSession<'a> {
             revision,
             sample: Sample::default(),
             trial_sample: Sample::default(),
-            watermark: Watermark::new(
-                table.as_ref().map_or(Timestamp::from_ms(0), |table| table.body.learned_at),
-            ),
+            watermark: Watermark::new(trained.map_or(Timestamp::from_ms(0), |table| table.body.learned_at)),
             entries: Vec::new(),
             matured_at: Timestamp::MIN,
             trained_on: HashSet::new(),
@@ -255,6 +256,7 @@ impl<'a> TrainingSession<'a> {
             calibrated_hour: 0,
             trained_at: Instant::now(),
             pause: TRAINING_INTERVAL_MIN,
+            storage: StorageBudget::default(),
         })
     }
 
@@ -271,6 +273,10 @@ impl<'a> TrainingSession<'a> {
                 if !self.publish_table(table).await? {
                     break;
                 }
+                // The examples hold the scores of the previous history.
+                self.examples = Examples::default();
+                self.trained_on.clear();
+                is_stale = true;
                 continue;
             }
 
@@ -284,6 +290,7 @@ impl<'a> TrainingSession<'a> {
             let now = (self.learner.clock)();
             is_stale |= self.has_unread_entries(now);
             let mut stats_changed = self.stats.retain_learnable(&active.playbook);
+            stats_changed |= self.stats.follow_history(&active);
             let mut calibration_changed = false;
             is_stale |= self.stats.is_behind(now);
             let may_read = Instant::now() >= next_read && !self.learner.jobs.is_deferred();
@@ -418,12 +425,17 @@ impl<'a> TrainingSession<'a> {
         self.cached_for.get_or_insert_with(|| (Arc::clone(&active.playbook), Instant::now()));
         let effects = self.train_effects(active).await?;
         let table = self.train(active).await?;
-        if let Some(table) = with_effects(table, active.interactions.as_deref(), effects)
+        let table = with_effects(table, active.interactions.as_deref(), effects);
+        let bytes = table.as_ref().map_or(0, |table| table.bytes().len());
+        if let Some(table) = table
             && !self.publish_table(table).await?
         {
             return Ok(false);
         }
-        (self.trained_at, self.pause) = (Instant::now(), schedule::pause_after_training(started.elapsed()));
+
+        let storage_pause = self.storage.spend(bytes, self.trained_at.elapsed());
+        self.pause = schedule::pause_after_training(started.elapsed()).max(storage_pause);
+        self.trained_at = Instant::now();
         Ok(true)
     }
 

@@ -53,6 +53,9 @@ pub struct ModelStats {
     /// Since `ClusterVersion::V2`: at most three, oldest first.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     savepoints: Vec<Savepoint>,
+    /// Since `ClusterVersion::V3`: whether `propensity` was learned on top of a history.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    has_history: bool,
 }
 
 /// Since `ClusterVersion::V2`: the propensity sums before an hour was added.
@@ -129,6 +132,21 @@ impl ModelStats {
             has_dropped |= stats.retain_tags(&is_learnable);
         }
         has_dropped
+    }
+
+    /// Starts the propensity sums again with the first history, whose effects they would otherwise repeat. Returns whether it did.
+    pub fn follow_history(&mut self, active: &PlaybookState) -> bool {
+        if self.has_history || active.history().is_none() {
+            return false;
+        }
+
+        *self = ModelStats {
+            effects: self.effects.take(),
+            next_hours: [0, self.next_hours[1]],
+            has_history: true,
+            ..ModelStats::default()
+        };
+        true
     }
 
     /// Whether an hour may be waiting to be added.

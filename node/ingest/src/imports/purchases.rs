@@ -82,7 +82,7 @@ impl PurchaseCall {
                         EventOutcome::Accepted => tally.response.applied += 1,
                         EventOutcome::Duplicate => tally.response.unchanged += 1,
                         EventOutcome::Rejected(refusal) => {
-                            tally.add(index, &self.customer, Ok(Reply::Refused(refusal)))
+                            tally.add(index, &self.customer, Ok(Reply::Refused(refusal)));
                         }
                     }
                 }

@@ -131,7 +131,7 @@ impl DiscoverySearch {
                 has_bought.push(customer.owns(offer) || customer.purchases.get(offer).is_some());
             }
             Target::Underserved { forecast, propensities, .. } => {
-                propensities.push(forecast.evaluate(customer, now))
+                propensities.push(forecast.evaluate(customer, now));
             }
         }
         self.sample.add(profile);
