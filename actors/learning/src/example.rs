@@ -18,7 +18,11 @@ pub struct TrainingExample {
     pub prior_logit: f64,
     /// What the history adds to them, before its calibration.
     pub history_logit: f64,
-    /// Whether they are the score of an imported model, which is only calibrated.
+    /// Whether the history has purchases of the offer or responses to it.
+    pub has_history: bool,
+    /// What the live weights added before they had seen the example. Set only beside a history, whose calibration depends on it.
+    pub weights_logit: f64,
+    /// Whether the playbook's log-odds are the score of an imported model, which is only calibrated.
     pub is_imported: bool,
     /// The tags that models may use, sorted by number.
     pub tags: Vec<(TagNumber, TagValue)>,
@@ -48,6 +52,8 @@ impl Default for TrainingExample {
             channel: Name::default(),
             prior_logit: 0.0,
             history_logit: 0.0,
+            has_history: false,
+            weights_logit: 0.0,
             is_imported: false,
             tags: Vec::new(),
             predicted: 0.0,

@@ -211,6 +211,7 @@ fn row<'a>(example: &'a TrainingExample, history_lines: &BTreeMap<Name, Line>) -
         inputs: (Some(&example.channel), &example.tags),
         pools: [Some(&example.channel), Some(&example.family), Some(&example.offer)],
         offset: example.prior_logit + history + example.oversampling,
+        is_estimated: example.has_history,
         target: f64::from(example.accepted),
         weight: 1.0,
     }

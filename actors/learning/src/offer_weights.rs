@@ -128,6 +128,13 @@ impl OfferWeights {
         }
     }
 
+    /// Adds all of an offer's weights to `logit`.
+    pub fn add_all(&self, logit: f64, offer_ix: usize, customer: &ActiveWeights) -> f64 {
+        let mut logit = self.add_baseline(logit, offer_ix, customer);
+        self.contributions(offer_ix, customer, |_, weight| logit += weight);
+        logit
+    }
+
     /// Adds `scale` times every offer's weights to `sums`, summing each row once. Returns a bound on the rounding error.
     pub fn add_to(&self, customer: &ActiveWeights, scale: f64, sums: &mut [f32]) -> f32 {
         let row_sum = |row: usize| {

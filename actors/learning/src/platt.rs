@@ -44,11 +44,17 @@ impl Line {
     }
 
     /// The history's line in each channel. It keeps the mean score, because the level is learned with the other weights.
+    ///
+    /// Those weights are an offset. They put offers with low scores first that do well, which would otherwise look like a flat slope.
     pub(crate) fn of_history<'a>(
         examples: impl Iterator<Item = &'a TrainingExample>,
     ) -> BTreeMap<Name, Line> {
         let scored = examples.filter(|example| example.history_logit != 0.0);
-        fit_by_channel(scored, |example| (example.prior_logit, example.history_logit), |line, _| line)
+        fit_by_channel(
+            scored,
+            |example| (example.prior_logit + example.weights_logit, example.history_logit),
+            |line, _| line,
+        )
     }
 }
 

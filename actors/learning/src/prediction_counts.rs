@@ -7,7 +7,7 @@ use crate::calibration::{Calibration, CalibrationBin, bin_index};
 use crate::tiers::Scorer;
 use playbook::{Name, Timestamp};
 use serde::{Deserialize, Serialize};
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 /// A tier is miscalibrated if its predictions are too high or too low by this factor.
 const ERROR_FACTOR: f64 = 2.0;
@@ -128,14 +128,19 @@ impl RecentPredictions {
     }
 
     /// The tiers with a significant twofold error, for one offer or for all together. Predictions don't count if they were made before
-    /// the table had learned their offer, or before customers' behaviour changed.
+    /// the table had learned their offer, or before customers' behaviour changed. With a history, which single offers depart from only slowly,
+    /// only all together count.
     pub fn miscalibrated(&self, table: &InteractionTable) -> Vec<Scorer> {
-        self.miscalibrated_since(&|offer| {
-            Some(table.pinned_prior(offer)?.pinned_at).max(table.supplement.drift.changed_at())
-        })
+        let since =
+            |offer: &str| Some(table.pinned_prior(offer)?.pinned_at).max(table.supplement.drift.changed_at());
+        let mut errors = self.errors_since(&since);
+        errors.retain(|(_, offer)| offer.is_none() || table.history_id().is_none());
+        let mut scorers = Vec::from_iter(errors.into_iter().map(|(scorer, _)| scorer));
+        scorers.dedup();
+        scorers
     }
 
-    fn miscalibrated_since(&self, since: &dyn Fn(&str) -> Option<Timestamp>) -> Vec<Scorer> {
+    fn errors_since(&self, since: &dyn Fn(&str) -> Option<Timestamp>) -> Vec<(Scorer, Option<&Name>)> {
         let mut totals: BTreeMap<(Scorer, Option<&Name>), Sums> = BTreeMap::new();
         for (offer, scorer, cohort) in self.closed() {
             if since(offer).is_none_or(|since| cohort.first_decided_at < since) {
@@ -149,7 +154,7 @@ impl RecentPredictions {
             }
         }
         totals.retain(|_, total| total.is_miscalibrated());
-        Vec::from_iter(BTreeSet::from_iter(totals.into_keys().map(|(scorer, _)| scorer)))
+        totals.into_keys().collect()
     }
 
     /// Newest first. Acceptances have no impressions if learning was disabled when they were presented.
@@ -196,7 +201,8 @@ mod tests {
         });
         let recent =
             RecentPredictions { hours: hours.collect(), closed_until: Timestamp::from_ms(closed_until_ms) };
-        recent.miscalibrated_since(&|_| Some(Timestamp::from_ms(learned_at_ms))) == [Scorer::Trees]
+        let errors = recent.errors_since(&|_| Some(Timestamp::from_ms(learned_at_ms)));
+        errors.iter().any(|(scorer, _)| *scorer == Scorer::Trees)
     }
 
     #[test]

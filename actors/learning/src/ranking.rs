@@ -3,9 +3,9 @@
 use crate::history::HistoryModel;
 use crate::tiers::Scorer;
 use crate::{InteractionTable, OfferModel};
-use playbook::Playbook;
 use playbook::index::bits::Bits;
 use playbook::offer::Offer;
+use playbook::{Playbook, TagNumber, TagValue};
 use std::collections::HashMap;
 use std::sync::Arc;
 
@@ -62,6 +62,17 @@ impl LinearRanking {
         let ranking =
             LinearRanking { history, model: linear, exceptions, tie_classes: Vec::new(), new_offers };
         LinearRanking { tie_classes: ranking.find_tie_classes(playbook), ..ranking }
+    }
+
+    /// See [`TrainingExample::weights_logit`](crate::TrainingExample::weights_logit).
+    pub fn weights_logit<'a>(
+        &self,
+        offer_ix: usize,
+        channel: &str,
+        tag: impl FnMut(TagNumber) -> Option<&'a TagValue>,
+    ) -> f64 {
+        let (Some(model), Some(_)) = (&self.model, &self.history) else { return 0.0 };
+        model.weights().add_all(0.0, offer_ix, &model.weights().active(channel, tag))
     }
 
     fn find_tie_classes(&self, playbook: &Playbook) -> Vec<u32> {

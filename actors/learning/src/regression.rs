@@ -47,6 +47,8 @@ pub struct Row<'a> {
     pub pools: Pools<'a>,
     /// The prediction before anything is learned.
     pub offset: f64,
+    /// Whether the offset already holds an estimate of the finest pool's mean, from other data.
+    pub is_estimated: bool,
     /// The observed value.
     pub target: f64,
     /// Its sampling weight, on any scale.

@@ -307,6 +307,7 @@ fn relevant_tags(trials: &[TrialExample], rows: &[usize], weights: &[f64]) -> Ve
     let untreated = Name::from("untreated");
     let rows = rows.iter().map(|row| (&trials[*row], &weights[*row])).map(|(trial, weight)| Row {
         customer: trial.customer,
+        is_estimated: false,
         inputs: (None, &trial.tags[..]),
         pools: if trial.is_treated {
             [Some(&treated), Some(&trial.pools[0]), Some(&trial.pools[1])]

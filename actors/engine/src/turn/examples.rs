@@ -86,6 +86,11 @@ impl LoggedDecision {
             channel: Name::clone(&decision.channel),
             prior_logit: logit(prior) + affinity_logit,
             history_logit,
+            has_history: history.is_some_and(|history| history.model.knows(offer_ix)),
+            weights_logit: active
+                .priors
+                .ranking()
+                .weights_logit(offer_ix, channel, |tag| inputs.training_tag(tag)),
             is_imported: playbook.models.iter().any(|model| model.offer.as_ref() == Some(&offer.id)),
             tags: self.tags_at_decision(&customer, playbook),
             predicted: shown.propensity,

@@ -224,6 +224,11 @@ impl HistoryModel {
         slack
     }
 
+    /// Whether the offer has a purchase or a response.
+    pub fn knows(&self, offer_ix: usize) -> bool {
+        self.unknown.binary_search(&(offer_ix as u32)).is_err()
+    }
+
     pub(super) fn applies_to(&self, offer_ix: usize) -> bool {
         !self.imported.contains(offer_ix as u32)
     }

@@ -104,9 +104,7 @@ fn held_out_auc(
     let score = |example: &&TrainingExample| {
         let ix = playbook.offer_ix(&example.offer)?;
         let customer = weights.active("", |tag| value_of(&example.tags, tag));
-        let mut logit = weights.add_baseline(example.prior_logit, ix, &customer);
-        weights.contributions(ix, &customer, |_, weight| logit += weight);
-        Some((logit, example.accepted))
+        Some((weights.add_all(example.prior_logit, ix, &customer), example.accepted))
     };
     auc(examples.iter().filter_map(score).collect())
 }

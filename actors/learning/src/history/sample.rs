@@ -16,13 +16,15 @@ const RESPONSES_MAX: usize = 60_000;
 const FEATURES_MAX: usize = 2_048;
 const FEATURE_CUSTOMERS: usize = 2_048;
 
+type Tags = Vec<(TagNumber, TagValue)>;
+
 /// What is known of a customer who consents to profiling. Days count from 1970, in UTC.
 #[derive(Clone, Debug, Default)]
 pub struct CustomerHistory {
     /// A hash of the customer's id.
     pub hash: u64,
     /// The tags that models may use, sorted by number.
-    pub tags: Vec<(TagNumber, TagValue)>,
+    pub tags: Tags,
     /// Each product with the days on which it was bought, ascending.
     pub purchases: Vec<(Name, Vec<i32>)>,
     /// The offer, the day and whether it was accepted.
@@ -38,7 +40,7 @@ pub struct HistorySample {
     pub(super) buyers: Vec<Buyer>,
     pub(super) features: Vec<BinaryFeature>,
     /// The tags of the first buyers, by index, until the features have been derived from them.
-    pending_tags: Option<Vec<(usize, Vec<(TagNumber, TagValue)>)>>,
+    pending_tags: Option<Vec<(usize, Tags)>>,
     /// The customers with responses.
     pub(super) responders: Vec<CustomerHistory>,
     pub(super) customer_count: usize,

@@ -32,6 +32,9 @@ const POOLS_MAX: usize = 512;
 const PAIRS_MAX: usize = 400_000;
 /// Prior variances of the mean of all rows, and of a pool's.
 const MEAN_VARIANCES: (f64, f64) = (20.0, 0.25);
+/// The prior variance of a mean that other data has estimated is at most the first of these divided by the number of such pools, or the
+/// second. Among thousands, the highest corrections would otherwise be luck, and outrank what that data knows of each customer.
+const ESTIMATED_VARIANCES: (f64, f64) = (2.0, 0.005);
 /// The weight of the initial variance of pool means, as a pseudo-count of pools.
 const PRIOR_POOL_COUNT: f64 = 4.0;
 /// Log-odds move by this much at most in one update: Newton's method overshoots where acceptances are rare.
@@ -51,6 +54,8 @@ struct Pool<'a> {
     size: f64,
     mean: f64,
     variance: f64,
+    /// See [`Row::is_estimated`].
+    is_estimated: bool,
 }
 
 /// A feature with its effects.
@@ -173,14 +178,18 @@ impl<'a> Solver<'a> {
     fn update_means(&mut self) {
         let step_max = self.step_max();
         for (level, pools) in self.pools.iter_mut().enumerate() {
-            let squares: f64 = pools.iter().map(|pool| pool.mean * pool.mean + pool.variance).sum();
-            let prior_variance = match level {
-                0 => MEAN_VARIANCES.0,
-                _ => {
-                    (squares + PRIOR_POOL_COUNT * MEAN_VARIANCES.1) / (pools.len() as f64 + PRIOR_POOL_COUNT)
-                }
-            };
+            let variances = [false, true].map(|is_estimated| {
+                let alike = pools.iter().filter(|pool| pool.is_estimated == is_estimated);
+                let count = alike.clone().count() as f64;
+                let squares: f64 = alike.map(|pool| pool.mean * pool.mean + pool.variance).sum();
+                let variance = (squares + PRIOR_POOL_COUNT * MEAN_VARIANCES.1) / (count + PRIOR_POOL_COUNT);
+                let estimated_max = (ESTIMATED_VARIANCES.0 / count).max(ESTIMATED_VARIANCES.1);
+                if is_estimated { variance.min(estimated_max) } else { variance }
+            });
+
             for pool in pools {
+                let prior_variance =
+                    if level == 0 { MEAN_VARIANCES.0 } else { variances[usize::from(pool.is_estimated)] };
                 let points = pool.rows.iter().map(|row| &self.points[*row as usize]);
                 let cells = pool.cells.iter().map(|cell| &self.cells[*cell as usize]);
                 let earlier =
@@ -485,17 +494,26 @@ fn pools_of<'a>(rows: &[Row<'a>], cells: &'a [Cell]) -> [Vec<Pool<'a>>; LEVELS] 
             name.into_iter().for_each(|name| pools.entry(name).or_default().push(ix));
         }
     }
-    let pool = |name, mut members: Vec<u32>| {
+    let pool = |level, name, mut members: Vec<u32>| {
         let first_cell = members.partition_point(|member| (*member as usize) < rows.len());
         let cell_indices: Vec<u32> =
             members.drain(first_cell..).map(|member| member - rows.len() as u32).collect();
         let size =
             members.len() as f64 + cell_indices.iter().map(|cell| cells[*cell as usize].rows).sum::<f64>();
-        Pool { name, rows: members, cells: cell_indices, size, mean: 0.0, variance: MEAN_VARIANCES.1 }
+        let is_estimated = level == LEVELS - 1 && members.iter().any(|row| rows[*row as usize].is_estimated);
+        Pool {
+            name,
+            rows: members,
+            cells: cell_indices,
+            size,
+            mean: 0.0,
+            variance: MEAN_VARIANCES.1,
+            is_estimated,
+        }
     };
     std::array::from_fn(|level| {
         let Some(pool_level) = level.checked_sub(1) else {
-            return vec![pool(None, (0..memberships.len() as u32).collect())];
+            return vec![pool(level, None, (0..memberships.len() as u32).collect())];
         };
         let is_repeated = |members: &Vec<u32>| {
             let finer = members_by_name.iter().zip(memberships[members[0] as usize]).skip(level);
@@ -505,7 +523,7 @@ fn pools_of<'a>(rows: &[Row<'a>], cells: &'a [Cell]) -> [Vec<Pool<'a>>; LEVELS] 
         };
         let distinct = members_by_name[pool_level].iter().filter(|(_, members)| !is_repeated(members));
         let mut pools: Vec<Pool<'a>> =
-            distinct.map(|(name, members)| pool(Some(*name), members.clone())).collect();
+            distinct.map(|(name, members)| pool(level, Some(*name), members.clone())).collect();
         pools.shared_sort_by(|a, b| b.size.total_cmp(&a.size));
         pools
     })

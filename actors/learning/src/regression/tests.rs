@@ -32,6 +32,7 @@ impl World {
     fn rows(&self, target: impl Fn(usize) -> f64) -> Vec<Row<'_>> {
         let row = |n: usize| Row {
             customer: n as u64,
+            is_estimated: false,
             inputs: (None, &self.tags[n]),
             pools: [None, None, Some(&self.offers[n % self.offers.len()])],
             offset: 0.0,

@@ -262,6 +262,7 @@ fn to_estimate([weight, sum, variance]: [f64; 3]) -> Estimate {
 pub(super) fn row(trial: &TrialExample) -> Row<'_> {
     Row {
         customer: trial.customer,
+        is_estimated: false,
         inputs: (Some(&trial.channel), &trial.tags),
         pools: trial.pools.each_ref().map(Some),
         offset: 0.0,

@@ -73,6 +73,7 @@ impl CandidatePool {
 
 /// The exploration distribution of one decision.
 #[derive(Debug)]
+#[allow(clippy::large_enum_variant, reason = "lives on the stack, for one decision")]
 pub(crate) enum ExplorationSampler {
     /// Uniform over the best offers.
     Uniform { share: f64, pool_size: usize },

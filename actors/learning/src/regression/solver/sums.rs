@@ -14,7 +14,7 @@ use playbook::base::sort::SharedSort;
 use playbook::base::timestamp::{DAY_MS, Timestamp};
 use playbook::base::value::Name;
 use serde::{Deserialize, Serialize};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::mem::take;
 
 /// The half-life of a row's weight.
@@ -49,6 +49,9 @@ pub struct OnlineRegression {
     pub changed_at: Option<Timestamp>,
     /// Rows so far, without decay.
     pub rows: u64,
+    /// Since `ClusterVersion::V3`: the finest pools with a row that [`is_estimated`](Row::is_estimated).
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    estimated: BTreeSet<Name>,
 }
 
 #[derive(Clone, Default, Serialize, Deserialize)]
@@ -159,6 +162,12 @@ impl OnlineRegression {
             Point { target, prediction, weight: row.weight, ..Point::default() }
         };
         let mut solver = Solver::new(rows, rows.iter().map(point).collect(), cells, loss, self.terms.len());
+        for pool in &mut solver.pools[LEVELS - 1] {
+            pool.is_estimated |= pool.name.is_some_and(|name| self.estimated.contains(name));
+        }
+        let estimated = solver.pools[LEVELS - 1].iter().filter(|pool| pool.is_estimated);
+        self.estimated = estimated.filter_map(|pool| pool.name.cloned()).collect();
+
         let mut effects = vec![0.0; rows.len()];
         for (level, pools) in solver.pools.iter_mut().enumerate() {
             for (ix, pool) in pools.iter_mut().enumerate() {

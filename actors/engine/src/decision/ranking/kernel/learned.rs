@@ -27,7 +27,7 @@ pub fn prepare(cx: &DecisionContext<'_>, index: &OfferIndex, scratch: &mut Scrat
     if !has_few {
         match model {
             Some(learned) => {
-                slack += learned.model.fill(&cx.inputs.request.channel, learned.features, &mut offsets)
+                slack += learned.model.fill(&cx.inputs.request.channel, learned.features, &mut offsets);
             }
             None => offsets.iter_mut().zip(cx.priors()).for_each(|(offset, prior)| *offset = *prior as f32),
         }

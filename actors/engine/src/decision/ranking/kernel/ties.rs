@@ -14,6 +14,9 @@ const SPARE_SETS: usize = 32;
 /// The affinity class of offers none of whose affinities applies.
 const UNMATCHED: u32 = u32::MAX;
 
+/// An offer's hash and index, which order it among its equals.
+type Rank = (Reverse<u64>, u32);
+
 /// Everything that an offer's priority depends on.
 #[derive(Clone, Copy, PartialEq)]
 struct Identity {
@@ -44,7 +47,7 @@ pub fn thin_out(cx: &DecisionContext<'_>, index: &OfferIndex, scratch: &mut Scra
     let learned_classes = &cx.ranking().tie_classes[..];
     let customer = cx.inputs.customer.id();
     let has_levers = !cx.levers().is_empty();
-    let mut sets: Vec<(Identity, Vec<(Reverse<u64>, u32)>)> = Vec::new();
+    let mut sets: Vec<(Identity, Vec<Rank>)> = Vec::new();
     let mut current = 0;
     scratch.candidates.retain(|&Candidate { offer, .. }| {
         let ix = offer as usize;
