@@ -89,7 +89,7 @@ fn model_bytes(playbook: &Playbook, outcomes: u64) -> usize {
         let value = |tag: u32| pseudo_random((number, tag, 0)) % 100;
         let tags = (0..40).map(|tag| (TagNumber(tag), TagValue::Int(value(tag) as i64))).collect();
         let accepted = value((pseudo_random(&offer) % 40) as u32) > value(40);
-        TrainingExample { offer, channel, tags, accepted, ..TrainingExample::default() }
+        TrainingExample { customer: number, offer, channel, tags, accepted, ..TrainingExample::default() }
     };
     let training_examples: Vec<TrainingExample> = (0..outcomes).map(example).collect();
     let training_examples: Vec<&TrainingExample> = training_examples.iter().collect();

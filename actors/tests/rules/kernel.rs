@@ -2,6 +2,7 @@
 
 use crate::catalogue::{SeededRng, advance_history, compiled, customer, playbook_text, random_request};
 use crate::fixture::{Subject, playbook_of, request};
+use crate::history::{TODAY, buy};
 use engine::decision::ranking::full_scan::FullScan;
 use engine::decision::ranking::kernel::{Kernel, SumStrategy};
 use engine::decision::{DecisionEffects, DecisionEnv, Ranker, Revision, Withheld, decide_with};
@@ -10,8 +11,10 @@ use learning::binary_features::{BinaryFeature, TagTest};
 use learning::challenger::ChallengerResult;
 use learning::drift::Drift;
 use learning::forest::Forest;
+use learning::history::{CustomerHistory, HistorySample, HistoryTable};
 use learning::interactions::InteractionBody;
-use learning::supplement::{TableSupplement, TierCheckResults, Touchpoint};
+use learning::platt::Line;
+use learning::supplement::{TableExtension, TableSupplement, TierCheckResults, Touchpoint};
 use learning::uplift::with_effects;
 use learning::{InteractionTable, TrainingExample};
 use playbook::base::decision_request::{DecisionRequest, Delivery, Direction};
@@ -100,6 +103,44 @@ fn weights(rng: &mut SeededRng, playbook: &Playbook) -> InteractionTable {
     InteractionTable::freeze(body, supplement)
 }
 
+/// History from customers who each buy within one third of the first offers, and some of whom have responded.
+fn history(rng: &mut SeededRng, playbook: &Arc<Playbook>) -> HistoryTable {
+    let mut sample = HistorySample::new(Arc::clone(playbook));
+    for hash in 0..120 {
+        let TrainingExample { offer, tags, accepted, .. } = example(rng, playbook);
+        let mut purchases = Vec::new();
+        for offer in playbook.offers.iter().take(12).skip(hash as usize % 3).step_by(3) {
+            let day = TODAY - rng.below(50) as i32;
+            purchases.extend(rng.happens_percent(70).then(|| (offer.id.clone(), vec![day - 9, day])));
+        }
+        sample.add(CustomerHistory { hash, tags, purchases, responses: vec![(offer, TODAY, accepted)] });
+    }
+    sample.train(Timestamp::from_ms(0), &[]).0.expect("purchases")
+}
+
+/// Gives the customer purchases, and a table of today's format: with history, and mostly with weights of offers and families.
+fn add_history(rng: &mut SeededRng, subject: &mut Subject) {
+    let playbook = Arc::clone(&subject.active.playbook);
+    for offer in playbook.offers.iter().take(12) {
+        if rng.happens_percent(30) {
+            buy(subject, &offer.id, TODAY - rng.below(90) as i32);
+        }
+    }
+
+    let live = rng.happens_percent(70).then(|| {
+        let InteractionTable { body, supplement, .. } = weights(rng, &playbook);
+        let of_families = playbook.offers.iter().step_by(3).map(|offer| offer.family.clone());
+        let extension = TableExtension {
+            families: of_families.zip(body.offers.values().rev().cloned()).collect(),
+            history_lines: [("app".into(), Line { intercept: -0.3, slope: 2.5 })].into(),
+            ..TableExtension::default()
+        };
+        InteractionTable::freeze(body, TableSupplement { extension: Some(extension), ..supplement })
+    });
+    let table = InteractionTable::with_history(live.as_ref(), Arc::new(history(rng, &playbook)));
+    subject.active = subject.active.clone().with_models(Arc::new(table));
+}
+
 /// What somebody thought of some offer, for trees.
 fn example(rng: &mut SeededRng, playbook: &Playbook) -> TrainingExample {
     let offer = &playbook.offers[rng.below(playbook.offers.len() as u64) as usize];
@@ -130,6 +171,8 @@ fn run_history(
         if name % 2 == 1 {
             let table = weights(&mut SeededRng::seeded(seed ^ name), &playbook);
             subject.active = subject.active.clone().with_models(Arc::new(table));
+        } else if name == 2 {
+            add_history(&mut SeededRng::seeded(seed), &mut subject);
         }
         for _ in 0..questions {
             let request = random_request(&mut draw);
@@ -163,6 +206,36 @@ proptest! {
     #[test]
     fn the_kernel_matches_the_scan_with_many_offers(seed: u64, offers in 150..700u64) {
         agree(seed, offers, (4, 4))?;
+    }
+}
+
+#[test]
+fn the_kernel_matches_the_scan_where_most_offers_tie() {
+    let mut offers = Vec::new();
+    for n in 0..600 {
+        let affinity = ["{tag: a, equals: true, weight: 1}", "{bought: o1, weight: 1}", ""][n % 3];
+        let (family, value) = (n / 200, 1 + usize::from(n % 50 == 0));
+        offers.push(format!(
+            "{{id: o{n}, family: f{family}, value: {{clv: {value}}}, affinity: [{affinity}]}}"
+        ));
+    }
+    let playbook = playbook_of(&format!(
+        "family_max: 5\ntags: [{{id: a, type: bool}}]\noffers: [{}]",
+        offers.join(", ")
+    ));
+
+    for n in 0..12 {
+        let mut subject = Subject::named(&format!("c{n}"), Arc::clone(&playbook));
+        subject.consent_all();
+        subject.tag("a", Value::Bool(n % 2 == 0));
+        match n % 3 {
+            0 => buy(&mut subject, "o1", TODAY),
+            1 => add_history(&mut SeededRng::seeded(n), &mut subject),
+            _ => {}
+        }
+        let decided = difference(&subject, &request("app", Direction::Inbound))
+            .unwrap_or_else(|text| panic!("{n}: {text}"));
+        assert_eq!(decided.decision.items.len(), 13);
     }
 }
 

@@ -220,6 +220,7 @@ fn trained() -> Arc<InteractionTable> {
     let playbook = learning();
     let age = playbook.tag("age").expect("declared").number;
     let example = |n: i64| TrainingExample {
+        customer: n as u64,
         offer: if n % 2 == 0 { "data-s" } else { "data-xl" }.into(),
         channel: "app".into(),
         prior_logit: -3.0,

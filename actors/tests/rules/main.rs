@@ -102,6 +102,8 @@ mod kernel;
 mod experiments;
 mod phases;
 mod learning;
+mod history;
+mod exact_ranking;
 mod replays;
 mod decision_log;
 mod refusals_for_ever;

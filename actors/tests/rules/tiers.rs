@@ -77,6 +77,7 @@ fn training_examples(playbook: &Playbook, count: usize) -> Vec<TrainingExample> 
         let known = [(draw("plan", n) * 3.0).floor(), draw("usage", n), draw("young", n).round()];
         let offer = (draw("offer", n) * OFFERS as f64) as usize;
         TrainingExample {
+            customer: n as u64,
             offer: playbook.offers[offer].id.clone(),
             group: playbook.offers[offer].group.clone(),
             channel: "app".into(),
@@ -241,6 +242,7 @@ fn upper_tiers_stored_without_offer_outcomes_are_readable() {
         TableSupplement {
             outcomes_by_offer: Vec::new(),
             report: Report::default(),
+            extension: None,
             ..table.supplement.clone()
         }
     );

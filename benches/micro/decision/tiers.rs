@@ -21,6 +21,7 @@ pub fn moments<const N: usize>(catalogue: &Catalogue, scorers: [Scorer; N], quic
     let example = |n: usize| {
         let offer = &playbook.offers[n % 397];
         TrainingExample {
+            customer: n as u64,
             offer: offer.id.clone(),
             family: offer.family.clone(),
             channel: catalogue.request.channel.clone(),

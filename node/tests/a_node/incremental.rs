@@ -251,6 +251,7 @@ fn the_sums_take_each_example_of_the_log_once_and_survive_a_restart() {
         }
         let tags = vec![(TagNumber(0), TagValue::Bool(number.is_multiple_of(2)))];
         Some(TrainingExample {
+            customer: number as u64,
             tags,
             accepted,
             prior_logit: logit(0.3),
