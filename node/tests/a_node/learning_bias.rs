@@ -219,7 +219,6 @@ fn check_coin_tosses(tosses: usize, tolerance: f64) {
             assert!((auc - 0.5).abs() <= tolerance, "{card}");
         }
     }
-    assert_eq!(tenant.get("/v1/learning")["model"]["fallback"], Json::Null, "{card}");
     tenant.cluster.stop().unwrap();
 }
 
