@@ -103,9 +103,9 @@ fn decide(subject: &mut Subject) -> Decision {
     let explanation = subject
         .logged
         .last()
-        .unwrap()
+        .expect("a readable decision")
         .explain_exactly(&subject.id, &active.playbook, &active.priors)
-        .unwrap();
+        .expect("a readable decision");
     let scores = explanation.offer_results.iter().flat_map(|result| &result.score);
     let unclamped = scores.filter(|score| (2e-6..0.999_99).contains(&score.propensity));
     assert!(unclamped.flat_map(|score| &score.contributions).all(|(name, _)| **name != *"bounds"));

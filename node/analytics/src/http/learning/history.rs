@@ -55,7 +55,7 @@ pub async fn show(core: web::Data<Core>) -> ApiResult<HistoryRunAnswer> {
     let mut runs = HistoryRuns::document(&*core.store).peek_or_default().await?;
     let Some(run) = runs.latest.take() else {
         return Err(Problem::not_found(
-            "not_found",
+            "unknown_run",
             "history has not been learned; run `rapport learning history`",
         ));
     };
