@@ -13,6 +13,7 @@ use std::fmt::Display;
 const EDITIONS: &[(Edition, ClusterVersion)] = &[
     (Edition::FIRST, ClusterVersion::V1),
     (Edition::SECOND, ClusterVersion::V2),
+    (Edition::THIRD, ClusterVersion::V3),
     #[cfg(feature = "test-util")]
     (Edition::TEST, ClusterVersion::TEST),
 ];
@@ -26,11 +27,19 @@ impl Edition {
     pub const FIRST: Edition = Edition(1);
     /// The edition of release 0.3.
     pub const SECOND: Edition = Edition(2);
+    /// The edition of release 0.4.
+    pub const THIRD: Edition = Edition(3);
     /// The newest edition of this release.
-    pub const LATEST: Edition = Edition::SECOND;
+    pub const LATEST: Edition = Edition::THIRD;
     /// The edition of [`ClusterVersion::TEST`].
     #[cfg(feature = "test-util")]
     pub const TEST: Edition = Edition(Edition::LATEST.0 + 1);
+
+    /// The newest edition that a cluster of this version accepts.
+    pub fn newest_in(version: ClusterVersion) -> Edition {
+        let newest = EDITIONS.iter().rfind(|(_, since)| *since <= version);
+        newest.map_or(Edition::FIRST, |(edition, _)| *edition)
+    }
 
     pub(crate) fn from_source(source: &Source) -> Edition {
         source.edition.as_ref().map_or(Edition::FIRST, |number| Edition(number.value))

@@ -32,7 +32,7 @@ const TEST_FEATURES: [&str; 11] = [
     "journeys: [{id: j, entry: {on: begin, when: 'test_release()'}, steps: [{id: s, exit: done}]}]",
     "channels: {sms: {kind: file, path: sms.ndjson}}\njourneys: [{id: j, entry: {on: begin}, steps: [{id: s, then: end, \
      message: {channel: sms, purpose: service, content: {text: '{{ t.name | test_release }}'}}}]}]",
-    "edition: 3",
+    "edition: 4",
 ];
 /// A warning in edition 1, and an error in edition 2.
 const UNREACHABLE_COUNT: &str = "suppress: [{on: rejected, count: 300, scope: offer, then: 1d}]";
@@ -47,6 +47,7 @@ fn the_language_follows_the_cluster_version_and_the_edition() {
     ClusterVersion::V2.activate();
     check_released_hashes();
     check_warnings_become_errors();
+    check_gated("edition: 3", ClusterVersion::V3);
     for feature in TEST_FEATURES.iter().filter(|feature| !feature.contains("title")) {
         assert!(!errors(feature).contains("cluster version"), "this release does not know {feature}");
     }
@@ -101,17 +102,17 @@ fn check_warnings_become_errors() {
 
 fn check_defaults() {
     let family_max = |text| valid(text).playbook.family_max;
-    assert_eq!(["", "edition: 2", "edition: 3", "edition: 3\nfamily_max: 2"].map(family_max), [3, 3, 1, 2]);
+    assert_eq!(["", "edition: 3", "edition: 4", "edition: 4\nfamily_max: 2"].map(family_max), [3, 3, 1, 2]);
     let id = |text| valid(text).playbook.id;
     assert_eq!(id("edition: 1"), id(""));
     assert_ne!(id("edition: 2"), id(""));
-    assert_eq!(id("edition: 3"), id("edition: 3\nfamily_max: 1"));
-    assert_eq!(from_canonical(&valid("edition: 3").canonical, &Dictionary::default()).unwrap().family_max, 1);
+    assert_eq!(id("edition: 4"), id("edition: 4\nfamily_max: 1"));
+    assert_eq!(from_canonical(&valid("edition: 4").canonical, &Dictionary::default()).unwrap().family_max, 1);
     let changes = |text| {
         Vec::from_iter(edition_changes(&files(text), Edition::TEST).into_iter().map(|change| change.message))
     };
     assert_eq!(changes(""), ["family_max defaults to 1"]);
-    assert!(changes("family_max: 3").is_empty() && changes("edition: 3").is_empty());
+    assert!(changes("family_max: 3").is_empty() && changes("edition: 4").is_empty());
 }
 
 fn check_catalogue_offers_keep_their_version() {

@@ -2,6 +2,7 @@
 
 use super::openapi::{entries, items};
 use super::{Inventory, RELEASED, assert_golden};
+use compiler::edition::Edition;
 use playbook::base::version::{ClusterVersion, VersionedNames};
 use playbook::placeholder::FILTERS;
 use playbook::rules::parse::FUNCTIONS;
@@ -34,7 +35,8 @@ fn inventory(functions: &VersionedNames, filters: &VersionedNames) -> Inventory 
         );
     }
     // A test of the compiler keeps this file equal to the declared keys.
-    let schema = serde_json::from_str(include_str!("../../../playbooks/schema.json")).unwrap();
+    let mut schema: Json = serde_json::from_str(include_str!("../../../playbooks/schema.json")).unwrap();
+    schema["properties"]["edition"]["maximum"] = Edition::newest_in(RELEASED).0.into();
     let unreleased = compiler::source::declarations().into_iter().filter(|(_, since)| *since > RELEASED);
     let mut keys = Keys { unreleased: unreleased.map(|(name, _)| name).collect(), lines };
     keys.describe("", &schema);

@@ -79,7 +79,7 @@ keys! {
         /// Weights that boost offers in some contexts, such as in a shop.
         "context_weights": List(&Object(&CONTEXT_WEIGHT));
         /// The [edition](README.md#editions), which selects defaults and how strictly the playbook is validated.
-        "edition": Int, min(1), max(2), since(ClusterVersion::V2) => 1;
+        "edition": Int, min(1), max(3), since(ClusterVersion::V2) => 1;
         /// Maximum number of offers of one family in a list.
         "family_max": Int => 3;
         /// How many people besides its author must approve the next playbook.
