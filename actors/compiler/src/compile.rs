@@ -23,6 +23,8 @@ mod extras;
 mod relations;
 mod purchases;
 mod orders;
+mod order_texts;
+mod messages;
 mod vouchers;
 mod partners;
 mod price_plans;
@@ -284,7 +286,7 @@ fn compile_sections(
     let texts = shared_texts::SharedTexts::new(source, &mut cx);
     mails::check_layouts(source, &mut cx);
     let vouchers = vouchers::vouchers(source, &mut cx);
-    let orders = orders::orders(source, &events, &channels, &vouchers, &mut cx);
+    let orders = orders::orders(source, &events, &channels, &vouchers, &texts, &mut cx);
 
     let offer_dependencies = offers::OfferDependencies {
         kpi: &kpi,
@@ -343,6 +345,7 @@ fn compile_sections(
     journeys::entry_checks::warn_of_missed_customers(source, &offers, &journeys, &mut cx);
     orders::lint_missing_fulfilment(source, &offers, &journeys, &mut cx);
     orders::lint_late_acceptances(source, &offers, &journeys, &mut cx);
+    order_texts::check(&orders, &offers, &journeys, &channels, &preferred_channel, &mut cx);
 
     let learning = policy::learning(source, &mut cx);
     let objective = policy::objective(source, &results, &mut cx);

@@ -82,6 +82,9 @@ pub(crate) fn resolve_defaults(source: &mut Source) -> Vec<ResolvedDefault> {
         resolver.resolve_offer_steps(source);
         resolver.resolve_prices(source);
     }
+    if Edition::from_source(source) >= Edition::THIRD {
+        resolver.resolve_order_steps(source);
+    }
     resolver.resolved
 }
 
@@ -164,6 +167,15 @@ impl Resolver {
                     let name = format!("{label}: on_ignore.from");
                     self.set_default(&mut on_ignore.from, "sent".to_owned(), step.id.at, name);
                 }
+            }
+        }
+    }
+
+    fn resolve_order_steps(&mut self, source: &mut Source) {
+        for journey in &mut source.journeys {
+            for step in journey.path.iter_mut().filter(|step| step.order.is_some()) {
+                let name = format!("journey {}, step {}: wait_in_doubt", journey.id.value, step.id.value);
+                self.set_default(&mut step.wait_in_doubt, true, step.id.at, name);
             }
         }
     }

@@ -349,7 +349,15 @@ sections! {
         /// Since `ClusterVersion::V2`.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         release_on_failure: Option<Located<bool>>,
+        /// Since `ClusterVersion::V3`.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        on_done: Option<Box<OrderText>>,
+        /// Since `ClusterVersion::V3`.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        on_failed: Option<Box<OrderText>>,
     }
+    /// `on_done` or `on_failed` of an order or an offer. Since `ClusterVersion::V3`
+    OrderText { channel: Text, content: Located<Value>, variants: Vec<journeys::Translation>, }
     /// An order's `limit`. Since `ClusterVersion::V2`
     OrderLimit { count: Located<i64>, calendar: Option<Text>, rolling: Option<Text>, }
     /// An order's `budget`. Since `ClusterVersion::V2`

@@ -7,6 +7,7 @@ use super::price_plans::PricePlan;
 use super::{Contents, Formula, Rule, TagNumber, UseCase};
 use crate::base::value::Name;
 use crate::locale::FormatOverrides;
+use crate::orders::OrderTexts;
 use jiff::civil::Date;
 use jiff::tz::TimeZone;
 use std::collections::{BTreeMap, BTreeSet};
@@ -46,6 +47,8 @@ pub struct Extras {
     pub response_windows: ResponseWindows,
     /// The order to place on acceptance.
     pub order: Option<Name>,
+    /// They replace the texts of the order that fulfils an acceptance.
+    pub order_texts: OrderTexts,
     /// The events that accept the offer, instead of a reply.
     pub accepted_by: Option<Box<AcceptedBy>>,
     /// Whether the offer has `learn: false`.
@@ -109,6 +112,7 @@ impl Extras {
             use_case,
             response_windows: _,
             order: _,
+            order_texts: _,
             accepted_by: _,
             is_kept_from_learning: _,
         } = self;

@@ -396,6 +396,8 @@ pub struct OrderStep {
     pub then: StepTarget,
     /// The next step after failure; `None` ends the journey.
     pub otherwise: Option<StepTarget>,
+    /// Whether the step keeps waiting for the result of an order in doubt, instead of counting it as failed.
+    pub waits_in_doubt: bool,
 }
 
 /// A step that sends a message.

@@ -178,6 +178,11 @@ impl Offer {
         self.extras.as_ref()?.order.as_ref()
     }
 
+    /// The offer's own confirmation and apology, if it has either.
+    pub fn order_texts(&self) -> Option<&crate::orders::OrderTexts> {
+        Some(&self.extras.as_ref()?.order_texts).filter(|texts| !texts.is_empty())
+    }
+
     /// The events that accept the offer; `None` if a reply accepts it.
     pub fn accepted_by(&self) -> Option<&crate::extras::AcceptedBy> {
         self.extras.as_ref()?.accepted_by.as_deref()

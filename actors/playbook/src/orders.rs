@@ -5,7 +5,12 @@
 use super::Formula;
 use crate::TagKind;
 use crate::base::value::Name;
+use crate::conditions::Conditions;
 use crate::contact_rules::{CalendarUnit, CapWindow};
+use crate::contents::Contents;
+use crate::extras::Variant;
+use std::collections::BTreeSet;
+use std::sync::Arc;
 
 /// The event that an order's result raises, if the playbook declares it.
 pub const RESULT_EVENT: &str = "rapport.order_result";
@@ -21,6 +26,14 @@ pub const RESULT_FIELDS: [(&str, TagKind); 7] = [
 ];
 /// A larger cost of one order is an input error.
 pub const COST_MAX: f64 = 1e9;
+/// The key of an order's confirmation.
+pub const ON_DONE: &str = "on_done";
+/// The key of an order's apology.
+pub const ON_FAILED: &str = "on_failed";
+/// The prefix of the placeholders that read an order's `data`.
+pub const FIELD_PREFIX: &str = "order.";
+/// The prefix of the subject of an order's message. The id of the order or offer that has the text follows.
+pub const TEXT_SUBJECT_PREFIX: &str = "order:";
 
 /// An order as the playbook declares it.
 #[derive(Clone, Debug)]
@@ -38,6 +51,26 @@ pub struct OrderTemplate {
     pub recheck: bool,
     /// Whether a definite failure undoes the acceptance's other effects.
     pub release_on_failure: bool,
+    pub texts: OrderTexts,
+}
+
+/// The service messages that report an order's result to the customer.
+#[derive(Clone, Debug, Default)]
+pub struct OrderTexts {
+    pub on_done: Option<Arc<OrderText>>,
+    pub on_failed: Option<Arc<OrderText>>,
+}
+
+#[derive(Debug)]
+pub struct OrderText {
+    /// `None` uses the customer's preferred channel.
+    pub channel: Option<Name>,
+    /// Under the default channel key, as is the content of each variant.
+    pub content: Contents,
+    pub variants: Vec<Variant>,
+    pub conditions: Conditions,
+    /// The names that follow [`FIELD_PREFIX`] in its placeholders.
+    pub fields: BTreeSet<Name>,
 }
 
 /// The maximum number of orders per customer, by the time of their triggering events.
@@ -70,5 +103,32 @@ impl OrderTemplate {
     /// The event fields that the payload and the cost read.
     pub fn event_fields(&self) -> impl Iterator<Item = Name> {
         self.data.iter().map(|(_, formula)| formula).chain(&self.cost).flat_map(Formula::reads_data)
+    }
+
+    /// Whether this field of the payload is computed from a private tag.
+    pub fn is_private(&self, field: &str) -> bool {
+        self.data.iter().any(|(name, formula)| **name == *field && formula.reads_private())
+    }
+}
+
+impl OrderTexts {
+    /// The texts with their keys.
+    pub fn iter(&self) -> impl Iterator<Item = (&'static str, &OrderText)> {
+        let texts = [(ON_DONE, &self.on_done), (ON_FAILED, &self.on_failed)];
+        texts.into_iter().filter_map(|(key, text)| Some((key, text.as_deref()?)))
+    }
+
+    pub fn get(&self, key: &str) -> Option<&OrderText> {
+        self.iter().find(|(candidate, _)| *candidate == key).map(|(_, text)| text)
+    }
+
+    pub fn is_empty(&self) -> bool {
+        self.iter().next().is_none()
+    }
+
+    /// The contents of all texts, in all languages.
+    pub fn contents(&self) -> impl Iterator<Item = &Contents> {
+        self.iter()
+            .flat_map(|(_, text)| text.variants.iter().map(|variant| &variant.content).chain([&text.content]))
     }
 }

@@ -14,12 +14,15 @@ pub struct RemovedOffer {
 }
 
 impl Playbook {
-    /// Copies the removed offers whose acceptance involves a cost, a partner payment, an order or qualifying events.
+    /// Copies the removed offers whose acceptance involves a cost, a partner payment, an order, its texts or qualifying events.
     pub fn removed_offers(&self, is_removed: &dyn Fn(&Name) -> bool) -> Vec<Arc<RemovedOffer>> {
         let copy = |offer: &Offer| {
             let extras = offer.extras.as_ref()?;
             let has_money = extras.cost.or(extras.partner_pays).is_some();
-            let has_acceptance_effects = has_money || extras.order.is_some() || extras.accepted_by.is_some();
+            let has_acceptance_effects = has_money
+                || extras.order.is_some()
+                || extras.accepted_by.is_some()
+                || !extras.order_texts.is_empty();
             let reversal = offer.accepted_by().and_then(|rule| rule.on_reversal.as_ref());
             let names = extras.order.iter().chain(reversal);
             let orders = names.filter_map(|id| Some((Name::clone(id), self.orders.get(id)?.clone())));

@@ -116,6 +116,7 @@ pub fn not_sent(code: &str) -> String {
         "offer_gone" => "the offer was removed",
         "order_limit" => "the customer has reached the order's limit",
         "order_budget" => "the order's budget is used up",
+        "order_in_doubt" => "an earlier order has no result yet",
         "journey_gone" => "the journey was removed",
         "journey_exited" => "the customer left the journey first",
         "too_late" => "the date that it was to precede has passed",

@@ -13,7 +13,7 @@ use std::collections::BTreeMap;
 /// The cause of a message.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct OriginAnswer {
-    /// `campaign`, `journey`, `trigger`, `request`, `inbound`, `external` or `resend`.
+    /// `campaign`, `journey`, `trigger`, `request`, `inbound`, `external`, `resend` or `order`.
     pub kind: EnumStr,
     /// The campaign run that sent it, or that entered the customer into its journey.
     #[serde(skip_serializing_if = "Option::is_none")]

@@ -68,6 +68,13 @@ fn long_texts(playbook: &Playbook) -> BTreeSet<LongText> {
         let contents = variants.map(|variant| &variant.content).chain([&offer.content]);
         contents.flat_map(Contents::packed).for_each(|bytes| check("offer", &offer.id, bytes));
     }
+    let offer_texts =
+        playbook.offers.iter().filter_map(|offer| Some(("offer", &offer.id, offer.order_texts()?)));
+    for (kind, id, texts) in
+        playbook.orders.iter().map(|(id, order)| ("order", id, &order.texts)).chain(offer_texts)
+    {
+        texts.contents().flat_map(Contents::packed).for_each(|bytes| check(kind, id, bytes));
+    }
     for experiment in &playbook.experiments {
         let contents =
             experiment.arms.iter().flat_map(|arm| arm.content.keys().flat_map(|key| arm.contents_of(key)));

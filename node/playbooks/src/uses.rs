@@ -7,6 +7,7 @@ use playbook::channels::PREFERRED;
 use playbook::contents::ANY_CHANNEL;
 use playbook::journeys::{Action, Wait, WaitCondition};
 use playbook::offer::Offer;
+use playbook::orders::OrderTexts;
 use playbook::{Journey, Name, Playbook, Rule};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -66,14 +67,16 @@ pub(crate) fn find_uses(
     }
     if section == UsedSection::Channels {
         for (id, order) in &playbook.orders {
-            add(ItemUser::new("order", id, None), vec![order.to.clone()]);
+            let channels = text_channels(&order.texts, playbook).chain([order.to.clone()]);
+            add(ItemUser::new("order", id, None), channels.collect());
         }
     }
     for offer in &playbook.offers {
-        add(
-            ItemUser::new("offer", &offer.id, Some(&*offer.title)),
-            offer_references(offer, section, playbook),
-        );
+        let mut ids = offer_references(offer, section, playbook);
+        if let (UsedSection::Channels, Some(texts)) = (section, offer.order_texts()) {
+            ids.extend(text_channels(texts, playbook));
+        }
+        add(ItemUser::new("offer", &offer.id, Some(&*offer.title)), ids);
     }
     uses.into_values().collect()
 }
@@ -85,6 +88,15 @@ pub(crate) fn channel_of(action: &Action) -> Option<Name> {
         Action::Message(step) => Some(step.channel.clone().unwrap_or_else(|| PREFERRED.into())),
         _ => None,
     }
+}
+
+fn text_channels(texts: &OrderTexts, playbook: &Playbook) -> impl Iterator<Item = Name> {
+    texts
+        .iter()
+        .flat_map(|(_, text)| {
+            text.channel.as_ref().map_or(&playbook.preferred_channel.order[..], std::slice::from_ref)
+        })
+        .cloned()
 }
 
 fn journey_references(journey: &Journey, section: UsedSection, playbook: &Playbook) -> Vec<Name> {

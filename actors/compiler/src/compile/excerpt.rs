@@ -74,7 +74,7 @@ impl Excerpt {
         let tenant = policy::tenant(source, look_up);
         let (events, _) = events::events(source, look_up);
         let texts = SharedTexts::new(source, look_up);
-        let orders = self.compile_orders(&events, look_up)?;
+        let orders = self.compile_orders(&events, &texts, look_up)?;
         if source.journeys.is_empty() {
             let dependencies = OfferDependencies {
                 kpi: "",
@@ -111,6 +111,7 @@ impl Excerpt {
     fn compile_orders(
         &self,
         events: &HashMap<Name, EventType>,
+        texts: &SharedTexts<'_>,
         look_up: &mut CompileContext<'_>,
     ) -> Option<OrderCatalogue> {
         let compile = |order: &Order| {
@@ -120,7 +121,10 @@ impl Excerpt {
                 None => look_up.canonical_channel(&order.to.as_ref()?.value),
             };
             let fields = orders::event_fields(self.order_events.get(id)?, events);
-            Some((id.into(), orders::template(order, &fields, receiver, &format!("order {id}"), look_up)?))
+            Some((
+                id.into(),
+                orders::template(order, &fields, receiver, texts, &format!("order {id}"), look_up)?,
+            ))
         };
         self.source.orders.iter().map(compile).collect()
     }

@@ -6,6 +6,7 @@ use super::accepted_by::accepted_by;
 use super::context::CompileContext;
 use super::languages::check_language;
 use super::offers::{OfferDependencies, contents, placeholder_scope};
+use super::order_texts::order_texts;
 use super::texts::{PlaceholderScope, check_texts, check_title, content_key};
 use super::times::{DAYS, date, span};
 use super::{orders, price_plans};
@@ -157,6 +158,12 @@ pub fn extras(
         accepted_by,
         is_kept_from_learning: raw.learn.as_ref().is_some_and(|flag| !flag.value),
         order: raw.order.as_ref().and_then(|id| orders::resolve(id, dependencies.orders, label, cx)),
+        order_texts: order_texts(
+            [raw.on_done.as_deref(), raw.on_failed.as_deref()],
+            dependencies.texts,
+            label,
+            cx,
+        ),
     }))
 }
 

@@ -5,12 +5,11 @@ mod step_graph;
 
 use super::context::{CompileContext, optional};
 use super::extras::use_case;
-use super::languages::check_language;
-use super::mails::{MailContext, SmtpChannels, apply_layout};
+use super::messages::{MessageContents, message_contents};
 use super::orders::{self, OrderCatalogue};
 use super::shared_texts::SharedTexts;
 use super::text_advice::{Channels, lint_journey_texts};
-use super::texts::{JourneyPlaceholders, PlaceholderScope, check_texts};
+use super::texts::{JourneyPlaceholders, OrderPlaceholders, PlaceholderScope, check_texts};
 use super::times::{DayBound, parse_time};
 use crate::source::journeys::After;
 use crate::source::{Located, Source, Text, journeys as raw};
@@ -23,10 +22,8 @@ use playbook::base::value::{Name, Value};
 use playbook::base::version::ClusterVersion;
 use playbook::channels::PREFERRED;
 use playbook::contact_rules::CalendarUnit;
-use playbook::contents::ANY_CHANNEL;
 use playbook::dictionary::tag_value;
 use playbook::experiments::{Experiment, step_key};
-use playbook::extras::Variant;
 use playbook::journeys::{
     Action, DelayedTransition, EntryKey, ExitCondition, Journey, JourneyCatalogue, JourneyEntry, JourneyStep,
     MessageStep, NoResponseTransition, OfferStep, OrderStep, Reentry, StepTarget, Wait, WaitCondition,
@@ -145,6 +142,8 @@ struct JourneyCompiler<'a, 'b> {
     /// The journey's entry event and the events that its steps wait for.
     events: Vec<&'b EventType>,
     has_orders: bool,
+    /// Whether an offer of the journey has `on_failed`.
+    has_apology: bool,
     scope: &'b JourneyScope<'a>,
 }
 
@@ -169,6 +168,10 @@ fn compile_journey(
         id: &journey.id.value,
         events: events.filter_map(|event| scope.dependencies.events.get(event.value.as_str())).collect(),
         has_orders: journey.path.iter().any(|step| step.order.is_some()),
+        has_apology: journey.path.iter().filter_map(|step| step.offer.as_ref()).any(|id| {
+            let offer = cx.source.offers.iter().find(|offer| offer.id.value == id.value);
+            offer.and_then(|offer| offer.extras.as_ref()).is_some_and(|extras| extras.on_failed.is_some())
+        }),
         label,
         steps: journey.path.iter().map(|step| step.id.value.as_str()).collect(),
         scope,
@@ -370,6 +373,9 @@ impl JourneyCompiler<'_, '_> {
             return cx.fail(step.id.at, message, fix);
         };
         check_sending_keys(step, &label, cx);
+        if let (Some(flag), None) = (&step.wait_in_doubt, &step.order) {
+            cx.error(flag.at, format!("{label}: wait_in_doubt is for an order step"), "remove it");
+        }
         let action = match action_key.value.as_str() {
             "wait" => Action::Wait(self.wait(step, &label, cx)?),
             "branch" => Action::Branch(self.branch(step, &label, cx)?),
@@ -616,36 +622,20 @@ impl JourneyCompiler<'_, '_> {
 
     fn message(&self, step: &raw::Step, label: &str, cx: &mut CompileContext<'_>) -> Option<MessageStep> {
         let message = step.message.as_ref()?;
-        let channel = match message.channel.value.as_str() {
-            PREFERRED => None,
-            name => Some(cx.channel(name, message.channel.at, label)?),
-        };
         let purpose = cx.purpose(&message.purpose, label);
-        let available =
-            JourneyPlaceholders { purpose: &purpose, events: &self.events, has_orders: self.has_orders };
+        let order = if self.has_orders { OrderPlaceholders::Code } else { OrderPlaceholders::Nothing };
+        let available = JourneyPlaceholders { purpose: &purpose, events: &self.events, order };
         let placeholders = PlaceholderScope::Journey(available);
         let dependencies = self.scope.dependencies;
-        let is_smtp = !SmtpChannels::new(cx.source, std::slice::from_ref(&message.channel)).is_empty();
-        let mut compile = |raw: &Located<Value>, language: Option<&Text>| {
-            language.into_iter().for_each(|language| check_language(language, cx));
-            let mut content =
-                dependencies.texts.expand_message(raw, channel.as_deref(), label, cx).into_owned();
-            apply_layout(&mut content, MailContext { purpose: &purpose, language, is_smtp }, label, cx);
-            check_texts(&content.value, content.at, label, placeholders, cx);
-            let packed = Contents::new([(ANY_CHANNEL, &content.value)]);
-            cx.large_contents.extend(packed.large());
-            (content.value, packed)
-        };
-        let (content, _) = compile(&message.content, None);
-        let variants = Vec::from_iter(message.variants.iter().map(|variant| {
-            let (_, content) = compile(&variant.content, Some(&variant.language));
-            Variant {
-                language: Some(variant.language.value.as_str().into()),
-                tone: None,
-                title: None,
-                content,
-            }
-        }));
+        let MessageContents { channel, content, variants } = message_contents(
+            &message.channel,
+            &message.content,
+            &message.variants,
+            available,
+            dependencies.texts,
+            label,
+            cx,
+        )?;
         let key = step_key(self.id, &step.id.value);
         for experiment in dependencies.experiments {
             for contents in experiment.arms.iter().flat_map(|arm| arm.contents_of(&key)) {
@@ -675,8 +665,12 @@ impl JourneyCompiler<'_, '_> {
     fn order(&self, step: &raw::Step, label: &str, cx: &mut CompileContext<'_>) -> Option<OrderStep> {
         let order = orders::resolve(step.order.as_ref()?, self.scope.dependencies.orders, label, cx);
         let then = self.next_step(step, label, cx);
+        let template = order.as_ref().and_then(|id| self.scope.dependencies.orders.get(id));
+        let has_apology =
+            self.has_apology || template.is_some_and(|template| template.texts.on_failed.is_some());
         let otherwise = match &step.otherwise {
             Some(text) => Some(self.target(text, cx)?),
+            None if has_apology => None,
             None => {
                 let fix =
                     "add else: STEP, which tells the customer about the failure; as it is, the journey ends";
@@ -684,7 +678,8 @@ impl JourneyCompiler<'_, '_> {
                 None
             }
         };
-        Some(OrderStep { order: order?, then: then?, otherwise })
+        let waits_in_doubt = step.wait_in_doubt.as_ref().is_some_and(|flag| flag.value);
+        Some(OrderStep { order: order?, then: then?, otherwise, waits_in_doubt })
     }
 
     fn on_capped(

@@ -106,7 +106,12 @@ fn warn_of_unused_translations(source: &Source, cx: &mut CompileContext<'_>) {
         let translation = journey.path.iter().find_map(|step| step.message.as_ref()?.variants.first())?;
         Some(("journey", &journey.id, &translation.language))
     });
-    for (noun, id, language) in offers.chain(journeys) {
+    let orders = source.orders.iter().filter_map(|order| {
+        let translation =
+            order.on_done.iter().chain(&order.on_failed).find_map(|text| text.variants.first())?;
+        Some(("order", &order.id, &translation.language))
+    });
+    for (noun, id, language) in offers.chain(journeys).chain(orders) {
         let message = format!("{noun} {} has translations, but no tag holds a customer's language", id.value);
         cx.advise(language.at, message, "set languages.tag, in the console under Settings, General");
     }

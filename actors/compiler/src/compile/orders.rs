@@ -1,6 +1,8 @@
 //! Compiles `orders` and resolves references to them from offers and journeys.
 
 use super::context::CompileContext;
+use super::order_texts::order_texts;
+use super::shared_texts::SharedTexts;
 use super::text_advice::Channels;
 use super::vouchers::{self, PoolCatalogue};
 use crate::edition::Edition;
@@ -40,6 +42,7 @@ pub fn orders(
     events: &HashMap<Name, EventType>,
     channels: &Channels,
     pools: &PoolCatalogue,
+    texts: &SharedTexts<'_>,
     cx: &mut CompileContext<'_>,
 ) -> OrderCatalogue {
     cx.check_unique(source.orders.iter().map(|order| &order.id), "order");
@@ -52,7 +55,8 @@ pub fn orders(
     let compile = |order: &Raw| {
         let label = format!("order {}", order.id.value);
         let to = receiver(order, channels, pools, &label, cx);
-        let template = template(order, &event_fields(leading_events(order, source), events), to, &label, cx);
+        let template =
+            template(order, &event_fields(leading_events(order, source), events), to, texts, &label, cx);
         Some((order.id.value.as_str().into(), template?))
     };
     source.orders.iter().filter_map(compile).collect()
@@ -62,6 +66,7 @@ pub(super) fn template(
     order: &Raw,
     event_fields: &BTreeMap<Name, DataField>,
     to: Option<Name>,
+    texts: &SharedTexts<'_>,
     label: &str,
     cx: &mut CompileContext<'_>,
 ) -> Option<OrderTemplate> {
@@ -81,6 +86,7 @@ pub(super) fn template(
         budget: budget(order, label, cx),
         recheck: has_recheck(order),
         release_on_failure: order.release_on_failure.as_ref().is_some_and(|flag| flag.value),
+        texts: order_texts([order.on_done.as_deref(), order.on_failed.as_deref()], texts, label, cx),
         to: to?,
         data,
     })
@@ -287,6 +293,10 @@ pub fn channels_for_orders(source: &Source) -> BTreeSet<&str> {
         let message = step.message.as_ref().map(|message| &message.channel);
         message.into_iter().chain(&step.send).for_each(|channel| exclude(&channel.value));
     }
+    let offer_texts = source.offers.iter().filter_map(|offer| offer.extras.as_ref());
+    let offer_texts = offer_texts.flat_map(|extras| [&extras.on_done, &extras.on_failed]);
+    let texts = source.orders.iter().flat_map(|order| [&order.on_done, &order.on_failed]).chain(offer_texts);
+    texts.flatten().for_each(|text| exclude(&text.channel.value));
     let preferred = source.preferred_channel.iter().flat_map(|preferred| &preferred.order);
     preferred.for_each(|channel| exclude(&channel.value));
     channels

@@ -49,6 +49,17 @@ pub fn propose(
         let message = format!("offer {} is not owned by {owner}", offer.id.value);
         sink.error(offer.id.at, message, format!("write `owner: {owner}`"));
     }
+    // They are service messages, which need no consent.
+    for extras in proposed.iter().filter_map(|offer| offer.extras.as_ref()) {
+        for text in [&extras.on_done, &extras.on_failed].into_iter().flatten() {
+            let message = "a partner can't propose on_done or on_failed";
+            sink.error(
+                text.channel.at,
+                message,
+                "remove it, and ask the operator to add the text to the order",
+            );
+        }
+    }
     let offers: Vec<Name> = proposed.iter().map(|offer| offer.id.value.as_str().into()).collect();
     active.offers.retain(|offer| !is_owned_by(offer, &owner));
     active.offers.extend(proposed);
@@ -126,6 +137,7 @@ offers:
         assert!(!check(&offer(""), "tea"));
         check(&offer(", rules: {eligible: \"t.age > 20\"}"), "tea");
         check(&offer(", rules: {eligible: \"t.debt > 20\"}"), "may not read tag debt");
+        check(&offer(", on_done: {channel: sms, content: {text: Buy more}}"), "can't propose on_done");
         check("offers: [{id: tea, value: {clv: 2}}]", "write `owner: partner:beans`");
         check("offers: [{id: own, owner: \"partner:beans\", value: {clv: 2}}]", "offer own is defined twice");
         check("caps: [{id: a, match: \"true\", limit: 1, window: {calendar: day}}]", "no section caps");

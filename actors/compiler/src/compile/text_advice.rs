@@ -5,6 +5,7 @@
 use super::context::CompileContext;
 use super::journeys::JourneyDependencies;
 use crate::source::{Located, Offer as RawOffer, journeys as raw};
+use crate::text::FilePosition;
 use playbook::base::value::{Name, Value};
 use playbook::channels::Channel;
 use playbook::conditions::{Syntax, select_branches};
@@ -13,9 +14,10 @@ use playbook::extras::TriggerTime;
 use playbook::fields::{LINK_PLACEHOLDERS, PRICE};
 use playbook::journeys::{Action, Journey};
 use playbook::offer::{Offer, OfferKind};
+use playbook::orders::OrderText;
 use playbook::placeholder::{Piece, Placeholder};
 use playbook::text_message::{TextMessageLength, collect_texts, text_message};
-use playbook::{EventType, Tag, TagKind, TagNumber};
+use playbook::{EventType, PreferredChannel, Tag, TagKind, TagNumber};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// Channels by name.
@@ -101,11 +103,7 @@ pub fn lint_journey_texts(
     let linter = TextLinter { is_guaranteed: &is_guaranteed, events, unit_chars: 0 };
     for (raw, step) in raw.path.iter().zip(&journey.steps) {
         let (Action::Message(step), Some(message)) = (&step.action, &raw.message) else { continue };
-        let channel_names =
-            step.channel.iter().chain(preferred.order.iter().filter(|_| step.channel.is_none()));
-        let send_channels: Vec<&Channel> = channel_names
-            .filter_map(|name| channels.get(name).filter(|channel| sends_messages(name, channel)))
-            .collect();
+        let send_channels = sending_channels(step.channel.as_ref(), channels, preferred);
         let content = Located { value: step.content.clone(), at: message.content.at };
         let label = format!("journey {}, step {}", journey.id, raw.id.value);
         linter.advise(&content, &send_channels, &label, cx);
@@ -114,6 +112,37 @@ pub fn lint_journey_texts(
             linter.advise(&content, &send_channels, &format!("{label}, variant"), cx);
         }
     }
+}
+
+/// The same for the message that reports an order's result.
+pub fn lint_order_text(
+    text: &OrderText,
+    at: FilePosition,
+    channels: &Channels,
+    preferred: &PreferredChannel,
+    label: &str,
+    cx: &mut CompileContext<'_>,
+) {
+    let linter = TextLinter { is_guaranteed: &|_| false, events: &[], unit_chars: 0 };
+    let send_channels = sending_channels(text.channel.as_ref(), channels, preferred);
+
+    let contents = text.variants.iter().map(|variant| &variant.content).chain([&text.content]);
+    for content in contents.filter_map(|contents| contents.get(ANY_CHANNEL)) {
+        linter.advise(&Located { value: content.value(), at }, &send_channels, label, cx);
+    }
+}
+
+/// The channels that may send a message. `None` is the preferred channel.
+fn sending_channels<'a>(
+    channel: Option<&Name>,
+    channels: &'a Channels,
+    preferred: &PreferredChannel,
+) -> Vec<&'a Channel> {
+    let names = channel.map_or(&preferred.order[..], std::slice::from_ref);
+    names
+        .iter()
+        .filter_map(|name| channels.get(name).filter(|channel| sends_messages(name, channel)))
+        .collect()
 }
 
 /// Whether the channel sends messages, which need every placeholder filled.

@@ -12,6 +12,7 @@ use playbook::conditions::{Conditions, Syntax, Token, rules_in, select_branches,
 use playbook::contents::{ANY_CHANNEL, REFERENCE};
 use playbook::fields::{LINK_PLACEHOLDERS, PLAN_PLACEHOLDERS, PRICE, TARGET};
 use playbook::journeys::ORDER_CODE;
+use playbook::orders::FIELD_PREFIX;
 use playbook::placeholder::{Filter, Piece, Placeholder, placeholders};
 use playbook::rules::RuleError;
 use playbook::rules::parse::RULE_BYTES_MAX;
@@ -39,15 +40,24 @@ pub struct OfferPlaceholders {
     pub has_price: bool,
 }
 
-/// The placeholders, other than tags, available to a journey's messages.
+/// The placeholders, other than tags, available to the messages of a journey or an order.
 #[derive(Clone, Copy)]
 pub struct JourneyPlaceholders<'a> {
     /// The message's purpose.
     pub purpose: &'a str,
     /// The journey's entry and awaited events, which provide `event.field`.
     pub events: &'a [&'a EventType],
-    /// Whether the journey has an order step, which provides `order.code`.
-    pub has_orders: bool,
+    pub order: OrderPlaceholders,
+}
+
+/// What a message can read of an order.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum OrderPlaceholders {
+    Nothing,
+    /// `order.code`, in a journey with an order step.
+    Code,
+    /// Also `order.FIELD`, in the order's own texts. [`super::order_texts`] checks the names.
+    Fields,
 }
 
 /// The canonical form of a content key: `default`, a channel, or a placement in one (`web:home_banner`). Returns `None` for an unknown
@@ -332,10 +342,14 @@ fn check_journey_placeholder(
     label: impl Display,
     cx: &mut CompileContext<'_>,
 ) -> Option<TextError> {
-    let JourneyPlaceholders { purpose, events, has_orders } = journey;
+    let JourneyPlaceholders { purpose, events, order } = journey;
+    if order == OrderPlaceholders::Fields && tag_id(name).is_none() {
+        let is_field = name.starts_with(FIELD_PREFIX) && !name.contains('|');
+        return (!is_field).then(|| invalid_placeholder_error(name, "{{ t.<tag> }} or {{ order.<field> }}"));
+    }
     if name == ORDER_CODE {
         let fix = "add a step order: ID before it";
-        return (!has_orders)
+        return (order == OrderPlaceholders::Nothing)
             .then(|| ("this journey orders nothing that has a code".to_owned(), fix.to_owned()));
     }
     if let Some(field) = name.strip_prefix("event.").filter(|field| !field.contains('|')) {

@@ -1,7 +1,8 @@
 //! The optional parts of an offer as written, and the sections that belong to them.
 
 use super::fields::Fields;
-use super::{Located, PlanQuantity, PricePlan, Text, sections};
+use super::read::order_text;
+use super::{Located, OrderText, PlanQuantity, PricePlan, Text, sections};
 use crate::text::NodeKind;
 use playbook::base::value::Value;
 use serde::{Deserialize, Serialize};
@@ -35,6 +36,12 @@ sections! {
         /// Since `ClusterVersion::V3`.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         learn: Option<Located<bool>>,
+        /// Since `ClusterVersion::V3`.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        on_done: Option<Box<OrderText>>,
+        /// Since `ClusterVersion::V3`.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        on_failed: Option<Box<OrderText>>,
     }
     /// `accepted_by` of an offer
     AcceptedBy {
@@ -101,6 +108,8 @@ pub(super) fn extras(fields: &mut Fields<'_>) -> Option<Box<Extras>> {
         accepted_by: accepted_by(fields),
         campaign_only: fields.flag("campaign_only"),
         learn: fields.flag("learn"),
+        on_done: fields.inner("on_done").and_then(order_text),
+        on_failed: fields.inner("on_failed").and_then(order_text),
     };
     (fields.found_count() > found_before).then(|| Box::new(extras))
 }

@@ -34,6 +34,8 @@ sections! {
         #[serde(default, skip_serializing_if = "Option::is_none")] order: Option<Text>,
         /// Since `ClusterVersion::V2`.
         #[serde(default, skip_serializing_if = "Option::is_none")] arbitrate: Option<Located<bool>>,
+        /// Since `ClusterVersion::V3`.
+        #[serde(default, skip_serializing_if = "Option::is_none")] wait_in_doubt: Option<Located<bool>>,
     }
     /// A transition from an offer step, immediate or delayed
     After {
@@ -145,6 +147,7 @@ fn step(fields: &mut Fields<'_>) -> Option<Step> {
     let message = fields.inner("message").and_then(message);
     let tags = fields.values("set_tag");
     let order = fields.text("order");
+    let wait_in_doubt = fields.flag("wait_in_doubt");
     let goal = fields.text("goal");
     let exit = fields.text("exit");
     Some(Step {
@@ -166,6 +169,7 @@ fn step(fields: &mut Fields<'_>) -> Option<Step> {
         send,
         order,
         arbitrate,
+        wait_in_doubt,
     })
 }
 
@@ -203,11 +207,7 @@ fn message(mut message: Fields<'_>) -> Option<Message> {
     let purpose = message.text("purpose");
     let content = message.value("content");
     let only_while = message.expression("while");
-    let variants = message.nested("variants", "a variant", |variant| {
-        let language = variant.text("language");
-        let content = variant.value("content");
-        Some(Translation { language: language?, content: content? })
-    });
+    let variants = translations(&mut message);
     let claims_replies = message.flag("claims_replies");
     message.close();
     Some(Message {
@@ -217,5 +217,13 @@ fn message(mut message: Fields<'_>) -> Option<Message> {
         only_while,
         variants,
         claims_replies,
+    })
+}
+
+pub(super) fn translations(message: &mut Fields<'_>) -> Vec<Translation> {
+    message.nested("variants", "a variant", |variant| {
+        let language = variant.text("language");
+        let content = variant.value("content");
+        Some(Translation { language: language?, content: content? })
     })
 }

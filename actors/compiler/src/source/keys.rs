@@ -476,6 +476,10 @@ keys! {
         "answer_within": Either(&Text, &Map(&Text)), title("duration or map by channel");
         /// The order that an acceptance places.
         "order": Text, title("order");
+        /// Replaces `on_done` of the order that fulfils an acceptance.
+        "on_done": Object(&ORDER_TEXT), since(ClusterVersion::V3);
+        /// Replaces its `on_failed`.
+        "on_failed": Object(&ORDER_TEXT), since(ClusterVersion::V3);
         /// Events accept the offer in place of a reply.
         "accepted_by": Object(&ACCEPTED_BY);
     }
@@ -1059,6 +1063,9 @@ keys! {
         /// Orders this and waits for the result: `then` when it is done, `else` when it failed. An order sent with the acceptance that led here is
         /// not placed twice.
         "order": Text, title("order");
+        /// With `order`: if the order is in doubt, waits 30 days for its result and then ends the journey, instead of taking `else`. On by
+        /// default in edition 3.
+        "wait_in_doubt": Flag, since(ClusterVersion::V3);
         /// Sets tags that no event counts or derives; `null` removes one. May set the stage of `lifecycle`.
         "set_tag": Map(&Any), title("map of values");
         /// Records that this goal was reached.
@@ -1427,6 +1434,20 @@ keys! {
         "recheck": Flag, since(ClusterVersion::V2);
         /// After a definite failure, return the stock, cancel the price plan and lift the acceptance's suppression. On by default in edition 2.
         "release_on_failure": Flag, since(ClusterVersion::V2);
+        /// A service message that is sent once when the order is done.
+        "on_done": Object(&ORDER_TEXT), since(ClusterVersion::V3);
+        /// A service message that is sent once when it has definitely failed.
+        "on_failed": Object(&ORDER_TEXT), since(ClusterVersion::V3);
+    }
+
+    /// The message that reports an order's result.
+    ORDER_TEXT {
+        /// A channel, or `preferred`.
+        "channel": Text, required, title("channel"), since(ClusterVersion::V3);
+        /// As `content` of a message step. It reads the order's `data` as `order.FIELD`.
+        "content": Any, required, title("map"), since(ClusterVersion::V3);
+        /// Translations of `content`.
+        "variants": List(&Object(&TRANSLATION)), since(ClusterVersion::V3);
     }
 
     ORDER_LIMIT {

@@ -397,6 +397,8 @@ fn order(fields: &mut Fields<'_>) -> Option<Order> {
     let budget = fields.inner("budget").and_then(order_budget);
     let recheck = fields.flag("recheck");
     let release_on_failure = fields.flag("release_on_failure");
+    let on_done = fields.inner("on_done").and_then(order_text);
+    let on_failed = fields.inner("on_failed").and_then(order_text);
     (to.is_some() || voucher.is_some()).then_some(Order {
         id: id?,
         to,
@@ -409,7 +411,17 @@ fn order(fields: &mut Fields<'_>) -> Option<Order> {
         budget,
         recheck,
         release_on_failure,
+        on_done,
+        on_failed,
     })
+}
+
+pub(super) fn order_text(mut fields: Fields<'_>) -> Option<Box<super::OrderText>> {
+    let channel = fields.text("channel");
+    let content = fields.value("content");
+    let variants = super::journeys::translations(&mut fields);
+    fields.close();
+    Some(Box::new(super::OrderText { channel: channel?, content: content?, variants }))
 }
 
 fn order_limit(mut fields: Fields<'_>) -> Option<OrderLimit> {

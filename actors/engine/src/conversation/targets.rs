@@ -67,6 +67,8 @@ impl ConversationMut<'_> {
             journey: None,
             event: &target.event,
             target: Some(target),
+            fulfils_sale: false,
+            instances: Vec::new(),
         };
         if let Some(order) = self.prepare_order(order, cause, turn) {
             self.as_orders().place_order(order, effects);

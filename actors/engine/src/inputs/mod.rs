@@ -15,7 +15,7 @@ use crate::inputs::addresses::AddressLookups;
 use crate::state::Unit;
 use learning::active::PlaybookState;
 use playbook::base::version::ClusterVersion;
-use playbook::{Name, Timestamp};
+use playbook::{Name, OrderTemplate, Timestamp};
 use serde::Deserialize;
 use serde::Serialize;
 
@@ -46,6 +46,16 @@ impl<'a> Turn<'a> {
     pub(crate) fn is_exhausted(&self, unit: &Unit) -> bool {
         self.units_left.iter().any(|quota| quota.units == 0 && quota.name == unit.name())
     }
+}
+
+/// An order's template: in the playbook, or else as it was removed with its offer.
+pub(crate) fn find_template<'a>(
+    order: &Name,
+    offer: Option<&Name>,
+    turn: Turn<'a>,
+) -> Option<&'a OrderTemplate> {
+    let active = turn.active;
+    active.playbook.orders.get(order).or_else(|| active.definitions.offer(offer?)?.orders.get(order))
 }
 
 /// The event or acceptance that leads to an order.

@@ -6,14 +6,17 @@ use crate::effects::Effects;
 use crate::inputs::{Trigger, Turn};
 use crate::journeys::JourneysMut;
 use crate::orders::OrderCause;
+use crate::orders::doubtful::{ORDER_IN_DOUBT, ORDER_IN_DOUBT_DETAIL};
 use crate::policy::holdout::MarketingAction;
 use crate::state::profile::consent::is_service;
 use crate::state::{Customer, JourneyInstance, JourneyRef, Order, OrderBound, OrderState, UnsentMessage};
 use playbook::base::response::{ResponseBy, ResponseKind};
-use playbook::base::timestamp::{MINUTE_MS, Timestamp};
+use playbook::base::timestamp::{DAY_MS, MINUTE_MS, Timestamp};
 use playbook::journeys::{Action, ORDER_CODE, OrderStep};
 use playbook::{Journey, Name, Value};
 
+/// How long a step waits for the result of an order in doubt: as long as that is listed for operators.
+const DOUBT_WAIT_MS: i64 = 30 * DAY_MS;
 /// The prefix of the saved field with the time at which an order counts towards its limit. The order's id follows.
 const TRIGGERED_AT: &str = "order.triggered_at:";
 /// The saved field that marks an instance that an order's result has last triggered.
@@ -100,6 +103,22 @@ impl JourneysMut<'_> {
         let trigger = instance.take_trigger(&step.order, turn.now);
         let sales = &self.billing.ledger.sales;
         let sale_ix = sales.iter().position(|sale| sale.journeys.contains(&journey_ref));
+        if let Some(ix) = sale_ix
+            && let Some(template) = turn.active.playbook.orders.get(&step.order)
+            && template.recheck
+            && self.orders_in_doubt(&sales[ix].terms.offer).any(|order| order.order == step.order)
+        {
+            let withheld = UnsentMessage::withheld(
+                instance.origin(),
+                &template.to,
+                ORDER_IN_DOUBT,
+                ORDER_IN_DOUBT_DETAIL,
+                turn.now,
+            );
+            self.as_sending().record_not_sent(withheld, effects);
+            return Err(ORDER_IN_DOUBT);
+        }
+
         // The first order fulfils the sale, and so does a retry of it.
         let is_retried = |order: &Order| order.order == step.order && order.has_definitely_failed();
         let fulfilled_ix = sale_ix.filter(|ix| {
@@ -113,6 +132,8 @@ impl JourneysMut<'_> {
             journey: Some(journey_ref),
             event: &instance.event,
             target: None,
+            fulfils_sale: fulfilled_ix.is_some(),
+            instances: vec![&*instance],
         };
         let order = self.prepare_order(&step.order, cause, turn).ok_or("order_failed")?;
         if let Some(ix) = fulfilled_ix {
@@ -172,6 +193,11 @@ impl Customer {
             Some(order) if order.is_open() => {
                 instance.due_at = Some(order.result_deadline().max(turn.now.plus_ms(MINUTE_MS)));
                 NextStep::Stay
+            }
+            Some(order) if order.is_in_doubt() && step.waits_in_doubt => {
+                let until = order.changed_at.plus_ms(DOUBT_WAIT_MS);
+                instance.due_at = Some(until);
+                if turn.now < until { NextStep::Stay } else { NextStep::End(ORDER_IN_DOUBT.into()) }
             }
             Some(order) if order.state == OrderState::Done => {
                 if let Some(code) = &order.code {

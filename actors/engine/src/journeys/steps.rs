@@ -52,6 +52,7 @@ impl JourneysMut<'_> {
     ) {
         effects.changed = true;
         instance.step_count = 0;
+        instance.record_order_texts(journey, &turn.active.playbook);
         if journey.entry.restarts {
             self.replace_instance(&mut instance, turn, effects);
         }
@@ -224,6 +225,7 @@ impl JourneysMut<'_> {
         let next_attempt_at = instance.next_attempt_at;
         let deferral = instance.sending.deferral;
         instance.version = Name::clone(&newer.version);
+        instance.record_order_texts(newer, &turn.active.playbook);
         let event = if instance.step == step.id { JourneyEvent::Migrated } else { JourneyEvent::Step };
         instance.move_to_step(&step.id, turn.now);
         effects.emit(facts::from_journey(&instance, event, turn.now));

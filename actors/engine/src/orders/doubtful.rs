@@ -1,12 +1,20 @@
-//! Orders to a system with `delivery: at_most_once`; see [`crate::sending::at_most_once`].
+//! Orders in doubt, and the attempts of those to a system with `delivery: at_most_once`; see [`crate::sending::at_most_once`].
 
 use crate::effects::Effects;
 use crate::inputs::Turn;
 use crate::orders::OrdersMut;
-use crate::sending::at_most_once::{AttemptClaim, DOUBTFUL, detail};
+use crate::sending::at_most_once::{AttemptClaim, DOUBTFUL};
 use crate::sending::attempts::Retried;
-use crate::state::{OrderState, UnsentMessage};
+use crate::state::{Customer, Order, OrderState, UnsentMessage};
 use playbook::Name;
+use playbook::base::origin::Origin;
+use playbook::base::version::ClusterVersion;
+use playbook::base::word::InternedStr;
+
+/// The code with which an order in doubt blocks another one, or ends its journey.
+pub(crate) const ORDER_IN_DOUBT: InternedStr = "order_in_doubt";
+pub(crate) const ORDER_IN_DOUBT_DETAIL: &str =
+    "an earlier order of the offer may have been carried out, and has no result yet";
 
 impl OrdersMut<'_> {
     /// Grants the claim if the attempt is the latest one and nothing has ended the order.
@@ -23,23 +31,30 @@ impl OrdersMut<'_> {
         true
     }
 
-    /// Fails an order that may have been fulfilled, and lists it as unsent.
-    pub(crate) fn end_doubtful_order(&mut self, key: &str, turn: Turn<'_>, effects: &mut Effects) {
-        let Some(order) = self.billing_mut().orders.get_mut(key) else { return };
-        let detail = detail(order.reason.as_deref());
-        order.settle(OrderState::Failed, Some(detail.as_str().into()), turn.now);
-        effects.orders.push(order.clone());
+    /// Lists an order that may have been fulfilled as unsent, until its result is reported.
+    pub(super) fn list_order_in_doubt(&mut self, order: &Order, turn: Turn<'_>, effects: &mut Effects) {
+        let origin = Origin::Order { order: Name::clone(&order.order), text: None };
         let unsent = UnsentMessage {
-            contact_id: Some(key.to_owned()),
+            contact_id: Some(order.key.to_string()),
             channel: Name::clone(&order.channel),
             code: DOUBTFUL.into(),
-            detail,
+            detail: order.reason.as_deref().unwrap_or_default().to_owned(),
             at: turn.now,
             attempts: order.attempts,
             doubtful: true,
             payload: None,
-            origin: None,
+            origin: (turn.version >= ClusterVersion::V3).then_some(origin),
         };
-        self.as_sending().list_doubtful(unsent);
+        self.as_sending().list_doubtful(unsent, effects);
+    }
+}
+
+impl Customer {
+    /// The orders of this offer that the system may have carried out, although it has reported no result.
+    pub(crate) fn orders_in_doubt<'a>(&'a self, offer: &'a Name) -> impl Iterator<Item = &'a Order> {
+        self.orders()
+            .all()
+            .iter()
+            .filter(move |order| order.is_in_doubt() && order.offer.as_ref() == Some(offer))
     }
 }

@@ -9,11 +9,12 @@ pub mod booking;
 pub(crate) mod billing;
 pub(crate) mod purchase;
 pub(crate) mod doubtful;
+mod texts;
 
 use crate::effects::outbound::ORDER;
 use crate::effects::{Effects, OutboundMessage};
 use crate::inputs::event::check_timestamp;
-use crate::inputs::{Trigger, Turn};
+use crate::inputs::{Trigger, Turn, find_template};
 use crate::measurement::MeasurementMut;
 use crate::offers::OffersMut;
 use crate::policy::PolicyMut;
@@ -26,13 +27,14 @@ use crate::sending::{SendingMut, at_most_once};
 use crate::state::area::area;
 use crate::state::orders::order::BillingWithOrders;
 use crate::state::{
-    AcceptedTerms, Customer, DeliveryState, JourneyRef, Order, OrderBound, OrderState, Section, Target,
+    AcceptedTerms, Customer, DeliveryState, JourneyInstance, JourneyRef, Order, OrderBound, OrderState,
+    Section, Target,
 };
 use playbook::base::command_error::CommandError;
 use playbook::base::limits::CONTACT_TTL_MS;
 use playbook::base::origin::Origin;
 use playbook::offer::Offer;
-use playbook::orders::{DoneWhen, OrderTemplate};
+use playbook::orders::DoneWhen;
 use playbook::rules::PastResponse;
 use playbook::{Adapter, Name, RuleInputs, Scalar, TagNumber, TagValue, Timestamp, Value};
 
@@ -105,16 +107,10 @@ pub(crate) struct OrderCause<'a> {
     pub event: &'a [(Name, Value)],
     /// The target reached, if the offer was accepted through events.
     pub target: Option<&'a Target>,
-}
-
-/// An order's template: in the playbook, or else as it was removed with its offer.
-pub(crate) fn find_template<'a>(
-    order: &Name,
-    offer: Option<&Name>,
-    turn: Turn<'a>,
-) -> Option<&'a OrderTemplate> {
-    let active = turn.active;
-    active.playbook.orders.get(order).or_else(|| active.definitions.offer(offer?)?.orders.get(order))
+    /// Whether the order fulfils the acceptance in `terms`, rather than following it.
+    pub fulfils_sale: bool,
+    /// The instance that places the order, or those that are making its offer.
+    pub instances: Vec<&'a JourneyInstance>,
 }
 
 impl OrdersMut<'_> {
@@ -174,7 +170,7 @@ impl OrdersMut<'_> {
             (OrderState::Taken, _) => "no result was reported in time".to_owned(),
             (_, None) => format!("channel {} has no adapter any more", order.channel),
             (_, Some(adapter)) if order.is_doubtful && adapter.is_at_most_once() => {
-                return self.end_doubtful_order(key, turn, effects);
+                at_most_once::detail(order.reason.as_deref())
             }
             _ if order.attempts().has_expired(turn.now) => {
                 let last_error = order.reason.as_deref().unwrap_or("no response was received");
@@ -296,14 +292,15 @@ impl Customer {
         let offer = offer_id.and_then(|id| turn.active.offer_or_removed(id));
         let inputs = OrderInputs { customer_inputs, cause: &cause, offer };
         let cost = template.cost.as_ref().and_then(|formula| formula.value(&inputs));
-        let account = self.open_account(order, template, cost, &cause, turn);
+        let mut account = self.open_account(order, template, cost, &cause, turn);
         let exceeded = account.exceeded;
         let field = |(field, formula): &(Name, _)| {
             let formula: &playbook::Formula = formula;
             Some((Name::clone(field), to_value(formula.scalar(&inputs)?)))
         };
         // Omit missing values; the fulfilment system decides whether they are required.
-        let data = template.data.iter().filter_map(field).collect();
+        let data: Vec<(Name, Value)> = template.data.iter().filter_map(field).collect();
+        account.texts = texts::prepare((order, template), offer, &data, &cause);
         let adapter = playbook.adapter(&template.to);
         let timeout_ms = adapter.map_or(CONTACT_TTL_MS, |adapter| adapter.give_up_after_ms);
         let key = xxhash_rust::xxh3::xxh3_128(format!("{}\n{order}", cause.key).as_bytes());

@@ -4,6 +4,7 @@ use crate::effects::Effects;
 use crate::inputs::{Response, ResponseTarget, Trigger, Turn};
 use crate::measurement::attribution::acceptance_cost;
 use crate::offers::response_window::REPEATED;
+use crate::orders::doubtful::{ORDER_IN_DOUBT, ORDER_IN_DOUBT_DETAIL};
 use crate::orders::{OrderCause, OrdersMut, find_template};
 use crate::state::{AcceptedTerms, Customer, JourneyRef, LedgerEntry, OrderBound, OrderState, Sale, Target};
 use playbook::base::decision_request::{DecisionRequest, Direction};
@@ -45,6 +46,7 @@ pub(crate) fn refusal_detail(code: &str) -> Option<&'static str> {
         STEP_LEFT => "the journey has left the step that made the offer",
         NOT_ELIGIBLE => "the customer is no longer eligible for the offer",
         EXCLUDED => "the customer owns or has ordered something that the offer excludes",
+        ORDER_IN_DOUBT => ORDER_IN_DOUBT_DETAIL,
         PLAN_NOT_ISSUED => "the offer's price plan could not be issued",
         _ => OrderBound::NAMES.iter().find(|(name, _)| *name == code)?.1.detail(),
     })
@@ -82,6 +84,12 @@ impl OrdersMut<'_> {
             journey: None,
             event: reached_target.map_or(&[], |target| &target.event),
             target: reached_target,
+            fulfils_sale: true,
+            instances: self
+                .journeys
+                .running()
+                .filter(|instance| sale.journeys.contains(&JourneyRef::from(*instance)))
+                .collect(),
         };
         let template = turn.active.offer_or_removed(&terms.offer).and_then(Offer::order);
         if let Some(order) = template.and_then(|order| self.prepare_order(order, cause, turn)) {
@@ -240,6 +248,9 @@ impl Customer {
     pub(crate) fn recheck(&self, purchase: &Purchase, turn: Turn<'_>) -> Option<InternedStr> {
         if !purchase.needs_recheck {
             return None;
+        }
+        if self.orders_in_doubt(&purchase.sale.terms.offer).next().is_some() {
+            return Some(ORDER_IN_DOUBT);
         }
         if purchase.is_step_left {
             return Some(STEP_LEFT);

@@ -17,6 +17,10 @@ impl OrdersMut<'_> {
         for order in &settled {
             self.settle_account(order);
             self.settle_sale(order, turn, effects);
+            if order.is_in_doubt() {
+                self.list_order_in_doubt(order, turn, effects);
+            }
+            self.send_result_text(order, turn, effects);
         }
         settled
     }
@@ -81,8 +85,7 @@ pub(crate) fn result_event(order: &Order) -> Option<Event> {
         ("journey", order.journey.as_ref().map_or("", |instance| &*instance.journey)),
     ];
     let fields = texts.into_iter().map(|(name, text)| (name.to_owned(), Value::Text(text.to_owned())));
-    let doubtful =
-        ("doubtful".to_owned(), Value::Bool(order.state == OrderState::Failed && order.is_doubtful));
+    let doubtful = ("doubtful".to_owned(), Value::Bool(order.is_in_doubt()));
     Some(Event {
         id: format!("{}/{}", order.key, account.result_count).into(),
         source: super::ORDER.into(),

@@ -10,12 +10,12 @@ use crate::policy::checks::ContactPolicy;
 use crate::policy::quiet_hours::{QuietHold, QuietPeriods};
 use crate::policy::totals::required_quota_units;
 use crate::policy::windows::next_quiet_start;
+use crate::state::policy::contact_history::is_journey_subject;
 use crate::state::policy::contact_history::{EXTERNAL, MESSAGE};
 use crate::state::{Contact, Customer};
 use playbook::base::word::InternedStr;
 use playbook::contact_rules::{CapSubject, CountedContacts, OnQuiet};
 use playbook::offer::Offer;
-use playbook::replies::REFUSAL_SUBJECT;
 use playbook::{Name, Playbook, Rule, Timestamp};
 
 /// A reason why a contact may not be sent now.
@@ -177,7 +177,7 @@ fn check_playbook(contact: &Contact, candidate: &Candidate<'_>) -> Option<(Inter
         (MESSAGE, _) => match candidate.playbook.journeys.get(id) {
             Some(journey) if journey.is_rolled_out_to(candidate.customer.id()) => None,
             Some(_) => Some(("not_rolled_out", format!("the use case of journey {id} was rolled back"))),
-            None if **id == *REFUSAL_SUBJECT => None,
+            None if !is_journey_subject(id) => None,
             None => Some(("journey_gone", format!("the playbook has no journey {id} any more"))),
         },
         (_, Some(offer)) => check_offer(offer, candidate),

@@ -4,10 +4,11 @@
 //! attempts in flight in doubt. Such an attempt is never repeated: it is listed as unsent with the code [`DOUBTFUL`], until a receipt or an
 //! operator reports its result.
 
+use crate::effects::Effects;
 use crate::sending::SendingMut;
 use crate::sending::attempts::Retried;
 use crate::state::UnsentMessage;
-use playbook::{Adapter, Playbook};
+use playbook::{Adapter, Playbook, Timestamp};
 
 /// The code of an unsent message or order that may have been sent.
 pub const DOUBTFUL: &str = "doubtful";
@@ -42,15 +43,24 @@ impl SendingMut<'_> {
         message.update_attempts(|attempts| attempts.claim(claim.attempt))
     }
 
-    /// Lists an order as unsent, because its result is unknown.
-    pub(crate) fn list_doubtful(&mut self, unsent: UnsentMessage) {
+    /// Lists an order as unsent, because its result is unknown. Reports count it if it has an origin.
+    pub(crate) fn list_doubtful(&mut self, unsent: UnsentMessage, effects: &mut Effects) {
+        if unsent.origin.is_some() {
+            effects.emit(unsent.fact());
+        }
         self.outbox_mut().push_unsent(unsent);
     }
 
-    /// Removes and returns an order's unsent record, if its result was unknown.
-    pub(crate) fn take_doubtful(&mut self, id: &str) -> Option<UnsentMessage> {
-        let is_match =
-            |message: &UnsentMessage| *message.code == *DOUBTFUL && message.contact_id.as_deref() == Some(id);
-        if self.outbox.unsent().iter().any(is_match) { self.outbox_mut().take_unsent(id) } else { None }
+    /// Removes an order's unsent record, if its result was unknown, and corrects the day that counted it.
+    pub(crate) fn unlist_doubtful(&mut self, id: &str, now: Timestamp, effects: &mut Effects) {
+        if self.outbox.abandoned(id).is_none_or(|unsent| *unsent.code != *DOUBTFUL) {
+            return;
+        }
+
+        if let Some(unsent) = self.outbox_mut().take_unsent(id).filter(|unsent| unsent.origin.is_some()) {
+            let mut retraction = unsent.retraction(now);
+            retraction.body = retraction.body.with("booked_at", unsent.at);
+            effects.emit(retraction);
+        }
     }
 }

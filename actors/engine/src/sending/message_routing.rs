@@ -22,6 +22,7 @@ use crate::state::{
 };
 use playbook::base::decision_request::{DecisionRequest, Delivery, Direction};
 use playbook::base::limits::CONTACT_TTL_MS;
+use playbook::base::origin::Origin;
 use playbook::base::version::ClusterVersion;
 use playbook::contact_rules::OnQuiet;
 use playbook::{Name, Timestamp};
@@ -214,7 +215,12 @@ impl SendingMut<'_> {
         let mut effects = Effects::changed();
         let MessageRoute { contact, fallback_channels, .. } = route;
 
-        if let Some(quiet_hold) = route.quiet_hold {
+        // An order's text outlasts a sending pause as a step does, but has no instance in which to wait.
+        let pause = match message.origin {
+            Some(Origin::Order { .. }) => route.pause_check_at.map(Delay::for_paused_step),
+            _ => None,
+        };
+        if let Some(delay) = route.quiet_hold.map(Delay::Quiet).or(pause) {
             let request = DecisionRequest {
                 purpose: Some(Name::clone(&message.purpose)),
                 delivery: Delivery::OutboxNow,
@@ -222,8 +228,7 @@ impl SendingMut<'_> {
                 ..DecisionRequest::new(Name::clone(&contact.channel), Direction::Outbound)
             };
             let since = earlier.map_or(turn.now, |earlier| earlier.since);
-            let deferral =
-                Delay::Quiet(quiet_hold).plan(since, earlier.and_then(|earlier| earlier.give_up_at), turn)?;
+            let deferral = delay.plan(since, earlier.and_then(|earlier| earlier.give_up_at), turn)?;
 
             let mut deferred = DeferredRequest::new(request, deferral);
             deferred.message = Some(Box::new(DeferredMessage {

@@ -172,7 +172,7 @@ impl UnsentMessage {
         }
     }
 
-    fn fact(&self) -> Fact {
+    pub(super) fn fact(&self) -> Fact {
         let body = FactFields::new()
             .with("state", if self.is_withheld() { "withheld" } else { "not_sent" })
             .with("code", self.counted_code())
@@ -186,7 +186,7 @@ impl UnsentMessage {
         }
     }
 
-    fn retraction(&self, at: Timestamp) -> Fact {
+    pub(super) fn retraction(&self, at: Timestamp) -> Fact {
         let Fact { kind, body, personal, .. } = self.fact();
         Fact { kind, at, body: body.with("retracted", true), personal }
     }

@@ -1,10 +1,10 @@
-//! The text of a message step: in the customer's language and experiment arm, for sending or for a preview.
+//! The text of a message step or of an order's result: in the customer's language and experiment arm, for sending or for a preview.
 
 use crate::decision::experiments::open_experiment::{assign, experiment_states};
 use crate::decision::reasons::main_reason::PROFILING;
 use crate::decision::reasons::reason::NO_TEXT;
 use crate::effects::{Basis, Treatment};
-use crate::inputs::Turn;
+use crate::inputs::{Turn, find_template};
 use crate::profile::context::DecisionInputs;
 use crate::profile::journey_inputs::JourneyInputs;
 use crate::rendering::filters::Operand;
@@ -12,13 +12,15 @@ use crate::rendering::localiser::Localiser;
 use crate::rendering::renderer::Renderer;
 use crate::rendering::template::{MissingValuePolicy, RenderError};
 use crate::sending::send_and_retry::MessageToSend;
-use crate::state::{Customer, MessageStepRef, Revision};
+use crate::state::{Customer, MessageStepRef, Order, Revision};
 use playbook::arms::AssignedArm;
 use playbook::base::decision_request::{DecisionRequest, Direction};
 use playbook::base::word::InternedStr;
+use playbook::conditions::Conditions;
 use playbook::contents::ANY_CHANNEL;
 use playbook::experiments::step_key;
-use playbook::journeys::{Action, MessageStep};
+use playbook::journeys::{Action, MessageStep, ORDER_CODE};
+use playbook::orders::{FIELD_PREFIX, OrderText};
 use playbook::{Contents, Journey, Name, Value};
 
 impl Customer {
@@ -31,6 +33,10 @@ impl Customer {
         channel: &str,
         turn: Turn<'_>,
     ) -> Result<(Value, Option<Treatment>), StepTextError> {
+        if let Some(order) = self.orders().get(&step_ref.version) {
+            return Ok((self.render_order_text(order, &step_ref.step, channel, turn)?, None));
+        }
+
         let (journey, message) =
             find_message_step(journey, step_ref, turn).ok_or(StepTextError::StepRemoved)?;
         let request = DecisionRequest::new(channel, Direction::Outbound);
@@ -38,7 +44,7 @@ impl Customer {
         check_only_while(message, &inputs)?;
         let key = step_key(&journey.id, &step_ref.step);
         let default_contents = Contents::new([(ANY_CHANNEL, &message.content)]);
-        let renderer = renderer(message, &inputs, &step_ref.event, turn);
+        let renderer = renderer(&message.conditions, &inputs, &step_ref.event, turn);
         let localiser = renderer.localiser;
         let content = localiser
             .content(&default_contents, &message.variants, channel)
@@ -59,6 +65,41 @@ impl Customer {
         ))
     }
 
+    /// Renders the order's text with this key, as it is stored. The text is obsolete once a later report has corrected the result.
+    pub(crate) fn render_order_text(
+        &self,
+        order: &Order,
+        key: &str,
+        channel: &str,
+        turn: Turn<'_>,
+    ) -> Result<Value, StepTextError> {
+        if order.result_text_key() != Some(key) {
+            return Err(StepTextError::Obsolete("the order's result is unchanged".to_owned()));
+        }
+        let (_, text) = order.find_text(key, turn).ok_or(StepTextError::StepRemoved)?;
+
+        // A tag may have become private since the order was placed.
+        let template = find_template(&order.order, order.offer.as_ref(), turn);
+        let is_public = |field: &str| template.is_none_or(|template| !template.is_private(field));
+        let saved = order.account.iter().flat_map(|account| &account.texts).flat_map(|texts| &texts.fields);
+        let data = saved.filter(|(field, _)| is_public(field));
+        let data = data.map(|(field, value)| (format!("{FIELD_PREFIX}{field}").into(), value.clone()));
+        let code = order.code.iter().map(|code| (ORDER_CODE.into(), Value::Text(code.to_string())));
+        let fields: Vec<(Name, Value)> = code.chain(data).collect();
+
+        let request = DecisionRequest::new(channel, Direction::Outbound);
+        let inputs = DecisionInputs { basis: Basis::Full, ..self.decision_rule_inputs(&request, turn) };
+        let renderer = renderer(&text.conditions, &inputs, &fields, turn);
+        let content = renderer.localiser.content(&text.content, &text.variants, channel);
+        let rendered = renderer
+            .content(content.ok_or(StepTextError::StepRemoved)?)
+            .map_err(StepTextError::Unrenderable)?;
+        if rendered.content.is_blank() {
+            return Err(StepTextError::Unrenderable(RenderError::Missing));
+        }
+        Ok(rendered.reference.unwrap_or(rendered.content))
+    }
+
     /// Renders a step's message for a preview. There is no triggering event, so event fields are labelled but not reported as missing.
     pub(crate) fn preview_step(
         &self,
@@ -69,7 +110,7 @@ impl Customer {
     ) -> Option<MessageSample> {
         let (journey, _, message) = turn.active.playbook.message_step(key)?;
         let inputs = self.step_inputs(journey, &message.purpose, request, turn);
-        let renderer = renderer(message, &inputs, &[], turn);
+        let renderer = renderer(&message.conditions, &inputs, &[], turn);
         let default_contents = Contents::new([(ANY_CHANNEL, &message.content)]);
         let sample = |content| {
             let (content, mut missing) = renderer.preview(content);
@@ -141,6 +182,19 @@ impl Customer {
     }
 }
 
+impl Order {
+    /// Its text with this key as the playbook has it now, and the id of the offer or order that declares the text.
+    pub(crate) fn find_text<'a>(&'a self, key: &str, turn: Turn<'a>) -> Option<(&'a Name, &'a OrderText)> {
+        if self.account.as_ref()?.texts.as_ref()?.fulfils_sale
+            && let Some(offer) = self.offer.as_ref().and_then(|id| turn.active.offer_or_removed(id))
+            && let Some(text) = offer.order_texts().and_then(|texts| texts.get(key))
+        {
+            return Some((&offer.id, text));
+        }
+        Some((&self.order, find_template(&self.order, self.offer.as_ref(), turn)?.texts.get(key)?))
+    }
+}
+
 fn check_only_while(message: &MessageStep, inputs: &DecisionInputs<'_>) -> Result<(), StepTextError> {
     let Some(rule) = message.only_while.as_ref().filter(|rule| rule.holds(inputs) != Some(true)) else {
         return Ok(());
@@ -157,7 +211,7 @@ fn assigned_arm<'a>(inputs: &DecisionInputs<'a>, turn: Turn<'_>) -> Option<Assig
 }
 
 fn renderer<'a>(
-    message: &'a MessageStep,
+    conditions: &'a Conditions,
     inputs: &'a DecisionInputs<'a>,
     event: &'a [(Name, Value)],
     turn: Turn<'_>,
@@ -171,7 +225,7 @@ fn renderer<'a>(
         inputs: *inputs,
         event,
         localiser,
-        conditions: &message.conditions,
+        conditions,
         fields,
         on_missing: MissingValuePolicy::RenderNothing,
     }
@@ -196,7 +250,7 @@ fn find_message_step<'a>(
 /// The reason why a step produces no message.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum StepTextError {
-    /// The step no longer exists.
+    /// The step, or the order's text, no longer exists.
     StepRemoved,
     /// The text can't be rendered.
     Unrenderable(RenderError),
@@ -215,7 +269,7 @@ impl StepTextError {
 
     pub fn detail(&self) -> String {
         match self {
-            StepTextError::StepRemoved => "its step is no longer in the playbook".into(),
+            StepTextError::StepRemoved => "its text is no longer in the playbook".into(),
             StepTextError::Unrenderable(error) => error.detail(),
             StepTextError::Obsolete(rule) => format!("it is sent only while {rule}"),
         }

@@ -69,7 +69,7 @@ impl Customer {
             self.apply_order_results(turn, effects);
         }
         if effects.changed {
-            self.as_sending().take_doubtful(&report.order_id);
+            self.as_sending().unlist_doubtful(&report.order_id, turn.now, effects);
         }
         Ok(Reply::OrderReported { applied, order })
     }

@@ -31,6 +31,14 @@ pub enum Origin {
     /// An operator's resend. It is outside the budget and the schedule of the original's campaign.
     #[serde(rename = "s")]
     Resend,
+    /// The result of an order. Since `ClusterVersion::V3`.
+    #[serde(rename = "o")]
+    Order {
+        /// The id of the order's template.
+        order: Name,
+        /// The key of the text that reports the result; `None` for the order itself, when it is in doubt.
+        text: Option<Name>,
+    },
 }
 
 /// One round of a campaign run.
@@ -52,6 +60,7 @@ impl Origin {
             Origin::Inbound => "inbound",
             Origin::External => "external",
             Origin::Resend => "resend",
+            Origin::Order { .. } => "order",
         }
     }
 
@@ -73,12 +82,14 @@ impl Origin {
     }
 }
 
-/// The key in facts and reports: `campaign:RUN`, `journey:ID/STEP`, or the kind.
+/// The key in facts and reports: `campaign:RUN`, `journey:ID/STEP`, `order:ID/TEXT`, or the kind.
 impl fmt::Display for Origin {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Origin::Campaign(round) => f.write_str(&campaign_key(&round.run)),
             Origin::Journey { journey, step, .. } => write!(f, "journey:{journey}/{step}"),
+            Origin::Order { order, text: Some(text) } => write!(f, "order:{order}/{text}"),
+            Origin::Order { order, text: None } => write!(f, "order:{order}"),
             other => f.write_str(other.kind()),
         }
     }

@@ -75,15 +75,26 @@ impl Extractor {
     }
 
     fn extract_terms(&self, offer: &Offer) -> Option<Excerpt> {
-        let Extras { order, cost, partner_pays, accepted_by, .. } = *offer.extras.clone()?;
-        if order.is_none() && cost.is_none() && partner_pays.is_none() && accepted_by.is_none() {
+        let Extras { order, cost, partner_pays, accepted_by, on_done, on_failed, .. } =
+            *offer.extras.clone()?;
+        let has_texts = on_done.is_some() || on_failed.is_some();
+        if order.is_none() && cost.is_none() && partner_pays.is_none() && accepted_by.is_none() && !has_texts
+        {
             return None;
         }
         let Offer { id, mut owner, family, group, kind, purpose, price, .. } = offer.clone();
         if let Some(owner) = &mut owner {
             owner.value = self.vocabulary.owners.canonical(&owner.value.as_str().into()).to_string();
         }
-        let extras = Some(Box::new(Extras { order, cost, partner_pays, accepted_by, ..Extras::default() }));
+        let extras = Some(Box::new(Extras {
+            order,
+            cost,
+            partner_pays,
+            accepted_by,
+            on_done,
+            on_failed,
+            ..Extras::default()
+        }));
         let terms = Offer { id, owner, family, group, kind, purpose, price, extras, ..Offer::default() };
         Some(self.add_declarations(Source { offers: vec![terms], ..Source::default() }))
     }

@@ -8,6 +8,8 @@ use learning::active::PlaybookState;
 use playbook::conditions::{Syntax, Token, tokens};
 use playbook::experiments::step_key;
 use playbook::journeys::Action;
+use playbook::offer::Offer;
+use playbook::orders::{OrderTexts, TEXT_SUBJECT_PREFIX};
 use playbook::placeholder::Piece;
 use playbook::{Name, Value};
 use std::collections::BTreeSet;
@@ -16,7 +18,7 @@ use std::ops::Bound;
 /// Replaces placeholders while searching for URLs. It is valid in every part of a URL.
 const PLACEHOLDER_MARKER: &str = "x0placeholder0x";
 
-/// The URLs in the texts of one offer or journey.
+/// The URLs in the texts of one offer, journey or order.
 #[derive(Debug, Default)]
 pub struct AuthoredUrls {
     literals: BTreeSet<String>,
@@ -33,6 +35,11 @@ impl AuthoredUrls {
         if let Some(offer) = active.playbook.offer(source_id) {
             all_contents
                 .extend(offer.variants().iter().map(|variant| &variant.content).chain([&offer.content]));
+        }
+        if let Some(id) = source_id.strip_prefix(TEXT_SUBJECT_PREFIX) {
+            let order_texts = active.playbook.orders.get(id).map(|order| &order.texts);
+            let offer_texts = active.playbook.offer(id).and_then(Offer::order_texts);
+            all_contents.extend(order_texts.into_iter().chain(offer_texts).flat_map(OrderTexts::contents));
         }
         let former = active.definitions.journey_versions(source_id);
         for step in former.chain(active.playbook.journeys.get(source_id)).flat_map(|journey| &journey.steps) {

@@ -13,6 +13,7 @@ use playbook::base::msgpack;
 use playbook::base::sort::SharedSort;
 use playbook::base::timestamp::{DAY_MS, Timestamp};
 use playbook::base::unreadable::Unreadable;
+use playbook::orders::{ON_DONE, ON_FAILED};
 use playbook::{Name, Value};
 use serde::{Deserialize, Serialize};
 use std::ops::{Deref, DerefMut};
@@ -122,6 +123,19 @@ impl Order {
         self.state == OrderState::Failed && !self.is_doubtful
     }
 
+    /// Whether it timed out, so that the system may have carried it out.
+    pub fn is_in_doubt(&self) -> bool {
+        self.state == OrderState::Failed && self.is_doubtful
+    }
+
+    /// The key of the text that reports its result; `None` while that is unknown.
+    pub(crate) fn result_text_key(&self) -> Option<&'static str> {
+        if self.state == OrderState::Done {
+            return Some(ON_DONE);
+        }
+        self.has_definitely_failed().then_some(ON_FAILED)
+    }
+
     /// Whether it waits for the end of a sending pause.
     pub fn is_paused(&self) -> bool {
         self.account.as_ref().is_some_and(|account| account.is_paused)
@@ -210,7 +224,7 @@ impl Orders {
             let candidates = (0..self.0.len()).filter(|ix| !self.0[*ix].is_open());
             let oldest = candidates.min_by_key(|ix| {
                 let order = &self.0[*ix];
-                order.created_at == now || order.state == OrderState::Failed && order.is_doubtful
+                order.created_at == now || order.is_in_doubt()
             });
             oldest.map(|ix| self.0.remove(ix));
         }

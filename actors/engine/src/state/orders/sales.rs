@@ -8,7 +8,7 @@ use crate::state::policy::contact_history::Unit;
 use crate::state::policy::suppression::Refusals;
 use playbook::base::origin::Origin;
 use playbook::base::response::ResponseBy;
-use playbook::{Name, Timestamp};
+use playbook::{Name, Timestamp, Value};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
@@ -80,6 +80,20 @@ pub struct OrderAccount {
     pub is_paused: bool,
     /// `None` until the end of the turn that places the order.
     pub booking: Option<Booking>,
+    /// `None` for an order that was placed without texts. Since `ClusterVersion::V3`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub texts: Option<ResultTexts>,
+}
+
+/// What an order needs to report its result to the customer. Since `ClusterVersion::V3`.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+pub struct ResultTexts {
+    /// The keys of the texts that it may still send, such as `on_done`.
+    pub pending: Vec<Name>,
+    /// Whether it fulfils an acceptance, so that the offer's texts come first.
+    pub fulfils_sale: bool,
+    /// The fields of its `data` that the texts name.
+    pub fields: Vec<(Name, Value)>,
 }
 
 /// How reports count an order. Corrections go to the same rows. Since `ClusterVersion::V2`.

@@ -19,6 +19,7 @@ use playbook::base::origin::Origin;
 use playbook::base::response::ResponseKind;
 use playbook::base::word::InternedStr;
 pub use playbook::fields::{EXTERNAL, MESSAGE};
+use playbook::orders::TEXT_SUBJECT_PREFIX;
 use playbook::replies::REFUSAL_SUBJECT;
 use playbook::{Name, Timestamp};
 use serde::{Deserialize, Serialize};
@@ -220,6 +221,11 @@ impl From<&playbook::offer::Offer> for ContactSubject {
     }
 }
 
+/// Whether the subject of a contact of kind [`MESSAGE`] is a journey, rather than a refusal or an order's result.
+pub(crate) fn is_journey_subject(subject: &str) -> bool {
+    subject != REFUSAL_SUBJECT && !subject.starts_with(TEXT_SUBJECT_PREFIX)
+}
+
 impl Contact {
     /// Creates a contact in the reserved state.
     pub fn reserve(reservation: Reservation, subject: ContactSubject) -> Self {
@@ -347,7 +353,7 @@ impl Contact {
             at: self.reserved_at,
             response: self.response(),
             title: None,
-            journey: (*self.kind == *MESSAGE && *self.offer != *REFUSAL_SUBJECT)
+            journey: (*self.kind == *MESSAGE && is_journey_subject(&self.offer))
                 .then(|| Name::clone(&self.offer)),
             text: None,
             sent_at: self.sent_at,

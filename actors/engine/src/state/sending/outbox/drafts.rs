@@ -24,7 +24,7 @@ pub struct MessageDraft {
     pub unit_limits: Vec<u32>,
 }
 
-/// A journey's message step, with its event data.
+/// A journey's message step, with its event data. An order's text has the order's key as `version`, and its own as `step`.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct MessageStepRef {
     /// The journey version that the customer followed.
