@@ -13,7 +13,7 @@ use std::collections::BTreeMap;
 
 /// The maximum number of features of a model that is trained on the sample.
 pub const FEATURES_MAX: usize = 256;
-/// No weight rests on fewer customers who have its feature, because it might reveal what they did.
+/// No weight rests on fewer customers who have its feature, and no discovered group has fewer, because it might reveal what they did.
 pub const CUSTOMERS_MIN: usize = 20;
 /// Maximum number of customers that features are derived from.
 const SAMPLE_SIZE_MAX: usize = 4_096;
@@ -95,9 +95,12 @@ pub fn active_features_of(
     channel: &str,
     tags: &[(TagNumber, TagValue)],
 ) -> ActiveFeatures {
-    active_features(features, channel, |tag| {
-        Some(&tags[tags.binary_search_by_key(&tag, |pair| pair.0).ok()?].1)
-    })
+    active_features(features, channel, |tag| value_of(tags, tag))
+}
+
+/// Looks up a tag among tags that are sorted by number.
+pub(crate) fn value_of(tags: &[(TagNumber, TagValue)], tag: TagNumber) -> Option<&TagValue> {
+    Some(&tags[tags.binary_search_by_key(&tag, |(number, _)| *number).ok()?].1)
 }
 
 /// A customer's model inputs: the channel, if relevant, and the tags.

@@ -7,9 +7,9 @@
 //! [`history`] adds weights from imported purchases and responses to it.
 //!
 //! Higher tiers train on individual examples (`example`). Regression ([`regression`], [`drift`], [`interactions`]) and boosted
-//! trees ([`boosting`], [`forest`]) predict acceptance from customer features ([`binary_features`]) ([`offer_model`]),
-//! and calibrate given scores ([`platt`]). [`tiers`] selects the highest tier that is accurate ([`challenger`]) and fast ([`scoring_time`]) enough. One
-//! policy weighs long-term effects ([`fitted_q`], [`central`]). [`prediction_counts`] checks the tiers independently.
+//! trees ([`boosting`], [`forest`]) predict acceptance ([`offer_model`]) from customer features ([`binary_features`]), and [`platt`]
+//! calibrates given scores. [`tiers`] selects the highest tier that is accurate ([`challenger`]) and fast ([`scoring_time`]) enough.
+//! One policy weighs long-term effects ([`fitted_q`], [`central`]). [`prediction_counts`] checks the tiers independently.
 //! [`calibration`] and [`lookalike`] serve reports. For storage and
 //! publication, see `actors::serving::outcome_counts`.
 

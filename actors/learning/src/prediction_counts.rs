@@ -202,7 +202,7 @@ mod tests {
         let recent =
             RecentPredictions { hours: hours.collect(), closed_until: Timestamp::from_ms(closed_until_ms) };
         let errors = recent.errors_since(&|_| Some(Timestamp::from_ms(learned_at_ms)));
-        errors.iter().any(|(scorer, _)| *scorer == Scorer::Trees)
+        !errors.is_empty() && errors.iter().all(|(scorer, _)| *scorer == Scorer::Trees)
     }
 
     #[test]

@@ -44,9 +44,9 @@ impl LinearRanking {
             _ => None,
         };
 
-        let imported = playbook.models.iter().filter_map(|model| playbook.offer_ix(model.offer.as_ref()?));
         let pinned = linear.iter().flat_map(|model| model.pinned_offers());
-        let mut exceptions: Vec<u32> = imported.chain(pinned).map(|ix| ix as u32).collect();
+        let mut exceptions: Vec<u32> =
+            playbook.offers_with_imported_model().chain(pinned).map(|ix| ix as u32).collect();
         exceptions.sort_unstable();
 
         let new_offers =

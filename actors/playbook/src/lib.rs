@@ -47,6 +47,7 @@ pub mod locale;
 pub mod mail;
 pub mod escaping;
 pub mod text_message;
+pub mod footer;
 pub mod channels;
 pub mod http_channel;
 pub mod protocols;
@@ -176,6 +177,8 @@ pub struct Playbook {
     pub fences: Fences,
     /// Whether any tag is derived over months or other periods of the customer's calendar.
     pub has_calendar_tags: bool,
+    /// The tags that are [`Derived::PerPeriod`].
+    pub period_tags: Vec<TagNumber>,
     /// Groups of monthly tags that count the same amounts, and therefore share imported months.
     pub month_series: Vec<Vec<TagNumber>>,
     /// Tags whose lawful basis is a specific consent, by number.
@@ -464,6 +467,11 @@ impl Playbook {
     #[inline]
     pub fn tag(&self, id: &str) -> Option<&Tag> {
         self.tags.get(self.tag_numbers.get(id)?)
+    }
+
+    /// The indices of the offers whose propensity comes from an imported model.
+    pub fn offers_with_imported_model(&self) -> impl Iterator<Item = usize> {
+        self.models.iter().filter_map(|model| self.offer_ix(model.offer.as_ref()?))
     }
 }
 

@@ -4,7 +4,7 @@ use crate::cmd::flags::CallArgs;
 use crate::error::Failure;
 use crate::output::{Show, format_count};
 use clap::Subcommand;
-use learning::lookalike::discovery::CUSTOMERS_MIN;
+use learning::binary_features::CUSTOMERS_MIN;
 use node_api::discovery::{DiscoveredGroupAnswer, DiscoveryAnswer, DiscoveryRequest};
 
 /// `rapport audience`.

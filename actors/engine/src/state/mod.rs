@@ -31,6 +31,7 @@ pub mod policy {
     pub mod suppression;
     pub mod overrides;
     pub mod past_responses;
+    pub mod first_places;
 }
 
 /// The sections that [`crate::offers`] changes.
@@ -90,7 +91,7 @@ pub(crate) use policy::suppression::{Refusals, ResponseSubject, SuppressionInput
 pub(crate) use profile::derived_tags::LocalNow;
 pub(crate) use profile::merges::MergeStage;
 pub(crate) use profile::tags::TagWrite;
-pub use revision::Revision;
+pub(crate) use revision::Revision;
 pub(crate) use section::Section;
 pub(crate) use sending::addresses::UsedAddresses;
 pub(crate) use sending::outbox::drafts::MessageStepRef;
@@ -109,6 +110,7 @@ use crate::state::measurement::results::ExperimentsWithResults;
 use crate::state::offers::recommendations::TopRecommendations;
 use crate::state::offers::targets;
 use crate::state::orders::order::{BillingWithOrders, Orders};
+use crate::state::policy::first_places::FirstPlaces;
 use crate::state::policy::overrides::Overrides;
 use crate::state::policy::past_responses::PastResponses;
 use crate::state::profile::consent::Consents;
@@ -189,6 +191,8 @@ pub struct Customer {
     pub past_responses: Section<PastResponses>,
     /// Since `ClusterVersion::V3`.
     pub ownership_times: Section<OwnershipTimes>,
+    /// Since `ClusterVersion::V3`.
+    pub first_places: Section<FirstPlaces>,
     /// Changes in this turn that may trigger journeys. Not stored.
     pub(crate) pending_changes: ChangedTags,
     /// For rules and for tags that are summed when read. Not stored; a replay sets that of its revision.

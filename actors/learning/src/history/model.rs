@@ -71,8 +71,7 @@ impl HistoryModel {
         responses: Option<&Arc<InteractionTable>>,
     ) -> Self {
         let mut imported = Bits::empty(playbook.offers.len());
-        let models = playbook.models.iter().filter_map(|model| playbook.offer_ix(model.offer.as_ref()?));
-        models.for_each(|ix| imported.insert(ix as u32));
+        playbook.offers_with_imported_model().for_each(|ix| imported.insert(ix as u32));
 
         let history_of = |(offer, ix): (&Offer, u32)| {
             body.offers

@@ -4,7 +4,7 @@
 
 use super::sample::HistorySample;
 use super::{HistoryModel, HistoryReport, LatestPurchase};
-use crate::binary_features::CUSTOMERS_MIN;
+use crate::binary_features::{CUSTOMERS_MIN, value_of};
 use crate::challenger::ChallengerResult;
 use crate::offer_weights::OfferWeights;
 use crate::supplement::TableSupplement;
@@ -12,7 +12,7 @@ use crate::{InteractionTable, TrainingExample};
 use playbook::affinity::{logit, tag_as_f64};
 use playbook::base::sort::SharedSort;
 use playbook::base::splitmix::SplitMix64;
-use playbook::{Name, Playbook, TagNumber, TagValue, Timestamp};
+use playbook::{Name, Playbook, TagNumber, Timestamp};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
@@ -89,10 +89,6 @@ fn examples(sample: &HistorySample, purchases: &HistoryModel) -> Vec<TrainingExa
         }
     }
     examples
-}
-
-fn value_of(tags: &[(TagNumber, TagValue)], tag: TagNumber) -> Option<&TagValue> {
-    Some(&tags[tags.binary_search_by_key(&tag, |(number, _)| *number).ok()?].1)
 }
 
 fn held_out_auc(

@@ -7,13 +7,12 @@ use super::columns::{Columns, CustomerSet, Profile, SeedCount};
 use super::condition::{Condition, Feature};
 use super::search::{Criteria, Group, Search};
 use super::tag_features;
+use crate::binary_features::CUSTOMERS_MIN;
 use playbook::Name;
 use playbook::statistics::shares::Share;
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
-/// The minimum number of customers in a group, in each half, and of customers who have one of its features.
-pub const CUSTOMERS_MIN: usize = 20;
 const GROUPS_MAX: usize = 8;
 /// The probability of reporting any group if nothing predicts the target.
 const SIGNIFICANCE_LEVEL: f64 = 0.01;

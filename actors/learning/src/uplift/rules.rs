@@ -1,7 +1,7 @@
 //! A sum of rules as decisions use it: each rule adds its weight where all of its conditions hold.
 
 use super::TrialExample;
-use crate::binary_features::{BinaryFeature, TagTest};
+use crate::binary_features::{BinaryFeature, TagTest, value_of};
 use crate::regression::{Linear, Regression};
 use playbook::base::value::Name;
 use playbook::{TagNumber, TagValue};
@@ -69,7 +69,7 @@ impl Rules {
     }
 
     pub(super) fn predict_trial(&self, trial: &TrialExample) -> f64 {
-        let tag = |tag| Some(&trial.tags[trial.tags.binary_search_by_key(&tag, |pair| pair.0).ok()?].1);
+        let tag = |tag| value_of(&trial.tags, tag);
         self.effect(self.matching(&trial.channel, &tag), trial.pools.each_ref(), trial.expected)
     }
 

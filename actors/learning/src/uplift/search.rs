@@ -6,7 +6,7 @@
 
 use super::TrialExample;
 use super::rules::{EXPECTED_MAX, RULES_MAX, Rule, Rules};
-use crate::binary_features::{BinaryFeature, TagTest};
+use crate::binary_features::{BinaryFeature, TagTest, value_of};
 use playbook::affinity::tag_as_f64;
 use playbook::base::sort::SharedSort;
 use playbook::base::value::Name;
@@ -164,9 +164,7 @@ impl Column {
     }
 
     fn from_tag(trials: &[TrialExample], tag: TagNumber) -> Column {
-        let values = trials
-            .iter()
-            .map(|trial| Some(&trial.tags[trial.tags.binary_search_by_key(&tag, |pair| pair.0).ok()?].1));
+        let values = trials.iter().map(|trial| value_of(&trial.tags, tag));
         let condition = |test| Condition::Customer(BinaryFeature::Tag(tag, test));
         let mut numbers: Vec<f64> = values.clone().filter_map(|value| tag_as_f64(value?)).collect();
         if numbers.is_empty() {

@@ -10,7 +10,6 @@ use learning::offer_model::CustomerFeatures;
 use learning::{OfferModel, PriorTable};
 use playbook::RuleInputs;
 pub use playbook::affinity::{PROBABILITY_MIN, Term, logit};
-use playbook::base::timestamp::DAY_MS;
 use playbook::index::affinity::AffinityIndex;
 use playbook::offer::Offer;
 use smallvec::SmallVec;
@@ -204,9 +203,7 @@ pub fn history_features(model: &HistoryModel, inputs: &DecisionInputs<'_>) -> Hi
 
     let purchases = inputs.customer.purchases.iter();
     let purchases = purchases.filter_map(|(product, purchase)| LatestPurchase::new(product, purchase.days()));
-    model.customer_features(inputs.now.ms().div_euclid(DAY_MS) as i32, purchases, |tag| {
-        inputs.training_tag(tag)
-    })
+    model.customer_features(inputs.now.utc_day(), purchases, |tag| inputs.training_tag(tag))
 }
 
 /// The probability of log-odds, within [1e-6, 1 - 1e-6].

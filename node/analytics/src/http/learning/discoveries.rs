@@ -3,8 +3,9 @@
 use super::lookalikes::{describe_group, tag_profile};
 use actix_web::web;
 use actors::serving::error::TurnError;
+use engine::decision::Revision;
 use engine::forecast::best_propensity::BestPropensity;
-use engine::state::{Customer, Revision};
+use engine::state::Customer;
 use learning::active::PlaybookState;
 use learning::lookalike::condition::{Feature, to_rule};
 use learning::lookalike::discovery::{DiscoveredGroup, DiscoverySample, Restatements};

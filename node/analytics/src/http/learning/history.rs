@@ -98,7 +98,7 @@ pub(super) fn model_response(
 fn learnable_tags(playbook: &Playbook, ids: &[String]) -> Result<Vec<Name>, Problem> {
     let mut tags = Vec::new();
     for id in ids {
-        let Some(tag) = playbook.tags.values().find(|tag| *tag.id == **id && tag.is_learnable()) else {
+        let Some(tag) = playbook.tag(id).filter(|tag| tag.is_learnable()) else {
             let detail =
                 format!("keep_tags: the active playbook has no attribute {id:?} that models may read");
             return Err(Problem::invalid("unknown_tag", detail));
