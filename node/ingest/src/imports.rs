@@ -30,7 +30,7 @@ use node_api::consent::ConsentWord;
 use node_api::event::EventsAnswer;
 use node_api::import::{ConsentLine, ContactLine, ImportAnswer, ImportQuery, RejectedLine};
 use node_api::import_history::ImportCounts;
-use node_api::limits::elide_middle;
+use node_api::limits::{FieldError, elide_middle};
 use node_api::normalisation::UnderstoodWord;
 use node_api::strict;
 use node_delivery::gateway::holds::HoldRegistry;
@@ -467,6 +467,10 @@ struct BadLine {
 }
 
 impl BadLine {
+    fn invalid_field(customer: &str, error: FieldError) -> Self {
+        BadLine { customer: Some(customer.to_owned()), code: error.code, detail: error.detail }
+    }
+
     fn into_rejected(self, index: u64) -> RejectedLine {
         let BadLine { customer, code, detail } = self;
         rejected_line(index, customer, code, detail)
@@ -490,7 +494,7 @@ fn contact_command(line: ContactLine) -> Result<(CustomerId, Command), BadLine> 
     let customer = parse_customer_id(&id)?;
     match report.into_contact() {
         Ok(contact) => Ok((customer, Command::RecordExternalContact(Box::new(contact)))),
-        Err(error) => Err(BadLine { customer: Some(id), code: error.code, detail: error.detail }),
+        Err(error) => Err(BadLine::invalid_field(&id, error)),
     }
 }
 
@@ -499,11 +503,7 @@ fn consent_command(line: ConsentLine, import: &ConsentLines) -> Result<(Customer
     let zone_shift_ms = assumed_utc_at.map_or(0, |at| import.zone_shift_ms(at.0));
     let (id, consent) = line.split();
     let customer = parse_customer_id(if consent.state == ConsentWord::Granted { &id } else { bare_id(&id) })?;
-    let mut record = consent.into_record(import.now).map_err(|error| BadLine {
-        customer: Some(id),
-        code: error.code,
-        detail: error.detail,
-    })?;
+    let mut record = consent.into_record(import.now).map_err(|error| BadLine::invalid_field(&id, error))?;
 
     if undated::needs_marker(&record) {
         record.at = import.marker.unwrap_or(record.at);

@@ -41,11 +41,7 @@ fn validate(line: PurchaseLine) -> Result<(CustomerId, ImportedPurchase), BadLin
     let customer = parse_customer_id(&line.customer)?;
     match line.into_purchase() {
         Ok(purchase) => Ok((customer, purchase)),
-        Err(error) => Err(BadLine {
-            customer: Some(customer.as_str().to_owned()),
-            code: error.code,
-            detail: error.detail,
-        }),
+        Err(error) => Err(BadLine::invalid_field(customer.as_str(), error)),
     }
 }
 

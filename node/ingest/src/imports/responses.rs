@@ -36,10 +36,6 @@ fn validate(line: ResponseLine) -> Result<(CustomerId, Command), BadLine> {
     let customer = parse_customer_id(&line.customer)?;
     match line.into_command() {
         Ok(command) => Ok((customer, command)),
-        Err(error) => Err(BadLine {
-            customer: Some(customer.as_str().to_owned()),
-            code: error.code,
-            detail: error.detail,
-        }),
+        Err(error) => Err(BadLine::invalid_field(customer.as_str(), error)),
     }
 }

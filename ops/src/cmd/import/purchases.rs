@@ -1,9 +1,6 @@
 //! `rapport import purchases`: imports who got which product when, from a table or NDJSON.
 
-use super::declared_types::built_in_schema;
-use super::json_row::read_with_defaults;
-use super::opened_file::OpenedFile;
-use super::send::{ImportRoute, TransferArgs, send};
+use super::send::{TransferArgs, send_built_in};
 use crate::error::Failure;
 use clap::Args;
 use node_tables::fields::RowKind;
@@ -25,9 +22,5 @@ pub struct PurchasesArgs {
 }
 
 pub fn run(args: &PurchasesArgs) -> Result<(), Failure> {
-    let mapping = args.transfer.read_mapping()?;
-    let schema = || Ok(built_in_schema(&args.transfer, RowKind::Purchases)?.0);
-    let read_line = Box::new(|line, text: &str| read_with_defaults(line, text, &[]));
-    let file = OpenedFile::open(&args.file, &mapping, schema, read_line)?;
-    send(file, ImportRoute::import("/v1/imports/purchases"), &args.transfer)
+    send_built_in(&args.file, RowKind::Purchases, "/v1/imports/purchases", &args.transfer)
 }

@@ -1,6 +1,8 @@
 //! Sends an import file to the node and prints the row totals.
 
+use super::declared_types::built_in_schema;
 use super::history;
+use super::json_row::read_with_defaults;
 use super::opened_file::{OpenedFile, Rows};
 use super::preview::preview_rows;
 use super::rejects::Rejects;
@@ -14,12 +16,13 @@ use node_api::event::EventsAnswer;
 use node_api::import::ImportAnswer;
 use node_api::import_history::{ImportCounts, ImportSummary};
 use node_api::normalisation::UnderstoodWord;
+use node_tables::fields::RowKind;
 use node_tables::mapping::Mapping;
 use node_tables::row::Row;
 use parking_lot::Mutex;
 use serde_json::json;
 use std::fmt;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicU64, Ordering};
 
 /// Flags that control how a table is parsed.
@@ -105,6 +108,20 @@ impl ImportRoute {
     pub fn import(path: &'static str) -> Self {
         ImportRoute { path, outcomes: ["applied", "unchanged"] }
     }
+}
+
+/// Imports a file whose rows have built-in fields only, and no defaults.
+pub fn send_built_in(
+    path: &Path,
+    kind: RowKind,
+    route: &'static str,
+    args: &TransferArgs,
+) -> Result<(), Failure> {
+    let mapping = args.read_mapping()?;
+    let schema = || Ok(built_in_schema(args, kind)?.0);
+    let read_line = Box::new(|line, text: &str| read_with_defaults(line, text, &[]));
+    let file = OpenedFile::open(path, &mapping, schema, read_line)?;
+    send(file, ImportRoute::import(route), args)
 }
 
 /// Prints the detected format and sends all rows, or previews the first rows in a dry run.
