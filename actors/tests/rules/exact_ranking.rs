@@ -154,7 +154,7 @@ fn learn(score: Option<[f64; 2]>) -> Arc<InteractionTable> {
 }
 
 #[test]
-fn an_imported_model_is_only_calibrated_and_anew_when_it_changes() {
+fn an_imported_model_is_only_calibrated_and_recalibrated_when_it_changes() {
     let right = Some([logit(0.1), 0.0]);
     let too_sure = Some([-3.0, 1.5]);
     let cases = [

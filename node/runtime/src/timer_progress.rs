@@ -1,7 +1,7 @@
 //! How far the customers' timers have fired, across the cluster.
 //!
 //! Each node keeps one row with the time before its next timer. That time may be an hour ahead, so an idle node rarely writes. A row is
-//! valid only for the shards and epochs that it was written for: whoever takes over a shard has to read its timers first.
+//! valid only for the shards and epochs that it was written for: a new owner of a shard has to read its timers first.
 
 use crate::routing::NodeState;
 use cluster::{NodeId, Placement};
