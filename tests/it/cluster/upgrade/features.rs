@@ -30,7 +30,17 @@ const FEATURES: &[Feature] = &[
     Feature {
         since: ClusterVersion::V3,
         keyword: "history",
-        request: |client| client.json("POST", "/v1/learning/history", &json!({"dry_run": true})),
+        request: |client| {
+            let learn = || client.json("POST", "/v1/learning/history", &json!({"dry_run": true}));
+            let reply = learn();
+            if !reply.to_string().contains("learning_disabled") {
+                return reply;
+            }
+
+            // The version is checked first, so the playbook changes only after finalising.
+            publish_item(client, "learning", "learning", &json!({})).ok();
+            learn()
+        },
     },
     Feature {
         since: ClusterVersion::TEST,
