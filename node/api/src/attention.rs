@@ -2,6 +2,7 @@
 
 use crate::code_labels::not_sent;
 use crate::enums::EnumStr;
+use engine::sending::at_most_once::DOUBTFUL;
 use playbook::Name;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -31,7 +32,7 @@ pub struct AttentionItem {
     pub total: u64,
     /// How many of these failed, or were sent nothing.
     pub failed: u64,
-    /// The most frequent reason code; `order_failed` for an order.
+    /// The most frequent reason code; `order_failed` or `doubtful` for an order.
     pub reason: String,
 }
 
@@ -45,6 +46,10 @@ impl AttentionItem {
     /// Describes the figures and the reason.
     pub fn problem(&self, format_count: fn(u64) -> String) -> String {
         let total = format_count(self.total);
+        if self.kind == "order" && self.reason == DOUBTFUL {
+            let count = format_count(self.failed);
+            return format!("{count} in doubt, without a result; `rapport message unsent` lists them");
+        }
         if self.kind == "order" {
             return format!("{} of {total} orders failed", format_count(self.failed));
         }

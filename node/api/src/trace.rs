@@ -5,7 +5,7 @@ use crate::explanation::ExplanationAnswer;
 use crate::outbound::UnsentAnswer;
 use crate::time::Time;
 use crate::waiting::WaitingDispatch;
-use engine::state::policy::contact_history::{Contact, EXTERNAL, MESSAGE};
+use engine::state::policy::contact_history::{Contact, EXTERNAL, MESSAGE, is_journey_subject};
 use engine::state::sending::trace::{TraceEvent, TraceStep};
 use playbook::Name;
 use playbook::base::response::ResponseKind;
@@ -89,7 +89,11 @@ impl TracedMessage {
             _ => "decision",
         };
         let subject = Some(Name::clone(&contact.offer));
-        let (offer, journey) = if from == "journey" { (None, subject) } else { (subject, None) };
+        let (offer, journey) = if from == "journey" {
+            (None, subject.filter(|id| is_journey_subject(id)))
+        } else {
+            (subject, None)
+        };
         TracedMessage {
             contact_id: contact.id.clone(),
             from: from.into(),

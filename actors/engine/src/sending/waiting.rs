@@ -10,7 +10,7 @@ use crate::sending::attempts::{Attempts, Retried};
 use crate::sending::campaign::RUN_ENDED_DETAIL;
 use crate::state::journey::SENDING_DELAY_MS_MAX;
 use crate::state::orders::billing::PendingInstruction;
-use crate::state::policy::contact_history::MESSAGE;
+use crate::state::policy::contact_history::{MESSAGE, is_journey_subject};
 use crate::state::{
     Contact, Customer, DeferredRequest, DeliveryState, JourneyInstance, Order, OrderState, WaitingMessage,
 };
@@ -174,7 +174,7 @@ impl Customer {
         let is_journey_message = *contact.kind == *MESSAGE;
         let subject = Some(Name::clone(&contact.offer));
         let (offer, journey) = if is_journey_message {
-            (None, subject)
+            (None, subject.filter(|subject| is_journey_subject(subject)))
         } else {
             (subject, self.journeys.offering(&contact.offer).map(|instance| Name::clone(&instance.journey)))
         };
@@ -227,7 +227,11 @@ impl Customer {
                 .as_ref()
                 .map(|params| Name::clone(&params.run))
                 .filter(|run| !run.is_empty()),
-            journey: deferred.message.as_ref().map(|message| Name::clone(&message.journey)),
+            journey: deferred
+                .message
+                .as_ref()
+                .map(|message| Name::clone(&message.journey))
+                .filter(|subject| is_journey_subject(subject)),
             origin: Some(deferred.request.origin()),
             since: deferred.since,
             reason: match is_quiet {

@@ -4,6 +4,7 @@ use crate::results::counts::Activity;
 use crate::results::rows::read_activity;
 use actix_web::{HttpRequest, web};
 use engine::effects::regulatory::CANCELLATION_CODES;
+use engine::sending::at_most_once::DOUBTFUL;
 use futures_util::future::try_join_all;
 use node_api::attention::{AttentionAnswer, AttentionItem};
 use node_delivery::gateway::holds::run_key;
@@ -34,6 +35,7 @@ pub async fn show(request: HttpRequest, core: web::Data<Core>) -> ApiResult<Atte
         week.merge(day);
     }
     let mut items = Vec::from_iter(playbook.orders.keys().filter_map(|id| failing_order(id, &week)));
+    items.extend(playbook.orders.keys().filter_map(|id| orders_in_doubt(id, &week)));
     for origin in sending_steps(&playbook) {
         items.extend(confirmed_silence(&core, &origin, &week, Rounding::default()).await?);
     }
@@ -116,6 +118,22 @@ fn failing_order(id: &Name, week: &Activity) -> Option<AttentionItem> {
         total,
         failed,
         reason: "order_failed".to_owned(),
+    })
+}
+
+/// They count on the day on which they timed out, until their result is reported.
+fn orders_in_doubt(id: &Name, week: &Activity) -> Option<AttentionItem> {
+    let origin = Origin::Order { order: Name::clone(id), text: None };
+    let count = u64::try_from(*week.unsent.get(&origin.to_string())?.get(DOUBTFUL)?).ok()?;
+    let placed = week.breakdown.get(&format!("order:{id}")).map_or(0, |counts| counts.orders);
+
+    (count > 0).then(|| AttentionItem {
+        kind: "order".into(),
+        id: Name::clone(id),
+        step: None,
+        total: placed.max(count),
+        failed: count,
+        reason: DOUBTFUL.to_owned(),
     })
 }
 

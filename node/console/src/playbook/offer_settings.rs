@@ -3,6 +3,7 @@
 use super::inputs::{self, Input, Kind};
 use crate::formatting::{capitalize, humanize};
 use playbook::Playbook;
+use playbook::channels::PREFERRED;
 use serde_json::Value as Json;
 
 /// A dotted path, its label and its hint. `*` stands for each entry that the offer has.
@@ -12,7 +13,7 @@ const IDS_HINT: &str = "Offer IDs, separated by commas.";
 
 /// Each group's title, purpose and settings.
 #[rustfmt::skip]
-const GROUPS: [(&str, &str, &[Setting]); 7] = [
+const GROUPS: [(&str, &str, &[Setting]); 8] = [
     ("Category", "What it is, and which consent it needs", &[
         ("kind", "Kind", "Not set: an offer."),
         ("purpose", "Purpose", "Not set: marketing. Service and regulatory messages need no consent, and must not sell."),
@@ -50,6 +51,12 @@ const GROUPS: [(&str, &str, &[Setting]); 7] = [
     ("Response", "How long customers have to respond", &[
         ("answer_within", "Response window", "Empty: 14 days for messages, and 24 hours in the app and on the web."),
         ("answer_within.*", "", ""),
+    ]),
+    ("Order result", "What the customer is sent in place of the order's own texts", &[
+        ("on_done.channel", "Confirm by", ""),
+        ("on_done.content.text", "Confirmation", "Sent once the order is done. `{{ order.price }}` reads a field of its data."),
+        ("on_failed.channel", "Apologise by", ""),
+        ("on_failed.content.text", "Apology", "Sent once it has definitely failed."),
     ]),
     ("Challenge", "Accepted by doing something, such as “top up 15 within 3 days”", &[
         ("accepted_by.event", "Event that counts", ""),
@@ -100,6 +107,14 @@ pub(super) fn input(playbook: &Playbook, item: &Json, name: &str, hint: &str) ->
         (["use_case"], _) => choice(playbook.use_cases.iter().map(|use_case| &use_case.id)),
         (["order"] | [_, "on_reversal"], _) => choice(playbook.orders.keys()),
         ([_, "event" | "reversed_by"], _) => choice(playbook.events.keys()),
+        (["on_done" | "on_failed", "channel"], _) => {
+            let sending = playbook
+                .channels
+                .iter()
+                .filter(|(_, channel)| channel.adapter.is_some() && !channel.orders_only);
+            choice(sending.map(|(id, _)| &**id).chain([PREFERRED]))
+        }
+        (["on_done" | "on_failed", ..], _) => Kind::Lines,
         (["trigger", "at"], _) => {
             let dates =
                 playbook.tags.values().filter(|tag| tag.kind == playbook::TagKind::Time && !tag.private);

@@ -59,7 +59,8 @@ fn summarize_message(trace: &TraceAnswer, message: &TracedMessage) -> String {
     let subject = match (&message.offer, &message.journey, &message.step) {
         (Some(offer), ..) => labels::title_in(items, offer),
         (None, Some(journey), Some(step)) => format!("the text of step {step} of journey {journey}"),
-        (None, journey, _) => format!("the text of journey {}", journey.show()),
+        (None, Some(journey), None) => format!("the text of journey {journey}"),
+        (None, None, _) => "a service message".to_owned(),
     };
     let sent = match message.sent_at {
         Some(at) => format!("{customer} got {subject} by {channel}, sent {}", at.show()),

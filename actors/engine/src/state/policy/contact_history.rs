@@ -222,7 +222,7 @@ impl From<&playbook::offer::Offer> for ContactSubject {
 }
 
 /// Whether the subject of a contact of kind [`MESSAGE`] is a journey, rather than a refusal or an order's result.
-pub(crate) fn is_journey_subject(subject: &str) -> bool {
+pub fn is_journey_subject(subject: &str) -> bool {
     subject != REFUSAL_SUBJECT && !subject.starts_with(TEXT_SUBJECT_PREFIX)
 }
 

@@ -260,6 +260,9 @@ impl<'a> Panel<'a> {
                 let orders = choice(playbook.orders.keys().map(|id| (id, capitalize(&humanize(id)))));
                 self.add_input("order", "Order", "The journey waits for its result.", orders).is_required =
                     true;
+                let hint =
+                    "Yes: after a timeout it waits 30 more days, and then ends. Default: yes from edition 3.";
+                self.add_input("wait_in_doubt", "Keep waiting if in doubt", hint, Kind::Flag);
             }
             "goal" => {
                 self.add_input("goal", "Goal", "Reports count the customers who reach it.", Kind::Text)

@@ -231,6 +231,12 @@ pub(super) const SETTINGS: &[Setting] = &[
                 ("data", "Data", Lines, "One field on each line, such as `price: c.price`."),
                 ("cost", "Cost per order", Formula, "In your currency, such as 1 or `data.amount * 0.1`."),
             ]),
+            ("Messages to the customer", &[
+                ("on_done.channel", "Confirm by", Optional(Options::Channels), ""),
+                ("on_done.content.text", "Confirmation", Lines, "Sent once the order is done. `{{ order.price }}` reads a field of its data."),
+                ("on_failed.channel", "Apologise by", Optional(Options::Channels), ""),
+                ("on_failed.content.text", "Apology", Lines, "Sent once it has definitely failed."),
+            ]),
             ("Limit for each customer", &[
                 ("limit.count", "Orders at most", Number, "Empty: no limit."),
                 ("limit.window.calendar", "Per calendar", Optional(Fixed(PERIODS)), ""),
