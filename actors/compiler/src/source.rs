@@ -281,6 +281,9 @@ sections! {
     /// One of `context_weights`
     ContextWeight {
         when: Text, group: Option<Text>, family: Option<Text>, offer: Option<Text>, weight: Located<f64>,
+        /// Since `ClusterVersion::V3`.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        first: Option<Located<bool>>,
     }
     /// One of `caps`
     Cap {

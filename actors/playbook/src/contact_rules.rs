@@ -69,7 +69,7 @@ pub enum CountedContacts {
 /// A rule that suppresses offers after certain responses.
 #[derive(Debug)]
 pub struct SuppressionRule {
-    /// The response to count: rejected, ignored, clicked or accepted.
+    /// The response to count: rejected, ignored, clicked or accepted. `Seen` is the playbook's `shown`, which counts first places.
     pub on: crate::base::response::ResponseKind,
     /// Counts only responses from this originator; `None`: from any.
     pub by: Option<crate::base::response::ResponseBy>,

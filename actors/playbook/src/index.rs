@@ -56,6 +56,8 @@ pub struct OfferIndex {
     pub families: ByName,
     pub groups: ByName,
     pub owners: ByName,
+    /// By [`order_key`].
+    pub orders: ByName,
 }
 
 impl OfferIndex {
@@ -102,6 +104,7 @@ impl OfferIndex {
             families: ByName::new(offers, |offer| &offer.family),
             groups: ByName::new(offers, |offer| &offer.group),
             owners: ByName::new(offers, |offer| &offer.owner),
+            orders: ByName::new(offers, order_key),
         }
     }
 
@@ -118,8 +121,16 @@ impl OfferIndex {
             + self.values.bytes()
             + size_of_val(&*self.tie_keys)
             + self.ids.bytes()
-            + [&self.families, &self.groups, &self.owners].map(ByName::bytes).iter().sum::<usize>()
+            + [&self.families, &self.groups, &self.owners, &self.orders]
+                .map(ByName::bytes)
+                .iter()
+                .sum::<usize>()
     }
+}
+
+/// The id of the offer's order, or else its own.
+pub fn order_key(offer: &Offer) -> &Name {
+    offer.order().unwrap_or(&offer.id)
 }
 
 fn may_have_placeholders(offer: &Offer) -> bool {

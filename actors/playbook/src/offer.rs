@@ -221,6 +221,8 @@ pub struct ContextWeight {
     pub scope: OfferScope,
     /// Percent.
     pub weight: f64,
+    /// Whether its offers rank ahead of all others but a pinned one.
+    pub is_first: bool,
 }
 
 /// Selects the offers that match all fields that are set.

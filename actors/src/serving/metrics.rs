@@ -24,6 +24,8 @@ storage::declare_metrics! {
         "decisions changed by an override, by action: pin or block";
     counter REGULATORY_NOT_SENT = "actors_regulatory_messages_not_sent_total",
         "regulatory messages that were withheld or given up, except by their own rules or a journey's exit";
+    counter ACCEPTANCES_REFUSED = "actors_acceptances_refused_total",
+        "acceptances that were not applied, by reason: the code of the response, except repeated";
     counter PLANS = "actors_plans_total", "entries in the ledger of price plans: issued or cancelled";
     counter ORDERS = "actors_orders_total",
         "state changes of orders to other systems, by state: waiting (created), taken, done or failed";
@@ -61,6 +63,12 @@ pub fn record_regulatory_not_sent(count: usize) {
 /// Records how long a completed or cancelled handover paused a shard.
 pub(crate) fn record_handover(outcome: &'static str, elapsed: Duration) {
     metrics::histogram!(HANDOVER_PAUSE_SECONDS, "outcome" => outcome).record(elapsed.as_secs_f64());
+}
+
+pub(crate) fn record_refused_acceptances(reasons: &[&'static str]) {
+    for &reason in reasons {
+        metrics::counter!(ACCEPTANCES_REFUSED, "reason" => reason).increment(1);
+    }
 }
 
 pub(crate) fn record_missed_entries(reasons: &[&'static str]) {

@@ -1,4 +1,4 @@
-//! Programmes that send almost nothing, and orders that often fail.
+//! Programmes that send almost nothing, orders that often fail, and offers whose acceptances are often refused.
 
 use crate::code_labels::not_sent;
 use crate::enums::EnumStr;
@@ -18,19 +18,19 @@ pub struct AttentionAnswer {
     pub items: Vec<AttentionItem>,
 }
 
-/// A journey step or recurring campaign that sent to under 5 % of at least 100 customers, or an order that failed more than a fifth of
-/// the time.
+/// A journey step or recurring campaign that sent to under 5 % of at least 100 customers, an order that failed more than a fifth of
+/// the time, or an offer of whose acceptances at least ten, and more than a tenth, were refused.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct AttentionItem {
-    /// `journey`, `campaign` or `order`.
+    /// `journey`, `campaign`, `order` or `offer`.
     pub kind: EnumStr,
-    /// The journey, run or order.
+    /// The journey, run, order or offer.
     pub id: Name,
     /// The journey's step.
     pub step: Option<Name>,
-    /// Orders placed, or customers outside control groups. A customer counts for each round or visit to the step.
+    /// Orders placed, acceptances, or customers outside control groups. A customer counts for each round or visit to the step.
     pub total: u64,
-    /// How many of these failed, or were sent nothing.
+    /// How many of these failed, were refused, or were sent nothing.
     pub failed: u64,
     /// The most frequent reason code; `order_failed` or `doubtful` for an order.
     pub reason: String,
@@ -52,6 +52,13 @@ impl AttentionItem {
         }
         if self.kind == "order" {
             return format!("{} of {total} orders failed", format_count(self.failed));
+        }
+        if self.kind == "offer" {
+            let refused = format_count(self.failed);
+            return format!(
+                "{refused} of {total} acceptances were refused; main reason: {}",
+                self.reason.replace('_', " ")
+            );
         }
         let sent = format_count(self.total.saturating_sub(self.failed));
         format!("sent to {sent} of {total} customers; main reason: {}", not_sent(&self.reason))

@@ -52,6 +52,7 @@ pub fn reason(code: &str) -> String {
         "oversized" => "includes more than the customer uses",
         "undersized" => "includes less than the customer uses",
         "blocked" => "blocked by an override",
+        "not_purchasable" => "its acceptance would be refused",
         "not_eligible" => "not eligible",
         "not_applicable" => "not applicable now",
         "not_suitable" => "not suitable for this customer",

@@ -193,7 +193,7 @@ pub struct RefusalAnswer {
     pub until: Option<Time>,
     /// The offer's title; null if the scope is wider than one offer, or the active playbook has no such offer.
     pub title: Option<Name>,
-    /// The response that caused the suppression: accepted, rejected, ignored or clicked; null if no longer known.
+    /// The response that caused the suppression: accepted, rejected, ignored or clicked; seen for `on: shown`; null if no longer known.
     pub after: Option<EnumStr>,
 }
 

@@ -89,6 +89,7 @@ pub fn run(args: &DemoArgs) -> Result<(), Failure> {
             let customers = format_count(args.customers.into());
             print_status(&format_args!("Simulating {} days of {customers} customers...", args.days));
             let history = History {
+                refusals: std::sync::Mutex::default(),
                 world: &world,
                 client: &client,
                 clock: &simulated,

@@ -192,8 +192,18 @@ pub fn context_weights(
         let scope = resolver.resolve([&raw.group, &raw.family, &raw.offer], label, cx);
         let when = cx.rule_for_all_purposes(&raw.when, label);
         let weight = cx.check_range(&raw.weight, -100.0, 1_000_000.0, "a context weight");
+        let first = raw.first.as_ref().filter(|first| first.value);
+        if let Some(first) = first
+            && [&raw.group, &raw.family, &raw.offer].iter().all(|name| name.is_none())
+        {
+            cx.error(
+                first.at,
+                format!("{label}: first applies to every offer"),
+                "add group, family or offer",
+            );
+        }
         if let (Some(when), Some(weight)) = (when, weight) {
-            weights.push(ContextWeight { when, scope, weight });
+            weights.push(ContextWeight { when, scope, weight, is_first: first.is_some() });
         }
     }
     weights
@@ -317,8 +327,13 @@ pub fn suppress(source: &Source, cx: &mut CompileContext<'_>) -> Vec<Suppression
 
 fn suppression(raw: &RawSuppress, cx: &mut CompileContext<'_>) -> Option<SuppressionRule> {
     let label = "suppression";
-    let responses = ResponseKind::MAY_SUPPRESS.map(|kind| (kind.as_str(), kind));
+    let mut responses = ResponseKind::MAY_SUPPRESS.map(|kind| (kind.as_str(), kind)).to_vec();
+    responses.push(("shown", ResponseKind::Seen));
     let on = cx.keyword(&raw.on, label, &responses);
+    if let (Some(ResponseKind::Seen), Some(by)) = (on, &raw.by) {
+        cx.error(by.at, format!("{label}: by does not apply to on: shown"), "leave by out");
+    }
+
     let scope = cx.keyword(&raw.scope, label, &SuppressScope::NAMES);
     let count = raw.count.clone().unwrap_or(Located { value: 1, at: raw.on.at });
     if !(1..=1000).contains(&count.value) {

@@ -711,8 +711,9 @@ keys! {
 
     /// A suppression.
     SUPPRESS {
-        /// The response.
-        "on": OneOf(&["rejected", "ignored", "clicked", "accepted"]), required;
+        /// The response. `shown` counts first places without a click or a response.
+        "on": OneOf(&["rejected", "ignored", "clicked", "accepted", "shown"]), required,
+            values_since(&[("shown", ClusterVersion::V3)]);
         /// Only responses given by this party. Default: either.
         "by": OneOf(&["customer", "agent"]);
         /// Only responses to these offers, such as `c.family != 'bundle'`. It reads only the offer's fields. Default: all.
@@ -799,8 +800,10 @@ keys! {
         "family": Text;
         /// Only this offer.
         "offer": Text;
-        /// Percent on top of the priority; below 0 it lowers it.
-        "weight": Number, required;
+        /// Percent on top of the priority; below 0 it lowers it. Required without `first`.
+        "weight": Number;
+        /// Ranks these offers ahead of all others, except a pinned one.
+        "first": Flag, since(ClusterVersion::V3) => false;
     }
 
     EXPLORE {

@@ -17,7 +17,14 @@ pub(super) fn context_weight(fields: &mut Fields<'_>) -> Option<ContextWeight> {
     let group = fields.text("group");
     let family = fields.text("family");
     let offer = fields.text("offer");
-    Some(ContextWeight { when: when?, group, family, offer, weight: weight? })
+    let first = fields.flag("first");
+    let is_first = first.as_ref().is_some_and(|first| first.value);
+    if !is_first && fields.node("weight").is_none() {
+        fields.report_missing("weight");
+    }
+
+    let weight = if is_first { weight.unwrap_or_default() } else { weight? };
+    Some(ContextWeight { when: when?, group, family, offer, weight, first })
 }
 
 pub(super) fn cap(fields: &mut Fields<'_>) -> Option<Cap> {

@@ -5,11 +5,12 @@ use crate::effects::{Effects, TakenUnit, facts};
 use crate::inputs::event::check_timestamp;
 use crate::inputs::{Response, ResponseTarget, Trigger, Turn, idempotency};
 use crate::measurement::results::REACHED;
+use crate::offers::acceptance::{PLAN_NOT_ISSUED, refusal_detail};
 use crate::offers::response_window::{EXPIRED, REPEATED};
 use crate::offers::stock::OUT_OF_STOCK;
 use crate::offers::targets::NEEDS_EVENT;
 use crate::orders::OrderReceipt;
-use crate::orders::purchase::{PLAN_NOT_ISSUED, Purchase, refusal_detail};
+use crate::orders::purchase::Purchase;
 use crate::sending::receipts::{RecordedResponse, is_verdict};
 use crate::state::dedupe::CallFingerprint;
 use crate::state::offers::plans::Acceptance;
@@ -63,7 +64,7 @@ impl ConversationMut<'_> {
         let stock =
             if void_reason.is_none() { self.stock_taken_by(response, &target, turn) } else { Vec::new() };
         if stock.iter().any(|taken| turn.is_exhausted(&taken.unit)) {
-            return Ok(self.on_void_acceptance(response, &target, OUT_OF_STOCK, turn, effects));
+            return Ok(self.refuse_purchase(response, &target, OUT_OF_STOCK, turn, effects));
         }
 
         if let Some(hash) = keys.by_id {
@@ -166,7 +167,7 @@ impl ConversationMut<'_> {
         (outcome, effects)
     }
 
-    /// Refuses an acceptance that would place an order. Its id is not recorded, so a retry is judged again; the fact is emitted once.
+    /// Refuses an acceptance that would place an order or take stock. Its id is not recorded, so a retry is judged again; the fact is emitted once.
     fn refuse_purchase(
         &mut self,
         response: &Response,
@@ -231,6 +232,9 @@ impl ConversationMut<'_> {
             proof.contacts = vec![contact];
         }
         proof.changed |= response.response_id.is_some();
+        if void_reason != REPEATED {
+            proof.metrics.refused_acceptances.push(void_reason);
+        }
         effects.absorb(proof);
 
         let mut outcome = self.not_applied(response, target, void_reason, turn);

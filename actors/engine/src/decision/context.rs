@@ -8,6 +8,7 @@ use crate::decision::ranking::arbitration::includes;
 use crate::decision::ranking::propensity::{
     AffinityModel, History, LearnedModel, PropensityInput, TopTier, history_features,
 };
+use crate::decision::stages::purchasable::RefusedPurchase;
 use crate::effects::{Basis, CapUse};
 use crate::inputs::AddressCheck;
 use crate::policy::candidate::Candidate;
@@ -30,7 +31,7 @@ use playbook::base::hold::Holds;
 use playbook::base::sort::SharedSort;
 use playbook::contact_rules::OnQuiet;
 use playbook::experiments::{ArmLever, Holdout};
-use playbook::offer::Offer;
+use playbook::offer::{Offer, OfferKind, OfferScope};
 use playbook::{LawfulBasis, Name, Playbook, Rule, TagNumber};
 use std::sync::Arc;
 
@@ -53,6 +54,10 @@ pub struct DecisionContext<'a> {
     pub(super) holds: Option<Arc<Holds>>,
     /// The offers that holds stop individually.
     pub(super) held_offers: Vec<&'a Name>,
+    /// The offers whose acceptance would be refused.
+    pub(super) refused_purchases: Vec<RefusedPurchase>,
+    /// The scopes of the context weights with `first` that apply.
+    pub(super) first_scopes: Vec<&'a OfferScope>,
     /// Whether the customer has room for another contact.
     pub(super) has_contact_room: bool,
     /// The customer's address, for an outbound request on a channel with `to`.
@@ -101,6 +106,9 @@ impl<'a> DecisionContext<'a> {
         let features = |model: &Arc<OfferModel>| {
             model.customer_features(&request.channel, |tag| inputs.training_tag(tag))
         };
+        let weights = playbook.context_weights.iter();
+        let first_weights =
+            weights.filter(|weight| weight.is_first && weight.when.holds(&inputs) == Some(true));
         let ranking = env.priors.ranking();
         let cx = DecisionContext {
             inputs,
@@ -116,6 +124,8 @@ impl<'a> DecisionContext<'a> {
                 .as_ref()
                 .map_or_else(Vec::new, |holds| offers_held(holds, customer, playbook, env.revision)),
             holds,
+            refused_purchases: RefusedPurchase::from_env(env),
+            first_scopes: first_weights.map(|weight| &weight.scope).collect(),
             has_contact_room: !env.units_left.iter().any(|total| *total.name == *CONTACT_CAPACITY),
             address: address_for_request(&inputs, env),
             features: env.priors.model().map(features).unwrap_or_default(),
@@ -168,6 +178,11 @@ impl<'a> DecisionContext<'a> {
         'a: 'b,
     {
         Candidate::from_decision(self.inputs.with_offer(offer), self.revision)
+    }
+
+    /// Whether a context weight with `first` applies to the offer.
+    pub(crate) fn comes_first(&self, offer: &Offer) -> bool {
+        self.first_scopes.iter().any(|scope| includes(scope, offer)) && offer.kind != OfferKind::Nothing
     }
 
     /// The unmet lawful basis of a tag that the rule reads.

@@ -35,7 +35,9 @@ pub fn decide_without_turn(
     env: &DecisionEnv,
 ) -> Decision {
     let blank_customer = Customer::new(id);
-    let cx = DecisionContext::new(saved.unwrap_or(&blank_customer), playbook, request, env);
+    let mut cx = DecisionContext::new(saved.unwrap_or(&blank_customer), playbook, request, env);
+    // These offers may not be among those considered, so they displace nothing.
+    cx.first_scopes.clear();
     let leading = find_presented(&cx);
     let recommendation = leading.as_ref().and_then(|leading| leading.repeated);
     let presented = leading.as_ref().and_then(|leading| leading.presented);
@@ -115,7 +117,7 @@ fn find_presented<'a>(cx: &DecisionContext<'a>) -> Option<LeadingOffer<'a>> {
     if cx.inputs.request.direction == Direction::Outbound {
         return None;
     }
-    let leading = LeadingOffer::new(cx, &recommendation_key(cx));
+    let leading = LeadingOffer::new(cx, &recommendation_key(cx), &mut FullScan);
     let recommendation = leading.repeated?;
     let offer = cx.inputs.playbook.offer(&recommendation.offer)?;
     (recommendation.plan.is_some() || offer.price_plan().is_none()).then_some(leading)

@@ -21,6 +21,7 @@ pub mod stages {
     pub mod place;
     pub(crate) mod trigger;
     pub(crate) mod fit;
+    pub(crate) mod purchasable;
 }
 
 /// Scoring, ranking and exploration.
@@ -180,7 +181,7 @@ pub fn decide_with(
 ) -> DecisionEffects {
     let cx = DecisionContext::new(customer, playbook, request, env);
     let key = recommendation_key(&cx);
-    let leading = LeadingOffer::new(&cx, &key);
+    let leading = LeadingOffer::new(&cx, &key, ranker);
 
     let mut selection = ranker.select(&cx, leading.lead);
     let SteeredChoice { choice, is_silent, trial } =
@@ -196,8 +197,13 @@ pub fn decide_with(
         items.reserve_exact(choice.list.len());
         for (position, listed) in choice.list.iter().enumerate() {
             // A repeated top recommendation keeps the terms and the price with which it was presented.
-            let presented = if position == 0 { leading.presented } else { None };
-            let repeated = if position == 0 && choice.lineage.is_some() { leading.repeated } else { None };
+            let (presented, repeated) = match leading.displaced {
+                Some((displaced, scored)) if position > 0 && scored.ix == listed.scored.ix => {
+                    (Some(displaced), Some(&displaced.original))
+                }
+                _ if position == 0 => (leading.presented, choice.lineage.as_ref().and(leading.repeated)),
+                _ => (None, None),
+            };
             let terms = repeated.and_then(|repeated| repeated.plan.as_ref());
 
             let mut item =
@@ -211,7 +217,12 @@ pub fn decide_with(
     if selection.lead.is_some()
         && let Some(Lead::Presented(scored)) = leading.lead
     {
-        LeadingOffer::record_lead(&cx, scored, &mut withheld);
+        LeadingOffer::record_presented(&cx, scored, &mut withheld);
+    }
+    if let Some((_, scored)) = leading.displaced
+        && selection.list.iter().any(|listed| listed.ix == scored.ix)
+    {
+        LeadingOffer::record_presented(&cx, scored, &mut withheld);
     }
     let (mut withheld, mut next_free_at) = withheld.finish(&cx);
     if let Some(until) = deferred_until {
@@ -372,7 +383,8 @@ fn explore_beyond_best(
     env: &DecisionEnv,
     ranker: &mut impl Ranker,
 ) -> Option<Choice> {
-    let is_unconstrained = selection.lead.is_none() && leading.current.is_none();
+    let is_unconstrained =
+        selection.lead.is_none() && leading.current.is_none() && !starts_with_first(cx, &selection.list);
     if !is_unconstrained || cx.holdout.is_some() || counterfactual.is_some() {
         return None;
     }
@@ -426,9 +438,21 @@ fn choose(
     // A customer who is held out of some offers counts as a control if one of them would have ranked first.
     let is_control = cx.holdout.is_some() || counterfactual.is_some();
     let listed = |scored: &ScoredOffer| ListedOffer { scored: *scored, shown_probability: 1.0 };
+    let led_by = |first: ListedOffer| {
+        let mut list = Vec::from_iter(std::iter::once(first).chain(best.iter().map(listed)).take(limit));
+        // A displaced offer takes the last place of a short list.
+        if let Some((_, displaced)) = leading.displaced
+            && let Some(cut_off) =
+                best.iter().skip(list.len().saturating_sub(1)).find(|scored| scored.ix == displaced.ix)
+            && let [_, .., last] = &mut list[..]
+            && starts_with_first(cx, best)
+        {
+            *last = listed(cut_off);
+        }
+        list
+    };
     if let (Some(repeated), Some(lead)) = (leading.repeated, lead) {
-        let first = ListedOffer { scored: lead, shown_probability: repeated.shown_probability };
-        let list = std::iter::once(first).chain(best.iter().map(listed)).take(limit).collect();
+        let list = led_by(ListedOffer { scored: lead, shown_probability: repeated.shown_probability });
         let arm = if is_control { Arm::Control } else { repeated.arm };
         return Choice {
             list,
@@ -441,13 +465,13 @@ fn choose(
     // new one either.
     let sets_top_recommendation = leading.current.is_none() && cx.inputs.request.offer_filter.is_none();
     if let Some(lead) = lead {
-        // A pin or a marketer's own list always leads.
-        let list = std::iter::once(&lead).chain(best).take(limit).map(listed).collect();
+        // A pin, a context weight with `first` or a marketer's own list always leads.
+        let list = led_by(listed(&lead));
         let arm = if is_control { Arm::Control } else { Arm::Optimised };
         return Choice { list, arm, lineage: None, sets_top_recommendation };
     }
     let pool_size = best.len();
-    let share = if is_control { 0.0 } else { explore_share(cx, env) };
+    let share = if is_control || starts_with_first(cx, best) { 0.0 } else { explore_share(cx, env) };
     let sampler = ExplorationSampler::new(cx, best, &selection.pool, share);
     let exploration_seed = exploration_seed(leading, cx.inputs.request, env);
     let explored = sampler.sample_position(
@@ -470,6 +494,11 @@ fn choose(
         (false, None) => Arm::Optimised,
     };
     Choice { list, arm, lineage: None, sets_top_recommendation }
+}
+
+/// Whether a context weight with `first` applies to the head of the list.
+fn starts_with_first(cx: &DecisionContext<'_>, list: &[ScoredOffer]) -> bool {
+    list.first().is_some_and(|best| cx.comes_first(&cx.inputs.playbook.offers[best.ix]))
 }
 
 /// The exploration seed, normally the decision's id. While the current top recommendation can't be shown here, the seed derives
@@ -499,21 +528,40 @@ pub(crate) struct LeadingOffer<'a> {
     pub pinned: Option<&'a Override>,
     /// The presented offer, if that is the one repeated.
     pub presented: Option<&'a PresentedOffer>,
+    /// See [`presented::find_displaced`].
+    pub displaced: Option<(&'a PresentedOffer, ScoredOffer)>,
     /// The offer to put first.
     pub lead: Option<Lead<'a>>,
 }
 
 impl<'a> LeadingOffer<'a> {
-    /// In order of precedence: a pin, a presented offer, the current top recommendation, the head of a marketer's own list. All
-    /// but a presented offer must pass the checks and have a positive value.
-    pub(crate) fn new(cx: &DecisionContext<'a>, key: &RecommendationKey<'_>) -> Self {
+    /// In order of precedence: a pin, a context weight with `first`, a presented offer, the current top recommendation, the head of a
+    /// marketer's own list. All but a presented offer must pass the checks and have a positive value.
+    pub(crate) fn new(
+        cx: &DecisionContext<'a>,
+        key: &RecommendationKey<'_>,
+        ranker: &mut impl Ranker,
+    ) -> Self {
+        let offers = &cx.inputs.playbook.offers;
         let has_value = |offer| arbitration::value(cx, offer).is_ok_and(|value| value > 0.0);
         let may_be_shown = |id: &Name| {
             let offer = cx.inputs.playbook.offer(id);
             offer.is_some_and(|offer| cx.screen(offer).is_ok() && has_value(offer))
         };
         let pinned = cx.pins.iter().copied().find(|pin| may_be_shown(&pin.offer));
-        let presented = presented::find_leading(cx);
+        let displaced = presented::find_displaced(cx);
+
+        let mut best_first = None;
+        let mut presented = None;
+        if pinned.is_none() && !cx.first_scopes.is_empty() {
+            let best = ranker.select(cx, None).list.first().map(|best| &offers[best.ix]);
+            best_first = best.filter(|best| cx.comes_first(best)).map(|best| &best.id);
+            presented = presented::find_all(cx).find(|(_, scored)| cx.comes_first(&offers[scored.ix]));
+        }
+        if presented.is_none() && best_first.is_none() {
+            presented = presented::find_all(cx).next();
+        }
+
         if let Some((presented, scored)) =
             presented.filter(|(presented, _)| pinned.is_none_or(|pin| pin.offer == presented.original.offer))
         {
@@ -524,23 +572,31 @@ impl<'a> LeadingOffer<'a> {
                 repeated: first,
                 pinned,
                 presented: Some(presented),
+                displaced,
                 lead,
             };
         }
         let current = current_recommendation(cx, key);
         let current =
             current.filter(|recommendation| pinned.is_none_or(|pin| pin.offer == recommendation.offer));
-        let repeated = current.filter(|recommendation| may_be_shown(&recommendation.offer));
+        let may_repeat = |recommendation: &&TopRecommendation| {
+            let offer = cx.inputs.playbook.offer(&recommendation.offer);
+            let is_first =
+                || recommendation.arm != Arm::Test && offer.is_some_and(|offer| cx.comes_first(offer));
+            (best_first.is_none() || is_first()) && may_be_shown(&recommendation.offer)
+        };
+        let repeated = current.filter(may_repeat);
         let listed = || cx.assignment?.arm.list.iter().find(|id| may_be_shown(id));
         let offer = pinned
             .map(|pin| &pin.offer)
             .or(repeated.map(|recommendation| &recommendation.offer))
+            .or(best_first)
             .or_else(listed);
-        LeadingOffer { current, repeated, pinned, presented: None, lead: offer.map(Lead::Chosen) }
+        LeadingOffer { current, repeated, pinned, presented: None, displaced, lead: offer.map(Lead::Chosen) }
     }
 
-    /// Removes the leading offer from the withheld counts, in case screening excluded it.
-    fn record_lead(cx: &DecisionContext<'a>, scored: ScoredOffer, withheld: &mut WithheldCounts) {
+    /// Removes a presented offer from the withheld counts, in case screening excluded it.
+    fn record_presented(cx: &DecisionContext<'a>, scored: ScoredOffer, withheld: &mut WithheldCounts) {
         let offer = &cx.inputs.playbook.offers[scored.ix];
         let check_value = |()| match arbitration::value(cx, offer)? {
             value if value > 0.0 => Ok(()),

@@ -49,6 +49,8 @@ pub struct TurnMetrics {
     pub missed_messages: Vec<MissedMessage>,
     /// The reason for each missed journey entry.
     pub missed_entries: Vec<&'static str>,
+    /// The code of each acceptance that was refused.
+    pub refused_acceptances: Vec<&'static str>,
     /// The tag for which a value was rejected.
     pub rejected_tag: Option<TagNumber>,
 }
@@ -92,5 +94,6 @@ impl Effects {
         self.facts.extend(other.facts);
         self.orders.extend(other.orders);
         self.metrics.missed_entries.extend(other.metrics.missed_entries);
+        self.metrics.refused_acceptances.extend(other.metrics.refused_acceptances);
     }
 }

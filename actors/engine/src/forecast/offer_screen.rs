@@ -31,7 +31,7 @@ impl<'a> OfferScreen<'a> {
         let mut screens = Vec::new();
         for request in requests {
             let cx = DecisionContext::new(customer, playbook, request, env);
-            let presented_ix = presented::find_leading(&cx).map(|(_, scored)| scored.ix);
+            let presented_ix = presented::find_all(&cx).next().map(|(_, scored)| scored.ix);
             screens.push(OfferScreen { cx, presented_ix });
         }
         screens

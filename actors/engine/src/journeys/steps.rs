@@ -13,14 +13,14 @@ use crate::inputs::Turn;
 use crate::journeys::JourneysMut;
 use crate::policy::holdout::MarketingAction;
 use crate::profile::event::AppliedEvent;
-use crate::profile::journey_inputs::JourneyInputs;
+use crate::profile::journey_inputs::{JourneyInputs, choose_branch};
 use crate::state::{Customer, JourneyInstance, OpenResponseWindow, TagWrite};
 use playbook::base::decision_request::{DecisionRequest, Direction};
 use playbook::base::response::ResponseKind;
 use playbook::base::timestamp::{HOUR_MS, MINUTE_MS, Timestamp};
 use playbook::journeys::{Action, OfferStep, StepTarget};
 use playbook::offer::Offer;
-use playbook::{Journey, Name, Playbook, Rule, TagNumber, TagValue, Value};
+use playbook::{Journey, Name, Playbook, TagNumber, TagValue, Value};
 use std::sync::Arc;
 
 /// The limit per journey; remaining steps run a minute later. A safeguard only, since the compiler detects cycles.
@@ -350,9 +350,7 @@ impl JourneysMut<'_> {
             }
             Action::Branch(branches) => {
                 let inputs = JourneyInputs::new(self, journey, None, turn).with_saved_fields(&instance.event);
-                let holds = |when: &Rule| when.holds(&inputs) == Some(true);
-                let taken = branches.iter().find(|(when, _)| when.as_ref().is_none_or(holds));
-                NextStep::To(taken.and_then(|(_, then)| *then))
+                NextStep::To(choose_branch(branches, &inputs))
             }
             Action::Offer(step) => self.enter_offer_step(instance, step, turn, effects),
             Action::Message(step) => self.enter_message_step(instance, step, turn, effects),

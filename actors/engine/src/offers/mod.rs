@@ -1,5 +1,7 @@
 //! The offers that a customer has been shown: their response windows, prices, plans and targets.
 
+pub(crate) mod acceptance;
+pub(crate) mod refused_purchases;
 pub(crate) mod presentation;
 pub(crate) mod presented_price;
 pub mod response_window;

@@ -4,22 +4,19 @@
 
 use super::OrderCause;
 use crate::inputs::Turn;
+use crate::offers::acceptance::LATE_TRIGGER_MS;
 use crate::orders::OrdersMut;
 use crate::policy::windows::calendar_window;
 use crate::state::orders::sales::{OrderAccount, Spending};
 use crate::state::{Customer, JourneyRef, OrderBound, Unit};
 use playbook::base::arithmetic::Arithmetic;
-use playbook::base::timestamp::{DAY_MS, Timestamp};
+use playbook::base::timestamp::Timestamp;
 use playbook::contact_rules::CapWindow;
-use playbook::orders::{COST_MAX, OrderBudget, OrderLimit, OrderTemplate};
+use playbook::orders::{COST_MAX, OrderBudget, OrderTemplate};
 use playbook::{Name, Playbook};
 
 /// Quota units per unit of the currency. Stored quotas depend on it, so it must never change.
 const BUDGET_SCALE: f64 = 10_000.0;
-/// How long after its end a limit's window admits orders. Older counts are dropped, so later orders are refused.
-const LATE_TRIGGER_MS: i64 = 92 * DAY_MS;
-/// Maximum stored times per limit, nine bytes each: enough for the largest daily limit. Further orders are refused.
-const LIMIT_USES_MAX: usize = 10_000;
 
 impl OrdersMut<'_> {
     /// Drops the sales that no order or journey needs, and the counts of windows that admit no more orders.
@@ -89,29 +86,6 @@ impl Customer {
             release_on_failure: template.release_on_failure,
             follows_result: cause.trigger.is_order_result,
             ..OrderAccount::default()
-        }
-    }
-
-    /// Whether every window that contains `at` has room for another order.
-    fn is_within_limit(&self, order: &Name, limit: OrderLimit, at: Timestamp, turn: Turn<'_>) -> bool {
-        let uses = self.billing.ledger.limit_uses.get(order).map_or(&[][..], Vec::as_slice);
-        let has_room = |from: Timestamp, to: Timestamp| {
-            turn.now.since_ms(to) < LATE_TRIGGER_MS
-                && uses.len() < LIMIT_USES_MAX
-                && uses.iter().filter(|used_at| (from..to).contains(*used_at)).count() < limit.count
-        };
-        match limit.window {
-            CapWindow::Lifetime => uses.len() < limit.count,
-            CapWindow::Calendar(unit) => {
-                let (from, to) = calendar_window(unit, at, &self.zone(&turn.active.playbook, turn.now));
-                has_room(from, to)
-            }
-            CapWindow::Rolling { length_ms } => {
-                // The fullest window ends with this order, or with a later one that arrived before it.
-                let later =
-                    uses.iter().copied().filter(|used_at| (0..length_ms).contains(&used_at.since_ms(at)));
-                later.chain([at]).all(|last| has_room(last.plus_ms(1 - length_ms), last.plus_ms(1)))
-            }
         }
     }
 

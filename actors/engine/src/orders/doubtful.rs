@@ -5,16 +5,10 @@ use crate::inputs::Turn;
 use crate::orders::OrdersMut;
 use crate::sending::at_most_once::{AttemptClaim, DOUBTFUL};
 use crate::sending::attempts::Retried;
-use crate::state::{Customer, Order, OrderState, UnsentMessage};
+use crate::state::{Order, OrderState, UnsentMessage};
 use playbook::Name;
 use playbook::base::origin::Origin;
 use playbook::base::version::ClusterVersion;
-use playbook::base::word::InternedStr;
-
-/// The code with which an order in doubt blocks another one, or ends its journey.
-pub(crate) const ORDER_IN_DOUBT: InternedStr = "order_in_doubt";
-pub(crate) const ORDER_IN_DOUBT_DETAIL: &str =
-    "an earlier order of the offer may have been carried out, and has no result yet";
 
 impl OrdersMut<'_> {
     /// Grants the claim if the attempt is the latest one and nothing has ended the order.
@@ -46,15 +40,5 @@ impl OrdersMut<'_> {
             origin: (turn.version >= ClusterVersion::V3).then_some(origin),
         };
         self.as_sending().list_doubtful(unsent, effects);
-    }
-}
-
-impl Customer {
-    /// The orders of this offer that the system may have carried out, although it has reported no result.
-    pub(crate) fn orders_in_doubt<'a>(&'a self, offer: &'a Name) -> impl Iterator<Item = &'a Order> {
-        self.orders()
-            .all()
-            .iter()
-            .filter(move |order| order.is_in_doubt() && order.offer.as_ref() == Some(offer))
     }
 }

@@ -1,55 +1,33 @@
 //! Acceptances that place an order, directly or through `on_accept`. Such an acceptance has its whole effect, or is refused.
+//!
+//! The checks are in [`crate::offers::acceptance`], since decisions share them.
 
 use crate::effects::Effects;
 use crate::inputs::{Response, ResponseTarget, Trigger, Turn};
 use crate::measurement::attribution::acceptance_cost;
+use crate::offers::acceptance::OrderPath;
 use crate::offers::response_window::REPEATED;
-use crate::orders::doubtful::{ORDER_IN_DOUBT, ORDER_IN_DOUBT_DETAIL};
-use crate::orders::{OrderCause, OrdersMut, find_template};
-use crate::state::{AcceptedTerms, Customer, JourneyRef, LedgerEntry, OrderBound, OrderState, Sale, Target};
+use crate::orders::{OrderCause, OrdersMut};
+use crate::state::{AcceptedTerms, Customer, JourneyRef, LedgerEntry, OrderBound, Sale, Target};
+use playbook::Name;
 use playbook::base::decision_request::{DecisionRequest, Direction};
 use playbook::base::origin::Origin;
 use playbook::base::response::ResponseKind;
 use playbook::base::word::InternedStr;
-use playbook::journeys::Action;
-use playbook::layers::Layer;
 use playbook::offer::Offer;
-use playbook::{Journey, Name, Timestamp};
-
-const OFFER_ENDED: InternedStr = "offer_ended";
-const STEP_LEFT: InternedStr = "step_left";
-const NOT_ELIGIBLE: InternedStr = "not_eligible";
-const EXCLUDED: InternedStr = "excluded";
-pub(crate) const PLAN_NOT_ISSUED: InternedStr = "plan_not_issued";
 
 /// An acceptance that would place an order, before it is applied.
 pub(crate) struct Purchase {
     sale: Sale,
-    presented_at: Timestamp,
+    path: OrderPath,
     direction: Direction,
-    is_step_left: bool,
-    needs_recheck: bool,
-    is_releasable: bool,
 }
 
 impl Purchase {
     /// The id under which the acceptance's suppressions are stored, if a failed order may lift them.
     pub(crate) fn releasable_sale_id(&self) -> Option<u64> {
-        self.is_releasable.then(|| self.sale.terms.sale_id())
+        self.path.is_releasable.then(|| self.sale.terms.sale_id())
     }
-}
-
-/// The explanation of a code with which a purchase is refused; `None` for other codes.
-pub(crate) fn refusal_detail(code: &str) -> Option<&'static str> {
-    Some(match code {
-        OFFER_ENDED => "the offer has ended",
-        STEP_LEFT => "the journey has left the step that made the offer",
-        NOT_ELIGIBLE => "the customer is no longer eligible for the offer",
-        EXCLUDED => "the customer owns or has ordered something that the offer excludes",
-        ORDER_IN_DOUBT => ORDER_IN_DOUBT_DETAIL,
-        PLAN_NOT_ISSUED => "the offer's price plan could not be issued",
-        _ => OrderBound::NAMES.iter().find(|(name, _)| *name == code)?.1.detail(),
-    })
 }
 
 impl OrdersMut<'_> {
@@ -124,44 +102,8 @@ impl Customer {
             |contact| contact.origin.clone(),
         );
 
-        // The offer's own order, and those of the journeys that are making it.
-        let mut orders = Vec::from_iter(offer.and_then(Offer::order));
-        let mut journeys = Vec::new();
-        for instance in self.journeys.running().filter(|instance| instance.offer.as_ref() == Some(id)) {
-            journeys.push(JourneyRef::from(instance));
-            if let Some(journey) = turn.active.journey(&instance.journey, &instance.version)
-                && let Some(Action::Offer(step)) = journey.step(&instance.step).map(|step| &step.action)
-            {
-                orders.extend(journey.orders_after_acceptance(step));
-            }
-        }
-
-        // Otherwise those of a step that made it earlier.
-        let mut is_step_left = false;
-        if journeys.is_empty() {
-            is_step_left =
-                offer.and_then(|offer| offer.extras.as_ref()).is_some_and(|extras| extras.journey_only)
-                    || origin.as_ref().is_some_and(|origin| origin.step().is_some());
-            for journey in playbook.journeys.iter() {
-                for step in &journey.steps {
-                    // Without a contact there is no origin, so an offer that depends on `on_accept` is traced by its time.
-                    if let Action::Offer(offer_step) = &step.action
-                        && offer_step.offer == *id
-                        && (is_step_left
-                            || orders.is_empty() && self.had_reached_step(journey, &step.id, presented_at))
-                    {
-                        is_step_left = true;
-                        orders.extend(journey.orders_after_acceptance(offer_step));
-                    }
-                }
-            }
-        }
-
-        let templates: Vec<_> =
-            orders.into_iter().filter_map(|order| find_template(order, Some(id), turn)).collect();
-        if templates.is_empty() {
-            return None;
-        }
+        let is_from_step = origin.as_ref().is_some_and(|origin| origin.step().is_some());
+        let mut path = self.find_order_path(id, presented_at, is_from_step, turn)?;
 
         let sale = Sale {
             terms: self.accepted_terms(response, target, turn)?,
@@ -169,7 +111,7 @@ impl Customer {
             by: response.by,
             contact_id: target.contact.clone(),
             origin,
-            journeys,
+            journeys: std::mem::take(&mut path.journeys),
             order: None,
             value: None,
             offer_cost: acceptance_cost(offer, contact).unwrap_or(0.0),
@@ -180,22 +122,9 @@ impl Customer {
         };
         Some(Purchase {
             sale,
-            presented_at,
+            path,
             direction: contact.map_or(Direction::Inbound, |contact| contact.direction),
-            is_step_left,
-            needs_recheck: templates.iter().any(|template| template.recheck),
-            is_releasable: templates.iter().any(|template| template.release_on_failure),
         })
-    }
-
-    /// An instance that has ended no longer has its steps, so its whole duration counts.
-    fn had_reached_step(&self, journey: &Journey, step: &Name, at: Timestamp) -> bool {
-        let running = self.journeys.running().filter(|instance| instance.journey == journey.id);
-        running.flat_map(|instance| &instance.trail).any(|(visited, since)| visited == step && *since <= at)
-            || self
-                .journeys
-                .past()
-                .any(|past| past.journey == journey.id && past.entered_at <= at && at <= past.ended_at)
     }
 
     fn accepted_terms(
@@ -239,58 +168,19 @@ impl Customer {
         let mut same_offer = self.billing.ledger.sales.iter().filter(|sale| sale.terms.offer == terms.offer);
         same_offer
             .any(|sale| {
-                sale.terms.decision_id == terms.decision_id || sale.accepted_at > purchase.presented_at
+                sale.terms.decision_id == terms.decision_id || sale.accepted_at > purchase.path.presented_at
             })
             .then_some(REPEATED)
     }
 
-    /// The reason why the offer no longer applies. A rule with an unknown result refuses nothing.
+    /// The reason why the offer no longer applies.
     pub(crate) fn recheck(&self, purchase: &Purchase, turn: Turn<'_>) -> Option<InternedStr> {
-        if !purchase.needs_recheck {
-            return None;
-        }
-        if self.orders_in_doubt(&purchase.sale.terms.offer).next().is_some() {
-            return Some(ORDER_IN_DOUBT);
-        }
-        if purchase.is_step_left {
-            return Some(STEP_LEFT);
-        }
         let terms = &purchase.sale.terms;
-        let offer = turn.active.playbook.offer(&terms.offer)?;
-        if offer.valid.to().is_some_and(|to| purchase.sale.accepted_at >= to) {
-            return Some(OFFER_ENDED);
-        }
         let request = DecisionRequest {
             line: terms.line.clone(),
             ..DecisionRequest::new(terms.channel.clone().unwrap_or_default(), purchase.direction)
         };
-        let inputs = self.decision_rule_inputs(&request, turn).with_offer(offer);
-        if Layer::Eligible
-            .rule(offer)
-            .is_some_and(|rule| !rule.tests_for_context() && rule.holds(&inputs) == Some(false))
-        {
-            return Some(NOT_ELIGIBLE);
-        }
-        let mut excluded = offer.extras.as_ref()?.relations.excludes.iter();
-        excluded
-            .any(|other| self.owns(other) || self.has_ordered(other, purchase.presented_at))
-            .then_some(EXCLUDED)
-    }
-
-    /// Whether an order of the offer may yet be fulfilled, or was done since this time.
-    fn has_ordered(&self, offer: &Name, since: Timestamp) -> bool {
-        let awaits_order_step = |sale: &Sale| {
-            sale.terms.offer == *offer
-                && sale.order.is_none()
-                && self.journeys.running().any(|instance| sale.journeys.contains(&JourneyRef::from(instance)))
-        };
-        let mut orders = self.orders().all().iter().filter(|order| order.offer.as_ref() == Some(offer));
-        self.billing.ledger.sales.iter().any(awaits_order_step)
-            || orders.any(|order| match order.state {
-                OrderState::Waiting | OrderState::Taken => true,
-                OrderState::Done => order.changed_at >= since,
-                OrderState::Failed => order.is_doubtful && order.changed_at >= since,
-            })
+        self.recheck_offer(&purchase.path, purchase.sale.accepted_at, Some(&request), turn)
     }
 
     /// The bound that the latest sale's order exceeded, if this outcome placed it.

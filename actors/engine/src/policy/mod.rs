@@ -20,6 +20,7 @@ pub(crate) mod suppression;
 pub(crate) mod contacts;
 
 use crate::state::area::area;
+use crate::state::policy::first_places::FirstPlaces;
 use crate::state::policy::overrides::Overrides;
 use crate::state::policy::past_responses::PastResponses;
 use crate::state::{ContactHistory, Refusals, Section};
@@ -30,6 +31,7 @@ area! {
         contacts_mut: contacts as Section<ContactHistory>,
         refusals_mut: refusals as Section<Refusals>,
         past_responses_mut: past_responses as Section<PastResponses>,
+        first_places_mut: first_places as Section<FirstPlaces>,
         overrides_mut: overrides as Section<Overrides>,
     }
     calls {}

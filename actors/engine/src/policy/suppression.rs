@@ -1,10 +1,13 @@
-//! Selects the responses that a suppression rule counts.
+//! Selects the responses and first places that a suppression rule counts.
 
+use crate::effects::Decision;
 use crate::policy::PolicyMut;
 use crate::state::policy::contact_history::MESSAGE;
 use crate::state::policy::suppression::JOURNEY_PREFIX;
 use crate::state::{Contact, Refusals, ResponseSubject, Sale, SuppressionInput};
 use playbook::base::case_folding::is_same_name;
+use playbook::base::decision_request::Direction;
+use playbook::base::response::ResponseKind;
 use playbook::contact_rules::{SuppressScope, SuppressionRule};
 use playbook::vocabulary::OWN;
 use playbook::{Playbook, RuleInputs, Scalar, Timestamp};
@@ -24,14 +27,43 @@ impl PolicyMut<'_> {
             subject.offer = format!("{JOURNEY_PREFIX}{}", subject.offer).into();
         }
         let is_counted = |rule: &SuppressionRule, subject: &ResponseSubject| {
-            if rule.scope == SuppressScope::Partner && is_same_name(&subject.owner, OWN) {
-                return false;
-            }
-            // A removed offer has unknown fields, and its rejection must still count.
-            let inputs = SubjectInputs { subject, playbook, now: input.at };
-            rule.matches.as_ref().is_none_or(|matches| matches.holds(&inputs) != Some(false))
+            counts_offer(rule, subject, playbook, input.at)
         };
         self.refusals_mut().record(input, &subject, &playbook.suppress, &is_counted)
+    }
+
+    /// Applies the rules with `on: shown` to the first offer of a decision that the customer sees.
+    pub(crate) fn record_first_place(&mut self, decision: &Decision, playbook: &Playbook) {
+        if decision.direction != Direction::Inbound {
+            return;
+        }
+
+        for rule in playbook.suppress.iter().filter(|rule| rule.on == ResponseKind::Seen) {
+            let Some(offer) = decision.items.first().and_then(|first| playbook.offer(&first.offer)) else {
+                return;
+            };
+            let subject = ResponseSubject::from(offer);
+            let is_in_channel = rule.channels.is_empty() || rule.channels.contains(&decision.channel);
+            if is_in_channel
+                && counts_offer(rule, &subject, playbook, decision.at)
+                && self.first_places_mut().record(rule, &subject, decision.at)
+            {
+                self.refusals_mut().suppress_after_first_places(rule, &subject, decision.at);
+                self.invalidate_recommendations();
+            }
+        }
+    }
+
+    /// A click or a response resets the counts of first places. The last of them suppresses before the customer can react, so
+    /// interest also undoes that.
+    pub(crate) fn reset_first_places(&mut self, kind: ResponseKind, subject: &ResponseSubject) {
+        let shows_interest = matches!(kind, ResponseKind::Clicked | ResponseKind::Accepted);
+        if (shows_interest || kind == ResponseKind::Rejected) && !self.first_places.is_empty() {
+            self.first_places_mut().reset(subject);
+        }
+        if shows_interest && self.refusals_mut().lift_after_first_places(subject) {
+            self.invalidate_recommendations();
+        }
     }
 
     /// Like [`Self::record_for_suppression`], for an acceptance whose suppressions a failed order may lift.
@@ -57,6 +89,21 @@ impl PolicyMut<'_> {
     pub(crate) fn restore_suppressions(&mut self, lifted: &Refusals) {
         self.refusals_mut().absorb(lifted);
     }
+}
+
+fn counts_offer(
+    rule: &SuppressionRule,
+    subject: &ResponseSubject,
+    playbook: &Playbook,
+    now: Timestamp,
+) -> bool {
+    if rule.scope == SuppressScope::Partner && is_same_name(&subject.owner, OWN) {
+        return false;
+    }
+
+    // A removed offer has unknown fields, and its rejection must still count.
+    let inputs = SubjectInputs { subject, playbook, now };
+    rule.matches.as_ref().is_none_or(|matches| matches.holds(&inputs) != Some(false))
 }
 
 struct SubjectInputs<'a> {

@@ -3,7 +3,8 @@
 use crate::inputs::Turn;
 use crate::state::Customer;
 use crate::state::profile::consent::is_service;
-use playbook::rules::PastResponse;
+use playbook::journeys::StepTarget;
+use playbook::rules::{PastResponse, Rule};
 use playbook::{Journey, Name, Playbook, RuleInputs, Scalar, TagNumber, TagValue, Timestamp, Value};
 
 /// The inputs of a journey's rules.
@@ -92,4 +93,13 @@ pub(crate) struct CurrentEvent<'a> {
     pub kind: &'a str,
     pub data: &'a Value,
     pub at: Timestamp,
+}
+
+/// The target of the first branch whose rule is true.
+pub(crate) fn choose_branch(
+    branches: &[(Option<Rule>, StepTarget)],
+    inputs: &JourneyInputs<'_>,
+) -> StepTarget {
+    let holds = |when: &Rule| when.holds(inputs) == Some(true);
+    branches.iter().find(|(when, _)| when.as_ref().is_none_or(holds))?.1
 }

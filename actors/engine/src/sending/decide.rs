@@ -121,6 +121,7 @@ impl SendingMut<'_> {
         // A decision for later display is not an impression yet.
         let is_shown = request.delivery != Delivery::Prefetch;
         let count_change = if is_shown {
+            self.as_policy().record_first_place(&decision, playbook);
             self.as_measurement().record_inbound_impression(&decision, turn.active)
         } else {
             None
@@ -207,6 +208,7 @@ impl Customer {
                 .cloned()
                 .chain(no_capacity)
                 .chain(experiment_states(turn.active))
+                .chain(self.refused_purchases(turn))
                 .collect(),
             priors: Arc::clone(&turn.active.priors),
             holds: Arc::clone(&turn.active.holds),

@@ -99,6 +99,7 @@ impl SendingMut<'_> {
                     playbook,
                 ),
             };
+            self.as_policy().reset_first_places(response.kind, &target.subject);
             self.as_measurement().record_engagement(response, turn);
         }
 

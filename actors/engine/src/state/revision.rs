@@ -23,6 +23,7 @@ impl Revision {
     /// Of overlapping quiet hours, those that drop a contact take precedence.
     /// A presented offer is sent again only within its use case's rollout.
     /// Stopping an experiment does not hold a journey with the same id.
+    /// An offer whose acceptance would be refused is withheld.
     /// Linear tiers rank all offers, instead of rescoring the best 80 of the base tier.
     pub const R3: Revision = Revision(3);
 

@@ -106,6 +106,8 @@ sections! {
     47 => past_responses,
     // Since `ClusterVersion::V3`.
     48 => ownership_times,
+    // Since `ClusterVersion::V3`.
+    49 => first_places,
 }
 
 /// The MessagePack sections that grow with a customer's age: refusals, plans, orders and report memberships.

@@ -12,6 +12,7 @@ use crate::state::offers::targets::Targets;
 use crate::state::orders::billing::Billing;
 use crate::state::orders::order::Orders;
 use crate::state::orders::sales::SalesLedger;
+use crate::state::policy::first_places::FirstPlaces;
 use crate::state::policy::overrides::Overrides;
 use crate::state::policy::past_responses::PastResponses;
 use crate::state::profile::derived_tags::Derivations;
@@ -116,6 +117,9 @@ pub struct ExportState {
     /// When each product was last acquired or given up. Since `ClusterVersion::V3`.
     #[serde(default, skip_serializing_if = "OwnershipTimes::is_empty")]
     pub ownership_times: OwnershipTimes,
+    /// The first places that count towards a suppression. Since `ClusterVersion::V3`.
+    #[serde(default, skip_serializing_if = "FirstPlaces::is_empty")]
+    pub first_places: FirstPlaces,
 }
 
 /// A tag that the active playbook does not declare.
@@ -161,6 +165,7 @@ impl Customer {
             purchases: _,
             past_responses,
             ownership_times,
+            first_places,
             log_chain: _,
             pending_changes: _,
             arithmetic: _,
@@ -211,6 +216,7 @@ impl Customer {
             retirements: (**retirements).clone(),
             past_responses: (**past_responses).clone(),
             ownership_times: (**ownership_times).clone(),
+            first_places: (**first_places).clone(),
         };
         Export { view: self.view(playbook, now), state: ExportPayload::Local(Box::new(state)) }
     }

@@ -56,6 +56,9 @@ impl Customer {
         let declared =
             |number| playbook.tags.get(&playbook.current_number(number)).map(|tag| tag.derived.as_ref());
         self.derivations.remove_expired(declared, &local_now);
+        if !self.first_places.is_empty() {
+            self.first_places.remove_expired(now);
+        }
         if !self.impressions.is_empty() {
             self.impressions.remove_expired(now);
         }

@@ -7,6 +7,7 @@ use super::Region;
 use crate::serving::shard::turn;
 use engine::decision::fallback::{FALLBACK_ID_PREFIX, decide_without_turn};
 use engine::decision::{Decision, DecisionEnv, Revision};
+use engine::inputs::Turn;
 use engine::state::Customer;
 use engine::state::snapshot::Snapshot;
 use engine::turn::entry::StoredEntry;
@@ -15,6 +16,7 @@ use playbook::base::customer_id::CustomerId;
 use playbook::base::decision_request::DecisionRequest;
 use playbook::base::value::Name;
 use playbook::base::version::ClusterVersion;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use storage::CustomerKey;
 use tokio::sync::Semaphore;
@@ -51,13 +53,13 @@ impl Region {
         let id_seed =
             format!("{}\n{number}\n{}\n{}", requested_id.as_str(), now.ms(), self.shared.ownership.node());
         let hash = xxhash_rust::xxh3::xxh3_128(id_seed.as_bytes());
-        let env = DecisionEnv {
+        let mut env = DecisionEnv {
             now,
             decision_id: format!("{FALLBACK_ID_PREFIX}{hash:032x}"),
             learning_since: active.learning_since,
             units_left: Vec::new(),
-            priors: active.priors,
-            holds: active.holds,
+            priors: Arc::clone(&active.priors),
+            holds: Arc::clone(&active.holds),
             address: None,
             revision: Revision::for_version(ClusterVersion::active()),
             assumes_full_rollout: false,
@@ -71,6 +73,7 @@ impl Region {
             ));
         };
         customer.refresh(playbook, now);
+        env.units_left = customer.refused_purchases(Turn::new(&active, now, ClusterVersion::active()));
         let request = customer.first_request(request, playbook)?;
         let request = DecisionRequest { line: request.line.clone().or(line), ..request };
         let decision = decide_without_turn(requested_id, Some(&customer), playbook, &request, &env);

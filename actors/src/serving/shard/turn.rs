@@ -137,6 +137,7 @@ impl Shard {
         }
         metrics::record_ledger_entries(&outcome.effects.plans);
         metrics::record_order_transitions(&outcome.effects.orders);
+        metrics::record_refused_acceptances(&outcome.effects.metrics.refused_acceptances);
         metrics::record_missed_entries(&outcome.effects.metrics.missed_entries);
         if let Some(tag) = outcome.effects.metrics.rejected_tag.take() {
             self.shared.refused_values.record(tag, 1);

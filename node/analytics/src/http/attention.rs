@@ -24,6 +24,9 @@ const DAYS: i32 = 7;
 const CUSTOMERS_MIN: u64 = 100;
 const SENT_PERCENT_MIN: u64 = 5;
 const FAILED_ORDERS_PERCENT_MAX: u64 = 20;
+/// Some acceptances always come too late.
+const REFUSED_MIN: u64 = 10;
+const REFUSED_PERCENT_MAX: u64 = 10;
 
 /// `GET /v1/attention`
 pub async fn show(request: HttpRequest, core: web::Data<Core>) -> ApiResult<AttentionAnswer> {
@@ -35,6 +38,7 @@ pub async fn show(request: HttpRequest, core: web::Data<Core>) -> ApiResult<Atte
         week.merge(day);
     }
     let mut items = Vec::from_iter(playbook.orders.keys().filter_map(|id| failing_order(id, &week)));
+    items.extend(week.refused.keys().filter_map(|offer| refused_offer(offer, &week)));
     items.extend(playbook.orders.keys().filter_map(|id| orders_in_doubt(id, &week)));
     for origin in sending_steps(&playbook) {
         items.extend(confirmed_silence(&core, &origin, &week, Rounding::default()).await?);
@@ -121,6 +125,21 @@ fn failing_order(id: &Name, week: &Activity) -> Option<AttentionItem> {
     })
 }
 
+fn refused_offer(id: &str, week: &Activity) -> Option<AttentionItem> {
+    let codes = week.refused.get(id)?;
+    let (reason, _) = codes.iter().max_by_key(|(_, count)| **count)?;
+    let failed = codes.values().sum::<u64>();
+    let total = failed + week.breakdown.get(&format!("offer:{id}")).map_or(0, |counts| counts.accepted);
+    (failed >= REFUSED_MIN && failed * 100 > total * REFUSED_PERCENT_MAX).then(|| AttentionItem {
+        kind: "offer".into(),
+        id: id.into(),
+        step: None,
+        total,
+        failed,
+        reason: reason.clone(),
+    })
+}
+
 /// They count on the day on which they timed out, until their result is reported.
 fn orders_in_doubt(id: &Name, week: &Activity) -> Option<AttentionItem> {
     let origin = Origin::Order { order: Name::clone(id), text: None };
@@ -155,6 +174,17 @@ mod tests {
         check(4, &[("cap", 50), ("consent", 46), ("outranked", -3), ("holdout", 900)], Some("cap"));
         check(5, &[("cap", 95)], None);
         check(0, &[("cap", 99), ("holdout", 900), ("journey_exited", 900)], None);
+    }
+
+    #[test]
+    fn ten_refused_acceptances_are_listed_if_they_exceed_a_tenth() {
+        for (accepted, expired, expected) in [(0, 8, None), (89, 9, Some((99, 10))), (90, 9, None)] {
+            let mut week = Activity::default();
+            week.breakdown.entry("offer:pass".to_owned()).or_default().accepted = accepted;
+            let codes = [("expired".to_owned(), expired), ("step_left".to_owned(), 1)];
+            week.refused.insert("pass".to_owned(), codes.into());
+            assert_eq!(refused_offer("pass", &week).map(|item| (item.total, item.failed)), expected);
+        }
     }
 
     #[test]

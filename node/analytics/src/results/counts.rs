@@ -5,10 +5,12 @@
 
 use crate::results::funnel::FunnelAdjustment;
 use crate::results::rows::Additive;
+use engine::offers::response_window::REPEATED;
 use engine::state::measurement::results::ROUNDS_SERIES;
 use node_api::origin::{MessageTotals, PlaybookUse};
 use node_api::time::Time;
 use playbook::base::origin::campaign_key;
+use playbook::base::version::ClusterVersion;
 use playbook::statistics::means::AmountStats;
 use playbook::{Name, Timestamp};
 use serde::{Deserialize, Serialize};
@@ -505,6 +507,9 @@ pub struct Activity {
     /// Messages that were withheld or given up, by origin and code. Since `ClusterVersion::V2`.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub unsent: BTreeMap<String, BTreeMap<String, i64>>,
+    /// Acceptances that were refused, by offer and code. Since `ClusterVersion::V3`.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub refused: BTreeMap<String, BTreeMap<String, u64>>,
 }
 
 /// Agent feedback on the recommendations of one offer.
@@ -676,8 +681,9 @@ impl Activity {
                 if is_applied {
                     self.add_feedback(body);
                 }
+                let is_refused = !is_applied && self.add_refused(body);
                 if counts == ActivityCounts::default() {
-                    return is_applied && body.by.as_deref() == Some("agent");
+                    return is_refused || is_applied && body.by.as_deref() == Some("agent");
                 }
                 body.offer.as_ref()
             }
@@ -725,6 +731,17 @@ impl Activity {
         true
     }
 
+    fn add_refused(&mut self, body: &CountedBody) -> bool {
+        let (Some(offer), Some(code)) = (&body.offer, &body.code) else { return false };
+        let is_refused = body.response.as_deref() == Some("accepted") && **code != *REPEATED;
+        if !is_refused || !ClusterVersion::V3.is_active() {
+            return false;
+        }
+
+        *self.refused.entry(offer.to_string()).or_default().entry(code.to_string()).or_default() += 1;
+        true
+    }
+
     fn add_feedback(&mut self, body: &CountedBody) {
         let is_agent = body.by.as_deref() == Some("agent");
         let is_at_desk = body.channel.as_deref() == Some("desk");
@@ -767,6 +784,7 @@ impl Activity {
         // Callers can create run names through request ids, so cap these too. The higher limit keeps offers from crowding them out.
         trim(&mut self.breakdown, &day.breakdown, "origin:campaign:", 2 * BREAKDOWN_KEYS_MAX);
         trim(&mut self.unsent, &day.unsent, "campaign:", BREAKDOWN_KEYS_MAX);
+        trim(&mut self.refused, &day.refused, "", BREAKDOWN_KEYS_MAX);
         trim(&mut self.feedback, &day.feedback, "", BREAKDOWN_KEYS_MAX);
         for (offer, count) in &mut self.feedback {
             let Some(existing) = day.feedback.get(offer) else { continue };
@@ -782,6 +800,7 @@ impl Activity {
     pub fn merge(&mut self, other: &Activity) {
         self.all.merge(&other.all);
         self.unsent.add_all(&other.unsent);
+        self.refused.add_all(&other.refused);
         for (partner, offers) in &other.leads {
             for (offer, count) in offers {
                 let existing =

@@ -84,7 +84,11 @@ pub(super) fn overrides(context: &PageContext, customer: &CustomerAnswer) -> Mar
                         bdi { (describe_suppression(formatter, suppression)) } ": " strong { "suppressed" }
                         span.quiet {
                             @if suppression.until.is_some() { " until " (formatter.timestamp(suppression.until)) } @else { " for good" }
-                            @if let Some(after) = &suppression.after { ", the customer " (response_label(after)) }
+                            @match suppression.after.as_deref() {
+                                Some("seen") => ", the customer saw it and did not react",
+                                Some(after) => { ", the customer " (response_label(after)) },
+                                None => {},
+                            }
                         }
                     }
                 }

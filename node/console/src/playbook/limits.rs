@@ -62,8 +62,8 @@ pub(super) async fn show(context: PageContext) -> Result<HttpResponse, ApiError>
                 .unwrap_or_default();
             let times = pluralize(policy.count.into(), "time");
             let condition = policy.matches.as_ref().map(|rule| rules::sentence(&context, rule.text()));
-            Cell::text(format!("{} {times}{within}", capitalize(policy.on.as_str())))
-                .note(condition.unwrap_or_default())
+            let on = if policy.on.may_suppress() { policy.on.as_str() } else { "shown first" };
+            Cell::text(format!("{} {times}{within}", capitalize(on))).note(condition.unwrap_or_default())
         })
         .column("Suppresses", |(_, policy)| {
             let scope = match policy.scope {

@@ -144,6 +144,7 @@ fn add_weight(weights: &Json, group: &str, delta: f64) -> Json {
             && plain_text(&weight["when"]) == "true"
             && weight["family"].is_null()
             && weight["offer"].is_null()
+            && weight["first"].is_null()
     };
     let index = weights.iter().position(is_lever).unwrap_or_else(|| {
         weights.push(json!({"when": true, "group": group}));

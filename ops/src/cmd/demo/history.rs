@@ -20,7 +20,8 @@ use node_api::job::{ScanAnswer, ScanState};
 use serde::Serialize;
 use serde::de::IgnoredAny;
 use serde_json::json;
-use std::sync::Mutex;
+use std::collections::BTreeMap;
+use std::sync::{Mutex, PoisonError};
 use std::thread;
 use std::time::Duration;
 
@@ -42,12 +43,16 @@ pub struct History<'a> {
     pub clock: &'a TestClock,
     pub node: &'a BackgroundNode,
     pub interrupt: &'a Interrupt,
+    /// The acceptances that the node has refused so far, by code.
+    pub refusals: Mutex<BTreeMap<String, u64>>,
 }
 
 /// What really happened, for comparison with the node's reports.
 pub struct GroundTruth {
     pub customers: Vec<Customer>,
     pub declined_orders: u64,
+    /// Refused acceptances, by code.
+    pub refusals: BTreeMap<String, u64>,
 }
 
 type Work<'a> = dyn Fn(&mut Player<'_>, &mut [Customer]) -> Result<(), Failure> + Sync + 'a;
@@ -87,7 +92,8 @@ impl History<'_> {
         playbook::submit_price_change(client)?;
         campaigns::planned(world).iter().try_for_each(|run| self.post("/v1/campaigns", run))?;
         progress.finish_and_clear();
-        Ok(GroundTruth { customers, declined_orders: gateway.declined })
+        let refusals = self.refusals.lock().unwrap_or_else(PoisonError::into_inner).clone();
+        Ok(GroundTruth { customers, declined_orders: gateway.declined, refusals })
     }
 
     /// Makes the imports of the night before a day.
@@ -136,14 +142,16 @@ impl History<'_> {
         let batch_size = BATCH_SIZE.min(customers.len().div_ceil(CONNECTIONS));
         let batches = Mutex::new(customers.chunks_mut(batch_size));
         let next = || batches.lock().ok()?.next();
-        let History { world, client, interrupt, .. } = *self;
+        let History { world, client, interrupt, ref refusals, .. } = *self;
         let now = self.now();
         let worker = || -> Result<(), Failure> {
             while let Some(batch) = next() {
                 interrupt.check()?;
                 let mut player = Player::new(world, client, day, now);
                 work(&mut player, batch)?;
-                player.finish()?;
+                for code in player.finish()? {
+                    *refusals.lock().unwrap_or_else(PoisonError::into_inner).entry(code).or_default() += 1;
+                }
             }
             Ok(())
         };

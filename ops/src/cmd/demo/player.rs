@@ -36,6 +36,13 @@ pub struct Player<'a> {
     now: Timestamp,
     /// Events that are sent together at the end.
     events: Vec<Value>,
+    /// The code of each acceptance that was refused.
+    refusals: Vec<String>,
+}
+
+#[derive(Deserialize)]
+struct Outcome {
+    code: Option<String>,
 }
 
 #[derive(Deserialize)]
@@ -56,7 +63,7 @@ struct Import {
 
 impl<'a> Player<'a> {
     pub fn new(world: &'a World, client: &'a Client, day: u32, now: Timestamp) -> Self {
-        Player { world, client, day, now, events: Vec::new() }
+        Player { world, client, day, now, events: Vec::new(), refusals: Vec::new() }
     }
 
     /// Creates the customers who join today, with their addresses, and their plan or last top-up.
@@ -136,10 +143,11 @@ impl<'a> Player<'a> {
         Ok(())
     }
 
-    /// Sends the events.
-    pub fn finish(mut self) -> Result<(), Failure> {
+    /// Sends the events. Returns the codes of the acceptances that were refused.
+    pub fn finish(mut self) -> Result<Vec<String>, Failure> {
         let events = std::mem::take(&mut self.events);
-        self.import("/v1/events", events.into_iter())
+        self.import("/v1/events", events.into_iter())?;
+        Ok(self.refusals)
     }
 
     fn use_phone(&mut self, customer: &Customer, rng: &mut Rng) -> Result<(), Failure> {
@@ -162,7 +170,7 @@ impl<'a> Player<'a> {
 
     /// Returns the response to the best offer, if there is one.
     fn visit(
-        &self,
+        &mut self,
         customer: &Customer,
         (channel, placement): (&str, &str),
         rng: &mut Rng,
@@ -180,13 +188,13 @@ impl<'a> Player<'a> {
         if channel == "desk" && response == ResponseWord::Rejected {
             report.reason = Some(rng.pick(&["too expensive", "no need", "bad timing"]).to_owned());
         }
-        self.client.post::<IgnoredAny>(&customer_path(&customer.subscriber.id, "/responses"), &report)?;
+        self.report(&customer.subscriber.id, &report, response)?;
         Ok(Some(response))
     }
 
     /// Reports only the last status of a message, which implies the earlier ones.
     fn read_message(
-        &self,
+        &mut self,
         customer: &mut Customer,
         message: &Message,
         rng: &mut Rng,
@@ -223,12 +231,25 @@ impl<'a> Player<'a> {
         let id = Some(message.contact_id.clone());
         let report =
             ResponseReport { contact_id: id.clone(), response_id: id, ..ResponseReport::new(response) };
-        self.client.post::<IgnoredAny>(&customer_path(&message.customer, "/responses"), &report)?;
+        self.report(&message.customer, &report, response)?;
         if let Some(text) = reply {
             let reply = json!({"reply_id": message.contact_id, "channel": channel, "text": text});
             self.client.post::<IgnoredAny>(&customer_path(&message.customer, "/replies"), &reply)?;
         }
         Ok(events)
+    }
+
+    fn report(
+        &mut self,
+        customer: &str,
+        report: &ResponseReport,
+        response: ResponseWord,
+    ) -> Result<(), Failure> {
+        let outcome = self.client.post::<Outcome>(&customer_path(customer, "/responses"), report)?;
+        if response == ResponseWord::Accepted {
+            self.refusals.extend(outcome.code);
+        }
+        Ok(())
     }
 
     fn record(&mut self, subscriber: &Subscriber, at: Timestamp, (kind, data): Event) {

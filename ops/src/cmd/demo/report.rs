@@ -22,7 +22,7 @@ pub fn summary(client: &Client, world: &World, truth: &GroundTruth) -> Result<St
         world.date(0),
         format_count(purchases),
         format_count(cancellations),
-        operations(client, world, truth.declined_orders)?,
+        operations(client, world, truth)?,
     );
     let treated = report.groups.iter().find(|group| Some(&group.id) != report.against.as_ref());
     let Some(treated) = treated else { return Ok(totals) };
@@ -73,7 +73,7 @@ pub fn summary(client: &Client, world: &World, truth: &GroundTruth) -> Result<St
 }
 
 /// The messages and orders, with everything that went wrong.
-fn operations(client: &Client, world: &World, declined_orders: u64) -> Result<String, Failure> {
+fn operations(client: &Client, world: &World, truth: &GroundTruth) -> Result<String, Failure> {
     let kpis = client.get::<KpisAnswer>(&format!("/v1/kpis?by=origin&from={}", world.date(0)))?;
     let has_reached_customers = |journey: &str| {
         let origin = format!("journey:{journey}/");
@@ -92,9 +92,12 @@ fn operations(client: &Client, world: &World, declined_orders: u64) -> Result<St
             "It placed {} orders, of which {} failed; the simulated CRM declined {}.",
             format_count(kpis.total.orders),
             kpis.total.failed_orders,
-            declined_orders
+            truth.declined_orders
         ),
     ];
+    for (code, count) in &truth.refusals {
+        lines.push(format!("Acceptances refused with {code}: {}.", format_count(*count)));
+    }
     if !idle.is_empty() {
         lines.push(format!("Journeys that reached nobody yet: {}.", idle.join(", ")));
     }

@@ -47,6 +47,21 @@ pub fn warn_of_missed_customers(
             );
             cx.warning(raw.id.at, message, fix);
         }
+        warn_of_offers_without_value(raw, offers, cx);
+    }
+}
+
+/// An offer that has no value formula at all has a warning of its own.
+fn warn_of_offers_without_value(journey: &raw::Journey, offers: &[Offer], cx: &mut CompileContext<'_>) {
+    for step in &journey.path {
+        let Some(id) = &step.offer else { continue };
+        let offer = offers.iter().find(|offer| *offer.id == *id.value);
+        let value = offer.and_then(|offer| offer.value.as_ref()?.constant());
+        if let Some(value) = value.filter(|value| *value <= 0.0) {
+            let label = format!("journey {}, step {}", journey.id.value, step.id.value);
+            let message = format!("{label}: offer {} has a value of {value}, so it is never made", id.value);
+            cx.warning(id.at, message, "give it a value above 0 in the active KPI");
+        }
     }
 }
 

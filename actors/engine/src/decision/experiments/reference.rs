@@ -44,10 +44,9 @@ pub(crate) fn best_offer<'p>(
             untreated.derivations = customer.derivations.clone();
             untreated.consents = customer.consents.clone();
             untreated.products.extend(customer.experiments.results.baseline_products().iter().cloned());
-            best(
-                DecisionContext::new(&untreated, playbook, request, env)
-                    .with_consent_to(withdrawn_purposes(customer)),
-            )
+            let mut cx = DecisionContext::new(&untreated, playbook, request, env);
+            cx.refused_purchases.clear();
+            best(cx.with_consent_to(withdrawn_purposes(customer)))
         }
     };
     ix.map(|ix| &playbook.offers[ix])

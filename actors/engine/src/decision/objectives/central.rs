@@ -134,8 +134,9 @@ impl LoggedDecision {
         let first = self.decision.items.first();
         let (customer, env) = self.restore_inputs(id, playbook, &active.priors)?;
         let cx = DecisionContext::new(&customer, playbook, &self.request, &env);
-        let leading = LeadingOffer::new(&cx, &recommendation_key(&cx));
-        let selection = Kernel::for_current_thread().select(&cx, leading.lead);
+        let mut ranker = Kernel::for_current_thread();
+        let leading = LeadingOffer::new(&cx, &recommendation_key(&cx), &mut ranker);
+        let selection = ranker.select(&cx, leading.lead);
         let has_pressure = customer.contacts.findings().is_none_or(|summary| summary.pressure.is_some());
         let Some(options) = options(&cx, &selection).filter(|_| has_pressure) else { return Ok(None) };
         // A service offer that replaced withheld marketing was not chosen by the policy.

@@ -1,6 +1,6 @@
 //! `objective: incremental`: marketing is ranked by its effect, and withheld unless that is positive.
 //!
-//! Service, journeys, pins and an arm's own list are exempt. Time is divided into periods of one outcome window, staggered by
+//! Service, journeys, pins, context weights with `first` and an arm's own list are exempt. Time is divided into periods of one outcome window, staggered by
 //! customer. For a whole period a few customers get the opposite of the model's choice, sampled for each offer independently. No other
 //! marketing takes the place of a withheld offer, so its [trials](super::trial) measure its own effect. For training, see
 //! [`learning::uplift`].
@@ -238,7 +238,7 @@ fn non_exempt_offer<'a>(cx: &DecisionContext<'a>, scored: &ScoredOffer) -> Optio
 }
 
 fn is_exempt(cx: &DecisionContext<'_>, offer: &Offer) -> bool {
-    !is_marketing(offer) || cx.inputs.customer.journeys.offers(&offer.id)
+    !is_marketing(offer) || cx.inputs.customer.journeys.offers(&offer.id) || cx.comes_first(offer)
 }
 
 pub(crate) fn is_marketing(offer: &Offer) -> bool {

@@ -57,8 +57,8 @@ impl Trial {
                 is_sole_marketing_offer || run.is_some() && withholding_run(request, customer.id()).is_some();
             let cx = (is_held_out && supplies_trials)
                 .then(|| DecisionContext::new(customer, playbook, request, env).without_assignments())?;
-            let leading = LeadingOffer::new(&cx, &recommendation_key(&cx));
             let mut ranker = Kernel::for_current_thread();
+            let leading = LeadingOffer::new(&cx, &recommendation_key(&cx), &mut ranker);
             let mut selection = ranker.select(&cx, leading.lead);
             let trial = choose_and_steer(&cx, &leading, &mut selection, env, &mut ranker).trial?;
             Some(Trial { is_treated: false, ..trial })

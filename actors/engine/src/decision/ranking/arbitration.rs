@@ -5,6 +5,7 @@
 use crate::decision::context::DecisionContext;
 use crate::decision::price_plan::PlanInputs;
 use crate::decision::ranking::exploration::CandidatePool;
+use crate::decision::ranking::presented::find_displaced;
 use crate::decision::reasons::reason::ExclusionReason;
 use crate::decision::stages::{place, relations};
 use crate::effects::CapUse;
@@ -155,6 +156,30 @@ impl<'a> RankedListBuilder<'a> {
         None
     }
 
+    /// Calls `push_first`, which lists the offers of context weights with `first`, and keeps a place behind them for a presented offer.
+    /// Returns the index of that offer if it was listed.
+    pub fn list_first(
+        &mut self,
+        cx: &DecisionContext<'a>,
+        push_first: impl FnOnce(&mut Self),
+    ) -> Option<usize> {
+        let displaced = find_displaced(cx).map(|(_, scored)| scored);
+        let displaced = displaced.filter(|scored| self.limit > 1 && !self.listed.contains(&scored.ix));
+
+        let reserved = usize::from(displaced.is_some());
+        self.limit -= reserved;
+        push_first(self);
+        self.limit += reserved;
+
+        let displaced = displaced?;
+        let has_first = self.listed.iter().any(|ix| cx.comes_first(&cx.inputs.playbook.offers[*ix]));
+        (has_first && self.try_push(cx, displaced).is_none()).then_some(displaced.ix)
+    }
+
+    pub fn limit(&self) -> usize {
+        self.limit
+    }
+
     pub fn is_full(&self) -> bool {
         self.listed.len() >= self.limit
     }
@@ -194,8 +219,8 @@ pub fn rescore(
 }
 
 /// Builds the list from offers sorted by the ranking model, best first. For `model_score`, see [`rescore`].
-pub fn arrange(
-    cx: &DecisionContext<'_>,
+pub fn arrange<'a>(
+    cx: &DecisionContext<'a>,
     mut scored: Vec<ScoredOffer>,
     limit: usize,
     lead: Option<Lead<'_>>,
@@ -210,12 +235,21 @@ pub fn arrange(
     if let Some(leading) = leading.filter(|leading| builder.try_set_lead(cx, *leading)) {
         scored.retain(|other| other.ix != leading.ix);
     }
-    rescore(cx, &mut scored, &model_score);
-    scored.iter_mut().skip(RESCORED_MAX).for_each(|candidate| *candidate = model_score(candidate));
+
     let mut unlisted = Vec::new();
-    for candidate in scored {
-        unlisted.extend(builder.try_push(cx, candidate).map(|reason| (candidate, reason)));
+    let mut push_all = |builder: &mut RankedListBuilder<'a>, mut scored: Vec<ScoredOffer>| {
+        rescore(cx, &mut scored, &model_score);
+        scored.iter_mut().skip(RESCORED_MAX).for_each(|candidate| *candidate = model_score(candidate));
+        for candidate in scored {
+            unlisted.extend(builder.try_push(cx, candidate).map(|reason| (candidate, reason)));
+        }
+    };
+
+    let first = scored.extract_if(.., |candidate| cx.comes_first(&offers[candidate.ix])).collect();
+    if let Some(displaced) = builder.list_first(cx, |builder| push_all(builder, first)) {
+        scored.retain(|other| other.ix != displaced);
     }
+    push_all(&mut builder, scored);
     Ranking { lead: builder.lead, list: builder.list, unlisted, ..Ranking::default() }
 }
 

@@ -1,4 +1,4 @@
-//! A presented offer keeps ranking first, with its original price and terms.
+//! A presented offer keeps ranking first, with its original price and terms. Only a pin or a context weight with `first` precedes it.
 //!
 //! Only eligibility and protective rules are rechecked, not suitability, triggers, places, weights or value. Resending it is a
 //! new contact, subject to all contact limits. A journey may still send another offer.
@@ -20,23 +20,31 @@ use playbook::layers::Layer;
 use playbook::offer::Offer;
 use playbook::use_cases::RolloutStage;
 
-/// The presented offer that leads this decision, with its index.
-pub(crate) fn find_leading<'a>(cx: &DecisionContext<'a>) -> Option<(&'a PresentedOffer, ScoredOffer)> {
+/// The presented offers that this decision may list, by precedence.
+pub(crate) fn find_all<'a>(
+    cx: &DecisionContext<'a>,
+) -> impl Iterator<Item = (&'a PresentedOffer, ScoredOffer)> {
     let inputs = &cx.inputs;
     let is_outbound = inputs.request.direction == Direction::Outbound;
-    let is_allowed = |presented: &PresentedOffer| {
-        !is_outbound || !journeys_request_others(inputs.customer, &presented.original.offer)
-    };
-    inputs.customer.recommendations.presented(inputs.now).filter(|presented| is_allowed(presented)).find_map(
-        |presented| {
-            let ix = inputs.playbook.offer_ix(&presented.original.offer)?;
-            let offer = &inputs.playbook.offers[ix];
-            let is_permitted =
-                || if is_outbound { may_be_sent(cx, offer) } else { may_be_shown(cx, offer, presented) };
-            let leads = is_still_eligible(cx, offer) && is_permitted();
-            leads.then(|| (presented, current_score(cx, ix)))
-        },
-    )
+    inputs.customer.recommendations.presented(inputs.now).filter_map(move |presented| {
+        if is_outbound && journeys_request_others(inputs.customer, &presented.original.offer) {
+            return None;
+        }
+
+        let ix = inputs.playbook.offer_ix(&presented.original.offer)?;
+        let offer = &inputs.playbook.offers[ix];
+        let is_permitted =
+            || if is_outbound { may_be_sent(cx, offer) } else { may_be_shown(cx, offer, presented) };
+        (is_still_eligible(cx, offer) && is_permitted()).then(|| (presented, current_score(cx, ix)))
+    })
+}
+
+/// The presented offer that follows those of a context weight with `first`, if any of them is listed.
+pub(crate) fn find_displaced<'a>(cx: &DecisionContext<'a>) -> Option<(&'a PresentedOffer, ScoredOffer)> {
+    if cx.first_scopes.is_empty() {
+        return None;
+    }
+    find_all(cx).find(|(_, scored)| !cx.comes_first(&cx.inputs.playbook.offers[scored.ix]))
 }
 
 /// The price that a presented offer's texts repeat. In the first revision they showed the playbook's current price.

@@ -3,7 +3,7 @@
 use crate::decision::context::DecisionContext;
 use crate::decision::objectives::{best_hour, central, incremental};
 use crate::decision::ranking::arbitration::{ScoredOffer, value};
-use crate::decision::ranking::full_scan::{rank, screen_all};
+use crate::decision::ranking::full_scan::{FullScan, rank, screen_all};
 use crate::decision::ranking::propensity::{PropensityModel, Term, logit};
 use crate::decision::reasons::reason::ExclusionReason;
 use crate::decision::reasons::talking_points::talking_points;
@@ -142,7 +142,7 @@ pub(crate) fn explain(
 ) -> Explanation {
     let cx = DecisionContext::new(customer, playbook, request, env);
     let screened = screen_all(&cx);
-    let leading = LeadingOffer::new(&cx, &recommendation_key(&cx));
+    let leading = LeadingOffer::new(&cx, &recommendation_key(&cx), &mut FullScan);
     let ranking = rank(&cx, &screened.survivors, ITEMS_MAX, leading.lead);
 
     let counterfactual = decision.counterfactual.as_ref().and_then(|id| playbook.offer_ix(id));
@@ -167,10 +167,11 @@ pub(crate) fn explain(
         _ => silence.unwrap_or(ExclusionReason::Outranked),
     };
 
-    let leads = |ix: usize| leading.presented.is_some() && ranking.lead.is_some_and(|lead| lead.ix == ix);
+    // A presented offer is listed even if a stage excluded it.
+    let is_ranked = |ix: usize| ranking.lead.iter().chain(&ranking.list).any(|scored| scored.ix == ix);
     let listed_item = |ix: usize| decision.items.iter().find(|item| item.offer == playbook.offers[ix].id);
     let mut offer_results: Vec<OfferExplanation> = Vec::with_capacity(playbook.offers.len());
-    for (ix, reason) in screened.dropped.iter().chain(&ranking.unscored).filter(|(ix, _)| !leads(*ix)) {
+    for (ix, reason) in screened.dropped.iter().chain(&ranking.unscored).filter(|(ix, _)| !is_ranked(*ix)) {
         offer_results.push(explain_exclusion(&cx, *ix, *reason));
     }
 
@@ -360,6 +361,11 @@ fn describe_exclusion(
                     format!("blocked until {until} by {}: {}", block.by, block.reason),
                 )
             })
+        }
+        ExclusionReason::NotPurchasable => {
+            let refused = cx.refused_purchases.iter().find(|refused| refused.covers(offer));
+            let actual = refused.map(|refused| format!("it would be refused with {}", refused.code));
+            (Some("an acceptance that succeeds".to_owned()), actual)
         }
         ExclusionReason::Held => {
             let description = cx.sending_pause_for(offer).map_or_else(String::new, |hold| hold.description());

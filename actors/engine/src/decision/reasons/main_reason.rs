@@ -18,7 +18,7 @@ pub const PROFILING: &str = "profiling";
 pub const NO_OFFER: &str = "no_offer";
 
 /// One reason for each code that a decision reports.
-const REASONS: [ExclusionReason; 49] = [
+const REASONS: [ExclusionReason; 50] = [
     ExclusionReason::Channel,
     ExclusionReason::Purpose,
     ExclusionReason::InboundOnly,
@@ -57,6 +57,7 @@ const REASONS: [ExclusionReason; 49] = [
     ExclusionReason::Refused,
     ExclusionReason::Suppressed(Timestamp::MIN),
     ExclusionReason::Blocked(Timestamp::MIN),
+    ExclusionReason::NotPurchasable,
     ExclusionReason::Held,
     ExclusionReason::Cap(0),
     ExclusionReason::ContactsFull,

@@ -90,6 +90,8 @@ pub enum ExclusionReason {
     Suppressed(Timestamp),
     /// An override blocks the offer until this time.
     Blocked(Timestamp),
+    /// The offer's acceptance would be refused.
+    NotPurchasable,
     /// A hold has paused sending.
     Held,
     /// The cap at this index in `ContactPolicy::caps` is full.
@@ -180,6 +182,7 @@ impl ExclusionReason {
             ExclusionReason::Refused => (DecisionStage::Refusal, "refused"),
             ExclusionReason::Suppressed(_) => (DecisionStage::Refusal, "suppressed"),
             ExclusionReason::Blocked(_) => (DecisionStage::Refusal, "blocked"),
+            ExclusionReason::NotPurchasable => (DecisionStage::Refusal, "not_purchasable"),
             ExclusionReason::Held => (DecisionStage::Refusal, holds::CODE),
             ExclusionReason::Cap(_) => (DecisionStage::Caps, "cap"),
             ExclusionReason::ContactsFull => (DecisionStage::Caps, CONTACTS_FULL),

@@ -119,7 +119,8 @@ impl<'a> DecisionContext<'a> {
         self.policy.caps.iter().filter(move |(cap, _)| candidate.counts_in(cap)).map(|(_, usage)| usage)
     }
 
-    /// Checks refusals, suppressions, blocking overrides and per-offer holds. Depends on the offer's id, family, group and owner.
+    /// Checks refusals, suppressions, blocking overrides, per-offer holds, and that the offer can be bought. Depends on the offer's id, family,
+    /// group, owner, order and price plan.
     pub fn find_refusal_or_block(&self, offer: &Offer) -> Option<ExclusionReason> {
         let candidate = &self.candidate(offer);
         if let Some(refusal) = self.policy.refusal(candidate) {
@@ -127,6 +128,9 @@ impl<'a> DecisionContext<'a> {
         }
         if let Some(block) = self.policy.block(candidate) {
             return Some(ExclusionReason::Blocked(block.expires_at));
+        }
+        if self.refused_purchases.iter().any(|refused| refused.covers(offer)) {
+            return Some(ExclusionReason::NotPurchasable);
         }
         self.held_offers.contains(&&offer.id).then_some(ExclusionReason::Held)
     }

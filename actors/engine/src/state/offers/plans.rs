@@ -414,7 +414,7 @@ impl Plans {
     }
 
     /// Whether another plan can be stored, if necessary by evicting one that no longer applies.
-    fn has_capacity(&self, at: Timestamp) -> bool {
+    pub(crate) fn has_capacity(&self, at: Timestamp) -> bool {
         let applies = |ix: usize| self.replaced_at(ix).is_none() && at < self.issued[ix].ends_at();
         self.issued.len() < ISSUED_MAX || !(0..self.issued.len()).all(applies)
     }

@@ -21,6 +21,9 @@ const EVERYTHING: &str = "*";
 /// Marks a response to a journey that has the same id as an offer. Since `ClusterVersion::V2`.
 pub(crate) const JOURNEY_PREFIX: &str = "journey:";
 
+/// Takes the place of a sale's id in a suppression that first places caused.
+const AFTER_FIRST_PLACES: Option<u64> = Some(0);
+
 /// The suppressions, and the responses that may yet trigger one, oldest first.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct Refusals {
@@ -40,7 +43,7 @@ pub struct OfferSuppression {
     pub at: Timestamp,
     /// The end of the suppression, or `None` if it is permanent.
     pub until: Option<Timestamp>,
-    /// The sale whose failure lifts it. Since `ClusterVersion::V2`.
+    /// The sale whose failure lifts it, or 0 if a click or an acceptance does. Since `ClusterVersion::V2`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub sale: Option<u64>,
 }
@@ -78,7 +81,7 @@ impl ResponseSubject {
         ResponseSubject { offer: id(), family: id(), group: id(), owner: id() }
     }
 
-    fn id(&self, scope: SuppressScope) -> Name {
+    pub(crate) fn id(&self, scope: SuppressScope) -> Name {
         match scope {
             SuppressScope::Offer => Name::clone(&self.offer),
             SuppressScope::Family => Name::clone(&self.family),
@@ -210,6 +213,10 @@ impl Refusals {
 
     /// The kind of response that caused a suppression, preferring a rejection. `None` if it is past retention.
     pub fn cause(&self, suppression: &OfferSuppression) -> Option<ResponseKind> {
+        if suppression.sale == AFTER_FIRST_PLACES {
+            return Some(ResponseKind::Seen);
+        }
+
         let contributed = |response: &&CountedResponse| {
             response.at >= suppression.at
                 && is_same_id(suppression.scope, &response.subject.id(suppression.scope), &suppression.id)
@@ -276,6 +283,32 @@ impl Refusals {
         }
         self.evict_surplus();
         newly_suppressed
+    }
+
+    /// Applies a rule with `on: shown` whose count is complete.
+    pub(crate) fn suppress_after_first_places(
+        &mut self,
+        rule: &SuppressionRule,
+        subject: &ResponseSubject,
+        now: Timestamp,
+    ) {
+        self.suppress(OfferSuppression {
+            scope: rule.scope,
+            id: subject.id(rule.scope),
+            channels: rule.channels.clone(),
+            at: now,
+            until: rule.duration_ms.map(|duration_ms| now.plus_ms(duration_ms)),
+            sale: AFTER_FIRST_PLACES,
+        });
+    }
+
+    /// Ends the suppressions of an offer that first places caused. Returns whether there were any.
+    pub(crate) fn lift_after_first_places(&mut self, subject: &ResponseSubject) -> bool {
+        let count = self.suppressed.len();
+        self.suppressed.retain(|suppression| {
+            suppression.sale != AFTER_FIRST_PLACES || !suppression.covers_subject(subject)
+        });
+        self.suppressed.len() < count
     }
 
     /// Sets the suppressions aside while a sale's acceptance is recorded, so that its own are not merged into them.

@@ -160,6 +160,9 @@ impl Customer {
     fn absorb_protective_state(&mut self, other: &Customer) {
         self.refusals.absorb(&other.refusals);
         self.contacts.absorb(&other.contacts);
+        if !other.first_places.is_empty() {
+            self.first_places.absorb(&other.first_places);
+        }
         if !other.overrides.all().is_empty() {
             self.overrides.absorb(&other.overrides);
         }

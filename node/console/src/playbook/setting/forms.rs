@@ -110,6 +110,7 @@ pub(super) const SETTINGS: &[Setting] = &[
             ("After", &[
                 ("on", "Response", Select(Fixed(&[
                     ("rejected", "Rejected"), ("ignored", "Ignored"), ("clicked", "Clicked"), ("accepted", "Accepted"),
+                    ("shown", "Shown first, without a click or a response"),
                 ])), ""),
                 ("match", "Only for offers where", Text, "A rule such as c.family != 'bundle'. Empty: all offers."),
                 ("count", "Number of times", Number, "Empty: once."),

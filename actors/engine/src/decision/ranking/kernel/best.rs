@@ -9,7 +9,8 @@ use super::{Scratch, ties};
 use crate::decision::context::DecisionContext;
 use crate::decision::objectives::incremental;
 use crate::decision::ranking::arbitration::{
-    Lead, RankedListBuilder, ScoredOffer, active_weights, by_priority, context_weight, rescore, score,
+    Lead, RankedListBuilder, ScoredOffer, active_weights, by_priority, context_weight, includes, rescore,
+    score,
 };
 use crate::decision::ranking::propensity::{PROPENSITY_LOGARITHM_MIN, probability};
 use crate::decision::reasons::withheld::WithheldCounts;
@@ -85,12 +86,12 @@ pub fn select_best<'a>(
     lead: Option<Lead<'_>>,
     withheld: &mut WithheldCounts,
 ) -> RankedListBuilder<'a> {
-    let weights = active_weights(cx);
     let mut builder = RankedListBuilder::new(cx, limit);
     let leading = lead.and_then(|lead| match lead {
         Lead::Presented(scored_offer) => Some(scored_offer),
         Lead::Chosen(id) => {
             let offer_ix = cx.inputs.playbook.offer_ix(id)? as u32;
+            let weights = active_weights(cx);
             let result =
                 remaining.contains(offer_ix).then(|| exact_score(cx, index, scratch, offer_ix, &weights))?;
             result.ok().map(|scored_offer| model_score(cx, index, scratch, &scored_offer))
@@ -99,7 +100,47 @@ pub fn select_best<'a>(
     if let Some(leading) = leading.filter(|leading| builder.try_set_lead(cx, *leading)) {
         remaining.remove(leading.ix as u32);
     }
-    let mut top_k = if cx.rescores() { RESCORED_MAX } else { limit + SPARE_CANDIDATES };
+
+    if !cx.first_scopes.is_empty() {
+        let mut first = take_first(cx, index, remaining);
+        let displaced =
+            builder.list_first(cx, |builder| push_best(cx, index, scratch, &mut first, builder, withheld));
+        if let Some(displaced) = displaced {
+            remaining.remove(displaced as u32);
+        }
+    }
+    push_best(cx, index, scratch, remaining, &mut builder, withheld);
+    builder
+}
+
+/// Removes and returns the offers of context weights with `first`.
+fn take_first(cx: &DecisionContext<'_>, index: &OfferIndex, remaining: &mut Bits) -> Bits {
+    let offers = &cx.inputs.playbook.offers;
+    let is_in_scope =
+        |offer: &u32| cx.first_scopes.iter().any(|scope| includes(scope, &offers[*offer as usize]));
+    let by_class: Vec<bool> = index.scopes.representatives().iter().map(is_in_scope).collect();
+
+    let mut first = Bits::empty(index.offer_count);
+    for offer in remaining.iter().filter(|offer| by_class[index.scopes.class_of()[*offer as usize] as usize])
+    {
+        first.insert(offer);
+    }
+    first.subtract(&index.nothing_offers);
+    remaining.subtract(&first);
+    first
+}
+
+/// Appends the best offers of `remaining` until the list is full.
+fn push_best<'a>(
+    cx: &DecisionContext<'a>,
+    index: &OfferIndex,
+    scratch: &mut Scratch,
+    remaining: &mut Bits,
+    builder: &mut RankedListBuilder<'a>,
+    withheld: &mut WithheldCounts,
+) {
+    let weights = active_weights(cx);
+    let mut top_k = if cx.rescores() { RESCORED_MAX } else { builder.limit() + SPARE_CANDIDATES };
     let mut is_first_round = true;
     let mut scored = std::mem::take(&mut scratch.scored);
     while !builder.is_full() && !remaining.is_empty() {
@@ -135,12 +176,11 @@ pub fn select_best<'a>(
             }
         }
         if !builder.is_full() {
-            drop_blocked(cx, index, &builder, remaining);
+            drop_blocked(cx, index, builder, remaining);
         }
         top_k *= WIDENING_FACTOR;
     }
     scratch.scored = scored;
-    builder
 }
 
 /// Fills `candidates` with every remaining offer that may be among the best `top_k`. Returns whether that is all remaining offers.

@@ -138,6 +138,9 @@ fn mark_refused(cx: &DecisionContext<'_>, index: &OfferIndex, scratch: &mut Scra
     for offer in cx.blocked_offers().filter_map(|id| inputs.playbook.offer_ix(id)) {
         scratch.marked.insert(offer as u32);
     }
+    for refused in &cx.refused_purchases {
+        refused.for_each_offer(inputs.playbook, |offer| scratch.marked.insert(offer));
+    }
     let suppressions = inputs.customer.refusals.in_effect(&inputs.request.channel, inputs.now);
     for suppression in suppressions {
         let id = &*suppression.id;
