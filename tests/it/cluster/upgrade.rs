@@ -103,6 +103,8 @@ fn roll_back_and_upgrade(mut drill: Drill) {
     drill.finalize();
     work.assert_read_by_newer_release(drill.fleet.node(0).client());
     assert_playbook_ids_unchanged(drill.fleet.node(0).client());
+    // The open journeys confirm this order by a step, and must not send its new text as well.
+    features::add_confirmation(drill.fleet.node(0).client(), "first-credit").ok();
     drill.use_new_features();
     let mut fleet = drill.audit();
 

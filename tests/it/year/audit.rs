@@ -186,6 +186,7 @@ pub fn summarise(world: &World, days: u64) {
         "no message was accepted",
     );
     found.require(!orders.contains(&0), "orders lack a kind of result");
+    found.require(figures_of(&by_offer, charging::CONFIRMATION).sent > 0, "no sale was confirmed");
     let predicted = verdicts.get(&Verdict::MustSend).copied().unwrap_or(0);
     found.require(3 * predicted > total(&by_offer).sent, "under a third of the messages were predicted");
 }
@@ -271,7 +272,9 @@ fn check_origins(world: &World, runs: &[Json], books: &Sums) {
         }
     }
     let queued = world.site.get_all("/v1/messages/waiting", "waiting");
-    let is_counted = |message: &&Json| message["offer"] != "bill" && message["purpose"] != "order";
+    let is_counted = |message: &&Json| {
+        message["offer"] != "bill" && message["purpose"] != "order" && message["origin"]["kind"] != "order"
+    };
     let queued = Vec::from_iter(queued.iter().filter(is_counted));
     // A step that waits for the end of a pause is listed before it has a message.
     let paused_steps = queued
@@ -350,6 +353,7 @@ fn origin_key(origin: &Json) -> String {
     match text(&origin["kind"]) {
         "campaign" => format!("campaign:{}", text(&origin["campaign"])),
         "journey" => format!("journey:{}/{}", text(&origin["journey"]), text(&origin["step"])),
+        "order" => charging::CONFIRMATION_ORIGIN.to_owned(),
         kind => kind.to_owned(),
     }
 }

@@ -145,7 +145,7 @@ impl Message {
     }
 
     pub fn has_offer(&self) -> bool {
-        !self.origin.starts_with("journey:") || self.offer == "gift"
+        !(self.origin.starts_with("journey:") || self.origin.starts_with("order:")) || self.offer == "gift"
     }
 
     /// All texts are in the GSM alphabet.

@@ -1,10 +1,10 @@
 //! The charging system, which declines, times out and reports late, and its ledger of sales and rewards.
 
-use super::books::{ACCEPTANCE_CENTS, Source};
+use super::books::{ACCEPTANCE_CENTS, Books, Message, Source};
 use super::customers::{self, choose};
 use super::site::{cents, count, items, text};
 use super::world::{DAY, World, date, month};
-use super::{gateway, marketers, operations};
+use super::{gateway, marketers, operations, predictions};
 use crate::harness::{Gateway, GatewayResponse, until};
 use serde_json::{Value as Json, json};
 use std::sync::mpsc;
@@ -20,6 +20,10 @@ const REPORT_HOURS: u64 = 2 * DAY;
 const CHANNEL: &str = "charging";
 /// An order has arrived by then, even after two sending pauses.
 const ARRIVAL_HOURS: u64 = 4 * DAY;
+
+/// The subject and the origin of the text that confirms a sale. A credit has none.
+pub const CONFIRMATION: &str = "order:sale";
+pub const CONFIRMATION_ORIGIN: &str = "order:sale/on_done";
 
 pub struct ChargingSystem {
     pub server: Gateway,
@@ -159,6 +163,12 @@ pub fn expect_sale(world: &mut World, person: usize, source: Source, price_cents
     );
 }
 
+/// Whether an order of the offer has timed out and has no result yet, which keeps the customer from buying it again.
+pub fn is_in_doubt(books: &Books, person: usize, offer: &str) -> bool {
+    let mut in_doubt = books.orders.iter().filter(|order| order.state == State::TimedOut);
+    in_doubt.any(|order| order.reference == offer && books.survivor(order.person) == books.survivor(person))
+}
+
 /// Books the attempts that have arrived, and the orders whose result is overdue.
 pub fn collect(world: &mut World) {
     for (body, status) in Vec::from_iter(world.charging.attempts.try_iter()) {
@@ -278,12 +288,19 @@ fn receive(world: &mut World, body: &Json) -> Option<usize> {
 }
 
 fn report(world: &mut World, index: usize, result: State) {
-    let Order { person, id, .. } = world.books.orders[index].clone();
+    let Order { person, id, price_cents, state: earlier, .. } = world.books.orders[index].clone();
     if !world.books.is_erased(person) {
         let state = if result == State::Done { "done" } else { "failed" };
         let path = customers::path(person, &format!("/orders/{}", id.expect("the order has arrived")));
         world.site.post(&path, &json!({"state": state}));
         update(world, index, |order| order.state = result);
+
+        if result == State::Done && earlier != State::Done && price_cents.is_some() {
+            let survivor = world.books.survivor(person);
+            let confirmation =
+                Message::new(survivor, CONFIRMATION_ORIGIN, "shortcode", CONFIRMATION, world.hour);
+            predictions::expect(world, confirmation);
+        }
     }
 }
 

@@ -151,6 +151,7 @@ pub fn open_app(world: &mut World, number: usize) -> Json {
         sent.person == number && sent.offer == impression.offer && world.hour < sent.hour + sent.window_hours
     };
     let expected = match world.books.barriers(&impression)[..] {
+        [] if charging::is_in_doubt(&world.books, number, "pass") => 1,
         [] => 2,
         // An offer that was sent before the customer entered the group still stands.
         [CONTROL_GROUP] => usize::from(world.books.messages.iter().any(is_open_offer)),
@@ -329,6 +330,7 @@ fn acceptance_counts(world: &World, message: &Message, at: u64) -> Option<bool> 
     let is_refused = message.status == Status::Accepted
         || at >= message.hour + message.window_hours
         || earlier > Some(message.hour)
+        || charging::is_in_doubt(&world.books, message.person, &message.offer)
         || (message.offer == "router" && world.books.households_with_router.contains(&person.household))
         || (offer["order"].is_string() && !world.catalogue.is_available(&message.offer));
     if is_refused {

@@ -127,6 +127,7 @@ fn read(world: &World, body: &Json) -> Message {
         ("renewal", "shortcode") => "journey:renewal/thanks".to_owned(),
         ("renewal", _) => "journey:renewal/tips".to_owned(),
         ("dunning" | "welcome", _) => format!("journey:{offer}/{}", text(&body["content"]["text"])),
+        (charging::CONFIRMATION, _) => charging::CONFIRMATION_ORIGIN.to_owned(),
         ("gift", _) => "journey:renewal/gift".to_owned(),
         _ => campaigns::sender(world, offer, channel).map_or_else(String::new, campaigns::Run::origin),
     };

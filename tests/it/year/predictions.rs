@@ -4,9 +4,9 @@
 //! a trigger without a message, unless the books know a reason. For the protections, see [`Books::barriers`](super::books::Books::barriers).
 
 use super::books::{MONTHLY_SAMPLES, Message, Status, WEEKLY_CAP};
-use super::campaigns;
 use super::customers::path;
 use super::world::{DAY, World};
+use super::{campaigns, charging};
 use std::collections::BTreeMap;
 
 /// Quiet hours or an earlier message may delay the first attempt for this long.
@@ -145,6 +145,8 @@ fn predict(world: &World, trigger: &Trigger) -> Verdict {
     }
     let is_uncertain = world.carrier.is_disrupted(world.hour)
         || books.paused_channels.contains(due.channel.as_str())
+        // The order may have timed out just after the round.
+        || charging::is_in_doubt(books, due.person, &due.offer)
         // The gift follows a mail.
         || (due.offer == "gift" && books.paused_channels.contains("email"))
         || (due.offer == "router" && books.households_with_router.contains(&person.household))

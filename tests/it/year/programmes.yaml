@@ -1,6 +1,11 @@
 # Orders, and the journeys that nobody edits. The text of each message is the id of its step.
 orders:
-  - {id: sale, to: charging, report_within: 2d, cost: "0.3", data: {reference: c.offer, price: c.price}}
+  - id: sale
+    to: charging
+    report_within: 2d
+    cost: "0.3"
+    data: {reference: c.offer, price: c.price}
+    on_done: {channel: shortcode, content: {text: on_done}}
   - id: credit
     to: charging
     report_within: 2d

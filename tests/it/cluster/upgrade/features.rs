@@ -43,6 +43,30 @@ const FEATURES: &[Feature] = &[
         },
     },
     Feature {
+        since: ClusterVersion::V3,
+        keyword: "on_done",
+        request: |client| add_confirmation(client, "bundle"),
+    },
+    Feature {
+        since: ClusterVersion::V3,
+        keyword: "on_failed",
+        request: |client| {
+            let apology = json!({"channel": "courier", "content": {"text": "It has failed"}});
+            let offer =
+                json!({"value": {"clv": 1}, "journey_only": true, "order": "bundle", "on_failed": apology});
+            publish_item(client, "offers", "bundle", &offer)
+        },
+    },
+    Feature {
+        since: ClusterVersion::V3,
+        keyword: "wait_in_doubt",
+        request: |client| {
+            let step = json!({"id": "book", "order": "bundle", "wait_in_doubt": true, "then": "end"});
+            let journey = json!({"entry": {"when": "t.mobile == 'none'"}, "steps": [step]});
+            publish_item(client, "journeys", "bundle", &journey)
+        },
+    },
+    Feature {
         since: ClusterVersion::TEST,
         keyword: "test_release",
         request: |client| publish_file(client, "key.yaml", "test_release: 1"),
@@ -108,6 +132,12 @@ pub fn publish_file(client: &Client, name: &str, text: &str) -> Reply {
     let mut files = client.get(&format!("/v1/playbooks/{}/files", active(client))).ok()["files"].take();
     files.as_array_mut().expect("a list").push(json!({"name": name, "text": text}));
     client.json("POST", "/v1/playbooks", &json!({"files": files, "activate": true}))
+}
+
+/// Publishes an order with `on_done`.
+pub fn add_confirmation(client: &Client, order: &str) -> Reply {
+    let confirmation = json!({"channel": "courier", "content": {"text": "It is done"}});
+    publish_item(client, "orders", order, &json!({"to": "fulfilment", "on_done": confirmation}))
 }
 
 fn publish_item(client: &Client, section: &str, id: &str, item: &Json) -> Reply {
