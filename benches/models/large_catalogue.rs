@@ -4,7 +4,7 @@
 //! decision, and one rejection in eight is learned from. Gains are the true acceptance rates of first places, for other customers.
 //!
 //! Baselines in the same run: the history alone, and 30 declared affinities per offer. Budget: learned weights, and a catalogue of
-//! identical offers, take at most 1.3 times as long as that. The argument is the number of visits, by default a million.
+//! identical offers, take at most 1.3 times as long as that. The argument is the number of visits, by default 200,000.
 
 #[path = "large_catalogue/world.rs"]
 mod world;
@@ -35,13 +35,13 @@ fn main() {
     let quick = std::env::args().any(|argument| argument == "--test");
     let (offers, customers, batch_size) = if quick { (200, 40, 20) } else { (20_000, 40_000, 6_000) };
     let visits = std::env::args().find_map(|argument| argument.parse().ok());
-    let visits = visits.unwrap_or(if quick { 200 } else { 1_000_000 });
+    let visits = visits.unwrap_or(if quick { 200 } else { 200_000 });
     let world = World::new(offers);
-    let playbook = world.playbook(|_| String::new());
+    let [earlier, playbook] = [offers - 1, offers].map(|count| World::playbook(count, |_| String::new()));
 
     let started_at = now();
-    let mut sample = HistorySample::new(Arc::clone(&playbook));
-    (0..customers).for_each(|n| sample.add(world.history(n, &playbook)));
+    let mut sample = HistorySample::new(Arc::clone(&earlier));
+    (0..customers).for_each(|n| sample.add(world.history(n, &earlier)));
     let (history, report) = sample.train(today(), &[]);
     let history = Arc::new(history.expect("purchases"));
     println!(
@@ -74,8 +74,9 @@ fn main() {
         }
     }
 
-    let declared =
-        |tags: u64| PlaybookState::new(world.playbook(|offer| world::affinities(offer, tags)), today());
+    let declared = |tags: u64| {
+        PlaybookState::new(World::playbook(offers, |offer| world::affinities(offer, tags)), today())
+    };
     let methods = [
         ("30 affinities", declared(world::TAGS)),
         ("30 affinities, a tenth of them present", declared(10 * world::TAGS)),

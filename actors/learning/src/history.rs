@@ -23,7 +23,7 @@ use playbook::base::msgpack;
 use playbook::base::unreadable::Unreadable;
 use playbook::{Name, Playbook, TagNumber, Timestamp};
 use serde::{Deserialize, Serialize};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::sync::Arc;
 
@@ -50,6 +50,8 @@ struct HistoryBody {
     features: Vec<HistoryFeature>,
     /// The offers that somebody bought.
     offers: BTreeMap<Name, OfferHistory>,
+    /// The other offers of that time, which tells them from those that were added since.
+    unbought: BTreeSet<Name>,
     /// The encoded table of the regression on responses, or nothing.
     responses: Vec<u8>,
 }

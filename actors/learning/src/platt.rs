@@ -13,7 +13,10 @@ use xxhash_rust::xxh3::xxh3_64;
 /// The prior precisions of the change in level, around 0, and of the slope, around 1.
 const PRECISIONS: [f64; 2] = [0.25, 10.0];
 /// The slope stays positive, so that the order of the scores is kept.
-const SLOPES: (f64, f64) = (0.05, 3.0);
+const IMPORTED_SLOPES: (f64, f64) = (0.05, 3.0);
+/// Outcomes come from first places, whose scores differ largely by noise. The flat slope that they show would let offers that the history
+/// rates far lower overtake them.
+const HISTORY_SLOPES: (f64, f64) = (0.7, 3.0);
 const NEWTON_STEPS: usize = 12;
 
 /// Since `ClusterVersion::V3`. The default changes nothing.
@@ -52,6 +55,7 @@ impl Line {
         let scored = examples.filter(|example| example.history_logit != 0.0);
         fit_by_channel(
             scored,
+            HISTORY_SLOPES,
             |example| (example.prior_logit + example.weights_logit, example.history_logit),
             |line, _| line,
         )
@@ -65,7 +69,8 @@ impl ImportedCalibration {
             let offer = model.offer.as_ref()?;
             let own = examples.iter().copied().filter(|example| example.offer == *offer);
             let with_level = |line: Line, level| Line { intercept: line.intercept + level, ..line };
-            let by_channel = fit_by_channel(own, |example| (0.0, example.prior_logit), with_level);
+            let by_channel =
+                fit_by_channel(own, IMPORTED_SLOPES, |example| (0.0, example.prior_logit), with_level);
             Some((Name::clone(offer), ImportedCalibration { model: fingerprint(model), by_channel }))
         };
         playbook.models.iter().filter_map(calibrate).collect()
@@ -104,6 +109,7 @@ fn fingerprint(model: &ImportedModel) -> u64 {
 /// `split` gives an example's offset and score. `finish` gets the line that keeps the mean score, and the change in level.
 fn fit_by_channel<'a>(
     examples: impl Iterator<Item = &'a TrainingExample>,
+    (slope_min, slope_max): (f64, f64),
     split: impl Fn(&TrainingExample) -> (f64, f64),
     finish: impl Fn(Line, f64) -> Line,
 ) -> BTreeMap<Name, Line> {
@@ -132,7 +138,7 @@ fn fit_by_channel<'a>(
             // Steps are limited, since Newton's method overshoots where acceptances are rare.
             let slope_step =
                 (of_level * gradient[1] - mixed * gradient[0]) / (of_level * of_slope - mixed * mixed);
-            let next_slope = (slope + slope_step.clamp(-0.25, 0.25)).clamp(SLOPES.0, SLOPES.1);
+            let next_slope = (slope + slope_step.clamp(-0.25, 0.25)).clamp(slope_min, slope_max);
             level += ((gradient[0] - mixed * (next_slope - slope)) / of_level).clamp(-1.0, 1.0);
             slope = next_slope;
         }
@@ -150,7 +156,7 @@ mod tests {
     fn each_channel_gets_the_slope_of_its_outcomes() {
         let mut rng = SplitMix64::new(1);
         let mut examples = Vec::new();
-        for (channel, level, slope) in [("app", 2.0, 0.5), ("sms", 0.0, 1.5), ("web", 1.0, 0.0)] {
+        for (channel, level, slope) in [("app", 2.0, 0.8), ("sms", 0.0, 1.5), ("web", 1.0, 0.0)] {
             for _ in 0..20_000 {
                 let history_logit = 4.0 * rng.unit() - 2.0;
                 let accepted = rng.random_bool(1.0 / (1.0 + f64::exp(3.0 - level - slope * history_logit)));
@@ -166,7 +172,7 @@ mod tests {
         }
 
         let lines = Line::of_history(examples.iter());
-        for (channel, expected) in [("app", 0.5), ("sms", 1.5), ("web", SLOPES.0)] {
+        for (channel, expected) in [("app", 0.8), ("sms", 1.5), ("web", HISTORY_SLOPES.0)] {
             let Line { intercept, slope } = lines[channel];
             assert!(
                 (slope - expected).abs() < 0.08 && intercept.abs() < 0.03,

@@ -49,15 +49,12 @@ impl LinearRanking {
             playbook.offers_with_imported_model().chain(pinned).map(|ix| ix as u32).collect();
         exceptions.sort_unstable();
 
-        let new_offers =
-            history.as_ref().filter(|_| playbook.objective.window_ms().is_none()).map(|history| {
-                let outcomes = |ix| model.and_then(|model| model.offer_outcome_count(ix)).unwrap_or(0);
-                let mut new_offers = Bits::empty(playbook.offers.len());
-                for ix in history.unknown_offers().filter(|ix| outcomes(*ix as usize) < NEW_OFFER_OUTCOMES) {
-                    new_offers.insert(ix);
-                }
-                new_offers
-            });
+        let new_offers = match &history {
+            Some(history) if playbook.objective.window_ms().is_none() => {
+                Some(find_new_offers(playbook, history, model.map(Arc::as_ref)))
+            }
+            _ => None,
+        };
 
         let ranking =
             LinearRanking { history, model: linear, exceptions, tie_classes: Vec::new(), new_offers };
@@ -95,4 +92,18 @@ impl LinearRanking {
         };
         playbook.offers.iter().enumerate().map(class_of).collect()
     }
+}
+
+/// Offers that were added since the history come first. A large catalogue has thousands that nobody bought, which would leave each too few
+/// impressions to be found.
+fn find_new_offers(playbook: &Playbook, history: &HistoryModel, model: Option<&OfferModel>) -> Bits {
+    let outcomes = |ix: u32| model.and_then(|model| model.offer_outcome_count(ix as usize)).unwrap_or(0);
+    let mut new_offers = Bits::empty(playbook.offers.len());
+    for unknown in history.unknown_offers() {
+        unknown.iter().filter(|ix| outcomes(**ix) < NEW_OFFER_OUTCOMES).for_each(|ix| new_offers.insert(*ix));
+        if !new_offers.is_empty() {
+            break;
+        }
+    }
+    new_offers
 }

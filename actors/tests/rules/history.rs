@@ -231,7 +231,7 @@ fn tags_recommend_to_customers_without_purchases_unless_they_restate_one() {
 #[test]
 fn an_offer_without_history_starts_at_its_familys_mean_and_is_explored() {
     let family = |n: usize| format!("{}, family: f{}", bought_once(n), if n == 59 { 20 } else { n });
-    let table = published(train(&catalogue(23, 0.0, family), 1_000, &[], sequence).0);
+    let table = published(train(&catalogue(30, 0.0, family), 1_000, &[], sequence).0);
     let decision = decide(&mut owner("ann", &catalogue(60, 0.0, family), &table, &[]));
     let [first, second] = [0, 1].map(|place| &decision.items[place]);
     assert!(
@@ -239,22 +239,24 @@ fn an_offer_without_history_starts_at_its_familys_mean_and_is_explored() {
             && [&*first.offer, &*second.offer].contains(&"p59")
     );
 
-    // `p23` is new. It gets 5 % of the exploration, and its part of the rest.
-    let playbook =
-        catalogue(24, 1.0, |n| format!("{}, lever: {}", bought_once(n), if n == 23 { -99 } else { 0 }));
-    let template = owner("ann", &playbook, &table, &[]);
-    let mut shown = 0;
-    for n in 0..600 {
-        let mut ann = Subject::new(Arc::clone(&playbook));
-        (ann.active, ann.snapshot) = (template.active.clone(), template.snapshot.clone());
-        ann.wait(n);
-        let first = &ann.decide("app", Direction::Inbound).items[0];
-        if &*first.offer == "p23" {
-            assert!((first.shown_probability - (0.05 + 0.05 / 24.0)).abs() < 1e-12);
-            shown += 1;
+    // Nobody bought `p23` to `p29`. They share 5 % of the exploration, unless `p30` is added, which then gets it alone.
+    for (count, share, expected) in [(30, 0.05 / 7.0, 1..=15), (31, 0.05, 15..=50)] {
+        let lever = |n: usize| if n + 1 == count { -99 } else { 0 };
+        let playbook = catalogue(count, 1.0, |n| format!("{}, lever: {}", bought_once(n), lever(n)));
+        let template = owner("ann", &playbook, &table, &[]);
+        let mut shown = 0;
+        for n in 0..600 {
+            let mut ann = Subject::new(Arc::clone(&playbook));
+            (ann.active, ann.snapshot) = (template.active.clone(), template.snapshot.clone());
+            ann.wait(n);
+            let first = &ann.decide("app", Direction::Inbound).items[0];
+            if *first.offer == format!("p{}", count - 1) {
+                assert!((first.shown_probability - (share + 0.05 / count as f64)).abs() < 1e-12);
+                shown += 1;
+            }
         }
+        assert!(expected.contains(&shown), "{shown} of {count} offers");
     }
-    assert!((15..=50).contains(&shown), "{shown}");
 }
 
 #[test]

@@ -1,8 +1,8 @@
 //! Customers with known tastes.
 //!
 //! Offers come in families of 100, with Zipf popularity. A family appeals to the quarter of customers who are highest in one tag, and to
-//! those who bought from the family before it. The app shifts each family's log-odds, which the history can't show. The last offer has no
-//! history, and is the best for the 5 % who are fans.
+//! those who bought from the family before it. The app shifts each family's log-odds, which the history can't show. The last offer is added
+//! after the history was learned, and is the best for the 5 % who are fans.
 
 use compiler::compile::compile;
 use engine::inputs::Turn;
@@ -64,11 +64,11 @@ impl World {
         self.offer_count - 1
     }
 
-    pub fn playbook(&self, affinities: impl Fn(usize) -> String) -> Arc<Playbook> {
+    pub fn playbook(offer_count: usize, affinities: impl Fn(usize) -> String) -> Arc<Playbook> {
         let mut text = String::from("family_max: 13\ntags:\n");
         (0..10 * TAGS).for_each(|n| writeln!(text, "  - {{id: t{n:04}, type: int}}").expect("text"));
         text.push_str("offers:\n");
-        for n in 0..self.offer_count {
+        for n in 0..offer_count {
             let (family, affinities) = (n / FAMILY_SIZE, affinities(n));
             writeln!(
                 text,

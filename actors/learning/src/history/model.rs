@@ -32,6 +32,8 @@ pub struct HistoryModel {
     imported: Bits,
     /// The offers without a purchase or a response.
     unknown: Vec<u32>,
+    /// Those of them that were added to the playbook after the history was learned.
+    added: Vec<u32>,
     /// Bounds the error of a sum by postings.
     slack: f32,
 }
@@ -101,6 +103,12 @@ impl HistoryModel {
             }
         }
 
+        let is_added = |ix: &u32| {
+            let id = &playbook.offers[*ix as usize].id;
+            !body.offers.contains_key(id) && !body.unbought.contains(id)
+        };
+        let added = unknown.iter().copied().filter(is_added).collect();
+
         let popularity = |ix: usize| {
             histories.iter().map(move |history| Some(log_odds(history.as_ref()?.popularity[ix]) as f32))
         };
@@ -117,6 +125,7 @@ impl HistoryModel {
             responses: responses.map(|table| OfferWeights::new(playbook, table, std::iter::empty())),
             imported,
             unknown,
+            added,
         }
     }
 
@@ -232,9 +241,9 @@ impl HistoryModel {
         !self.imported.contains(offer_ix as u32)
     }
 
-    /// The indices of the offers without a purchase or a response.
-    pub(crate) fn unknown_offers(&self) -> impl Iterator<Item = u32> {
-        self.unknown.iter().copied()
+    /// The indices of the offers without a purchase or a response: those added after the history was learned, and all of them.
+    pub(crate) fn unknown_offers(&self) -> [&[u32]; 2] {
+        [&self.added, &self.unknown]
     }
 
     /// Equal for offers that the history scores alike for every customer.

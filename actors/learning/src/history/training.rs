@@ -36,12 +36,16 @@ impl HistorySample {
             strengths: PurchaseStrengths::default(),
             features: Vec::new(),
             offers: BTreeMap::new(),
+            unbought: BTreeSet::new(),
             responses: Vec::new(),
         };
 
         if self.buyers.len() >= CUSTOMERS_MIN {
             self.learn_purchases(&mut body);
         }
+        let ids = self.playbook.offers.iter().map(|offer| &offer.id);
+        body.unbought = ids.filter(|id| !body.offers.contains_key(*id)).cloned().collect();
+
         let purchases = HistoryModel::new(&self.playbook, &body, None);
         let responses = responses::train(&self, &purchases, kept_tags, &mut body.report);
         if body.offers.is_empty() && responses.is_none() {
