@@ -238,7 +238,7 @@ events:
     data: {survey: string, answer: string}
     updates:
       - {tag: exit_reason, last: data.answer, when: "data.survey == 'exit'"}
-  - type: rapport.reply                               # every text a customer writes back; means: stop, start, yes, no, unknown
+  - type: rapport.reply                               # every text a customer writes back; means: stop, start, yes, no, answer, unknown
     data: {channel: string, text: string, means: string, offer: string}
     updates:
       - {tag: last_reply, last: data.text}

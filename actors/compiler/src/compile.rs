@@ -22,7 +22,7 @@ mod tag_advice;
 mod extras;
 mod relations;
 mod purchases;
-mod orders;
+pub(crate) mod orders;
 mod order_texts;
 mod messages;
 mod vouchers;
@@ -335,6 +335,7 @@ fn compile_sections(
         texts: &texts,
         channels: &channels,
         preferred_channel: &preferred_channel,
+        replies: Some(&replies),
         experiments: &experiments,
         orders: &orders,
     };

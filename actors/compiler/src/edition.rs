@@ -3,8 +3,10 @@
 //! Its defaults are written into the source when files are read. They therefore enter the playbook's id and its journeys' versions,
 //! and neither a stored playbook nor the engine depends on this module. For warnings, see `CompileContext::error_since`.
 
+use crate::compile::orders::channels_for_orders;
 use crate::source::{Located, Source};
 use crate::text::{DiagnosticSink, FilePosition};
+use playbook::base::case_folding::is_same_name;
 use playbook::base::version::ClusterVersion;
 use playbook::replies::REPLY_EVENT;
 use std::fmt::Display;
@@ -84,6 +86,7 @@ pub(crate) fn resolve_defaults(source: &mut Source) -> Vec<ResolvedDefault> {
     }
     if Edition::from_source(source) >= Edition::THIRD {
         resolver.resolve_order_steps(source);
+        resolver.resolve_question_gaps(source);
     }
     resolver.resolved
 }
@@ -176,6 +179,17 @@ impl Resolver {
             for step in journey.path.iter_mut().filter(|step| step.order.is_some()) {
                 let name = format!("journey {}, step {}: wait_in_doubt", journey.id.value, step.id.value);
                 self.set_default(&mut step.wait_in_doubt, true, step.id.at, name);
+            }
+        }
+    }
+
+    fn resolve_question_gaps(&mut self, source: &mut Source) {
+        let order_channels = Vec::from_iter(channels_for_orders(source).into_iter().map(str::to_owned));
+
+        for (name, channel) in &mut source.channels {
+            if !is_same_name(&channel.kind.value, "inbound") && !order_channels.contains(name) {
+                let label = format!("channel {name}: question_gap");
+                self.set_default(&mut channel.question_gap, "30m".to_owned(), channel.kind.at, label);
             }
         }
     }

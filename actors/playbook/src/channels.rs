@@ -23,6 +23,8 @@ pub struct Channel {
     pub to: Option<AddressSource>,
     /// The SMS alphabet, which determines the billable parts; `None` for other channels.
     pub sms: Option<Alphabet>,
+    /// The least time between two marketing questions to a customer; 0 for none.
+    pub question_gap_ms: i64,
     /// `None`: the channel does not send.
     pub adapter: Option<Adapter>,
 }

@@ -7,6 +7,7 @@ use crate::base::value::{Name, Value};
 use crate::conditions::Conditions;
 use crate::contact_rules::CalendarUnit;
 use crate::extras::Variant;
+use crate::replies::question::Question;
 use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
 
@@ -127,6 +128,14 @@ impl Journey {
         self.steps.iter().find(|step| *step.id == *id)
     }
 
+    /// The questions of its message steps.
+    pub fn questions(&self) -> impl Iterator<Item = &Question> {
+        self.steps.iter().filter_map(|step| match &step.action {
+            Action::Message(message) => message.question.as_ref(),
+            _ => None,
+        })
+    }
+
     /// The orders that accepting a step's offer may place first, without another offer in between.
     pub fn orders_after_acceptance(&self, offer_step: &OfferStep) -> Vec<&Name> {
         let mut orders = Vec::new();
@@ -141,6 +150,7 @@ impl Journey {
                 Action::Branch(branches) => pending.extend(branches.iter().map(|(_, then)| *then)),
                 Action::Message(step) => {
                     pending.extend([step.then, step.otherwise, step.capped.and_then(|capped| capped.then)]);
+                    pending.extend(step.question.iter().flat_map(Question::targets));
                 }
                 Action::SetTag { then, .. } | Action::Goal { then, .. } => pending.push(*then),
                 Action::Offer(_) | Action::Exit { .. } => {}
@@ -413,6 +423,7 @@ pub struct MessageStep {
     pub conditions: Conditions,
     /// The message is skipped unless this rule is true.
     pub only_while: Option<Rule>,
+    /// With a `question`, this is the end, and is never taken.
     pub then: StepTarget,
     /// The next step if the message may not be sent.
     pub otherwise: StepTarget,
@@ -420,4 +431,6 @@ pub struct MessageStep {
     pub capped: Option<DelayedTransition>,
     /// Whether a YES or NO answers this message instead of an older offer.
     pub claims_replies: bool,
+    /// Set if the step has `answers`.
+    pub question: Option<Question>,
 }

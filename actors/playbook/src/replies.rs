@@ -4,6 +4,7 @@
 //! Opt-outs are also recognised in free text (`replies/builtin_phrases.rs`). For their effects, see `engine::conversation::text_reply`.
 
 mod builtin_phrases;
+pub mod question;
 
 use crate::base::value::Name;
 use crate::locale::look_up_language;
@@ -28,6 +29,8 @@ crate::string_enum! {
         No = "no",
         /// Unrecognised, or ambiguous between languages.
         Unknown = "unknown",
+        /// One of a journey step's answers, with no other meaning. Since `ClusterVersion::V3`.
+        Answer = "answer",
     }
 }
 
@@ -76,19 +79,18 @@ impl Replies {
             .or_else(|| self.refusal_texts.values().next())
     }
 
-    /// A stop keyword applies in every language. Other keywords from a different language apply if all languages that declare
-    /// them agree.
+    /// Whether a text can accept an offer.
+    pub fn has_yes_keyword(&self) -> bool {
+        self.keywords.values().flatten().any(|(_, meaning)| *meaning == ReplyIntent::Yes)
+    }
+
+    /// A stop keyword applies in every language.
     fn declared_intent(&self, text: &str, language: Option<&str>) -> ReplyIntent {
         let Some(meanings) = self.keywords.get(&normalize_keyword(text)) else { return ReplyIntent::Unknown };
         if meanings.iter().any(|(_, meaning)| *meaning == ReplyIntent::Stop) {
             return ReplyIntent::Stop;
         }
-        let in_language = look_up_language(language, meanings.iter().map(|entry| (&entry.0, entry)));
-        let agree = || meanings.windows(2).all(|pair| pair[0].1 == pair[1].1);
-        match in_language.or_else(|| meanings.first().filter(|_| agree())) {
-            Some((_, meaning)) => *meaning,
-            None => ReplyIntent::Unknown,
-        }
+        meaning_in_language(meanings, language).unwrap_or(ReplyIntent::Unknown)
     }
 
     /// Whether the playbook declares the phrase as an opt-out keyword.
@@ -96,6 +98,15 @@ impl Replies {
         let meanings = self.keywords.get(phrase).into_iter().flatten();
         meanings.into_iter().any(|(_, meaning)| *meaning == ReplyIntent::Stop)
     }
+}
+
+/// A keyword's meaning in the customer's language, or else the one on which all languages that declare it agree.
+fn meaning_in_language<T: Copy + PartialEq>(meanings: &[(Name, T)], language: Option<&str>) -> Option<T> {
+    if let Some(meaning) = look_up_language(language, meanings.iter().map(|entry| (&entry.0, entry.1))) {
+        return Some(meaning);
+    }
+    let (_, first) = meanings.first()?;
+    meanings.iter().all(|(_, meaning)| meaning == first).then_some(*first)
 }
 
 /// Removes case, accents and the punctuation around words: `« Arrêtez ! »` becomes `arretez`.

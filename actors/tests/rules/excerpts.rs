@@ -58,6 +58,22 @@ fn an_excerpt_has_its_indirect_declarations_and_nothing_unrelated() {
 }
 
 #[test]
+fn an_excerpt_with_answers_has_the_event_of_replies() {
+    let text = "
+events: [{type: begin}, {type: rapport.reply, data: {text: string}}]
+channels: {sms: {kind: file, path: unrelated_path}}
+replies: {en: {'yes': [start]}}
+journeys:
+  - id: survey
+    entry: {on: begin}
+    steps:
+      - {id: ask, message: {channel: sms, purpose: service, content: {text: Ready}}, answers: [{words: [start], then: echo}]}
+      - {id: echo, message: {channel: sms, purpose: service, content: {text: '{{ event.text }}'}}, then: end}
+";
+    assert_eq!(check(&[("all.yaml".to_owned(), text.to_owned())]), 1);
+}
+
+#[test]
 fn all_excerpts_of_the_sample_playbook_compile_alike() {
     let entries =
         std::fs::read_dir(concat!(env!("CARGO_MANIFEST_DIR"), "/../playbooks/telco")).expect("the sample");

@@ -110,6 +110,7 @@ mod refusals_for_ever;
 mod overrides;
 mod plans;
 mod preflight;
+mod questions;
 mod responses;
 mod results;
 mod answers;

@@ -142,6 +142,7 @@ pub fn waiting(reason: &str) -> String {
         "best_hour" => "it waits for the customer's best send time",
         "in_order" => "an earlier message or billing instruction must be delivered first",
         "held" => "sending is on hold",
+        "question_gap" => "another question was sent in the channel too recently",
         "run_rate" => "the campaign sends its deferred messages at its rate",
         other => return other.replace('_', " "),
     };

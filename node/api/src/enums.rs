@@ -45,7 +45,7 @@ string_enums! {
     /// The state of an alias link.
     LinkStateWord: "pending", "active", "ending";
     /// The meaning of a text reply.
-    MeaningWord: "stop", "start", "yes", "no", "unknown";
+    MeaningWord: "stop", "start", "yes", "no", "unknown", "answer";
     /// Why nothing was applied.
     NotAppliedWord: "repeated", "expired", "out_of_stock", "no_offer", "unknown_contact", "wrong_offer", "wrong_decision",
         "time_in_future", "time_too_old", "needs_event", "offer_ended", "step_left", "not_eligible", "excluded", "order_limit",
@@ -63,7 +63,8 @@ string_enums! {
     /// A campaign run's result for a customer.
     RunResultWord: "queued", "deferred", "withheld", "entered", "no_decision";
     /// Why a message waits.
-    WaitWord: "gateway_down", "retry", "in_hand", "queue_full", "quiet_hours", "best_hour", "in_order", "held", "blocklist", "run_rate";
+    WaitWord: "gateway_down", "retry", "in_hand", "queue_full", "quiet_hours", "best_hour", "in_order", "held", "blocklist", "run_rate",
+        "question_gap";
     /// The result of a test message.
     TestResultWord: "sent", "not_sent", "doubtful", "refused";
     /// The stage of a decision that excluded an offer.

@@ -69,10 +69,10 @@ impl ReplyReport {
 /// The result of a text reply.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct ReplyAnswer {
-    /// stop, start, yes, no or unknown.
+    /// stop, start, yes, no, answer (another word or a number that a journey step takes) or unknown.
     #[schemars(with = "MeaningWord")]
     pub means: EnumStr,
-    /// Whether the reply withdrew a consent or responded to an offer.
+    /// Whether the reply withdrew a consent, responded to an offer or answered a journey step.
     pub applied: bool,
     /// For a STOP, and a reply by address: whether it came from a known customer. If not, a STOP is still
     /// stored.

@@ -54,7 +54,7 @@ pub struct WaitingDispatch {
     pub origin: Option<OriginAnswer>,
     /// When it was decided.
     pub since: Time,
-    /// The reason for waiting: gateway_down, retry, in_hand (in flight), queue_full, quiet_hours, best_hour, in_order, held, blocklist or run_rate.
+    /// The reason for waiting: gateway_down, retry, in_hand (in flight), queue_full, quiet_hours, best_hour, in_order, question_gap, held, blocklist or run_rate.
     #[schemars(with = "WaitWord")]
     pub reason: EnumStr,
     /// How often it was handed to its gateway.

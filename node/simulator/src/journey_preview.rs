@@ -6,7 +6,7 @@ use crate::simulator::Simulator;
 use crate::timeline::{RecordKind, SentMessage};
 use actix_web::{HttpRequest, web};
 use engine::inputs::event::{Event, EventOutcome};
-use engine::inputs::response::Response;
+use engine::inputs::response::{Response, TextReply};
 use engine::journeys::entry::RunEntry;
 use engine::orders::OrderReport;
 use engine::profile::tags::TagPatch;
@@ -36,7 +36,8 @@ use playbook::base::decision_request::{DecisionRequest, Delivery, Direction};
 use playbook::base::origin::Origin;
 use playbook::base::response::ResponseKind;
 use playbook::base::timestamp::{DAY_MS, MINUTE_MS};
-use playbook::journeys::{Action, OfferStep, Wait, WaitCondition};
+use playbook::journeys::{Action, MessageStep, OfferStep, Wait, WaitCondition};
+use playbook::replies::question::Question;
 use playbook::vocabulary::PURPOSES;
 use playbook::{Journey, Name, Playbook, TagKind, Timestamp, Value};
 use serde_json::Value as Json;
@@ -47,6 +48,8 @@ use std::sync::Arc;
 const HORIZON_MS: i64 = 730 * DAY_MS;
 const STEPS_MAX: usize = 100;
 const TURNS_MAX: usize = 3_000;
+/// The field of `data` with the reply to questions. It needs no declaration.
+const REPLY_FIELD: &str = "text";
 
 /// `POST /v1/journey-previews`
 ///
@@ -78,7 +81,7 @@ pub async fn preview(
         Problem::not_found("unknown_journey", format!("the playbook has no journey {}", params.journey))
     })?;
     let is_declared = |path: &str| active.playbook.events.values().any(|event| event.data.contains_key(path));
-    if let Some(path) = params.data.keys().find(|path| !is_declared(path)) {
+    if let Some(path) = params.data.keys().find(|path| !is_declared(path) && *path != REPLY_FIELD) {
         return Err(Problem::bad_request(
             "bad_request",
             format!("data.{path} is not a field of any event; remove it"),
@@ -104,7 +107,7 @@ pub async fn preview(
     simulator.gateways.refuse_orders = params.orders_fail;
     simulator.insert(&customer);
     let id = customer.customer_id().clone();
-    let run = Box::new(DryRun { params, simulator, journey, id, response, offer_contact: None });
+    let run = Box::new(DryRun { params, simulator, journey, id, response, step_contact: None });
     Ok(reply::json(&core.blocking_pool.run(move || run.run()).await??))
 }
 
@@ -124,8 +127,8 @@ struct DryRun {
     journey: Arc<Journey>,
     id: CustomerId,
     response: JourneyPreviewAnswer,
-    /// The contact that carried the current step's offer, until the customer responds.
-    offer_contact: Option<String>,
+    /// The contact that carried the current step's offer or question, until the customer responds.
+    step_contact: Option<String>,
 }
 
 impl DryRun {
@@ -198,7 +201,7 @@ impl DryRun {
         let journey = Arc::clone(&self.journey);
         match &journey.step(&self.response.steps.last()?.step)?.action {
             Action::Offer(step) => {
-                let response = match self.offer_contact.take() {
+                let response = match self.step_contact.take() {
                     Some(contact) => {
                         Response::to_contact(&contact, ResponseKind::Rejected, self.simulator.now)
                     }
@@ -206,6 +209,9 @@ impl DryRun {
                 };
                 let kind = if self.params.accepts? { ResponseKind::Accepted } else { ResponseKind::Rejected };
                 Some(Command::Respond(Response { kind, at: None, ..response }))
+            }
+            Action::Message(MessageStep { question: Some(question), .. }) if self.params.events_arrive => {
+                self.answer(question)
             }
             Action::Order(_) if is_new => {
                 let order_id = self.simulator.customer(&self.id).orders().all().last()?.key.to_string();
@@ -223,6 +229,30 @@ impl DryRun {
             }
             _ => None,
         }
+    }
+
+    /// Replies once the question has been sent: with the given text, or else with its first answer.
+    fn answer(&mut self, question: &Question) -> Option<Command> {
+        let contact_id = self.step_contact.take()?;
+        let first = question.answers.first()?;
+        let given = self.params.data.get(REPLY_FIELD).and_then(Value::as_text);
+
+        let (language, text) = match (given, first.words.first(), &first.range) {
+            (Some(text), ..) => (None, text.to_owned()),
+            (None, Some((language, word)), _) => (Some(Name::clone(language)), word.clone()),
+            (None, None, Some(range)) => (None, range.start().to_string()),
+            (None, None, None) => (None, "A reply".to_owned()),
+        };
+        Some(Command::ReceiveText(Box::new(TextReply {
+            reply_id: contact_id,
+            channel: self.response.steps.last()?.channel.clone()?,
+            address: None,
+            text,
+            at: None,
+            contact_id: None,
+            language,
+            line: None,
+        })))
     }
 
     /// Records why an offer was not sent. For a step that does not send, simulates a visit to the offer's first channel.
@@ -342,7 +372,7 @@ impl DryRun {
             content: None,
             obstacle: None,
         });
-        self.offer_contact = None;
+        self.step_contact = None;
     }
 
     /// Records why a message was withheld. That fact directly follows the fact of its message step.
@@ -372,10 +402,10 @@ impl DryRun {
             Some(Action::Offer(offer)) => message.offer == offer.offer && *index == last,
             _ => false,
         };
-        if let Some((_, step)) = self.response.steps.iter_mut().enumerate().find(is_source_step) {
+        if let Some((index, step)) = self.response.steps.iter_mut().enumerate().find(is_source_step) {
             record_sent(step, self.simulator.now, &message.channel, message.content.clone());
-            if message.offer != journey.id {
-                self.offer_contact = Some(message.contact_id.clone());
+            if index == last {
+                self.step_contact = Some(message.contact_id.clone());
             }
         }
     }

@@ -17,6 +17,7 @@ mod dry_runs;
 mod edits;
 mod drafts;
 mod forms;
+mod questions;
 mod message_tests;
 mod mails;
 mod channel_limits;

@@ -45,6 +45,8 @@ const BOUNCES_MAX: f64 = 0.3;
 const RETRY_FIRST_MS: i64 = 30_000;
 /// Default maximum retry delay.
 const RETRY_MAX_MS: i64 = 15 * MINUTE_MS;
+/// Leaves time for several questions within the 24 hours that a message may wait.
+const QUESTION_GAP_MS_MAX: i64 = 6 * HOUR_MS;
 /// A feed's initial retry delay. It is short because a failed fact blocks all later ones.
 const FEED_RETRY_FIRST_MS: i64 = 1_000;
 /// A feed's maximum retry delay, which bounds how long a recovered receiver waits.
@@ -107,6 +109,7 @@ pub fn channels(source: &Source, cx: &mut CompileContext<'_>) -> BTreeMap<Name, 
         let destination = compile_destination(kind, raw, &label, cx);
         let sms = sms_alphabet(name, raw, destination.as_ref(), cx);
         let adapter = destination.map(|destination| adapter(kind, destination, raw, &label, cx));
+        let question_gap_ms = question_gap_ms(raw, kind, &label, cx);
         let provider = raw.provider.as_ref().map(|text| Name::from(text.value.as_str()));
         let inbound_only = kind == Kind::Inbound;
         let orders_only = order_channels.iter().any(|channel| is_same_name(channel, name));
@@ -114,11 +117,29 @@ pub fn channels(source: &Source, cx: &mut CompileContext<'_>) -> BTreeMap<Name, 
         if inbound_only && to.is_some() {
             cx.error(raw.kind.at, format!("{label} is inbound, and sends to no address"), "remove to");
         }
-        channels
-            .insert(name.as_str().into(), Channel { inbound_only, orders_only, provider, to, sms, adapter });
+        channels.insert(
+            name.as_str().into(),
+            Channel { inbound_only, orders_only, provider, to, sms, question_gap_ms, adapter },
+        );
     }
     super::protocols::check(source, &channels, cx);
     channels
+}
+
+fn question_gap_ms(raw: &Raw, kind: Kind, label: &str, cx: &mut CompileContext<'_>) -> i64 {
+    let Some(gap) = &raw.question_gap else { return 0 };
+    if kind == Kind::Inbound {
+        cx.error(gap.at, format!("{label} is inbound, and sends no questions"), "remove question_gap");
+    }
+    if matches!(gap.value.as_str(), "0s" | "0m" | "0h") {
+        return 0;
+    }
+
+    let gap_ms = cx.duration(gap, label).unwrap_or(0);
+    if gap_ms > QUESTION_GAP_MS_MAX {
+        cx.error(gap.at, format!("{label}: question_gap is too long"), "give at most 6h, or use a cap");
+    }
+    gap_ms
 }
 
 fn sms_alphabet(

@@ -99,6 +99,7 @@ impl Excerpt {
             channels: &Channels::default(),
             preferred_channel: &PreferredChannel::default(),
             orders: &orders,
+            replies: None,
             experiments: &[],
         };
         journeys::journeys(source, &dependencies, look_up)

@@ -1,6 +1,7 @@
 //! Compiles `journeys`: resolves names and validates the step graph.
 
 pub(super) mod entry_checks;
+mod question;
 mod step_graph;
 
 use super::context::{CompileContext, optional};
@@ -29,6 +30,7 @@ use playbook::journeys::{
     MessageStep, NoResponseTransition, OfferStep, OrderStep, Reentry, StepTarget, Wait, WaitCondition,
 };
 use playbook::placeholder::placeholders;
+use playbook::replies::{REPLY_EVENT, Replies};
 use playbook::{
     Contents, DataField, EventType, Formula, PreferredChannel, Rule, TagKind, TagNumber, TagValue, UseCase,
 };
@@ -39,8 +41,8 @@ const JOURNEYS_MAX: usize = 256;
 const STEPS_MAX: usize = 64;
 /// Maximum exit conditions per journey. Each is evaluated before every step.
 const EXITS_MAX: usize = 16;
-/// Default time for which an offer step waits for a response.
-const OFFER_STEP_TIMEOUT_MS: i64 = 90 * DAY_MS;
+/// Default time for which a step waits for a response.
+const RESPONSE_TIMEOUT_MS: i64 = 90 * DAY_MS;
 /// Default maximum age of an event, so that importing old events starts no journeys.
 const EVENT_AGE_DEFAULT_MS: i64 = DAY_MS;
 
@@ -58,6 +60,8 @@ pub struct JourneyDependencies<'a> {
     pub channels: &'a Channels,
     /// Resolves the `preferred` channel.
     pub preferred_channel: &'a PreferredChannel,
+    /// The declared keywords, which limit a step's answers. `None` for an excerpt, whose answers were checked in its playbook.
+    pub replies: Option<&'a Replies>,
     /// The declared orders.
     pub orders: &'a OrderCatalogue,
     /// Experiments, whose arms may override the texts of message steps.
@@ -162,8 +166,7 @@ fn compile_journey(
     if let Some(end) = ids.iter().find(|id| id.value == "end") {
         cx.error(end.at, format!("{label}: a step is called end"), "give it another id: end is reserved");
     }
-    let wait_events = journey.path.iter().filter_map(|step| step.wait.as_ref()?.event.as_ref());
-    let events = journey.entry.on.iter().chain(wait_events);
+    let events = advancing_events(journey).into_iter();
     let compiler = JourneyCompiler {
         id: &journey.id.value,
         events: events.filter_map(|event| scope.dependencies.events.get(event.value.as_str())).collect(),
@@ -213,6 +216,18 @@ fn compile_journey(
     step_graph::check(&compiled, journey, cx);
     lint_journey_texts(journey, &compiled, &compiler.events, scope.dependencies, cx);
     Some(compiled)
+}
+
+/// The entry event, and the events that the journey's steps wait for. An answer is a reply.
+pub(super) fn advancing_events(journey: &raw::Journey) -> Vec<Text> {
+    let mut events = Vec::from_iter(journey.entry.on.clone());
+    for step in &journey.path {
+        events.extend(step.wait.as_ref().and_then(|wait| wait.event.clone()));
+        if !step.answers.is_empty() {
+            events.push(Located { value: REPLY_EVENT.to_owned(), at: step.id.at });
+        }
+    }
+    events
 }
 
 /// The event fields that the journey's messages, branches and orders reference.
@@ -554,23 +569,7 @@ impl JourneyCompiler<'_, '_> {
         };
         let accept = self.immediate_target(step.on_accept.as_ref(), label, cx);
         let reject = self.immediate_target(step.on_reject.as_ref(), label, cx);
-        let ignore = match &step.on_ignore {
-            Some(after) => self.on_ignore(after, label, cx),
-            None => {
-                let fix = "add on_ignore: {after: 14d, then: STEP}; as it is, the journey ends after 90 days";
-                cx.warning(
-                    offer.at,
-                    format!("{label} has no next step for customers who do not respond"),
-                    fix,
-                );
-                Some(NoResponseTransition {
-                    after_ms: OFFER_STEP_TIMEOUT_MS,
-                    counts_from_sending: false,
-                    then: None,
-                    times_max: None,
-                })
-            }
-        };
+        let ignore = self.on_ignore(step, offer.at, label, cx);
         let capped = self.on_capped(step.on_capped.as_ref(), label, cx);
         let offer = is_known.then(|| cx.intern(&offer.value))?;
         Some(OfferStep {
@@ -601,12 +600,25 @@ impl JourneyCompiler<'_, '_> {
         self.target(&raw.then, cx)
     }
 
+    /// `at` is the position of the warning if the step has no `on_ignore`.
     fn on_ignore(
         &self,
-        raw: &After,
+        step: &raw::Step,
+        at: FilePosition,
         label: &str,
         cx: &mut CompileContext<'_>,
     ) -> Option<NoResponseTransition> {
+        let Some(raw) = &step.on_ignore else {
+            let fix = "add on_ignore: {after: 14d, then: STEP}; as it is, the journey ends after 90 days";
+            cx.warning(at, format!("{label} has no next step for customers who do not respond"), fix);
+            return Some(NoResponseTransition {
+                after_ms: RESPONSE_TIMEOUT_MS,
+                counts_from_sending: false,
+                then: None,
+                times_max: None,
+            });
+        };
+
         let after_ms = match &raw.after {
             Some(after) => cx.duration(after, label),
             None => {
@@ -646,9 +658,14 @@ impl JourneyCompiler<'_, '_> {
             }
         }
         let only_while = optional(&message.only_while, |text| cx.rule_for_all_purposes(text, label))?;
-        let then = self.next_step(step, label, cx)?;
+        let (then, question) = if step.answers.is_empty() {
+            (self.next_step(step, label, cx)?, None)
+        } else {
+            (None, Some(self.question(step, label, cx)?))
+        };
         let otherwise = optional(&step.otherwise, |text| self.target(text, cx))?.unwrap_or(then);
         Some(MessageStep {
+            question,
             claims_replies: message.claims_replies.as_ref().is_some_and(|flag| flag.value),
             channel,
             purpose,
@@ -777,8 +794,17 @@ impl JourneyCompiler<'_, '_> {
     }
 }
 
-/// Reports `arbitrate` and `from` where they would have no effect.
+/// Reports `answers`, `arbitrate` and `from` where they would have no effect.
 fn check_sending_keys(step: &raw::Step, label: &str, cx: &mut CompileContext<'_>) {
+    if !step.answers.is_empty() && step.message.is_none() {
+        let message = format!("{label}: answers is for a step that sends a message");
+        cx.error(
+            step.id.at,
+            message,
+            "remove answers; an offer takes YES and NO with on_accept and on_reject",
+        );
+    }
+
     let sends_offer = step.offer.is_some() && step.send.is_some();
     if let Some(flag) = step.arbitrate.as_ref().filter(|_| !sends_offer) {
         let message = format!("{label}: arbitrate is for a step that sends an offer");
@@ -791,6 +817,10 @@ fn check_sending_keys(step: &raw::Step, label: &str, cx: &mut CompileContext<'_>
     let Some(from) = step.on_ignore.as_ref().and_then(|on_ignore| on_ignore.from.as_ref()) else { return };
     if !matches!(from.value.as_str(), "step" | "sent") {
         cx.error(from.at, format!("{label}: on_ignore.from is {}", from.value), "write step or sent");
+    } else if !step.answers.is_empty() {
+        if from.value == "step" {
+            cx.error(from.at, format!("{label}: the wait for an answer counts from sending"), "remove from");
+        }
     } else if from.value == "sent" && !sends_offer {
         let message = format!("{label}: on_ignore counts from sending, but the step sends nothing");
         cx.error(from.at, message, "add send: CHANNEL, or remove from");

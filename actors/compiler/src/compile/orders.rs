@@ -1,6 +1,7 @@
 //! Compiles `orders` and resolves references to them from offers and journeys.
 
 use super::context::CompileContext;
+use super::journeys::advancing_events;
 use super::order_texts::order_texts;
 use super::shared_texts::SharedTexts;
 use super::text_advice::Channels;
@@ -56,7 +57,7 @@ pub fn orders(
         let label = format!("order {}", order.id.value);
         let to = receiver(order, channels, pools, &label, cx);
         let template =
-            template(order, &event_fields(leading_events(order, source), events), to, texts, &label, cx);
+            template(order, &event_fields(&leading_events(order, source), events), to, texts, &label, cx);
         Some((order.id.value.as_str().into(), template?))
     };
     source.orders.iter().filter_map(compile).collect()
@@ -234,22 +235,21 @@ fn done_when(order: &Raw, label: &str, cx: &mut CompileContext<'_>) -> DoneWhen 
 }
 
 /// The events that lead to this order, in journeys and in offers that events accept.
-pub(super) fn leading_events<'a>(order: &Raw, source: &'a Source) -> Vec<&'a Text> {
+pub(super) fn leading_events(order: &Raw, source: &Source) -> Vec<Text> {
     let is_this_order = |text: &Option<Text>| text.as_ref().is_some_and(|id| id.value == order.id.value);
-    let mut triggers: Vec<&Text> = Vec::new();
+    let mut triggers: Vec<Text> = Vec::new();
     for extras in source.offers.iter().filter_map(|offer| offer.extras.as_deref()) {
         let rule = extras
             .accepted_by
             .as_ref()
             .filter(|rule| is_this_order(&extras.order) || is_this_order(&rule.on_reversal));
-        triggers.extend(rule.map(|rule| &rule.event));
+        triggers.extend(rule.map(|rule| rule.event.clone()));
     }
     for journey in &source.journeys {
         if !journey.path.iter().any(|step| is_this_order(&step.order)) {
             continue;
         }
-        let wait_events = journey.path.iter().filter_map(|step| step.wait.as_ref()?.event.as_ref());
-        triggers.extend(journey.entry.on.iter().chain(wait_events));
+        triggers.extend(advancing_events(journey));
     }
     triggers
 }

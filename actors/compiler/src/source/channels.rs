@@ -28,6 +28,7 @@ pub(super) fn channels(node: &Node, diagnostics: &RefCell<DiagnosticSink>) -> BT
         let tlvs = fields.expressions("tlvs");
         let columns = fields.texts("columns");
         let sms = fields.flag("sms");
+        let question_gap = fields.text("question_gap");
         Some((
             name.clone(),
             Channel {
@@ -41,6 +42,7 @@ pub(super) fn channels(node: &Node, diagnostics: &RefCell<DiagnosticSink>) -> BT
                 tlvs,
                 sms,
                 columns,
+                question_gap,
                 ..channel(fields)?
             },
         ))

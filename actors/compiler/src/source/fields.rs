@@ -195,6 +195,24 @@ impl<'a> Fields<'a> {
         items.iter().filter_map(|item| self.expression_of(key, item)).collect()
     }
 
+    /// Lists of texts by language. A plain list has the empty language.
+    pub fn texts_by_language(&mut self, key: &'static str) -> BTreeMap<String, Vec<Text>> {
+        let Some(node) = self.node(key) else { return BTreeMap::new() };
+        let read_list = |node: &Node| match &node.kind {
+            NodeKind::List(items) if !items.is_empty() => {
+                items.iter().filter_map(|item| self.expression_of(key, item)).collect()
+            }
+            _ => self.type_error(key, node, "a list with at least one text").unwrap_or_default(),
+        };
+
+        match &node.kind {
+            NodeKind::Map(entries) if !entries.is_empty() => {
+                entries.iter().map(|(language, list)| (language.clone(), read_list(list))).collect()
+            }
+            _ => BTreeMap::from([(String::new(), read_list(node))]),
+        }
+    }
+
     /// The entries of a map with arbitrary keys; empty if it is absent.
     pub fn map(&mut self, key: &'static str) -> &'a [(String, Node)] {
         let Some(node) = self.node_as(key, Shape::Map(&Shape::Any)) else { return &[] };

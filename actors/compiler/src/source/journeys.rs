@@ -36,7 +36,11 @@ sections! {
         #[serde(default, skip_serializing_if = "Option::is_none")] arbitrate: Option<Located<bool>>,
         /// Since `ClusterVersion::V3`.
         #[serde(default, skip_serializing_if = "Option::is_none")] wait_in_doubt: Option<Located<bool>>,
+        /// Since `ClusterVersion::V3`.
+        #[serde(default, skip_serializing_if = "Vec::is_empty")] answers: Vec<Answer>,
     }
+    /// One of a step's `answers`; `words` are by language, which is empty for all. Since `ClusterVersion::V3`.
+    Answer { words: BTreeMap<String, Vec<Text>>, range: Option<Located<[f64; 2]>>, then: Text, }
     /// A transition from an offer step, immediate or delayed
     After {
         after: Option<Text>, then: Text, max: Option<Located<i64>>,
@@ -145,6 +149,11 @@ fn step(fields: &mut Fields<'_>) -> Option<Step> {
         Some(Branch { when, then: then? })
     });
     let message = fields.inner("message").and_then(message);
+    let answers = fields.nested("answers", "an answer", |answer| {
+        let words = answer.texts_by_language("words");
+        let range = answer.range("range");
+        Some(Answer { words, range, then: answer.text("then")? })
+    });
     let tags = fields.values("set_tag");
     let order = fields.text("order");
     let wait_in_doubt = fields.flag("wait_in_doubt");
@@ -170,6 +179,7 @@ fn step(fields: &mut Fields<'_>) -> Option<Step> {
         order,
         arbitrate,
         wait_in_doubt,
+        answers,
     })
 }
 

@@ -1063,6 +1063,8 @@ keys! {
         "wait": Object(&WAIT);
         /// Sends a message. Consents, caps and quiet hours apply.
         "message": Object(&MESSAGE);
+        /// With `message`, instead of `then`: the [replies that it asks for](#questions), and where each leads. 32 at most.
+        "answers": List(&Object(&ANSWER)), since(ClusterVersion::V3);
         /// Orders this and waits for the result: `then` when it is done, `else` when it failed. An order sent with the acceptance that led here is
         /// not placed twice.
         "order": Text, title("order");
@@ -1117,6 +1119,16 @@ keys! {
         "variants": List(&Object(&TRANSLATION));
         /// A YES or NO answers this message instead of an older offer. In edition 2, on by default if the next step waits for `rapport.reply`.
         "claims_replies": Flag, since(ClusterVersion::V2);
+    }
+
+    /// An answer. The last one may have neither `words` nor `range`, and then takes any other reply.
+    ANSWER {
+        /// Keywords, matched like YES: `[cancel]`, or by language, `{en: [cancel], de: [storno]}`.
+        "words": Either(&List(&Expression), &Map(&List(&Expression))), title("list of texts");
+        /// Whole numbers from the first to the second, such as `[0, 10]`.
+        "range": Range, title("two numbers");
+        /// The next step.
+        "then": Text, required, title("step");
     }
 
     /// A message in a language.
@@ -1201,6 +1213,8 @@ keys! {
         "give_up_after": Text, title("duration") => "24h";
         /// What a message costs, in the tenant's currency; for SMS, each part.
         "cost": Number;
+        /// The least time between two marketing [questions](journeys.md#questions) to a customer, 6h at most. Default: `30m` from edition 3, else `0s`.
+        "question_gap": Text, title("duration"), since(ClusterVersion::V3);
         /// Whether its messages are SMS, billed by the part. Always with `smpp`, never with `smtp`. Default for other kinds: whether its name has the word `sms`.
         "sms": Flag;
         /// With `smpp` and `smtp`: the host of the SMSC or relay.

@@ -1,8 +1,9 @@
-//! Text replies: STOP withdraws consent, START restores it, YES and NO answer the last offer. Every reply is also an event.
+//! Text replies: STOP withdraws consent, START restores it, and other words answer a question. Every reply is also an event.
 //!
 //! The playbook defines the keywords ([`playbook::replies`]).
 
 mod opt_out;
+mod owner;
 mod sales;
 
 use crate::conversation::ConversationMut;
@@ -10,8 +11,11 @@ use crate::conversation::respond::ResponseError;
 use crate::effects::Effects;
 use crate::inputs::event::check_timestamp;
 use crate::inputs::{Event, Response, TextReply, Turn, idempotency};
+use crate::journeys::question::GivenAnswer;
 use crate::offers::response_window::REPEATED;
+use crate::state::profile::consent::is_service;
 use crate::state::{Contact, Customer, FingerprintMatch, IdHash};
+use owner::{Owner, OwnerKind};
 use playbook::base::case_folding::is_same_name;
 use playbook::base::command_error::CommandError;
 use playbook::base::decision_request::Direction;
@@ -24,31 +28,51 @@ use playbook::{Name, Playbook, TagValue, Value};
 
 /// The event source of replies, which is part of their deduplication key.
 const EVENT_SOURCE: &str = "reply";
-/// A STOP refers to the channel's last message within this time. YES and NO refer to the last offer however old it is; its response window
-/// decides whether they count.
-const STOP_LOOKBACK_MS: i64 = 14 * DAY_MS;
+/// A STOP refers to the channel's last message within this time, and `claims_replies` lasts as long. Offers and answers have no such
+/// limit; their own deadlines decide whether a reply counts.
+const LOOKBACK_MS: i64 = 14 * DAY_MS;
+
+/// A processed reply, with the work that it leaves to the caller.
+pub(crate) struct ReceivedText {
+    pub outcome: TextOutcome,
+    pub event: Option<Event>,
+    /// To be followed after the event, which would otherwise also end a wait that the answer leads to.
+    pub answer: Option<GivenAnswer>,
+}
 
 impl ConversationMut<'_> {
-    /// Processes a reply, once per id. Also returns the reply as an event, which the caller applies.
+    /// Processes a reply, once per id.
     pub(crate) fn on_text(
         &mut self,
         text: &TextReply,
         turn: Turn<'_>,
         effects: &mut Effects,
-    ) -> Result<(TextOutcome, Option<Event>), CommandError> {
+    ) -> Result<ReceivedText, CommandError> {
         let playbook = &turn.active.playbook;
         let text =
             &TextReply { channel: playbook.vocabulary.channels.canonical(&text.channel), ..text.clone() };
         let language = text.language.clone().or_else(|| self.language(playbook));
-        let meaning = playbook.replies.classify(&text.text, language.as_deref());
+        let reply = playbook.replies.parse(&text.text, language.as_deref());
         let matched = self.is_known();
 
         // A STOP counts whatever its time.
         let at = text.at.unwrap_or(turn.now);
         let at = match check_timestamp("at", at, turn.now) {
             Ok(()) => at,
-            Err(_) if meaning == ReplyIntent::Stop => turn.now,
+            Err(_) if reply.intent == ReplyIntent::Stop => turn.now,
             Err(refusal) => return Err(refusal),
+        };
+
+        self.as_journeys().migrate_open_questions(turn, effects);
+        let owner = self.find_owner(text, &reply, at, turn);
+        let step_contact = owner.as_ref().filter(|owner| owner.is_step()).map(|owner| &owner.contact);
+        let meaning = match (reply.intent, step_contact) {
+            (ReplyIntent::Unknown, Some(_)) => ReplyIntent::Answer,
+            // After a later message, CANCEL may as well mean that one, so it also opts out.
+            (ReplyIntent::Stop, Some(contact)) if self.is_latest_in_channel(contact, text, at) => {
+                ReplyIntent::Answer
+            }
+            (intent, _) => intent,
         };
 
         let hash = IdHash::response(&format!("text\n{}", text.reply_id));
@@ -63,11 +87,11 @@ impl ConversationMut<'_> {
         };
 
         let explicit_contact = text.contact_id.as_ref().and_then(|id| self.contacts.get(id)).cloned();
-        let claiming_message = self.find_claiming_message(text, meaning, at, turn);
-        let is_claimed = claiming_message.is_some();
+        let question = owner.as_ref().filter(|_| meaning != ReplyIntent::Stop);
+        let is_claimed = question.is_some_and(|owner| !matches!(owner.kind, OwnerKind::Offer));
         let contact = explicit_contact
             .clone()
-            .or(claiming_message)
+            .or_else(|| question.map(|owner| owner.contact.clone()))
             .or_else(|| self.find_replied_contact(text, meaning, at));
         let address = self.sender_address(text, contact.as_ref(), turn);
 
@@ -81,7 +105,7 @@ impl ConversationMut<'_> {
                 detail: Some("received before".to_owned()),
                 ..TextOutcome::new(meaning, matched)
             };
-            return Ok((result, None));
+            return Ok(ReceivedText { outcome: result, event: None, answer: None });
         }
 
         // A STOP applies even if its id was already used.
@@ -109,6 +133,7 @@ impl ConversationMut<'_> {
         let detail =
             is_seen.then(|| format!("reply_id {} was used before; a STOP still counts", text.reply_id));
         let mut result = TextOutcome { contact_id, detail, ..TextOutcome::new(meaning, matched) };
+        let step_owner = owner.filter(Owner::is_step);
         match meaning {
             ReplyIntent::Stop => {
                 let channels = self.other_channels_to(address.as_deref(), &text.channel, turn);
@@ -132,6 +157,7 @@ impl ConversationMut<'_> {
                     result.address = address;
                 }
             }
+            _ if step_owner.is_some() => {}
             ReplyIntent::Yes => {
                 let kind = ResponseKind::Accepted;
                 self.respond_to_offer(kind, contact.as_ref(), at, turn, &mut result, effects);
@@ -147,19 +173,25 @@ impl ConversationMut<'_> {
                     }
                 }
             }
-            ReplyIntent::Unknown => {
+            ReplyIntent::Unknown | ReplyIntent::Answer => {
                 result.detail = Some("it contains no known keyword; no response was recorded".into());
             }
         }
 
+        let is_service_question = step_owner.as_ref().is_some_and(|owner| is_service(&owner.contact.purpose));
+        let answer = step_owner
+            .and_then(|owner| self.answer_step(owner, (text, &reply), at, turn, &mut result, effects));
+
         if meaning == ReplyIntent::Yes
+            && !is_service_question
             && let Some(contact) = &contact
             && let Some(code) = result.code
             && let Some(refusal_text) = playbook.replies.refusal_text(&text.text, language.as_deref())
         {
             self.send_refusal_text(refusal_text, code, contact, turn, effects);
         }
-        Ok((result, self.reply_event(text, meaning, contact.as_ref(), at, turn)))
+        let event = self.reply_event(text, meaning, contact.as_ref(), at, turn);
+        Ok(ReceivedText { outcome: result, event, answer })
     }
 
     fn respond_to_offer(
@@ -233,26 +265,21 @@ impl Customer {
         at: Timestamp,
     ) -> bool {
         let needs_offer = matches!(meaning, ReplyIntent::Yes | ReplyIntent::No);
-        let has_required_offer = !needs_offer || !contact.decision_id.is_empty();
+        let is_fresh =
+            || self.presented_at(contact).is_some_and(|sent_at| at.since_ms(sent_at) <= LOOKBACK_MS);
+        self.is_repliable(contact, text, at)
+            && if needs_offer { !contact.decision_id.is_empty() } else { is_fresh() }
+    }
+
+    /// Whether the customer may have had the message, in the reply's channel, at this time.
+    fn is_repliable(&self, contact: &Contact, text: &TextReply, at: Timestamp) -> bool {
         let same_line = contact.line.is_none() || text.line.is_none() || contact.line == text.line;
-        // Allow for gateway clock skew.
-        let presented_at =
-            self.presented_at(contact).filter(|presented_at| presented_at.since_ms(at) <= FUTURE_MAX_MS);
-        let is_fresh = presented_at
-            .is_some_and(|presented_at| needs_offer || at.since_ms(presented_at) <= STOP_LOOKBACK_MS);
         is_same_name(&contact.channel, &text.channel)
             && contact.direction == Direction::Outbound
             && contact.holds_slot()
             && same_line
-            && is_fresh
-            && has_required_offer
-    }
-
-    /// The time from which the customer may have the message, or `None` if it is definitely unsent.
-    fn presented_at(&self, contact: &Contact) -> Option<Timestamp> {
-        let dispatched_at =
-            || (!self.outbox.is_definitely_unsent(&contact.id)).then_some(contact.reserved_at);
-        contact.sent_at.or_else(dispatched_at)
+            // Allow for gateway clock skew.
+            && self.presented_at(contact).is_some_and(|sent_at| sent_at.since_ms(at) <= FUTURE_MAX_MS)
     }
 
     /// The reply as an event, for journeys and tags. `None` if the playbook does not declare the type.
@@ -267,14 +294,6 @@ impl Customer {
         if !turn.active.playbook.events.contains_key(REPLY_EVENT) {
             return None;
         }
-        let to_value = |text: &str| Value::Text(text.to_owned());
-        let offer = contact.map_or("", |contact| &contact.offer);
-        let fields = [
-            ("channel", &*text.channel),
-            ("text", &text.text),
-            ("means", meaning.as_str()),
-            ("offer", offer),
-        ];
         // A STOP that reuses an id must not be dropped as a duplicate.
         let is_used = self.recent.contains_event(IdHash::event(EVENT_SOURCE, &text.reply_id));
         let id =
@@ -284,9 +303,7 @@ impl Customer {
             source: EVENT_SOURCE.into(),
             kind: REPLY_EVENT.into(),
             at: Some(at),
-            data: Value::Map(
-                fields.into_iter().map(|(name, text)| (name.to_owned(), to_value(text))).collect(),
-            ),
+            data: reply_data(text, meaning, contact),
         })
     }
 
@@ -303,12 +320,22 @@ impl Customer {
     }
 }
 
+/// The fields of a reply's event.
+fn reply_data(text: &TextReply, meaning: ReplyIntent, contact: Option<&Contact>) -> Value {
+    let offer = contact.map_or("", |contact| &contact.offer);
+    let fields =
+        [("channel", &*text.channel), ("text", &text.text), ("means", meaning.as_str()), ("offer", offer)];
+    Value::Map(
+        fields.into_iter().map(|(name, text)| (name.to_owned(), Value::Text(text.to_owned()))).collect(),
+    )
+}
+
 /// The result of processing a text reply.
 #[derive(Clone, Debug, PartialEq, serde::Serialize, serde::Deserialize)]
 pub struct TextOutcome {
     #[serde(rename = "means")]
     pub meaning: ReplyIntent,
-    /// Whether the reply changed a consent or recorded a response.
+    /// Whether the reply changed a consent, recorded a response or answered a step.
     pub applied: bool,
     /// The contact that it answers.
     pub contact_id: Option<String>,

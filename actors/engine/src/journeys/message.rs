@@ -28,6 +28,13 @@ impl JourneysMut<'_> {
         turn: Turn<'_>,
         effects: &mut Effects,
     ) -> NextStep {
+        // A migrated instance has asked already.
+        if let Some(question) = &step.question
+            && instance.question.is_some()
+        {
+            return self.follow_question(instance, step, question, turn);
+        }
+
         if let Some(earlier) = self.queued_message(instance) {
             instance.sending.blocked_until = Some(earlier.next_at);
             return NextStep::Stay;
@@ -58,8 +65,9 @@ impl JourneysMut<'_> {
         let to_reason = |objection: Objection| (objection.code, objection.detail);
 
         let key = message_key(instance, instance.step_count);
+        let contact_id = self.message_id(&key);
         if self.has_message(&key) {
-            return Ok(NextStep::To(step.then));
+            return Ok(after_queueing(instance, step, contact_id, turn));
         }
         if instance.sending.deadline.is_some_and(|at| at <= turn.now) {
             return Err((TOO_LATE, TOO_LATE_DETAIL.to_owned()));
@@ -104,8 +112,23 @@ impl JourneysMut<'_> {
             let counts = self.as_measurement().expose_to_arm(&treatment, &channel, 1, turn);
             effects.facts.extend(facts::from_assignment(counts, turn.now));
         }
-        Ok(NextStep::To(step.then))
+        Ok(after_queueing(instance, step, contact_id, turn))
     }
+}
+
+/// A step with answers is blocked until the end of the turn shows what has become of its message.
+fn after_queueing(
+    instance: &mut JourneyInstance,
+    step: &MessageStep,
+    contact_id: String,
+    turn: Turn<'_>,
+) -> NextStep {
+    if step.question.is_none() {
+        return NextStep::To(step.then);
+    }
+    instance.question = Some(contact_id);
+    instance.sending.blocked_until = Some(turn.now);
+    NextStep::Stay
 }
 
 impl Customer {

@@ -8,6 +8,7 @@ pub(crate) mod daily;
 pub(crate) mod steps;
 pub(crate) mod waits;
 pub(crate) mod message;
+pub(crate) mod question;
 pub(crate) mod order;
 pub(crate) mod offer;
 pub(crate) mod queued;

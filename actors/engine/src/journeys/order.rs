@@ -174,7 +174,7 @@ impl Customer {
             Some(Action::Offer(step)) => [ResponseBy::Customer, ResponseBy::Agent].into_iter().any(|by| {
                 self.refusals.received_after(at.plus_ms(-1), (ResponseKind::Accepted, by), &step.offer)
             }),
-            Some(Action::Message(step)) if !is_service(&step.purpose) => {
+            Some(Action::Message(step)) if !is_service(&step.purpose) || step.question.is_some() => {
                 let contact = self.contacts.get(&self.message_id(&message_key(instance, count)));
                 contact.is_some_and(|contact| contact.holds_slot())
             }

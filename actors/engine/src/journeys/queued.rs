@@ -121,6 +121,12 @@ impl Customer {
         waiting.chain(deferred).min_by_key(|queued| queued.next_at)
     }
 
+    /// The contact of the instance's message in the outbox. A deferred message has none yet.
+    pub(super) fn queued_contact_id(&self, instance: &JourneyInstance) -> Option<&str> {
+        let senders = self.outbox.waiting().filter_map(|message| self.waiting_sender(message));
+        senders.filter(|sender| self.is_sent_by(sender, instance)).last()?.contact_id
+    }
+
     pub(super) fn is_sent_by(&self, sender: &Sender<'_>, instance: &JourneyInstance) -> bool {
         if *sender.journey != instance.journey {
             return false;
@@ -145,6 +151,13 @@ impl Customer {
         action: &Action,
         turn: Turn<'_>,
     ) -> NextStep {
+        if let Action::Message(step) = action
+            && let Some(question) = &step.question
+            && instance.question.is_some()
+        {
+            return self.follow_question(instance, step, question, turn);
+        }
+
         let was_blocked = instance.sending.is_blocked();
         let wants_to_send = instance.next_attempt_at.is_some();
         let may_block = match action {

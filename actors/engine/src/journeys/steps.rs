@@ -18,7 +18,7 @@ use crate::state::{Customer, JourneyInstance, OpenResponseWindow, TagWrite};
 use playbook::base::decision_request::{DecisionRequest, Direction};
 use playbook::base::response::ResponseKind;
 use playbook::base::timestamp::{HOUR_MS, MINUTE_MS, Timestamp};
-use playbook::journeys::{Action, OfferStep, StepTarget};
+use playbook::journeys::{Action, MessageStep, NoResponseTransition, OfferStep, StepTarget};
 use playbook::offer::Offer;
 use playbook::{Journey, Name, Playbook, TagNumber, TagValue, Value};
 use std::sync::Arc;
@@ -77,7 +77,7 @@ impl JourneysMut<'_> {
             Action::Offer(step) if *step.offer == *offer => match kind {
                 ResponseKind::Accepted => NextStep::To(step.accept),
                 ResponseKind::Rejected => NextStep::To(step.reject),
-                ResponseKind::Ignored => on_ignored(instance, step),
+                ResponseKind::Ignored => on_ignored(instance, step.ignore),
                 _ => NextStep::Stay,
             },
             _ => NextStep::Stay,
@@ -114,11 +114,16 @@ impl JourneysMut<'_> {
                         instance.due_at = Some(until);
                         return NextStep::Stay;
                     }
-                    on_ignored(instance, step)
+                    on_ignored(instance, step.ignore)
                 }
                 Action::Order(step) => customer.evaluate_order(instance, step, turn),
                 Action::Message(step) if instance.is_capped => {
                     NextStep::To(step.capped.map_or(step.otherwise, |capped_branch| capped_branch.then))
+                }
+                Action::Message(MessageStep { question: Some(question), .. })
+                    if instance.question.is_some() =>
+                {
+                    on_ignored(instance, question.ignore)
                 }
                 // A sending pause, or the limit of steps per turn, postponed the step.
                 Action::Branch(_)
@@ -188,7 +193,8 @@ impl JourneysMut<'_> {
                     ix += 1;
                 }
                 next_step => {
-                    if step.is_some_and(|step| matches!(step.action, Action::Offer(_))) {
+                    let is_offer = step.is_some_and(|step| matches!(step.action, Action::Offer(_)));
+                    if is_offer || instance.question.is_some() {
                         instance.sending.deadline = None;
                     }
                     self.remove_instance(ix, effects);
@@ -198,8 +204,8 @@ impl JourneysMut<'_> {
         }
     }
 
-    /// Migrates to a step of another version, or to the end. An equivalent wait keeps its start time, and the same offer is not
-    /// sent twice.
+    /// Migrates to a step of another version, or to the end. An equivalent wait keeps its start time, and the same offer or
+    /// question is not sent twice.
     pub(super) fn switch_journey_version(
         &mut self,
         ix: usize,
@@ -227,10 +233,17 @@ impl JourneysMut<'_> {
         instance.version = Name::clone(&newer.version);
         instance.record_order_texts(newer, &turn.active.playbook);
         let event = if instance.step == step.id { JourneyEvent::Migrated } else { JourneyEvent::Step };
+        let is_same_question = instance.step == step.id
+            && matches!(&step.action, Action::Message(message) if message.question.is_some());
+        let question = instance.question.take_if(|_| is_same_question);
+        let blocked_until = instance.sending.blocked_until;
         instance.move_to_step(&step.id, turn.now);
         effects.emit(facts::from_journey(&instance, event, turn.now));
-        if former.is_some() {
+        if former.is_some() || question.is_some() {
             instance.since = since;
+        }
+        if question.is_some() {
+            (instance.question, instance.sending.blocked_until) = (question, blocked_until);
         }
         let next = self.enter_step(&mut instance, newer, &step.action, turn, effects);
         let was_sent = matches!(former, Some(Action::Offer(former)) if former.send.is_some());
@@ -411,7 +424,7 @@ impl JourneysMut<'_> {
         if ignored_at <= turn.now && instance.since < turn.now {
             match self.response_deadline(&step.offer).filter(|until| *until > turn.now) {
                 Some(until) => ignored_at = until,
-                None => return on_ignored(instance, step),
+                None => return on_ignored(instance, step.ignore),
             }
         }
         instance.due_at = Some(ignored_at);
@@ -512,11 +525,11 @@ impl Customer {
 }
 
 /// Counts a missing response. Takes the ignore branch up to `times_max` times, then ends the journey.
-fn on_ignored(instance: &mut JourneyInstance, step: &OfferStep) -> NextStep {
+fn on_ignored(instance: &mut JourneyInstance, ignore: NoResponseTransition) -> NextStep {
     let count = instance.count_ignored();
-    match step.ignore.times_max {
+    match ignore.times_max {
         Some(times_max) if count > times_max => NextStep::End("ignored".into()),
-        _ => NextStep::To(step.ignore.then),
+        _ => NextStep::To(ignore.then),
     }
 }
 

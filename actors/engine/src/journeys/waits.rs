@@ -10,8 +10,10 @@ use crate::journeys::JourneysMut;
 use crate::profile::journey_inputs::{CurrentEvent, JourneyInputs};
 use crate::state::{Customer, JourneyInstance};
 use playbook::base::timestamp::{DAY_MS, Timestamp};
+use playbook::base::version::ClusterVersion;
 use playbook::journeys::{Action, Wait, WaitCondition};
-use playbook::{Derived, Journey, Name, Rule, Tag, TagNumber, TagValue};
+use playbook::replies::{REPLY_EVENT, ReplyIntent};
+use playbook::{Derived, Journey, Name, Rule, Tag, TagNumber, TagValue, Value};
 
 impl JourneysMut<'_> {
     /// Resumes the journeys that wait for this event, unless it predates the wait.
@@ -107,7 +109,10 @@ impl Customer {
         }
         let inputs = JourneyInputs::new(self, journey, Some(event), turn);
         let is_match = !is_for_other_instance(journey, instance, &inputs)
-            && when.as_ref().is_none_or(|when| when.holds(&inputs) == Some(true));
+            && match when {
+                Some(when) => when.holds(&inputs) == Some(true),
+                None => !is_unexpected_opt_out(event, wait, journey, &inputs, turn),
+            };
         if is_match {
             instance.save_event_fields(journey, event.data);
             // The active version's texts may use other fields than the customer's version.
@@ -191,6 +196,28 @@ pub(super) fn is_for_other_instance(
     inputs: &JourneyInputs<'_>,
 ) -> bool {
     journey.entry.has_event_key() && instance_key(journey, inputs).is_some_and(|key| key != instance.key)
+}
+
+/// Whether the event is a STOP that would reach the default of the branch after the wait, where a wrong answer goes.
+fn is_unexpected_opt_out(
+    event: &CurrentEvent<'_>,
+    wait: &Wait,
+    journey: &Journey,
+    inputs: &JourneyInputs<'_>,
+    turn: Turn<'_>,
+) -> bool {
+    if event.kind != REPLY_EVENT || turn.version < ClusterVersion::V3 {
+        return false;
+    }
+    let next = wait.then.and_then(|ix| journey.steps.get(ix));
+    let Some(Action::Branch(branches)) = next.map(|step| &step.action) else { return false };
+
+    let text = event.data.at("text").and_then(Value::as_text).unwrap_or_default();
+    let reply = turn.active.playbook.replies.parse(text, None);
+    let mut rules = branches.iter().flat_map(|(when, _)| when);
+    reply.intent == ReplyIntent::Stop
+        && reply.is_reserved()
+        && rules.all(|rule| rule.holds(inputs) != Some(true))
 }
 
 /// The wait that follows a step with only messages, tags and goals in between.

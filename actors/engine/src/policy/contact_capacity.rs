@@ -86,6 +86,7 @@ impl ContactRetention<'_> {
                 .is_some_and(|rule| age_ms <= window_retention_ms(rule.duration_ms.max(rule.engaged_for_ms)))
             || self.recommendations.iter().any(|recommendation| recommendation.offer == *offer)
             || self.journeys.offers(offer)
+            || self.journeys.running().flat_map(|instance| &instance.question).any(|id| contact.has_id(id))
             || self.playbook.caps.iter().any(|cap| {
                 !is_quota(cap)
                     && age_ms <= window_retention_ms(max_window_ms(cap.window))

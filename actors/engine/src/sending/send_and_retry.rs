@@ -231,6 +231,9 @@ impl SendingMut<'_> {
                 let detail = format!("channel {} has no adapter any more", contact.channel);
                 return self.end_message(contact_id, "no_adapter", detail, turn, effects);
             };
+            if self.await_question_gap(contact_id, turn) {
+                return;
+            }
             if self.refresh_message_text(contact_id, turn, effects) {
                 self.send_to_adapter(contact_id, adapter, turn, effects);
             }

@@ -111,7 +111,8 @@ impl Customer {
             DeliveryState::InFlight => true,
             DeliveryState::Doubtful if message.attempts >= DOUBTFUL_ATTEMPTS_MAX => false,
             DeliveryState::Doubtful | DeliveryState::NotSent => {
-                message.last_error.as_deref() != Some(DelayReason::Blocklist.as_str())
+                let delay = message.last_error.as_deref().and_then(DelayReason::parse);
+                !matches!(delay, Some(DelayReason::Blocklist | DelayReason::QuestionGap))
                     && !self.awaits_quiet_hours_end(contact, playbook, turn.now)
                     && find_blocking_hold(contact, self, playbook, &turn.active.holds).is_none()
             }

@@ -45,6 +45,8 @@ playbook::string_enum! {
         Blocklist = "blocklist",
         /// The run's deferred messages leave at its rate. Since `ClusterVersion::V2`.
         RunRate = "run_rate",
+        /// Another marketing question was sent in the channel too recently. Since `ClusterVersion::V3`.
+        QuestionGap = "question_gap",
     }
 }
 
@@ -69,15 +71,18 @@ pub enum DelayReason {
     InOrder,
     /// A blocklist is stale, or could not be read.
     Blocklist,
+    /// The channel's `question_gap` has not passed. Since `ClusterVersion::V3`.
+    QuestionGap,
 }
 
 impl DelayReason {
-    const ALL: [DelayReason; 5] = [
+    const ALL: [DelayReason; 6] = [
         DelayReason::GatewayFailing,
         DelayReason::QueueFull,
         DelayReason::ConcurrencyLimit,
         DelayReason::InOrder,
         DelayReason::Blocklist,
+        DelayReason::QuestionGap,
     ];
 
     /// The human-readable, stored text, which [`DelayReason::parse`] parses.
@@ -88,6 +93,7 @@ impl DelayReason {
             DelayReason::ConcurrencyLimit => "it waited too long for capacity on its channel",
             DelayReason::Blocklist => "a blocklist is older than its max_age, or could not be read",
             DelayReason::InOrder => "an earlier message has not been sent yet",
+            DelayReason::QuestionGap => "another question was sent too recently",
         }
     }
 
@@ -102,6 +108,7 @@ impl DelayReason {
             DelayReason::QueueFull | DelayReason::ConcurrencyLimit => WaitReason::QueueFull,
             DelayReason::InOrder => WaitReason::InOrder,
             DelayReason::Blocklist => WaitReason::Blocklist,
+            DelayReason::QuestionGap => WaitReason::QuestionGap,
         }
     }
 }
@@ -163,7 +170,9 @@ impl Customer {
     ) -> PendingDispatch {
         let delay = message.last_error.as_deref().and_then(DelayReason::parse);
         let reason = match (message.state, delay) {
-            (_, Some(delay @ (DelayReason::InOrder | DelayReason::Blocklist))) => delay.to_wait_reason(),
+            (_, Some(delay @ (DelayReason::InOrder | DelayReason::Blocklist | DelayReason::QuestionGap))) => {
+                delay.to_wait_reason()
+            }
             _ if message.attempts == 0 && message.next_at > now => WaitReason::QuietHours,
             (DeliveryState::InFlight, _) => WaitReason::InFlight,
             (_, Some(delay)) => delay.to_wait_reason(),
@@ -373,6 +382,7 @@ mod tests {
             (DelayReason::ConcurrencyLimit, "it waited too long for capacity on its channel"),
             (DelayReason::Blocklist, "a blocklist is older than its max_age, or could not be read"),
             (DelayReason::InOrder, "an earlier message has not been sent yet"),
+            (DelayReason::QuestionGap, "another question was sent too recently"),
         ] {
             assert_eq!(reason.as_str(), stored);
             assert_eq!(DelayReason::parse(stored), Some(reason));

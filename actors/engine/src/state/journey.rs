@@ -82,14 +82,18 @@ pub struct JourneyInstance {
     /// Since `ClusterVersion::V2`.
     #[serde(default, skip_serializing_if = "SendingState::is_empty")]
     pub sending: SendingState,
+    /// The contact of the step's message, from when it is queued until its answer. Since `ClusterVersion::V3`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub question: Option<String>,
 }
 
 /// Rows are positional, so only trailing fields may be omitted.
 impl Serialize for JourneyInstance {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        let has_sending = !self.sending.is_empty();
+        let has_question = self.question.is_some();
+        let has_sending = has_question || !self.sending.is_empty();
         let has_run = has_sending || self.entered_by.is_some();
-        let count = 16 + usize::from(has_run) + usize::from(has_sending);
+        let count = 16 + usize::from(has_run) + usize::from(has_sending) + usize::from(has_question);
         let mut fields = serializer.serialize_struct("JourneyInstance", count)?;
         fields.serialize_field("journey", &self.journey)?;
         fields.serialize_field("version", &self.version)?;
@@ -112,6 +116,9 @@ impl Serialize for JourneyInstance {
         }
         if has_sending {
             fields.serialize_field("sending", &self.sending)?;
+        }
+        if has_question {
+            fields.serialize_field("question", &self.question)?;
         }
         fields.end()
     }
@@ -206,6 +213,7 @@ impl JourneyInstance {
             event: Vec::new(),
             entered_by: None,
             sending: SendingState::default(),
+            question: None,
         }
     }
 
@@ -253,6 +261,7 @@ impl JourneyInstance {
         self.is_capped = false;
         self.offer = None;
         self.next_attempt_at = None;
+        self.question = None;
         self.sending.blocked_until = None;
         self.sending.paused = None;
         self.sending.deferral = None;
@@ -320,6 +329,11 @@ impl Journeys {
     /// The instance whose current step makes this offer.
     pub fn offering(&self, offer: &str) -> Option<&JourneyInstance> {
         self.running.iter().find(|instance| instance.offer.as_deref() == Some(offer))
+    }
+
+    /// The instance that waits for an answer to this message.
+    pub(crate) fn awaiting_answer_to(&self, contact_id: &str) -> Option<&JourneyInstance> {
+        self.running.iter().find(|instance| instance.question.as_deref() == Some(contact_id))
     }
 
     /// Whether another instance of this journey is within the limits.

@@ -1,6 +1,7 @@
 //! Passes each command to the area that handles it, and builds its reply.
 
 use crate::conversation::respond::{ResponseError, ResponseOutcome};
+use crate::conversation::text_reply::ReceivedText;
 use crate::effects::Effects;
 use crate::inputs::{EventOutcome, Turn};
 use crate::policy::external_contact::external_contact_id;
@@ -79,9 +80,13 @@ impl Customer {
                 }
             },
             Command::ReceiveText(text) => {
-                let (mut outcome, event) = self.as_conversation().on_text(text, turn, effects)?;
+                let ReceivedText { mut outcome, event, answer } =
+                    self.as_conversation().on_text(text, turn, effects)?;
                 if let Some(event) = event {
                     outcome.is_event_applied = self.on_event(&event, turn, effects) == EventOutcome::Accepted;
+                }
+                if let Some(answer) = answer {
+                    self.as_journeys().follow_answer(&answer, turn, effects);
                 }
                 Reply::TextReceived(outcome)
             }

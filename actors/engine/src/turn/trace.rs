@@ -85,8 +85,8 @@ impl Customer {
                     ReplyIntent::Yes => response_event(ResponseKind::Accepted, result.code),
                     ReplyIntent::No => TraceEvent::Response(ResponseKind::Rejected),
                     ReplyIntent::Stop => TraceEvent::Stopped,
-                    // A restored consent appears in the consent history instead.
-                    ReplyIntent::Start | ReplyIntent::Unknown => return None,
+                    // A restored consent appears in the consent history instead, and an answer in its journey.
+                    ReplyIntent::Start | ReplyIntent::Unknown | ReplyIntent::Answer => return None,
                 };
                 let id = result.contact_id.clone()?;
                 Some(ObservedStep { id, event, at: text.at.unwrap_or(turn.now), note: None })

@@ -18,6 +18,9 @@ const STOP: &str = "stop stopall stopp stoppen stopt stpo sotp sopt unsubscribe 
 const STOP_ALONE: &str = "cancel end quit revoke remove ende aufhoren schluss fin salir cancelar annuler annulla sair sluta avsluta \
     koniec iptal отмена скасувати إلغاء الغاء";
 
+/// Those of [`STOP_ALONE`] that name no action on a product, so that no question may list them.
+const NEVER_AN_ANSWER: [&str; 2] = ["revoke", "remove"];
+
 /// Multi-word opt-out phrases.
 const STOP_PHRASES: &str = "opt out|opt me out|remove me|take me off|delete me|leave me alone|no more messages|no more texts|no more sms|\
     no more emails|no more calls|no more ads|cancel messages|cancel texts|cancel sms|cancel newsletter|do not text me|dont text me|do not message me|dont message me|do not contact me|\
@@ -96,6 +99,16 @@ pub fn is_opt_out(text: &str, is_declared: impl Fn(&str) -> bool) -> bool {
             .any(|words| is_stop_sentence(words, &is_stop_phrase) || is_stop_with_name(words, &is_declared))
 }
 
+/// The word of an opt-out that a question may also ask for: `cancel` for `Cancel, please`.
+pub fn ambiguous_opt_out(text: &str) -> Option<String> {
+    let mut words: Vec<String> = sentences(text).into_iter().flatten().collect();
+    words.retain(|word| !LEXICON.polite.contains(word.as_str()));
+    words.dedup();
+
+    let [word] = <[String; 1]>::try_from(words).ok()?;
+    (is_stop_alone(&word) && !NEVER_AN_ANSWER.contains(&word.as_str())).then_some(word)
+}
+
 /// Whether a text is an opt-in keyword, with nothing but courtesy words around it.
 pub fn is_opt_in(text: &str) -> bool {
     let words: Vec<String> = sentences(text).into_iter().flatten().collect();
@@ -105,7 +118,7 @@ pub fn is_opt_in(text: &str) -> bool {
 }
 
 /// Whether the text is an out-of-office reply.
-fn is_auto_reply(text: &str) -> bool {
+pub fn is_auto_reply(text: &str) -> bool {
     let words: Vec<String> = sentences(text).into_iter().flatten().collect();
     let text = format!(" {} ", words.join(" "));
     AUTO_REPLY_PHRASES.split('|').any(|phrase| text.contains(&format!(" {phrase} ")))

@@ -265,7 +265,7 @@ impl ReportSubject<'_> {
     /// group by design.
     fn can_control_reach_goals(&self) -> bool {
         let has_single_successor = |action: &Action| match action {
-            Action::Message(step) => step.then == step.otherwise,
+            Action::Message(step) => step.then == step.otherwise && step.question.is_none(),
             Action::Order(step) => step.otherwise == Some(step.then),
             Action::Offer(step) => step.accept == step.reject && step.accept == step.ignore.then,
             _ => true,

@@ -26,12 +26,13 @@ pub struct JourneyPreview {
     #[schemars(with = "serde_json::Map<String, Json>")]
     pub set: BTreeMap<String, Value>,
     /// Fields of the entry event and of awaited events, by path. A required field that is left out is zero, empty, false or now.
+    /// `text` is also the reply to questions, by default their first answer.
     #[serde(default, deserialize_with = "strict::map")]
     #[schemars(with = "serde_json::Map<String, Json>")]
     pub data: BTreeMap<String, Value>,
     /// Whether the customer accepts or rejects each offer. If omitted, the customer does not respond.
     pub accepts: Option<bool>,
-    /// Whether the events that steps wait for arrive.
+    /// Whether the events and answers that steps wait for arrive.
     #[serde(default)]
     pub events_arrive: bool,
     /// Whether orders fail.

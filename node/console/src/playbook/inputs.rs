@@ -276,6 +276,20 @@ pub(super) fn label(item: &Json, path: &[&str]) -> String {
             let number = index.parse::<usize>().unwrap_or_default() + 1;
             return format!("Path {number}{}", if *key == "then" { " leads to" } else { "" });
         }
+        ["answers", index, rest @ ..] => {
+            let suffix = match rest {
+                ["words", language] if language.parse::<usize>().is_err() => {
+                    format!(": words ({})", language_name(language))
+                }
+                ["words", ..] => ": words".to_owned(),
+                ["range", "0"] => ": lowest number".to_owned(),
+                ["range", "1"] => ": highest number".to_owned(),
+                ["range"] => ": numbers".to_owned(),
+                ["then"] => " leads to".to_owned(),
+                _ => String::new(),
+            };
+            return format!("Answer {}{suffix}", label(item, &[*index]));
+        }
         ["entry", "key"] => "Re-entry key",
         ["entry", "within"] => "Ignore events older than",
         ["else"] => "Otherwise",

@@ -2,6 +2,7 @@
 
 mod steps;
 pub(super) mod duration;
+mod answers;
 mod compiled;
 mod diagram;
 mod panel;

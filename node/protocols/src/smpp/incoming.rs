@@ -192,8 +192,8 @@ impl Incoming {
         Ok(deletions.commit().await?)
     }
 
-    /// YES and NO apply to the first channel with an open offer. STOP and START need only one call, as they cover all channels to the
-    /// address.
+    /// YES, NO and a step's answers apply to the first channel with an open question. STOP and START need only one call, as they cover
+    /// all channels to the address.
     async fn record_reply(
         &self,
         playbook: &Playbook,
@@ -203,7 +203,11 @@ impl Incoming {
         text: &str,
     ) -> Result<(), Problem> {
         let text = &text[..text.floor_char_boundary(TEXT_BYTES_MAX)];
-        let meaning = playbook.replies.classify(text, None);
+        let reply = playbook.replies.parse(text, None);
+        let mut questions = playbook.journeys.iter().flat_map(|journey| journey.questions());
+        let is_answer =
+            !reply.is_yes_or_no() && questions.any(|question| question.find_answer(&reply).is_some());
+
         for (index, channel) in self.channels(playbook, &message.destination).into_iter().enumerate() {
             let report = ReplyReport {
                 reply_id: format!("smpp-{id}-{index}"),
@@ -213,7 +217,12 @@ impl Incoming {
                 ..ReplyReport::default()
             };
             let response = callbacks::record_reply(&self.core, report).await?;
-            if response.applied || !matches!(meaning, ReplyIntent::Yes | ReplyIntent::No) {
+            let is_settled = if is_answer {
+                response.applied && *response.means == *ReplyIntent::Answer.as_str()
+            } else {
+                response.applied || !reply.is_yes_or_no()
+            };
+            if is_settled {
                 break;
             }
         }

@@ -1,4 +1,4 @@
-edition: 2
+edition: 3
 # Quiet hours, caps and reports follow this time zone.
 tenant: {zone: Europe/Berlin, currency: EUR}
 # Offers are ranked by the probability of an acceptance times their `value` under this name: customer lifetime value.

@@ -67,6 +67,30 @@ const FEATURES: &[Feature] = &[
         },
     },
     Feature {
+        since: ClusterVersion::V3,
+        keyword: "answers",
+        request: |client| {
+            let message =
+                json!({"channel": "sms", "purpose": "service", "content": {"text": "Reply CANCEL"}});
+            let answers = json!([{"words": ["cancel"], "then": "end"}, {"range": [0, 10], "then": "end"}]);
+            let step = json!({"id": "ask", "message": message, "answers": answers});
+            let journey = json!({"entry": {"when": "t.mobile == 'none'"}, "steps": [step]});
+            publish_item(client, "journeys", "question", &journey)
+        },
+    },
+    Feature {
+        since: ClusterVersion::V3,
+        keyword: "question_gap",
+        request: |client| {
+            store_playbook(client, "channels: {chat: {kind: file, path: chat.ndjson, question_gap: 10m}}")
+        },
+    },
+    Feature {
+        since: ClusterVersion::V3,
+        keyword: "edition 3",
+        request: |client| store_playbook(client, "edition: 3"),
+    },
+    Feature {
         since: ClusterVersion::TEST,
         keyword: "test_release",
         request: |client| publish_file(client, "key.yaml", "test_release: 1"),
@@ -138,6 +162,16 @@ pub fn publish_file(client: &Client, name: &str, text: &str) -> Reply {
 pub fn add_confirmation(client: &Client, order: &str) -> Reply {
     let confirmation = json!({"channel": "courier", "content": {"text": "It is done"}});
     publish_item(client, "orders", order, &json!({"to": "fulfilment", "on_done": confirmation}))
+}
+
+/// Stores another playbook without activating it, for a key that would change the drill's traffic.
+fn store_playbook(client: &Client, text: &str) -> Reply {
+    let text = format!("{text}\noffers: [{{id: plain, value: {{clv: 1}}}}]");
+    client.json(
+        "POST",
+        "/v1/playbooks",
+        &json!({"files": [{"name": "all.yaml", "text": text}], "activate": false}),
+    )
 }
 
 fn publish_item(client: &Client, section: &str, id: &str, item: &Json) -> Reply {

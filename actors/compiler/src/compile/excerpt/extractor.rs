@@ -2,6 +2,7 @@
 
 use super::Excerpt;
 use super::mentions::find_mentions;
+use crate::compile::journeys::advancing_events;
 use crate::compile::orders::leading_events;
 use crate::compile::vocabulary::vocabulary;
 use crate::source::extras::Languages;
@@ -27,7 +28,7 @@ impl Extractor {
             let mut seen = BTreeSet::new();
             let newest_first = leading_events(order, &source).into_iter().rev();
             let mut events: Vec<Text> =
-                newest_first.filter(|event| seen.insert(&event.value)).cloned().collect();
+                newest_first.filter(|event| seen.insert(event.value.clone())).collect();
             events.reverse();
             (order.id.value.clone(), events)
         };
@@ -103,8 +104,9 @@ impl Extractor {
     fn add_declarations(&self, mut part: Source) -> Excerpt {
         let mut order_events = BTreeMap::new();
         let mut visited = BTreeSet::new();
+        let journey_events = Vec::from_iter(part.journeys.iter().flat_map(advancing_events));
         loop {
-            let mut names = find_mentions(&(&part, &order_events));
+            let mut names = find_mentions(&(&part, &order_events, &journey_events));
             names.retain(|name| !visited.contains(name));
             if names.is_empty() {
                 break;

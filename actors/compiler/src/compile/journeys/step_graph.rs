@@ -4,6 +4,7 @@ use super::step_position;
 use crate::compile::context::CompileContext;
 use crate::source::journeys as raw;
 use playbook::journeys::{Action, Journey, JourneyStep, StepTarget, WaitCondition};
+use playbook::replies::question::Question;
 use std::collections::BTreeSet;
 
 /// Reports unreachable steps, and cycles without a wait.
@@ -52,7 +53,9 @@ fn all_transitions(step: &JourneyStep) -> Vec<StepTarget> {
             vec![offer.accept, offer.reject, offer.ignore.then, capped]
         }
         Action::Message(message) => {
-            vec![message.then, message.otherwise, message.capped.and_then(|transition| transition.then)]
+            let capped = message.capped.and_then(|transition| transition.then);
+            let answered = message.question.iter().flat_map(Question::targets);
+            answered.chain([message.then, message.otherwise, capped]).collect()
         }
         Action::Order(order) => vec![order.then, order.otherwise.flatten()],
         Action::SetTag { then, .. } | Action::Goal { then, .. } => vec![*then],

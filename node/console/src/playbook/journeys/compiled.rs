@@ -4,7 +4,10 @@ use super::duration::format_ms;
 use super::steps::END;
 use crate::playbook::inputs::set;
 use node_api::value::to_json;
-use playbook::journeys::{Action, DelayedTransition, JourneyStep, StepTarget, WaitCondition};
+use playbook::journeys::{
+    Action, DelayedTransition, JourneyStep, NoResponseTransition, StepTarget, WaitCondition,
+};
+use playbook::replies::question::Answer;
 use playbook::{Journey, Playbook, Rule, TagNumber};
 use serde_json::{Value as Json, json};
 
@@ -15,6 +18,12 @@ pub(super) fn to_item(playbook: &Playbook, journey: &Journey) -> Json {
     let tag = |number: &TagNumber| playbook.tags.get(number).map_or("", |tag| &*tag.id);
     let delayed_step = |step: Option<DelayedTransition>| {
         step.map(|delayed| json!({"after": format_ms(delayed.after_ms), "then": target_id(delayed.then)}))
+    };
+    let no_response = |ignore: NoResponseTransition| json!({"after": format_ms(ignore.after_ms), "then": target_id(ignore.then)});
+    let answer = |answer: &Answer| {
+        let words = Vec::from_iter(answer.words.iter().map(|(_, word)| word));
+        let range = answer.range.as_ref().map(|range| [range.start(), range.end()]);
+        json!({"words": (!words.is_empty()).then_some(words), "range": range, "then": target_id(answer.then)})
     };
     let step = |step: &JourneyStep| {
         let mut fields = match &step.action {
@@ -41,7 +50,7 @@ pub(super) fn to_item(playbook: &Playbook, journey: &Journey) -> Json {
             }
             Action::Offer(offer) => json!({
                 "offer": offer.offer, "send": offer.send, "on_accept": target_id(offer.accept), "on_reject": target_id(offer.reject),
-                "on_ignore": {"after": format_ms(offer.ignore.after_ms), "then": target_id(offer.ignore.then)},
+                "on_ignore": no_response(offer.ignore),
                 "on_capped": delayed_step(offer.capped),
             }),
             Action::Message(message) => json!({
@@ -50,6 +59,8 @@ pub(super) fn to_item(playbook: &Playbook, journey: &Journey) -> Json {
                     "content": to_json(&message.content), "while": rule(&message.only_while),
                 },
                 "then": target_id(message.then), "else": target_id(message.otherwise), "on_capped": delayed_step(message.capped),
+                "answers": message.question.as_ref().map(|question| Vec::from_iter(question.answers.iter().map(answer))),
+                "on_ignore": message.question.as_ref().map(|question| no_response(question.ignore)),
             }),
             Action::Order(order) => {
                 json!({"order": order.order, "then": target_id(order.then), "else": order.otherwise.map(target_id)})

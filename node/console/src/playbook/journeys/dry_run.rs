@@ -60,6 +60,9 @@ impl<'a> DryRun<'a> {
         let mut data = Vec::from_iter(
             fields.map(|(id, field)| input("data", id, &format!("Event: {}", humanize(id)), field.kind, &[])),
         );
+        if has_question(item) {
+            data.insert(0, input("data", "text", "Reply to questions", TagKind::Text, &[]));
+        }
         data.sort_by(|left, right| left.name.cmp(&right.name));
         data.dedup_by(|left, right| left.name == right.name);
         DryRun { context, playbook, item, attributes: attributes.collect(), data, response: None }
@@ -111,7 +114,8 @@ impl<'a> DryRun<'a> {
                 @if has_step("offer") {
                     (form.field("test-accepts", "Response to offers").select([("", "Ignores"), ("true", "Accepts"), ("false", "Declines")]))
                 }
-                @if has_step("event") { (form.field("test-events", "Awaited events arrive").checkbox()) }
+                @if has_question(self.item) { (form.field("test-events", "Awaited events and answers arrive").checkbox()) }
+                @else if has_step("event") { (form.field("test-events", "Awaited events arrive").checkbox()) }
                 @if has_step("order") { (form.field("test-orders", "Orders fail").checkbox()) }
             }
             div.actions { button name="do" value="run" { "Start dry run" } }
@@ -146,4 +150,8 @@ impl<'a> DryRun<'a> {
             }
         }
     }
+}
+
+fn has_question(item: &Json) -> bool {
+    steps::all(item).iter().any(|step| step["answers"].is_array())
 }

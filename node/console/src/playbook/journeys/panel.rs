@@ -1,5 +1,6 @@
 //! The editor's side panel for the entry or for one step. Only fields that were changed are written back.
 
+use super::answers;
 use super::steps::{self, END, KINDS, name, text};
 use crate::form::{Form, unique_slug};
 use crate::formatting::{capitalize, humanize};
@@ -30,6 +31,8 @@ pub(super) struct Panel<'a> {
     fields: Vec<Field>,
     /// The number of leading fields that are shown outside "More settings".
     basic_count: usize,
+    /// The number of those that precede a message's texts; the others are for its answers.
+    leading_count: Option<usize>,
     /// The texts of a message step.
     texts: Option<TranslatedMessage>,
 }
@@ -62,6 +65,7 @@ impl<'a> Panel<'a> {
             step,
             fields: Vec::new(),
             basic_count: 0,
+            leading_count: None,
             texts: None,
         };
         match step {
@@ -175,9 +179,10 @@ impl<'a> Panel<'a> {
         self.add_basic_step_fields(kind, step, form);
         self.basic_count = self.fields.len();
 
-        // A branch has its targets among its basic fields.
+        // Branches and answers have their targets among the basic fields.
         if kind != "branch" {
-            for transition in steps::transitions(self.context, step) {
+            let transitions = steps::transitions(self.context, step);
+            for transition in transitions.into_iter().skip(answers::all(step).len()) {
                 let label = if transition.key == "then" {
                     "Next step".to_owned()
                 } else {
@@ -192,7 +197,7 @@ impl<'a> Panel<'a> {
     fn add_basic_step_fields(&mut self, kind: &str, step: &Json, form: &Form) {
         let playbook = self.playbook;
         match kind {
-            "message" => self.add_message_fields(),
+            "message" => self.add_message_fields(step),
             "offer" => {
                 let mut offers = Vec::from_iter(
                     playbook.offers.iter().take(OFFERS_MAX + 1).map(|offer| (&offer.id, &offer.title)),
@@ -291,7 +296,9 @@ impl<'a> Panel<'a> {
         match kind {
             "message" | "date" if step["else"].is_null() => {
                 let label = if kind == "date" { "Next step: no date" } else { "Next step: not sent" };
-                let hint = if step["wait"]["before"].is_null() {
+                let hint = if !answers::all(step).is_empty() {
+                    "Not set: the journey ends."
+                } else if step["wait"]["before"].is_null() {
                     "Not set: the same step."
                 } else {
                     "Also if the date has passed. Not set: the journey ends."
@@ -302,8 +309,6 @@ impl<'a> Panel<'a> {
                 let starts = choice([("step", "Reaching the step"), ("sent", "Sending the offer")]);
                 let hint = "Not set: reaching the step in edition 1, sending in later ones.";
                 self.add_input("on_ignore.from", "The wait counts from", hint, starts);
-                let hint = "Then the journey ends.";
-                self.add_input("on_ignore.max", "Times that it may be ignored", hint, Kind::Number);
             }
             "event" => {
                 self.add_input("wait.when", "Event condition", "Such as `data.amount >= 20`.", Kind::Lines);
@@ -311,6 +316,10 @@ impl<'a> Panel<'a> {
             _ => {}
         }
 
+        if kind == "offer" || !answers::all(step).is_empty() {
+            let hint = "Then the journey ends.";
+            self.add_input("on_ignore.max", "Times that it may be ignored", hint, Kind::Number);
+        }
         if matches!(kind, "message" | "offer") {
             let hint = "Adds a path for customers at a frequency cap.";
             self.add_duration("on_capped.after", "If capped, continue after", hint);
@@ -322,10 +331,47 @@ impl<'a> Panel<'a> {
         }
     }
 
-    fn add_message_fields(&mut self) {
+    fn add_message_fields(&mut self, step: &Json) {
         self.add_input("message.channel", "Channel", "", self.channels()).is_required = true;
         let hint = "Consents, frequency caps and quiet hours apply by purpose.";
         self.add_input("message.purpose", "Purpose", hint, purposes(self.playbook)).is_required = true;
+        self.leading_count = Some(self.fields.len());
+
+        for (index, answer) in answers::all(step).iter().enumerate() {
+            self.add_answer_fields(index, answer);
+        }
+        if !answers::all(step).is_empty() {
+            self.add_duration("on_ignore.after", "Wait for an answer", "From sending. Empty: 90 days.");
+        }
+    }
+
+    fn add_answer_fields(&mut self, index: usize, answer: &Json) {
+        let mut keys = match answer["words"].as_object() {
+            Some(by_language) => {
+                Vec::from_iter(by_language.keys().map(|language| format!("words.{language}")))
+            }
+            None => vec!["words".to_owned()],
+        };
+        keys.extend(["range.0", "range.1"].map(str::to_owned));
+
+        let label = |key: &str| inputs::label(&Json::Null, &Vec::from_iter(key.split('.')));
+        for key in keys {
+            let (hint, control) = if key.starts_with("words") {
+                (
+                    "Separated by commas. Without words and numbers, the last answer takes any other reply.",
+                    Kind::List,
+                )
+            } else {
+                ("", Kind::Number)
+            };
+            let key = format!("answers.{index}.{key}");
+            self.add_input(&key, &label(&key), hint, control);
+        }
+
+        let key = format!("answers.{index}.then");
+        let field = self.add_target(&key, &label(&key), "");
+        field.is_required = true;
+        field.button = Some((format!("remove-answer:{index}"), format!("Remove answer {}", index + 1)));
     }
 
     /// Converts a dotted key, relative to the open step or the journey, to a path in the item.
@@ -453,6 +499,9 @@ impl<'a> Panel<'a> {
             inputs::set(step, &["wait", "until"], "".into());
         }
         let (action, argument) = form.text("do").split_once(':').unwrap_or((form.text("do"), ""));
+        if before["message"].is_object() {
+            answers::apply(action, argument, step);
+        }
         if let Some(tags) = before["set_tag"].as_object() {
             let ids = tags
                 .keys()
@@ -486,6 +535,7 @@ impl<'a> Panel<'a> {
         let step = self.step.map(|index| &self.item["steps"][index]);
         let kind = step.map_or("entry", |step| steps::kind(self.context, step));
         let (basics, others) = self.fields.split_at(self.basic_count);
+        let (basics, answer_fields) = basics.split_at(self.leading_count.unwrap_or(basics.len()));
         let needs_attention = |field: &Field| match &field.control {
             Control::Input(input) => form.error(&input.name).is_some(),
             Control::Rule { builder, .. } => builder.is_editing() || builder.rule().is_err(),
@@ -496,6 +546,8 @@ impl<'a> Panel<'a> {
             @if step.is_some() { (form.field(STEP_NAME, "Step name").text()) }
             @for field in basics { (field.render(self.context, form)) }
             @if let Some((texts, step)) = self.texts.as_ref().zip(step) { (texts.show(form)) (languages::chooser(&step["message"], form)) }
+            @for field in answer_fields { (field.render(self.context, form)) }
+            @if kind == "message" { button.small.below name="do" value="add-answer" { "Add answer" } }
             @if step.is_none() { button.small.below name="do" value="add-exit" { "Add exit condition" } }
             (closing)
             @if kind == "set_tag" {

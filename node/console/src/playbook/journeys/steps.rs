@@ -2,7 +2,7 @@
 //!
 //! A step may be incomplete while it is edited, so nothing here relies on the compiler.
 
-use super::duration;
+use super::{answers, duration};
 use crate::form::unique_slug;
 use crate::formatting::{capitalize, channel, elide_placeholders, humanize};
 use crate::page_context::PageContext;
@@ -87,6 +87,7 @@ pub(super) fn missing_input(context: &PageContext, step: &Json) -> Option<&'stat
     let content = &step["message"]["content"];
     let has_text = content.as_object().is_some_and(|fields| fields.values().any(|field| field != ""));
     let (is_incomplete, prompt) = match kind(context, step) {
+        "message" if answers::is_incomplete(step) => (true, "Add words or numbers to each answer"),
         "message" => (!has_text && !content.is_string(), "Write the message"),
         "offer" => (step["offer"] == "", "Choose an offer"),
         "event" => (step["wait"]["event"] == "", "Choose an event"),
@@ -191,12 +192,20 @@ pub(super) fn transitions(context: &PageContext, step: &Json) -> Vec<Transition>
     let timeout = step["wait"]
         .get("timeout")
         .map(|after| transition("else", &format!("After {}", duration::humanize(after))));
+    let ignored_after =
+        step["on_ignore"].get("after").map_or_else(|| "90 days".to_owned(), duration::humanize);
     let (first, others) = match kind(context, step) {
+        "message" if !answers::all(step).is_empty() => {
+            let answered = answers::all(step).iter().enumerate();
+            let answered = answered.map(|(index, answer)| {
+                transition(&format!("answers.{index}.then"), &answers::describe(answer))
+            });
+            let ignored = transition("on_ignore.then", &format!("No answer for {ignored_after}"));
+            return answered.chain([ignored]).chain(optional("else", "Not sent")).chain(capped).collect();
+        }
         "message" => (transition("then", "Sent"), [optional("else", "Not sent"), capped, None]),
         "offer" => {
-            let after =
-                step["on_ignore"].get("after").map_or_else(|| "90 days".to_owned(), duration::humanize);
-            let ignored = transition("on_ignore.then", &format!("Ignored for {after}"));
+            let ignored = transition("on_ignore.then", &format!("Ignored for {ignored_after}"));
             (
                 transition("on_accept", "Accepted"),
                 [Some(transition("on_reject", "Declined")), Some(ignored), capped],

@@ -355,6 +355,8 @@ pub(super) const SENDING: Group = ("Sending", &[
     ("to", "Recipient's address", Select(Options::Addresses), ""),
     ("cost", "Cost per message", Number, "In your currency; for SMS, per part."),
     ("rate", "Messages per second", Number, "Empty: no limit."),
+    ("question_gap", "Time between marketing questions", Optional(Fixed(&[("0s", "None"), ("10m", "10 minutes"), ("30m", "30 minutes"), ("1h", "1 hour"), ("3h", "3 hours")])),
+        "So that a YES has one meaning. Not set: 30 minutes from edition 3."),
     ("delivery", "If delivery is in doubt", Optional(Fixed(&[("at_least_once", "Send again"), ("at_most_once", "Never repeat")])),
         "Not set: SMPP and SMTP never repeat a message; others do."),
     ("timeout", "Timeout", Duration, "Empty: 10 seconds."),

@@ -8,12 +8,14 @@ use crate::playbook::general::General;
 use actix_web::http::Method;
 use actix_web::{HttpResponse, web};
 use compiler::compile::compile;
+use compiler::edition::Edition;
 use maud::html;
 use node_playbooks::PlaybookFiles;
 use node_playbooks::edits::{apply_all, find_item};
 use node_web::access::rights::Right;
 use node_web::error::Problem;
 use playbook::Dictionary;
+use playbook::base::version::ClusterVersion;
 use serde_json::{Value as Json, json};
 
 const STARTER: &str = include_str!("../../../../../playbooks/starter/playbook.yaml");
@@ -53,8 +55,11 @@ pub(super) async fn publish(context: PageContext, payload: web::Payload) -> Resu
     Ok(page(&context, &general, &form))
 }
 
+/// The starter playbook, in the newest edition that the cluster accepts.
 fn files() -> PlaybookFiles {
-    vec![("playbook.yaml".to_owned(), STARTER.to_owned())]
+    let line = |Edition(number)| format!("edition: {number}");
+    let accepted = Edition::newest_in(ClusterVersion::active()).min(Edition::LATEST);
+    vec![("playbook.yaml".to_owned(), STARTER.replace(&line(Edition::LATEST), &line(accepted)))]
 }
 
 fn open(form: &mut Form) -> Result<General, Problem> {
