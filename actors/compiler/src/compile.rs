@@ -43,6 +43,7 @@ mod protocols;
 mod addresses;
 mod sources;
 mod folders;
+mod footers;
 mod audiences;
 mod times;
 mod journeys;
@@ -412,6 +413,7 @@ fn compile_sections(
         journeys,
         fences,
         has_calendar_tags: false,
+        period_tags: Vec::new(),
         month_series: Vec::new(),
         consent_tags: Vec::new(),
         widened_tags,
@@ -446,6 +448,10 @@ fn classify_tags(playbook: &mut Playbook) {
     for tag in playbook.tags.values() {
         if matches!(tag.derived, Some(playbook::Derived::Months(_) | playbook::Derived::Crosses { .. })) {
             playbook.has_calendar_tags = true;
+        }
+        if matches!(tag.derived, Some(playbook::Derived::PerPeriod(_))) {
+            playbook.has_calendar_tags = true;
+            playbook.period_tags.push(tag.number);
         }
         if tag.basis.as_ref().is_some_and(|basis| basis.consent.is_some()) {
             playbook.consent_tags.push(tag.number);

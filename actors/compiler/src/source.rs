@@ -496,6 +496,9 @@ sections! {
         /// Since `ClusterVersion::V2`.
         #[serde(default, skip_serializing_if = "Vec::is_empty")]
         columns: Vec<Text>,
+        /// By language, and under `default`. Since `ClusterVersion::V3`.
+        #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+        footer: BTreeMap<String, Text>,
         /// Since `ClusterVersion::V3`.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         question_gap: Option<Text>,

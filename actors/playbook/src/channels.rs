@@ -3,6 +3,7 @@
 use super::TagNumber;
 use crate::addresses::AddressSource;
 use crate::base::value::Name;
+use crate::footer::Footer;
 use crate::http_channel::HttpChannel;
 use crate::protocols::Alphabet;
 use std::sync::Arc;
@@ -23,6 +24,7 @@ pub struct Channel {
     pub to: Option<AddressSource>,
     /// The SMS alphabet, which determines the billable parts; `None` for other channels.
     pub sms: Option<Alphabet>,
+    pub footer: Option<Footer>,
     /// The least time between two marketing questions to a customer; 0 for none.
     pub question_gap_ms: i64,
     /// `None`: the channel does not send.

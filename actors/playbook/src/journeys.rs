@@ -20,6 +20,7 @@ pub struct JourneyCatalogue {
     /// Sorted by id.
     list: Vec<Arc<Journey>>,
     by_event: HashMap<Name, Vec<usize>>,
+    by_exit_event: HashMap<Name, Vec<usize>>,
     by_tag: HashMap<TagNumber, Vec<usize>>,
     by_products: Vec<usize>,
 }
@@ -34,6 +35,12 @@ impl JourneyCatalogue {
             let entry = &journey.entry;
             if let Some(event) = &entry.on {
                 journeys.by_event.entry(Name::clone(event)).or_default().push(ix);
+                for exit_event in journey.exits.iter().filter_map(|exit| exit.on.as_ref()) {
+                    let listeners = journeys.by_exit_event.entry(Name::clone(exit_event)).or_default();
+                    if listeners.last() != Some(&ix) {
+                        listeners.push(ix);
+                    }
+                }
                 continue;
             }
             let (Some(when), None) = (&entry.when, entry.daily_minute) else { continue };
@@ -77,6 +84,11 @@ impl JourneyCatalogue {
     /// The journeys whose entry an event of this type can trigger.
     pub fn on_event(&self, kind: &str) -> impl Iterator<Item = &Arc<Journey>> {
         self.by_event.get(kind).into_iter().flatten().map(|ix| &self.list[*ix])
+    }
+
+    /// The journeys that are entered by an event, and that an event of this type can end.
+    pub fn on_exit_event(&self, kind: &str) -> impl Iterator<Item = &Arc<Journey>> {
+        self.by_exit_event.get(kind).into_iter().flatten().map(|ix| &self.list[*ix])
     }
 
     /// The journeys whose entry a change of these tags or of owned products can trigger, deduplicated and sorted by id.

@@ -5,7 +5,7 @@ mod table;
 pub use table::LocaleTable;
 
 use crate::base::value::Name;
-use crate::price_plans::currency_decimals;
+use crate::price_plans::{currency_decimals, exact_minor_units};
 use jiff::Zoned;
 use std::sync::LazyLock;
 
@@ -16,6 +16,8 @@ pub const TIME_DIRECTIVES: &str = "HIlMSpRTZz";
 const OTHER_CURRENCY: &str = "XTS";
 /// Beyond this, an `f64` has no exact last digit.
 const SCALED_MAX: f64 = 1e15;
+/// Decimals beyond the usual ones. It is enough for a price per kilobyte, and hides the residue of a floating-point subtraction.
+const EXTRA_DECIMALS_MAX: u8 = 6;
 
 /// The locales of Unicode CLDR.
 pub static LOCALES: LazyLock<LocaleTable> =
@@ -47,6 +49,30 @@ pub fn look_up_language<L: AsRef<str>, T>(
     matching.max_by_key(|(language, _)| language.as_ref().len()).map(|(_, entry)| entry)
 }
 
+/// The decimals with which an amount is written, if `usual` are those of its currency.
+///
+/// With two, an amount below 0.1 keeps up to four significant digits, and one below 1 its third decimal if it has no others. Further
+/// digits are usually the result of a calculation, and are rounded.
+pub fn shown_decimals(amount: f64, usual: u8) -> u8 {
+    let scaled = |decimals: u8| scale(amount, decimals).map_or(i64::MAX, i64::abs);
+    let minor_units = amount.abs() * 10f64.powi(usual.into());
+    let mut decimals = usual;
+    if minor_units < 10.0 {
+        while decimals < usual + EXTRA_DECIMALS_MAX && scaled(decimals) < 1_000 {
+            decimals += 1;
+        }
+    } else if minor_units < 100.0 && exact_minor_units(amount, usual + 1).is_some() {
+        decimals += 1;
+    }
+
+    let mut digits = scaled(decimals);
+    while decimals > usual && digits % 10 == 0 {
+        digits /= 10;
+        decimals -= 1;
+    }
+    decimals
+}
+
 /// The formats that `languages.words` sets for a language.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct FormatOverrides {
@@ -72,6 +98,8 @@ pub struct Locale<'a> {
     /// Long and short names.
     months: [&'a str; 2],
     weekdays: [&'a str; 2],
+    /// Whether amounts have their [`shown_decimals`]. Decisions of earlier releases replay without.
+    pub keeps_small_amounts: bool,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -124,9 +152,14 @@ impl<'a> Locale<'a> {
         self.fixed_point(scaled, decimals)
     }
 
-    /// An amount with its currency's decimals, and without a symbol; `None` if it is too large.
+    /// The decimals of a number that usually has these.
+    pub fn decimals_for(&self, number: f64, usual: u8) -> u8 {
+        if self.keeps_small_amounts { shown_decimals(number, usual) } else { usual }
+    }
+
+    /// An amount without a symbol; `None` if it is too large.
     pub fn amount(&self, amount: f64, currency: &str) -> Option<String> {
-        let decimals = currency_decimals(currency);
+        let decimals = self.decimals_for(amount, currency_decimals(currency));
         Some(self.minor_units(scale(amount, decimals)?, decimals, currency))
     }
 

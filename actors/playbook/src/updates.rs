@@ -21,6 +21,8 @@ pub enum Derived {
     },
     /// Totals by billing month.
     Months(MonthSelector),
+    /// The total of the current period, in the customer's zone.
+    PerPeriod(CalendarUnit),
     /// The highest threshold that an amount has crossed in the current period.
     Crosses {
         /// In ascending order.

@@ -199,6 +199,43 @@ fn money_follows_the_region_and_the_currency() {
 }
 
 #[test]
+fn small_amounts_keep_their_digits_and_computed_ones_are_rounded() {
+    for (currency, amount, expected) in [
+        ("EUR", 0.002, "€0.002 0.002"),
+        ("EUR", -0.0149, "-€0.0149 -0.0149"),
+        ("EUR", 0.000_002, "€0.000002 0.000002"),
+        ("EUR", 0.05, "€0.05 0.05"),
+        ("EUR", 0.228, "€0.228 0.228"),
+        ("EUR", 0.0, "€0.00 0"),
+        ("EUR", 19.99 * 0.85, "€16.99 16.99"),
+        ("EUR", 0.99 * 0.85, "€0.84 0.84"),
+        ("EUR", 0.015 * 1.19, "€0.01785 0.01785"),
+        ("EUR", 1.0 / 30.0, "€0.03333 0.03333"),
+        ("EUR", 0.099_999_9, "€0.10 0.1"),
+        ("EUR", 0.1 + 0.2, "€0.30 0.3"),
+        ("EUR", 0.3 - 0.1 - 0.2, "€0.00 0"),
+        ("JPY", 0.5, "¥0.5 0.5"),
+        ("JPY", 999.0 * 0.85, "¥849 849.15"),
+    ] {
+        let source = source(&text("{{ t.gb | money }} {{ t.gb }}"), "").replace("EUR", currency);
+        assert_eq!(sent(customer(&source, &[("gb", &amount.to_string())]), "text"), expected, "{amount}");
+    }
+}
+
+#[test]
+fn a_small_price_of_revision_2_replays_rounded() {
+    let mut ann =
+        customer(&source(&text("{{ price }} {{ price | money }}"), "").replace("1234.5", "0.002"), &[]);
+    ann.decide("email", Direction::Outbound);
+    let mut logged = ann.logged.remove(0);
+    for (revision, expected) in [(2, "0.00 €0.00"), (3, "0.002 €0.002")] {
+        logged.revision = revision;
+        let replayed = logged.replay(&ann.id, &ann.active.playbook, &ann.active.priors).expect("replayed");
+        assert_eq!(replayed.items[0].content.at("text").and_then(Value::as_text), Some(expected));
+    }
+}
+
+#[test]
 fn a_text_of_revision_1_replays_unchanged() {
     let template = "https://a.example/{{ t.gb }} {{ t.gb | money }} {% unless t.gb > 1 %}x{% endunless %}.";
     let mut ann = customer(&source(&text(template), "").replace("EUR", "IQD"), &[("gb", "1500")]);

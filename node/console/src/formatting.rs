@@ -5,6 +5,7 @@ use jiff::{Timestamp, Zoned};
 use maud::{Markup, html};
 use node_api::time::Time;
 use playbook::Playbook;
+use playbook::locale::shown_decimals;
 use serde_json::Value as Json;
 use std::sync::Arc;
 
@@ -74,7 +75,7 @@ impl Formatter {
     /// Formats an amount in the tenant's currency.
     pub fn money(&self, amount: f64) -> String {
         let currency = self.playbook().map_or("", |playbook| &playbook.tenant.currency);
-        format!("{currency} {}", format_decimal(amount, 2)).trim().to_owned()
+        format!("{currency} {}", format_decimal(amount, shown_decimals(amount, 2).into())).trim().to_owned()
     }
 
     /// A tag's display name.
@@ -98,7 +99,11 @@ impl Formatter {
         match value {
             Json::Null => html! { "unknown" },
             Json::Bool(flag) => html! { (if *flag { "yes" } else { "no" }) },
-            Json::Number(number) => html! { (format_number(number.as_f64().unwrap_or_default())) },
+            Json::Number(number) => {
+                let number = number.as_f64().unwrap_or_default();
+                let places = shown_decimals(number, 2).into();
+                html! { (if places > 2 { format_decimal(number, places) } else { format_number(number) }) }
+            }
             Json::String(text) if is_timestamp(text) => {
                 self.timestamp(playbook::Timestamp::parse(text).map(Time))
             }

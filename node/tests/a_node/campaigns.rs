@@ -306,6 +306,33 @@ fn a_budget_pays_for_the_parts_of_a_text_with_its_links_written() {
 }
 
 #[test]
+fn a_footer_is_in_previews_tests_and_checks_and_a_run_pays_for_it() {
+    let tenant = with_customers(DAY, 3);
+    let footer = "s".repeat(158);
+    tenant.publish_with(&[("retry_first:", &format!("cost: 0.25, footer: {footer}, retry_first:"))]);
+
+    for (source, text) in [("sale", "Hi"), ("renewal/remind", "Renew")] {
+        let whole = format!("{text}\n{footer}");
+        let previews = tenant.post("/v1/message-previews", &json!({"offer": source, "channel": "sms"}));
+        let preview = &previews["messages"][0];
+        assert_eq!(preview["content"]["text"], whole, "{previews}");
+        assert_eq!([&preview["parts"], &preview["cost"]], [&json!(2), &json!(0.5)]);
+
+        let test = json!({"offer": source, "channel": "sms", "to": "+491705550199"});
+        assert_eq!(tenant.post("/v1/customers/c0/test-messages", &test)["content"]["text"], whole);
+    }
+
+    assert_eq!(tenant.post("/v1/campaign-checks", &Tenant::body("spring", &json!({})))["parts"], 6);
+    tenant.begin("spring", &json!({"budget": 5}));
+    assert_eq!(totals(&tenant.ended("spring")), json!(["budget", 2, 0, 4]));
+    until("the tests and the run's messages arrive", || (tenant.message_count() == 4).then_some(()));
+    for message in &tenant.gateway.lock().unwrap().taken {
+        assert!(message["content"]["text"].as_str().unwrap().ends_with(&footer), "{message}");
+    }
+    tenant.stop();
+}
+
+#[test]
 fn best_first_reaches_nine_tenths_of_the_possible_gain_and_spends_the_whole_budget() {
     const BUDGET: usize = 20;
     // A long tail, and a few levels at one of which the budget runs out.

@@ -13,6 +13,7 @@ use node_api::playbook::PlaybooksAnswer;
 use node_api::response::ByWord;
 use node_api::url::{customer_path, encode, with_query};
 use playbook::Name;
+use playbook::locale::shown_decimals;
 use playbook::price_plans::currency_decimals;
 use serde_json::json;
 use std::collections::BTreeSet;
@@ -97,7 +98,7 @@ fn render_rates(rates: &RatesAnswer) -> String {
 }
 
 fn price(PlanAnswer { price, currency, .. }: &PlanAnswer) -> String {
-    format!("{price:.*} {currency}", usize::from(currency_decimals(currency)))
+    format!("{price:.*} {currency}", usize::from(shown_decimals(*price, currency_decimals(currency))))
 }
 
 /// Streams the ledger, one entry per line as text or JSON. Fails at the end if it is inconsistent.

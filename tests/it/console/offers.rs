@@ -134,3 +134,29 @@ fn a_cap_is_changed_in_the_contact_policy() {
     browser.press("Publish");
     assert_eq!(item(&sample, "caps/sms-week")["limit"], 3);
 }
+
+#[test]
+#[ignore = "needs browser"]
+fn a_channels_footer_is_edited_in_its_form_and_counts_in_marketing_texts() {
+    let sample = Sample::start();
+    let browser = Browser::start(sample.client.server());
+    browser.open("/console/settings/edit/channels/sms");
+    browser.fill("Opt-out notice", "Reply STOP");
+    browser.fill("Its translations", "de: Abmelden: STOP");
+    browser.press("Review");
+    browser.press("Publish");
+    browser.see("Published: ");
+    let footer = json!({"default": "Reply STOP", "de": "Abmelden: STOP"});
+    assert_eq!(item(&sample, "channels/sms")["footer"], footer);
+
+    browser.open("/console/offers");
+    browser.press("New offer");
+    browser.tick("SMS");
+    browser.fill("SMS text", &"a".repeat(150));
+    browser.see("161 characters · 2 parts, with the opt-out notice");
+    browser.fill("SMS text (German)", "Hallo");
+    browser.see("20 characters · 1 part, with the opt-out notice");
+    browser.press("More settings");
+    browser.choose("Purpose", "Service");
+    browser.see("150 characters · 1 part");
+}

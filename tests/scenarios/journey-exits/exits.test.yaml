@@ -109,3 +109,18 @@ scenarios:
     expect:
       - {at: 0s, withheld: too_many_journeys}
       - {at: 1m, message: sms, offer: bundle}
+
+  - name: a cart that arrives after its purchase enters no journey, unlike another cart or a later one
+    start: 2027-03-01T09:00:00+01:00
+    customers:
+      ann: {consents: [marketing, profiling]}
+    timeline:
+      - {at: 0s, event: cart.bought, data: {cart: c1}}
+      - {at: 1m, event: cart.left, data: {cart: c1}, time: -5m}
+      - {at: 2m, event: cart.left, data: {cart: c2}, time: -5m}
+      - {at: 3m, event: cart.left, data: {cart: c1}}
+    until: 2d
+    expect:
+      - {at: 1m, withheld: exit_condition}
+      - {at: 2m, message: sms, contains: c2}
+      - {at: 3m, message: sms, contains: c1}

@@ -117,9 +117,10 @@ pub fn channels(source: &Source, cx: &mut CompileContext<'_>) -> BTreeMap<Name, 
         if inbound_only && to.is_some() {
             cx.error(raw.kind.at, format!("{label} is inbound, and sends to no address"), "remove to");
         }
+        let footer = super::footers::footer(raw, !inbound_only && !orders_only, &label, cx);
         channels.insert(
             name.as_str().into(),
-            Channel { inbound_only, orders_only, provider, to, sms, question_gap_ms, adapter },
+            Channel { inbound_only, orders_only, provider, to, sms, footer, question_gap_ms, adapter },
         );
     }
     super::protocols::check(source, &channels, cx);

@@ -621,7 +621,8 @@ fn invalid_derived_tags_are_reported_with_a_fix() {
     check("{tag: recent_mb, ewma: data.mb}", ": ewma lacks half_life; add half_life: 7d");
     check("{tag: recent_mb, set: data.mb, window: 3d}", ": set has no window; use sum, count, avg");
     check("{tag: recent_mb, sum: data.mb, half_life: 3d}", ": sum has no half_life; use ewma");
-    check("{tag: recent_mb, sum: data.mb, per: month}", ": sum has no per; use crosses");
+    check("{tag: recent_mb, max: data.mb, per: month}", ": max has no per; use sum, count or crosses");
+    check("{tag: recent_mb, sum: data.mb, window: 3d, per: day}", ": sum has window and per; keep one");
     check("{tag: recent_mb, sum: data.mb, at: [1]}", ": sum has no at; use crosses");
     check("{tag: recent_mb, max: data.mb, on: data.cell}", ": max has no on; use near");
     check("{own: data.cell, window: 3d}", ": own has no window");

@@ -12,6 +12,7 @@ use playbook::conditions::{Syntax, select_branches};
 use playbook::contents::ANY_CHANNEL;
 use playbook::extras::TriggerTime;
 use playbook::fields::{LINK_PLACEHOLDERS, PRICE};
+use playbook::footer::with_footer;
 use playbook::journeys::{Action, Journey};
 use playbook::offer::{Offer, OfferKind};
 use playbook::orders::OrderText;
@@ -65,10 +66,16 @@ pub fn lint_offer_texts(raw: &RawOffer, offer: &Offer, channels: &Channels, cx: 
         .as_ref()
         .and_then(|extras| extras.price_plan.as_ref())
         .map(|plan| plan.unit.chars().count());
-    let linter =
-        TextLinter { is_guaranteed: &is_guaranteed, events: &[], unit_chars: unit.unwrap_or_default() };
-    let variants = raw.extras.iter().flat_map(|extras| &extras.variants).map(|variant| &variant.content);
-    for contents in [&raw.content].into_iter().chain(variants) {
+    let variants = raw.extras.iter().flat_map(|extras| &extras.variants);
+    let variants = variants.map(|variant| (&variant.content, variant.language.as_ref()));
+    for (contents, language) in [(&raw.content, None)].into_iter().chain(variants) {
+        let linter = TextLinter {
+            is_guaranteed: &is_guaranteed,
+            events: &[],
+            unit_chars: unit.unwrap_or_default(),
+            purpose: &offer.purpose,
+            translation: language.map(|language| language.value.as_str()),
+        };
         for (key, content) in contents {
             let names_channel = |key: &String, name: &Name| cx.vocabulary.channels.find(key) == Some(name);
             let applies_to = |name: &Name| {
@@ -100,14 +107,22 @@ pub fn lint_journey_texts(
     let preferred = dependencies.preferred_channel;
     let is_guaranteed =
         |tag: TagNumber| journey.entry.when.as_ref().is_some_and(|when| when.requires_tag(tag));
-    let linter = TextLinter { is_guaranteed: &is_guaranteed, events, unit_chars: 0 };
     for (raw, step) in raw.path.iter().zip(&journey.steps) {
         let (Action::Message(step), Some(message)) = (&step.action, &raw.message) else { continue };
         let send_channels = sending_channels(step.channel.as_ref(), channels, preferred);
         let content = Located { value: step.content.clone(), at: message.content.at };
         let label = format!("journey {}, step {}", journey.id, raw.id.value);
+        let mut linter = TextLinter {
+            is_guaranteed: &is_guaranteed,
+            events,
+            unit_chars: 0,
+            purpose: &step.purpose,
+            translation: None,
+        };
         linter.advise(&content, &send_channels, &label, cx);
-        for translated in step.variants.iter().filter_map(|variant| variant.content.get(ANY_CHANNEL)) {
+        for variant in &step.variants {
+            let Some(translated) = variant.content.get(ANY_CHANNEL) else { continue };
+            linter.translation = variant.language.as_deref();
             let content = Located { value: translated.value(), at: content.at };
             linter.advise(&content, &send_channels, &format!("{label}, variant"), cx);
         }
@@ -123,7 +138,13 @@ pub fn lint_order_text(
     label: &str,
     cx: &mut CompileContext<'_>,
 ) {
-    let linter = TextLinter { is_guaranteed: &|_| false, events: &[], unit_chars: 0 };
+    let linter = TextLinter {
+        is_guaranteed: &|_| false,
+        events: &[],
+        unit_chars: 0,
+        purpose: "service",
+        translation: None,
+    };
     let send_channels = sending_channels(text.channel.as_ref(), channels, preferred);
 
     let contents = text.variants.iter().map(|variant| &variant.content).chain([&text.content]);
@@ -172,6 +193,9 @@ struct TextLinter<'a> {
     /// The event types that `event.` placeholders may refer to.
     events: &'a [&'a EventType],
     unit_chars: usize,
+    purpose: &'a str,
+    /// The language of the text, if it is a translation.
+    translation: Option<&'a str>,
 }
 
 impl TextLinter<'_> {
@@ -208,9 +232,7 @@ impl TextLinter<'_> {
             let message = format!("{label}: it is not sent where {name} is not known");
             cx.advise(content.at, message, format!("add a fallback: {{{{ {name} | default: 'words' }}}}"));
         }
-        if send_channels.iter().any(|channel| channel.sms.is_some()) {
-            self.lint_sms_length(content, label, cx);
-        }
+        self.lint_sms_length(content, send_channels, label, cx);
     }
 
     fn may_be_missing(&self, name: &str, cx: &CompileContext<'_>) -> bool {
@@ -222,15 +244,30 @@ impl TextLinter<'_> {
         tag.is_some_and(|tag| !(self.is_guaranteed)(tag))
     }
 
-    fn lint_sms_length(&self, content: &Located<Value>, label: &str, cx: &mut CompileContext<'_>) {
-        let sms_text = text_message(&content.value, |text| self.longest_rendering(text, cx));
-        let length = TextMessageLength::from_text(&sms_text);
-        if length.parts < 2 {
-            return;
-        }
+    fn lint_sms_length(
+        &self,
+        content: &Located<Value>,
+        send_channels: &[&Channel],
+        label: &str,
+        cx: &mut CompileContext<'_>,
+    ) {
+        let default_language = cx.source.languages.as_ref().and_then(|languages| languages.default.as_ref());
+        let language = self.translation.unwrap_or(default_language.map_or("en", |language| &language.value));
+        let lengths = send_channels.iter().filter(|channel| channel.sms.is_some()).map(|channel| {
+            let footer = channel.footer_for(self.purpose, Some(language));
+            let whole = footer.map(|footer| with_footer(content.value.clone(), footer));
+            let text = text_message(whole.as_ref().unwrap_or(&content.value), |text| {
+                self.longest_rendering(text, cx)
+            });
+            (TextMessageLength::from_text(&text), footer.is_some())
+        });
+        let longest = lengths.max_by_key(|(length, _)| length.parts);
+        let Some((length, has_footer)) = longest.filter(|(length, _)| length.parts > 1) else { return };
+
+        let footer = if has_footer { "its channel's footer and " } else { "" };
         let single_part_max = TextMessageLength::single_part_capacity(length.non_gsm_char);
         let message = format!(
-            "{label}: with the longest names and amounts it has {} characters and is sent in {} parts, \
+            "{label}: with {footer}the longest names and amounts it has {} characters and is sent in {} parts, \
              each of which is billed",
             length.characters, length.parts
         );

@@ -28,6 +28,7 @@ pub(super) fn channels(node: &Node, diagnostics: &RefCell<DiagnosticSink>) -> BT
         let tlvs = fields.expressions("tlvs");
         let columns = fields.texts("columns");
         let sms = fields.flag("sms");
+        let footer = fields.text_or_map("footer");
         let question_gap = fields.text("question_gap");
         Some((
             name.clone(),
@@ -42,6 +43,7 @@ pub(super) fn channels(node: &Node, diagnostics: &RefCell<DiagnosticSink>) -> BT
                 tlvs,
                 sms,
                 columns,
+                footer,
                 question_gap,
                 ..channel(fields)?
             },

@@ -3,7 +3,6 @@
 use super::fields::Fields;
 use super::read::order_text;
 use super::{Located, OrderText, PlanQuantity, PricePlan, Text, sections};
-use crate::text::NodeKind;
 use playbook::base::value::Value;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -102,7 +101,7 @@ pub(super) fn extras(fields: &mut Fields<'_>) -> Option<Box<Extras>> {
         price_plan: fields.text("price_plan"),
         journey_only: fields.flag("journey_only"),
         use_case: fields.text("use_case"),
-        answer_within: answer_within(fields),
+        answer_within: fields.text_or_map("answer_within"),
         order: fields.text("order"),
         cost: fields.number("cost"),
         accepted_by: accepted_by(fields),
@@ -112,15 +111,6 @@ pub(super) fn extras(fields: &mut Fields<'_>) -> Option<Box<Extras>> {
         on_failed: fields.inner("on_failed").and_then(order_text),
     };
     (fields.found_count() > found_before).then(|| Box::new(extras))
-}
-
-/// Reads one duration for all channels, or a map by channel.
-fn answer_within(fields: &mut Fields<'_>) -> BTreeMap<String, Text> {
-    const KEY: &str = "answer_within";
-    match fields.node(KEY).map(|node| &node.kind) {
-        Some(NodeKind::Map(_)) => fields.expressions(KEY),
-        _ => fields.text(KEY).map(|time| ("default".to_owned(), time)).into_iter().collect(),
-    }
 }
 
 fn accepted_by(fields: &mut Fields<'_>) -> Option<AcceptedBy> {

@@ -234,6 +234,14 @@ impl<'a> Fields<'a> {
             .collect()
     }
 
+    /// A map of texts, or one text, which gets the key `default`.
+    pub fn text_or_map(&mut self, key: &'static str) -> BTreeMap<String, Text> {
+        match self.node(key).map(|node| &node.kind) {
+            Some(NodeKind::Map(_)) => self.expressions(key),
+            _ => self.text(key).map(|text| ("default".to_owned(), text)).into_iter().collect(),
+        }
+    }
+
     /// A map of finite numbers with arbitrary keys.
     pub fn numbers(&mut self, key: &'static str) -> BTreeMap<String, Located<f64>> {
         let entries = self.map(key);

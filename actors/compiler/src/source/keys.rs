@@ -234,9 +234,9 @@ keys! {
         "max": Expression, title("formula");
         /// The smallest amount, ever or over `window`.
         "min": Expression, title("formula");
-        /// Counts events: ever, or over `window`, `month` or `months`.
+        /// Counts events: ever, or over `window`, `per`, `month` or `months`.
         "count": Expression, title("`true`");
-        /// Adds up amounts: ever, or over `window`, `month` or `months`.
+        /// Adds up amounts: ever, or over `window`, `per`, `month` or `months`.
         "sum": Expression, title("formula");
         /// The mean amount over `window`.
         "avg": Expression, title("formula");
@@ -264,7 +264,7 @@ keys! {
         "month": Expression, title("whole number");
         /// With `sum` and `count`: the mean of this many complete billing months, 1 to 24, or of as many as there were.
         "months": Expression, title("whole number");
-        /// With `crosses`: the sum resets each `day`, `week`, `month` (billing month) or `quarter`.
+        /// With `sum`, `count` and `crosses`: the sum resets each `day`, `week`, `month` (billing month) or `quarter`, in the customer's zone.
         "per": Expression, title("unit of time");
         /// With `crosses`: the thresholds are percent of this number. Default: they are amounts.
         "of": Expression, title("formula");
@@ -1217,6 +1217,8 @@ keys! {
         "question_gap": Text, title("duration"), since(ClusterVersion::V3);
         /// Whether its messages are SMS, billed by the part. Always with `smpp`, never with `smtp`. Default for other kinds: whether its name has the word `sms`.
         "sms": Flag;
+        /// An [opt-out notice](#footers) for its marketing messages: a text, or `{default: TEXT, de: TEXT}`.
+        "footer": Either(&Text, &Map(&Text)), title("text or map by language"), since(ClusterVersion::V3);
         /// With `smpp` and `smtp`: the host of the SMSC or relay.
         "host": Text;
         /// Its port. Default: 2775 or, with TLS, 3550 for `smpp`; 587, 465 or 25 for `smtp`, by `tls`.

@@ -108,11 +108,7 @@ pub(crate) fn content(
         .filter(|rendered| !rendered.content.is_blank());
     let rendered = arm_content
         .or_else(|| renderer.content(localiser.content(&offer.content, offer.variants(), channel)?).ok());
-    rendered.unwrap_or_else(|| {
-        let title =
-            Value::Text(renderer.title(localiser.title(offer)).unwrap_or_else(|_| offer.id.to_string()));
-        RenderedContent { content: Value::Map([("title", title)].into()), reference: None }
-    })
+    rendered.unwrap_or_else(|| renderer.title_content(offer))
 }
 
 /// The content of the arm, or else of the offer, as [`Renderer::preview`] gives it. `None`: there is none for the channel.
@@ -139,13 +135,13 @@ pub(crate) fn check_text(
 ) -> Result<(), RenderError> {
     let request = cx.inputs.request;
     let is_sent = request.delivery.uses_outbox();
-    let Renderer { inputs, event, localiser, conditions, fields, on_missing } =
+    let Renderer { inputs, event, localiser, conditions, fields, on_missing, purpose } =
         renderer(cx, offer, None, offer.price, localiser);
     // Assume that plan placeholders resolve: the offer passes screening only if its plan can be quoted.
     let fields = |name: &str, localiser: &Localiser<'_>| {
         if name.starts_with("plan.") { Some(Operand::text(name)) } else { fields(name, localiser) }
     };
-    let renderer = Renderer { inputs, event, localiser, conditions, fields, on_missing };
+    let renderer = Renderer { inputs, event, localiser, conditions, fields, on_missing, purpose };
     let Some(content) = localiser.content(&offer.content, offer.variants(), &request.channel) else {
         let title = localiser.title(offer);
         let is_id = is_sent && *title.0 == offer.id;
@@ -240,6 +236,7 @@ fn renderer<'a>(
         conditions: &inputs.playbook.conditions,
         fields,
         on_missing: MissingValuePolicy::for_request(inputs.request),
+        purpose: &offer.purpose,
     }
 }
 

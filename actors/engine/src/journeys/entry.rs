@@ -105,6 +105,7 @@ impl JourneysMut<'_> {
         turn: Turn<'_>,
         effects: &mut Effects,
     ) {
+        self.record_exit_event(event, turn);
         self.apply_exit_conditions(Some(event), turn, effects);
         self.resume_on_event(event, turn, effects);
         self.enter_eligible(triggered, Some(event), turn, effects);
@@ -140,10 +141,14 @@ impl JourneysMut<'_> {
             if !holds || journey.is_archived || !journey.is_rolled_out_to(self.id()) {
                 continue;
             }
+            let is_overtaken = |key: Option<&Name>| {
+                event.is_some_and(|event| self.journeys.has_exit_after(&journey.id, key, event.at))
+            };
             let checked = match instance_key(journey, &inputs) {
                 _ if event.is_some_and(|event| journey.entry.is_historical(event.at, turn.now)) => {
                     Err("too_old")
                 }
+                Some(key) if is_overtaken(key.as_ref()) => Err(EXIT_CONDITION),
                 Some(key) => self.check_entry(journey, key.as_ref(), turn).map(|()| key),
                 None => Err("no_key"),
             };

@@ -9,10 +9,13 @@ use crate::effects::Effects;
 use crate::inputs::Turn;
 use crate::journeys::JourneysMut;
 use crate::profile::journey_inputs::{CurrentEvent, JourneyInputs};
+use crate::state::journey::RecentExit;
 use crate::state::{Customer, JourneyInstance, JourneyRef, Order};
 use playbook::base::command_error::CommandError;
+use playbook::base::version::ClusterVersion;
 use playbook::journeys::ExitCondition;
 use playbook::{Journey, Name};
+use std::sync::Arc;
 
 /// The code of a message that was cancelled with its instance.
 const JOURNEY_EXITED: &str = "journey_exited";
@@ -66,6 +69,27 @@ impl JourneysMut<'_> {
                 let instance = self.remove_instance(ix, effects);
                 self.take_exit(instance, exit, turn, effects);
             }
+        }
+    }
+
+    /// Records an exit event, because the event that would have entered the journey may still be on its way.
+    pub(super) fn record_exit_event(&mut self, event: &CurrentEvent<'_>, turn: Turn<'_>) {
+        for journey in journeys_ended_by(event, turn) {
+            let mut exits = journey.exits.iter().filter(|exit| exit.on.is_some());
+            if !exits.any(|exit| self.meets_exit(exit, journey, Some(event), turn)) {
+                continue;
+            }
+
+            let mut key = None;
+            if journey.entry.has_event_key() {
+                key = instance_key(journey, &JourneyInputs::new(self, journey, Some(event), turn)).flatten();
+            }
+            self.journeys_mut().record_exit(RecentExit {
+                journey: Name::clone(&journey.id),
+                key,
+                at: event.at,
+                expires_at: event.at.plus_ms(journey.entry.within_ms),
+            });
         }
     }
 
@@ -130,12 +154,21 @@ impl Customer {
         event: Option<&CurrentEvent<'_>>,
         turn: Turn<'_>,
     ) -> Option<&'j ExitCondition> {
-        journey.exits.iter().find(|exit| {
-            exit.on.as_ref().is_none_or(|kind| event.is_some_and(|event| **kind == *event.kind))
-                && exit.when.as_ref().is_none_or(|when| {
-                    when.holds(&JourneyInputs::new(self, journey, event, turn)) == Some(true)
-                })
-        })
+        journey.exits.iter().find(|exit| self.meets_exit(exit, journey, event, turn))
+    }
+
+    fn meets_exit(
+        &self,
+        exit: &ExitCondition,
+        journey: &Journey,
+        event: Option<&CurrentEvent<'_>>,
+        turn: Turn<'_>,
+    ) -> bool {
+        exit.on.as_ref().is_none_or(|kind| event.is_some_and(|event| **kind == *event.kind))
+            && exit
+                .when
+                .as_ref()
+                .is_none_or(|when| when.holds(&JourneyInputs::new(self, journey, event, turn)) == Some(true))
     }
 
     /// An event that carries the instance's key always concerns it. One without a key does, unless it is history from before the entry.
@@ -153,4 +186,17 @@ impl Customer {
                 || event.at >= instance.entered_at
                 || !journey.entry.is_historical(event.at, turn.now))
     }
+}
+
+/// The journeys that this event may end, and that an earlier event can still enter.
+pub(crate) fn journeys_ended_by<'a>(
+    event: &CurrentEvent<'a>,
+    turn: Turn<'a>,
+) -> impl Iterator<Item = &'a Arc<Journey>> {
+    let at = event.at;
+    turn.active.playbook.journeys.on_exit_event(event.kind).filter(move |journey| {
+        turn.version >= ClusterVersion::V3
+            && !journey.is_archived
+            && !journey.entry.is_historical(at, turn.now)
+    })
 }

@@ -4,6 +4,7 @@ use crate::inputs::event::check_timestamp;
 use crate::inputs::{Event, Turn};
 use crate::profile::ProfileMut;
 use crate::profile::products::PRODUCT_BYTES_MAX;
+use crate::profile::tags_at_event::TagsAtEvent;
 use crate::state::profile::derived_tags::dwell::{FENCES_MAX, LocationSample};
 use crate::state::profile::derived_tags::interval_join::JoinSide;
 use crate::state::profile::derived_tags::ledger::LedgerStep;
@@ -347,7 +348,8 @@ pub(crate) struct AppliedEvent<'a> {
 
 impl AppliedEvent<'_> {
     pub(crate) fn rule_inputs<'a>(&'a self, customer: &'a Customer) -> EventInputs<'a> {
-        EventInputs { event: self, customer }
+        let tags = TagsAtEvent::new(customer, self.playbook, self.at, self.local_now.now);
+        EventInputs { event: self, customer, tags }
     }
 }
 
@@ -355,11 +357,12 @@ impl AppliedEvent<'_> {
 pub(crate) struct EventInputs<'a> {
     event: &'a AppliedEvent<'a>,
     customer: &'a Customer,
+    tags: TagsAtEvent<'a>,
 }
 
 impl RuleInputs for EventInputs<'_> {
     fn tag(&self, tag: TagNumber) -> Option<&TagValue> {
-        self.customer.fresh_tag(tag, self.event.playbook, self.event.local_now.now)
+        self.tags.get(tag)
     }
 
     fn data(&self, path: &str) -> Option<Scalar<'_>> {

@@ -1,6 +1,7 @@
 //! The inputs of a journey's rules, which the texts and orders of its steps also read.
 
 use crate::inputs::Turn;
+use crate::profile::tags_at_event::TagsAtEvent;
 use crate::state::Customer;
 use crate::state::profile::consent::is_service;
 use playbook::journeys::StepTarget;
@@ -15,6 +16,7 @@ pub(crate) struct JourneyInputs<'a> {
     /// The fields that an instance saved from its events. They are read when there is no current event.
     saved_fields: &'a [(Name, Value)],
     now: Timestamp,
+    tags: TagsAtEvent<'a>,
     pub(crate) may_read_tags: bool,
 }
 
@@ -42,7 +44,9 @@ impl<'a> JourneyInputs<'a> {
     ) -> Self {
         let may_read_tags = is_service(purpose)
             || customer.consents.permits_profiling("any", &turn.active.playbook.default_bases, turn.now);
+        let at = turn.trigger.map_or(turn.now, |trigger| trigger.at);
         JourneyInputs {
+            tags: TagsAtEvent::new(customer, &turn.active.playbook, at, turn.now),
             customer,
             playbook: &turn.active.playbook,
             event,
@@ -57,7 +61,7 @@ impl RuleInputs for JourneyInputs<'_> {
     fn tag(&self, tag: TagNumber) -> Option<&TagValue> {
         // The instance's version may be older than a change of the tag's type.
         let tag = self.playbook.current_number(tag);
-        if self.may_read_tags { self.customer.fresh_tag(tag, self.playbook, self.now) } else { None }
+        if self.may_read_tags { self.tags.get(tag) } else { None }
     }
 
     fn data(&self, path: &str) -> Option<Scalar<'_>> {

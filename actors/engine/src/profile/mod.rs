@@ -6,6 +6,7 @@ pub mod event;
 pub mod products;
 pub mod tags;
 pub mod tag_row;
+mod tags_at_event;
 pub mod audiences;
 pub(crate) mod lifecycle;
 pub(crate) mod month_import;

@@ -8,6 +8,7 @@ use crate::rendering::template::{
 };
 use playbook::conditions::Syntax;
 use playbook::contents::{Content, REFERENCE};
+use playbook::footer::with_footer;
 use playbook::{Contents, Playbook, Value};
 use std::borrow::Cow;
 use std::collections::HashMap;
@@ -16,12 +17,25 @@ use std::collections::HashMap;
 const HEADINGS: [&str; 2] = ["subject", "title"];
 /// Precedes the values of a content that was rendered with [`Syntax::Liquid`]. No value is a number. Since `ClusterVersion::V2`.
 const LIQUID_MARKER: i64 = 2;
+/// The field of a reference that holds the channel's footer. Since `ClusterVersion::V3`.
+const FOOTER: &str = "$footer";
 
 /// Content rendered for one customer.
 pub(crate) struct RenderedContent {
     pub content: Value,
     /// The reference that is stored instead, if the content is large.
     pub reference: Option<Value>,
+}
+
+impl RenderedContent {
+    pub fn with_footer(self, footer: &str) -> Self {
+        let reference = self.reference.map(|reference| {
+            let Value::Map(fields) = reference else { return reference };
+            let field = (FOOTER.into(), Value::Text(footer.to_owned()));
+            Value::Map(fields.into_entries().chain([field]).collect())
+        });
+        RenderedContent { content: with_footer(self.content, footer), reference }
+    }
 }
 
 /// The id of the playbook that has the template; `None` if the content is not a reference.
@@ -42,9 +56,13 @@ pub fn expand<'a>(content: &'a Value, playbook: &Playbook) -> Option<Cow<'a, Val
         _ => (Syntax::Basic, values),
     };
     let mut values = values.iter().cloned();
-    fill_memoised(template.get("")?, syntax, on_missing, &mut |_| values.next().unwrap_or_default())
-        .ok()
-        .map(Cow::Owned)
+    let filled =
+        fill_memoised(template.get("")?, syntax, on_missing, &mut |_| values.next().unwrap_or_default())
+            .ok()?;
+    Some(Cow::Owned(match content.at(FOOTER).and_then(Value::as_text) {
+        Some(footer) => with_footer(filled, footer),
+        None => filled,
+    }))
 }
 
 pub(crate) fn render(

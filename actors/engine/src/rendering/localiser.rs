@@ -216,14 +216,15 @@ impl<'a> Localiser<'a> {
         }
     }
 
-    /// Formats an amount with the decimals of the tenant's currency; `None` if it is out of range.
+    /// Formats an amount in the tenant's currency, without a symbol; `None` if it is out of range.
     pub(crate) fn price(&self, amount: f64) -> Option<Operand> {
         Some(Operand::number(amount, self.default_locale().amount(amount, &self.playbook.tenant.currency)?))
     }
 
-    /// `12,400`; `3.5`; never more than two decimals.
+    /// `12,400`; `3.5`; `0.002`. Only a small number has more than two decimals.
     pub fn number(&self, number: f64) -> String {
-        self.default_locale().number(number, 2)
+        let locale = self.default_locale();
+        locale.number(number, locale.decimals_for(number, 2))
     }
 
     /// The locale of numbers without a filter.
@@ -235,28 +236,30 @@ impl<'a> Localiser<'a> {
         }
     }
 
-    /// The locale for filters: the translation's, or else that of the playbook's default language. The customer's region refines either.
+    /// The locale for filters, which is that of the text's language.
     pub fn locale(&self) -> Locale<'a> {
-        let translation = self.translation;
+        let languages = &self.playbook.languages;
+        let language = self.text_language(self.translation);
+        let phrases = look_up_language(language, &languages.phrases)
+            .or(self.translation.is_none().then_some(&languages.default_phrases));
+        self.load_locale(language, phrases.map_or(&NO_OVERRIDES, |phrases| &phrases.formats))
+    }
+
+    /// The translation's language, or else the playbook's default. The customer's region refines either.
+    pub(crate) fn text_language<'b>(&'b self, translation: Option<&'b str>) -> Option<&'b str> {
         let languages = &self.playbook.languages;
         // A language with built-in phrases but no translations is the playbook's default.
         let implied = self.language.filter(|_| {
             !self.needs_translation() && look_up_language(self.language, &languages.phrases).is_some()
         });
         let language = translation.or(languages.default.as_deref()).or(implied).unwrap_or("en");
-        let language = if is_language(self.customer_language, language) {
-            self.customer_language
-        } else {
-            Some(language)
-        };
-        let phrases = look_up_language(language, &languages.phrases)
-            .or(translation.is_none().then_some(&languages.default_phrases));
-        self.load_locale(language, phrases.map_or(&NO_OVERRIDES, |phrases| &phrases.formats))
+        if is_language(self.customer_language, language) { self.customer_language } else { Some(language) }
     }
 
     fn load_locale(&self, language: Option<&str>, overrides: &'a FormatOverrides) -> Locale<'a> {
         let table: &'static LocaleTable = if self.revision >= Revision::R2 { &LOCALES } else { &LOCALES_0_2 };
-        let locale = Locale::new(table, language, overrides);
+        let mut locale = Locale::new(table, language, overrides);
+        locale.keeps_small_amounts = self.revision >= Revision::R3;
         if self.number_style == NumberStyle::Plain { locale.with_plain_digits() } else { locale }
     }
 

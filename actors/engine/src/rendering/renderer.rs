@@ -9,10 +9,12 @@ use crate::rendering::template::{
     Input, MissingValuePolicy, NumberStyle, RenderError, fill_content, fill_text,
 };
 use playbook::base::arithmetic::Arithmetic;
+use playbook::base::decision_request::Direction;
 use playbook::conditions::{Conditions, Syntax};
 use playbook::contents::Content;
 use playbook::fields::LINK_PLACEHOLDERS;
-use playbook::placeholder::Filter;
+use playbook::offer::Offer;
+use playbook::placeholder::{Filter, Piece, pieces};
 use playbook::rules::PastResponse;
 use playbook::{Name, RuleInputs, Scalar, TagNumber, TagValue, Timestamp, Value};
 
@@ -28,6 +30,8 @@ pub(crate) struct Renderer<'a, W> {
     /// Resolves placeholders other than tags, such as `price`.
     pub fields: W,
     pub on_missing: MissingValuePolicy,
+    /// The message's purpose, which decides whether it has its channel's footer.
+    pub purpose: &'a str,
 }
 
 impl<W: Fn(&str, &Localiser<'_>) -> Option<Operand>> Renderer<'_, W> {
@@ -35,13 +39,22 @@ impl<W: Fn(&str, &Localiser<'_>) -> Option<Operand>> Renderer<'_, W> {
         &self,
         (content, language): Localised<'_, Content<'_>>,
     ) -> Result<RenderedContent, RenderError> {
-        large_content::render(
+        let rendered = large_content::render(
             content,
             self.localiser.syntax(),
             self.on_missing,
             self.localiser.playbook,
             &mut |input| self.resolve(input, language),
-        )
+        )?;
+        Ok(self.append_footer(rendered, language))
+    }
+
+    /// The content of an offer that has none for the channel: its title, or else its id.
+    pub fn title_content(&self, offer: &Offer) -> RenderedContent {
+        let (title, language) = self.localiser.title(offer);
+        let title = self.title((title, language)).unwrap_or_else(|_| offer.id.to_string());
+        let content = Value::Map([("title", Value::Text(title))].into());
+        self.append_footer(RenderedContent { content, reference: None }, language)
     }
 
     /// Renders a script, omitting sentences with missing values.
@@ -80,7 +93,27 @@ impl<W: Fn(&str, &Localiser<'_>) -> Option<Operand>> Renderer<'_, W> {
                     (value, _) => value,
                 }
             });
-        (filled.unwrap_or_else(|_| content.value()), missing)
+        let content = filled.unwrap_or_else(|_| content.value());
+        (self.append_footer(RenderedContent { content, reference: None }, language).content, missing)
+    }
+
+    /// Every message gets its footer here, so all that is stored, counted or shown afterwards includes it.
+    fn append_footer(&self, rendered: RenderedContent, translation: Option<&str>) -> RenderedContent {
+        let request = self.inputs.request;
+        if request.direction == Direction::Inbound {
+            return rendered;
+        }
+        let channel = self.localiser.playbook.channels.get(&request.channel);
+        let language = self.localiser.text_language(translation);
+        let Some(footer) = channel.and_then(|channel| channel.footer_for(self.purpose, language)) else {
+            return rendered;
+        };
+
+        let filled = pieces(footer).map(|piece| match piece {
+            Piece::Literal(literal) => literal,
+            _ => UNSIGNED_LINK,
+        });
+        rendered.with_footer(&String::from_iter(filled))
     }
 
     fn resolve(&self, input: Input<'_>, language: Option<&str>) -> Value {

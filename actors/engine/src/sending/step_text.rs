@@ -44,7 +44,7 @@ impl Customer {
         check_only_while(message, &inputs)?;
         let key = step_key(&journey.id, &step_ref.step);
         let default_contents = Contents::new([(ANY_CHANNEL, &message.content)]);
-        let renderer = renderer(&message.conditions, &inputs, &step_ref.event, turn);
+        let renderer = renderer(&message.conditions, &message.purpose, &inputs, &step_ref.event, turn);
         let localiser = renderer.localiser;
         let content = localiser
             .content(&default_contents, &message.variants, channel)
@@ -89,7 +89,7 @@ impl Customer {
 
         let request = DecisionRequest::new(channel, Direction::Outbound);
         let inputs = DecisionInputs { basis: Basis::Full, ..self.decision_rule_inputs(&request, turn) };
-        let renderer = renderer(&text.conditions, &inputs, &fields, turn);
+        let renderer = renderer(&text.conditions, "service", &inputs, &fields, turn);
         let content = renderer.localiser.content(&text.content, &text.variants, channel);
         let rendered = renderer
             .content(content.ok_or(StepTextError::StepRemoved)?)
@@ -110,7 +110,7 @@ impl Customer {
     ) -> Option<MessageSample> {
         let (journey, _, message) = turn.active.playbook.message_step(key)?;
         let inputs = self.step_inputs(journey, &message.purpose, request, turn);
-        let renderer = renderer(&message.conditions, &inputs, &[], turn);
+        let renderer = renderer(&message.conditions, &message.purpose, &inputs, &[], turn);
         let default_contents = Contents::new([(ANY_CHANNEL, &message.content)]);
         let sample = |content| {
             let (content, mut missing) = renderer.preview(content);
@@ -212,6 +212,7 @@ fn assigned_arm<'a>(inputs: &DecisionInputs<'a>, turn: Turn<'_>) -> Option<Assig
 
 fn renderer<'a>(
     conditions: &'a Conditions,
+    purpose: &'a str,
     inputs: &'a DecisionInputs<'a>,
     event: &'a [(Name, Value)],
     turn: Turn<'_>,
@@ -228,6 +229,7 @@ fn renderer<'a>(
         conditions,
         fields,
         on_missing: MissingValuePolicy::RenderNothing,
+        purpose,
     }
 }
 

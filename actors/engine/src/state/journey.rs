@@ -18,19 +18,54 @@ pub const INSTANCES_PER_JOURNEY_MAX: usize = 16;
 pub const SENDING_DELAY_MS_MAX: i64 = 7 * DAY_MS;
 /// Maximum past instances, kept to prevent re-entry. Keyed ones are evicted first, oldest first.
 pub const PAST_MAX: usize = 256;
+/// Maximum recent exits. Those that expire first are evicted first.
+const RECENT_EXITS_MAX: usize = 32;
 /// Steps kept per instance, for display.
 const TRAIL_MAX: usize = 16;
 /// Longer event texts are not kept: they would not fit in a message.
 const EVENT_TEXT_BYTES_MAX: usize = 1_024;
 
 /// All of a customer's journeys.
-#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Deserialize)]
 pub struct Journeys {
     #[serde(rename = "under_way")]
     pub(crate) running: Vec<JourneyInstance>,
     pub(crate) past: Vec<PastJourney>,
     #[serde(rename = "turned_away", default, skip_serializing_if = "Option::is_none")]
     pub(crate) missed: Option<MissedJourney>,
+    /// Since `ClusterVersion::V3`.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    recent_exits: Vec<RecentExit>,
+}
+
+/// Rows are positional, so only trailing fields may be omitted.
+impl Serialize for Journeys {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        let has_exits = !self.recent_exits.is_empty();
+        let has_missed = has_exits || self.missed.is_some();
+        let count = 2 + usize::from(has_missed) + usize::from(has_exits);
+        let mut fields = serializer.serialize_struct("Journeys", count)?;
+        fields.serialize_field("under_way", &self.running)?;
+        fields.serialize_field("past", &self.past)?;
+        if has_missed {
+            fields.serialize_field("turned_away", &self.missed)?;
+        }
+        if has_exits {
+            fields.serialize_field("recent_exits", &self.recent_exits)?;
+        }
+        fields.end()
+    }
+}
+
+/// An event of a journey's `exit_on`. An earlier event that arrives after it does not enter the journey. Since `ClusterVersion::V3`.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub(crate) struct RecentExit {
+    pub journey: Name,
+    /// `None` concerns all instances.
+    pub key: Option<Name>,
+    pub at: Timestamp,
+    /// From then on, earlier events are too old to enter anyway.
+    pub expires_at: Timestamp,
 }
 
 /// A journey that the customer qualified for but did not enter, because of a limit on instances.
@@ -366,8 +401,37 @@ impl Journeys {
         }
     }
 
+    /// Keeps only the latest exit per journey and key.
+    pub(crate) fn record_exit(&mut self, exit: RecentExit) {
+        let is_same = |existing: &RecentExit| existing.journey == exit.journey && existing.key == exit.key;
+        if self.recent_exits.iter().any(|existing| is_same(existing) && existing.at >= exit.at) {
+            return;
+        }
+        self.recent_exits.retain(|existing| !is_same(existing));
+        self.recent_exits.push(exit);
+        self.recent_exits.sort_by_key(|exit| std::cmp::Reverse(exit.expires_at));
+        self.recent_exits.truncate(RECENT_EXITS_MAX);
+    }
+
+    /// Whether an exit event for the instance with this key happened after `at`.
+    pub(crate) fn has_exit_after(&self, journey: &Name, key: Option<&Name>, at: Timestamp) -> bool {
+        let mut later = self.recent_exits.iter().filter(|exit| exit.journey == *journey && exit.at > at);
+        later.any(|exit| exit.key.is_none() || exit.key.as_ref() == key)
+    }
+
+    pub(crate) fn has_expired_exits(&self, now: Timestamp) -> bool {
+        self.recent_exits.iter().any(|exit| exit.expires_at < now)
+    }
+
+    pub(crate) fn remove_expired_exits(&mut self, now: Timestamp) {
+        self.recent_exits.retain(|exit| exit.expires_at >= now);
+    }
+
     /// Adopts a merged customer's instances, except those that are active or past here too.
     pub fn absorb(&mut self, other: &Journeys) {
+        for exit in &other.recent_exits {
+            self.record_exit(exit.clone());
+        }
         for past in &other.past {
             self.record_past(past.clone());
         }

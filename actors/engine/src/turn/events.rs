@@ -3,6 +3,7 @@
 use crate::effects::Effects;
 use crate::inputs::{Event, EventOutcome, Trigger, Turn};
 use crate::journeys::entry::triggered_journeys;
+use crate::journeys::exits::journeys_ended_by;
 use crate::profile::journey_inputs::CurrentEvent;
 use crate::state::{Customer, IdHash, Revision};
 use playbook::orders::RESULT_EVENT;
@@ -37,7 +38,8 @@ impl Customer {
 
         let current = CurrentEvent { kind: &event.kind, data: applied.data, at: applied.at };
         let triggered = triggered_journeys(&current, turn);
-        if triggered.is_empty() && self.pending_changes.is_empty() && self.journeys.is_idle() {
+        let is_exit = journeys_ended_by(&current, turn).next().is_some();
+        if triggered.is_empty() && !is_exit && self.pending_changes.is_empty() && self.journeys.is_idle() {
             return EventOutcome::Accepted;
         }
 

@@ -74,6 +74,9 @@ impl Customer {
         if self.plans.has_expired(now) {
             self.plans.remove_expired(now);
         }
+        if self.journeys.has_expired_exits(now) {
+            self.journeys.remove_expired_exits(now);
+        }
         if self.outbox.has_expired(now) {
             self.outbox.remove_expired(now);
         }

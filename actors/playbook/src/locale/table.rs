@@ -81,6 +81,7 @@ impl LocaleTable {
             money_by_currency: &row.money_by_currency,
             months: [months, short_months],
             weekdays: [weekdays, short_weekdays],
+            keeps_small_amounts: true,
         }
     }
 }

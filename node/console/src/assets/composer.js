@@ -21,13 +21,24 @@ function smsLength(text, { basic = "", double = "" }) {
   return `${/\{[{%]/.test(text) ? "About " : ""}${count} characters · ${parts} ${parts === 1 ? "part" : "parts"}${why}`;
 }
 
+/** The text with its channel's footer, if it gets one. @param {string} text @param {HTMLElement} composer */
+function withFooter(text, composer) {
+  const { footer = "", purpose = "" } = composer.dataset;
+  const chosen = all(composer.closest("form") ?? composer, "select[name$=purpose]")[0]?.value ?? purpose;
+  if (!text.trim() || text.includes(footer) || ["service", "regulatory"].includes(chosen)) return text;
+  return `${text.trimEnd()}\n${footer}`;
+}
+
 /** @param {HTMLElement} composer */
 function addCounters(composer) {
   for (const area of all(composer, "textarea")) {
     const counter = Object.assign(document.createElement("p"), { className: "hint" });
-    const update = () => { counter.textContent = smsLength(area.value, composer.dataset); };
+    const update = () => {
+      const whole = withFooter(area.value, composer);
+      counter.textContent = smsLength(whole, composer.dataset) + (whole === area.value ? "" : ", with the opt-out notice");
+    };
     area.closest(".field")?.append(counter);
-    composer.addEventListener("input", update);
+    for (const type of ["input", "change"]) (composer.closest("form") ?? composer).addEventListener(type, update);
     update();
   }
 }

@@ -32,6 +32,9 @@ pub(crate) struct Slot<'a> {
     pub prefix: &'a str,
     /// The name of a translation's language; empty for the original.
     pub language: String,
+    /// What the channel adds to an SMS in this language, if it is marketing.
+    pub footer: Option<&'a str>,
+    pub purpose: &'a str,
     pub content: &'a Json,
     /// The untranslated content, from which a new translation takes its fields.
     pub original: &'a Json,
@@ -41,6 +44,8 @@ pub(crate) struct Composer {
     name: String,
     channel: String,
     language: String,
+    footer: Option<String>,
+    purpose: String,
     medium: Medium,
     before: Json,
     original: Json,
@@ -68,6 +73,8 @@ impl Composer {
             name: slot.name,
             channel,
             language: slot.language,
+            footer: slot.footer.map(str::to_owned),
+            purpose: slot.purpose.to_owned(),
             medium,
             before,
             original,
@@ -139,6 +146,7 @@ impl Composer {
         let is_sms = self.medium == Medium::Sms || self.channel == "preferred";
         html! {
             div.composer.mail[is_mail] data-name=(self.name) data-channel=(self.channel) data-language=(self.language)
+                data-footer=[&self.footer] data-purpose=(self.purpose)
                 data-basic=[is_sms.then_some(BASIC)] data-double=[is_sms.then_some(EXTENDED)] {
                 (fields(&headings))
                 @if is_mail {

@@ -15,6 +15,7 @@ use node_api::message_test::{
 use node_api::url::encode;
 use node_web::access::rights::Right;
 use node_web::page_session::CONSOLE_PREFIX;
+use playbook::locale::shown_decimals;
 
 /// The preview and its controls. Sends the test message if that button was pressed.
 pub(crate) async fn panel(context: &PageContext, form: Option<&Form>, mut request: MessagePreview) -> Markup {
@@ -116,7 +117,7 @@ fn previews(
                 }
                 @if let Some(cost) = message.cost.filter(|_| message.is_sent) {
                     @if message.characters.is_some() { " · " }
-                    (response.currency) " " (format_decimal(cost, if (cost * 100.0).fract() > 1e-6 { 3 } else { 2 })) " per message"
+                    (response.currency) " " (format_decimal(cost, shown_decimals(cost, 2).into())) " per message"
                 }
             }
             @if let Some(offer) = testable_offer { (variant_link(offer, &message.channel)) }

@@ -65,8 +65,8 @@ pub(super) fn current_texts<'a>(
     Some([(None, original)].into_iter().chain(translated).collect())
 }
 
-/// The current texts for the form's `offer` and `channel`, as `content` and `variants`. An e-mail is taken from its source, because only
-/// that has its blocks.
+/// The current texts for the form's `offer` and `channel`, as `content` and `variants`, with their `purpose`. An e-mail is taken from its
+/// source, because only that has its blocks.
 pub(super) async fn editable(
     context: &PageContext,
     playbook: &Playbook,
@@ -78,7 +78,8 @@ pub(super) async fn editable(
     let (section, id, step) = locate(playbook, key);
     let has_source = step.is_some() || playbook.declares_offer(id);
     let mut item = if has_source { change::item(context, Some(form), section, id).await? } else { json!({}) };
-    let mut editable = json!({});
+    let step_purpose = playbook.message_step(key).map(|(.., step)| &*step.purpose);
+    let mut editable = json!({"purpose": step_purpose.or(playbook.offer(key).map(|offer| &*offer.purpose))});
     for (language, compiled) in texts {
         let source = content_parent_mut(&mut item, step, language)
             .map(|parent| parent["content"].clone())

@@ -11,6 +11,7 @@ use node_api::explanation::ExplanationAnswer;
 use node_api::strict::value;
 use node_api::time::Time;
 use playbook::Name;
+use playbook::locale::shown_decimals;
 
 /// Maximum earlier messages and responses shown.
 const EARLIER_MAX: usize = 3;
@@ -57,7 +58,8 @@ fn line(label: &str, text: &str) -> String {
 
 fn offer_lines(top_offer: &ItemAnswer) -> Vec<String> {
     let price = top_offer.price.filter(|price| *price != 0.0);
-    let price = price.map_or_else(String::new, |price| format!(", price {price:.2}"));
+    let price = price
+        .map_or_else(String::new, |price| format!(", price {price:.*}", shown_decimals(price, 2).into()));
     let mut lines = vec![format!("{}{price}", labels::title(&top_offer.offer, &top_offer.title))];
     lines.extend((!top_offer.script.is_empty()).then(|| line("say", &top_offer.script.show())));
     if *top_offer.action != *"say" {

@@ -3,6 +3,7 @@
 use super::UpdateCompiler;
 use crate::compile::context::CompileContext;
 use crate::source::Text;
+use playbook::base::version::ClusterVersion;
 use playbook::contact_rules::CalendarUnit;
 use playbook::{Derived, MonthSelector, WindowFold};
 
@@ -14,7 +15,7 @@ const THRESHOLDS_MAX: usize = 32;
 /// The required and the optional parameters of an operation.
 fn parameters_of(operation: &str) -> (&'static [&'static str], &'static [&'static str]) {
     match operation {
-        "sum" | "count" => (&[], &["window", "month", "months"]),
+        "sum" | "count" => (&[], &["window", "month", "months", "per"]),
         "max" | "min" | "distinct" => (&[], &["window"]),
         "avg" => (&["window"], &[]),
         "ewma" => (&["half_life"], &[]),
@@ -44,7 +45,8 @@ fn operations_hint(parameter: &str) -> &'static str {
         "window" => "use sum, count, avg, max, min, distinct or near",
         "half_life" => "use ewma",
         "month" | "months" => "use sum or count",
-        "per" | "of" | "at" => "use crosses",
+        "per" => "use sum, count or crosses",
+        "of" | "at" => "use crosses",
         "lat" | "lon" | "fences" => "use dwell",
         _ => "use near",
     }
@@ -80,10 +82,14 @@ impl UpdateCompiler<'_> {
             ("crosses", _) => self.thresholds(cx)?,
             ("ewma", _) => Derived::Ewma { half_life_ms: cx.duration(parameter("half_life")?, label)? },
             (_, Some(window_ms)) => Derived::Window { window_ms, fold: WindowFold::Sum },
-            (_, None) => match (parameter("month"), parameter("months")) {
-                (Some(back), _) => Derived::Months(MonthSelector::Back(self.months(back, 0, cx)?)),
-                (_, Some(count)) => Derived::Months(MonthSelector::MeanOf(self.months(count, 1, cx)?)),
-                (None, None) => return Some(None),
+            (_, None) => match (parameter("month"), parameter("months"), parameter("per")) {
+                (Some(back), ..) => Derived::Months(MonthSelector::Back(self.months(back, 0, cx)?)),
+                (_, Some(count), _) => Derived::Months(MonthSelector::MeanOf(self.months(count, 1, cx)?)),
+                (.., Some(per)) => {
+                    cx.require_version(per.at, &format!("{operation} with per"), ClusterVersion::V3);
+                    Derived::PerPeriod(cx.keyword(per, label, &CalendarUnit::NAMES)?)
+                }
+                (None, None, None) => return Some(None),
             },
         };
         Some(Some(derived))
@@ -116,7 +122,7 @@ impl UpdateCompiler<'_> {
             is_valid = false;
         }
         let time_ranges: Vec<&str> =
-            ["window", "month", "months"].into_iter().filter(|name| is_present(name)).collect();
+            ["window", "month", "months", "per"].into_iter().filter(|name| is_present(name)).collect();
         if let [first, second, ..] = time_ranges[..] {
             let message = format!("{}: {operation} has {first} and {second}", self.label);
             cx.error(self.raw.position.at, message, "keep one of them");

@@ -1,4 +1,4 @@
-//! Tags aggregated from events: sliding windows, decaying sums, monthly sums, thresholds and distinct counts.
+//! Tags aggregated from events: sliding windows, decaying sums, sums per month or period, thresholds and distinct counts.
 //!
 //! The state of each is bounded. An event that arrives within [`LATE_MAX_MS`](playbook::base::limits::LATE_MAX_MS) of its time
 //! gives the same state as one that arrived in order, provided that its update reads only the event.
@@ -11,6 +11,7 @@ mod window;
 mod distinct;
 pub(crate) mod calendar;
 pub(crate) mod months;
+mod periods;
 pub(crate) mod thresholds;
 pub(crate) mod interval_join;
 pub(crate) mod reorder_buffer;
@@ -29,6 +30,7 @@ use dwell::{Dwell, LocationSample};
 use interval_join::{IntervalJoin, JoinBounds, JoinSide};
 use ledger::{Ledger, LedgerStep};
 use months::{MonthImport, Months};
+use periods::PeriodSums;
 use playbook::base::arithmetic::Arithmetic;
 use playbook::base::unreadable::Unreadable;
 use playbook::{Derived, Name, Scalar, Tag, TagNumber, Timestamp, WindowFold};
@@ -62,7 +64,7 @@ pub struct LocalNow {
 /// An input to a derived tag, from an event or a direct write.
 #[derive(Clone, Debug, PartialEq)]
 pub enum TagInput {
-    /// An amount for a window, a decaying sum or a month.
+    /// An amount for a window, a decaying sum, a month or a period.
     Amount(f64),
     /// The hash of a value, for a distinct count.
     DistinctValue(u64),
@@ -111,6 +113,9 @@ enum DerivationState {
     Ledger(Ledger),
     #[serde(rename = "w")]
     Dwell(Dwell),
+    /// Since `ClusterVersion::V3`.
+    #[serde(rename = "p")]
+    Periods(PeriodSums),
 }
 
 impl Derivations {
@@ -219,6 +224,16 @@ impl Derivations {
             ));
         }
         Some((DerivedValue::Number(state.value(derived, local_now)?), state.newest()?))
+    }
+
+    /// The sum of a tag with `per` in the period that contains `at`.
+    pub(crate) fn period_sum(&self, tag: &Tag, at: Timestamp, local_now: &LocalNow) -> Option<f64> {
+        match (self.states.get(tag.number)?, tag.derived.as_ref()?) {
+            (DerivationState::Periods(state), Derived::PerPeriod(unit)) if state.has_unit(*unit) => {
+                state.value(at, *unit, local_now)
+            }
+            _ => None,
+        }
     }
 
     /// Whether a monthly tag covers a month without events.
@@ -333,6 +348,7 @@ impl DerivationState {
             Derived::Ewma { .. } => DerivationState::Decaying(DecayingSum::new(at)),
             Derived::Distinct { window_ms } => DerivationState::Distinct(Distinct::new(*window_ms, at)),
             Derived::Months(_) => DerivationState::Months(Months::new(at, &local_now.calendar)),
+            Derived::PerPeriod(unit) => DerivationState::Periods(PeriodSums::new(*unit, at)),
             Derived::Crosses { .. } => DerivationState::Levels(ThresholdSums::new(at)),
             Derived::Near { window_ms, within_ms } => DerivationState::Near(IntervalJoin::new(
                 JoinBounds { within_ms: *within_ms, window_ms: *window_ms },
@@ -344,6 +360,9 @@ impl DerivationState {
     }
 
     fn is_compatible_with(&self, derived: &Derived) -> bool {
+        if let (DerivationState::Periods(state), Derived::PerPeriod(unit)) = (self, derived) {
+            return state.has_unit(*unit);
+        }
         matches!(
             (self, derived),
             (DerivationState::Sum(_), Derived::Window { fold: WindowFold::Sum, .. })
@@ -393,6 +412,9 @@ impl DerivationState {
             }
             (DerivationState::Months(state), Derived::Months(_), TagInput::Amount(amount)) => {
                 state.record(amount, at, &local_now.calendar);
+            }
+            (DerivationState::Periods(state), Derived::PerPeriod(unit), TagInput::Amount(amount)) => {
+                state.record(amount, at, *unit, local_now);
             }
             (
                 DerivationState::Levels(state),
@@ -452,6 +474,7 @@ impl DerivationState {
             (DerivationState::Near(state), Derived::Near { window_ms, within_ms }) => {
                 Some(state.value(JoinBounds { within_ms: *within_ms, window_ms: *window_ms }, now))
             }
+            (DerivationState::Periods(state), Derived::PerPeriod(unit)) => state.value(now, *unit, local_now),
             (DerivationState::Ledger(state), Derived::Ledger) => state.value(),
             _ => None,
         }
@@ -464,6 +487,7 @@ impl DerivationState {
             DerivationState::Decaying(state) => Some(state.newest()),
             DerivationState::Distinct(state) => Some(state.newest()),
             DerivationState::Months(state) => Some(state.newest()),
+            DerivationState::Periods(state) => Some(state.newest()),
             DerivationState::Levels(state) => Some(state.newest()),
             DerivationState::Near(state) => Some(state.newest()),
             DerivationState::Ledger(state) => state.newest_at(),
@@ -489,6 +513,9 @@ impl DerivationState {
             (DerivationState::Months(state), Derived::Months(selector)) => {
                 state.remove_expired(*selector, now, &local_now.calendar);
             }
+            (DerivationState::Periods(state), Derived::PerPeriod(unit)) => {
+                state.remove_expired(*unit, local_now);
+            }
             (DerivationState::Levels(state), Derived::Crosses { per, .. }) => {
                 state.keep_from(local_now.calendar.period(*per, now));
             }
@@ -507,6 +534,9 @@ impl DerivationState {
             (DerivationState::Months(state), _) => state.discard_before(at, &local_now.calendar),
             (DerivationState::Levels(state), Derived::Crosses { per, .. }) => {
                 state.keep_from(local_now.calendar.period(*per, at));
+            }
+            (DerivationState::Periods(state), Derived::PerPeriod(unit)) => {
+                state.keep_from(local_now.calendar.period(*unit, at));
             }
             (DerivationState::Near(state), _) => state.discard_before(at),
             // A decaying sum cannot be split by time, and a ledger records removals as entries.

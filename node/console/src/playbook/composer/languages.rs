@@ -40,24 +40,26 @@ impl TranslatedMessage {
             Location::ByChannel => (vec!["content", channel], "", placement_label(channel)),
             Location::Single(field_prefix) => (vec!["content"], field_prefix, String::new()),
         };
-        let mut new_composer = |path: &[&str], language: String| {
+        let mut new_composer = |path: &[&str], variant: &Json| {
             let content = inputs::value_at(owner, path);
             let original = inputs::value_at(owner, &content_path);
             let slot = Slot {
                 name: format!("{field_prefix}{}", path.join(".")),
                 channel,
                 prefix: &prefix,
-                language,
+                language: variant_name(variant),
+                footer: sms_footer(playbook, channel, variant["language"].as_str()),
+                purpose: owner["purpose"].as_str().unwrap_or("marketing"),
                 content,
                 original,
             };
             (Vec::from_iter(path.iter().map(ToString::to_string)), Composer::new(playbook, slot, form))
         };
-        let mut composers = vec![new_composer(&content_path, String::new())];
+        let mut composers = vec![new_composer(&content_path, &Json::Null)];
         for (index, variant) in variants(owner).iter().enumerate() {
             composers.push(new_composer(
                 &[&["variants", index.to_string().as_str()][..], &content_path[..]].concat(),
-                variant_name(variant),
+                variant,
             ));
         }
         TranslatedMessage { composers, has_language_tag: playbook.languages.tag.is_some() }
@@ -151,4 +153,12 @@ pub(crate) fn chooser(owner: &Json, form: &Form) -> Markup {
             button name="do" value="language" formnovalidate autofocus[form.text("do") == "language"] { "Add language" }
         }
     }
+}
+
+/// The footer of a marketing SMS in a translation's language. For the preferred channel, it is that of the first SMS channel.
+fn sms_footer<'a>(playbook: &'a Playbook, channel: &str, translation: Option<&str>) -> Option<&'a str> {
+    let requested = channel.into();
+    let sms = playbook.sending_channels(&requested).find(|name| playbook.is_sms(name))?;
+    let language = translation.or(playbook.languages.default.as_deref()).unwrap_or("en");
+    playbook.channels.get(sms)?.footer_for("marketing", Some(language))
 }

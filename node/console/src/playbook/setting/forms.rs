@@ -203,6 +203,7 @@ pub(super) const SETTINGS: &[Setting] = &[
                 ("updates.#.operation", "Change #", Optional(Fixed(OPERATIONS)), ""),
                 ("updates.#.value", "Value #", Formula, "Such as `data.amount` or `event.time`."),
                 ("updates.#.window", "Period #", Duration, "Such as 30 days, for a sum or a count."),
+                ("updates.#.per", "Or per calendar #", Optional(Fixed(PERIODS)), "In the customer's time zone."),
                 ("updates.#.when", "Condition #", Condition, "Such as `data.amount >= 20`."),
             ]),
         ],
@@ -354,6 +355,8 @@ pub(super) const CHANNEL_KINDS: &[(&str, &str, &[Group])] = &[
 pub(super) const SENDING: Group = ("Sending", &[
     ("to", "Recipient's address", Select(Options::Addresses), ""),
     ("cost", "Cost per message", Number, "In your currency; for SMS, per part."),
+    ("footer", "Opt-out notice", Lines, "Added to each marketing message, such as Reply STOP to opt out."),
+    ("translated_footers", "Its translations", Lines, "One on each line, such as `de: Abmelden mit STOP`."),
     ("rate", "Messages per second", Number, "Empty: no limit."),
     ("question_gap", "Time between marketing questions", Optional(Fixed(&[("0s", "None"), ("10m", "10 minutes"), ("30m", "30 minutes"), ("1h", "1 hour"), ("3h", "3 hours")])),
         "So that a YES has one meaning. Not set: 30 minutes from edition 3."),

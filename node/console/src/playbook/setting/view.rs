@@ -53,6 +53,10 @@ pub(crate) fn from_item(section: &str, item: &Json) -> Json {
         "orders" => put("data", to_lines(&item["data"])),
         "channels" => {
             put("headers", to_lines(&item["headers"]));
+            if let Some(mut footers) = item["footer"].as_object().cloned() {
+                put("footer", footers.remove("default").into());
+                put("translated_footers", to_lines(&footers.into()));
+            }
             let lacks_address = item["to"].is_null() && item["kind"] != "inbound";
             put(
                 "to",
@@ -76,7 +80,7 @@ pub(crate) fn from_item(section: &str, item: &Json) -> Json {
 /// Converts an edited view back to an item. `before` is the item that the view was made from.
 pub(super) fn to_item(section: &str, view: &Json, before: &Json) -> Json {
     let mut item = view.clone();
-    for key in ["fields", "min", "max"] {
+    for key in ["fields", "min", "max", "translated_footers"] {
         set(&mut item, &[key], Json::Null);
     }
     let mut put = |key: &str, value: Json| set(&mut item, &Vec::from_iter(key.split('.')), value);
@@ -125,6 +129,7 @@ pub(super) fn to_item(section: &str, view: &Json, before: &Json) -> Json {
         "orders" => put("data", parse_lines(text("data"))),
         "channels" => {
             put("headers", parse_lines(text("headers")));
+            put("footer", join_footers(view, before));
             match text("to") {
                 "phone" | "email" => put("to", json!({"alias": view["to"]})),
                 CUSTOMER_ID => put("to", Json::Null),
@@ -143,6 +148,15 @@ pub(super) fn to_item(section: &str, view: &Json, before: &Json) -> Json {
         _ => {}
     }
     item
+}
+
+/// A channel's footer with its translations. Unchanged ones are not parsed, since they may have several lines.
+fn join_footers(view: &Json, before: &Json) -> Json {
+    let Some(lines) = view["translated_footers"].as_str() else { return view["footer"].clone() };
+    let is_unchanged = from_item("channels", before)["translated_footers"] == lines;
+    let mut footers = if is_unchanged { before["footer"].clone() } else { parse_lines(lines) };
+    set(&mut footers, &["default"], view["footer"].clone());
+    footers
 }
 
 /// Writes a map as lines of `name: value`.
@@ -263,7 +277,8 @@ mod tests {
             "aliases": {"entries": [{"kind": "email"}, {"kind": "phone", "country": "DE"}]},
             "tags": {"type": "int", "range": [0, 130]},
             "events": {"data": {"mb": "number", "fee": "number?", "at": "time"}, "updates": updates},
-            "channels": {"to": {"alias": "phone"}, "from": "a@b.example", "headers": {"a": "b: c", "d": "e"}},
+            "channels": {"to": {"alias": "phone"}, "from": "a@b.example", "headers": {"a": "b: c", "d": "e"},
+                "footer": {"default": "Reply STOP", "de": "Abmelden:\nSTOP"}},
         });
         for (section, item) in pairs(&items) {
             assert_eq!(to_item(section, &from_item(section, item), item), *item);

@@ -1,6 +1,6 @@
 //! Merges two customers' aggregation state, as if one customer had received all events.
 //!
-//! Exact for windowed sums, counts, means and extremes, months with the same billing day, decaying sums (up to rounding), exact
+//! Exact for windowed sums, counts, means and extremes, months and periods of the same calendar, decaying sums (up to rounding), exact
 //! distinct counts, and changes and location samples still in the reorder buffer. A threshold that only the combined sum reaches is
 //! crossed by the next event. An event that both received counts twice, because deduplication is per customer.
 
@@ -82,6 +82,9 @@ impl DerivationState {
                 ours.merge(theirs, *window_ms, now);
             }
             (DerivationState::Months(ours), DerivationState::Months(theirs), Derived::Months(_)) => {
+                ours.merge(theirs);
+            }
+            (DerivationState::Periods(ours), DerivationState::Periods(theirs), Derived::PerPeriod(_)) => {
                 ours.merge(theirs);
             }
             (DerivationState::Levels(ours), DerivationState::Levels(theirs), Derived::Crosses { .. }) => {

@@ -1,0 +1,72 @@
+//! Sums per day, week, month or quarter of the customer's calendar. Past periods are kept while late events may need them.
+
+use super::LocalNow;
+use playbook::base::arithmetic::Arithmetic;
+use playbook::base::limits::LATE_MAX_MS;
+use playbook::contact_rules::CalendarUnit;
+use playbook::{Name, Timestamp};
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
+
+/// Since `ClusterVersion::V3`.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct PeriodSums {
+    /// The name of the unit by which the periods are numbered.
+    unit: Name,
+    sums: BTreeMap<i64, f64>,
+    newest: Timestamp,
+}
+
+impl PeriodSums {
+    pub fn new(unit: CalendarUnit, at: Timestamp) -> Self {
+        PeriodSums { unit: unit.as_str().into(), sums: BTreeMap::new(), newest: at }
+    }
+
+    pub fn has_unit(&self, unit: CalendarUnit) -> bool {
+        *self.unit == *unit.as_str()
+    }
+
+    pub fn record(&mut self, amount: f64, at: Timestamp, unit: CalendarUnit, local_now: &LocalNow) {
+        self.newest = self.newest.max(at);
+        self.add(local_now.calendar.period(unit, at), amount);
+        self.remove_expired(unit, local_now);
+    }
+
+    /// Adds the other's sums by period number, even if the zones differ.
+    pub fn merge(&mut self, other: &PeriodSums) {
+        self.newest = self.newest.max(other.newest);
+        for (period, sum) in &other.sums {
+            self.add(*period, *sum);
+        }
+    }
+
+    /// The sum of the period that contains `at`; `None` if it is no longer kept.
+    pub fn value(&self, at: Timestamp, unit: CalendarUnit, local_now: &LocalNow) -> Option<f64> {
+        let period = local_now.calendar.period(unit, at);
+        let is_retained = at >= local_now.now || period >= oldest_period(unit, local_now);
+        is_retained.then(|| self.sums.get(&period).copied().unwrap_or(0.0))
+    }
+
+    /// The time of the newest event.
+    pub fn newest(&self) -> Timestamp {
+        self.newest
+    }
+
+    pub fn remove_expired(&mut self, unit: CalendarUnit, local_now: &LocalNow) {
+        self.keep_from(oldest_period(unit, local_now));
+    }
+
+    /// Drops the periods before this one.
+    pub fn keep_from(&mut self, first: i64) {
+        self.sums.retain(|period, _| *period >= first);
+    }
+
+    fn add(&mut self, period: i64, amount: f64) {
+        let sum = self.sums.entry(period).or_default();
+        *sum = Arithmetic::Decimal.sum(*sum, amount);
+    }
+}
+
+fn oldest_period(unit: CalendarUnit, local_now: &LocalNow) -> i64 {
+    local_now.calendar.period(unit, local_now.now.plus_ms(-LATE_MAX_MS))
+}
