@@ -247,7 +247,7 @@ impl<'a> Player<'a> {
     ) -> Result<(), Failure> {
         let outcome = self.client.post::<Outcome>(&customer_path(customer, "/responses"), report)?;
         if response == ResponseWord::Accepted {
-            self.refusals.extend(outcome.code);
+            self.refusals.extend(outcome.code.clone());
         }
         Ok(())
     }
