@@ -70,5 +70,5 @@ fn answers_are_edited_drawn_and_followed_in_a_dry_run() {
             Json::from_iter(preview["steps"].as_array().unwrap().iter().map(|step| step["step"].clone()));
         assert_eq!((steps, &preview["end"]), (expected, &json!("end")), "{request}");
     }
-    node.stop();
+    node.stop().unwrap();
 }
