@@ -90,7 +90,7 @@ pub(crate) fn channel_of(action: &Action) -> Option<Name> {
     }
 }
 
-fn text_channels(texts: &OrderTexts, playbook: &Playbook) -> impl Iterator<Item = Name> {
+fn text_channels<'a>(texts: &'a OrderTexts, playbook: &'a Playbook) -> impl Iterator<Item = Name> {
     texts
         .iter()
         .flat_map(|(_, text)| {
