@@ -60,6 +60,8 @@ fn an_excerpt_has_its_indirect_declarations_and_nothing_unrelated() {
 #[test]
 fn an_excerpt_with_answers_has_the_event_of_replies() {
     let text = "
+tags: [{id: age, type: int}]
+offers: [{id: plain, value: {clv: 1}}]
 events: [{type: begin}, {type: rapport.reply, data: {text: string}}]
 channels: {sms: {kind: file, path: unrelated_path}}
 replies: {en: {'yes': [start]}}

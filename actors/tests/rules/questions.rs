@@ -18,6 +18,7 @@ use playbook::replies::ReplyIntent;
 
 const PLAYBOOK: &str = "
 tenant: {zone: UTC}
+tags: [{id: age, type: int}]
 explore: {start: 0, steady: 0, ramp: 1d}
 events: [{type: trial}, {type: sell}, {type: silent}, {type: topped-up}]
 channels: {sms: {kind: webhook, url: 'http://127.0.0.1:9/sms'}}

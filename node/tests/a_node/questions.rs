@@ -5,6 +5,8 @@ use serde_json::{Value as Json, json};
 
 const PLAYBOOK: &str = "
 edition: 3
+tags: [{id: age, type: int}]
+offers: [{id: plain, value: {clv: 1}}]
 events: [{type: closed}]
 channels: {sms: {kind: file, path: sms.ndjson}}
 journeys:
@@ -23,7 +25,9 @@ fn submit(client: &RawClient, journey: &Json, fields: &str) -> Json {
     let encoded = Vec::from_iter(journey.to_string().bytes().map(|byte| format!("%{byte:02X}"))).concat();
     let form = format!("form=f&once=1&panel=step:0&journey={encoded}&{fields}");
     let headers = [("content-type", "application/x-www-form-urlencoded"), ("cookie", "rapport_form=f")];
-    let page = String::from_utf8(client.send("POST", EDITOR, &headers, form.as_bytes()).body).unwrap();
+    let redirect = client.send("POST", EDITOR, &headers, form.as_bytes());
+    let page = String::from_utf8(client.send("GET", &redirect.headers["location"], &headers[1..], b"").body)
+        .unwrap();
 
     let (_, rest) = page.split_once(r#"name="journey" value=""#).expect(&page);
     let (value, _) = rest.split_once('"').unwrap();

@@ -53,7 +53,7 @@ scenarios:
     expect:
       - {at: 0s, message: sms, contains: Reply CANCEL}
       - {at: 1h, message: sms, contains: has moved}
-      - {at: 3h, withheld: no_consent}
+      - {at: 3h, withheld: consent}
       - {journey: trial, goal: cancelled}
 
   - name: once the question is closed, CANCEL only opts out
@@ -68,7 +68,7 @@ scenarios:
     expect:
       - {at: 0s, message: sms, contains: Reply CANCEL}
       - {at: 1d, order: charge-trial}
-      - {at: 1d2h, withheld: no_consent}
+      - {at: 1d2h, withheld: consent}
 
   - name: QUIT opts out if the step does not ask for it
     start: 2027-03-01T09:00:00Z
@@ -81,7 +81,7 @@ scenarios:
     until: 3h
     expect:
       - {at: 0s, message: sms, contains: Reply CANCEL}
-      - {at: 2h, withheld: no_consent}
+      - {at: 2h, withheld: consent}
       - {journey: trial, step: ask}
 
   - name: STOP opts out, is no wrong answer, and leaves the question open
@@ -96,7 +96,7 @@ scenarios:
     until: 4h
     expect:
       - {at: 0s, message: sms, contains: How did we do}
-      - {at: 2h, withheld: no_consent}
+      - {at: 2h, withheld: consent}
       - {at: 3h, order: call-back, data: {score: 3}}
       - {tags: {replies: 2}}
 

@@ -2,7 +2,7 @@ edition: 3
 tenant: {zone: UTC, currency: EUR}
 languages: {tag: language}
 tags:
-  - {id: language, type: string, personalises: true}
+  - {id: language, type: string}
   - {id: replies, type: int}
 events:
   - {type: trial.ending}
@@ -31,11 +31,13 @@ orders:
   - {id: call-back, to: charging, done_when: taken, data: {score: "number(data.text)"}}
   - {id: send-technician, to: charging, done_when: taken, data: {ticket: data.ticket}}
 offers:
-  - {id: extra-data, journey_only: true, price: 5, value: {clv: 5}, order: book, content: {sms: {text: 3 GB for 5? Reply YES.}}}
-  - {id: pass, journey_only: true, price: 9, value: {clv: 9}, order: book, content: {sms: {text: A pass for 9? Reply YES.}}}
+  - {id: extra-data, journey_only: true, channels: [sms], price: 5, value: {clv: 5}, order: book, content: {sms: {text: 3 GB for 5? Reply YES.}}}
+  - {id: pass, journey_only: true, channels: [sms], price: 9, value: {clv: 9}, order: book, content: {sms: {text: A pass for 9? Reply YES.}}}
   - id: comeback
     journey_only: true
+    channels: [sms]
     value: {clv: 3}
+    order: book
     accepted_by: {event: topped.up, within: 7d}
     content: {sms: {text: We miss you. Top up for a bonus.}}
 journeys:
