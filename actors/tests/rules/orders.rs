@@ -1,6 +1,7 @@
 //! Fulfilment orders are placed once and tracked until the external system reports a result.
 
 mod sales;
+mod texts;
 
 use crate::fixture::{Subject, id, playbook_of, request, response};
 use compiler::compile::compile;

@@ -319,6 +319,8 @@ fn an_order_gets_its_cost_limit_and_budget_in_a_form() {
     browser.choose("System", "Charging");
     browser.fill("Data", "price: c.price");
     browser.fill("Cost per order", "2");
+    browser.choose("Confirm by", "SMS");
+    browser.fill("Confirmation", "Booked for {{ order.price }}");
     browser.fill("Orders at most", "3");
     browser.choose("Per calendar", "Day");
     browser.fill("Total cost at most", "5000");
@@ -327,6 +329,7 @@ fn an_order_gets_its_cost_limit_and_budget_in_a_form() {
     publish(&browser, &["Orders at most"]);
     let expected = json!({
         "id": "credit", "to": "charging", "data": {"price": "c.price"}, "cost": 2,
+        "on_done": {"channel": "sms", "content": {"text": "Booked for {{ order.price }}"}},
         "limit": {"count": 3, "window": {"calendar": "day"}}, "budget": {"amount": 5000, "window": {"calendar": "month"}},
     });
     assert_eq!(item(node.client(), "orders/credit"), expected);
