@@ -1,5 +1,5 @@
 # Bundle expiry
-# Offers a renewal three hours before a bundle ends, and never after its end.
+# Offers a renewal twelve hours before a bundle ends, and never after its end.
 # Needs: bundle.activated with the end time, for every purchase and renewal in any channel.
 offers:
   - id: weekly-bundle
@@ -10,19 +10,16 @@ offers:
     value: {clv: 5}
     order: add-bundle
     content:
-      sms: {text: "Your bundle is about to end. Stay online with another 5 GB for 7 days, for {{ price | money }}. Reply YES to renew."}
+      default: {title: Stay online, text: "Another 5 GB for 7 days, for {{ price | money }}."}
+      desk: {script: "Your bundle ends soon. Shall I add another 5 GB for 7 days, for {{ price | money }}?"}
+      sms: {text: "Your bundle ends soon. Stay online with another 5 GB for 7 days, for {{ price | money }}. Reply YES to renew."}
+    on_done: {channel: sms, content: {text: "Your bundle is renewed: 5 GB for another 7 days."}}
+    on_failed: {channel: sms, content: {text: order-failed}}
 
 journeys:
   - id: bundle-expiry
     entry: {on: bundle.activated, restart: true}
     steps:
-      - {id: until-expiry, wait: {until: t.bundle_ends_at, before: 3h}, then: offer}
-      - {id: offer, offer: weekly-bundle, send: sms, on_accept: renew, on_ignore: {after: 1d, then: end}}
-      - {id: renew, order: add-bundle, then: confirmation, else: apology}
-      - id: confirmation
-        message:
-          channel: sms
-          purpose: service
-          content: {text: "Your bundle is renewed: 5 GB for another 7 days."}
-        then: end
-      - {id: apology, message: {channel: sms, purpose: service, content: {text: order-failed}}, then: end}
+      # Keep this longer than your quiet hours, or a bundle that ends at night gets no offer.
+      - {id: until-expiry, wait: {until: t.bundle_ends_at, before: 12h}, then: offer}
+      - {id: offer, offer: weekly-bundle, send: sms, on_ignore: {after: 1d, then: end}}

@@ -24,6 +24,7 @@ scenarios:
       bob:
         tags: {phone: "+491705550101", data_allowance_mb: 1000, usage_mb_month_1: 1200, usage_mb_month_2: 1500, usage_mb_month_3: 1100}
         consents: [marketing, profiling]
+    gateways: {charging: done}
     timeline:
       - {at: 0s, customer: ann, event: data.used, data: {mb: 1100}}
       - {at: 0s, customer: bob, event: data.used, data: {mb: 1100}}
@@ -34,3 +35,4 @@ scenarios:
       - {at: 10m, customer: ann, message: sms, offer: extra-data}
       - {at: 10m, customer: bob, message: sms, offer: larger-plan}
       - {at: 1h, customer: ann, order: add-bundle, data: {bundle: extra-data, price: 5.99}}
+      - {at: 1h, customer: ann, message: sms, contains: ready to use}

@@ -10,7 +10,11 @@ offers:
     value: {clv: 6}
     order: add-bundle
     content:
+      default: {title: Back to full speed, text: "3 GB extra for the rest of the month, for {{ price | money }}."}
+      desk: {script: "Your data is used up. 3 GB extra for the rest of the month cost {{ price | money }}."}
       sms: {text: "Back to full speed? Get 3 GB extra for the rest of the month, for {{ price | money }}. Reply YES to add it."}
+    on_done: {channel: sms, content: {text: "Your 3 GB are ready to use, at full speed."}}
+    on_failed: {channel: sms, content: {text: order-failed}}
   - id: larger-plan
     title: Double your data
     journey_only: true
@@ -18,7 +22,11 @@ offers:
     value: {clv: 60}
     order: change-contract
     content:
+      default: {title: Never run out again, text: "Double your data for {{ price | money }} more a month."}
+      desk: {script: "You have run out of data for several months. I can double it for {{ price | money }} more a month."}
       sms: {text: "You keep running out of data. Double your allowance for just {{ price | money }} more a month. Reply YES to upgrade."}
+    on_done: {channel: sms, content: {text: "Your data allowance is doubled, from today."}}
+    on_failed: {channel: sms, content: {text: order-failed}}
 
 journeys:
   - id: data-warning

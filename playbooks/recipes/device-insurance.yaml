@@ -13,11 +13,15 @@ offers:
     value: {clv: 25}
     order: insure-phone
     content:
-      sms: {text: "Protect your new phone against damage and theft with our insurance partner, for {{ price | money }} a month. Cancel any time. Reply YES to insure it."}
+      default: {title: Protect your new phone, text: "Cover for damage and theft, for {{ price | money }} a month."}
+      desk: {script: "Our partner insures your new phone against damage and theft, for {{ price | money }} a month."}
+      sms: {text: "Our partner insures your new phone against damage and theft, for {{ price | money }} a month. Cancel any time. Reply YES to insure it."}
+    on_done: {channel: sms, content: {text: "Your phone is insured, for {{ order.price | money }} a month. Terms and how to cancel: https://example.com/insurance"}}
+    on_failed: {channel: sms, content: {text: order-failed}}
 
 orders:
-  - {id: insure-phone, to: crm, done_when: taken, data: {partner: c.owner, price: c.price}}
-  - {id: low-score-call-back, to: crm, done_when: taken, data: {score: "number(data.text)"}}
+  - {id: insure-phone, to: crm, data: {partner: c.owner, price: c.price}}
+  - {id: low-score-call-back, to: crm, data: {score: "number(data.text)"}}
 
 journeys:
   - id: device-insurance
@@ -28,10 +32,8 @@ journeys:
       - {id: first-week, wait: {for: 7d}, then: question}
       - id: question
         message: {channel: sms, purpose: marketing, content: {text: "How likely are you to recommend us to a friend? Please reply with a number from 0 (not at all) to 10 (very likely)."}}
-        then: answer
-        else: end
-      - {id: answer, wait: {event: rapport.reply, when: "number(data.text) >= 0 && number(data.text) <= 10", timeout: 3d}, then: score, else: end}
-      - {id: score, branch: [{when: "number(data.text) <= 6", then: call-back}, {then: thanks}]}
+        answers: [{range: [0, 6], then: call-back}, {range: [7, 10], then: thanks}]
+        on_ignore: {after: 3d, then: end}
       - {id: call-back, order: low-score-call-back, then: call-notice, else: thanks}
       - {id: call-notice, message: {channel: sms, purpose: service, content: {text: "Thank you for being honest. We would like to put things right, and will call you shortly."}}, then: end}
       - {id: thanks, message: {channel: sms, purpose: service, content: {text: "Thank you for your feedback. It helps us to get better."}}, then: end}

@@ -3,6 +3,7 @@ scenarios:
     start: 2027-03-01T09:00
     customers:
       ann: {tags: {phone: "+491705550100"}}
+    gateways: {charging: done}
     timeline:
       - {at: 0s, event: call.dropped, data: {call: c-1}}
       - {at: 5m, event: call.dropped, data: {call: c-1}}

@@ -4,7 +4,6 @@
 orders:
   - id: dropped-call-credit
     to: charging
-    done_when: taken
     data: {amount: 0.5}
     cost: 0.5
     limit: {count: 3, window: {calendar: day}}
@@ -14,6 +13,7 @@ journeys:
   - id: dropped-calls
     purpose: service
     entry: {on: call.dropped, within: 3d, reentry: per key, key: data.call}
+    exit_on: [{when: t.has_left}]
     steps:
       - {id: add-credit, order: dropped-call-credit, then: apology, else: end}
       - id: apology

@@ -15,7 +15,11 @@ offers:
     trigger: {at: t.near_shop_since, lives: 30m}
     order: shop-coupon-code
     content:
+      default: {title: 20% off accessories, text: "Get your code for cases, chargers and headphones in our shop."}
+      desk: {script: "I can text you a code for 20% off accessories in our shop."}
       sms: {text: "You are just around the corner! Drop in today for 20% off cases, chargers and headphones. Reply YES for your code."}
+    on_done: {channel: sms, content: {text: "Your code is {{ order.code }}. Show it at the till for 20% off accessories."}}
+    on_failed: {channel: sms, content: {text: order-failed}}
 
 orders:
   - {id: shop-coupon-code, voucher: shop-coupons}
@@ -28,9 +32,4 @@ journeys:
   - id: nearby-coupon
     entry: {when: "has(t.near_shop_since)", restart: true}
     steps:
-      - {id: offer, offer: accessories-coupon, send: sms, on_accept: issue-code, on_ignore: {after: 4h, then: end}}
-      - {id: issue-code, order: shop-coupon-code, then: code, else: apology}
-      - id: code
-        message: {channel: sms, purpose: service, content: {text: "Your code is {{ order.code }}. Show it at the till for 20% off accessories."}}
-        then: end
-      - {id: apology, message: {channel: sms, purpose: service, content: {text: order-failed}}, then: end}
+      - {id: offer, offer: accessories-coupon, send: sms, on_ignore: {after: 4h, then: end}}

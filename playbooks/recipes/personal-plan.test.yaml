@@ -6,6 +6,7 @@ scenarios:
         tags: {phone: "+491705550100", usage_mb_month_1: 7000, usage_mb_month_2: 8000, usage_mb_month_3: 8400}
         consents: [marketing, profiling]
       bob: {tags: {phone: "+491705550101", usage_mb_month_1: 7000}, consents: [marketing, profiling]}
+    gateways: {charging: done}
     timeline:
       - {at: 2h, customer: ann, tags: {usage_mb_month_1: 30000}}
       - {at: 1d, customer: ann, reply: "YES"}
@@ -13,4 +14,4 @@ scenarios:
     expect:
       - {at: 1h, customer: ann, message: sms, contains: [8 GB, "10.99"]}
       - {at: 1d, customer: ann, order: add-personal-plan, data: {gb: 8, price: 10.99}}
-      - {at: 1d, customer: ann, message: sms, contains: is active}
+      - {at: 1d, customer: ann, message: sms, contains: 8 GB is active}

@@ -16,18 +16,17 @@ offers:
     value: {clv: "c.price * 3"}
     order: add-personal-plan
     content:
-      sms: {text: "We have sized a plan to the way you use your phone: {{ plan.volume }} {{ plan.unit }} for {{ plan.price | money }}, valid until {{ plan.valid_to | date }}. Reply YES to get it."}
+      default: {title: A plan made for you, text: "{{ plan.volume }} {{ plan.unit }} for {{ plan.price | money }}, sized to the way you use your phone."}
+      desk: {script: "Going by your last three months, {{ plan.volume }} {{ plan.unit }} for {{ plan.price | money }} would suit you."}
+      sms: {text: "A plan sized to the way you use your phone: {{ plan.volume }} {{ plan.unit }} for {{ plan.price | money }}, valid until {{ plan.valid_to | date }}. Reply YES to get it."}
+    on_done: {channel: sms, content: {text: "Your personal plan with {{ order.gb }} GB is active. You can follow your usage in our app."}}
+    on_failed: {channel: sms, content: {text: order-failed}}
 
 orders:
-  - {id: add-personal-plan, to: charging, done_when: taken, data: {gb: c.volume, price: c.price}}
+  - {id: add-personal-plan, to: charging, data: {gb: c.volume, price: c.price}}
 
 journeys:
   - id: personal-plan
     entry: {when: "min(t.usage_mb_month_1, t.usage_mb_month_2, t.usage_mb_month_3) >= 2000", daily: "10:00", reentry: 90d}
     steps:
-      - {id: offer, offer: made-to-measure, send: sms, on_accept: activate, on_ignore: {after: 7d, then: end}}
-      - {id: activate, order: add-personal-plan, then: confirmation, else: apology}
-      - id: confirmation
-        message: {channel: sms, purpose: service, content: {text: "Your personal plan is active. You can follow your usage in our app."}}
-        then: end
-      - {id: apology, message: {channel: sms, purpose: service, content: {text: order-failed}}, then: end}
+      - {id: offer, offer: made-to-measure, send: sms, on_ignore: {after: 7d, then: end}}

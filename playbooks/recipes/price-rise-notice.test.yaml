@@ -11,3 +11,11 @@ scenarios:
     expect:
       - {at: 1h, customer: ann, message: sms, contains: "21.99"}
       - {at: 1h, customer: bob, message: sms, contains: "34.99"}
+
+  - name: nothing for a customer who has left
+    start: 2027-03-01T12:00
+    customers:
+      ann: {tags: {phone: "+491705550100", new_price: 21.99, new_price_from: "2027-05-01T00:00:00Z", has_left: true}, lists: [price-rise]}
+    timeline: []
+    until: 3d
+    expect: []

@@ -8,6 +8,7 @@ journeys:
   - id: price-rise-notice
     purpose: regulatory
     entry: {when: "in_audience('price-rise') && has(t.new_price) && has(t.new_price_from)", daily: "10:00", reentry: per key, key: t.new_price_from}
+    exit_on: [{when: t.has_left}]
     steps:
       - id: notice
         message:

@@ -3,6 +3,7 @@ scenarios:
     start: 2027-03-01T09:00
     customers:
       ann: {tags: {phone: "+491705550100"}, consents: [marketing, profiling]}
+    gateways: {charging: done}
     timeline:
       - {at: 0s, event: topup.completed, time: -14d, data: {topup: t-1, amount: 20}}
       - {at: 2h, event: topup.completed, data: {topup: t-2, amount: 15}}
@@ -32,6 +33,7 @@ scenarios:
     start: 2027-03-01T09:00
     customers:
       ann: {tags: {phone: "+491705550100"}, consents: [marketing, profiling]}
+    gateways: {charging: done}
     timeline:
       - {at: 0s, event: topup.completed, time: -14d, data: {topup: t-1, amount: 20}}
       - {at: 2h, event: topup.completed, data: {topup: t-2, amount: 25}}

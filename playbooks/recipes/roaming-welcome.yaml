@@ -1,5 +1,5 @@
 # Roaming welcome
-# Sends the local prices on arrival abroad, once per country and trip, and then offers a travel pass.
+# Sends the local prices on arrival abroad, once per country and trip, and then offers a travel pass unless one is valid.
 # Needs: roaming.started with the trip's id, the country's name and its prices, and roaming.ended on the return home.
 offers:
   - id: travel-pass
@@ -10,7 +10,14 @@ offers:
     value: {clv: 10}
     order: add-bundle
     content:
-      sms: {text: "Travel without counting megabytes: 3 GB and 60 minutes abroad for 7 days, for {{ price | money }}. Reply YES to get your travel pass."}
+      default: {title: Travel pass, text: "3 GB and 60 minutes abroad for 7 days, for {{ price | money }}."}
+      desk: {script: "While you are abroad, a pass with 3 GB and 60 minutes costs {{ price | money }} for 7 days."}
+      sms: {text: "Travel without counting megabytes: 3 GB and 60 minutes abroad for 7 days, for {{ price | money }}. Reply YES to get your pass."}
+    on_done: {channel: sms, content: {text: "Your travel pass is active for 7 days. Have a great trip!"}}
+    on_failed: {channel: sms, content: {text: order-failed}}
+
+suppress:
+  - {on: accepted, match: "c.offer == 'travel-pass'", scope: offer, then: 7d}
 
 journeys:
   - id: roaming-welcome
@@ -24,9 +31,4 @@ journeys:
           content: {text: "Welcome to {{ event.country }}! Calls cost {{ event.price_per_minute | money }} a minute and data {{ event.price_per_mb | money }} per MB. Emergency calls to 112 are free."}
         then: after-arrival
       - {id: after-arrival, wait: {for: 15m}, then: offer}
-      - {id: offer, offer: travel-pass, send: sms, on_accept: activate, on_ignore: {after: 2d, then: end}}
-      - {id: activate, order: add-bundle, then: confirmation, else: apology}
-      - id: confirmation
-        message: {channel: sms, purpose: service, content: {text: "Your travel pass is active for 7 days. Have a great trip!"}}
-        then: end
-      - {id: apology, message: {channel: sms, purpose: service, content: {text: order-failed}}, then: end}
+      - {id: offer, offer: travel-pass, send: sms, on_ignore: {after: 2d, then: end}}

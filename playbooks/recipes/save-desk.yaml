@@ -5,6 +5,7 @@ offers:
   - id: save-10
     title: 10% off for 12 months
     kind: retention
+    family: save-desk
     journey_only: true
     channels: [desk]
     value: {clv: 270}
@@ -12,9 +13,12 @@ offers:
     order: apply-discount
     content:
       desk: {script: "We would be sorry to lose you. If you stay, I can take 10% off your monthly price for the next 12 months."}
+    on_done: {channel: sms, content: {text: "Thank you for staying! Your 10% discount starts with your next bill."}}
+    on_failed: {channel: sms, content: {text: order-failed}}
   - id: save-20
     title: 20% off for 12 months
     kind: retention
+    family: save-desk
     journey_only: true
     channels: [desk]
     value: {clv: 240}
@@ -22,13 +26,15 @@ offers:
     order: apply-discount
     content:
       desk: {script: "I understand. The best I can do is 20% off your monthly price for 12 months. Shall I set that up for you?"}
+    on_done: {channel: sms, content: {text: "Thank you for staying! Your 20% discount starts with your next bill."}}
+    on_failed: {channel: sms, content: {text: order-failed}}
 
-orders:
-  - {id: apply-discount, to: crm, done_when: taken, data: {discount: c.offer}, limit: {count: 1, window: {rolling: 365d}}}
+context_weights:
+  - {when: "c.channel == 'desk'", family: save-desk, first: true}
 
 journeys:
   - id: save-desk
-    entry: {on: cancellation.requested, reentry: 365d}
+    entry: {on: cancellation.requested, reentry: 1d}
     steps:
       - {id: first-offer, offer: save-10, on_accept: saved, on_reject: final-offer, on_ignore: {after: 30d, then: end}}
       - {id: final-offer, offer: save-20, on_accept: saved, on_ignore: {after: 30d, then: end}}

@@ -1,7 +1,12 @@
 # The declarations that recipes share. `rapport recipe add` copies those that a recipe uses and your playbook lacks.
 tags:
   - {id: phone, type: string, text: phone number, learn: false}
+  - {id: email, type: string, text: e-mail address, learn: false}
   - {id: first_name, type: string, learn: false}
+  # Recipes also reach customers without a value for these two.
+  - {id: contract, type: enum, values: [prepaid, postpaid], reason: "your line is {{ value }}"}
+  - {id: has_left, type: bool, text: is no longer a customer}
+  - {id: favourite_channel, type: string, text: preferred channel}
   - {id: born_on, type: time, text: date of birth, learn: false}
   - {id: app_seen_at, type: time, text: last sign-in to the app}
   - {id: balance, type: number, money: true, text: prepaid balance}
@@ -19,11 +24,12 @@ tags:
   - {id: new_price, type: number, money: true, text: new monthly price}
   - {id: new_price_from, type: time, text: start of the new price}
   - {id: in_arrears, type: bool, private: true, text: has an overdue bill}
-  - {id: ported_out, type: bool, text: has moved to another operator}
+  - {id: open_complaints, type: int}
   - {id: near_shop_since, type: time, text: near a shop since, basis: consent, consent: location}
 
 events:
-  - {type: customer.activated}
+  - type: customer.activated
+    updates: [{tag: has_left, set: "false"}]
   - type: app.signed_in
     updates: [{tag: app_seen_at, set: event.time}]
   - type: balance.changed
@@ -64,19 +70,29 @@ events:
   - {type: port_out.requested}
   - {type: port_out.cancelled}
   - type: port_out.completed
-    updates: [{tag: ported_out, set: "true"}]
+    updates: [{tag: has_left, set: "true"}]
   - {type: call.dropped, data: {call: string}}
   - {type: cart.updated, data: {cart: string, product: string}}
   - {type: purchase.completed, data: {product: string, category: string, amount: number, cart: "string?"}}
   - type: location.seen
     data: {lat: number, lon: number}
     updates: [{tag: near_shop_since, dwell: 3m, lat: data.lat, lon: data.lon, fences: shops}]
+  - {type: product.activated, data: {product: string}, updates: [{own: data.product}]}
+  - {type: product.ended, data: {product: string}, updates: [{disown: data.product}]}
+  - {type: complaint.opened, data: {topic: "string?"}, updates: [{tag: open_complaints, add: 1}]}
+  - {type: complaint.closed, updates: [{tag: open_complaints, take: 1}]}
   - {type: rapport.reply, data: {text: string}}
+
+# Every recipe adds this pause.
+pauses:
+  - {id: former-customer, when: t.has_left}
 
 # Messages and orders go to files until you connect your gateways and systems.
 channels:
+  app: {kind: inbound}
   desk: {kind: inbound}
-  sms: {kind: file, path: sms.ndjson, to: t.phone}
+  sms: {kind: file, path: sms.ndjson, to: t.phone, footer: "Reply STOP to opt out.", question_gap: 30m}
+  email: {kind: file, path: email.ndjson, to: t.email}
   calls: {kind: file, path: calls.csv, to: t.phone, columns: [to, content.text]}
   charging: {kind: file, path: charging.ndjson}
   crm: {kind: file, path: crm.ndjson}
@@ -85,8 +101,10 @@ replies:
   en: {"yes": ["yes"], "no": ["no"], refused: "Sorry, this offer is no longer available."}
 
 orders:
-  - {id: add-bundle, to: charging, done_when: taken, data: {bundle: c.offer, price: c.price}}
+  - {id: add-bundle, to: charging, data: {bundle: c.offer, price: c.price}}
   - {id: change-contract, to: crm, report_within: 2d, data: {offer: c.offer, price: c.price}}
+  # Its limit lets a customer have one discount at a time.
+  - {id: apply-discount, to: crm, data: {discount: c.offer}, limit: {count: 1, window: {rolling: 365d}}}
 
 texts:
   - id: order-failed

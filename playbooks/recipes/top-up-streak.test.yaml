@@ -3,6 +3,7 @@ scenarios:
     start: 2027-04-27T12:00
     customers:
       ann: {tags: {phone: "+491705550100"}, consents: [marketing, profiling]}
+    gateways: {charging: done}
     timeline:
       - {at: 0s, event: topup.completed, data: {topup: t-1, amount: 10}}
       - {at: 1h, event: topup.completed, data: {topup: t-2, amount: 10}}
@@ -24,6 +25,7 @@ scenarios:
     start: 2027-03-01T12:00
     customers:
       ann: {tags: {phone: "+491705550100"}, consents: [marketing, profiling]}
+    gateways: {charging: done}
     timeline:
       - at: 0s
         batch:
@@ -42,6 +44,7 @@ scenarios:
     start: 2027-03-01T12:00
     customers:
       ann: {tags: {phone: "+491705550100"}, consents: [marketing, profiling]}
+    gateways: {charging: done}
     timeline:
       - {at: 0s, event: topup.completed, data: {topup: t-1, amount: 10}}
       - {at: 1h, event: topup.completed, data: {topup: t-2, amount: 10}}

@@ -5,6 +5,7 @@ journeys:
   - id: welcome
     purpose: service
     entry: {on: customer.activated}
+    exit_on: [{when: t.has_left}]
     steps:
       - id: greeting
         message:

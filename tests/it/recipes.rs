@@ -67,9 +67,11 @@ fn the_library_passes_and_every_recipe_in_it_is_listed() {
     let page = fs::read_to_string("../docs/reference/recipes.md").unwrap();
     for recipe in RECIPES {
         assert!(page.contains(&format!("| `{}` |", recipe.name)), "{}", recipe.name);
-        assert!(recipe.text.contains(&format!("journeys:\n  - id: {}\n", recipe.name)), "{}", recipe.name);
+        let (section, id) = recipe.main_item();
+        assert!(section == "offers" || id == recipe.name, "{}", recipe.name);
         assert!(recipe.text.lines().nth(2).unwrap().starts_with("# Needs: "), "{}", recipe.name);
-        assert!(recipe.text.lines().count() <= 45, "{}", recipe.name);
+        let lines_max = if section == "offers" { 85 } else { 52 };
+        assert!(recipe.text.lines().count() <= lines_max, "{}", recipe.name);
     }
 }
 
@@ -90,10 +92,10 @@ fn every_recipe_passes_alone_and_adding_it_again_changes_nothing() {
 #[test]
 fn all_recipes_work_together_in_edition_1_under_another_kpi() {
     let directory = Directory::with(MINIMAL);
-    directory.replace("tenant.yaml", "edition: 2\n", "");
+    directory.replace("tenant.yaml", "edition: 3\n", "");
     directory.replace("tenant.yaml", "active: clv", "active: revenue");
     // This offer would outrank those of the recipes, if their steps arbitrated.
-    directory.replace("playbook.yaml", "clv: 1", "revenue: 9000");
+    directory.replace("playbook.yaml", "clv: 1}", "revenue: 9000}, channels: [sms]");
     for recipe in RECIPES {
         directory.add(recipe.name).assert_success();
     }
@@ -159,6 +161,48 @@ offers: [{id: news, kind: info, title: News, value: {clv: 1}}]
 }
 
 #[test]
+fn a_playbook_of_edition_2_keeps_its_order_and_channel_and_is_warned_of_them() {
+    let directory = Directory::with(
+        "tags: [{id: phone, type: string}, {id: contract, type: string}]
+channels:
+  sms: {kind: file, path: sms.ndjson, to: t.phone}
+  crm: {kind: file, path: crm.ndjson}
+  charging: {kind: file, path: charging.ndjson}
+orders: [{id: add-bundle, to: charging, done_when: taken, data: {bundle: c.offer, price: c.price}}]
+offers: [{id: news, kind: info, title: News, value: {clv: 1}}]
+",
+    );
+    directory.replace("tenant.yaml", "edition: 3", "edition: 2");
+    directory.replace("tenant.yaml", " && c.kind != 'retention'", "");
+    directory.replace("tenant.yaml", "match: \"c.kind != 'retention'\", ", "");
+
+    for (recipe, expected) in [
+        ("low-balance", ["`add-bundle` is confirmed as soon as it is taken", "`sms` has no `footer`"]),
+        ("port-out", ["cap `marketing-week` can withhold", "`stay-with-us` after a rejection"]),
+        ("prepaid-to-postpaid", ["only once `crm` reports its result", "`sms` has no `footer`"]),
+    ] {
+        let warnings = directory.add(recipe).assert_success().stderr;
+        assert!(expected.iter().all(|text| warnings.contains(text)), "{warnings}");
+    }
+
+    // With the warning followed, the scenarios pass: confirmations, a CRM that answers late, and customers without a contract or status.
+    directory.replace("tenant.yaml", "{on: rejected, ", "{on: rejected, match: \"c.kind != 'retention'\", ");
+    assert!(directory.read("playbook.yaml").contains("done_when: taken"));
+    assert_passes_without_warnings(directory.path());
+}
+
+#[test]
+fn the_weekly_campaign_sends_no_offer_that_is_worth_less_than_its_message() {
+    let directory = Directory::with(MINIMAL);
+    directory.add("weekly-best-offer").assert_success();
+    // Between the priorities of its two offers.
+    directory.replace("recipes/weekly-best-offer.yaml", "clv: 0.05", "clv: 0.1");
+    let second = "message: sms, offer: minutes-300";
+    directory.replace("recipes/weekly-best-offer.test.yaml", second, "withheld: silence");
+    assert_passes_without_warnings(directory.path());
+}
+
+#[test]
 fn the_budget_for_dropped_calls_holds() {
     let directory = Directory::with(MINIMAL);
     directory.add("dropped-calls").assert_success();
@@ -170,12 +214,12 @@ fn the_budget_for_dropped_calls_holds() {
 }
 
 #[test]
-fn a_value_reads_the_fixed_price_in_edition_2_and_warns_in_edition_1() {
+fn a_value_reads_the_fixed_price_from_edition_2_and_warns_in_edition_1() {
     let directory = Directory::with(MINIMAL);
     directory.add("bundle-expiry").assert_success();
     // Positive only with the price of 4.99.
     directory.replace("recipes/bundle-expiry.yaml", "clv: 5", "clv: \"min(c.price-4.98, 5 - c.price)\"");
     assert_passes_without_warnings(directory.path());
-    directory.replace("tenant.yaml", "edition: 2\n", "");
+    directory.replace("tenant.yaml", "edition: 3\n", "");
     assert!(rapport(&["playbook", "validate", directory.path()]).stdout.contains("its value reads c.price"));
 }

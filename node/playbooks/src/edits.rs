@@ -24,7 +24,7 @@ const ITEM_CHANGES_MAX: usize = 100;
 const LOCATED_DIAGNOSTICS_MAX: usize = 20;
 
 /// Sections without ids that are edited as one item, whose id is the section's name. That item has a list under `entries`.
-const WHOLE_SECTIONS: [&str; 10] = [
+const WHOLE_SECTIONS: [&str; 11] = [
     "kpi",
     "learning",
     "context_weights",
@@ -34,12 +34,13 @@ const WHOLE_SECTIONS: [&str; 10] = [
     "tenant",
     "languages",
     "aliases",
+    "preferred_channel",
     REPLIES,
 ];
 /// A map whose item has it under `entries` too, because `id` is the code of a language.
 const REPLIES: &str = "replies";
 /// Sections whose item combines the entries of all files. An edit moves them all into the first file.
-const MULTI_FILE_SECTIONS: [&str; 2] = ["quiet_hours", "suppress"];
+const MULTI_FILE_SECTIONS: [&str; 3] = ["quiet_hours", "suppress", "context_weights"];
 /// The section whose items use `type` as their id.
 const EVENTS: &str = "events";
 

@@ -4,15 +4,16 @@
 //! [`Recipe::plan`] compares both with a playbook. The console submits that plan as edits, and [`Recipe::add_to`] writes it to files.
 
 mod shared;
+mod warnings;
 
 use crate::edits::{apply_all, find_item};
 use crate::yaml_edit::{YamlFile, json_equals};
 use crate::{PlaybookFiles, list_diagnostics};
 use compiler::compile::compile;
+use compiler::edition::Edition;
 use node_api::playbook_edit::{EditAction, ItemEdit};
 use node_api::value::plain_text;
 use playbook::base::nearest::suggest;
-use playbook::replies::REPLY_EVENT;
 use playbook::{Diagnostic, Dictionary, Severity};
 use serde_json::{Value as Json, json};
 use std::path::Path;
@@ -25,10 +26,10 @@ const TENANT: &str = include_str!("../../../playbooks/recipes/tenant.yaml");
 const DIRECTORY: &str = "recipes";
 /// The KPI in which recipes state their offers' values.
 const KPI: &str = "clv";
-/// The family of offers that customers accept repeatedly.
-const REPEATABLE_FAMILY: &str = "bundle";
-/// The only section of a recipe whose entries have no ids.
-const QUIET_HOURS: &str = "quiet_hours";
+/// The sections of a recipe whose entries have no ids.
+const UNNAMED_SECTIONS: [&str; 3] = ["quiet_hours", "suppress", "context_weights"];
+/// The keys by which such an entry is recognised, even if its hours, period or weight have been changed.
+const ENTRY_KEYS: [&str; 6] = ["on", "match", "when", "group", "family", "offer"];
 
 macro_rules! recipes {
     ($($name:literal,)*) => {
@@ -62,12 +63,15 @@ pub const RECIPES: &[Recipe] = recipes![
     "device-insurance",
     "nearby-coupon",
     "birthday",
+    "app-banner",
+    "care-call",
+    "weekly-best-offer",
 ];
 
 /// A programme with its scenarios.
 #[derive(Debug)]
 pub struct Recipe {
-    /// Also the id of its first journey.
+    /// Also the id of its first journey, if it has one.
     pub name: &'static str,
     /// Its playbook file, which begins with three comment lines: the title, the summary and the data that it needs.
     pub text: &'static str,
@@ -135,6 +139,13 @@ impl Recipe {
         self.header_line(2).trim_start_matches("Needs: ")
     }
 
+    /// The section and id of the item by which it is recognised in a playbook: its first journey, or else its first offer.
+    pub fn main_item(&self) -> (&'static str, String) {
+        let document = parse(self.text);
+        let section = if document["journeys"].is_null() { "offers" } else { "journeys" };
+        (section, plain_text(&document[section][0]["id"]))
+    }
+
     /// The name and text of its scenario file in a playbook's directory.
     pub fn scenario_file(&self) -> (String, String) {
         (format!("{DIRECTORY}/{}.test.yaml", self.name), self.scenarios.to_owned())
@@ -173,24 +184,29 @@ impl Recipe {
     pub fn plan(&self, files: &PlaybookFiles) -> Result<Plan, RecipeError> {
         let mut document = parse(self.text);
         let mut declarations = shared::used_by(&document);
-        if is_first_edition(files) {
-            write_edition_defaults(&mut document);
-            write_edition_defaults(&mut declarations);
-        }
+        let edition = edition(files);
+        write_edition_defaults(&mut document, edition);
+        write_edition_defaults(&mut declarations, edition);
         use_active_kpi(&mut document, files);
-        let mut plan =
-            Plan { warnings: Vec::from_iter(suppression_warning(&document, files)), ..Plan::default() };
-        if self.text.contains("example.com") {
-            plan.warnings
-                .push("Its texts link to `example.com`. Replace these links with your own.".to_owned());
-        }
+
+        let mut plan = Plan { warnings: warnings::find(&document, &declarations, files), ..Plan::default() };
         shared::merge(&declarations, self.text, files, &mut plan)?;
+
         for (section, items) in document.as_object().into_iter().flatten() {
+            // The playbook's own setting stays.
+            if items.is_object() {
+                if existing_item(files, section, section).is_null() {
+                    plan.items.push(ItemEdit::replace(section, section, items.clone()));
+                    plan.document[section] = items.clone();
+                }
+                continue;
+            }
+
             let missing = missing_items(section, items, files)?;
             if missing.is_empty() {
                 continue;
             }
-            if section == QUIET_HOURS {
+            if UNNAMED_SECTIONS.contains(&section.as_str()) {
                 let mut entries = existing_entries(files, section);
                 entries.extend(missing.iter().cloned());
                 plan.items.push(ItemEdit::replace(section, section, json!({"entries": entries})));
@@ -232,9 +248,10 @@ fn existing_entries(files: &PlaybookFiles, section: &str) -> Vec<Json> {
 
 /// The items that the playbook lacks. A different item with the same id is a conflict.
 fn missing_items(section: &str, items: &Json, files: &PlaybookFiles) -> Result<Vec<Json>, RecipeError> {
-    if section == QUIET_HOURS {
+    if UNNAMED_SECTIONS.contains(&section) {
         let existing = existing_entries(files, section);
-        let is_missing = |entry: &&Json| !existing.iter().any(|other| other["match"] == entry["match"]);
+        let is_same = |entry: &Json, other: &Json| ENTRY_KEYS.iter().all(|key| entry[key] == other[key]);
+        let is_missing = |entry: &&Json| !existing.iter().any(|other| is_same(entry, other));
         return Ok(elements(items).filter(is_missing).cloned().collect());
     }
     let mut missing = Vec::new();
@@ -266,27 +283,27 @@ fn apply_declarations(files: PlaybookFiles, edits: &[ItemEdit]) -> Result<Playbo
     Ok([apply(others, EditAction::Create)?, recipes].concat())
 }
 
-fn is_first_edition(files: &PlaybookFiles) -> bool {
+fn edition(files: &PlaybookFiles) -> Edition {
     let mut candidates = files.iter().filter(|(_, text)| text.contains("edition"));
-    !candidates.any(|(_, text)| parse(text)["edition"].as_i64().is_some_and(|edition| edition > 1))
+    candidates.find_map(|(_, text)| parse(text)["edition"].as_i64()).map_or(Edition::FIRST, Edition)
 }
 
-/// Sets the keys whose defaults of edition 2 the recipes rely on, so that they behave alike in edition 1.
-fn write_edition_defaults(document: &mut Json) {
-    for order in elements_mut(document, "orders") {
-        order["recheck"] = true.into();
-        order["release_on_failure"] = true.into();
+/// Sets the keys whose later defaults the recipes rely on, so that they behave alike in a playbook of this edition.
+fn write_edition_defaults(document: &mut Json, edition: Edition) {
+    if edition < Edition::SECOND {
+        for order in elements_mut(document, "orders") {
+            order["recheck"] = true.into();
+            order["release_on_failure"] = true.into();
+        }
     }
-    for journey in elements_mut(document, "journeys") {
-        let reply_waits = elements(&journey["steps"]).filter(|step| step["wait"]["event"] == REPLY_EVENT);
-        let reply_waits = Vec::from_iter(reply_waits.map(|step| step["id"].clone()));
-        for step in elements_mut(journey, "steps") {
-            if step.get("send").is_some() {
-                step["arbitrate"] = false.into();
-                step["on_ignore"]["from"] = "sent".into();
-            } else if step.get("message").is_some() && reply_waits.contains(&step["then"]) {
-                step["message"]["claims_replies"] = true.into();
-            }
+
+    for step in elements_mut(document, "journeys").flat_map(|journey| elements_mut(journey, "steps")) {
+        if edition < Edition::SECOND && step.get("send").is_some() {
+            step["arbitrate"] = false.into();
+            step["on_ignore"]["from"] = "sent".into();
+        }
+        if edition < Edition::THIRD && step.get("order").is_some() {
+            step["wait_in_doubt"] = true.into();
         }
     }
 }
@@ -299,16 +316,4 @@ fn use_active_kpi(document: &mut Json, files: &PlaybookFiles) {
         let value = offer["value"][KPI].take();
         offer["value"] = json!({active: value});
     }
-}
-
-fn suppression_warning(document: &Json, files: &PlaybookFiles) -> Option<String> {
-    let offer = elements(&document["offers"]).find(|offer| offer["family"] == REPEATABLE_FAMILY)?;
-    let rules = existing_entries(files, "suppress");
-    rules.iter().any(|rule| rule["on"] == "accepted" && rule["match"].is_null()).then(|| {
-        format!(
-            "Your suppression rules withhold `{}` after an acceptance. To sell it repeatedly, give them \
-             `match: \"c.family != '{REPEATABLE_FAMILY}'\"`.",
-            plain_text(&offer["id"])
-        )
-    })
 }

@@ -15,7 +15,7 @@ const DAY: Duration = Duration::from_secs(24 * 3_600);
 /// `c-0` to `c-19`, of whom some are in the control group.
 const CUSTOMER_COUNT: usize = 20;
 const TENANT: &str = "
-edition: 2
+edition: 3
 kpi: {active: clv}
 offers: [{id: news, kind: info, title: News, value: {clv: 1}}]
 # The shared event for locations needs a fence.
@@ -33,10 +33,7 @@ fn a_failed_switch_to_postpaid_is_no_sale_and_the_second_attempt_is_one() {
     }
     let switch = |state: &str| {
         operator.post(&customer, "replies", &json!({"reply_id": state, "channel": "sms", "text": "YES"}));
-        let orders = operator.client.get(&format!("/v1/customers/{customer}")).ok()["orders"].take();
-        let open = orders.as_array().unwrap().iter().find(|order| order["state"] == "taken").unwrap();
-        let path = format!("orders/{}", open["order_id"].as_str().unwrap());
-        operator.post(&customer, &path, &json!({"state": state}));
+        operator.report_orders(&customer, state);
     };
     for (state, orders, value, goals) in [("failed", 1, 0.0, 0), ("done", 2, 150.0, 1)] {
         switch(state);
@@ -60,6 +57,7 @@ fn win_back_counts_a_customer_once_however_many_days_they_qualify() {
     (0..3).for_each(|_| operator.run_daily_entry());
     operator.top_up(&customer, 0);
     operator.top_up(&customer, 1);
+    operator.report_orders(&customer, "done");
 
     let treated = operator.group("journey/win-back", "optimised");
     assert_has(&treated, &json!({"customers": treated_count, "accepted": 1, "orders": 1, "value": 30.0}));
@@ -90,7 +88,9 @@ fn credits_for_dropped_calls_cost_no_more_than_their_budget() {
     let operator = Operator::start("dropped-calls", &[("amount: 5000", "amount: 4")]);
     operator.populate(&json!({}));
     for number in 0..CUSTOMER_COUNT {
-        operator.send_event(&format!("c-{number}"), "call.dropped", 0, &json!({"call": "call-1"}));
+        let customer = format!("c-{number}");
+        operator.send_event(&customer, "call.dropped", 0, &json!({"call": "call-1"}));
+        operator.report_orders(&customer, "done");
     }
     assert_has(&operator.totals(), &json!({"orders": 8, "failed_orders": 0, "cost": 4.0, "sent": 8}));
     operator.stop();
@@ -158,6 +158,15 @@ impl Operator {
         });
         assert_eq!(self.client.json("POST", "/v1/events", &event).ok()["accepted"], 1);
         self.cluster.settle().unwrap();
+    }
+
+    /// Reports this result for the customer's open orders.
+    fn report_orders(&self, customer: &str, state: &str) {
+        let orders = self.client.get(&format!("/v1/customers/{customer}")).ok()["orders"].take();
+        for order in orders.as_array().into_iter().flatten().filter(|order| order["state"] == "taken") {
+            let path = format!("orders/{}", order["order_id"].as_str().unwrap());
+            self.post(customer, &path, &json!({"state": state}));
+        }
     }
 
     fn post(&self, customer: &str, path: &str, body: &Json) {

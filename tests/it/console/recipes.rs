@@ -40,10 +40,17 @@ fn every_recipe_can_be_published_from_the_gallery() {
     let client = node.client();
     for recipe in RECIPES {
         let result = submit(client, recipe.name, "do=publish");
-        let journey = client.get(&format!("/v1/playbooks/active/items/journeys/{}", recipe.name));
-        assert_eq!(journey.status, 200, "{}: {result}", recipe.name);
+        let (section, id) = recipe.main_item();
+        let item = client.get(&format!("/v1/playbooks/active/items/{section}/{id}"));
+        assert_eq!(item.status, 200, "{}: {result}", recipe.name);
     }
     assert_eq!(page(client, "/console/journeys/new").matches("In your playbook").count(), RECIPES.len());
+
+    let item = |section: &str| {
+        client.get(&format!("/v1/playbooks/active/items/{section}/{section}")).ok()["item"].take()
+    };
+    assert_eq!(item("preferred_channel")["order"], json!(["sms", "email"]));
+    assert_eq!(item("context_weights")["entries"].as_array().unwrap().len(), 3);
 }
 
 #[test]
@@ -60,9 +67,14 @@ fn a_recipes_page_shows_which_events_arrive_and_applies_the_users_amounts() {
 
     let invalid = submit(client, "top-up-streak", "do=publish&orders.add-streak-bonus.limit.count=1000");
     assert!(invalid.contains("aria-invalid"), "{invalid}");
-    submit(client, "top-up-streak", "do=publish&orders.add-streak-bonus.data.gb=2.5");
+    submit(
+        client,
+        "top-up-streak",
+        "do=publish&orders.add-streak-bonus.data.gb=2.5&orders.add-streak-bonus.on_done.content.text=Enjoy+it",
+    );
     let order = client.get("/v1/playbooks/active/items/orders/add-streak-bonus").ok();
     assert_eq!(order["item"]["data"]["gb"], 2.5);
+    assert_eq!(order["item"]["on_done"]["content"]["text"], "Enjoy it");
     send_event(client, "topup.completed", &json!({}));
     assert_eq!(statuses(), [1, 0, 1]);
 }

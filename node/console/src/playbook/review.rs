@@ -27,7 +27,7 @@ const FIELD_ORDER: [&str; 7] = ["title", "price", "valid", "rules", "channels", 
 pub(super) fn noun(section: &str) -> String {
     match section {
         "segments" => "report segment".to_owned(),
-        "kpi" | "learning" | "context_weights" => "strategy".to_owned(),
+        "kpi" | "learning" => "strategy".to_owned(),
         _ => Setting::from_section(section)
             .map_or_else(|| humanize(section.trim_end_matches('s')), |setting| setting.noun.to_owned()),
     }
@@ -36,7 +36,8 @@ pub(super) fn noun(section: &str) -> String {
 /// An item with its noun: `frequency cap: SMS week`.
 pub(super) fn subject(section: &str, id: &str, item: &Json) -> String {
     match section {
-        "quiet_hours" | "suppress" | "tenant" | "languages" | "aliases" => noun(section),
+        "quiet_hours" | "suppress" | "context_weights" | "tenant" | "languages" | "aliases"
+        | "preferred_channel" => noun(section),
         _ => format!("{}: {}", noun(section), name(section, id, item)),
     }
 }
@@ -44,7 +45,6 @@ pub(super) fn subject(section: &str, id: &str, item: &Json) -> String {
 fn name(section: &str, id: &str, item: &Json) -> String {
     match (section, item[if section == "tags" { "text" } else { "title" }].as_str()) {
         ("kpi", _) => "KPI".to_owned(),
-        ("context_weights", _) => "weights and group levers".to_owned(),
         ("channels", _) => capitalize(&channel(id)),
         ("events", _) => id.to_owned(),
         ("replies", _) => inputs::language_name(id).to_owned(),
@@ -149,7 +149,7 @@ fn sides(change: &ItemChange) -> [&Json; 2] {
     [&change.before, &change.after].map(|item| item.as_ref().unwrap_or(&Json::Null))
 }
 
-/// Splits a change into its entries, by id. The API treats all channels as one item, and likewise all quiet hours and suppression rules.
+/// Splits a change into its entries, by id. The API treats all channels as one item, and likewise all quiet hours, suppression rules and context weights.
 fn split_entries(change: &ItemChange) -> Vec<(&str, [&Json; 2])> {
     let before_after = sides(change);
     match change.section.as_str() {
@@ -168,7 +168,7 @@ fn split_entries(change: &ItemChange) -> Vec<(&str, [&Json; 2])> {
             let entries = codes.into_iter().map(|code| (code, languages.map(|side| &side[code])));
             entries.filter(|(_, [old, new])| old != new).collect()
         }
-        "quiet_hours" | "suppress" => {
+        "quiet_hours" | "suppress" | "context_weights" => {
             let [mut old, mut new] = before_after.map(|side| Vec::from_iter(view::entries(&side["entries"])));
             old.retain(|entry| {
                 new.iter().position(|other| other == entry).map(|index| new.remove(index)).is_none()

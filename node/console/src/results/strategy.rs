@@ -9,10 +9,11 @@ use crate::layout::{MenuItem, redirect_to};
 use crate::numbers;
 use crate::page_context::PageContext;
 use crate::playbook::change::{self, Change};
-use crate::playbook::working_draft;
+use crate::playbook::{edit, working_draft};
+use crate::table::{Cell, Table};
 use crate::ui::{self, Header};
 use actix_web::{HttpResponse, web};
-use maud::html;
+use maud::{Markup, html};
 use node_api::playbook_edit::ItemEdit;
 use node_api::url::with_query;
 use node_api::value::plain_text;
@@ -136,7 +137,7 @@ async fn edits(
     Ok(items.into_iter().map(|((section, id), item)| ItemEdit::replace(section, id, item)).collect())
 }
 
-/// Weights add up and may be spread over several files, so `delta` is applied to just one of them.
+/// Weights add up, so `delta` is applied to just one of them.
 fn add_weight(weights: &Json, group: &str, delta: f64) -> Json {
     let mut weights = weights.as_array().cloned().unwrap_or_default();
     let is_lever = |weight: &Json| {
@@ -302,8 +303,36 @@ fn page(context: &PageContext, mut form: Form) -> Result<HttpResponse, ApiError>
             fieldset.strategy disabled[!may_edit] { (ui::card("Goal", goal)) (ui::card("Levers", levers)) }
             div.actions { (actions) }
         }
+        (weights_table(context, playbook))
+        div.actions { (edit::new_link(context, "context_weights", "")) }
     };
     Ok(context.form_page("Strategy", MenuItem::Settings, &body, &form))
+}
+
+fn weights_table(context: &PageContext, playbook: &Playbook) -> Markup {
+    let weights = Vec::from_iter(playbook.context_weights.iter().enumerate());
+    Table::new("context-weights", &weights)
+        .title("Context weights")
+        .column("Offers", |(_, weight)| {
+            let scope = &weight.scope;
+            let name = scope.offer.as_ref().or(scope.family.as_ref()).or(scope.group.as_ref());
+            Cell::text(name.map_or_else(|| "All".to_owned(), |name| label(name)))
+        })
+        .column("Applies when", |(_, weight)| Cell::text(weight.when.public_text()))
+        .column("Effect", |(_, weight)| {
+            Cell::text(if weight.is_first {
+                "Come first".to_owned()
+            } else {
+                format!("{:+} %", weight.weight)
+            })
+        })
+        .actions(|(index, _)| edit::link(context, "context_weights", &index.to_string()))
+        .empty(ui::empty(
+            "No context weights",
+            "They favour offers in a situation, such as a cancellation call.",
+            "",
+        ))
+        .render(context)
 }
 
 #[cfg(test)]

@@ -10,13 +10,22 @@ use playbook::replies::REPLY_EVENT;
 use serde_json::{Value as Json, json};
 use std::collections::BTreeSet;
 
+/// The sections whose items are added unless the playbook has their ids.
+const ITEM_SECTIONS: [&str; 4] = ["tags", "orders", "texts", "pauses"];
+/// Every recipe adds this pause.
+const FORMER_CUSTOMER_PAUSE: &str = "former-customer";
+/// The tag of that pause. It may be imported instead, so a recipe does not need the events that update it.
+const LEFT_TAG: &str = "has_left";
+/// A rule with this function needs the events that update the owned products.
+const OWNS: &str = "owns";
+
 /// Pairs of section and id.
 type References = BTreeSet<(&'static str, String)>;
 
 /// The part of `shared.yaml` that a recipe refers to, directly or through other declarations.
 pub(super) fn used_by(recipe: &Json) -> Json {
     let shared = parse(SHARED);
-    let mut references = References::new();
+    let mut references = References::from([("pauses", FORMER_CUSTOMER_PAUSE.to_owned())]);
     collect_references("", recipe, &mut references);
     loop {
         let count = references.len();
@@ -35,7 +44,7 @@ pub(super) fn merge(
     files: &PlaybookFiles,
     plan: &mut Plan,
 ) -> Result<(), RecipeError> {
-    for section in ["tags", "orders", "texts"] {
+    for section in ITEM_SECTIONS {
         for item in elements(&declarations[section]) {
             let id = plain_text(&item["id"]);
             let existing = existing_item(files, section, &id);
@@ -69,6 +78,9 @@ fn collect_references(key: &str, value: &Json, references: &mut References) {
         Json::Object(fields) => {
             if key == "content" {
                 references.extend(fields.keys().map(|id| ("channels", id.clone())));
+            } else if key == "answers" {
+                // Later steps read the answer from this event.
+                references.insert(("events", REPLY_EVENT.to_owned()));
             }
             fields.iter().for_each(|(key, value)| collect_references(key, value, references));
         }
@@ -77,14 +89,19 @@ fn collect_references(key: &str, value: &Json, references: &mut References) {
             let sections: &[&'static str] = match key {
                 "on" | "event" | "reversed_by" => &["events"],
                 "order" | "on_reversal" => &["orders"],
-                "channel" | "channels" | "to" => &["channels"],
-                "send" => &["channels", "replies"],
+                "channel" | "channels" | "to" | "send" => &["channels"],
+                "tag" => &["tags"],
                 "text" => &["texts"],
                 _ => &[],
             };
             references.extend(sections.iter().map(|section| (*section, text.clone())));
-            references
-                .extend(words(text).filter_map(|word| Some(("tags", word.strip_prefix("t.")?.to_owned()))));
+            for word in words(text) {
+                references.extend(match word {
+                    "YES" => Some(("replies", String::new())),
+                    OWNS => Some(("functions", OWNS.to_owned())),
+                    _ => word.strip_prefix("t.").map(|tag| ("tags", tag.to_owned())),
+                });
+            }
         }
         _ => {}
     }
@@ -99,19 +116,26 @@ fn words(text: &str) -> impl Iterator<Item = &str> {
 fn select(shared: &Json, references: &References) -> Json {
     let is_used = |section: &'static str, id: &Json| references.contains(&(section, plain_text(id)));
     let mut used = json!({});
-    for section in ["tags", "orders", "texts"] {
+    for section in ITEM_SECTIONS {
         used[section] =
             elements(&shared[section]).filter(|item| is_used(section, &item["id"])).cloned().collect();
     }
+    let is_used_update = |update: &&Json| match update.get("tag") {
+        Some(tag) => is_used("tags", tag),
+        None => is_used("functions", &json!(OWNS)),
+    };
     let select_event = |event: &Json| {
+        let updates = Vec::from_iter(elements(&event["updates"]).filter(is_used_update).cloned());
+        if !is_used("events", &event["type"]) && updates.iter().all(|update| update["tag"] == LEFT_TAG) {
+            return None;
+        }
+
         let mut fields = event.as_object()?.clone();
         fields.remove("updates");
-        let updates = elements(&event["updates"]).filter(|update| is_used("tags", &update["tag"]));
-        let updates = Vec::from_iter(updates.cloned());
         if !updates.is_empty() {
             fields.insert("updates".to_owned(), updates.into());
         }
-        (fields.contains_key("updates") || is_used("events", &event["type"])).then(|| Json::from(fields))
+        Some(Json::from(fields))
     };
     used["events"] = elements(&shared["events"]).filter_map(select_event).collect();
     for (id, channel) in pairs(&shared["channels"]).filter(|(id, _)| is_used("channels", &json!(id))) {
@@ -130,7 +154,7 @@ fn pairs(map: &Json) -> impl Iterator<Item = (&String, &Json)> {
 fn check_type(subject: &str, existing: &Json, needed: &Json) -> Result<(), RecipeError> {
     let [existing, needed] =
         [existing, needed].map(|kind| kind.as_str().unwrap_or_default().trim_end_matches('?'));
-    if existing == needed || (existing, needed) == ("number", "int") {
+    if existing == needed || matches!((existing, needed), ("number", "int") | ("string", "enum")) {
         return Ok(());
     }
     Err(RecipeError::Conflict(if existing.is_empty() {

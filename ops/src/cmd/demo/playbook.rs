@@ -1,4 +1,4 @@
-//! The demo's playbook: all recipes, `playbook.yaml` and `offers.yaml`, which are compiled into the program.
+//! The demo's playbook: the recipes that have a journey, `playbook.yaml` and `offers.yaml`, which are compiled into the program.
 
 use super::world::World;
 use crate::client::{CallError, Client};
@@ -72,7 +72,8 @@ fn files(demo_yaml: String) -> Vec<(String, String)> {
     let is_kept = |paragraph: &&str| !paragraph.lines().any(|line| line.starts_with("channels:"));
     let shared = Vec::from_iter(SHARED.split("\n\n").filter(is_kept)).join("\n\n");
     let own = [("demo", demo_yaml), ("offers", include_str!("offers.yaml").to_owned()), ("shared", shared)];
-    let recipes =
-        RECIPES.iter().map(|recipe| (format!("recipes/{}.yaml", recipe.name), recipe.text.to_owned()));
+    // The other recipes bring example offers, whose place `offers.yaml` takes.
+    let recipes = RECIPES.iter().filter(|recipe| recipe.main_item().0 == "journeys");
+    let recipes = recipes.map(|recipe| (format!("recipes/{}.yaml", recipe.name), recipe.text.to_owned()));
     own.into_iter().map(|(name, text)| (format!("{name}.yaml"), text)).chain(recipes).collect()
 }

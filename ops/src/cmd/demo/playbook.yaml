@@ -1,5 +1,5 @@
 # The demo's tenant, data, policy and measurement. Its programmes are the recipes, and its other offers are in offers.yaml.
-edition: 2
+edition: 3
 tenant: {name: Demo Mobile, country: DE, phone_tag: phone, zone: Europe/Berlin, currency: EUR}
 kpi: {active: clv}
 
@@ -14,7 +14,7 @@ languages:
 
 # Nothing leaves this machine: messages and orders are appended to files in the data directory.
 channels:
-  sms: {kind: file, path: "sent-sms.ndjson", to: t.phone, cost: 0.04}
+  sms: {kind: file, path: "sent-sms.ndjson", to: t.phone, cost: 0.04, footer: "Reply STOP to opt out."}
   email: {kind: file, path: "sent-email.ndjson", to: {alias: email}, cost: 0.002}
   push: {kind: file, path: "sent-push.ndjson"}
   calls: {kind: file, path: "sent-calls.ndjson", to: t.phone, cost: 2.5}
@@ -29,7 +29,6 @@ tags:
   - {id: age, type: int, range: [0, 130], reason: "it is popular with people around {{ value }}"}
   - {id: language, type: string}
   - {id: city, type: string}
-  - {id: contract, type: enum, values: [prepaid, postpaid], reason: "your line is {{ value }}"}
   - {id: tenure_months, type: int, text: months as a customer, reason: "you have been with us for {{ value }} months"}
   - {id: monthly_charges, type: number, money: true, reason: "you spend {{ value }} EUR a month"}
   - {id: data_gb, type: int, text: typical monthly data (GB), reason: "you use about {{ value }} GB a month"}
@@ -39,13 +38,8 @@ tags:
   - {id: top_app_category, type: enum, values: [video, music, games, news], text: most used apps, reason: "you mostly use your data for {{ value }}"}
   - {id: fibre_available, type: bool, text: fibre at the address}
   - {id: churn_risk, type: number, private: true, max_age: 45d}
-  - {id: open_complaints, type: int}
-  - {id: has_left, type: bool, text: contract has ended}
 
 events:
-  - {type: product.activated, data: {product: string}, updates: [{own: data.product}]}
-  - {type: complaint.opened, data: {topic: string}, updates: [{tag: open_complaints, add: 1}]}
-  - {type: complaint.closed, updates: [{tag: open_complaints, take: 1}]}
   - {type: survey.answered, data: {score: int}}
   - {type: contract.ended, updates: [{tag: has_left, set: "true"}]}
 
@@ -54,18 +48,17 @@ orders:
   - {id: ship-article, to: shop, done_when: taken, data: {article: c.offer, price: c.price}}
 
 caps:
-  - {id: marketing-week, match: "c.purpose == 'marketing'", limit: 3, window: {rolling: 7d}}
+  - {id: marketing-week, match: "c.purpose == 'marketing' && c.kind != 'retention'", limit: 3, window: {rolling: 7d}}
 
 quiet_hours:
   - {match: "c.purpose == 'marketing'", local: ["21:00-08:00"]}
 
 suppress:
-  - {on: rejected, scope: offer, then: 90d}
+  - {on: rejected, match: "c.kind != 'retention'", scope: offer, then: 90d}
   - {on: accepted, scope: family, match: "c.group in ['plans', 'devices', 'loyalty']", then: 365d}
 
 pauses:
-  - {id: open-complaint, when: "t.open_complaints > 0"}
-  - {id: former-customer, when: t.has_left}
+  - {id: open-complaint, when: "t.open_complaints > 0 && c.kind != 'retention'"}
 
 # A few thousand customers need a large control group. With millions, 2 % are enough.
 holdouts:

@@ -43,7 +43,6 @@ const SYNONYMS: [(&str, &[&str]); 4] = [
 ];
 /// Names of the id column, the most reliable first. Without one of them, it is the first column.
 const ID_COLUMNS: [&str; 4] = ["customer", "customerid", "kundennummer", "kundennr"];
-const EMAIL_DECLARATION: &str = "  - {id: email, type: string, text: e-mail address, learn: false}";
 
 /// A table with a row for each customer.
 pub struct CustomerTable {
@@ -192,14 +191,14 @@ impl Attribute {
     }
 }
 
-/// The attributes that the recipes share, and `email`.
+/// The attributes that the recipes share. Enums are left out: a column may have other values, and the recipes also accept a string.
 fn known_attributes() -> Vec<Attribute> {
     let parse = |line: &str| {
         let (id, rest) = line.strip_prefix("  - {id: ")?.split_once(", type: ")?;
         let kind = TagKind::from_name(rest.split([',', '}']).next()?)?;
         Some(Attribute { id: id.to_owned(), kind, declaration: line.to_owned(), column: None })
     };
-    SHARED.lines().chain([EMAIL_DECLARATION]).filter_map(parse).collect()
+    SHARED.lines().filter(|line| !line.contains("type: enum")).filter_map(parse).collect()
 }
 
 fn not_a_table() -> TableError {

@@ -6,7 +6,7 @@ scenarios:
       ann: {consents: [marketing]}
       ben: {}
     timeline:
-      - {at: 0s, customer: ann, decision: app}
+      - {at: 0s, customer: ann, decision: app, offers: [weekend-pass]}
       - {at: 0s, customer: ben, decision: app}
       - {at: 1m, customer: ann, response: accepted}
     until: 1d

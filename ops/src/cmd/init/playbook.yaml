@@ -11,7 +11,7 @@ ATTRIBUTES
 # Messages and orders go to files in the node's data directory until you connect your gateways and systems.
 channels:
   app: {kind: inbound}
-  sms: {kind: file, path: sms.ndjson, to: t.phone}
+  sms: {kind: file, path: sms.ndjson, to: t.phone, footer: "Reply STOP to opt out."}
   email: {kind: file, path: email.ndjson, to: t.email}
   charging: {kind: file, path: charging.ndjson}
 
@@ -29,11 +29,12 @@ offers:
 orders:
   - {id: add-weekend-pass, to: charging, done_when: taken, data: {price: c.price}}
 
+# A customer who wants to leave gets a retention offer, whatever they were sent or have rejected before.
 caps:
-  - {id: marketing-week, match: "c.purpose == 'marketing'", limit: 2, window: {rolling: 7d}}
+  - {id: marketing-week, match: "c.purpose == 'marketing' && c.kind != 'retention'", limit: 2, window: {rolling: 7d}}
 
 quiet_hours:
   - {match: "c.purpose == 'marketing'", local: ["21:00-08:00"]}
 
 suppress:
-  - {on: rejected, scope: offer, then: 90d}
+  - {on: rejected, match: "c.kind != 'retention'", scope: offer, then: 90d}

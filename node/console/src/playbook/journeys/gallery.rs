@@ -9,7 +9,7 @@ use crate::layout::MenuItem;
 use crate::page_context::PageContext;
 use crate::playbook::change::{self, Change};
 use crate::playbook::inputs::{self, Input, Kind};
-use crate::playbook::{active_playbook, journey_path, review};
+use crate::playbook::{active_playbook, journey_path, offer_path, review};
 use crate::ui::{self, Header, Tone};
 use actix_web::{HttpResponse, web};
 use maud::{Markup, html};
@@ -20,6 +20,7 @@ use node_web::access::rights::Right;
 use node_web::error::Problem;
 use node_web::page_session::CONSOLE_PREFIX;
 use playbook::Playbook;
+use playbook::base::version::ClusterVersion;
 use serde_json::Value as Json;
 
 /// The sections that have fields, in the order of the form.
@@ -42,7 +43,7 @@ pub(super) fn list(context: &PageContext, playbook: &Playbook) -> HttpResponse {
                 a.card href={ (CONSOLE_PREFIX) "/journeys/new/" (recipe.name) } {
                     div.card-head {
                         h2 { (recipe.title()) }
-                        @if playbook.journeys.get(recipe.name).is_some() { (ui::badge("In your playbook", Tone::Good)) }
+                        @if is_added(recipe, playbook) { (ui::badge("In your playbook", Tone::Good)) }
                     }
                     p.quiet { (recipe.summary()) }
                 }
@@ -72,11 +73,17 @@ async fn handle(context: &PageContext, name: &str, mut form: Form) -> Result<Htt
     let playbook = active_playbook(context)?;
     let recipe = recipes::find(name).map_err(|error| Problem::not_found("not_found", error.to_string()))?;
     // A form that was opened earlier is checked against its own base version.
-    if !change::is_submitted(&form) && playbook.journeys.get(name).is_some() {
-        let notice = html! {
-            "Your playbook already has a journey of this name. " a href=(journey_path(name)) { "Open it" }
-        };
+    if !change::is_submitted(&form) && is_added(recipe, playbook) {
+        let notice =
+            html! { "Your playbook already has this recipe. " a href=(item_path(recipe)) { "Open it" } };
         return Ok(notice_page(context, recipe, &ui::notice(Tone::Info, notice)));
+    }
+    if !ClusterVersion::V3.is_active() {
+        let notice = html! {
+            strong { "This recipe can't be added yet. " } "It needs cluster version 3. Finish the upgrade with "
+            code { "rapport cluster finalize" } "."
+        };
+        return Ok(notice_page(context, recipe, &ui::notice(Tone::Warn, notice)));
     }
     let files = change::files(context, &form).await?;
     let mut plan = match context.core.blocking_pool.run(move || recipe.plan(&files)).await? {
@@ -101,7 +108,7 @@ async fn handle(context: &PageContext, name: &str, mut form: Form) -> Result<Htt
         let change = Change {
             summary: format!("Add recipe {}", recipe.title()),
             edits: plan.items.iter().chain(&plan.declarations).cloned().collect(),
-            success_path: journey_path(name),
+            success_path: item_path(recipe),
         };
         let rejection = match change::submit(context, &form, change).await? {
             Ok(response) => return Ok(response),
@@ -117,6 +124,21 @@ async fn handle(context: &PageContext, name: &str, mut form: Form) -> Result<Htt
         }
     }
     Ok(Box::pin(form_page(context, recipe, &plan, &inputs, &form)).await)
+}
+
+fn is_added(recipe: &Recipe, playbook: &Playbook) -> bool {
+    match recipe.main_item() {
+        ("journeys", id) => playbook.journeys.get(&id).is_some(),
+        (_, id) => playbook.offer(&id).is_some(),
+    }
+}
+
+/// The page of the recipe's main item.
+fn item_path(recipe: &Recipe) -> String {
+    match recipe.main_item() {
+        ("journeys", id) => journey_path(&id),
+        (_, id) => offer_path(&id),
+    }
 }
 
 fn header(recipe: &Recipe) -> Header {
@@ -218,6 +240,11 @@ fn item_inputs(edit: &ItemEdit) -> Vec<Input> {
             add("price", "Price", Kind::Number);
             add("accepted_by.at_least", "Target", Kind::Formula);
             add("content.sms.text", "SMS text", Kind::Lines);
+            add("content.email.text", "E-mail text", Kind::Lines);
+            for channel in ["default", "app"] {
+                add(&format!("content.{channel}.title"), "Banner title", Kind::Text);
+                add(&format!("content.{channel}.text"), "Banner text", Kind::Lines);
+            }
             add("content.desk.script", "Agent's script", Kind::Lines);
         }
         "price_plans" => add("price.formula", "Price", Kind::Formula),
@@ -248,17 +275,24 @@ fn item_inputs(edit: &ItemEdit) -> Vec<Input> {
                     &format!("Time after the date: {name}"),
                     Kind::Duration,
                 );
-                // A single word names a shared text.
-                if step["message"]["content"]["text"].as_str().is_some_and(|text| text.contains(' ')) {
-                    add(
-                        &format!("steps.{index}.message.content.text"),
-                        &format!("Message: {name}"),
-                        Kind::Lines,
-                    );
+                let path = format!("steps.{index}.message.content.text");
+                if is_own_text(&step["message"]) {
+                    add(&path, &format!("Message: {name}"), Kind::Lines);
                 }
             }
         }
         _ => {}
     }
+
+    for (key, label) in [("on_done", "Confirmation"), ("on_failed", "Apology")] {
+        if is_own_text(&item[key]) {
+            add(&format!("{key}.content.text"), label, Kind::Lines);
+        }
+    }
     inputs
+}
+
+/// A single word names a shared text.
+fn is_own_text(message: &Json) -> bool {
+    message["content"]["text"].as_str().is_some_and(|text| text.contains(' '))
 }
