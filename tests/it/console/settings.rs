@@ -140,6 +140,25 @@ fn cap_quiet_hours_and_suppression_can_be_set() {
 }
 
 #[test]
+#[ignore = "needs browser, --long"]
+fn a_context_weight_can_come_first() {
+    let (_node, client, _gateway) = start(PLAYBOOK);
+    let browser = Browser::start(client.server());
+    browser.open("/");
+    open_new(&browser, "Strategy", "context weight");
+    browser.fill("Applies when", "c.reason == 'cancel'");
+    browser.choose("Comes first", "Yes");
+    browser.choose("Only the offer", "Night Owl");
+    publish(&browser, &["New context weight", "Comes first Yes"]);
+    assert_eq!(
+        item(&client, "context_weights/context_weights")["entries"],
+        json!([{"when": "c.reason == 'cancel'", "offer": "owl", "first": true}])
+    );
+    browser.see("Come first");
+    browser.check_page("strategy-weights");
+}
+
+#[test]
 #[ignore = "needs browser, pip3, --long"]
 fn an_smsc_and_a_mail_relay_are_connected_tested_and_changed() {
     let (_node, client, _gateway) = start(PLAYBOOK);

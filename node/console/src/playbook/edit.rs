@@ -20,7 +20,7 @@ use playbook::Timestamp;
 use serde_json::Value as Json;
 
 /// The button that creates a setting, for users who may draft.
-pub(super) fn new_link(context: &PageContext, section: &str, class: &str) -> Markup {
+pub(crate) fn new_link(context: &PageContext, section: &str, class: &str) -> Markup {
     html! { @if context.may(Right::Draft) { a.button.(class) href={ (CONSOLE_PREFIX) "/settings/new/" (section) } { "New " (noun(section)) } } }
 }
 

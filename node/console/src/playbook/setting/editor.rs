@@ -32,7 +32,7 @@ use serde_json::{Value as Json, json};
 /// checklist.
 const CARRIED_PARAMS: [(&str, &str); 3] = [("from", "copy_of"), ("kind", "kind"), ("setup", "setup")];
 
-/// Identifies the item; without an id, a new one is created. The id of quiet hours and suppression rules is their position.
+/// Identifies the item; without an id, a new one is created. The id of quiet hours, suppression rules and context weights is their position.
 #[derive(Deserialize)]
 pub(crate) struct Target {
     section: String,
@@ -89,7 +89,7 @@ impl<'a> Editor<'a> {
         let setting =
             Setting::from_section(section).filter(|setting| setting.list != GENERAL).ok_or_else(missing)?;
         let section_item = match section {
-            "channels" | "replies" | "quiet_hours" | "suppress" => {
+            "channels" | "replies" | "quiet_hours" | "suppress" | "context_weights" => {
                 match change::item(context, Some(form), section, section).await {
                     Err(error) if error.problem.code == "not_found" => json!({}),
                     result => result?,
@@ -177,7 +177,7 @@ impl<'a> Editor<'a> {
     }
 
     fn is_named(&self) -> bool {
-        !matches!(self.setting.section, "quiet_hours" | "suppress")
+        !matches!(self.setting.section, "quiet_hours" | "suppress" | "context_weights")
     }
 
     fn item_id(&self, form: &Form) -> String {

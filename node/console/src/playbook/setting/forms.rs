@@ -128,6 +128,21 @@ pub(super) const SETTINGS: &[Setting] = &[
         ],
     },
     Setting {
+        section: "context_weights", noun: "context weight", list: ("Strategy", "settings/strategy"), required: &["when"], template: "{}",
+        groups: &[
+            ("Weight", &[
+                ("when", "Applies when", Condition, "A rule such as c.reason == 'cancel'."),
+                ("weight", "Percent on top of the priority", Number, "Below 0 it lowers it."),
+                ("first", "Comes first", Select(NO_YES), "Ahead of all other offers, except a pinned one."),
+            ]),
+            ("Applies to", &[
+                ("group", "Only the offer group", Text, ""),
+                ("family", "Only the offer family", Optional(Options::Families), ""),
+                ("offer", "Only the offer", Optional(Options::Offers), ""),
+            ]),
+        ],
+    },
+    Setting {
         section: "holdouts", noun: "control group", list: POLICY, required: &["share"], template: r#"{"share": 0.05}"#,
         groups: &[
             ("Group", &[("share", "Share of customers", Percent, "They get no marketing, or none of what you choose below.")]),
