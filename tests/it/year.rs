@@ -78,6 +78,7 @@ const ACTIONS: &[Action] = &[
     customers::renew,
     customers::visit_app,
     customers::visit_app,
+    customers::accept_first_offers,
     customers::reply_stop,
     customers::withdraw_consent,
     customers::unsubscribe,

@@ -141,6 +141,8 @@ fn billing_instructions_never_expire() {
 #[test]
 fn no_plan_is_issued_while_the_billing_queue_is_full() {
     let mut ann = ann();
+    // Later revisions would not even show the offer.
+    ann.version = Some(playbook::base::version::ClusterVersion::V2);
     let first = only(&accept(&mut ann)).clone();
     let mut entries = 1;
     loop {

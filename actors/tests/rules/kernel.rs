@@ -54,7 +54,7 @@ fn decided(
 }
 
 /// The first difference between the reference scan and any form of the kernel.
-fn difference(subject: &Subject, request: &DecisionRequest) -> Result<DecisionEffects, String> {
+pub fn difference(subject: &Subject, request: &DecisionRequest) -> Result<DecisionEffects, String> {
     let (bytes, rest, scanned) = decided(&mut FullScan, subject, request);
     for form in [SumStrategy::Rows, SumStrategy::Postings, SumStrategy::Cheaper] {
         let (other_bytes, other_rest, other) = decided(&mut Kernel::with_strategy(form), subject, request);
@@ -207,6 +207,45 @@ proptest! {
     fn the_kernel_matches_the_scan_with_many_offers(seed: u64, offers in 150..700u64) {
         agree(seed, offers, (4, 4))?;
     }
+}
+
+#[test]
+fn the_kernel_matches_the_scan_with_weights_that_come_first() {
+    let mut led = 0;
+    let mut displaced = 0;
+    for seed in 0..12 * crate::fixture::effort() as u64 {
+        let text = playbook_text(&mut SeededRng::seeded(!seed), if seed % 12 == 0 { 200 } else { 25 });
+        let scope = ["group: g1", "family: f0"][seed as usize % 2];
+        if !text.contains(scope) {
+            continue;
+        }
+
+        let weights = format!(
+            "context_weights:\n  - {{when: \"c.place == 'shop' || c.direction == 'inbound'\", {scope}, first: true}}\n  \
+             - {{when: t.b0, offer: o3, weight: -100, first: true}}\n"
+        );
+        let playbook = compiled(&text.replace("context_weights:\n", &weights));
+        let is_in_scope = |offer: &&playbook::offer::Offer| {
+            scope.ends_with(&*offer.group) || scope.ends_with(&*offer.family)
+        };
+        let first =
+            BTreeSet::from_iter(playbook.offers.iter().filter(is_in_scope).map(|offer| offer.id.clone()));
+        run_history(seed, playbook, (4, 8), |seen| {
+            let items = seen.map_err(TestCaseError::fail)?.decision.items;
+            led += usize::from(
+                items.len() > 1
+                    && first.contains(&items[0].offer)
+                    && items[0].priority < items[items.len() - 1].priority,
+            );
+            displaced += items.iter().skip(1).filter(|item| item.script.contains("2026-")).count();
+            Ok(())
+        })
+        .unwrap_or_else(|difference| panic!("seed {seed}: {difference}"));
+    }
+    assert!(
+        led >= 5 && displaced >= 1,
+        "{led} lists led against their priority, {displaced} presented offers displaced"
+    );
 }
 
 #[test]

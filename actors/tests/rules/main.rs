@@ -43,6 +43,7 @@
 //! | one top recommendation everywhere | `same_everywhere`, `decisions::every_channel_gets_the_same_number_one_until_something_that_matters_changes` |
 
 mod fixture;
+mod first_places;
 mod golden_sample;
 mod formats;
 mod aged;

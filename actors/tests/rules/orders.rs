@@ -1,5 +1,6 @@
 //! Fulfilment orders are placed once and tracked until the external system reports a result.
 
+mod purchasable;
 mod sales;
 mod texts;
 
@@ -325,9 +326,9 @@ fn step_waits_for_the_order_placed_by_the_acceptance() {
 #[test]
 fn beyond_the_queue_limit_an_acceptance_is_refused_and_a_steps_order_fails() {
     let mut ann = ann();
-    for number in 0..=OPEN_MAX {
-        ann.wait(1_000);
-        let accepted = accept(&mut ann);
+    let decisions = Vec::from_iter((0..=OPEN_MAX).map(|_| shown(&mut ann)));
+    for (number, decision_id) in decisions.iter().enumerate() {
+        let accepted = ann.apply(&acceptance(&ann, decision_id));
         let state = outcome_of(&accepted).order.as_ref().map(|order| order.state);
         let expected = if number < OPEN_MAX {
             (Some(OrderState::Waiting), None)

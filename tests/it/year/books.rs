@@ -29,9 +29,9 @@ pub struct Books {
     pub refused: BTreeMap<String, u64>,
     /// The customers who entered the journey `renewal`, each with the hour.
     pub renewals: Vec<(usize, u64)>,
-    /// The offers that the app showed in first place.
+    /// The offers that inbound decisions, mostly in the app, showed in first place.
     pub app_impressions: Vec<Message>,
-    /// The offers that were accepted in the app, in any place.
+    /// The offers of those decisions that were accepted, in any place.
     pub app_acceptances: Vec<Source>,
     pub orders: Vec<Order>,
     pub programme: Programme,

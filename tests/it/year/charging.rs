@@ -102,7 +102,7 @@ pub fn buy_passes(world: &mut World) {
     let decisions = Vec::from_iter(buyers.iter().map(|number| customers::open_app(world, *number)));
     marketers::change_terms(world, "pass");
     for (number, decision) in buyers.into_iter().zip(decisions) {
-        customers::accept_in_app(world, number, &decision, "pass");
+        customers::accept_shown(world, number, &decision, "pass");
     }
 }
 
@@ -143,7 +143,7 @@ pub fn kill_node_with_open_orders(world: &mut World) {
     }
     for &number in &buyers[4..] {
         let decision = customers::open_app(world, number);
-        customers::accept_in_app(world, number, &decision, "pass");
+        customers::accept_shown(world, number, &decision, "pass");
     }
     until("the orders to be in flight", || {
         collect(world);

@@ -139,7 +139,31 @@ pub fn renew(world: &mut World) {
 pub fn visit_app(world: &mut World) {
     for number in choose(world, "visit the app", 5, |_| true) {
         let decision = open_app(world, number);
-        accept_in_app(world, number, &decision, "data");
+        accept_shown(world, number, &decision, "data");
+    }
+}
+
+/// Nothing changes between a decision and its acceptance, so none may be refused. The desk's offer excludes the pass, which every other
+/// customer has just ordered.
+pub fn accept_first_offers(world: &mut World) {
+    for (position, number) in choose(world, "accept first offers", 4, |_| true).into_iter().enumerate() {
+        let decision = open_app(world, number);
+        let offer = if position.is_multiple_of(2) { "pass" } else { "data" };
+        accept_shown(world, number, &decision, offer);
+
+        // The books could not tell two simultaneous orders of one offer apart.
+        for channel in ["desk", ["brand", "email"][position / 2]] {
+            let request = json!({"channel": channel, "direction": "inbound"});
+            let decision = world.site.post(&path(number, "/decisions"), &request);
+            let Some(first) = items(&decision["items"]).first() else { continue };
+            let offer = text(&first["offer"]);
+            world.books.app_impressions.push(Message::new(number, "inbound", channel, offer, world.hour));
+
+            // Accepting the gift would move its journey, which only `report` books.
+            if offer != "gift" {
+                accept_shown(world, number, &decision, offer);
+            }
+        }
     }
 }
 
@@ -164,18 +188,19 @@ pub fn open_app(world: &mut World, number: usize) -> Json {
 }
 
 /// Accepts an offer of the customer's latest decision, if that has it.
-pub fn accept_in_app(world: &mut World, number: usize, decision: &Json, offer: &str) {
+pub fn accept_shown(world: &mut World, number: usize, decision: &Json, offer: &str) {
     let Some(item) = items(&decision["items"]).iter().find(|item| item["offer"] == offer) else { return };
     let body = json!({"decision_id": decision["decision_id"], "offer": offer, "response": "accepted"});
     let reply = world.site.post(&path(number, "/responses"), &body);
-    world
-        .discrepancies
-        .require(reply["applied"] == true, format_args!("refused in the app: c{number}, {reply}"));
+    world.discrepancies.require(
+        reply["applied"] == true,
+        format_args!("refused although it was just shown: c{number}, {offer}, {reply}"),
+    );
     let latest = world.books.app_impressions.iter_mut().rfind(|impression| impression.person == number);
     if let Some(impression) = latest.filter(|impression| impression.offer == offer) {
         impression.status = Status::Accepted;
     }
-    let source = Source::new("inbound", "app", offer);
+    let source = Source::new("inbound", text(&decision["channel"]), offer);
     world.books.app_acceptances.push(source.clone());
     book_acceptance(world, number, source, cents(&item["price"]), world.hour);
 }

@@ -57,6 +57,11 @@ pub fn publish_first(world: &mut World, setup: &Setup) {
         with(offer("data", 1), "channels", json!(["brand", "email", "app"])),
         with(offer("roaming", 3), "order", json!("sale")),
         with(with(offer("pass", 1), "order", json!("sale")), "channels", json!(["app"])),
+        with(
+            with(with(offer("upgrade", 1), "order", json!("sale")), "channels", json!(["desk"])),
+            "excludes",
+            json!(["pass"]),
+        ),
         offer("router", 2),
         offer("sample", 1),
         with(without(offer("gift", 2), "answer_within"), "journey_only", json!(true)),

@@ -24,6 +24,7 @@ sources:
   - {id: shop, kind: folder, path: /nonexistent/shop, unknown_subjects: reject, mapping: {constants: {type: bought}}}
 channels:
   app: {kind: inbound}
+  desk: {kind: inbound}
   # No SMS channel has the word "sms" in its name. Marketing leaves by the first, and replies arrive at the others.
   brand: {kind: webhook, url: "https://gateway.invalid/send", to: t.phone, sms: true, cost: 0.04, timeout: 60s, retry_first: 5m}
   shortcode:

@@ -164,8 +164,14 @@ fn an_acceptance_beyond_a_bound_has_no_effect_also_through_on_accept() {
 fn a_rolling_limit_refuses_until_an_order_has_left_its_window() {
     let playbook = PLAYBOOK.replace("budget: {amount: 99}", "limit: {count: 2, window: {rolling: 3d}}");
     let mut ann = Subject::consenting(playbook_of(&playbook));
+    // Later revisions would not even show the offer.
+    ann.version = Some(playbook::base::version::ClusterVersion::V2);
     for code in [None, None, Some("order_limit"), None, None, Some("order_limit")] {
-        assert_eq!(outcome_of(&accept(&mut ann)).code, code);
+        let outcome = accept(&mut ann);
+        assert_eq!(outcome_of(&outcome).code, code);
+        if let Some(attempt) = outcome.effects.dispatches.first() {
+            dispatched(&mut ann, attempt, DispatchResult::Sent);
+        }
         ann.wait(DAY_MS);
     }
 }

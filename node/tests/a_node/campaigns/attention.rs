@@ -34,3 +34,36 @@ fn a_silent_step_and_a_silent_recurring_run_need_attention() {
     assert_eq!(items(), json!([]));
     tenant.stop();
 }
+
+#[test]
+fn refused_acceptances_are_counted_and_need_attention() {
+    let orders = "orders: [{id: bundle, to: sms, cost: '2', budget: {amount: 1}}]";
+    let tenant = super::Tenant::start(1, DAY, orders);
+    tenant.publish_with(&[("{id: sale, ", "{id: sale, order: bundle, ")]);
+    tenant.populate([5.0; 10]);
+    for number in 0..10 {
+        let path = format!("/v1/customers/c{number}");
+        let decision =
+            tenant.post(&format!("{path}/decisions"), &json!({"channel": "sms", "direction": "inbound"}));
+        let acceptance =
+            json!({"decision_id": decision["decision_id"], "offer": "sale", "response": "accepted"});
+        for _ in 0..2 {
+            assert_eq!(tenant.post(&format!("{path}/responses"), &acceptance)["code"], "order_budget");
+        }
+    }
+    tenant.catch_up();
+
+    let metrics = tenant.client().get("/metrics");
+    assert!(
+        String::from_utf8_lossy(&metrics.body)
+            .contains(r#"actors_acceptances_refused_total{reason="order_budget"}"#)
+    );
+    let expected = json!([{"kind": "offer", "id": "sale", "step": null, "total": 10, "failed": 10, "reason": "order_budget"}]);
+    assert_eq!(tenant.client().get("/v1/attention").json()["items"], expected);
+    let home = tenant.client().get("/console/home");
+    assert!(
+        String::from_utf8_lossy(&home.body)
+            .contains("10 of 10 acceptances were refused; main reason: order budget")
+    );
+    tenant.stop();
+}

@@ -183,7 +183,12 @@ impl<'a> Player<'a> {
             return Ok(None);
         };
         let id = &decision.decision_id;
-        let response = customer.respond(offer, channel, "", rng);
+        let mut response = customer.respond(offer, channel, "", rng);
+        // Only events accept such an offer.
+        if response == ResponseWord::Accepted && offer.accepted_by().is_some() {
+            response = ResponseWord::Seen;
+        }
+
         let mut report = ResponseReport::for_offer(id, &offer.id, response, id.clone());
         if channel == "desk" && response == ResponseWord::Rejected {
             report.reason = Some(rng.pick(&["too expensive", "no need", "bad timing"]).to_owned());

@@ -91,6 +91,41 @@ const FEATURES: &[Feature] = &[
         request: |client| store_playbook(client, "edition: 3"),
     },
     Feature {
+        since: ClusterVersion::V3,
+        keyword: "first",
+        request: |client| {
+            let text = "offers: [{id: save, value: {clv: 1}, journey_only: true}]\n\
+                        context_weights: [{when: \"c.channel == 'desk'\", offer: save, weight: 0, first: true}]";
+            publish_file(client, "weights.yaml", text)
+        },
+    },
+    Feature {
+        since: ClusterVersion::V3,
+        keyword: "shown",
+        request: |client| {
+            let text =
+                "suppress: [{on: shown, count: 3, match: \"c.kind == 'survey'\", scope: offer, then: 14d}]";
+            publish_file(client, "rest.yaml", text)
+        },
+    },
+    Feature {
+        since: ClusterVersion::V3,
+        keyword: "footer",
+        request: |client| {
+            let channel = json!({"kind": "file", "path": "leaflets.ndjson", "footer": "Reply STOP"});
+            publish_item(client, "channels", "leaflets", &channel)
+        },
+    },
+    Feature {
+        since: ClusterVersion::V3,
+        keyword: " per",
+        request: |client| {
+            let text = "tags: [{id: visits_today, type: int}]\n\
+                events: [{type: visited, updates: [{tag: visits_today, count: true, per: day}]}]";
+            publish_file(client, "visits.yaml", text)
+        },
+    },
+    Feature {
         since: ClusterVersion::TEST,
         keyword: "test_release",
         request: |client| publish_file(client, "key.yaml", "test_release: 1"),
@@ -166,7 +201,7 @@ pub fn add_confirmation(client: &Client, order: &str) -> Reply {
 
 /// Stores another playbook without activating it, for a key that would change the drill's traffic.
 fn store_playbook(client: &Client, text: &str) -> Reply {
-    let text = format!("{text}\noffers: [{{id: plain, value: {{clv: 1}}}}]");
+    let text = format!("{text}\ntags: [{{id: age, type: int}}]\noffers: [{{id: plain, value: {{clv: 1}}}}]");
     client.json(
         "POST",
         "/v1/playbooks",
