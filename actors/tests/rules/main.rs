@@ -45,6 +45,7 @@
 mod fixture;
 mod first_places;
 mod golden_sample;
+mod footers;
 mod formats;
 mod aged;
 mod handoff;
@@ -133,6 +134,7 @@ mod leases;
 mod turns;
 mod commits;
 mod journeys;
+mod late_events;
 mod journeys_keep_up;
 mod journey_limits;
 mod journeys_chaos;

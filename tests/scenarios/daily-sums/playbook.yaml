@@ -14,6 +14,7 @@ events:
       - {tag: rewarded_today, sum: "min(t.paid_today, 1000) - min(t.paid_today - data.amount, 1000)", per: day}
 channels:
   wallet: {kind: file, path: wallet.ndjson}
+offers: [{id: news, kind: info, title: News, value: {clv: 1}}]
 orders:
   - id: cashback
     to: wallet

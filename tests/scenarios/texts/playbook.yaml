@@ -14,6 +14,7 @@ channels:
 preferred_channel: {order: [sms, push]}
 offers:
   - id: bundle
+    kind: info
     value: {clv: 1}
     content: {default: {text: "Buy the bundle."}}
     variants: [{language: de, content: {default: {text: "Kaufen Sie das Paket."}}}]
