@@ -212,6 +212,7 @@ fn an_open_question_survives_a_merge() {
     let asked = Case::asked();
     let mut survivor = Case { ann: Subject::named("bob", playbook_of(PLAYBOOK)), ..Case::new() };
     survivor.ann.now = asked.ann.now;
+    survivor.ann.consent_all();
     survivor.ann.absorb(&asked.ann);
 
     assert_eq!(survivor.reply("r1", "cancel").meaning, ReplyIntent::Answer);

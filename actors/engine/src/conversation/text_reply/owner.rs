@@ -8,7 +8,7 @@ use crate::effects::Effects;
 use crate::inputs::{TextReply, Turn};
 use crate::journeys::question::GivenAnswer;
 use crate::offers::response_window::{EXPIRED, REPEATED};
-use crate::sending::questions::is_accepted_by_yes;
+use crate::sending::deferral::questions::is_accepted_by_yes;
 use crate::state::{Contact, Customer, IdHash};
 use playbook::base::response::ResponseKind;
 use playbook::base::sort::SharedSort;

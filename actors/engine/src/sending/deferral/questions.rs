@@ -16,7 +16,7 @@ use playbook::{Journey, Name, Timestamp};
 
 impl SendingMut<'_> {
     /// Postpones a queued message until its channel's gap has passed. Returns whether it has to wait.
-    pub(super) fn await_question_gap(&mut self, contact_id: &str, turn: Turn<'_>) -> bool {
+    pub(crate) fn await_question_gap(&mut self, contact_id: &str, turn: Turn<'_>) -> bool {
         let gap_end = self.contacts.get(contact_id).and_then(|contact| self.question_gap_end(contact, turn));
         let Some(message) = self.outbox_mut().message_mut(contact_id) else { return false };
         let reason = DelayReason::QuestionGap.as_str();
