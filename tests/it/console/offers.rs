@@ -147,7 +147,7 @@ fn a_channels_footer_is_edited_in_its_form_and_counts_in_marketing_texts() {
     browser.press("Publish");
     browser.see("Published: ");
     let footer = json!({"default": "Reply STOP", "de": "Abmelden: STOP"});
-    assert_eq!(item(&sample, "channels/sms")["footer"], footer);
+    assert_eq!(item(&sample, "channels/channels")["sms"]["footer"], footer);
 
     browser.open("/console/offers");
     browser.press("New offer");
@@ -156,7 +156,7 @@ fn a_channels_footer_is_edited_in_its_form_and_counts_in_marketing_texts() {
     browser.see("161 characters · 2 parts, with the opt-out notice");
     browser.fill("SMS text (German)", "Hallo");
     browser.see("20 characters · 1 part, with the opt-out notice");
-    browser.press("More settings");
+    browser.press("Category What it is, and which consent it needs");
     browser.choose("Purpose", "Service");
     browser.see("150 characters · 1 part");
 }
