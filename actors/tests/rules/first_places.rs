@@ -39,8 +39,9 @@ fn customer(name: &str, playbook: &str) -> Subject {
 fn call_to_cancel(ann: &mut Subject, limit: usize) -> Decision {
     let context = map(&[("reason", Value::Text("cancel".into()))]);
     let decision = ann.decide_with(DecisionRequest { context, limit, ..request("desk", Direction::Inbound) });
-    let logged = ann.logged.last().unwrap();
-    let explanation = logged.explain_exactly(&ann.id, &ann.active.playbook, &ann.active.priors).unwrap();
+    let logged = ann.logged.last().expect("a decision");
+    let explanation =
+        logged.explain_exactly(&ann.id, &ann.active.playbook, &ann.active.priors).expect("an explanation");
     assert_eq!(explanation.offer_results.len(), 4);
     decision
 }
@@ -58,7 +59,7 @@ fn react(ann: &mut Subject, decision: &Decision, kind: ResponseKind) {
 }
 
 fn text_best_offer(ann: &mut Subject) {
-    let contact_id = ann.decide("sms", Direction::Outbound).items[0].contact_id.clone().unwrap();
+    let contact_id = ann.decide("sms", Direction::Outbound).items[0].contact_id.clone().expect("a contact");
     ann.receipt(&contact_id, ResponseKind::Sent);
 }
 

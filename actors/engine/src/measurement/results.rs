@@ -4,13 +4,12 @@
 //! see `command::assignment`.
 
 use crate::decision::ranking::arbitration;
-use crate::effects::{Basis, Effects, facts};
+use crate::effects::{Effects, facts};
 use crate::inputs::{Event, Response, Turn};
 use crate::measurement::MeasurementMut;
 use crate::measurement::assignment::offer_reports;
 use crate::measurement::attribution::acceptance_cost;
 use crate::policy::holdout::MarketingAction;
-use crate::profile::context::DecisionInputs;
 use crate::profile::event::AppliedEvent;
 use crate::state::measurement::results::{LISTED, ReportKind, ReportMembership};
 use crate::state::policy::contact_history::{EXTERNAL, MESSAGE};
@@ -357,15 +356,6 @@ impl Customer {
         arbitration::value_from_inputs(&self.decision_rule_inputs(&request, turn).with_offer(offer), offer)
             .ok()
             .filter(is_plausible)
-    }
-
-    pub(crate) fn decision_rule_inputs<'a>(
-        &'a self,
-        request: &'a DecisionRequest,
-        turn: Turn<'a>,
-    ) -> DecisionInputs<'a> {
-        let playbook = &turn.active.playbook;
-        DecisionInputs { customer: self, playbook, request, basis: Basis::Full, now: turn.now, offer: None }
     }
 }
 

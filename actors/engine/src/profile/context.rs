@@ -1,6 +1,7 @@
 //! The inputs of a decision's rules: the customer's tags (if usable), the request context and the current offer.
 
 use crate::effects::Basis;
+use crate::inputs::Turn;
 use crate::state::policy::contact_history::EXTERNAL;
 use crate::state::{Contact, ContactEntry, Customer};
 use playbook::base::arithmetic::Arithmetic;
@@ -21,6 +22,17 @@ pub struct DecisionInputs<'a> {
     pub now: Timestamp,
     /// The offer being evaluated, if the rule belongs to one.
     pub offer: Option<&'a Offer>,
+}
+
+impl Customer {
+    pub(crate) fn decision_rule_inputs<'a>(
+        &'a self,
+        request: &'a DecisionRequest,
+        turn: Turn<'a>,
+    ) -> DecisionInputs<'a> {
+        let playbook = &turn.active.playbook;
+        DecisionInputs { customer: self, playbook, request, basis: Basis::Full, now: turn.now, offer: None }
+    }
 }
 
 impl<'a> DecisionInputs<'a> {

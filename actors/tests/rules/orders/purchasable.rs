@@ -68,13 +68,18 @@ fn check_withheld(ann: &mut Subject, code: &str) {
     let earlier = ann.decide("app", Direction::Inbound);
     ann.version = None;
     assert_eq!(accept(ann, &earlier, "pack").effects.metrics.refused_acceptances, [code]);
-    ann.logged.last().unwrap().explain_exactly(&ann.id, &ann.active.playbook, &ann.active.priors).unwrap();
+    ann.logged
+        .last()
+        .expect("a decision")
+        .explain_exactly(&ann.id, &ann.active.playbook, &ann.active.priors)
+        .expect("an explanation");
     ann.snapshot = snapshot;
 
     assert!(!shows_pack(ann), "{code}");
-    let logged = ann.logged.last().unwrap().clone();
-    let explanation = logged.explain_exactly(&ann.id, &ann.active.playbook, &ann.active.priors).unwrap();
-    let result = explanation.offer_results.iter().find(|result| &*result.offer == "pack").unwrap();
+    let logged = ann.logged.last().expect("a decision").clone();
+    let explanation =
+        logged.explain_exactly(&ann.id, &ann.active.playbook, &ann.active.priors).expect("an explanation");
+    let result = explanation.offer_results.iter().find(|result| &*result.offer == "pack").expect("the pack");
     if result.code != "not_in_journey" {
         assert_eq!(
             (result.code, result.actual.clone()),
@@ -83,7 +88,7 @@ fn check_withheld(ann: &mut Subject, code: &str) {
     }
 
     ann.left = logged.units_left;
-    difference(ann, &request("app", Direction::Inbound)).unwrap();
+    difference(ann, &request("app", Direction::Inbound)).expect("both rankers agree");
     ann.left.clear();
 }
 

@@ -13,7 +13,7 @@ use playbook::{Name, Playbook};
 const PREFIX: &str = "refused purchase ";
 
 playbook::string_enum! {
-    /// The offers that a refusal applies to.
+    /// Since `ClusterVersion::V3`: the offers that a refusal applies to.
     #[derive(Clone, Copy, Debug, PartialEq, Eq)]
     pub enum PurchaseScope {
         Offer = "offer",
@@ -66,7 +66,7 @@ impl RefusedPurchase {
         let index = &playbook.index;
         match self.scope {
             PurchaseScope::Offer => {
-                playbook.offer_ix(&self.id).into_iter().map(|ix| ix as u32).for_each(visit)
+                playbook.offer_ix(&self.id).into_iter().map(|ix| ix as u32).for_each(visit);
             }
             PurchaseScope::Order => {
                 index.orders.find_all(&playbook.offers, order_key, &self.id).iter().copied().for_each(visit);
