@@ -20,6 +20,7 @@ mod campaigns;
 mod service;
 mod operations;
 mod protocols;
+mod purchases;
 mod audit;
 mod learner;
 mod faults;
@@ -68,6 +69,7 @@ const ACTIONS: &[Action] = &[
     operations::replace_list,
     operations::import_cohorts,
     operations::drop_purchase_file,
+    purchases::import_and_learn,
     protocols::text_bills,
     protocols::mail_bills,
     protocols::reply_stop_in_ucs2,
@@ -192,6 +194,7 @@ fn simulate(setup: &Setup) -> Vec<String> {
         audit.close_day(&world);
         if day == setup.days {
             learner::check(&world);
+            purchases::check(&world);
             audit::summarise(&world, setup.days);
         }
         for discrepancy in world.discrepancies.take() {

@@ -36,6 +36,8 @@ pub struct Books {
     pub orders: Vec<Order>,
     pub programme: Programme,
     pub purchases: u64,
+    /// The imported purchases of a modem: the customer and the date.
+    pub modems: Vec<(usize, String)>,
     pub households_with_router: BTreeSet<usize>,
     /// Addresses that replied STOP or unsubscribed, that bounced, and that are in the do-not-disturb register.
     pub stopped: BTreeSet<String>,
