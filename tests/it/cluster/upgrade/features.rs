@@ -112,8 +112,7 @@ const FEATURES: &[Feature] = &[
         since: ClusterVersion::V3,
         keyword: "footer",
         request: |client| {
-            let channel = json!({"kind": "file", "path": "leaflets.ndjson", "footer": "Reply STOP"});
-            publish_item(client, "channels", "leaflets", &channel)
+            store_playbook(client, "channels: {post: {kind: file, path: post.ndjson, footer: Reply STOP}}")
         },
     },
     Feature {
