@@ -432,9 +432,7 @@ impl Journeys {
         for exit in &other.recent_exits {
             self.record_exit(exit.clone());
         }
-        for past in &other.past {
-            self.record_past(past.clone());
-        }
+
         for instance in &other.running {
             let is_duplicate = self.running.iter().any(|existing| existing.is_same_instance(instance))
                 || self.last_entry(&instance.journey, instance.key.as_ref()).is_some();
@@ -446,6 +444,11 @@ impl Journeys {
             } else {
                 self.running.push(instance.clone());
             }
+        }
+
+        // Last, or an instance would be taken for a duplicate of its own customer's earlier one.
+        for past in &other.past {
+            self.record_past(past.clone());
         }
     }
 
