@@ -1459,7 +1459,6 @@ keys! {
         "on_failed": Object(&ORDER_TEXT), since(ClusterVersion::V3);
     }
 
-    /// The message that reports an order's result.
     ORDER_TEXT {
         /// A channel, or `preferred`.
         "channel": Text, required, title("channel"), since(ClusterVersion::V3);
