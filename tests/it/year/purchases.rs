@@ -11,7 +11,8 @@ pub fn import_and_learn(world: &mut World) {
     let mut table = "customer,product,at,ended_at\n".to_owned();
     for number in choose(world, "bought a modem and a pass", 30, |_| true) {
         let day = format!("2020-01-{:02}", 1 + world.rng.below(28));
-        writeln!(table, "card-{number},modem,{day}T12:00:00Z,\ncard-{number},pass,2020-02-01,2020-02-08").unwrap();
+        writeln!(table, "card-{number},modem,{day}T12:00:00Z,\ncard-{number},pass,2020-02-01,2020-02-08")
+            .unwrap();
         world.books.modems.push((number, day));
     }
     for _ in 0..2 {
