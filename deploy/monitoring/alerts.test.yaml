@@ -29,6 +29,7 @@ tests:
       - {series: 'actors_timer_lag_seconds{job="rapport",class="bulk"}', values: '0+60x50 0x150'}
       - {series: 'node_certificate_days_left{job="rapport"}', values: '300x200'}
       - {series: 'node_http_certificate_days_left{job="rapport"}', values: '60x200'}
+      - {series: 'node_tokens_expiring{job="rapport"}', values: '0x200'}
       - {series: 'node_store_traces_left{job="rapport"}', values: '1x60 0x140'}
     promql_expr_test:
       - {expr: 'count_over_time(ALERTS{alertstate="firing"}[200m])', eval_time: 200m}
@@ -155,6 +156,7 @@ tests:
       - {series: 'actors_timer_lag_seconds{job="rapport",instance="n1",class="service"}', values: '90x200'}
       - {series: 'node_certificate_days_left{job="rapport"}', values: '20x200'}
       - {series: 'node_http_certificate_days_left{job="rapport"}', values: '-1x200'}
+      - {series: 'node_tokens_expiring{job="rapport"}', values: '1x200'}
       - {series: 'node_store_traces_left{job="rapport"}', values: '1x200'}
       - {series: 'node_erasure_requests_overdue{job="rapport"}', values: '1x200'}
     promql_expr_test:
@@ -182,6 +184,7 @@ tests:
           - {labels: '{alertname="RapportErasureOverdue",severity="ticket"}', value: 1}
           - {labels: '{alertname="RapportCertificateEnds",severity="ticket"}', value: 1}
           - {labels: '{alertname="RapportHttpCertificateEnds",severity="ticket"}', value: 1}
+          - {labels: '{alertname="RapportTokenEnds",severity="ticket"}', value: 1}
           - {labels: '{alertname="RapportErasureUnfinished",severity="ticket"}', value: 1}
 
   - name: a skipped record raises an alert for an hour, also the first one

@@ -313,6 +313,15 @@ groups:
             After that, clients reject the node. Replace the certificate files; the node reloads them within seconds.
           runbook_url: docs/how-to/enable-authentication.md#tls
 
+      - alert: RapportTokenEnds
+        expr: max(node_tokens_expiring{job="rapport"}) > 0
+        labels: {severity: ticket}
+        annotations:
+          summary: "A token in use expires within 30 days, or has expired"
+          description: >-
+            After that, its clients get 401, and a gateway can't forward opt-outs. `rapport cluster status` names the token. Rotate it.
+          runbook_url: docs/how-to/enable-authentication.md#create-tokens
+
       - alert: RapportErasureUnfinished
         expr: node_store_traces_left{job="rapport"} == 1
         for: 3h

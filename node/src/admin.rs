@@ -51,6 +51,7 @@ pub async fn metrics(core: web::Data<Core>) -> HttpResponse {
     node_analytics::metrics::update_model_age(&core);
     core.jobs.update_metrics();
     node_web::metrics::set_access_open(core.access.auth_mode() == AuthMode::Open);
+    node_web::metrics::set_tokens_expiring(core.access.expiry_warnings().len());
     let recorder = core.state::<PrometheusHandle>();
     recorder.run_upkeep();
     let text = recorder.render() + &node_campaigns::metrics::render(&core);
@@ -127,7 +128,7 @@ pub async fn cluster(core: web::Data<Core>) -> JsonResponse<ClusterAnswer> {
         ready: readiness.is_ok(),
         not_ready: readiness.err().map(|reason| reason.to_string()),
         configuration_warnings,
-        token_warnings: core.access.exposure_warnings(),
+        token_warnings: [core.access.exposure_warnings(), core.access.expiry_warnings()].concat(),
         time_zones: active_tzdb_version().to_owned(),
         access: core.access.auth_mode().as_str().into(),
         access_warning: core

@@ -53,7 +53,8 @@ pub struct ClusterAnswer {
     pub access: EnumStr,
     /// A warning about the access configuration, with advice; null if there is none.
     pub access_warning: Option<EnumStr>,
-    /// A warning for each `ingest` token that a browser has used, until it is revoked.
+    /// A warning for each `ingest` token that a browser has used, until it is revoked, and for each token in use on this node that
+    /// expires within 30 days or has expired.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub token_warnings: Vec<String>,
     /// Nodes that can't compile the active playbook, a missing or unwritable journal, stopped nodes with pending erasures, misspelt

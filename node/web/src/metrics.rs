@@ -14,6 +14,7 @@ storage::declare_metrics! {
     counter AUDIT_LOST = "node_audit_lost_total", "audit entries only logged, because their queue was full";
     gauge HTTP_CERTIFICATE = "node_http_certificate_days_left",
         "days until http_tls_certificate expires; negative afterwards";
+    gauge TOKENS_EXPIRING = "node_tokens_expiring", "tokens in use that expire within 30 days, or have expired";
 }
 
 pub(crate) struct RouteMetrics {
@@ -48,6 +49,11 @@ const CLASSES: [&str; 4] = ["2xx", "3xx", "4xx", "5xx"];
 /// Records whether authentication is disabled.
 pub fn set_access_open(is_open: bool) {
     gauge!(ACCESS_OPEN).set(f64::from(u8::from(is_open)));
+}
+
+/// Records how many tokens in use need to be replaced.
+pub fn set_tokens_expiring(count: usize) {
+    gauge!(TOKENS_EXPIRING).set(count as f64);
 }
 
 /// Counts a request that access control rejected.

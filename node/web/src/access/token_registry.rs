@@ -25,6 +25,8 @@ use tracing::info;
 const TOKENS_MAX: usize = 1_000;
 /// How long a rotated token stays valid, so that clients have a day to switch.
 pub const ROTATION_OVERLAP_MS: i64 = 24 * 3_600_000;
+/// How long before its expiry a token in use gets a warning, as a certificate does.
+const EXPIRY_WARNING_MS: i64 = 30 * 24 * 3_600_000;
 
 /// An error of the token registry.
 #[derive(Debug, thiserror::Error)]
@@ -142,12 +144,10 @@ impl TokenRegistry {
         let found = snapshot.by_key.get(&lookup_key(&hash)).filter(|token| token.has_hash(&hash));
         let token = found.filter(|token| token.stored.revoked_at.is_none()).ok_or(TokenError::Unknown)?;
         let now = (self.clock)();
+        token.record_use(now);
         match token.stored.expires_at.filter(|expires_at| *expires_at <= now) {
             Some(expires_at) => Err(TokenError::Expired(expires_at)),
-            None => {
-                token.record_use(now);
-                Ok(Arc::clone(token))
-            }
+            None => Ok(Arc::clone(token)),
         }
     }
 
@@ -280,6 +280,43 @@ impl TokenRegistry {
             ))
         };
         snapshot.list.tokens.iter().filter(|token| token.is_valid(now)).filter_map(warning).collect()
+    }
+
+    /// A warning for each token in use on this node that expires soon, or has been sent since it expired.
+    ///
+    /// A token is no longer in use once it is revoked, or if it was last sent before a successor with its name and role was created.
+    pub fn expiry_warnings(&self) -> Vec<String> {
+        let snapshot = self.snapshot();
+        let now = (self.clock)();
+
+        let mut warnings = Vec::new();
+        for token in snapshot.by_key.values() {
+            let StoredToken { id, name, role, expires_at, revoked_at, .. } = &token.stored;
+            let (Some(expires_at), Some(used_at), None) = (*expires_at, token.used_at(), revoked_at) else {
+                continue;
+            };
+            let is_successor = |other: &StoredToken| {
+                (&other.name, &other.role) == (name, role) && other.id != *id && other.created_at > used_at
+            };
+            if expires_at.since_ms(now) >= EXPIRY_WARNING_MS || snapshot.list.tokens.iter().any(is_successor)
+            {
+                continue;
+            }
+
+            if expires_at > now {
+                warnings.push(format!(
+                    "the {role} token {name} ({id}) is in use, and expires at {expires_at}: give its clients a new one, \
+                     which `rapport access token rotate {id}` creates"
+                ));
+            } else if used_at >= expires_at {
+                warnings.push(format!(
+                    "the {role} token {name} ({id}) expired at {expires_at}, and was refused at {used_at}: give its clients a \
+                     new one, and revoke this one"
+                ));
+            }
+        }
+        warnings.sort();
+        warnings
     }
 
     /// Enables authentication on every node, subject to each node's `access` option.
