@@ -123,10 +123,13 @@ async fn add_security_headers(
 }
 
 async fn start_page(context: PageContext) -> HttpResponse {
-    let detail = "Your role can use no page of the console. Sign in with a token of a person's role.";
+    let role = context.caller.role();
+    let detail = format!(
+        "Your role, {role}, can use no page of the console. Sign in with a token of a person's role."
+    );
     match layout::start_path(&context) {
         Some(path) => layout::redirect_to(&path),
-        None => layout::error_page(&context, StatusCode::FORBIDDEN, detail),
+        None => layout::error_page(&context, StatusCode::FORBIDDEN, &detail),
     }
 }
 

@@ -237,9 +237,15 @@ pub fn require(caller: &Caller, right: Right) -> Result<(), Problem> {
     let role = caller.role();
     let right_name = right.as_str();
     let allowed_roles = right.allowed_roles();
-    let hint = match role {
-        NO_ROLE => ": it names no role of this node in the claim that oidc_role_claim names",
-        _ => "",
+    let unused_roles = caller.token().map(|token| token.unused_roles.join(", ")).unwrap_or_default();
+    let hint = if role == NO_ROLE {
+        ": it names no role of this node in the claim that oidc_role_claim names".to_owned()
+    } else if unused_roles.is_empty() {
+        String::new()
+    } else {
+        format!(
+            ": it also names {unused_roles}, but only one role applies; ask an admin to remove the role {role} at the provider"
+        )
     };
     let detail = format!(
         "this needs the right {right_name}, which {allowed_roles} may use; this token's role is {role}{hint}"

@@ -94,11 +94,16 @@ impl SignOn {
             cached.record_use(now);
             return Ok(cached);
         }
-        let stored = self.token_from_claims(&self.verify(token).await?, &hash, now);
+        let claims = self.verify(token).await?;
+        let stored = self.token_from_claims(&claims, &hash, now);
         if !stored.is_valid(now) {
             return Err(TokenError::Refused("it has expired; sign in again".to_owned()));
         }
-        let verified = LoadedToken::new(stored, None).ok_or(TokenError::Unknown)?;
+
+        let mut unused_roles = claim_values(&claims, &self.role_claim);
+        unused_roles.retain(|role| *role != stored.role && Role::parse(role).is_ok());
+        let mut verified = LoadedToken::new(stored, None).ok_or(TokenError::Unknown)?;
+        verified.unused_roles = unused_roles;
         verified.record_use(now);
         Ok(self.insert_cached(verified, now))
     }

@@ -78,6 +78,8 @@ pub struct LoadedToken {
     pub stored: StoredToken,
     /// `None` if this release does not know the role.
     pub role: Option<Role>,
+    /// With single sign-on: the other roles that the token names, which do not apply.
+    pub unused_roles: Vec<String>,
     hash: SecretHash,
     state: Arc<TokenState>,
 }
@@ -105,6 +107,7 @@ impl LoadedToken {
         let state = previous.map_or_else(fresh, |token| Arc::clone(&token.state));
         Some(LoadedToken {
             role: Role::parse(&stored.role).ok(),
+            unused_roles: Vec::new(),
             hash: decode_hash(&stored.hash)?,
             stored,
             state,
