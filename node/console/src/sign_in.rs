@@ -10,7 +10,7 @@ use actix_web::{HttpRequest, HttpResponse, web};
 use maud::{Markup, html};
 use node_api::limits::elide_middle;
 use node_api::url::encode;
-use node_web::access::sign_on::code_flow::{AuthorizationCode, Session, TOKEN_BYTES_MAX, describe_error};
+use node_web::access::sign_on::code_flow::{AuthorizationCode, Session, describe_error};
 use node_web::access::token::new_secret;
 use node_web::access::token_registry::TokenError;
 use node_web::admission::{identify, refuse_token};
@@ -55,29 +55,20 @@ pub async fn sign_in(request: HttpRequest, payload: web::Payload) -> Result<Http
     let submitted = context.read_form(payload).await?;
     let token = submitted.text("token");
     let return_path = submitted.text("to");
-    let message = match token.len() {
-        0 => "Paste your token first.",
-        TOKEN_BYTES_MAX.. => {
-            "This token is too long for a browser to keep. Ask an admin for one of the node's own."
-        }
-        _ => match identify(&context.core, token).await {
-            Ok(_) => {
-                return Ok(start_session(
-                    &context,
-                    Session { token: token.to_owned(), ..Session::default() },
-                    return_path,
-                ));
-            }
-            Err(error @ (TokenError::Refused(_) | TokenError::Unavailable(_))) => {
-                refuse_token(&error).await;
-                return Ok(failure_response(&context, return_path, error));
-            }
-            Err(error) => {
-                refuse_token(&error).await;
-                "This token is unknown or has expired. Ask an administrator for a new one."
-            }
-        },
+    if token.is_empty() {
+        return Ok(redirect_with_error(&context, return_path, "Paste your token first."));
+    }
+
+    let Err(error) = identify(&context.core, token).await else {
+        let session = Session { token: token.to_owned(), ..Session::default() };
+        return Ok(start_session(&context, session, return_path).await);
     };
+
+    refuse_token(&error).await;
+    if matches!(error, TokenError::Refused(_) | TokenError::Unavailable(_)) {
+        return Ok(failure_response(&context, return_path, error));
+    }
+    let message = "This token is unknown or has expired. Ask an administrator for a new one.";
     Ok(redirect_with_error(&context, return_path, message))
 }
 
@@ -93,10 +84,13 @@ fn redirect_with_error(context: &PageContext, return_path: &str, error: &str) ->
 pub async fn sign_out(request: HttpRequest, payload: web::Payload) -> Result<HttpResponse, ApiError> {
     let context = PageContext::new(&request)?;
     context.read_form(payload).await?;
-    if let Some((sign_on, session)) = context.core.sign_on.as_ref().zip(page_session::refreshable(&request)) {
+    if let Some(sign_on) = &context.core.sign_on
+        && let Some(session) = page_session::current(&context.core, &request).await
+        && !session.refresh_token.is_empty()
+    {
         sign_on.revoke(&session.refresh_token).await;
     }
-    page_session::replace(&request, Session::default());
+    page_session::end(&request);
     Ok(layout::redirect_to(&format!("{CONSOLE_PREFIX}/sign-in")))
 }
 
@@ -151,7 +145,7 @@ pub async fn handle_callback(
     };
     Ok(match session {
         Ok(session) => {
-            context.with_cookie(SIGN_ON_COOKIE, "", start_session(&context, session, &return_path))
+            context.with_cookie(SIGN_ON_COOKIE, "", start_session(&context, session, &return_path).await)
         }
         Err(error) => failure_response(&context, &return_path, error),
     })
@@ -187,12 +181,14 @@ fn redirect_uri(context: &PageContext) -> String {
     format!("{scheme}://{}{CONSOLE_PREFIX}/sign-in/back", context.request.connection_info().host())
 }
 
-fn start_session(context: &PageContext, session: Session, return_path: &str) -> HttpResponse {
+async fn start_session(context: &PageContext, session: Session, return_path: &str) -> HttpResponse {
     // Prevent an open redirect to another site.
     let return_path =
         if is_page(return_path.split('?').next().unwrap_or_default()) { return_path } else { CONSOLE_PREFIX };
-    page_session::replace(&context.request, session);
-    layout::redirect_to(return_path)
+    match page_session::replace(&context.core, &context.request, session).await {
+        Ok(()) => layout::redirect_to(return_path),
+        Err(error) => failure_response(context, return_path, error),
+    }
 }
 
 fn form(context: &PageContext, return_path: &str, error: Option<&str>) -> Markup {

@@ -19,26 +19,21 @@ use node_api::url::encode;
 use node_runtime::store::kv::Document;
 use node_web::access::token::new_secret;
 use node_web::error::Problem;
-use ring::aead::{Aad, CHACHA20_POLY1305, LessSafeKey, Nonce, UnboundKey};
+use node_web::sealed_row::{RETENTION_MS, STORE_TIMEOUT, SealedRow};
 use serde::{Deserialize, Serialize};
 use std::time::Duration;
-use storage::row_store::{Row, RowRange};
 use storage::{StoreError, Ttl};
 use tokio::time::{sleep, timeout};
 
 /// The query parameter that names a stored response.
 pub const PARAMETER: &str = "submitted";
-/// How long claims and responses are stored: a working day.
-const RETENTION_MS: i64 = 12 * 3_600_000;
 /// The same limit as for a form's body. CQL servers reject much larger rows.
 const PAGE_BYTES_MAX: usize = 8 << 20;
-const STORE_TIMEOUT: Duration = Duration::from_secs(5);
 /// A duplicate submission waits up to 20 seconds for the result of the first.
 const POLLS_MAX: u32 = 80;
 const POLL_INTERVAL: Duration = Duration::from_millis(250);
 /// Appended to the first submission's message when a form is submitted again.
 const REPEATED_SUFFIX: &str = " (This form was already submitted, and was not applied again.)";
-const ROW_KEY: &str = "response";
 
 /// The latest submission of one rendered form.
 #[derive(Clone, Default, PartialEq, Serialize, Deserialize)]
@@ -182,40 +177,16 @@ async fn store(context: &PageContext, id: &str, head: &HttpResponse<()>, body: &
     let headers = head.headers().iter().map(|(name, value)| (name.to_string(), text(value.as_bytes())));
     let response =
         StoredResponse { status: head.status().as_u16(), headers: headers.collect(), body: text(body) };
-    let mut value = serde_json::to_vec(&response).expect("texts can be serialised");
-    let (key, nonce) = cipher(context, id);
-    key.seal_in_place_append_tag(nonce, Aad::empty(), &mut value)
-        .expect("a page is within the cipher's limit");
-    let now_ms = (context.core.clock)().ms();
-    let expires_at_ms = Some(now_ms + RETENTION_MS);
-    let row = Row {
-        partition: partition(id),
-        key: ROW_KEY.to_owned(),
-        version: now_ms * 1_000,
-        value,
-        expires_at_ms,
-    };
-    matches!(timeout(STORE_TIMEOUT, context.core.store.write_rows(vec![row], now_ms)).await, Ok(Ok(())))
+    response_row(context, id).write(&response).await.is_ok()
 }
 
 /// Returns `None` if the response has expired, or belongs to another browser or user.
 async fn load(context: &PageContext, id: &str) -> Result<Option<StoredResponse>, StoreError> {
-    let partition = partition(id);
-    let mut rows =
-        context.core.store.rows(RowRange::single(&partition, ROW_KEY), (context.core.clock)().ms()).await?;
-    let (key, nonce) = cipher(context, id);
-    let text = rows.first_mut().and_then(|row| key.open_in_place(nonce, Aad::empty(), &mut row.value).ok());
-    Ok(text.and_then(|text| serde_json::from_slice(text).ok()))
+    response_row(context, id).read().await
 }
 
-/// Each key encrypts one response, so the nonce can be constant.
-fn cipher(context: &PageContext, id: &str) -> (LessSafeKey, Nonce) {
-    let key = UnboundKey::new(&CHACHA20_POLY1305, context.sign([partition(id).as_bytes()]).as_ref());
-    (LessSafeKey::new(key.expect("a signature has 32 bytes")), Nonce::assume_unique_for_key([0; 12]))
-}
-
-fn partition(id: &str) -> String {
-    format!("console/{id}")
+fn response_row<'a>(context: &'a PageContext, id: &str) -> SealedRow<'a> {
+    SealedRow::new(&context.core, id, |partition| context.sign([partition]))
 }
 
 fn claim_record<'a>(context: &'a PageContext, key: &str) -> Document<'a, Claim> {

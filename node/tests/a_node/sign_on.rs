@@ -39,6 +39,8 @@ struct Provider {
     /// The number of the only refresh token that is valid.
     issued: AtomicUsize,
     is_down: AtomicBool,
+    /// The number of directory groups that each token lists.
+    groups: AtomicUsize,
 }
 
 impl Provider {
@@ -50,8 +52,15 @@ impl Provider {
         let algorithm = &ECDSA_P256_SHA256_FIXED_SIGNING;
         let key = EcdsaKeyPair::generate_pkcs8(algorithm, &random).unwrap();
         let key = EcdsaKeyPair::from_pkcs8(algorithm, key.as_ref(), &random).unwrap();
-        let provider =
-            Arc::new(Provider { shape, issuer, key, clock, issued: 0.into(), is_down: false.into() });
+        let provider = Arc::new(Provider {
+            shape,
+            issuer,
+            key,
+            clock,
+            issued: 0.into(),
+            is_down: false.into(),
+            groups: 0.into(),
+        });
         let serving = Arc::clone(&provider);
         std::thread::spawn(move || {
             listener.incoming().flatten().take(1_000).for_each(|stream| serving.serve(stream));
@@ -133,6 +142,7 @@ impl Provider {
     /// A token that lives five minutes.
     fn sign(&self, mut claims: Json) -> String {
         (claims["iss"], claims["sub"]) = (json!(self.issuer), json!("ann"));
+        claims["groups"] = (0..self.groups.load(SeqCst)).map(|group| format!("{group:036}")).collect();
         claims["exp"] = json!((self.clock)().ms() / 1_000 + 300);
         let parts = [json!({"alg": "ES256", "kid": "k"}), claims]
             .map(|part| BASE64_URL_SAFE_NO_PAD.encode(part.to_string()));
@@ -253,6 +263,82 @@ fn a_session_outlives_its_token_until_the_provider_ends_it() {
         assert!(setup.open(PAGE).headers["location"].starts_with("/console/sign-in"));
         assert_eq!(setup.cookies["rapport_refresh"], "");
     }
+}
+
+#[test]
+fn a_session_does_not_depend_on_the_size_of_its_token() {
+    for (shape, groups) in [(Shape::Entra, 80), (Shape::Keycloak, 1_000)] {
+        let mut setup = Setup::start(shape, |_, provider| provider.groups.store(groups, SeqCst));
+        assert_reply_contains(&setup.sign_in("code=the-code").1, 303, "");
+
+        for refreshes in 0..=2 {
+            assert_eq!(setup.open(PAGE).status, 200);
+            assert_eq!(setup.provider.issued.load(SeqCst), 1 + refreshes);
+            assert!(setup.cookies.values().all(|value| value.len() < 100), "{:?}", setup.cookies);
+            setup.clock.advance(LATER);
+        }
+
+        let own = setup.cookies["rapport_session"].clone();
+        setup.cookies.insert("rapport_session".to_owned(), format!("{own}x"));
+        assert_eq!(setup.open(PAGE).status, 303);
+
+        setup.cookies.insert("rapport_session".to_owned(), own);
+        let copied = setup.cookies.clone();
+        setup.send("POST", "/console/sign-out", &format!("form={}", copied["rapport_form"]));
+        assert_eq!(setup.cookies["rapport_session"], "");
+    }
+}
+
+#[test]
+fn a_refusal_names_the_role_that_applied_and_the_others() {
+    let setup = Setup::start(Shape::Entra, |_, _| {});
+    let token = setup.provider.sign(json!({"aud": CLIENT, "roles": ["agent", "staff", "partner:acme"]}));
+    assert_reply_contains(
+        &setup.call(&token),
+        403,
+        "role is partner:acme: it also names agent, but only one",
+    );
+}
+
+#[test]
+fn a_token_in_use_is_reported_before_it_expires() {
+    const DAY: Duration = Duration::from_secs(86_400);
+
+    let setup = Setup::start(Shape::Entra, |_, _| {});
+    let as_admin = |method: &str, path: &str, body: &str| {
+        let token = format!("Bearer {}", setup.provider.sign(json!({"aud": CLIENT, "roles": ["admin"]})));
+        let headers = [("authorization", &*token), ("content-type", "application/json")];
+        String::from_utf8(setup.client.send(method, path, &headers, body.as_bytes()).body.to_vec()).unwrap()
+    };
+    let create = |name: &str| -> Json {
+        let expires_at = setup.clock.clock()().plus_ms(40 * 86_400_000).to_string();
+        let spec = json!({"name": name, "role": "gateway", "expires_at": expires_at});
+        serde_json::from_str(&as_admin("POST", "/v1/access/tokens", &spec.to_string())).unwrap()
+    };
+    let check = |expected: Option<&str>| {
+        let status: Json = serde_json::from_str(&as_admin("GET", "/v1/cluster", "")).unwrap();
+        let warnings = status["token_warnings"].as_array().cloned().unwrap_or_default();
+        assert_eq!(warnings.len(), usize::from(expected.is_some()), "{status}");
+        assert!(expected.is_none_or(|text| warnings[0].to_string().contains(text)), "{warnings:?}");
+    };
+
+    create("unused");
+    let gateway = create("sms");
+    let secret = gateway["token"].as_str().unwrap_or_else(|| panic!("{gateway}"));
+    assert_eq!(setup.call(secret).status, 403);
+    check(None);
+
+    setup.clock.advance(11 * DAY);
+    check(Some("is in use, and expires at"));
+
+    setup.clock.advance(30 * DAY);
+    check(None);
+    assert_eq!(setup.call(secret).status, 401);
+    check(Some("was refused at"));
+
+    setup.clock.advance(DAY);
+    create("sms");
+    check(None);
 }
 
 #[test]

@@ -12,7 +12,6 @@ use crate::access::write_key;
 use crate::error::Problem;
 use crate::metrics;
 use crate::page_session;
-use crate::page_session::SESSION_COOKIE;
 use crate::request::{customer_id, percent_decoded};
 use crate::routes::{Method, Route};
 use crate::{Core, origins, revocation};
@@ -115,12 +114,8 @@ async fn identify_caller(
     }
     let key = key.or_else(|| callback_token(request));
 
-    let refreshed =
-        if is_page { Box::pin(page_session::refresh(core, request.request())).await } else { None };
-    let mut secret = bearer(request.headers()).or(key.as_deref()).or(refreshed.as_deref());
-    if secret.is_none() && is_page {
-        secret = page_session::cookie(request.headers(), SESSION_COOKIE);
-    }
+    let session = if is_page { Box::pin(page_session::token(core, request.request())).await } else { None };
+    let secret = bearer(request.headers()).or(key.as_deref()).or(session.as_deref());
 
     let Some(secret) = secret else {
         if allows_anonymous {

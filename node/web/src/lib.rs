@@ -10,6 +10,7 @@ pub mod api_tls;
 pub mod starting;
 pub mod routes;
 pub mod page_session;
+pub mod sealed_row;
 pub mod admission;
 mod origins;
 mod revocation;

@@ -10,16 +10,15 @@ use base64::prelude::{BASE64_STANDARD, BASE64_URL_SAFE_NO_PAD, Engine};
 use node_api::url::encode;
 use node_outbound::http_client::{HttpResponse, Request};
 use ring::digest::{SHA256, digest};
+use serde::{Deserialize, Serialize};
 use serde_json::Value as Json;
 use std::collections::HashMap;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::OnceCell;
 use tokio::time::Instant;
-use tracing::{debug, warn};
+use tracing::debug;
 
-/// Keeps a token within browsers' cookie size limit.
-pub const TOKEN_BYTES_MAX: usize = 3_800;
 /// How long the result of a refresh serves other requests of the same browser. A provider may accept each refresh token only once.
 const REFRESH_SHARED_FOR: Duration = Duration::from_secs(10);
 /// Maximum number of cached refresh results.
@@ -29,7 +28,7 @@ const REFRESHES_MAX: usize = 1_000;
 pub(super) type Refreshes = HashMap<SecretHash, (Instant, Arc<OnceCell<Session>>)>;
 
 /// The tokens that a signed-in browser stores. The default is signed out.
-#[derive(Clone, Default)]
+#[derive(Clone, Default, Serialize, Deserialize)]
 pub struct Session {
     /// The token that authenticates requests.
     pub token: String,
@@ -135,22 +134,13 @@ impl SignOn {
             return Err(TokenError::Refused(describe_error(error, body["error_description"].as_str())));
         }
         let tokens = read_json("its token endpoint", &response).map_err(TokenError::Unavailable)?;
-        let mut refresh_token = tokens["refresh_token"].as_str().unwrap_or_default();
-        if encode(refresh_token).len() >= TOKEN_BYTES_MAX {
-            warn!(
-                "the provider's refresh token is too long for a cookie, so the session ends with its token"
-            );
-            refresh_token = "";
-        }
+        let refresh_token = tokens["refresh_token"].as_str().unwrap_or_default();
         let mut reasons = Vec::new();
         for kind in ["access_token", "id_token"] {
             let Some(token) = tokens[kind].as_str() else { continue };
             let reason = match self.authenticate(token).await {
                 Ok(verified) if verified.role.is_none() => {
                     format!("its claim {} (oidc_role_claim) names no role of this node", self.role_claim)
-                }
-                Ok(_) if token.len() >= TOKEN_BYTES_MAX => {
-                    "it is too long for a cookie; omit claims".to_owned()
                 }
                 Ok(_) => {
                     return Ok(Session { token: token.to_owned(), refresh_token: refresh_token.to_owned() });
