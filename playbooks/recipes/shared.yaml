@@ -2,7 +2,7 @@
 tags:
   - {id: phone, type: string, text: phone number, learn: false}
   - {id: email, type: string, text: e-mail address, learn: false}
-  - {id: first_name, type: string, learn: false}
+  - {id: first_name, type: string, learn: false, personalises: true}
   # Recipes also reach customers without a value for these two.
   - {id: contract, type: enum, values: [prepaid, postpaid], reason: "your line is {{ value }}"}
   - {id: has_left, type: bool, text: is no longer a customer}

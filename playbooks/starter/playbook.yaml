@@ -18,7 +18,9 @@ tags:
   - {id: usage_mb_30d, type: number, text: data used in 30 days (MB)}
   - {id: phone, type: string, text: phone number, learn: false}
   - {id: email, type: string, text: e-mail address, learn: false}
-  - {id: language, type: string}
+  # Texts use these two without consent to profiling. Rules never do.
+  - {id: first_name, type: string, learn: false, personalises: true}
+  - {id: language, type: string, personalises: true}
 
 events:
   - {type: purchase, data: {amount: number}}

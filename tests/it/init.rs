@@ -49,6 +49,10 @@ fn a_new_playbook_accepts_every_recipe() {
         rapport(&["playbook", "validate", dir, "--json"]).assert_success().json()["findings"],
         json!([])
     );
+    let playbook = fs::read_to_string(Path::new(dir).join("playbook.yaml")).unwrap();
+    let personalising = playbook.lines().filter(|line| line.contains("personalises: true"));
+    let ids = Vec::from_iter(personalising.filter_map(|line| line.split([':', ',']).nth(1)));
+    assert_eq!(ids, [" first_name", " language"]);
     let listed = rapport(&["recipe", "list", "--json"]).assert_success().json();
     let recipes = listed["recipes"].as_array().unwrap();
     assert!(recipes.len() >= 20, "{listed}");

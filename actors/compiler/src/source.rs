@@ -245,6 +245,9 @@ sections! {
         owner_team: Option<Text>,
         #[serde(default, skip_serializing_if = "Option::is_none")]
         learn: Option<Located<bool>>,
+        /// Since `ClusterVersion::V3`.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        personalises: Option<Located<bool>>,
     }
     /// One of `models`
     Model {

@@ -262,6 +262,8 @@ pub struct Tag {
     pub values: Box<[u16]>,
     /// Never named in a reason or a script.
     pub private: bool,
+    /// Whether placeholders and the choice of language read it without consent to profiling.
+    pub personalises: bool,
     /// Whether models may use the tag.
     pub learn: bool,
     /// An amount in the tenant's currency, formatted with that currency's decimals.
@@ -467,6 +469,11 @@ impl Playbook {
     #[inline]
     pub fn tag(&self, id: &str) -> Option<&Tag> {
         self.tags.get(self.tag_numbers.get(id)?)
+    }
+
+    /// Whether a placeholder, such as `t.age`, has a value only with consent to profiling.
+    pub fn is_profiling_placeholder(&self, name: &str) -> bool {
+        name.strip_prefix("t.").and_then(|id| self.tag(id)).is_some_and(|tag| !tag.personalises)
     }
 
     /// The indices of the offers whose propensity comes from an imported model.

@@ -113,13 +113,14 @@ impl Validity {
 }
 
 impl Offer {
-    /// Whether a rule reads tags, or a text has a tag without a default.
-    pub fn needs_profiling(&self) -> bool {
+    /// Whether a rule reads tags, or a text has a tag with neither a default nor `personalises`.
+    pub fn needs_profiling<'a>(&self, find_tag: &dyn Fn(&str) -> Option<&'a crate::Tag>) -> bool {
         let mut rules = [&self.eligible, &self.applicable, &self.suitable].into_iter().flatten();
         let mut is_needed = rules.any(Rule::is_profiling);
         self.content.for_each_template(|text| {
-            is_needed |= placeholders(text)
-                .any(|placeholder| placeholder.name.starts_with("t.") && placeholder.default.is_none());
+            let required = placeholders(text).filter(|placeholder| placeholder.default.is_none());
+            let mut tags = required.filter_map(|placeholder| find_tag(placeholder.name.strip_prefix("t.")?));
+            is_needed |= tags.any(|tag| !tag.personalises);
         });
         is_needed
     }

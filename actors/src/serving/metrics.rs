@@ -33,7 +33,7 @@ storage::declare_metrics! {
         "journeys that were not entered because their customers were in too many others";
     counter JOURNEY_ENTRIES_MISSED = "actors_journey_entries_missed_total",
         "triggers that started no journey, by reason: too_old, no_key, already_running, entered_before, in_group, \
-         exit_condition or too_many_journeys";
+         exit_condition, too_many_journeys or profiling";
     counter DEFINITION_LOADS = "actors_definition_loads_total",
         "journey versions and removed offers that turns did not find in memory, by kind (journey or offer) and outcome: loaded, absent or failed";
     counter OUTCOME_COUNT_WRITES = "actors_evidence_rounds_total",

@@ -74,6 +74,7 @@ mod clocks;
 mod telesales;
 mod consents;
 mod lawful;
+mod personalising;
 mod decisions;
 mod facts;
 mod fallback;

@@ -19,18 +19,19 @@ pub struct AttentionAnswer {
 }
 
 /// A journey step or recurring campaign that sent to under 5 % of at least 100 customers, an order that failed more than a fifth of
-/// the time, or an offer of whose acceptances at least ten, and more than a tenth, were refused.
+/// the time, an offer of whose acceptances at least ten, and more than a tenth, were refused, or a journey that almost nobody entered
+/// for lack of consent to profiling.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct AttentionItem {
     /// `journey`, `campaign`, `order` or `offer`.
     pub kind: EnumStr,
     /// The journey, run, order or offer.
     pub id: Name,
-    /// The journey's step.
+    /// The journey's step; null for its entry.
     pub step: Option<Name>,
-    /// Orders placed, acceptances, or customers outside control groups. A customer counts for each round or visit to the step.
+    /// Orders placed, acceptances, triggers, or customers outside control groups. A customer counts for each round or visit to the step.
     pub total: u64,
-    /// How many of these failed, were refused, or were sent nothing.
+    /// How many of these failed, were refused, were missed, or were sent nothing.
     pub failed: u64,
     /// The most frequent reason code; `order_failed` or `doubtful` for an order.
     pub reason: String,
@@ -59,6 +60,10 @@ impl AttentionItem {
                 "{refused} of {total} acceptances were refused; main reason: {}",
                 self.reason.replace('_', " ")
             );
+        }
+        if self.kind == "journey" && self.step.is_none() {
+            let missed = format_count(self.failed);
+            return format!("{missed} of {total} triggers were missed: its entry needs consent to profiling");
         }
         let sent = format_count(self.total.saturating_sub(self.failed));
         format!("sent to {sent} of {total} customers; main reason: {}", not_sent(&self.reason))

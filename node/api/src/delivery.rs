@@ -104,7 +104,7 @@ pub struct JourneyMessages {
     #[serde(default)]
     pub reached: std::collections::BTreeMap<Name, u64>,
     /// Triggers that met the entry rule but started no instance, by reason: too_old, no_key, already_running, entered_before,
-    /// in_group, exit_condition or too_many_journeys.
+    /// in_group, exit_condition, too_many_journeys or profiling.
     #[serde(default)]
     pub missed: std::collections::BTreeMap<Name, u64>,
 }

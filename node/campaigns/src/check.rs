@@ -3,6 +3,7 @@
 //! For the faults of configuration that it reports, see [`faults`].
 
 mod faults;
+mod profiling;
 
 use crate::approval::{to_run, version};
 use crate::audience::Member;
@@ -47,6 +48,8 @@ struct Tally {
     pseudonyms: Vec<String>,
     /// By channel, the recipients whose id the gateway would get as their address, although it is none.
     misaddressed: BTreeMap<Name, u64>,
+    /// The recipients who have not consented to profiling.
+    unprofiled: u64,
 }
 
 /// `POST /v1/campaign-checks`
@@ -77,7 +80,8 @@ pub async fn check(
     let targeting = CampaignTargeting { request: run.request(&Member::default()), ..body.targeting()? };
     let dry_run = Arc::new(DryRun::from_request(&core, targeting, active)?);
     let roundings = dry_run.roundings(&request, &mask, None)?;
-    let Tally { mut check, pseudonyms, misaddressed } = Box::pin(sample(&core, &dry_run, roundings)).await?;
+    let Tally { mut check, pseudonyms, misaddressed, unprofiled } =
+        Box::pin(sample(&core, &dry_run, roundings)).await?;
 
     let playbook = &dry_run.active.playbook;
     let is_hidden = |number: TagNumber| playbook.tags.get(&number).is_some_and(|tag| mask.hides(tag));
@@ -102,6 +106,7 @@ pub async fn check(
         check.findings.extend(
             misaddressed.iter().map(|(channel, count)| faults::misaddressed(channel, *count, recipients)),
         );
+        check.findings.extend(profiling::warning(&run.spec, playbook, unprofiled, recipients));
     }
     check.findings.extend(faults::in_reach(&check));
     check.findings.extend(run_findings(&run, &dry_run).await);
@@ -139,14 +144,22 @@ async fn sample(core: &Core, dry_run: &Arc<DryRun>, roundings: Roundings) -> Res
 
 impl Tally {
     fn add(&mut self, customer: &Customer, forecast: RunForecast, dry_run: &DryRun) {
+        let playbook = &*dry_run.active.playbook;
+        let is_unprofiled =
+            |channel: &str| !customer.consents.permits_profiling(channel, playbook, dry_run.now);
+
         self.check.customers += 1;
         match forecast.result {
             ExpectedResult::Excluded(code) => *self.check.excluded.entry(code).or_default() += 1,
-            ExpectedResult::Entered => self.check.recipients += 1,
+            ExpectedResult::Entered => {
+                self.check.recipients += 1;
+                self.unprofiled += u64::from(is_unprofiled("any"));
+            }
             ExpectedResult::Message(message) => {
                 self.check.recipients += 1;
                 self.check.deferred += u64::from(forecast.deferred_by.is_some());
-                self.add_message(customer, message, &dry_run.active.playbook, dry_run.now);
+                self.unprofiled += u64::from(is_unprofiled(&message.channel));
+                self.add_message(customer, message, playbook, dry_run.now);
             }
         }
     }

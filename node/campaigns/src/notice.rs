@@ -33,7 +33,8 @@ pub fn skipped_customers_warning(spec: &RunSpec, offers: &[&Offer], playbook: &P
     let selects_by_tags = validate_spec(spec, playbook).ok()?.is_some_and(|rule| rule.is_profiling());
     let has_personal_value =
         |offer: &&Offer| offer.value.iter().any(|value| value.reads_tags().next().is_some());
-    let fix = if !spec.is_notice && (selects_by_tags || offers.iter().any(|offer| offer.needs_profiling())) {
+    let needs_profiling = |offer: &&Offer| offer.needs_profiling(&|id| playbook.tag(id));
+    let fix = if !spec.is_notice && (selects_by_tags || offers.iter().any(needs_profiling)) {
         "set notice (--notice)"
     } else if journey.is_some_and(|journey| journey.needs_profiling()) {
         "give its journey purpose: service or purpose: regulatory"

@@ -47,7 +47,8 @@ pub fn file_card(context: &PageContext, form: &Form) -> Markup {
             h2 { "Many customers" }
             p { "A file of attributes has a column with the customer ID, and one for each attribute. A file of consents has the columns "
                 code { "customer,purpose,channel,state,at" } ", as in " code { "c-1,marketing,any,granted,2026-01-31" }
-                ". You can check and map the columns before anything is imported." }
+                " and " code { "c-1,profiling,any,granted,2026-01-31" }
+                ". Offers need consent to marketing, and rules and audiences that read attributes also need consent to profiling. You can check and map the columns before anything is imported." }
             (context.form_fields())
             (form.field("kind", "The file contains").select(kinds))
             (form.field("file", "CSV file").hint("Up to 8 MB. Load larger files with `rapport import`.").required().input("file"))

@@ -5,6 +5,8 @@
 use crate::simulator::Simulator;
 use crate::timeline::{RecordKind, SentMessage};
 use actix_web::{HttpRequest, web};
+use engine::decision::reasons::main_reason::PROFILING;
+use engine::effects::Basis;
 use engine::inputs::event::{Event, EventOutcome};
 use engine::inputs::response::{Response, TextReply};
 use engine::journeys::entry::RunEntry;
@@ -102,7 +104,10 @@ pub async fn preview(
         hidden_tag_usage.withhold(&mut customer, &active.playbook);
         *customer.journeys = Journeys::default();
     }
-    let response = JourneyPreviewAnswer::default();
+    let lacks_profiling = id.is_some()
+        && journey.needs_profiling()
+        && !customer.consents.permits_profiling("any", &*active.playbook, now);
+    let response = JourneyPreviewAnswer { lacks_profiling, ..JourneyPreviewAnswer::default() };
     let mut simulator = Simulator::new(active, now);
     simulator.gateways.refuse_orders = params.orders_fail;
     simulator.insert(&customer);
@@ -283,7 +288,11 @@ impl DryRun {
             let explanation = logged.explain(&self.id, &playbook, &self.simulator.active.priors).ok()?;
             let offer_result =
                 explanation.offer_results.iter().find(|offer_result| offer_result.offer == step.offer)?;
-            self.response.steps.last_mut()?.obstacle = Some(offer_result.code.to_owned());
+            let lacks_profiling = logged.decision.basis == Basis::ContextOnly
+                && matches!(offer_result.code, "missing_tag" | "no_text")
+                && offer.needs_profiling(&|id| playbook.tag(id));
+            let code = if lacks_profiling { PROFILING } else { offer_result.code };
+            self.response.steps.last_mut()?.obstacle = Some(code.to_owned());
             return None;
         };
         let previewed_step = self.response.steps.last_mut().filter(|_| step.send.is_none())?;

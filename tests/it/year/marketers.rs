@@ -68,8 +68,9 @@ pub fn publish_first(world: &mut World, setup: &Setup) {
         archived(offer("expired", 1)),
         json!({"id": "notice", "kind": "service", "purpose": "regulatory", "value": {"clv": 1}, "channels": ["shortcode"],
                "content": {"default": content("Prices rise", 1)}}),
-        json!({"id": "bill", "kind": "service", "purpose": "service", "value": {"clv": 1}, "channels": ["shortcode", "smsc", "relay"],
-               "content": {"default": content("Your bill", 2), "relay": {"subject": "Your bill", "text": "It is ready."}}}),
+        json!({"id": "bill", "kind": "service", "purpose": "service", "value": {"clv": 1}, "channels": ["shortcode", "smsc", "relay", "email"],
+               "content": {"default": content("Your bill", 2), "email": {"text": "The bill of {{ t.household }}"},
+                           "relay": {"subject": "Your bill", "text": "It is ready."}}}),
     ];
     let sections = [
         ("offers", offers),

@@ -6,7 +6,7 @@ kpi: {active: clv}
 explore: {start: 0, steady: 0, ramp: 1d}
 tags:
   - {id: cohort, type: int}
-  - {id: household, type: string}
+  - {id: household, type: string, personalises: true}
   - {id: phone, type: string}
   - {id: neighbour, type: string}   # another customer's number, for a planted fault
   - {id: signed_at, type: time}

@@ -72,6 +72,7 @@ pub fn send_notice(world: &mut World) {
         }
     };
     record(world, "withdrawn", world.hour - 1);
+    objectors.iter().for_each(|number| preview_personalised_bill(world, *number));
     campaigns::launch_notice(world);
     record(world, "granted", world.hour);
 }
@@ -97,6 +98,17 @@ pub fn recycle_number(world: &mut World) {
             world.after(1, move |world| reassign_number(world, &phone));
         }
     });
+}
+
+/// The placeholder needs no consent to profiling. The bill may be withheld for another reason, such as a bounced address.
+fn preview_personalised_bill(world: &World, person: usize) {
+    let request = json!({"channel": "email", "direction": "outbound", "purpose": "service", "offers": ["bill"], "look": true});
+    let preview = world.site.post(&path(person, "/decisions"), &request);
+    let expected = format!("The bill of h{}", world.books.people[person].household);
+
+    let is_filled = items(&preview["items"]).iter().all(|item| item["content"]["text"] == expected);
+    let lacks_text = items(&preview["withheld"]).iter().any(|reason| reason["code"] == "no_text");
+    world.discrepancies.require(is_filled && !lacks_text, format_args!("a personalised bill: {preview}"));
 }
 
 fn retire_number(world: &mut World, former: usize, phone: &str) {

@@ -11,8 +11,8 @@ use playbook::dictionary::{Declaration, DictionaryError, ENUM_VALUE_COUNT_MAX};
 use playbook::lawful::needs_consent;
 use playbook::vocabulary::PURPOSES;
 use playbook::{
-    Dictionary, LawfulBasis, LawfulBasisKind, Tag, TagGovernance, TagKind, TagNumber, TagTranslation,
-    ValueRange,
+    Dictionary, LawfulBasis, LawfulBasisKind, Playbook, Tag, TagGovernance, TagKind, TagNumber,
+    TagTranslation, ValueRange,
 };
 use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
@@ -110,6 +110,7 @@ pub fn declared(
                 .filter_map(|value| dictionary.enum_value(number, &value.value))
                 .collect(),
             private,
+            personalises: raw.personalises.as_ref().is_some_and(|flag| flag.value),
             money: money.is_some(),
             learn: raw.learn.as_ref().is_none_or(|learn| learn.value),
             age_max_ms,
@@ -123,6 +124,35 @@ pub fn declared(
         });
     }
     tags
+}
+
+/// Refuses `personalises` for tags that are private, or that are themselves a result of profiling.
+pub fn check_personalising(source: &Source, playbook: &Playbook, diagnostics: &mut DiagnosticSink) {
+    for raw in &source.tags {
+        let Some(flag) = raw.personalises.as_ref().filter(|flag| flag.value) else { continue };
+        let Some(tag) = playbook.tag(&raw.id.value) else { continue };
+
+        let mut updates = playbook.events.values().flat_map(|event| &event.updates);
+        let is_computed = updates.any(|update| {
+            update.change.target_tag() == Some(tag.number) && update.tags().any(|read| read != tag.number)
+        });
+        let is_stage = playbook.life_cycle.as_ref().is_some_and(|life_cycle| life_cycle.tag == tag.number);
+        let problem = if tag.private {
+            "it is private"
+        } else if playbook.models.iter().any(|model| model.tag == tag.number) {
+            "it is a model's output"
+        } else if tag.derived.is_some() || tag.is_accumulated || is_computed || is_stage {
+            "it is derived from events or other tags"
+        } else {
+            continue;
+        };
+        let message = format!("tag {} can't have personalises: {problem}", tag.id);
+        diagnostics.error(
+            flag.at,
+            message,
+            "leave personalises out; it is for data such as a name or a language",
+        );
+    }
 }
 
 /// The tag's range, group and owning team, or `None` if the playbook sets none of them.

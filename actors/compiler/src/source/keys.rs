@@ -171,7 +171,7 @@ keys! {
         "group": Text;
         /// The team that owns it.
         "owner_team": Text;
-        /// Lawful basis (GDPR, article 6). Without one, consent to `profiling` covers the tag. Decisions read no tag without this consent,
+        /// Lawful basis (GDPR, article 6). Without one, consent to `profiling` covers the tag. Rules read no tag without this consent,
         /// whatever the basis.
         "basis": OneOf(&["consent", "contract", "legal_obligation", "vital_interests", "public_task", "legitimate_interest"]);
         /// With `basis: consent`: the purpose that the customer has to consent to.
@@ -180,6 +180,8 @@ keys! {
         "purposes": List(&Expression), title("list of purposes");
         /// Rules may read the tag. Texts, scripts and reasons never name it.
         "private": Flag => false;
+        /// Placeholders and the choice of language read it without consent to profiling. Not for private, derived or model tags.
+        "personalises": Flag, since(ClusterVersion::V3) => false;
         /// `false`: no model reads it, and no training set has it. Rules and affinities still do.
         "learn": Flag => true;
         /// An amount in the tenant's currency, written as 58.70.

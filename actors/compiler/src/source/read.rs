@@ -236,6 +236,7 @@ fn tag(fields: &mut Fields<'_>) -> Option<Tag> {
     let private = fields.flag("private").is_some_and(|flag| flag.value);
     let money = fields.flag("money");
     let learn = fields.flag("learn");
+    let personalises = fields.flag("personalises");
     let range = fields.range("range");
     let group = fields.text("group");
     let owner_team = fields.text("owner_team");
@@ -265,6 +266,7 @@ fn tag(fields: &mut Fields<'_>) -> Option<Tag> {
         group,
         owner_team,
         learn,
+        personalises,
     })
 }
 

@@ -164,7 +164,7 @@ pub(crate) fn from_journey(instance: &JourneyInstance, event: JourneyEvent<'_>, 
     Fact { kind: FactKind::Journey, at, body, personal }
 }
 
-/// A trigger that met the entry rule, but started no instance.
+/// A trigger that started no instance, although it met the entry rule, or the rule lacked consent to profiling.
 pub(crate) fn from_missed_entry(journey: &Name, reason: InternedStr, at: Timestamp) -> Fact {
     let body = FactFields::new().with("journey", journey).with("event", "missed").with("reason", reason);
     Fact { kind: FactKind::Journey, at, body, personal: FactFields::new() }

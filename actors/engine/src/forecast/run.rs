@@ -3,7 +3,7 @@
 //! Every dry run and launch check counts these. Nothing is stored or sent, and budgets and stock are assumed to suffice. For audience
 //! membership, see [`CampaignSegment`](crate::profile::segment::CampaignSegment).
 
-use crate::decision::reasons::main_reason::{deferral_reason, main_reason};
+use crate::decision::reasons::main_reason::{PROFILING, deferral_reason, main_reason};
 use crate::effects::{Basis, LoggedDecision};
 use crate::forecast::preflight::passes_offer_rules;
 use crate::forecast::reach::requested_offers;
@@ -92,7 +92,7 @@ impl RunForecast {
         };
 
         RunForecast {
-            could_get: refusal_code != Some(ENTRY_CONDITION),
+            could_get: !matches!(refusal_code, Some(ENTRY_CONDITION | PROFILING)),
             would_get: refusal_code.is_none(),
             deferred_by: None,
             result,

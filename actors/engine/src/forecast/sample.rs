@@ -65,14 +65,13 @@ impl Customer {
         let lacks_profiling = decision.basis == Basis::ContextOnly;
         let results = explain(self, playbook, &request, &env, decision, true).offer_results;
         let result = results.into_iter().find(|result| result.offer == *subject && result.rank.is_none())?;
+        let needs_profiling = |actual: &str| match result.code {
+            NO_TEXT => actual.split(' ').next().is_some_and(|name| playbook.is_profiling_placeholder(name)),
+            "missing_tag" => actual.starts_with("t."),
+            _ => false,
+        };
         Some(match (result.needed, result.actual) {
-            (_, Some(actual))
-                if lacks_profiling
-                    && [NO_TEXT, "missing_tag"].contains(&result.code)
-                    && actual.starts_with("t.") =>
-            {
-                no_profiling()
-            }
+            (_, Some(actual)) if lacks_profiling && needs_profiling(&actual) => no_profiling(),
             (Some(needed), Some(actual)) => (result.code, format!("it needs {needed}: {actual}")),
             _ => (result.code, result.code.replace('_', " ")),
         })

@@ -4,6 +4,7 @@
 //! expected value, or none if already in one. A historical event triggers no entry, but the tags it changes may, since they
 //! describe the present.
 
+use crate::decision::reasons::main_reason::PROFILING;
 use crate::effects::{Effects, facts};
 use crate::inputs::Turn;
 use crate::journeys::JourneysMut;
@@ -70,7 +71,7 @@ impl JourneysMut<'_> {
         }
         let checked = self.check_run_entry(entry, journey, turn);
         let refusal_code = checked.as_ref().err().copied();
-        if matches!(refusal_code, Some(ENTRY_CONDITION | NOT_ROLLED_OUT)) {
+        if matches!(refusal_code, Some(ENTRY_CONDITION | PROFILING | NOT_ROLLED_OUT)) {
             return Ok(refusal_code);
         }
 
@@ -137,10 +138,20 @@ impl JourneysMut<'_> {
         let mut candidates: Vec<(&Arc<Journey>, Option<Name>, f64)> = Vec::new();
         for journey in journeys {
             let inputs = JourneyInputs::new(self, journey, event, turn);
-            let holds = journey.entry.when.as_ref().is_none_or(|when| when.holds(&inputs) == Some(true));
-            if !holds || journey.is_archived || !journey.is_rolled_out_to(self.id()) {
+            let verdict = check_entry_rule(journey, &inputs, event.is_some());
+            if verdict == Err(ENTRY_CONDITION) || journey.is_archived || !journey.is_rolled_out_to(self.id())
+            {
                 continue;
             }
+            if verdict.is_err() {
+                let is_historical =
+                    event.is_some_and(|event| journey.entry.is_historical(event.at, turn.now));
+                if !is_historical && self.consents_to_purpose(journey, turn) {
+                    record_missed_entry(journey, PROFILING, turn.now, effects);
+                }
+                continue;
+            }
+
             let is_overtaken = |key: Option<&Name>| {
                 event.is_some_and(|event| self.journeys.has_exit_after(&journey.id, key, event.at))
             };
@@ -150,6 +161,7 @@ impl JourneysMut<'_> {
                 }
                 Some(key) if is_overtaken(key.as_ref()) => Err(EXIT_CONDITION),
                 Some(key) => self.check_entry(journey, key.as_ref(), turn).map(|()| key),
+                None if is_key_hidden(journey, &inputs) => Err(PROFILING),
                 None => Err("no_key"),
             };
             let key = match checked {
@@ -208,8 +220,9 @@ impl Customer {
         turn: Turn<'_>,
     ) -> Result<Option<Name>, &'static str> {
         let inputs = JourneyInputs::new(self, journey, None, turn);
-        let holds = journey.entry.when.as_ref().is_none_or(|when| when.holds(&inputs) == Some(true));
-        let key = instance_key(journey, &inputs).filter(|_| holds).ok_or(ENTRY_CONDITION)?;
+        check_entry_rule(journey, &inputs, false)?;
+        let without_key = if is_key_hidden(journey, &inputs) { PROFILING } else { ENTRY_CONDITION };
+        let key = instance_key(journey, &inputs).ok_or(without_key)?;
         let is_control =
             |run_round: &RunRound| is_in_run_control(&run_round.run, entry.control_buckets, self.id());
         if journey.is_archived || !journey.is_rolled_out_to(self.id()) {
@@ -233,6 +246,13 @@ impl Customer {
         let running = self.journeys.running.iter().map(|instance| (&instance.journey, instance.entered_at));
         let past = self.journeys.past.iter().map(|instance| (&instance.journey, instance.entered_at));
         running.chain(past).any(|(journey, at)| *journey == entry.journey && at >= entry.since)
+    }
+
+    /// Whether the customer consents to the journey's purpose in some channel. Consent to profiling would not help the others.
+    fn consents_to_purpose(&self, journey: &Journey, turn: Turn<'_>) -> bool {
+        let playbook = &*turn.active.playbook;
+        let mut channels = std::iter::once("any").chain(playbook.channels.keys().map(|channel| &**channel));
+        channels.any(|channel| self.consents.permits(&journey.purpose, channel, playbook, turn.now))
     }
 
     fn is_running(&self, journey: &Journey, key: Option<&Name>) -> bool {
@@ -273,6 +293,30 @@ impl Customer {
             }
         }
     }
+}
+
+/// The error is a reason code. The rule is never evaluated with tags that it may not read, so the code reveals nothing about them.
+fn check_entry_rule(
+    journey: &Journey,
+    inputs: &JourneyInputs<'_>,
+    has_event: bool,
+) -> Result<(), &'static str> {
+    let Some(when) = &journey.entry.when else { return Ok(()) };
+    let is_undecided = match when.holds(inputs) {
+        Some(true) => return Ok(()),
+        // `has(t.x)` is false for a hidden tag, but an event's data or a product may have decided the rule.
+        Some(false) => !has_event && !when.reads_products(),
+        None => true,
+    };
+    Err(if is_undecided && !inputs.may_read_tags && when.is_profiling() {
+        PROFILING
+    } else {
+        ENTRY_CONDITION
+    })
+}
+
+fn is_key_hidden(journey: &Journey, inputs: &JourneyInputs<'_>) -> bool {
+    !inputs.may_read_tags && journey.entry.key.as_ref().is_some_and(|key| key.reads_tags().next().is_some())
 }
 
 fn record_missed_entry(journey: &Journey, reason: &'static str, now: Timestamp, effects: &mut Effects) {

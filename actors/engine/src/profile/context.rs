@@ -52,6 +52,23 @@ impl<'a> DecisionInputs<'a> {
 }
 
 impl DecisionInputs<'_> {
+    /// A tag's value for a placeholder or the choice of language, in a text of this purpose, if that is known.
+    pub(crate) fn text_tag(&self, number: TagNumber, purpose: Option<&str>) -> Option<&TagValue> {
+        if self.basis == Basis::Full {
+            return self.tag(number);
+        }
+
+        let tag = self.playbook.tags.get(&number)?;
+        let purposes = tag.purposes();
+        let is_permitted = purposes.is_empty() || purposes.iter().any(|listed| purpose == Some(&**listed));
+        if tag.personalises && is_permitted { self.customer.declared_tag(tag, self.now) } else { None }
+    }
+
+    /// Whether a placeholder has no value for lack of consent to profiling.
+    pub(crate) fn hides_placeholder(&self, name: &str) -> bool {
+        self.basis == Basis::ContextOnly && self.playbook.is_profiling_placeholder(name)
+    }
+
     /// A tag's value for the learned models. Rechecks that the tag is learnable, since that may have changed after training.
     pub(crate) fn training_tag(&self, tag: TagNumber) -> Option<&TagValue> {
         let tag =

@@ -45,6 +45,15 @@ pub struct Localiser<'a> {
 
 impl<'a> Localiser<'a> {
     pub fn new(inputs: &'a DecisionInputs<'_>, revision: Revision) -> Localiser<'a> {
+        Localiser::for_purpose(inputs, inputs.request.purpose.as_deref(), revision)
+    }
+
+    /// Like `new`, for a text whose purpose is not that of the request.
+    pub(crate) fn for_purpose(
+        inputs: &'a DecisionInputs<'_>,
+        purpose: Option<&str>,
+        revision: Revision,
+    ) -> Localiser<'a> {
         let DecisionInputs { customer, playbook, now, .. } = *inputs;
         let languages = &playbook.languages;
         let tag_text = |tag: TagNumber| {
@@ -57,7 +66,9 @@ impl<'a> Localiser<'a> {
         };
         let customer_language = match inputs.context("language") {
             Some(Scalar::Text(text)) => Some(text),
-            _ => languages.tag.and_then(tag_text),
+            _ => languages.tag.and_then(|tag| {
+                tag_text(tag).or_else(|| text_of(playbook, tag, inputs.text_tag(tag, purpose)?))
+            }),
         };
         let tone = languages.tone_tag.and_then(tag_text);
         let phrases =

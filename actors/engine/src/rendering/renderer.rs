@@ -171,7 +171,7 @@ impl<W: Fn(&str, &Localiser<'_>) -> Option<Operand>> Renderer<'_, W> {
 
     fn tag_operand(&self, id: &str, localiser: &Localiser<'_>) -> Option<Operand> {
         let tag = self.localiser.playbook.tag(id).filter(|tag| !tag.private)?;
-        Some(localiser.operand(tag.number, self.inputs.tag(tag.number)?))
+        Some(localiser.operand(tag.number, self.inputs.text_tag(tag.number, Some(self.purpose))?))
     }
 }
 

@@ -49,7 +49,8 @@ impl Customer {
         let content = localiser
             .content(&default_contents, &message.variants, channel)
             .ok_or(StepTextError::StepRemoved)?;
-        let rendered = renderer.content(content).map_err(StepTextError::Unrenderable)?;
+        let rendered =
+            renderer.content(content).map_err(|error| StepTextError::from_render(error, &inputs))?;
         if rendered.content.is_blank() {
             return Err(StepTextError::Unrenderable(RenderError::Missing));
         }
@@ -145,8 +146,7 @@ impl Customer {
         let MessageSample { content, missing, .. } = self.preview_step(key, request, None, turn)?;
         let error = match (check_only_while(step, &inputs), missing.into_iter().next()) {
             (Err(error), _) => error,
-            (_, Some(_)) if inputs.basis == Basis::ContextOnly => return Some(no_profiling()),
-            (_, Some(name)) => StepTextError::Unrenderable(RenderError::Unknown(name)),
+            (_, Some(name)) => StepTextError::from_render(RenderError::Unknown(name), &inputs),
             _ if content.is_blank() => StepTextError::Unrenderable(RenderError::Missing),
             _ => {
                 let channel = Some(request.channel.clone());
@@ -199,6 +199,10 @@ fn check_only_while(message: &MessageStep, inputs: &DecisionInputs<'_>) -> Resul
     let Some(rule) = message.only_while.as_ref().filter(|rule| rule.holds(inputs) != Some(true)) else {
         return Ok(());
     };
+    if inputs.basis == Basis::ContextOnly && rule.is_profiling() && rule.holds(inputs).is_none() {
+        return Err(StepTextError::NoProfiling);
+    }
+
     // A tag may have become private since this version of the journey was published.
     let text = rule.public_text();
     let mut tags = rule.reads_tags().filter_map(|number| inputs.playbook.tags.get(&number));
@@ -217,7 +221,7 @@ fn renderer<'a>(
     event: &'a [(Name, Value)],
     turn: Turn<'_>,
 ) -> Renderer<'a, impl Fn(&str, &Localiser<'_>) -> Option<Operand> + use<'a>> {
-    let localiser = Localiser::new(inputs, Revision::for_version(turn.version));
+    let localiser = Localiser::for_purpose(inputs, Some(purpose), Revision::for_version(turn.version));
     let fields = move |name: &str, localiser: &Localiser<'_>| {
         let field = name.strip_prefix("event.").unwrap_or(name);
         Operand::from_event_field(&event.iter().find(|(key, _)| **key == *field)?.1, localiser)
@@ -258,14 +262,24 @@ pub(crate) enum StepTextError {
     Unrenderable(RenderError),
     /// The message is obsolete: this rule no longer holds.
     Obsolete(String),
+    /// Its text or its rule needs tags, and the customer has not consented to profiling.
+    NoProfiling,
 }
 
 impl StepTextError {
+    fn from_render(error: RenderError, inputs: &DecisionInputs<'_>) -> Self {
+        match error {
+            RenderError::Unknown(name) if inputs.hides_placeholder(&name) => StepTextError::NoProfiling,
+            other => StepTextError::Unrenderable(other),
+        }
+    }
+
     /// The code shown in the list of unsent messages.
     pub fn code(&self) -> InternedStr {
         match self {
             StepTextError::StepRemoved | StepTextError::Unrenderable(_) => NO_TEXT,
             StepTextError::Obsolete(_) => "not_applicable",
+            StepTextError::NoProfiling => PROFILING,
         }
     }
 
@@ -274,6 +288,7 @@ impl StepTextError {
             StepTextError::StepRemoved => "its text is no longer in the playbook".into(),
             StepTextError::Unrenderable(error) => error.detail(),
             StepTextError::Obsolete(rule) => format!("it is sent only while {rule}"),
+            StepTextError::NoProfiling => no_profiling().1,
         }
     }
 }

@@ -1,8 +1,9 @@
 //! Finds silent programmes and failing orders in the daily counts. It reads no customers.
 
-use crate::results::counts::Activity;
+use crate::results::counts::{Activity, ENTERED};
 use crate::results::rows::read_activity;
 use actix_web::{HttpRequest, web};
+use engine::decision::reasons::main_reason::PROFILING;
 use engine::effects::regulatory::CANCELLATION_CODES;
 use engine::sending::at_most_once::DOUBTFUL;
 use futures_util::future::try_join_all;
@@ -24,6 +25,8 @@ const DAYS: i32 = 7;
 const CUSTOMERS_MIN: u64 = 100;
 const SENT_PERCENT_MIN: u64 = 5;
 const FAILED_ORDERS_PERCENT_MAX: u64 = 20;
+/// Missing consent is no matter of chance, so fewer triggers suffice.
+const MISSED_ENTRIES_MIN: u64 = 10;
 /// Some acceptances always come too late.
 const REFUSED_MIN: u64 = 10;
 const REFUSED_PERCENT_MAX: u64 = 10;
@@ -40,6 +43,9 @@ pub async fn show(request: HttpRequest, core: web::Data<Core>) -> ApiResult<Atte
     let mut items = Vec::from_iter(playbook.orders.keys().filter_map(|id| failing_order(id, &week)));
     items.extend(week.refused.keys().filter_map(|offer| refused_offer(offer, &week)));
     items.extend(playbook.orders.keys().filter_map(|id| orders_in_doubt(id, &week)));
+    for journey in playbook.journeys.iter().filter(|journey| !journey.is_archived) {
+        items.extend(entries_without_consent(&journey.id, &week));
+    }
     for origin in sending_steps(&playbook) {
         items.extend(confirmed_silence(&core, &origin, &week, Rounding::default()).await?);
     }
@@ -109,6 +115,22 @@ fn silence(origin: &Origin, week: &Activity, rounding: Rounding) -> Option<Atten
 
 fn is_silent(total: u64, failed: u64) -> bool {
     total >= CUSTOMERS_MIN && (total - failed) * 100 < total * SENT_PERCENT_MIN
+}
+
+fn entries_without_consent(journey: &Name, week: &Activity) -> Option<AttentionItem> {
+    let counts = week.entries.get(&**journey)?;
+    let failed = *counts.get(PROFILING)?;
+    let entered = counts.get(ENTERED).copied().unwrap_or(0);
+    let total = failed + entered;
+
+    (failed >= MISSED_ENTRIES_MIN && entered * 100 < total * SENT_PERCENT_MIN).then(|| AttentionItem {
+        kind: "journey".into(),
+        id: Name::clone(journey),
+        step: None,
+        total,
+        failed,
+        reason: PROFILING.to_owned(),
+    })
 }
 
 fn failing_order(id: &Name, week: &Activity) -> Option<AttentionItem> {

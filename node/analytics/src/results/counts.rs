@@ -5,6 +5,7 @@
 
 use crate::results::funnel::FunnelAdjustment;
 use crate::results::rows::Additive;
+use engine::decision::reasons::main_reason::PROFILING;
 use engine::offers::response_window::REPEATED;
 use engine::state::measurement::results::ROUNDS_SERIES;
 use node_api::origin::{MessageTotals, PlaybookUse};
@@ -16,6 +17,8 @@ use playbook::{Name, Timestamp};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
+/// The journey event, and the key of [`Activity::entries`], for an entry.
+pub const ENTERED: &str = "entered";
 /// Maximum distinct offers, channels, segments and arms per day. Further offers are reported in the row `none`.
 const BREAKDOWN_KEYS_MAX: usize = 5_000;
 /// Maximum distinct agent reasons per offer and day. Further ones count as `other`.
@@ -510,6 +513,9 @@ pub struct Activity {
     /// Acceptances that were refused, by offer and code. Since `ClusterVersion::V3`.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub refused: BTreeMap<String, BTreeMap<String, u64>>,
+    /// By journey, its entries ([`ENTERED`]), and those missed for lack of consent ([`PROFILING`]). Since `ClusterVersion::V3`.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub entries: BTreeMap<String, BTreeMap<String, u64>>,
 }
 
 /// Agent feedback on the recommendations of one offer.
@@ -688,6 +694,7 @@ impl Activity {
                 body.offer.as_ref()
             }
             "order" | "consent" if counts != ActivityCounts::default() => body.offer.as_ref(),
+            "journey" => return self.add_entry(body),
             _ => return has_unsent,
         };
         if let (Some(partner), Some(pays), Some(offer)) = (&body.partner, body.partner_pays, offer) {
@@ -739,6 +746,21 @@ impl Activity {
         }
 
         *self.refused.entry(offer.to_string()).or_default().entry(code.to_string()).or_default() += 1;
+        true
+    }
+
+    fn add_entry(&mut self, body: &CountedBody) -> bool {
+        let key = match (body.event.as_deref(), body.reason.as_deref()) {
+            (Some(ENTERED), _) => ENTERED,
+            (Some("missed"), Some(PROFILING)) => PROFILING,
+            _ => return false,
+        };
+        let Some(journey) = &body.journey else { return false };
+        if !ClusterVersion::V3.is_active() {
+            return false;
+        }
+
+        *self.entries.entry(journey.to_string()).or_default().entry(key.to_owned()).or_default() += 1;
         true
     }
 
@@ -801,6 +823,7 @@ impl Activity {
         self.all.merge(&other.all);
         self.unsent.add_all(&other.unsent);
         self.refused.add_all(&other.refused);
+        self.entries.add_all(&other.entries);
         for (partner, offers) in &other.leads {
             for (offer, count) in offers {
                 let existing =

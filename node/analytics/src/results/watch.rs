@@ -110,7 +110,12 @@ pub async fn read_days(
 ) -> Result<Vec<(String, Activity)>, StoreError> {
     let mut days = Vec::new();
     for day in (0..count).map(|offset| from.plus(offset).to_string()) {
-        days.extend(read_activity(store, &day).await?.map(|activity| (day, activity)));
+        let Some(mut activity) = read_activity(store, &day).await? else { continue };
+        // No report shows entries into journeys, so they alone give a day no row.
+        let entries = std::mem::take(&mut activity.entries);
+        if entries.is_empty() || activity != Activity::default() {
+            days.push((day, activity));
+        }
     }
     Ok(days)
 }

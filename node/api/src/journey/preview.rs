@@ -48,6 +48,9 @@ pub struct JourneyPreview {
 pub struct JourneyPreviewAnswer {
     /// The reason code that prevents entry; null if the customer enters.
     pub obstacle: Option<String>,
+    /// Whether the customer has not consented to profiling, so that the journey's rules read none of the attributes that they need.
+    #[serde(default)]
+    pub lacks_profiling: bool,
     /// The steps in the order in which they are reached.
     pub steps: Vec<PreviewedStep>,
     /// `end`, or the reason of an exit; null: the customer does not enter, or is still in the journey when the dry run stops.

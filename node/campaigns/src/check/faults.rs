@@ -15,7 +15,7 @@ use playbook::text_message::collect_texts;
 use playbook::{Name, Playbook, Value};
 
 /// Maximum messages checked, since a run may choose from a whole catalogue.
-const MESSAGES_MAX: usize = 100;
+pub const MESSAGES_MAX: usize = 100;
 /// Maximum messages reported for lacking an unsubscribe link.
 const WITHOUT_LINK_MAX: usize = 5;
 
@@ -68,6 +68,13 @@ pub fn in_reach(check: &LaunchCheck) -> Option<LaunchFinding> {
     let scope = if check.share == Some(1.0) { "" } else { " in the sample" };
     match (check.customers, check.recipients) {
         _ if check.rounded => None,
+        (0, _) if check.without_consent > 0 => {
+            let text = format!(
+                "no customer{scope} is in the audience now: it reads attributes, and {} have not consented to profiling",
+                check.without_consent
+            );
+            Some(finding("empty_audience", text, false))
+        }
         (0, _) => {
             Some(finding("empty_audience", format!("no customer{scope} is in the audience now"), false))
         }

@@ -78,8 +78,13 @@ fn render_candidate(
     candidate: &CandidateAnswer,
     preview: &ExplanationAnswer,
 ) -> Markup {
+    let placeholder =
+        candidate.actual.as_deref().and_then(|actual| actual.split(' ').next()).unwrap_or_default();
     let text_needs_tag = candidate.code == "no_text"
-        && candidate.actual.as_ref().is_some_and(|actual| actual.starts_with("t."));
+        && context
+            .formatter
+            .playbook()
+            .is_some_and(|playbook| playbook.is_profiling_placeholder(placeholder));
     let lacks_profiling =
         (candidate.code == "missing_tag" || text_needs_tag) && preview.decision.basis == "context_only";
     html! {

@@ -36,6 +36,40 @@ fn a_silent_step_and_a_silent_recurring_run_need_attention() {
 }
 
 #[test]
+fn a_journey_that_nobody_enters_without_consent_to_profiling_says_so_everywhere() {
+    let tenant = with_customers(DAY, 0);
+    tenant.publish_with(&[(r#"on: renewal.due, when: "t.score >= 3""#, r#"when: "t.score < 1""#)]);
+    let grant = json!([{"purpose": "marketing", "channel": "any", "state": "granted"}]);
+    let low = json!({"source": "crm", "set": {"score": 0.4}});
+    for number in 0..10 {
+        ok(&tenant.client().json("PUT", &format!("/v1/customers/c{number}/consents"), &grant));
+        ok(&tenant.client().json("PATCH", &format!("/v1/customers/c{number}/tags"), &low));
+    }
+    tenant.catch_up();
+
+    let preview = tenant.post("/v1/journey-previews", &json!({"journey": "renewal", "customer": "c0"}));
+    assert_eq!([&preview["obstacle"], &preview["lacks_profiling"]], [&json!("profiling"), &json!(true)]);
+    let look = tenant.post("/v1/campaign-checks", &json!({"run": "renew", "journey": "renewal"}));
+    assert_eq!(look["excluded"], json!({"profiling": 10}));
+    assert_eq!(
+        tenant.client().get("/v1/journeys/renewal/messages").json()["missed"],
+        json!({"profiling": 10})
+    );
+
+    let items = || tenant.client().get("/v1/attention").json()["items"].take();
+    let expected = json!([{"kind": "journey", "id": "renewal", "step": null, "total": 10, "failed": 10, "reason": "profiling"}]);
+    assert_eq!(items(), expected);
+    let home = tenant.client().get("/console/home");
+    assert!(String::from_utf8_lossy(&home.body).contains("10 of 10 triggers were missed"));
+
+    // One entry is more than 5 % of the triggers.
+    tenant.populate([0.2]);
+    tenant.catch_up();
+    assert_eq!(items(), json!([]));
+    tenant.stop();
+}
+
+#[test]
 fn refused_acceptances_are_counted_and_need_attention() {
     let orders = "orders: [{id: bundle, to: sms, cost: '2', budget: {amount: 1}}]";
     let tenant = super::Tenant::start(1, DAY, orders);

@@ -52,6 +52,35 @@ fn the_check_counts_what_the_run_then_sends_and_shows_addresses_only_to_those_wh
 }
 
 #[test]
+fn the_check_names_the_attributes_that_texts_lose_without_consent_to_profiling() {
+    let team = Team::with_links("");
+    team.add_customer(
+        "jo",
+        &json!({"phone": "+491705550111", "name": "Jo", "language": "de"}),
+        &["marketing"],
+    );
+    let warning = |campaign: &Json, code: &str| {
+        let check = team.ok("ann", "POST", CHECK, campaign);
+        let finding = check["findings"].as_array().unwrap().iter().find(|finding| finding["code"] == code);
+        finding.map(|finding| finding["text"].as_str().unwrap().to_owned())
+    };
+
+    team.publish_with("{{ t.name }}", "{{ t.name | 'you' }}");
+    let text = warning(&campaign("sms"), "no_profiling").unwrap();
+    assert!(text.starts_with("1 of 5 sampled") && text.contains("can't use language, name;"), "{text}");
+
+    let mut nobody = campaign("sms");
+    nobody["segment"] = json!("t.name == 'Jo'");
+    assert!(warning(&nobody, "empty_audience").unwrap().ends_with("1 have not consented to profiling"));
+
+    let tags = "{id: language, type: string}, {id: name, type: string}";
+    team.publish_with(tags, &tags.replace('}', ", personalises: true}"));
+    assert_eq!(warning(&campaign("sms"), "no_profiling"), None);
+    assert_eq!(team.ok("ann", "POST", CHECK, &campaign("sms"))["languages"], json!({"de": 2, "default": 3}));
+    team.stop();
+}
+
+#[test]
 fn a_fault_of_configuration_blocks_the_console_and_an_empty_audience_only_warns() {
     let team = Team::start("", None);
     let check = |channel: &str, expected: &[&str], fix: &str| {

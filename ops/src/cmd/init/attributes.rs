@@ -21,8 +21,12 @@ use serde_json::json;
 use std::collections::HashSet;
 use std::path::Path;
 
+/// The attribute of `languages.tag`, which no recipe declares.
+const LANGUAGE: &str = "  - {id: language, type: string, personalises: true}";
+/// Channels and texts need these attributes, so they are declared even without a column.
+const ALWAYS_DECLARED: [&str; 4] = ["phone", "email", "first_name", "language"];
 /// Common names of the columns that messages need, as [`name_key`] writes them.
-const SYNONYMS: [(&str, &[&str]); 4] = [
+const SYNONYMS: [(&str, &[&str]); 5] = [
     (
         "phone",
         &[
@@ -39,6 +43,7 @@ const SYNONYMS: [(&str, &[&str]); 4] = [
     ),
     ("email", &["emailaddress", "emailadresse", "mail"]),
     ("first_name", &["givenname", "vorname"]),
+    ("language", &["preferredlanguage", "lang", "locale", "sprache"]),
     ("born_on", &["dateofbirth", "birthdate", "birthday", "geburtsdatum"]),
 ];
 /// Names of the id column, the most reliable first. Without one of them, it is the first column.
@@ -114,7 +119,7 @@ impl CustomerTable {
 }
 
 impl Attributes {
-    /// An attribute for each column, and those that the channels need.
+    /// An attribute for each column, and those that messages need.
     pub fn derive(table: Option<&CustomerTable>) -> Attributes {
         let mut known = known_attributes();
         let mut taken: HashSet<String> = known.iter().map(|attribute| name_key(&attribute.id)).collect();
@@ -126,9 +131,8 @@ impl Attributes {
             };
             attributes.push(Attribute { column: Some(name.clone()), ..attribute });
         }
-        attributes.extend(
-            known.into_iter().filter(|attribute| ["phone", "email"].contains(&attribute.id.as_str())),
-        );
+        attributes
+            .extend(known.into_iter().filter(|attribute| ALWAYS_DECLARED.contains(&attribute.id.as_str())));
         Attributes(attributes)
     }
 
@@ -198,7 +202,7 @@ fn known_attributes() -> Vec<Attribute> {
         let kind = TagKind::from_name(rest.split([',', '}']).next()?)?;
         Some(Attribute { id: id.to_owned(), kind, declaration: line.to_owned(), column: None })
     };
-    SHARED.lines().filter(|line| !line.contains("type: enum")).filter_map(parse).collect()
+    SHARED.lines().chain([LANGUAGE]).filter(|line| !line.contains("type: enum")).filter_map(parse).collect()
 }
 
 fn not_a_table() -> TableError {

@@ -4,7 +4,10 @@ tenant: {zone: Europe/Berlin, currency: EUR}
 # Offers are ranked by the probability of an acceptance times their `value` under this name: customer lifetime value.
 kpi: {active: clv}
 
-# Customer attributes. Rules read them as t.ID.
+languages: {tag: language}
+
+# Customer attributes. Rules read them as t.ID, if the customer consents to profiling.
+# Placeholders and the choice of language read those with `personalises` without that consent.
 tags:
 ATTRIBUTES
 

@@ -117,6 +117,13 @@ const FEATURES: &[Feature] = &[
     },
     Feature {
         since: ClusterVersion::V3,
+        keyword: "personalises",
+        request: |client| {
+            publish_item(client, "tags", "nickname", &json!({"type": "string", "personalises": true}))
+        },
+    },
+    Feature {
+        since: ClusterVersion::V3,
         keyword: " per",
         request: |client| {
             let text = "tags: [{id: visits_today, type: int}]\n\

@@ -41,7 +41,7 @@ pub fn warn_of_missed_customers(
             );
             cx.warning(when.at, message, "add daily: \"10:00\" to evaluate it for everybody once a day");
         }
-        if let Some(fix) = fix_for_skipped_customers(journey, offers) {
+        if let Some(fix) = fix_for_skipped_customers(journey, offers, cx) {
             let message = format!(
                 "journey {id} sends only service or regulatory messages, but skips customers without consent to profiling"
             );
@@ -90,7 +90,7 @@ pub(super) fn may_become_true_with_time(condition: &Expr) -> bool {
 }
 
 /// `None` unless the journey sends only service or regulatory messages, and needs consent to profiling for them.
-fn fix_for_skipped_customers(journey: &Journey, offers: &[Offer]) -> Option<String> {
+fn fix_for_skipped_customers(journey: &Journey, offers: &[Offer], cx: &CompileContext<'_>) -> Option<String> {
     let find_offer = |id: &str| offers.iter().find(|offer| *offer.id == *id);
     let purposes = journey.sent_purposes(&|id| find_offer(id).map(|offer| &*offer.purpose));
     if purposes.is_empty() || !purposes.iter().all(|purpose| matches!(*purpose, "service" | "regulatory")) {
@@ -101,7 +101,7 @@ fn fix_for_skipped_customers(journey: &Journey, offers: &[Offer]) -> Option<Stri
     }
     let offer = journey.steps.iter().find_map(|step| match &step.action {
         Action::Offer(step) if step.send.is_some() => {
-            find_offer(&step.offer).filter(|offer| offer.needs_profiling())
+            find_offer(&step.offer).filter(|offer| offer.needs_profiling(&|id| cx.find_tag(id)))
         }
         _ => None,
     })?;

@@ -10,8 +10,9 @@ use crate::decision::reasons::talking_points::talking_points;
 use crate::decision::reasons::withheld::WithheldCounts;
 use crate::decision::script::check_text;
 use crate::decision::{DecisionEnv, LeadingOffer, Selection, choose, price_plan, recommendation_key};
-use crate::effects::{CapUse, Decision};
+use crate::effects::{Basis, CapUse, Decision};
 use crate::rendering::localiser::Localiser;
+use crate::rendering::template::RenderError;
 use crate::state::Customer;
 use playbook::base::decision_request::{DecisionRequest, OfferFilter};
 use playbook::base::limits::ITEMS_MAX;
@@ -19,6 +20,8 @@ use playbook::base::sort::SharedSort;
 use playbook::offer::Offer;
 use playbook::rules::explain::REDACTED_VALUE;
 use playbook::{Name, Playbook, Tag, Timestamp, Verdict};
+
+const NEEDS_PROFILING: &str = "may not be used without consent to profiling";
 
 /// A logged decision, replayed to give the result for each offer.
 #[derive(Clone, Debug, PartialEq)]
@@ -298,6 +301,9 @@ fn describe_exclusion(
                     let unmet_basis = cx.unmet_basis(layer.rule(offer));
                     let actual = match unmet_basis {
                         Some(basis) => format!("{name} may not be used without {basis}"),
+                        None if inputs.basis == Basis::ContextOnly && name.starts_with("t.") => {
+                            format!("{name} {NEEDS_PROFILING}")
+                        }
                         None => format!("{name} is not known"),
                     };
                     mismatch(name, actual)
@@ -306,11 +312,16 @@ fn describe_exclusion(
             }
         }
         ExclusionReason::NoText => {
-            let error = check_text(cx, offer, &Localiser::new(&cx.inputs, cx.revision)).err();
-            mismatch(
-                format!("a text for {}", request.channel),
-                error.map_or_else(String::new, |error| error.detail()),
-            )
+            let actual = match check_text(cx, offer, &Localiser::new(&cx.inputs, cx.revision)) {
+                Err(RenderError::Unknown(name))
+                    if cx.inputs.for_rules_and_texts().hides_placeholder(&name) =>
+                {
+                    format!("{name} {NEEDS_PROFILING}")
+                }
+                Err(error) => error.detail(),
+                Ok(()) => String::new(),
+            };
+            mismatch(format!("a text for {}", request.channel), actual)
         }
         ExclusionReason::Channel => {
             mismatch(format!("one of {}", offer.channels.join(", ")), request.channel.to_string())

@@ -128,6 +128,9 @@ impl<'a> DryRun<'a> {
         }
         let formatter = &self.context.formatter;
         html! {
+            @if response.lacks_profiling {
+                (ui::notice(Tone::Warn, "The customer has not consented to profiling, so the journey's rules read no attributes."))
+            }
             ol.journey-timeline {
                 @for reached in &response.steps {
                     @let step = steps::position(self.item, &reached.step).map(|index| &self.item["steps"][index]);

@@ -34,7 +34,7 @@ pub(super) const SETTINGS: &[Setting] = &[
         groups: &[("", &[
             ("default", "Language of your texts", Optional(Options::Languages), "Customers without a translation get these."),
             ("tag", "Language is in", Optional(Options::TextAttributes),
-                "As a code, such as de or pt-BR. Marketing reads it only with consent to profiling."),
+                "As a code, such as de or pt-BR. Marketing needs consent to profiling for it, unless the attribute personalises texts."),
         ])],
     },
     Setting {
@@ -188,6 +188,8 @@ pub(super) const SETTINGS: &[Setting] = &[
                 ("type", "Type", Select(Fixed(TYPES)), "Changing it later hides the stored values."),
                 ("values", "Choices", List, "For a choice, such as bronze, silver, gold."),
                 ("private", "Private", Select(NO_YES), "Rules may use a private attribute, but no text or agent sees it."),
+                ("personalises", "Personalises texts", Select(NO_YES),
+                    "For a name or a language: placeholders and translations use it without consent to profiling. Rules never do."),
             ]),
             (MORE, &[
                 ("text", "Display name", Text, ""),

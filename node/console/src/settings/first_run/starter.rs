@@ -55,11 +55,15 @@ pub(super) async fn publish(context: PageContext, payload: web::Payload) -> Resu
     Ok(page(&context, &general, &form))
 }
 
-/// The starter playbook, in the newest edition that the cluster accepts.
+/// The starter playbook, in the newest edition and with the keys that the cluster accepts.
 fn files() -> PlaybookFiles {
     let line = |Edition(number)| format!("edition: {number}");
     let accepted = Edition::newest_in(ClusterVersion::active()).min(Edition::LATEST);
-    vec![("playbook.yaml".to_owned(), STARTER.replace(&line(Edition::LATEST), &line(accepted)))]
+    let mut text = STARTER.replace(&line(Edition::LATEST), &line(accepted));
+    if !ClusterVersion::V3.is_active() {
+        text = text.replace(", personalises: true", "");
+    }
+    vec![("playbook.yaml".to_owned(), text)]
 }
 
 fn open(form: &mut Form) -> Result<General, Problem> {
@@ -81,7 +85,8 @@ fn page(context: &PageContext, general: &General, form: &Form) -> HttpResponse {
                 h2 { "Starter playbook" }
                 ul {
                     li { "Three example offers, to edit or archive under Offers" }
-                    li { "Attributes for addresses, language, contract, age and data usage" }
+                    li { "Attributes for addresses, first name, language, contract, age and data usage" }
+                    li { "Texts use the first name and the language without consent to profiling" }
                     li { "At most two marketing messages a week, and none at night" }
                 }
                 p { "Nothing is sent until you add a channel and launch a campaign. You can change all of this later under Settings." }
