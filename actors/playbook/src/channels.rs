@@ -10,6 +10,14 @@ use std::sync::Arc;
 
 /// The first columns of a channel's CSV file. Erasure and `import responses` rely on them.
 pub const CSV_ID_COLUMNS: [&str; 2] = ["customer", "contact_id"];
+/// The fields of a webhook's message or order that have a single value.
+pub const CSV_FIELDS: &str = "to line channel purpose offer script attempt at expires_at unsubscribe_url test order_id order journey ordered_at";
+
+/// Whether a channel's CSV file can have this column after its ids.
+pub fn is_csv_column(name: &str) -> bool {
+    let is_nested = matches!(name.split_once('.'), Some(("content" | "data", field)) if !field.is_empty());
+    is_nested || CSV_FIELDS.split(' ').any(|field| field == name)
+}
 
 /// A channel's configuration.
 #[derive(Clone, Debug, PartialEq, Eq)]

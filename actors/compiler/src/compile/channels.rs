@@ -295,9 +295,20 @@ pub(super) fn check_url(text: &str, at: FilePosition, label: &str, cx: &mut Comp
 
 fn path(raw: &Raw, label: &str, cx: &mut CompileContext<'_>) -> Option<Name> {
     match &raw.path {
-        Some(path) if !path.value.is_empty() => Some(path.value.as_str().into()),
+        Some(path) if !path.value.is_empty() => Some(local_path(path, label, cx)),
         _ => cx.fail(raw.kind.at, format!("{label} lacks path"), "add path"),
     }
+}
+
+/// Reports a URL, which the node would take for a directory such as `s3:`.
+pub fn local_path(path: &Text, label: &str, cx: &mut CompileContext<'_>) -> Name {
+    if path.value.contains("://") {
+        let message = format!("{label}: path {} is a URL, but a node only uses local files", path.value);
+        let fix =
+            "give a local path, and transfer the files with rclone, as in docs/how-to/query-with-sql.md";
+        cx.error_since(Edition::THIRD, path.at, message, fix.to_owned());
+    }
+    path.value.as_str().into()
 }
 
 /// Validates a broker list. `label` and `at` are the subject and position for diagnostics.

@@ -4,10 +4,7 @@ use super::context::CompileContext;
 use crate::source::Channel;
 use playbook::Name;
 use playbook::base::nearest::suggest;
-use playbook::channels::CSV_ID_COLUMNS;
-
-/// The fields of a webhook's message or order that have a single value.
-const FIELDS: &str = "to line channel purpose offer script attempt at expires_at unsubscribe_url test order_id order journey ordered_at";
+use playbook::channels::{CSV_FIELDS, CSV_ID_COLUMNS, is_csv_column};
 
 /// All columns of the file; empty if it is in JSON lines.
 pub fn compile(raw: &Channel, label: &str, cx: &mut CompileContext<'_>) -> Vec<Name> {
@@ -18,14 +15,12 @@ pub fn compile(raw: &Channel, label: &str, cx: &mut CompileContext<'_>) -> Vec<N
     let mut columns = CSV_ID_COLUMNS.map(Name::from).to_vec();
     for column in raw.columns.iter().filter(|column| !CSV_ID_COLUMNS.contains(&column.value.as_str())) {
         let name = column.value.as_str();
-        let is_nested =
-            matches!(name.split_once('.'), Some(("content" | "data", field)) if !field.is_empty());
-        if !is_nested && !FIELDS.split(' ').any(|field| field == name) {
-            let otherwise = format!("use content.FIELD, data.FIELD or {}", FIELDS.replace(' ', ", "));
+        if !is_csv_column(name) {
+            let otherwise = format!("use content.FIELD, data.FIELD or {}", CSV_FIELDS.replace(' ', ", "));
             cx.error(
                 column.at,
                 format!("{label} has an unknown column {name}"),
-                suggest(name, FIELDS.split(' '), &otherwise),
+                suggest(name, CSV_FIELDS.split(' '), &otherwise),
             );
         } else if name == "to" && raw.to.is_none() && raw.to_alias.is_none() {
             cx.error(

@@ -63,7 +63,7 @@ fn folder(raw: &Raw, cx: &mut CompileContext<'_>) -> Option<FolderSource> {
         })
     });
     let mapping = import_mapping(raw, &label, cx);
-    let Some(path) = name("path") else {
+    let Some(path) = key("path").map(|path| super::channels::local_path(path, &label, cx)) else {
         return cx.fail(
             raw.id.at,
             format!("{label} lacks path"),

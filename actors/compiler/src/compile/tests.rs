@@ -427,6 +427,22 @@ fn a_feed_has_the_keys_of_a_channel_of_its_kind_and_only_known_kinds_of_facts() 
 }
 
 #[test]
+fn a_url_is_no_path() {
+    for item in [
+        "feeds: [{id: dwh, kind: parquet, path: \"s3://lake/facts\"}]",
+        "channels: {sms: {kind: file, path: \"gs://out/sms\"}}",
+        "sources: [{id: usage, kind: folder, path: \"s3://in/usage\"}]",
+    ] {
+        for edition in [2, 3] {
+            let text = format!("edition: {edition}\noffers: [{{id: a, value: {{clv: 1}}}}]\n{item}");
+            let found = mistakes(&[("p.yaml", &text)]);
+            let diagnostic = found.iter().find(|diagnostic| diagnostic.contains("rclone")).expect(item);
+            assert_eq!(diagnostic.contains("warning"), edition == 2, "{diagnostic}");
+        }
+    }
+}
+
+#[test]
 fn feeds_are_sorted_and_a_playbook_without_them_keeps_its_id() {
     let compiled = |feeds: &str| {
         let text = format!("tags: [{{id: age, type: int}}]\noffers: [{{id: a, value: {{clv: 1}}}}]\n{feeds}");
