@@ -6,7 +6,6 @@ use crate::simulator::Simulator;
 use crate::timeline::{RecordKind, SentMessage};
 use actix_web::{HttpRequest, web};
 use engine::decision::reasons::main_reason::PROFILING;
-use engine::effects::Basis;
 use engine::inputs::event::{Event, EventOutcome};
 use engine::inputs::response::{Response, TextReply};
 use engine::journeys::entry::RunEntry;
@@ -288,7 +287,7 @@ impl DryRun {
             let explanation = logged.explain(&self.id, &playbook, &self.simulator.active.priors).ok()?;
             let offer_result =
                 explanation.offer_results.iter().find(|offer_result| offer_result.offer == step.offer)?;
-            let lacks_profiling = logged.decision.basis == Basis::ContextOnly
+            let lacks_profiling = logged.decision.basis.as_str() == "context_only"
                 && matches!(offer_result.code, "missing_tag" | "no_text")
                 && offer.needs_profiling(&|id| playbook.tag(id));
             let code = if lacks_profiling { PROFILING } else { offer_result.code };
