@@ -314,6 +314,7 @@ fn invalid_templates_and_mails_are_reported() {
         ("{% if t.debt %}a{% endif %}", "tag debt is private"),
         ("{% if t.gb > 1 %}a{% else %}b{% else %}c{% endif %}", "not balanced"),
         ("{% for a in b %}", "unknown {% %} tag"),
+        ("{% if t.gb > 9 %}a{% elsif {{ t.gb }} > 1 %}b{% endif %}", "{% elsif %} tag with {{ }} inside"),
         ("{{ t.gb | date }}", "does not fit"),
         ("Leave: *|UNSUB|*", "*|UNSUB|* looks like"),
         ("Hi %%FirstName%%", "merge tag"),

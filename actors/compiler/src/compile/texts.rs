@@ -193,14 +193,20 @@ pub fn check_literal(literal: &str, at: FilePosition, label: &dyn Display, cx: &
         literal.split("{%").skip(1).find(|rest| !rest.starts_with(|ch: char| ch.is_ascii_digit()))
     {
         let keyword = tag.trim_start_matches('-').split_whitespace().next().unwrap_or_default();
-        let message =
-            format!("{label}: it has an unknown {{% %}} tag ({keyword:.20}), which would be sent as it is");
-        cx.error_since(
-            Edition::SECOND,
-            at,
-            message,
-            "remove it; contents can use if, elsif, else, unless and comment".into(),
-        );
+        // A placeholder ends the literal, and so cuts off a tag around it.
+        let (problem, fix) = if matches!(keyword, "if" | "elsif" | "unless") && !tag.contains("%}") {
+            (
+                format!("a {{% {keyword} %}} tag with {{{{ }}}} inside it or without its end"),
+                format!("remove the inner braces, as in {{% {keyword} t.points > 100 %}}"),
+            )
+        } else {
+            (
+                format!("an unknown {{% %}} tag ({keyword:.20})"),
+                "remove it; contents can use if, elsif, else, unless and comment".to_owned(),
+            )
+        };
+        let message = format!("{label}: it has {problem}, which would be sent as it is");
+        cx.error_since(Edition::SECOND, at, message, fix);
     }
     if let Some(tag) = liquid::find_foreign_tag(literal) {
         let message = format!("{label}: {tag} looks like another tool's merge tag, and is sent as it is");
