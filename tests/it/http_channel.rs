@@ -2,6 +2,7 @@
 
 mod kannel;
 mod oauth;
+mod providers;
 pub mod system;
 
 use crate::harness::{Home, Node, rapport, until};
@@ -11,6 +12,7 @@ use playbook::Dictionary;
 use ring::hmac;
 use serde_json::{Value as Json, json};
 use std::fs;
+use std::process::Child;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, RwLock};
 use system::{Response, System};
@@ -20,9 +22,23 @@ const HASTY: &str = "timeout: 2s, retry_first: 4s, retry_most: 4s";
 /// A text that every format has to escape.
 const AWKWARD: &str = "a&b=\"c\" <d>/ü]]>\\";
 
-/// The first block of code in this language below a heading of the manual.
+/// Killed when dropped.
+struct Program(Child);
+
+impl Drop for Program {
+    fn drop(&mut self) {
+        let _ = self.0.kill();
+        let _ = self.0.wait();
+    }
+}
+
 fn recipe(heading: &str, language: &str) -> String {
-    let below = MANUAL.split_once(heading).unwrap().1.split_once(&format!("```{language}\n")).unwrap().1;
+    code_block(MANUAL, heading, language)
+}
+
+/// The first block of code in this language below a heading of a page.
+fn code_block(page: &str, heading: &str, language: &str) -> String {
+    let below = page.split_once(heading).unwrap().1.split_once(&format!("```{language}\n")).unwrap().1;
     below.split_once("```").unwrap().0.to_owned()
 }
 
@@ -156,6 +172,7 @@ fn a_wrong_http_channel_is_named_with_its_fix() {
     with("success: {status: [99]}", "not an HTTP status");
     with("receipts: {status: s, statuses: {a: delivered}}", "do not identify their message");
     with("receipts: {address: a, status: s, statuses: {a: deliverd}}", "did you mean delivered?");
+    with("replies: {address: a, text: 'b |'}", "text has an empty alternative");
     with("delivery: once", "once is not known");
 }
 

@@ -48,6 +48,10 @@ fn the_language_follows_the_cluster_version_and_the_edition() {
     check_released_hashes();
     check_warnings_become_errors();
     check_gated("edition: 3", ClusterVersion::V3);
+    check_gated(
+        "channels: {sms: {kind: http, url: 'http://a.example/', replies: {address: from, text: a | b}}}",
+        ClusterVersion::V3,
+    );
     check_gated("tags: [{id: nickname, type: string, personalises: true}]", ClusterVersion::V3);
     for feature in TEST_FEATURES.iter().filter(|feature| !feature.contains("title")) {
         assert!(!errors(feature).contains("cluster version"), "this release does not know {feature}");

@@ -15,14 +15,13 @@ use futures_util::{StreamExt, stream};
 use node_api::limits::{check_optional_id, elide_middle};
 use node_api::response::{ResponseAnswer, ResponseReport, ResponseWord};
 use node_api::text_reply::{ReplyAnswer, ReplyReport, TEXT_BYTES_MAX};
-use node_api::value::text_at;
 use node_delivery::gateway_ids;
 use node_web::access::caller::Caller;
 use node_web::admission::require_channel;
 use node_web::error::Problem;
 use node_web::personal_rows::digest;
 use node_web::{Core, HeadRequest, path_parameter, request};
-use payload::Payload;
+use payload::{MissingList, Payload, field};
 use playbook::base::customer_id::CustomerId;
 use playbook::http_channel::{HttpChannel, ReceiptMapping, ReplyMapping};
 use playbook::replies::ReplyIntent;
@@ -86,6 +85,49 @@ pub async fn record_reply(core: &Core, mut report: ReplyReport) -> Result<ReplyA
     Ok(ReplyAnswer { matched: Some(outcome.matched), ..outcome.into() })
 }
 
+/// `GET` and `POST /v1/channels/{id}/callbacks`. An item is a reply if it has a text, and a receipt if it has a status.
+pub(crate) async fn mapped_callback(
+    request: HttpRequest,
+    core: web::Data<Core>,
+    caller: Caller,
+    ChannelPath(id): ChannelPath,
+    payload: web::Payload,
+) -> Result<HttpResponse, Problem> {
+    let callback = Callback::read(&request, &core, &caller, id, payload).await?;
+    let HttpChannel { receipts, replies, .. } = &*callback.http;
+    let receipt_response = receipts.as_ref().map(|mapping| &mapping.response);
+    let reply_response = replies.as_ref().map(|mapping| &mapping.response);
+    let mut response =
+        receipt_response.or(reply_response).ok_or_else(|| no_mapping(&callback.channel, "callbacks"))?;
+    if let Some(challenge) = callback.payload.challenge() {
+        return Ok(acknowledgement("text/plain", challenge));
+    }
+
+    // Replies come first, so that a STOP does not wait for the lookup of an unknown message.
+    let mut results = Vec::new();
+    if let Some(mapping) = replies {
+        let items = callback.items_with(mapping.list_path.as_deref(), &mapping.text)?;
+        if !items.is_empty() {
+            response = &mapping.response;
+        }
+        results = apply_replies(&core, &callback, mapping, &items).await;
+    }
+
+    let mut item_count = results.len();
+    if let Some(mapping) = receipts {
+        let items = callback.items_with(mapping.list_path.as_deref(), &mapping.status)?;
+        item_count += items.len();
+        let is_list = mapping.list_path.is_some() || items.len() > 1;
+        let receipt_results = apply_receipts(&core, &caller, &callback, mapping, &items).await;
+        results.extend(receipt_results.into_iter().filter(|result| !(is_list && is_unknown_message(result))));
+    }
+
+    if item_count == 0 {
+        tracing::warn!(channel = %callback.channel, "ignored a callback with no status and no text that the channel maps");
+    }
+    acknowledge(results, response)
+}
+
 /// `GET` and `POST /v1/channels/{id}/receipts`
 pub(crate) async fn mapped_receipt(
     request: HttpRequest,
@@ -96,13 +138,26 @@ pub(crate) async fn mapped_receipt(
 ) -> Result<HttpResponse, Problem> {
     let callback = Callback::read(&request, &core, &caller, id, payload).await?;
     let mapping = callback.http.receipts.as_ref().ok_or_else(|| no_mapping(&callback.channel, "receipts"))?;
-    let items = callback.payload.items(mapping.list_path.as_deref())?;
-    let tasks = stream::iter(&items).map(|item| apply_receipt(&core, &caller, &callback, mapping, item));
-    let mut results: Vec<_> = tasks.buffer_unordered(ITEM_CONCURRENCY).collect().await;
-    // A list can include other senders' messages. Failing for those would cause pointless retries.
-    let is_unknown = |problem: &Problem| problem.status() == StatusCode::UNPROCESSABLE_ENTITY;
-    results.retain(|result| items.len() == 1 || !result.as_ref().is_err_and(is_unknown));
+    let items = callback.payload.items(mapping.list_path.as_deref(), MissingList::Invalid)?;
+    let mut results = apply_receipts(&core, &caller, &callback, mapping, &items).await;
+    results.retain(|result| items.len() == 1 || !is_unknown_message(result));
     acknowledge(results, &mapping.response)
+}
+
+async fn apply_receipts(
+    core: &Core,
+    caller: &Caller,
+    callback: &Callback,
+    mapping: &ReceiptMapping,
+    items: &[&Json],
+) -> Vec<Result<(), Problem>> {
+    let tasks = stream::iter(items).map(|item| apply_receipt(core, caller, callback, mapping, item));
+    tasks.buffer_unordered(ITEM_CONCURRENCY).collect().await
+}
+
+/// A list of receipts can include other senders' messages. Failing for those would cause pointless retries.
+fn is_unknown_message(result: &Result<(), Problem>) -> bool {
+    result.as_ref().is_err_and(|problem| problem.status() == StatusCode::UNPROCESSABLE_ENTITY)
 }
 
 async fn apply_receipt(
@@ -116,15 +171,15 @@ async fn apply_receipt(
     let response =
         mapping.statuses.get(&*status).and_then(|response| serde_json::from_value((*response).into()).ok());
     let Some(response) = response else { return Ok(()) };
-    let field = |name: &Option<Name>| name.as_ref().map(|name| callback.required(item, name)).transpose();
-    let customer = field(&mapping.customer)?.map(|id| {
+    let mapped = |name: &Option<Name>| name.as_ref().map(|name| callback.required(item, name)).transpose();
+    let customer = mapped(&mapping.customer)?.map(|id| {
         CustomerId::new(&id)
             .ok_or_else(|| Problem::bad_request("bad_customer_id", "the customer's id is not valid"))
     });
     let mut customer = customer.transpose()?;
-    let mut contact_id = field(&mapping.contact_id)?;
-    let address = field(&mapping.address)?;
-    if let Some(id) = field(&mapping.message_id)? {
+    let mut contact_id = mapped(&mapping.contact_id)?;
+    let address = mapped(&mapping.address)?;
+    if let Some(id) = mapped(&mapping.message_id)? {
         (customer, contact_id) = Some(find_message(core, callback, &id).await?).unzip();
     }
     let channel = Some(Name::clone(&callback.channel));
@@ -142,15 +197,26 @@ pub(crate) async fn mapped_reply(
 ) -> Result<HttpResponse, Problem> {
     let callback = Callback::read(&request, &core, &caller, id, payload).await?;
     let mapping = callback.http.replies.as_ref().ok_or_else(|| no_mapping(&callback.channel, "replies"))?;
+    let items = callback.payload.items(mapping.list_path.as_deref(), MissingList::Invalid)?;
+    acknowledge(apply_replies(&core, &callback, mapping, &items).await, &mapping.response)
+}
+
+async fn apply_replies(
+    core: &Core,
+    callback: &Callback,
+    mapping: &ReplyMapping,
+    items: &[&Json],
+) -> Vec<Result<(), Problem>> {
     let mut by_sender = BTreeMap::<_, Vec<&Json>>::new();
-    for item in callback.payload.items(mapping.list_path.as_deref())? {
-        by_sender.entry(text_at(item, &mapping.address)).or_default().push(item);
+    for &item in items {
+        by_sender.entry(field(item, &mapping.address)).or_default().push(item);
     }
+
     // One sender's texts keep their order: START after STOP is not the same as before it.
     let tasks = stream::iter(by_sender.into_values()).map(|items| {
-        stream::iter(items).then(|item| apply_reply(&core, &callback, mapping, item)).collect::<Vec<_>>()
+        stream::iter(items).then(|item| apply_reply(core, callback, mapping, item)).collect::<Vec<_>>()
     });
-    acknowledge(tasks.buffer_unordered(ITEM_CONCURRENCY).concat().await, &mapping.response)
+    tasks.buffer_unordered(ITEM_CONCURRENCY).concat().await
 }
 
 async fn apply_reply(
@@ -160,8 +226,7 @@ async fn apply_reply(
     item: &Json,
 ) -> Result<(), Problem> {
     // A STOP counts even if its id is missing or invalid.
-    let reply_id = match mapping.id.as_ref().and_then(|name| text_at(item, name)).filter(|id| !id.is_empty())
-    {
+    let reply_id = match mapping.id.as_ref().and_then(|name| field(item, name)).filter(|id| !id.is_empty()) {
         Some(id) if check_optional_id("id", Some(&id)).is_ok() => id,
         Some(id) => digest(&id),
         None => {
@@ -215,8 +280,15 @@ impl Callback {
         Ok(Callback { channel, http, payload, received_at: Instant::now() })
     }
 
+    /// The items that have the field `name`.
+    fn items_with(&self, list_paths: Option<&str>, name: &str) -> Result<Vec<&Json>, Problem> {
+        let mut items = self.payload.items(list_paths, MissingList::Empty)?;
+        items.retain(|item| field(item, name).is_some());
+        Ok(items)
+    }
+
     fn required(&self, item: &Json, name: &str) -> Result<String, Problem> {
-        text_at(item, name).ok_or_else(|| {
+        field(item, name).ok_or_else(|| {
             let detail =
                 format!("{name} is missing; send it, or correct the mapping of channel {}", self.channel);
             Problem::bad_request("bad_request", detail)
@@ -247,8 +319,19 @@ fn acknowledge(results: Vec<Result<(), Problem>>, body: &str) -> Result<HttpResp
     if let Some(problem) = results.into_iter().filter_map(Result::err).max_by_key(Problem::status) {
         return Err(problem);
     }
-    Ok(HttpResponse::Ok()
-        .content_type("text/plain")
+
+    // Twilio would send a plain text to the customer.
+    let content_type = match body.trim_start().as_bytes().first() {
+        Some(b'<') => "text/xml",
+        Some(b'{') => "application/json",
+        _ => "text/plain",
+    };
+    Ok(acknowledgement(content_type, body.as_bytes()))
+}
+
+fn acknowledgement(content_type: &'static str, body: &[u8]) -> HttpResponse {
+    HttpResponse::Ok()
+        .content_type(content_type)
         .insert_header(("cache-control", "no-store"))
-        .body(body.to_owned()))
+        .body(body.to_vec())
 }

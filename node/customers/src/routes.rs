@@ -84,6 +84,18 @@ pub(crate) const ROUTES: &[Route] = &[
     route!(Post, "/v1/responses", "postResponseByAddress", Respond, receipts::post_by_address)
         .summary("Report a response to the last message to an address, such as a bounce.")
         .errors(&[400, 413, 422, 429, 503]),
+    route!(Get, "/v1/channels/{id}/callbacks", "getCallback", Reply, crate::callbacks::mapped_callback)
+        .summary("Report a receipt or a reply in the query, or have `hub.challenge` echoed.")
+        .raw_query::<node_api::callback::CallbackQuery>()
+        .limits(CALLBACK_LIMITS)
+        .responds_with::<String>("text/plain")
+        .errors(&[400, 404, 413, 422, 429, 503]),
+    route!(Post, "/v1/channels/{id}/callbacks", "postCallback", Reply, crate::callbacks::mapped_callback)
+        .summary("Report receipts and replies as a form or JSON, as the channel's mappings describe them.")
+        .raw_query::<node_api::callback::CallbackQuery>()
+        .limits(CALLBACK_LIMITS)
+        .responds_with::<String>("text/plain")
+        .errors(&[400, 404, 413, 422, 429, 503]),
     route!(Get, "/v1/channels/{id}/receipts", "getMappedReceipt", Respond, crate::callbacks::mapped_receipt)
         .summary("Report a receipt in the query, as the channel's mapping `receipts` describes it.")
         .raw_query::<node_api::callback::CallbackQuery>()

@@ -269,7 +269,7 @@ fn bearer(headers: &HeaderMap) -> Option<&str> {
 /// Many gateways can't add a header to a callback. They send the token as the Basic authentication password, or in the query.
 fn callback_token(request: &ServiceRequest) -> Option<String> {
     let (_, route) = request.path().strip_prefix("/v1/channels/")?.split_once('/')?;
-    if !matches!(route, "receipts" | "replies") {
+    if !matches!(route, "callbacks" | "receipts" | "replies") {
         return None;
     }
 

@@ -1,15 +1,12 @@
 //! The manual's recipe against a real Kannel, with `fakesmsc` as its SMSC.
 
-use super::{add, contact_state, deliver, gateway_token, home, recipe};
+use super::{Program, add, contact_state, deliver, gateway_token, home, recipe};
 use crate::harness::node::free_port;
 use crate::harness::{Client, until};
 use std::fs::{self, File};
 use std::net::TcpStream;
 use std::path::Path;
-use std::process::{Child, Command, Stdio};
-
-/// Killed when dropped.
-struct Program(Child);
+use std::process::{Command, Stdio};
 
 impl Program {
     fn start(name: &str, arguments: &[&str], dir: &Path) -> Program {
@@ -17,13 +14,6 @@ impl Program {
         let mut command = Command::new(name);
         command.args(arguments).current_dir(dir).stdin(Stdio::null()).stdout(Stdio::null()).stderr(log);
         Program(command.spawn().unwrap())
-    }
-}
-
-impl Drop for Program {
-    fn drop(&mut self) {
-        let _ = self.0.kill();
-        let _ = self.0.wait();
     }
 }
 

@@ -69,6 +69,7 @@ pub fn compile(address: Name, raw: &Raw, label: &str, cx: &mut CompileContext<'_
         channel.message_id = keys.message_id.as_ref().and_then(|source| compiler.id_source(source));
         channel.receipts = keys.receipts.as_ref().and_then(|fields| compiler.receipts(fields, keys));
         channel.replies = keys.replies.as_ref().and_then(|fields| {
+            compiler.check_alternatives(fields);
             let fields = &compiler.generalise_list_paths(fields);
             let address = get(fields, "address")?;
             let text = get(fields, "text")?;
@@ -257,6 +258,21 @@ impl Compiler<'_, '_> {
         }
     }
 
+    /// Checks the paths of the form `A | B`, which nodes before `ClusterVersion::V3` read as one name.
+    fn check_alternatives(&mut self, mapping: &TextMap) {
+        for (key, paths) in &mapping.value {
+            if key == "response" || !paths.value.contains('|') {
+                continue;
+            }
+
+            self.cx.require_version(paths.at, &format!("{key}: {}", paths.value), ClusterVersion::V3);
+            if paths.value.split('|').any(|path| path.trim().is_empty()) {
+                let message = format!("{}: {key} has an empty alternative", self.label);
+                self.cx.report_unknown_name(paths.at, message, "write a path on each side of |");
+            }
+        }
+    }
+
     /// Warns of a mapping that picks an item of a list by its position. If all its paths lead into the first item of one list, returns
     /// the mapping for every item.
     fn generalise_list_paths(&mut self, raw: &TextMap) -> TextMap {
@@ -269,7 +285,7 @@ impl Compiler<'_, '_> {
         let list = prefix.replace(".0.", ".").trim_end_matches('.').to_owned();
         let message = format!("{}: the mapping names only the first item of {list}", self.label);
         self.cx.warning(raw.at, message, format!("add each: {list}, and make the paths relative to an item"));
-        if paths.iter().all(|path| path.value.starts_with(&prefix)) {
+        if paths.iter().all(|path| path.value.starts_with(&prefix) && !path.value.contains('|')) {
             for path in &mut paths {
                 path.value.replace_range(..prefix.len(), "");
             }
@@ -279,6 +295,7 @@ impl Compiler<'_, '_> {
     }
 
     fn receipts(&mut self, fields: &TextMap, keys: &HttpKeys) -> Option<ReceiptMapping> {
+        self.check_alternatives(fields);
         let fields = &self.generalise_list_paths(fields);
         let [customer, contact_id, address, message_id] =
             ["customer", "contact_id", "address", "message_id"].map(|key| get(fields, key));

@@ -1,0 +1,233 @@
+//! The manual's recipes for messaging providers, and the route that takes both receipts and replies.
+
+use super::system::{Request, System};
+use super::{Program, add, code_block, contact_state, deliver, gateway_token, response_with};
+use crate::harness::node::free_port;
+use crate::harness::{Client, Home, Node, Reply, rapport, until};
+use serde_json::{Value as Json, json};
+use std::fs;
+use std::process::Command;
+use std::sync::atomic::{AtomicUsize, Ordering};
+
+const MANUAL: &str = include_str!("../../../docs/how-to/connect-a-messaging-provider.md");
+const NUMBER: &str = "+491701234567";
+const DIGITS: &str = "491701234567";
+const TEXT: &str = "5 GB & \"more\"";
+
+/// A node with a recipe's channel, the provider that it calls, and the customer Ann.
+struct Site {
+    channel: &'static str,
+    token: String,
+    provider: System,
+    node: Node,
+    _home: Home,
+}
+
+impl Site {
+    /// The provider answers with `accepted`, in which `ID` is `m0` for the first message, then `m1`.
+    fn start(heading: &str, channel: &'static str, origin: &str, accepted: Json, sections: &str) -> Site {
+        let count = AtomicUsize::new(0);
+        let provider = System::start(move |_| {
+            let id = format!("m{}", count.fetch_add(1, Ordering::Relaxed));
+            response_with(200, &accepted.to_string().replace("ID", &id))
+        });
+        let recipe = code_block(MANUAL, heading, "yaml").replace(origin, &provider.url);
+        let home = home(channel, &recipe, sections);
+        let node = home.start();
+
+        let token = gateway_token(&node);
+        fs::write(home.path().join(format!("secrets/{channel}")), "key").unwrap();
+        fs::write(home.path().join(format!("secrets/{channel}.callback")), &token).unwrap();
+        add(&node, "ann", NUMBER, TEXT);
+        Site { channel, token, provider, node, _home: home }
+    }
+
+    fn send(&self) -> Request {
+        deliver(&self.node, "ann", self.channel);
+        contact_state(&self.node, "ann", "sent");
+        self.provider.requests().pop().unwrap()
+    }
+
+    fn callback_path(&self) -> String {
+        format!("/v1/channels/{}/callbacks?access_token={}", self.channel, self.token)
+    }
+
+    /// Through a proxy, a request needs a token.
+    fn call(&self, method: &str, path: &str, body: &str) -> Reply {
+        self.node.client().send(method, path, &[("via", "1.1 proxy")], body.as_bytes())
+    }
+
+    fn call_back(&self, body: &str) -> Reply {
+        let reply = self.call("POST", &self.callback_path(), body);
+        assert_eq!(reply.status, 200, "{body}: {reply}");
+        reply
+    }
+
+    fn has_opted_out(&self) -> bool {
+        let request = json!({"channel": self.channel, "direction": "outbound", "look": true});
+        self.node.client().decide("ann", &request).ok()["withheld"][0]["code"] == "consent"
+    }
+}
+
+/// Its one offer sends the tag `note`.
+fn home(channel: &str, recipe: &str, sections: &str) -> Home {
+    let home = super::home("", "");
+    let playbook = format!(
+        "tenant: {{zone: UTC}}\ntags: [{{id: msisdn, type: string}}, {{id: note, type: string}}]\n\
+         explore: {{start: 0, steady: 0, ramp: 1d}}\n\
+         offers: [{{id: note, purpose: marketing, value: {{clv: 1}}, channels: [{channel}], \
+         content: {{{channel}: {{template: spring, text: '{{{{ t.note }}}}'}}}}}}]\n\
+         channels:\n{recipe}\n{sections}"
+    );
+    fs::write(home.path().join("playbook/all.yaml"), playbook).unwrap();
+    home
+}
+
+fn whatsapp() -> Site {
+    let keywords = code_block(MANUAL, "Declare the button's translations", "yaml");
+    let accepted = json!({"messages": [{"id": "ID"}]});
+    Site::start("## WhatsApp", "whatsapp", "https://graph.facebook.com", accepted, &keywords)
+}
+
+fn notification(list: &str, item: &Json) -> String {
+    json!({"object": "whatsapp_business_account", "entry": [{"changes": [{"value": {list: [item]}}]}]})
+        .to_string()
+}
+
+#[test]
+fn whatsapp_registers_one_url_for_all_its_notifications() {
+    let site = whatsapp();
+    let handshake = "hub.mode=subscribe&hub.verify_token=any&hub.challenge=8215";
+    assert_eq!(site.call("GET", &format!("{}&{handshake}", site.callback_path()), "").body, b"8215");
+    assert_eq!(site.call("GET", &format!("/v1/channels/whatsapp/callbacks?{handshake}"), "").status, 401);
+
+    let request = site.send();
+    assert_eq!(request.header("authorization"), "Bearer key");
+    let body: Json = serde_json::from_str(&request.body).unwrap();
+    assert_eq!([&body["to"], &body["template"]["name"]], [NUMBER, "spring"]);
+    assert_eq!(body["template"]["components"][0]["parameters"][0]["text"], TEXT);
+
+    site.call_back(&notification("statuses", &json!({"id": "of-another-sender", "status": "delivered"})));
+    site.call_back(&notification("messages", &json!({"from": DIGITS, "id": "r1", "image": {"id": "7"}})));
+    site.call_back(&notification("errors", &json!({"code": 1})));
+    contact_state(&site.node, "ann", "sent");
+    site.call_back(&notification("statuses", &json!({"id": "m0", "status": "delivered"})));
+    contact_state(&site.node, "ann", "delivered");
+}
+
+#[test]
+fn every_way_to_stop_promotions_in_whatsapp_opts_out() {
+    let site = whatsapp();
+    site.send();
+    let message = |id: &str, kind: &str, content: Json| {
+        notification("messages", &json!({"from": DIGITS, "id": id, "type": kind, kind: content}))
+    };
+    let preference = |timestamp: u32, value: &str| {
+        notification("user_preferences", &json!({"wa_id": DIGITS, "value": value, "timestamp": timestamp}))
+    };
+
+    for (body, expected) in [
+        (message("r1", "text", json!({"body": "Hello"})), false),
+        (message("r2", "button", json!({"text": "Stop promotions", "payload": "7"})), true),
+        (message("r3", "text", json!({"body": "START"})), false),
+        (preference(1, "stop"), true),
+        (preference(2, "resume"), false),
+        (message("r4", "interactive", json!({"button_reply": {"title": "Detener promociones"}})), true),
+        (preference(2, "resume"), true),
+    ] {
+        site.call_back(&body);
+        assert_eq!(site.has_opted_out(), expected, "{body}");
+    }
+}
+
+#[test]
+fn twilio_gets_xml_back_and_only_its_incoming_messages_are_replies() {
+    let site = Site::start("## Twilio", "sms", "https://api.twilio.com", json!({"sid": "ID"}), "");
+    let body = site.send().body;
+    assert!(body.contains("&To=%2B491701234567&Body=5%20GB%20%26%20%22more%22&"), "{body}");
+    assert!(body.ends_with(&format!("%2Fcallbacks%3Faccess_token%3D{}", site.token)), "{body}");
+
+    site.call_back("MessageSid=m0&MessageStatus=undelivered&From=4711&To=%2B491701234567");
+    contact_state(&site.node, "ann", "failed");
+    assert!(!site.has_opted_out());
+
+    let stop = "MessageSid=r1&SmsStatus=received&From=%2B491701234567&To=4711&Body=Stop";
+    let reply = site.call_back(stop);
+    assert_eq!(reply.body, b"<Response></Response>");
+    assert_eq!(reply.header("content-type"), "text/xml");
+    assert!(site.has_opted_out());
+
+    let separate_route = site.callback_path().replace("/callbacks", "/replies");
+    assert_eq!(site.call("POST", &separate_route, stop).header("content-type"), "text/xml");
+}
+
+#[test]
+fn infobip_posts_receipts_and_replies_in_lists_of_the_same_name() {
+    let accepted = json!({"messages": [{"messageId": "ID", "status": {"groupName": "PENDING"}}]});
+    let site = Site::start("## Infobip", "sms", "https://ACCOUNT.api.infobip.com", accepted, "");
+    let request = site.send();
+    assert_eq!(request.header("authorization"), "App key");
+    let message = serde_json::from_str::<Json>(&request.body).unwrap()["messages"][0].take();
+    assert_eq!([&message["destinations"][0]["to"], &message["content"]["text"]], [DIGITS, TEXT]);
+    assert_eq!(
+        message["webhooks"]["delivery"]["url"],
+        format!("https://rapport.example{}", site.callback_path())
+    );
+
+    let receipt = json!({"messageId": "m0", "to": DIGITS, "status": {"groupName": "DELIVERED"}});
+    site.call_back(&json!({"results": [receipt]}).to_string());
+    contact_state(&site.node, "ann", "delivered");
+    assert!(!site.has_opted_out());
+
+    // A bad item fails the call, but not the STOP after it.
+    let replies = json!({"results": [{"text": "Hi"}, {"messageId": "r1", "from": DIGITS, "text": "STOP"}]});
+    assert_eq!(site.call("POST", &site.callback_path(), &replies.to_string()).status, 400);
+    assert!(site.has_opted_out());
+}
+
+#[test]
+#[ignore = "needs python3"]
+fn a_ussd_session_shows_an_offer_and_reports_the_choice() {
+    let sections = "suppress: [{on: rejected, scope: offer, then: 30d}]";
+    let home = home("ussd", &code_block(MANUAL, "## USSD", "yaml"), sections);
+    let node = home.start();
+    let other_number = "+491707654321";
+    for number in [NUMBER, other_number] {
+        add(&node, number, number, TEXT);
+    }
+
+    let create =
+        ["access", "token", "create", "--name", "ussd", "--role", "channel", "--server", node.server()];
+    let token = rapport(&create).assert_success().stdout;
+    let port = free_port().to_string();
+    let mut command = Command::new("python3");
+    command.args(["-c", &code_block(MANUAL, "## USSD", "python")]).env("no_proxy", "*");
+    command.envs([
+        ("PORT", port.as_str()),
+        ("RAPPORT_SERVER", node.server()),
+        ("RAPPORT_TOKEN", token.trim()),
+    ]);
+    let _adapter = Program(command.spawn().unwrap());
+    let gateway = Client::new(&format!("http://127.0.0.1:{port}"));
+    until("the adapter", || gateway.try_get("/").ok());
+
+    let menu = format!("CON {TEXT}\n1. Buy\n2. No, thanks");
+    for (session, number, text, expected) in [
+        // A code that ends in 1 buys nothing before the offer is shown.
+        ("s1", NUMBER, "1", menu.as_str()),
+        ("s1", NUMBER, "1*9", menu.as_str()),
+        ("s1", NUMBER, "1*9*1", "END Thank you."),
+        ("s1", NUMBER, "1*9*1", "END Thank you."),
+        ("s2", other_number, "", menu.as_str()),
+        ("s2", other_number, "2", "END Thank you."),
+        ("s3", other_number, "", "END There is no offer for you today."),
+    ] {
+        let form = format!("sessionId={session}&phoneNumber={}&text={text}", number.replace('+', "%2B"));
+        assert_eq!(
+            String::from_utf8(gateway.send("POST", "/", &[], form.as_bytes()).body).unwrap(),
+            expected,
+            "{form}"
+        );
+    }
+    until("one acceptance", || (node.client().get("/v1/kpis").ok()["total"]["accepted"] == 1).then_some(()));
+}
