@@ -1,7 +1,7 @@
 //! How customers are reached: each channel's adapter, and which channel is tried first.
 
-use super::TagNumber;
-use crate::addresses::AddressSource;
+use super::{Playbook, TagNumber};
+use crate::addresses::{AddressKind, AddressSource};
 use crate::base::value::Name;
 use crate::footer::Footer;
 use crate::http_channel::HttpChannel;
@@ -120,3 +120,37 @@ pub const BILLING: &str = "billing";
 
 /// The pseudo-channel that selects the customer's preferred channel.
 pub const PREFERRED: &str = "preferred";
+
+impl Playbook {
+    /// Whether an opt-out for one of two channels covers the other. The names may have any spelling.
+    pub fn are_sibling_channels(&self, first: &str, second: &str) -> bool {
+        let [first, second] =
+            [first, second].map(|input| self.vocabulary.channels.find(input).map_or(input, |name| &**name));
+        if self.is_sms(first) || self.is_sms(second) {
+            return self.is_sms(first) && self.is_sms(second);
+        }
+        if self.has_smtp_address(first) && self.has_smtp_address(second) {
+            return true;
+        }
+
+        let source = self.address_source(first);
+        source == self.address_source(second) && source.is_some_and(|source| self.is_email_source(source))
+    }
+
+    /// Whether the channel uses SMTP, or has the `to` of one that does.
+    fn has_smtp_address(&self, channel: &str) -> bool {
+        let source = self.address_source(channel);
+        let shares_source = |(name, other): (&Name, &Channel)| other.to == source && self.is_smtp(name);
+        self.is_smtp(channel) || source.is_some() && self.channels.iter().any(shares_source)
+    }
+
+    /// Tags have no type for addresses, so their id decides.
+    fn is_email_source(&self, source: AddressSource) -> bool {
+        match source {
+            AddressSource::Alias(kind) => kind == AddressKind::Email,
+            AddressSource::Tag(number) => {
+                self.tags.get(&number).is_some_and(|tag| tag.id.to_ascii_lowercase().contains("mail"))
+            }
+        }
+    }
+}

@@ -57,6 +57,7 @@ mod incremental;
 mod merges;
 mod retired_ids;
 mod excerpts;
+mod sibling_channels;
 mod sign_ins;
 mod tiers;
 mod central;

@@ -49,7 +49,7 @@ fn receive_text(ann: &mut Subject, text: TextReply) -> Result<TextOutcome, Comma
     }
 }
 
-fn text(id: &str, text: &str) -> TextReply {
+pub fn text(id: &str, text: &str) -> TextReply {
     TextReply {
         address: None,
         reply_id: id.into(),

@@ -315,6 +315,8 @@ impl ReachBody {
         let mut targeting = campaign.targeting()?;
         let control_buckets = campaign.control_buckets()?.unwrap_or(0);
         let run_params = RunParams {
+            audience: audience_rule(campaign.audience.as_deref(), campaign.segment.as_deref())
+                .map(Name::from),
             run: campaign.run.into(),
             control_buckets,
             is_notice: campaign.notice,

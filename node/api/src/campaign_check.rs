@@ -52,8 +52,8 @@ pub struct LaunchCheck {
 /// A problem that a launch check found.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct LaunchFinding {
-    /// `no_links_url`, `no_unsubscribe_link`, `no_language_tag`, `id_is_no_address`, `empty_audience`, `no_recipients`, or the code of a
-    /// campaign's warning.
+    /// `no_links_url`, `no_unsubscribe_link`, `no_language_tag`, `id_is_no_address`, `empty_audience`, `no_recipients`, `list_not_loaded`,
+    /// `no_profiling`, or the code of a campaign's warning.
     pub code: EnumStr,
     /// The problem and its fix.
     pub text: String,

@@ -2,6 +2,7 @@
 //!
 //! For the faults of configuration that it reports, see [`faults`].
 
+mod excluded_lists;
 mod faults;
 mod profiling;
 
@@ -109,6 +110,7 @@ pub async fn check(
         check.findings.extend(profiling::warning(&run.spec, playbook, unprofiled, recipients));
     }
     check.findings.extend(faults::in_reach(&check));
+    check.findings.extend(Box::pin(excluded_lists::never_loaded(&core, &run.spec, &dry_run)).await?);
     check.findings.extend(run_findings(&run, &dry_run).await);
     check.findings.sort_by_key(|finding| !finding.blocks);
 

@@ -14,6 +14,7 @@ use engine::decision::reasons::main_reason::PROFILING;
 use engine::effects::logged_decision::LoggedDecision;
 use engine::inputs::Turn;
 use engine::journeys::entry::RunEntry;
+use engine::policy::clearance::NOT_IN_AUDIENCE;
 use engine::profile::segment::CampaignSegment;
 use engine::sending::campaign::{OVER_BUDGET, RUN_ENDED};
 use engine::state::Customer;
@@ -133,7 +134,7 @@ fn current_exclusion_reason(
         CampaignSegment { rule, channel, is_notice: run.spec.is_notice }.contains(&customer, playbook, now);
     if is_member != Some(true) {
         let lacks_consent = is_member.is_none();
-        return if lacks_consent { PROFILING } else { "not_in_audience" }.to_owned();
+        return if lacks_consent { PROFILING } else { NOT_IN_AUDIENCE }.to_owned();
     }
     let exclusion_reason = match run.journey_entry() {
         None => customer

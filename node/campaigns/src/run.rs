@@ -10,12 +10,14 @@ use super::schedule::{Anchor, Interval};
 use engine::decision::stages::place::{is_open, opens_at};
 use engine::journeys::entry::RunEntry;
 use jiff::tz::TimeZone;
+use node_api::campaign::audience_rule;
 use node_api::job::ScanState;
 use node_web::masks::TagAccess;
 use node_web::scan::{Scan, ScanCounters};
 use playbook::base::decision_request::{DecisionRequest, Delivery, Direction, OfferFilter, RunParams};
 use playbook::base::hold::{Hold, HoldAttributes, HoldScope, Holds, RunDeadline};
 use playbook::base::origin::{Origin, RunRound};
+use playbook::base::version::ClusterVersion;
 use playbook::extras::OpenHours;
 use playbook::{Name, Playbook, Timestamp};
 use serde::{Deserialize, Serialize};
@@ -655,6 +657,7 @@ impl CampaignRun {
         let bucket_budget =
             cutoff.map(|cutoff| (format!("run:{}:{}", self.run, self.round).into(), limit(cutoff.parts)));
         let budgets = run_budget.into_iter().chain(bucket_budget).collect();
+        let audience = audience_rule(self.spec.audience.as_deref(), self.spec.segment.as_deref());
         let params = RunParams {
             run: self.run.as_str().into(),
             link_chars: member.link_chars,
@@ -664,6 +667,7 @@ impl CampaignRun {
             is_recurring: self.settings.interval().is_some(),
             is_notice: self.spec.is_notice,
             per_second: self.settings.per_second,
+            audience: if ClusterVersion::V3.is_active() { audience.map(Name::from) } else { None },
         };
         DecisionRequest {
             purpose: Some(Name::clone(&self.spec.purpose)),

@@ -4,7 +4,8 @@ use actix_web::web;
 use bytes::Bytes;
 use engine::profile::tags::{PatchOutcome, TagPatch};
 use engine::state::policy::overrides::OVERRIDE_TEXT_BYTES_MAX;
-use engine::state::profile::consent::PROFILING;
+use engine::state::profile::consent::{ConsentRules, PROFILING};
+use engine::decision::Revision;
 use engine::turn::{Command, Reply};
 use node_api::consent::{ConsentAnswer, ConsentBody, ConsentsAnswer, PutConsentsAnswer, StandingNoAnswer};
 use node_api::customer::{CustomerAnswer, TagsAnswer, TagsPatch};
@@ -23,6 +24,7 @@ use node_web::request::{self, Body};
 use node_web::{Core, path_parameter};
 use playbook::base::consent::ANY_CHANNEL;
 use playbook::base::customer_id::CustomerId;
+use playbook::base::version::ClusterVersion;
 use playbook::{Name, Playbook};
 use std::collections::BTreeSet;
 
@@ -48,8 +50,9 @@ pub async fn consents(core: web::Data<Core>, customer: CustomerId) -> ApiResult<
         let known_purposes =
             known_purposes.chain(playbook.default_bases.0.iter().map(|(purpose, _)| purpose.clone()));
         let purposes: BTreeSet<Name> = known_purposes.chain(["marketing".into(), PROFILING.into()]).collect();
+        let rules = ConsentRules::for_revision(playbook, Revision::for_version(ClusterVersion::active()));
         let by_channel = |purpose: Name| {
-            let permits = |id: &Name| stored.consents.permits(&purpose, id, &playbook.default_bases, now);
+            let permits = |id: &Name| stored.consents.permits(&purpose, id, rules, now);
             (purpose.clone(), channels.iter().map(|id| (id.clone(), permits(id))).collect())
         };
         purposes.into_iter().map(by_channel).collect()

@@ -21,6 +21,7 @@ use node_runtime::store::kv::Document;
 use node_web::error::Problem;
 use node_web::reply::{self, ApiResult, JsonResponse};
 use node_web::request::Body;
+use node_web::scan::lists::committed_load;
 use node_web::scan::{self, NewScan, Scan, ScanCounters, ScanKind, ScanPart};
 use node_web::{Core, path_parameter};
 use playbook::Name;
@@ -269,10 +270,6 @@ async fn find_load(
 
 fn last_load<'a>(core: &'a Core, audience: &str) -> Document<'a, i64> {
     Document::new(&*core.store, &format!("audience {audience}"))
-}
-
-fn committed_load<'a>(core: &'a Core, audience: &str) -> Document<'a, i64> {
-    Document::new(&*core.store, &format!("committed audience {audience}"))
 }
 
 fn load_response(load: i64, scan: Option<Scan>) -> JsonResponse<AudienceLoadAnswer> {

@@ -7,6 +7,7 @@ mod forecasts;
 mod dependencies;
 mod origins;
 mod deliveries;
+mod audience_changes;
 mod editing;
 mod team;
 mod launch_check;

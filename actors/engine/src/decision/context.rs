@@ -18,6 +18,7 @@ use crate::policy::holds::offers_held;
 use crate::policy::totals::CONTACT_CAPACITY;
 use crate::profile::context::DecisionInputs;
 use crate::state::policy::overrides::OverrideAction;
+use crate::state::profile::consent::ConsentRules;
 use crate::state::{Customer, Override, Revision};
 use learning::history::HistoryFeatures;
 use learning::offer_model::CustomerFeatures;
@@ -86,7 +87,8 @@ impl<'a> DecisionContext<'a> {
         env: &DecisionEnv,
     ) -> Self {
         let now = env.now;
-        let may_profile = customer.consents.permits_profiling(&request.channel, &playbook.default_bases, now);
+        let rules = ConsentRules::for_revision(playbook, env.revision);
+        let may_profile = customer.consents.permits_profiling(&request.channel, rules, now);
         let basis = if may_profile { Basis::Full } else { Basis::ContextOnly };
         let inputs = DecisionInputs { customer, playbook, request, basis, now, offer: None };
 

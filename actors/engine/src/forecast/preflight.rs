@@ -205,7 +205,7 @@ impl Preflight {
         };
         let gets_other_marketing = self.eligible_offers.iter().any(is_business_as_usual);
         // Without consent to profiling, tags can't place a customer in a segment.
-        let basis = if customer.consents.permits_profiling(&request.channel, &playbook.default_bases, now) {
+        let basis = if customer.consents.permits_profiling(&request.channel, &**playbook, now) {
             Basis::Full
         } else {
             Basis::ContextOnly

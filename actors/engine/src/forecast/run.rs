@@ -10,10 +10,11 @@ use crate::forecast::reach::requested_offers;
 use crate::inputs::Turn;
 use crate::journeys::entry::{ENTRY_CONDITION, RunEntry};
 use crate::policy::blocklists::BLOCKLIST_UNAVAILABLE;
+use crate::policy::clearance::NOT_IN_AUDIENCE;
 use crate::profile::context::DecisionInputs;
 use crate::rendering::links::parts_sent;
 use crate::rendering::localiser::Localiser;
-use crate::state::{Customer, Revision};
+use crate::state::{Customer, OutboundContent, Revision};
 use crate::turn::outcome::Outcome;
 use crate::turn::{Command, Reply};
 use learning::active::PlaybookState;
@@ -72,7 +73,11 @@ impl RunForecast {
                 let parts_charged = logged.request.run.as_ref().map(|params| params.parts_charged);
                 deferred_by = deferral_reason(&logged.decision, parts_charged).map(str::to_owned);
                 let last = decide_when_due(&mut copy, turn).unwrap_or(logged);
-                ExpectedResult::from_decision(&copy, &last, turn.active)
+                if has_left_audience(&copy) {
+                    ExpectedResult::Excluded(NOT_IN_AUDIENCE.to_owned())
+                } else {
+                    ExpectedResult::from_decision(&copy, &last, turn.active)
+                }
             }
         };
 
@@ -164,6 +169,14 @@ fn decide_when_due(copy: &mut Customer, turn: Turn<'_>) -> Option<LoggedDecision
         last = own_decision(outcome).or(last);
     }
     last
+}
+
+/// Whether time alone took the customer out of the audience while the request was deferred.
+fn has_left_audience(copy: &Customer) -> bool {
+    copy.outbox.unsent().iter().any(|unsent| {
+        *unsent.code == *NOT_IN_AUDIENCE
+            && matches!(unsent.payload.as_deref(), Some(OutboundContent::Request(request)) if is_own(request))
+    })
 }
 
 fn own_decision(outcome: Outcome) -> Option<LoggedDecision> {

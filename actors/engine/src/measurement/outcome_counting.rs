@@ -148,11 +148,7 @@ impl MeasurementMut<'_> {
 impl Customer {
     /// Which customer data may be used in a channel, outside a decision request.
     pub(crate) fn basis_at(&self, channel: &str, playbook: &Playbook, now: Timestamp) -> Basis {
-        if self.consents.permits_profiling(channel, &playbook.default_bases, now) {
-            Basis::Full
-        } else {
-            Basis::ContextOnly
-        }
+        if self.consents.permits_profiling(channel, playbook, now) { Basis::Full } else { Basis::ContextOnly }
     }
 
     /// The contribution of the customer's affinities and the history to an offer's log-odds.

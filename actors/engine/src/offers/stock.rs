@@ -6,6 +6,8 @@ use crate::inputs::{Response, ResponseTarget, Turn};
 use crate::policy::caps::{SendingSpan, is_capped};
 use crate::policy::totals::required_quota_units;
 use crate::profile::context::DecisionInputs;
+use crate::state::Revision;
+use crate::state::profile::consent::ConsentRules;
 use crate::state::{Customer, ReceiptEffect};
 use playbook::base::decision_request::{DecisionRequest, Direction};
 use playbook::base::response::ResponseKind;
@@ -60,7 +62,8 @@ impl Customer {
         let now = turn.now;
         let mut taken = Vec::new();
         for cap in playbook.caps.iter().filter(|cap| is_stock(cap)) {
-            let may_profile = self.consents.permits_profiling(&request.channel, &playbook.default_bases, now);
+            let rules = ConsentRules::for_revision(playbook, Revision::for_version(turn.version));
+            let may_profile = self.consents.permits_profiling(&request.channel, rules, now);
             let basis = if may_profile { Basis::Full } else { Basis::ContextOnly };
             let inputs = DecisionInputs {
                 customer: self,

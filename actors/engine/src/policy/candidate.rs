@@ -73,7 +73,7 @@ impl<'a> Candidate<'a> {
             channel: &contact.channel,
             purpose: &contact.purpose,
             offer: if is_offer { playbook.offer(&contact.offer) } else { None },
-            may_profile: customer.consents.permits_profiling(&contact.channel, &playbook.default_bases, now),
+            may_profile: customer.consents.permits_profiling(&contact.channel, playbook, now),
         }
     }
 

@@ -13,7 +13,7 @@ use crate::policy::quiet_hours::QuietPeriods;
 use crate::policy::totals::{is_quota, required_quota_units, total_use};
 use crate::state::policy::overrides::OverrideAction;
 use crate::state::policy::suppression::OfferSuppression;
-use crate::state::profile::consent::is_service;
+use crate::state::profile::consent::{ConsentRules, is_service};
 use crate::state::{Override, Unit};
 use playbook::arms::is_in_holdout;
 use playbook::base::limits::CONTACT_TTL_MS;
@@ -97,7 +97,11 @@ impl<'a> ContactPolicy<'a> {
             return *is_permitted;
         }
 
-        let is_permitted = customer.consents.permits(purpose, channel, &playbook.default_bases, now);
+        let rules = match candidate.occasion {
+            Occasion::Deciding { revision, .. } => ConsentRules::for_revision(playbook, revision),
+            Occasion::Sending { .. } => playbook.into(),
+        };
+        let is_permitted = customer.consents.permits(purpose, channel, rules, now);
         cache.push((purpose, is_permitted));
         is_permitted
     }

@@ -4,25 +4,32 @@
 //! Invariant I5: no contact is dispatched without valid consent.
 
 use crate::effects::TakenUnit;
-use crate::policy::candidate::Candidate;
+use crate::policy::candidate::{Candidate, Occasion};
 use crate::policy::caps::{SendingSpan, is_capped};
 use crate::policy::checks::ContactPolicy;
 use crate::policy::quiet_hours::{QuietHold, QuietPeriods};
 use crate::policy::totals::required_quota_units;
 use crate::policy::windows::next_quiet_start;
+use crate::profile::segment::{CampaignSegment, compile_run_audience};
 use crate::state::policy::contact_history::is_journey_subject;
 use crate::state::policy::contact_history::{EXTERNAL, MESSAGE};
+use crate::state::profile::consent::PROFILING;
 use crate::state::{Contact, Customer};
+use playbook::base::decision_request::DecisionRequest;
 use playbook::base::word::InternedStr;
 use playbook::contact_rules::{CapSubject, CountedContacts, OnQuiet};
 use playbook::offer::Offer;
 use playbook::{Name, Playbook, Rule, Timestamp};
 
+/// The customer is outside a campaign run's audience.
+pub const NOT_IN_AUDIENCE: InternedStr = "not_in_audience";
+
 /// A reason why a contact may not be sent now.
 #[derive(Clone, Debug, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
 pub struct Objection {
     /// expired, not_reserved, offer_gone, journey_gone, not_rolled_out, not_yet_valid, no_longer_valid, channel, not_eligible,
-    /// not_applicable, consent, a code of [`super::blocklists`], calendar, paused, refused, suppressed, blocked, holdout, cap or quiet_hours.
+    /// not_applicable, not_in_audience, profiling, consent, a code of [`super::blocklists`], calendar, paused, refused, suppressed, blocked,
+    /// holdout, cap or quiet_hours.
     #[serde(deserialize_with = "playbook::base::word::deserialize_interned")]
     pub code: InternedStr,
     pub detail: String,
@@ -51,6 +58,11 @@ pub fn send_objections(
     }
     if let Some((code, detail)) = check_playbook(contact, candidate) {
         object(code, detail, None);
+    }
+    if let Occasion::Sending { request: Some(request), .. } = candidate.occasion
+        && let Some((code, detail)) = check_audience(request, customer, playbook, now)
+    {
+        object(code, detail.to_owned(), None);
     }
 
     if !policy.has_consent(candidate) {
@@ -97,6 +109,34 @@ pub fn send_objections(
         });
     }
     objections
+}
+
+/// The code and detail of an objection, if the run that made this request would no longer select the customer. A regulatory message is
+/// owed to those who were selected.
+pub(crate) fn check_audience(
+    request: &DecisionRequest,
+    customer: &Customer,
+    playbook: &Playbook,
+    now: Timestamp,
+) -> Option<(InternedStr, &'static str)> {
+    let text = request.run.as_ref()?.audience.as_ref()?;
+    if request.purpose.as_deref() == Some("regulatory") {
+        return None;
+    }
+    let Some(rule) = compile_run_audience(text, playbook) else {
+        return Some((
+            NOT_IN_AUDIENCE,
+            "the playbook has lost a tag or an audience that its campaign selects by",
+        ));
+    };
+
+    let segment =
+        CampaignSegment { rule: Some(&rule), channel: &request.channel, is_notice: request.is_notice() };
+    match segment.contains(customer, playbook, now) {
+        Some(true) => None,
+        Some(false) => Some((NOT_IN_AUDIENCE, "the customer left its campaign's audience while it waited")),
+        None => Some((PROFILING, "its campaign's audience needs consent to profiling, which has ended")),
+    }
 }
 
 /// The latest time at which a contact sent now may arrive: its expiry, or the start of its next quiet hours.

@@ -12,7 +12,7 @@ use playbook::base::command_error::CommandError;
 use playbook::base::consent::{CONSENT_AT_MS_MIN, ConsentRecord, ConsentState};
 use playbook::base::limits::FUTURE_MAX_MS;
 use playbook::base::version::ClusterVersion;
-use playbook::{Timestamp, Vocabulary};
+use playbook::{Playbook, Timestamp, Vocabulary};
 
 /// The fields of the reply to a call with consents.
 pub(crate) struct ConsentOutcome {
@@ -68,7 +68,7 @@ impl ProfileMut<'_> {
             recorded: recorded + grant_count,
             prevailing_opt_outs,
             matched,
-            is_superseded: self.is_any_superseded(records, vocabulary),
+            is_superseded: self.is_any_superseded(records, &turn.active.playbook),
         });
 
         if !new_facts.is_empty() {
@@ -96,7 +96,8 @@ impl ProfileMut<'_> {
         if !is_dated || is_recent && self.consents.is_new(&record) {
             // A node of release 0.3 dates an undated opt-out by its own clock, so while there can be one, any recent time may be wrong.
             let since = if turn.version >= ClusterVersion::V3 { now.max(record.at) } else { record.at };
-            record.at = self.consents.latest_grant_after(&record, since).unwrap_or(record.at);
+            record.at =
+                self.consents.latest_grant_after(&record, since, &turn.active.playbook).unwrap_or(record.at);
         }
         self.record_consent(record, new_facts)
     }
@@ -119,7 +120,7 @@ impl ProfileMut<'_> {
         for record in records.iter().filter(|record| record.state == ConsentState::Granted) {
             let mut grant = vocabulary.normalize_consent(record);
             if grant.at == ConsentRecord::undated() {
-                let opt_out = self.consents.prevailing_opt_out(&grant).cloned();
+                let opt_out = self.consents.prevailing_opt_out(&grant, &turn.active.playbook).cloned();
                 grant.at = opt_out.as_ref().map_or(turn.now, |opt_out| opt_out.at);
                 prevailing_opt_outs.extend(opt_out);
             }
@@ -152,11 +153,12 @@ impl ProfileMut<'_> {
 }
 
 impl Customer {
-    fn is_any_superseded(&self, records: &[ConsentRecord], vocabulary: &Vocabulary) -> bool {
+    fn is_any_superseded(&self, records: &[ConsentRecord], playbook: &Playbook) -> bool {
+        let vocabulary = &playbook.vocabulary;
         records.iter().any(|record| {
             let mut readings = vocabulary.expand_opt_out(record, records);
             readings.push(vocabulary.normalize_consent(record));
-            readings.iter().any(|reading| self.consents.is_superseded(reading))
+            readings.iter().any(|reading| self.consents.is_superseded(reading, playbook))
         })
     }
 

@@ -4,6 +4,7 @@ use crate::effects::Basis;
 use crate::profile::context::DecisionInputs;
 use crate::state::Customer;
 use playbook::base::decision_request::{DecisionRequest, Direction};
+use playbook::rules::Scope;
 use playbook::{Name, Playbook, Rule, Timestamp};
 
 /// The rule that selects a campaign's customers.
@@ -21,7 +22,7 @@ impl CampaignSegment<'_> {
     pub fn contains(self, customer: &Customer, playbook: &Playbook, now: Timestamp) -> Option<bool> {
         let Some(rule) = self.rule else { return Some(true) };
         let may_read_tags =
-            self.is_notice || customer.consents.permits_profiling(self.channel, &playbook.default_bases, now);
+            self.is_notice || customer.consents.permits_profiling(self.channel, playbook, now);
         let basis = if may_read_tags { Basis::Full } else { Basis::ContextOnly };
         let request = DecisionRequest::new(Name::clone(self.channel), Direction::Outbound);
         let inputs = DecisionInputs { customer, playbook, request: &request, basis, now, offer: None };
@@ -40,4 +41,18 @@ pub fn is_member(
 ) -> bool {
     CampaignSegment { rule: Some(rule), channel, is_notice: false }.contains(customer, playbook, now)
         == Some(true)
+}
+
+/// Compiles the rule that a run's request carries. `None` if the playbook has lost something that it names.
+///
+/// This runs in a turn, so the scope has only the tags and audiences that the text may name.
+pub(crate) fn compile_run_audience(text: &str, playbook: &Playbook) -> Option<Rule> {
+    let tags = playbook.tags.values().filter(|tag| text.contains(&*tag.id));
+    let mut scope = Scope::from_tags(&playbook.dictionary, tags).with_zone(playbook.tenant.zone.clone());
+    for (id, audience) in &playbook.audiences {
+        if text.contains(&**id) {
+            scope.add_audience(id, audience);
+        }
+    }
+    Rule::compile(text, &scope).ok()
 }

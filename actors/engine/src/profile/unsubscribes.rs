@@ -51,11 +51,6 @@ impl Customer {
     }
 
     fn permits_contact(&self, contact: &Contact, turn: Turn<'_>) -> bool {
-        self.consents.permits(
-            &contact.purpose,
-            &contact.channel,
-            &turn.active.playbook.default_bases,
-            turn.now,
-        )
+        self.consents.permits(&contact.purpose, &contact.channel, &*turn.active.playbook, turn.now)
     }
 }

@@ -18,7 +18,7 @@ use crate::state::snapshot::logged::decision_inputs;
 use crate::state::{ContactHistory, Customer, IdHash, Revision};
 use playbook::Timestamp;
 use playbook::base::command_error::CommandError;
-use playbook::base::decision_request::{DecisionRequest, Delivery, Direction};
+use playbook::base::decision_request::{DecisionRequest, Delivery, Direction, RunParams};
 use playbook::base::origin::Origin;
 use playbook::base::zones::active_tzdb_version;
 use playbook::channels::PREFERRED;
@@ -76,8 +76,9 @@ impl SendingMut<'_> {
             }
         };
         let parts = params.parts_charged;
-        let run = Some(Box::new(params));
-        let charged_request = DecisionRequest { run: run.clone(), ..pending.request.clone() };
+        // No decision reads the audience's rule, so the log omits it.
+        let run = Some(Box::new(RunParams { audience: None, ..params.clone() }));
+        let charged_request = DecisionRequest { run: Some(Box::new(params)), ..pending.request.clone() };
         let pending = PendingRequest { request: &charged_request, ..*pending };
         let mut recorded =
             self.record_effects(&pending, DecisionRequest { run, ..request }, decided, env, before, turn);

@@ -2,6 +2,7 @@
 
 use crate::effects::Effects;
 use crate::inputs::Turn;
+use crate::policy::clearance::check_audience;
 use crate::policy::holds::CODE;
 use crate::sending::SendingMut;
 use crate::sending::send_and_retry::{MessageToSend, PendingRequest};
@@ -42,6 +43,10 @@ impl SendingMut<'_> {
                 ));
             }
             Some(OutboundContent::Request(request)) => {
+                if let Some((code, detail)) = check_audience(&request, self, &turn.active.playbook, turn.now)
+                {
+                    return Err(CommandError::new(code, detail));
+                }
                 let request = DecisionRequest {
                     request_id: None,
                     contact_key: None,

@@ -11,7 +11,7 @@ use crate::decision::reasons::main_reason::main_reason;
 use crate::effects::{Decision, Effects, OutboundMessage};
 use crate::inputs::Turn;
 use crate::policy::blocklists::retry_after_ms;
-use crate::policy::clearance::{arrival_deadline, send_objections};
+use crate::policy::clearance::{arrival_deadline, check_audience, send_objections};
 use crate::policy::holds::{contact_hold_attributes, customer_keys, find_blocking_hold};
 use crate::policy::quiet_hours::QuietHold;
 use crate::sending::SendingMut;
@@ -314,6 +314,9 @@ impl SendingMut<'_> {
         }
         if let Some(refusal) = self.check_delivery_channel(request, &turn.active.playbook) {
             return self.abandon_request(request, refusal.code, &refusal.detail, turn, effects);
+        }
+        if let Some((code, detail)) = check_audience(request, self, &turn.active.playbook, turn.now) {
+            return self.abandon_request(request, code, detail, turn, effects);
         }
 
         self.as_policy().free_contact_capacity(turn);

@@ -25,6 +25,7 @@ impl Revision {
     /// Texts keep the digits of small amounts, such as 0.002.
     /// Stopping an experiment does not hold a journey with the same id.
     /// An offer whose acceptance would be refused is withheld.
+    /// An opt-out for an SMS or e-mail channel covers its siblings.
     /// Linear tiers rank all offers, instead of rescoring the best 80 of the base tier.
     pub const R3: Revision = Revision(3);
 

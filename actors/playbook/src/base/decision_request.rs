@@ -64,6 +64,9 @@ pub struct RunParams {
     /// The run's rate, at which its deferred messages are spread; 0: they are not. Since `ClusterVersion::V2`.
     #[serde(default, skip_serializing_if = "is_zero")]
     pub per_second: u32,
+    /// The rule of the run's audience and segment, which a message that has waited must still meet. Since `ClusterVersion::V3`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub audience: Option<Name>,
 }
 
 fn is_zero(number: &u32) -> bool {
@@ -73,9 +76,10 @@ fn is_zero(number: &u32) -> bool {
 /// Rows are positional, so only trailing fields may be omitted.
 impl Serialize for RunParams {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        let has_rate = !is_zero(&self.per_second);
+        let has_audience = self.audience.is_some();
+        let has_rate = has_audience || !is_zero(&self.per_second);
         let has_flag = has_rate || self.is_notice;
-        let count = 6 + usize::from(has_flag) + usize::from(has_rate);
+        let count = 6 + usize::from(has_flag) + usize::from(has_rate) + usize::from(has_audience);
         let mut fields = serializer.serialize_struct("RunParams", count)?;
         fields.serialize_field("run", &self.run)?;
         fields.serialize_field("link_chars", &self.link_chars)?;
@@ -88,6 +92,9 @@ impl Serialize for RunParams {
         }
         if has_rate {
             fields.serialize_field("per_second", &self.per_second)?;
+        }
+        if has_audience {
+            fields.serialize_field("audience", &self.audience)?;
         }
         fields.end()
     }
@@ -242,7 +249,9 @@ mod tests {
         let resent = DecisionRequest { explicit_origin: Some(Box::new(Origin::Resend)), ..plain.clone() };
         let params = RunParams { per_second: 20, ..RunParams::default() };
         let with_rate = DecisionRequest { run: Some(Box::new(params)), ..plain.clone() };
-        for request in [plain, filtered, keyed, with_run, resent, with_rate] {
+        let params = RunParams { audience: Some("t.debt > 0".into()), ..RunParams::default() };
+        let with_audience = DecisionRequest { run: Some(Box::new(params)), ..plain.clone() };
+        for request in [plain, filtered, keyed, with_run, resent, with_rate, with_audience] {
             let decoded: DecisionRequest = rmp_serde::from_slice(&encode(&request)).expect("readable");
             assert_eq!(decoded, request);
         }

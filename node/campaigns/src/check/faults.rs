@@ -130,6 +130,6 @@ fn has_link(content: &Value) -> bool {
     texts.into_iter().flat_map(placeholders).any(|placeholder| LINK_PLACEHOLDERS.contains(&placeholder.name))
 }
 
-fn finding(code: &'static str, text: String, blocks: bool) -> LaunchFinding {
+pub fn finding(code: &'static str, text: String, blocks: bool) -> LaunchFinding {
     LaunchFinding { code: code.into(), text, blocks, offer: None, channel: None }
 }

@@ -89,6 +89,13 @@ fn deferred_deliveries_are_accounted_for_through_an_opt_out_an_erasure_and_a_mer
     opt_out(&tenant, "c0");
     ok(&tenant.client().send("DELETE", "/v1/customers/c1", &[], b""));
     tenant.post("/v1/customers/c4/merge", &json!({"from": "c2", "merge_id": "m1"}));
+    // The survivor must be in the run's audience.
+    tenant.clock.advance(Duration::from_secs(1));
+    ok(&tenant.client().json(
+        "PATCH",
+        "/v1/customers/c4/tags",
+        &json!({"source": "crm", "set": {"score": 3}}),
+    ));
     assert_eq!(totals(&tenant, "night"), json!([3, 0, {"erased": 1}]));
     tenant.advance_to(MORNING);
     tenant.settle(5);

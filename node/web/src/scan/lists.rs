@@ -36,6 +36,11 @@ pub fn state(store: &dyn Store) -> Document<'_, IndexState> {
     Document::new(store, "list index")
 }
 
+/// The number of a list's last committed load. A list that only had members added has none.
+pub fn committed_load<'a>(core: &'a Core, audience: &str) -> Document<'a, i64> {
+    Document::new(&*core.store, &format!("committed audience {audience}"))
+}
+
 /// Differs between stores that scan in different orders.
 pub fn store_fingerprint(store: &dyn Store) -> Result<i64, StoreError> {
     store.scan_token(&CustomerKey { hash: 0, id: "fingerprint".into() })

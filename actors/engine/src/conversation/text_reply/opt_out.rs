@@ -30,11 +30,11 @@ impl ConversationMut<'_> {
         let playbook = &turn.active.playbook;
         // If the message needed no consent or is unknown, STOP withdraws every purpose permitted on the channel.
         let purpose = contact_purpose.cloned().unwrap_or_else(|| MARKETING.into());
-        // A grant that a fast clock has dated is not in effect yet.
+        // A grant that a fast clock has dated is not in effect yet. A sibling's opt-out does not replace this channel's record.
         let is_permitted = |purpose: &Name| {
             let opt_out = ConsentRecord::withdrawal(purpose, channel, REPLY_SOURCE, turn.now);
             self.consents.permits(purpose, channel, &playbook.default_bases, turn.now)
-                || self.consents.latest_grant_after(&opt_out, turn.now).is_some()
+                || self.consents.latest_grant_after(&opt_out, turn.now, playbook).is_some()
         };
         let is_also_withdrawn =
             |other: &&Name| contact_purpose.is_none() && **other != purpose && is_permitted(other);
@@ -90,7 +90,7 @@ impl ConversationMut<'_> {
         };
         let mut grants: Vec<ConsentRecord> = Vec::new();
         for channel in [&text.channel].into_iter().chain(other_channels) {
-            let revoked = self.consents.revoked_by_stop(channel, &turn.active.playbook.default_bases, at);
+            let revoked = self.consents.revoked_by_stop(channel, &turn.active.playbook, at);
             grants.extend(revoked.into_iter().map(|previous| grant(previous, channel)));
         }
         if grants.is_empty() {

@@ -1,12 +1,16 @@
 //! A customer's consent records by purpose and channel, with proof.
 //!
 //! Fails closed: without a grant nothing is allowed, except service and regulatory messages and purposes with a default basis.
+//!
+//! An opt-out also covers the [siblings](Playbook::are_sibling_channels) of its channel. That is evaluated when it is read, so it holds
+//! for channels that are added later.
 
+use crate::state::Revision;
 use playbook::base::case_folding::is_same_name;
 use playbook::base::consent::{ANY_CHANNEL, ConsentRecord, ConsentState};
 use playbook::base::sort::SharedSort;
 use playbook::lawful::{DefaultBases, needs_consent};
-use playbook::{Timestamp, Vocabulary};
+use playbook::{Playbook, Timestamp, Vocabulary};
 use serde::{Deserialize, Serialize};
 use std::cmp::Reverse;
 
@@ -29,18 +33,60 @@ pub struct Consents {
     deactivated: Vec<ConsentRecord>,
 }
 
+/// How records are read. Pass the playbook, unless each channel is meant to stand alone.
+#[derive(Clone, Copy)]
+pub struct ConsentRules<'a> {
+    bases: &'a DefaultBases,
+    /// The playbook whose sibling channels share opt-outs.
+    siblings: Option<&'a Playbook>,
+}
+
+impl<'a> ConsentRules<'a> {
+    /// The rules of a decision. Before `R3`, an opt-out covers only its own channel.
+    pub fn for_revision(playbook: &'a Playbook, revision: Revision) -> Self {
+        ConsentRules {
+            bases: &playbook.default_bases,
+            siblings: (revision >= Revision::R3).then_some(playbook),
+        }
+    }
+}
+
+impl<'a> From<&'a Playbook> for ConsentRules<'a> {
+    fn from(playbook: &'a Playbook) -> Self {
+        ConsentRules { bases: &playbook.default_bases, siblings: Some(playbook) }
+    }
+}
+
+impl<'a> From<&'a DefaultBases> for ConsentRules<'a> {
+    fn from(bases: &'a DefaultBases) -> Self {
+        ConsentRules { bases, siblings: None }
+    }
+}
+
 impl Consents {
     /// Whether messages of this purpose may go by this channel now.
-    pub fn permits(&self, purpose: &str, channel: &str, bases: &DefaultBases, now: Timestamp) -> bool {
+    pub fn permits<'a>(
+        &self,
+        purpose: &str,
+        channel: &str,
+        rules: impl Into<ConsentRules<'a>>,
+        now: Timestamp,
+    ) -> bool {
+        let ConsentRules { bases, siblings } = rules.into();
         !needs_consent(purpose)
-            || self.is_granted(purpose, channel, now)
+            || self.is_granted(purpose, channel, siblings, now)
             || bases.get(purpose).is_some()
-                && !self.records_for(purpose, channel).any(|record| forbids(record, now))
+                && !self.records_for(purpose, channel, siblings).any(|record| forbids(record, now))
     }
 
     /// Whether tags may be used to decide.
-    pub fn permits_profiling(&self, channel: &str, bases: &DefaultBases, now: Timestamp) -> bool {
-        self.permits(PROFILING, channel, bases, now)
+    pub fn permits_profiling<'a>(
+        &self,
+        channel: &str,
+        rules: impl Into<ConsentRules<'a>>,
+        now: Timestamp,
+    ) -> bool {
+        self.permits(PROFILING, channel, rules, now)
     }
 
     /// Whether the customer's location may be recorded.
@@ -50,7 +96,7 @@ impl Consents {
 
     /// Whether data collected for this purpose may be stored and used, regardless of channel.
     pub fn permits_use(&self, purpose: &str, now: Timestamp) -> bool {
-        self.is_granted(purpose, ANY_CHANNEL, now)
+        self.is_granted(purpose, ANY_CHANNEL, None, now)
     }
 
     /// All records, oldest first.
@@ -74,9 +120,11 @@ impl Consents {
 
     /// Whether the record that prevails for this one's purpose and channel contradicts it. For an opt-out from all channels, a grant
     /// on one of them is enough.
-    pub fn is_superseded(&self, record: &ConsentRecord) -> bool {
+    pub fn is_superseded(&self, record: &ConsentRecord, playbook: &Playbook) -> bool {
         let is_contradicted = |channel: &str| {
-            let prevailing = self.records_for(&record.purpose, channel).max_by_key(|other| precedence(other));
+            let prevailing = self
+                .records_for(&record.purpose, channel, Some(playbook))
+                .max_by_key(|other| precedence(other));
             prevailing.is_some_and(|other| {
                 (other.state == ConsentState::Granted) != (record.state == ConsentState::Granted)
             })
@@ -100,52 +148,52 @@ impl Consents {
 
     /// The oldest opt-out that an undated grant would wrongly override if it were dated now: a withdrawal, or a denial from
     /// another source. Resending an old grant is not fresh consent.
-    pub fn prevailing_opt_out(&self, undated: &ConsentRecord) -> Option<&ConsentRecord> {
-        let may_undo = |opt_out: &ConsentRecord| {
-            opt_out.state == ConsentState::Denied && opt_out.source == undated.source
-        };
-        let is_binding_opt_out = |record: &&ConsentRecord| {
-            matches!(record.state, ConsentState::Denied | ConsentState::Withdrawn) && !may_undo(record)
-        };
-        let is_channel_specific = !is_same_name(&undated.channel, ANY_CHANNEL);
-        let is_undone = |opt_out: &ConsentRecord| {
-            let reaches = |channel: &str| {
-                covers(channel, &opt_out.channel) || is_channel_specific && covers(channel, &undated.channel)
-            };
-            self.records.iter().any(|record| {
+    pub fn prevailing_opt_out(&self, undated: &ConsentRecord, playbook: &Playbook) -> Option<&ConsentRecord> {
+        let same_purpose =
+            || self.records.iter().filter(|record| is_same_name(&record.purpose, &undated.purpose));
+        let is_own_denial =
+            |record: &ConsentRecord| record.state == ConsentState::Denied && record.source == undated.source;
+        // A source may reverse its denial for the grant's channel, and with it those for the siblings.
+        let is_reversal = same_purpose().any(|record| is_own_denial(record) && overlaps(record, undated));
+
+        let is_granted_since = |opt_out: &ConsentRecord, channel: &str| {
+            same_purpose().any(|record| {
                 record.state == ConsentState::Granted
                     && precedence(record) > precedence(opt_out)
-                    && is_same_name(&record.purpose, &opt_out.purpose)
-                    && reaches(&record.channel)
+                    && covers(&record.channel, channel)
             })
         };
-        let overlaps = |opt_out: &&ConsentRecord| {
-            is_same_name(&opt_out.purpose, &undated.purpose)
-                && (covers(&opt_out.channel, &undated.channel) || covers(&undated.channel, &opt_out.channel))
+        let holds_on = |opt_out: &ConsentRecord, channel: &str| {
+            applies(opt_out, channel, Some(playbook)) && !is_granted_since(opt_out, channel)
         };
-        self.records.iter().filter(is_binding_opt_out).filter(overlaps).find(|opt_out| !is_undone(opt_out))
+        let holds = |opt_out: &ConsentRecord| {
+            if !is_same_name(&undated.channel, ANY_CHANNEL) {
+                return holds_on(opt_out, &undated.channel);
+            }
+            holds_on(opt_out, &opt_out.channel)
+                || playbook.channels.keys().any(|channel| holds_on(opt_out, channel))
+        };
+
+        same_purpose().find(|record| {
+            record.state.is_opt_out() && !(is_reversal && is_own_denial(record)) && holds(record)
+        })
     }
 
     /// The grants, one per purpose, that STOP revoked on this channel and that have not been superseded since. Where a default
     /// basis applied, the STOP record takes the grant's place.
-    pub fn revoked_by_stop(
-        &self,
-        channel: &str,
-        bases: &DefaultBases,
-        now: Timestamp,
-    ) -> Vec<&ConsentRecord> {
+    pub fn revoked_by_stop(&self, channel: &str, playbook: &Playbook, now: Timestamp) -> Vec<&ConsentRecord> {
         let stops =
             self.records.iter().filter(|record| is_stop(record) && is_same_name(&record.channel, channel));
         let mut revoked: Vec<&ConsentRecord> = Vec::new();
         for stop in stops {
-            let applicable = || self.records_for(&stop.purpose, channel);
+            let applicable = || self.records_for(&stop.purpose, channel, Some(playbook));
             let is_last = applicable().max_by_key(|record| precedence(record)).is_some_and(is_stop);
             let others = || applicable().filter(|record| !is_stop(record));
             let was_granted = others()
                 .max_by_key(|record| precedence(record))
                 .filter(|record| record.state == ConsentState::Granted && !forbids(record, now));
-            let had_default =
-                bases.get(&stop.purpose).is_some() && !others().any(|record| forbids(record, now));
+            let had_default = playbook.default_bases.get(&stop.purpose).is_some()
+                && !others().any(|record| forbids(record, now));
             if let Some(grant) = was_granted.or(had_default.then_some(stop)).filter(|_| is_last)
                 && !revoked.iter().any(|record| is_same_name(&record.purpose, &grant.purpose))
             {
@@ -172,20 +220,25 @@ impl Consents {
         let mut stops =
             self.records.iter().filter(|record| is_stop(record) && is_same_name(&record.channel, channel));
         stops.any(|stop| {
-            self.records_for(&stop.purpose, channel)
+            self.records_for(&stop.purpose, channel, None)
                 .any(|record| record.state == ConsentState::Granted && record.at > since.max(stop.at))
         })
     }
 
     /// The time of the latest grant that overlaps this opt-out and is dated after `since`.
-    pub fn latest_grant_after(&self, opt_out: &ConsentRecord, since: Timestamp) -> Option<Timestamp> {
+    pub fn latest_grant_after(
+        &self,
+        opt_out: &ConsentRecord,
+        since: Timestamp,
+        playbook: &Playbook,
+    ) -> Option<Timestamp> {
         let later_grants =
             self.records.iter().filter(|record| record.state == ConsentState::Granted && record.at > since);
-        let overlaps = |record: &ConsentRecord| {
-            covers(&record.channel, &opt_out.channel) || covers(&opt_out.channel, &record.channel)
+        let is_ended = |grant: &ConsentRecord| {
+            overlaps(grant, opt_out) || applies(opt_out, &grant.channel, Some(playbook))
         };
         later_grants
-            .filter(|record| is_same_name(&record.purpose, &opt_out.purpose) && overlaps(record))
+            .filter(|record| is_same_name(&record.purpose, &opt_out.purpose) && is_ended(record))
             .map(|record| record.at)
             .max()
     }
@@ -226,18 +279,23 @@ impl Consents {
     }
 
     /// A denial applies immediately, even if the sender's clock runs ahead.
-    fn is_granted(&self, purpose: &str, channel: &str, now: Timestamp) -> bool {
-        self.records_for(purpose, channel)
+    fn is_granted(&self, purpose: &str, channel: &str, siblings: Option<&Playbook>, now: Timestamp) -> bool {
+        self.records_for(purpose, channel, siblings)
             .filter(|record| record.at <= now || record.state != ConsentState::Granted)
             .max_by_key(|record| precedence(record))
             .is_some_and(|record| record.state == ConsentState::Granted && !forbids(record, now))
     }
 
     /// The records that apply to a purpose on a channel.
-    fn records_for<'a>(&'a self, purpose: &str, channel: &str) -> impl Iterator<Item = &'a ConsentRecord> {
-        self.records
-            .iter()
-            .filter(move |record| is_same_name(&record.purpose, purpose) && covers(&record.channel, channel))
+    fn records_for<'a>(
+        &'a self,
+        purpose: &str,
+        channel: &str,
+        siblings: Option<&Playbook>,
+    ) -> impl Iterator<Item = &'a ConsentRecord> {
+        self.records.iter().filter(move |record| {
+            is_same_name(&record.purpose, purpose) && applies(record, channel, siblings)
+        })
     }
 }
 
@@ -247,7 +305,20 @@ fn forbids(record: &ConsentRecord, now: Timestamp) -> bool {
         || record.state == ConsentState::Granted && record.expires_at.is_some_and(|end| end <= now)
 }
 
-/// Whether a record for `record_channel` applies to `channel`.
+/// Whether a record applies to a channel. A STOP has a record for each channel to its address, so it covers no others.
+fn applies(record: &ConsentRecord, channel: &str, siblings: Option<&Playbook>) -> bool {
+    covers(&record.channel, channel)
+        || record.state.is_opt_out()
+            && !is_stop(record)
+            && siblings.is_some_and(|playbook| playbook.are_sibling_channels(&record.channel, channel))
+}
+
+/// Whether two records name a common channel.
+fn overlaps(first: &ConsentRecord, second: &ConsentRecord) -> bool {
+    covers(&first.channel, &second.channel) || covers(&second.channel, &first.channel)
+}
+
+/// Whether `record_channel` names `channel`.
 fn covers(record_channel: &str, channel: &str) -> bool {
     is_same_name(record_channel, channel) || is_same_name(record_channel, ANY_CHANNEL)
 }

@@ -1,10 +1,12 @@
 //! The page on which a customer sees and changes which messages we may send by which channel.
 
 use super::translations::PageTexts;
-use engine::state::profile::consent::Consents;
+use engine::decision::Revision;
+use engine::state::profile::consent::{ConsentRules, Consents};
 use engine::turn::view::CustomerView;
 use maud::{DOCTYPE, Markup, html};
 use playbook::base::consent::{ANY_CHANNEL, MARKETING};
+use playbook::base::version::ClusterVersion;
 use playbook::lawful::needs_consent;
 use playbook::{Destination, Name, Playbook, Timestamp};
 use std::iter::once;
@@ -37,14 +39,14 @@ impl Preferences {
             .cloned()
             .unwrap_or_else(|| MARKETING.into());
         let others = playbook.vocabulary.messaging_purposes.iter().filter(|purpose| **purpose != first);
+        let rules = ConsentRules::for_revision(playbook, Revision::for_version(ClusterVersion::active()));
         let with_channels = |purpose: &Name| {
             let outbound = playbook
                 .channels
                 .iter()
                 .filter(|(_, channel)| channel.adapter.is_some() && !channel.orders_only);
-            let with_permission = |(name, _): (&Name, _)| {
-                (name.clone(), consents.permits(purpose, name, &playbook.default_bases, now))
-            };
+            let with_permission =
+                |(name, _): (&Name, _)| (name.clone(), consents.permits(purpose, name, rules, now));
             (purpose.clone(), outbound.map(with_permission).collect::<Vec<_>>())
         };
         let is_listed = |(purpose, channels): &(Name, Vec<(Name, bool)>)| {
