@@ -31,7 +31,7 @@ use world::{DAY, World};
 
 type Action = fn(&mut World);
 
-/// One is drawn at each of [`HOURS`], without replacement, so that every seed plays all of them every 18 days.
+/// One is drawn at each of [`HOURS`], without replacement, so that every seed plays all of them every 19 days.
 const ACTIONS: &[Action] = &[
     campaigns::launch_once,
     campaigns::launch_once,
@@ -40,6 +40,7 @@ const ACTIONS: &[Action] = &[
     campaigns::launch_recurring,
     campaigns::launch_into_outage,
     campaigns::launch_to_changed_list,
+    campaigns::launch_and_replace_list_overnight,
     campaigns::pause,
     campaigns::cancel,
     campaigns::reuse_name,
@@ -83,6 +84,7 @@ const ACTIONS: &[Action] = &[
     customers::accept_first_offers,
     customers::reply_stop,
     customers::withdraw_consent,
+    customers::withdraw_sms_consent,
     customers::unsubscribe,
     customers::merge,
     customers::merge,

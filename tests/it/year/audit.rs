@@ -185,6 +185,7 @@ pub fn summarise(world: &World, days: u64) {
         total(&by_offer).accepted > world.books.app_acceptances.len() as u64,
         "no message was accepted",
     );
+    found.require(reasons.contains_key("not sent: not_in_audience"), "nobody left an audience overnight");
     found.require(!orders.contains(&0), "orders lack a kind of result");
     found.require(figures_of(&by_offer, charging::CONFIRMATION).sent > 0, "no sale was confirmed");
     let predicted = verdicts.get(&Verdict::MustSend).copied().unwrap_or(0);

@@ -9,6 +9,9 @@ use std::collections::{BTreeMap, BTreeSet};
 /// One of [`Books::barriers`].
 pub const CONTROL_GROUP: &str = "the universal control group";
 
+/// The SMS channels that send marketing.
+pub const SMS_CHANNELS: [&str; 2] = ["brand", "promo"];
+
 /// The limits and prices of `playbook.yaml`.
 pub const WEEKLY_CAP: usize = 2;
 pub const MONTHLY_SAMPLES: usize = 60;
@@ -61,6 +64,7 @@ pub struct Person {
     /// Accepted offers, each with the hour.
     pub acceptances: Vec<(String, u64)>,
     pub has_opted_out: bool,
+    pub has_opted_out_of_sms: bool,
     pub is_erased: bool,
     pub merged_into: Option<usize>,
     /// The hour by which the customer has left all journeys that send messages.
@@ -137,7 +141,7 @@ impl Source {
 impl Message {
     /// `offer` is the journey, for a message step.
     pub fn new(person: usize, origin: &str, channel: &str, offer: &str, hour: u64) -> Message {
-        let is_marketing = matches!(channel, "brand" | "email" | "app");
+        let is_marketing = matches!(channel, "brand" | "promo" | "email" | "app");
         let Source { origin, channel, offer } = Source::new(origin, channel, offer);
         Message { person, channel, offer, is_marketing, origin, hour, ..Message::default() }
     }
@@ -192,11 +196,11 @@ impl Books {
 
     /// Records a STOP or an unsubscribe. Of the customers who share the address, the last one contacted also loses consent.
     pub fn stop(&mut self, address: &str) {
-        let channel = if address.contains('@') { "email" } else { "brand" };
+        let channels: &[&'static str] = if address.contains('@') { &["email"] } else { &SMS_CHANNELS };
         for person in 0..self.people.len() {
-            if self.address(person, channel).as_deref() == Some(address) {
+            if self.address(person, channels[0]).as_deref() == Some(address) {
                 let survivor = self.survivor(person);
-                self.people[survivor].doubtful_consents.insert(channel);
+                self.people[survivor].doubtful_consents.extend(channels.iter().copied());
             }
         }
         self.stopped.insert(address.to_owned());
@@ -218,6 +222,7 @@ impl Books {
         let absorbed = self.people[duplicate].clone();
         let merged = &mut self.people[survivor];
         merged.has_opted_out |= absorbed.has_opted_out;
+        merged.has_opted_out_of_sms |= absorbed.has_opted_out_of_sms;
         merged.is_on_list |= absorbed.is_on_list;
         merged.in_journey_until = merged.in_journey_until.max(absorbed.in_journey_until);
         merged.suppressed_until = merged.suppressed_until.max(absorbed.suppressed_until);
@@ -251,6 +256,10 @@ impl Books {
             let this_week = self.recent_marketing(new.hour, 7).filter(|old| old.person == new.person);
             rules.extend([
                 ("an opt-out", person.has_opted_out),
+                (
+                    "an opt-out from SMS",
+                    person.has_opted_out_of_sms && SMS_CHANNELS.contains(&new.channel.as_str()),
+                ),
                 ("a rejection", new.hour < person.suppressed_until),
                 ("a STOP or an unsubscribe", self.stopped.contains(&new.to)),
                 ("the register", self.register.contains(&new.to)),

@@ -3,19 +3,19 @@
 //! Runs share offers, channels and customers, but only one at a time sends a given offer on a given channel. That is how the books
 //! know a message's origin without asking the product.
 
-use super::books::{Books, Message};
+use super::books::{Books, Message, Person};
 use super::customers::{self, COHORTS};
-use super::marketers::{self, OFFERS};
+use super::marketers::{self, Catalogue, OFFERS};
 use super::site::{Deployment, count, items, text};
 use super::world::{DAY, World, time};
-use super::{control_groups, gateway, operations, predictions};
+use super::{QUIET_HOUR, control_groups, gateway, operations, predictions};
 use crate::harness::until;
 use serde_json::{Value as Json, json};
 use std::collections::BTreeMap;
 
 /// After a run's end, its last messages have been sent or abandoned within this time.
 pub const DRAIN_HOURS: u64 = 2 * DAY;
-pub const CHANNELS: [&str; 2] = ["brand", "email"];
+pub const CHANNELS: [&str; 3] = ["brand", "promo", "email"];
 
 #[derive(Default)]
 pub struct Run {
@@ -38,6 +38,14 @@ impl Run {
 
     pub fn holds_out(&self, person: usize) -> bool {
         control_groups::is_in_run_control(&self.name, self.control_share(), person)
+    }
+
+    pub fn selects(&self, person: &Person, catalogue: &Catalogue) -> bool {
+        let rule = match self.request["audience"].as_str() {
+            Some(id) => catalogue.item("audiences", id)["match"].as_str(),
+            None => self.request["segment"].as_str(),
+        };
+        rule.map_or(person.is_on_list, |rule| rule == cohort_rule(person.cohort))
     }
 
     /// Whether the run may have ended before a customer's message was queued.
@@ -149,6 +157,14 @@ pub fn launch_to_changed_list(world: &mut World) {
     let shown = world.site.get(&world.runs[index].path(""));
     let [read, evaluated] = ["walked", "asked"].map(|field| count(&shown["counts"][field]));
     world.discrepancies.compare("customers read for a list", &read, &evaluated);
+}
+
+/// Quiet hours defer a run's messages, and most of its list's members have left by the morning.
+pub fn launch_and_replace_list_overnight(world: &mut World) {
+    world.after(QUIET_HOUR - world.hour % DAY, |world| {
+        launch(world, &OFFERS, 2, json!({"audience": "vip"}));
+        operations::replace_list(world);
+    });
 }
 
 /// Pauses a recurring run for two days.
@@ -290,13 +306,7 @@ fn approve_draft(site: &Deployment, request: &Json) {
 fn book_round(world: &mut World, index: usize, shown: &Json) {
     let run = &mut world.runs[index];
     let found = &world.discrepancies;
-    let rule = match run.request["audience"].as_str() {
-        Some(id) => world.catalogue.item("audiences", id)["match"].as_str(),
-        None => run.request["segment"].as_str(),
-    };
-    let members = world
-        .books
-        .customers(|person| rule.map_or(person.is_on_list, |rule| rule == cohort_rule(person.cohort)));
+    let members = world.books.customers(|person| run.selects(person, &world.catalogue));
     if run.request["every"].is_null() {
         // A raised budget continues the same round.
         (run.evaluated, run.rounds) = (0, BTreeMap::new());

@@ -237,6 +237,24 @@ pub fn withdraw_consent(world: &mut World) {
     world.books.people[number].has_opted_out = true;
 }
 
+/// The desk names one SMS channel, which covers all. A later export without dates changes nothing.
+pub fn withdraw_sms_consent(world: &mut World) {
+    let chosen = choose(world, "withdraw consent to SMS", 3, |_| true);
+    for (number, channel) in chosen.into_iter().zip(["brand", "promo", "shortcode"]) {
+        let record = move |world: &World, channel: &str, state: &str| {
+            let consent = json!([{"purpose": "marketing", "channel": channel, "state": state}]);
+            world.site.call("PUT", &path(number, "/consents"), &consent);
+        };
+        record(world, channel, "withdrawn");
+        world.books.people[number].has_opted_out_of_sms = true;
+        world.after(1, move |world| {
+            if !world.books.is_erased(number) {
+                record(world, "promo", "granted");
+            }
+        });
+    }
+}
+
 /// Some readers of a mail use the link in its layout, perhaps months and many publications later.
 pub fn unsubscribe(world: &mut World) {
     let has_usable_mail = |number: &usize| {

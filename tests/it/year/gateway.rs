@@ -146,6 +146,13 @@ fn check(world: &World, message: &Message) {
     let mut violations = world.books.violations(message);
     if let Some(run) = campaigns::sender(world, &message.offer, &message.channel) {
         violations.extend(run.violation(message, &world.books));
+
+        // A merged customer may have the duplicate's cohort until its attributes are set again.
+        let people = &world.books.people;
+        let is_merged = people.iter().any(|person| person.merged_into == Some(message.person));
+        if message.is_marketing && !is_merged && !run.selects(&people[message.person], &world.catalogue) {
+            violations.push("the campaign's audience");
+        }
     }
     found.require(violations.is_empty(), format_args!("sent despite {violations:?}: {message:?}"));
     found.require(!message.origin.is_empty(), format_args!("sent by no campaign: {message:?}"));

@@ -54,7 +54,7 @@ impl Catalogue {
 
 pub fn publish_first(world: &mut World, setup: &Setup) {
     let offers = vec![
-        with(offer("data", 1), "channels", json!(["brand", "email", "app"])),
+        with(offer("data", 1), "channels", json!(["brand", "promo", "email", "app"])),
         with(offer("roaming", 3), "order", json!("sale")),
         with(with(offer("pass", 1), "order", json!("sale")), "channels", json!(["app"])),
         with(
@@ -271,7 +271,7 @@ fn offer(id: &str, parts: u64) -> Json {
     // The app shows the pass in second place, and the journey sends its gift although that is outranked.
     let value = if matches!(id, "pass" | "gift") { 1 } else { 10_000 };
     json!({"id": id, "title": id, "value": {"clv": value}, "cost": ACCEPTANCE_CENTS as f64 / 100.0, "price": 2.99,
-           "answer_within": "7d", "channels": ["brand", "email"], "content": offer_content(id, parts)})
+           "answer_within": "7d", "channels": ["brand", "promo", "email"], "content": offer_content(id, parts)})
 }
 
 fn audience(cohort: u64) -> Json {
@@ -295,7 +295,7 @@ fn journey(version: u64) -> Json {
 fn experiment(version: u64, baseline_share: f64) -> Json {
     let arm = |id: &str, share: f64, parts: u64| {
         let content = content(&format!("{id} {version}"), parts);
-        json!({"id": id, "share": share, "content": {"data": {"brand": content, "email": content}}})
+        json!({"id": id, "share": share, "content": {"data": {"brand": content, "promo": content, "email": content}}})
     };
     let arms = [arm("short", baseline_share, 1), arm("long", 1.0 - baseline_share, 2)];
     json!({"id": "wording", "salt": "w", "kpi": "purchase", "arms": arms})

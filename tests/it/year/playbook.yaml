@@ -25,8 +25,9 @@ sources:
 channels:
   app: {kind: inbound}
   desk: {kind: inbound}
-  # No SMS channel has the word "sms" in its name. Marketing leaves by the first, and replies arrive at the others.
+  # No SMS channel has the word "sms" in its name. Marketing leaves by the first two, and replies arrive at the others.
   brand: {kind: webhook, url: "https://gateway.invalid/send", to: t.phone, sms: true, cost: 0.04, timeout: 60s, retry_first: 5m}
+  promo: {kind: webhook, url: "https://gateway.invalid/send", to: t.phone, sms: true, cost: 0.04, timeout: 60s, retry_first: 5m}
   shortcode:
     kind: http
     url: "https://gateway.invalid/send"
@@ -50,7 +51,7 @@ suppress:
 layouts:
   - {id: brand, html: '<html><body>{{ content }}<a href="{{ unsubscribe_url }}">Unsubscribe</a></body></html>'}
 blocklists:
-  - {id: dnd, kind: phone, country: DE, channels: [brand]}
+  - {id: dnd, kind: phone, country: DE, channels: [brand, promo]}
 quiet_hours:
   - {match: "c.purpose == 'marketing'", local: ["21:00-08:00"]}
 caps:

@@ -139,7 +139,8 @@ fn predict(world: &World, trigger: &Trigger) -> Verdict {
     let Some(to) = books.address(due.person, &due.channel) else { return Verdict::MustNotSend };
     let run = campaigns::sender(world, &due.offer, &due.channel);
     let is_barred = !books.barriers(&Message { to, hour: world.hour, ..due.clone() }).is_empty()
-        || run.is_some_and(|run| run.holds_out(due.person) || !world.catalogue.is_available(&due.offer));
+        || run.is_some_and(|run| run.holds_out(due.person) || !world.catalogue.is_available(&due.offer))
+        || run.is_some_and(|run| due.is_marketing && !run.selects(person, &world.catalogue));
     if is_barred {
         return Verdict::MustNotSend;
     }

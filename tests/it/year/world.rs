@@ -53,7 +53,7 @@ impl World {
         let servers = Servers::start();
         let gateway = json!({"url": carrier.server.url("send")});
         let channels = json!({
-            "brand": gateway, "shortcode": gateway, "jasmin": gateway, "email": gateway,
+            "brand": gateway, "promo": gateway, "shortcode": gateway, "jasmin": gateway, "email": gateway,
             "charging": {"url": charging.server.url("orders")},
             "smsc": {"host": "127.0.0.1", "port": servers.smsc.port},
             "relay": {"host": "127.0.0.1", "port": servers.relay.port},
