@@ -8,7 +8,8 @@ caps:
   - {id: marketing-week, match: "c.purpose == 'marketing' && c.kind != 'retention'", limit: 2, window: {rolling: 7d}}
 
 quiet_hours:
-  - {match: "c.purpose == 'marketing'", local: ["21:00-08:00"]}
+  # Every purpose that needs consent, also a partner's own.
+  - {match: "!(c.purpose in ['service', 'regulatory'])", local: ["21:00-08:00"]}
 
 # There is no rule for acceptances, because offers of the family `bundle` are bought again and again.
 suppress:

@@ -63,6 +63,36 @@ fn a_new_playbook_accepts_every_recipe() {
 }
 
 #[test]
+fn the_quiet_hours_of_a_new_playbook_cover_every_purpose_that_needs_consent() {
+    let journeys = "
+events: [{type: visited}]
+journeys:
+  - id: cafe
+    entry: {on: visited}
+    steps: [{id: invite, message: {channel: sms, purpose: cafe-offers, content: {text: Coffee?}}, then: end}]
+  - id: receipt
+    entry: {on: visited}
+    steps: [{id: thank, message: {channel: sms, purpose: service, content: {text: Thanks.}}, then: end}]
+";
+    let scenario = "
+scenarios:
+  - name: at night
+    start: 2027-03-01T23:00:00+01:00
+    customers: {ann: {tags: {phone: '+491705550100'}, consents: [cafe-offers]}}
+    timeline: [{at: 0s, event: visited}]
+    until: 1d
+    expect: [{at: 0s, message: sms, journey: receipt}, {at: 9h..10h, message: sms, journey: cafe}]
+";
+    let home = tempfile::tempdir().unwrap();
+    let dir = home.path().to_str().unwrap();
+    rapport(&["init", dir]).assert_success();
+    fs::write(home.path().join("cafe.yaml"), journeys).unwrap();
+    fs::write(home.path().join("cafe.test.yaml"), scenario).unwrap();
+
+    rapport(&["playbook", "test", dir, "at night"]).assert_success();
+}
+
+#[test]
 fn nothing_is_written_for_an_unusable_table_or_over_a_playbook() {
     let home = tempfile::tempdir().unwrap();
     let [table, dir] =

@@ -35,6 +35,7 @@ mod languages;
 mod liquid;
 mod replies;
 mod policy;
+mod contact_match;
 mod campaigns;
 mod channels;
 mod csv_columns;

@@ -1,7 +1,8 @@
-//! Playbook editions. An edition may only change the defaults of keys, and turn warnings into errors.
+//! Playbook editions. An edition may only change the defaults of keys, turn warnings into errors, and add names to rules.
 //!
 //! Its defaults are written into the source when files are read. They therefore enter the playbook's id and its journeys' versions,
-//! and neither a stored playbook nor the engine depends on this module. For warnings, see `CompileContext::error_since`.
+//! and neither a stored playbook nor the engine depends on this module. For warnings, see `CompileContext::error_since`; for names,
+//! `compile/contact_match.rs`.
 
 use crate::compile::orders::channels_for_orders;
 use crate::source::{Located, Source};

@@ -30,6 +30,18 @@ pub const OFFER_FIELDS: [&str; 6] = ["purpose", "owner", "offer", "family", "gro
 pub const STORED_CONTACT_FIELDS: [&str; 10] =
     ["channel", "direction", "purpose", "line", "provider", "owner", "offer", "family", "group", "kind"];
 
+/// The path of `c.journey` where it reads a contact's origin. No rule can spell it, so it is never a field of the request's context.
+pub const ORIGIN_JOURNEY: &str = "@journey";
+/// Like [`ORIGIN_JOURNEY`], for `c.campaign`: the campaign run.
+pub const ORIGIN_CAMPAIGN: &str = "@campaign";
+/// The names and paths of the fields that read a contact's origin. Caps and quiet hours have them from edition 3.
+pub const ORIGIN_FIELDS: [(&str, &str); 2] = [("journey", ORIGIN_JOURNEY), ("campaign", ORIGIN_CAMPAIGN)];
+
+#[inline]
+pub fn is_origin_path(path: &str) -> bool {
+    matches!(path, ORIGIN_JOURNEY | ORIGIN_CAMPAIGN)
+}
+
 /// Fields of a plan that a template may name.
 pub const PLAN_PLACEHOLDERS: [&str; 5] = ["volume", "unit", "price", "currency", "valid_to"];
 

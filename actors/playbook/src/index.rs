@@ -34,6 +34,8 @@ pub struct OfferIndex {
     pub validity_classes: Classes,
     /// Classes of offers that caps, quiet hours and holdouts treat alike.
     pub contact_classes: Classes,
+    /// Whether caps or quiet hours read a contact's origin, by which an offer of a customer's journey differs from its class.
+    pub reads_origin: bool,
     /// Classes of offers that match the same context weights.
     pub scopes: Scopes,
     /// Tags that offers read.
@@ -66,6 +68,7 @@ impl OfferIndex {
         let offers = playbook.offers.as_slice();
         let caps = playbook.caps.iter().map(|cap| &cap.matches);
         let protective_rules = caps.chain(playbook.quiet_hours.iter().map(|hours| &hours.matches));
+        let reads_origin = protective_rules.clone().any(crate::Rule::reads_origin);
         let holdout_rules = playbook.holdouts.iter().filter_map(|holdout| holdout.matches.as_ref());
         let projection =
             OfferProjection::from_rules(&protective_rules.chain(holdout_rules).collect::<Vec<_>>());
@@ -90,6 +93,7 @@ impl OfferIndex {
             contact_classes: Classes::from_key(offers, &Bits::empty(offers.len()), |offer| {
                 projection.key(offer)
             }),
+            reads_origin,
             tie_keys: tie_keys(offers, &values, &affinity, scopes.class_of()),
             scopes,
             slots,

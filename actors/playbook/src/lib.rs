@@ -412,6 +412,11 @@ impl Playbook {
         self.index.ids.find(&self.offers, id)
     }
 
+    /// The id of an offer's use case. Unlike [`Offer::use_case`], it includes one that is fully rolled out.
+    pub fn use_case_of(&self, offer: &Offer) -> Option<&Name> {
+        self.results.use_case_of.get(&offer.id)
+    }
+
     /// The channel's provider, if one is declared.
     #[inline]
     pub fn provider(&self, channel: &str) -> Option<&Name> {

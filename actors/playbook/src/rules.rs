@@ -22,7 +22,7 @@ use crate::base::timestamp::Timestamp;
 use crate::base::value::{Name, Value};
 use crate::base::version::ClusterVersion;
 use crate::dictionary::{Dictionary, TagKind, TagNumber, TagValue};
-use crate::fields::STORED_CONTACT_FIELDS;
+use crate::fields::{STORED_CONTACT_FIELDS, is_origin_path};
 use crate::{DataField, Tag};
 pub use expr::{Comparison, Literal, PastResponse};
 use jiff::tz::TimeZone;
@@ -129,6 +129,7 @@ pub struct Scope<'a> {
     data: Option<&'a BTreeMap<Name, DataField>>,
     audiences: Arc<BTreeMap<Name, expr::Expr>>,
     zone: TimeZone,
+    has_origin: bool,
 }
 
 impl<'a> Scope<'a> {
@@ -141,6 +142,7 @@ impl<'a> Scope<'a> {
             data: None,
             audiences: Arc::default(),
             zone: TimeZone::UTC,
+            has_origin: false,
         }
     }
 
@@ -159,6 +161,12 @@ impl<'a> Scope<'a> {
     #[must_use]
     pub fn with_zone(self, zone: TimeZone) -> Self {
         Scope { zone, ..self }
+    }
+
+    /// Adds the [fields of a contact's origin](crate::fields::ORIGIN_FIELDS).
+    #[must_use]
+    pub fn with_origin(self) -> Self {
+        Scope { has_origin: true, ..self }
     }
 
     /// Adds `t.<id>`, if the dictionary has it with this type.
@@ -334,7 +342,14 @@ impl Rule {
 
     /// Whether the rule reads a decision request's placement or context, which a contact does not store.
     pub fn reads_request(&self) -> bool {
-        self.reads_context().iter().any(|path| !STORED_CONTACT_FIELDS.contains(&&**path))
+        self.reads_context()
+            .iter()
+            .any(|path| !STORED_CONTACT_FIELDS.contains(&&**path) && !is_origin_path(path))
+    }
+
+    /// Whether the rule reads a contact's journey or campaign run.
+    pub fn reads_origin(&self) -> bool {
+        self.reads_context().iter().any(|path| is_origin_path(path))
     }
 
     /// Fields of the event that the rule reads.

@@ -3,6 +3,7 @@
 use crate::catalogue::SeededRng;
 use crate::clearance::objections;
 use crate::fixture::{ExplainExactly, Subject, at, map, playbook_of, request, response};
+use crate::kernel::difference;
 use engine::decision::{Decision, DecisionEffects, DecisionEnv, Revision, decide};
 use engine::inputs::response::Response;
 use engine::policy::candidate::Candidate;
@@ -213,6 +214,62 @@ fn overlapping_quiet_hours_treat_offers_and_messages_alike() {
         let on_hit = decide_in(&ann, Revision::R2).quiet_hold.map(|hold| hold.on_hit);
         assert_eq!(on_hit, Some(OnQuiet::Defer), "the earlier revision follows the rule that ends last");
     }
+}
+
+#[test]
+fn a_cap_on_a_journey_tells_its_offer_from_the_others_of_its_class() {
+    for (rule, limit, expected) in [
+        ("c.journey == 'gift'", 0, &["roaming", "gift"][..]),
+        ("c.journey == ''", 0, &["data"]),
+        ("c.journey == ''", 1, &["data", "roaming"]),
+        ("c.campaign != ''", 0, &["data", "roaming", "gift"]),
+    ] {
+        let cap =
+            format!("id: few, match: \"{rule}\", limit: {limit}, window: {{rolling: 7d}}, counts: shown");
+        let mut ann = ann_under(&format!("edition: 3\ncaps: [{{{cap}}}]"));
+        ann.event("joined", &[]);
+        // The context can't pass a request off as a journey's or a run's.
+        let inbound = DecisionRequest {
+            purpose: Some("marketing".into()),
+            context: map(&[
+                ("journey", Value::Text("gift".into())),
+                ("campaign", Value::Text("spring".into())),
+            ]),
+            ..request("app", Direction::Inbound)
+        };
+
+        difference(&ann, &inbound).expect("the kernel agrees with the scan");
+        let decision = ann.decide_with(inbound);
+        assert_eq!(Vec::from_iter(decision.items.iter().map(|item| &*item.offer)), expected, "{cap}");
+
+        let logged = ann.logged.last().expect("a decision");
+        logged.explain_exactly(&ann.id, &ann.active.playbook, &ann.active.priors).expect("it replays");
+    }
+}
+
+#[test]
+fn before_edition_3_a_cap_reads_the_campaign_from_the_context() {
+    let mut ann =
+        ann_under("caps: [{id: none, match: \"c.campaign == 'spring'\", limit: 0, window: {rolling: 7d}}]");
+    let context = map(&[("campaign", Value::Text("spring".into()))]);
+
+    assert!(
+        ann.decide_with(DecisionRequest { context, ..request_for("data", Delivery::Caller) })
+            .items
+            .is_empty()
+    );
+    assert!(!ann.decide_with(request_for("data", Delivery::Caller)).items.is_empty());
+}
+
+#[test]
+fn a_request_for_a_use_case_finds_its_offers_at_scale() {
+    let text = text_with("use_cases: [{id: travel, stage: scale}]");
+    let mut ann = Subject::consenting(playbook_of(&text.replace("family: travel", "use_case: travel")));
+    let offer_filter = Some(OfferFilter::UseCase("travel".into()));
+
+    ann.decide_with(DecisionRequest { offer_filter, ..request("app", Direction::Inbound) });
+    assert_eq!(first_offer_in(&ann, Revision::R3).as_deref(), Some("roaming"));
+    assert_eq!(first_offer_in(&ann, Revision::R2), None);
 }
 
 /// Repeats the latest request under a revision.

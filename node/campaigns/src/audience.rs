@@ -127,13 +127,22 @@ pub fn validate_spec(spec: &RunSpec, playbook: &Playbook) -> Result<Option<Arc<R
     if offers_of(spec, playbook).next().is_none() {
         return Err("the playbook has none of the offers that the run is for".to_owned());
     }
+    if let Some(OfferFilter::UseCase(id)) = &spec.offer_filter
+        && !ClusterVersion::V3.is_active()
+        && offers_of(spec, playbook).all(|offer| offer.use_case().is_none())
+    {
+        return Err(format!(
+            "a run for use case {id}, which is fully rolled out, needs cluster version 3; name its offers, or finish the upgrade with \
+             `rapport cluster finalize`"
+        ));
+    }
     Ok(rule)
 }
 
 /// The offers that a run chooses from.
 pub fn offers_of<'a>(spec: &'a RunSpec, playbook: &'a Playbook) -> impl Iterator<Item = &'a Offer> {
     playbook.offers.iter().filter(|offer| {
-        let use_case = offer.use_case().map(|use_case| &use_case.id);
+        let use_case = || playbook.use_case_of(offer);
         (!offer.is_campaign_only() || matches!(spec.offer_filter, Some(OfferFilter::Offers(_))))
             && spec.offer_filter.as_ref().is_none_or(|filter| filter.includes(&offer.id, use_case))
     })

@@ -113,7 +113,7 @@ impl Dependent for CampaignRun {
             let is_capped = |offer: &&Offer| {
                 playbook
                     .sending_channels(&self.spec.channel)
-                    .all(|channel| may_be_capped(cap, offer, channel, playbook, first))
+                    .all(|channel| may_be_capped(cap, offer, &self.run, channel, playbook, first))
             };
             if offers.iter().all(is_capped) {
                 let text = format!(

@@ -154,7 +154,7 @@ impl DryRun {
             return tags;
         }
         let offers = self.active.playbook.offers.iter().filter(|offer| {
-            let use_case = offer.use_case().map(|use_case| &use_case.id);
+            let use_case = || self.active.playbook.use_case_of(offer);
             self.request.offer_filter.as_ref().is_none_or(|filter| filter.includes(&offer.id, use_case))
         });
         offers.flat_map(reads_tags).collect()

@@ -490,7 +490,7 @@ impl CampaignRun {
             let offers = playbook
                 .offers
                 .iter()
-                .filter(|offer| filter.includes(&offer.id, offer.use_case().map(|use_case| &use_case.id)));
+                .filter(|offer| filter.includes(&offer.id, || playbook.use_case_of(offer)));
             let mut attributes = offers.map(|offer| HoldAttributes {
                 offer: Some(offer.id.clone()),
                 campaign: offer.campaign().cloned(),

@@ -358,6 +358,7 @@ impl<'a> CompileContext<'a> {
     ) -> Option<T> {
         let at = text.at;
         self.check_functions(&text.value, at, &label);
+        self.check_ordering(&text.value, at, &label);
         match compiled {
             Ok(compiled) => Some(compiled),
             Err(errors) => {
@@ -373,6 +374,17 @@ impl<'a> CompileContext<'a> {
     pub fn check_functions(&mut self, rule: &str, at: FilePosition, about: &dyn Display) {
         if let Err(fault) = parse::check_version(rule, self.diagnostics.allowed_version(at)) {
             self.error(at, format!("{about}: {}", fault.message), fault.fix);
+        }
+    }
+
+    /// Warns of a quoted number or version that a rule orders.
+    pub fn check_ordering(&mut self, rule: &str, at: FilePosition, about: &dyn Display) {
+        if let Some(text) = parse::find_ordered_numeric_text(rule) {
+            let message = format!(
+                "{about}: '{text}' is ordered as a text, so '10' is below '9' and '5.10' is below '5.9'"
+            );
+            let fix = "compare numbers, as in number(x) >= 10; for a version, compare its build number or list the versions with `in`";
+            self.advise(at, message, fix);
         }
     }
 

@@ -1,6 +1,7 @@
 //! Compiles the tenant and the contact policy: weights, caps, suppressions, calendar, holdouts and exploration.
 
 use super::campaigns::check_exclusive;
+use super::contact_match::{Protection, contact_match};
 use super::context::{CompileContext, optional};
 use super::tenant_default;
 use super::times::{DayBound, parse_time};
@@ -217,7 +218,7 @@ pub fn caps(source: &Source, cx: &mut CompileContext<'_>) -> Vec<Cap> {
 fn cap(raw: &RawCap, cx: &mut CompileContext<'_>) -> Option<Cap> {
     let label = format!("cap {}", raw.id.value);
     let subject = cap_subject(raw, &label, cx);
-    let matches = cx.rule(&raw.matches, &label);
+    let matches = contact_match(&raw.matches, Protection::Cap, &label, cx);
 
     let is_quota = subject == Some(CapSubject::OfferTotal);
     let limit_max = if is_quota { QUOTA_LIMIT_MAX } else { CAP_LIMIT_MAX };
@@ -270,7 +271,8 @@ fn cap(raw: &RawCap, cx: &mut CompileContext<'_>) -> Option<Cap> {
         }
         let mut paths = matches.iter().flat_map(|rule| rule.reads_context());
         if let Some(path) = paths.find(|path| !playbook::fields::STORED_CONTACT_FIELDS.contains(&&***path)) {
-            report(&format!("an acceptance has no c.{path}"), "match by the offer, the channel or tags");
+            let name = path.trim_start_matches('@');
+            report(&format!("an acceptance has no c.{name}"), "match by the offer, the channel or tags");
         }
     }
 

@@ -22,13 +22,12 @@ pub fn lint_use_case_tags(
     }
     let mut tags_read: HashMap<&Name, HashSet<TagNumber>> = HashMap::new();
     for (offer, affinity) in playbook.offers.iter().zip(affinities) {
-        let use_case = offer.extras.as_ref().and_then(|extras| extras.use_case.as_ref());
-        let Some(use_case) = use_case.filter(|use_case| !use_case.tags.is_empty()) else { continue };
-        let tags = tags_read.entry(&use_case.id).or_default();
+        let Some(use_case) = playbook.use_case_of(offer) else { continue };
+        let tags = tags_read.entry(use_case).or_default();
         collect_offer_tags(offer, playbook, tags);
         tags.extend(affinity.iter().filter_map(Affinity::tag));
     }
-    for use_case in &playbook.use_cases {
+    for use_case in playbook.use_cases.iter().filter(|use_case| !use_case.tags.is_empty()) {
         let unlisted =
             tags_read.get(&use_case.id).into_iter().flatten().filter(|tag| !use_case.tags.contains(tag));
         let unlisted: BTreeSet<&str> =

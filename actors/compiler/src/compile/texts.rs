@@ -248,6 +248,7 @@ fn check_conditions(
             Some(Ok(compiled)) => {
                 if syntax == Syntax::Basic || allows_liquid {
                     cx.check_functions(compiled.text(), at, label);
+                    cx.check_ordering(compiled.text(), at, label);
                 }
                 if syntax == Syntax::Basic || Edition::from_source(cx.source) >= Edition::SECOND {
                     cx.check_names(&compiled, ContactOrigin::Internal, at, label);

@@ -9,7 +9,7 @@ use crate::profile::context::DecisionInputs;
 use crate::state::profile::consent::is_service;
 use crate::state::{Customer, Revision};
 use playbook::base::customer_id::CustomerId;
-use playbook::base::decision_request::{DecisionRequest, Delivery, Direction, OfferFilter};
+use playbook::base::decision_request::{DecisionRequest, Delivery, Direction, OfferFilter, RunParams};
 use playbook::contact_rules::Cap;
 use playbook::offer::Offer;
 use playbook::{Name, Playbook, Timestamp};
@@ -25,10 +25,18 @@ pub fn has_control_group(request: &DecisionRequest, playbook: &Playbook, now: Ti
     marketed.peek().is_none() || marketed.any(is_held_out)
 }
 
-/// Whether a cap counts an offer that is sent by a channel, at least for some customers.
-pub fn may_be_capped(cap: &Cap, offer: &Offer, channel: &Name, playbook: &Playbook, now: Timestamp) -> bool {
+/// Whether a cap counts an offer that a run sends by a channel, at least for some customers.
+pub fn may_be_capped(
+    cap: &Cap,
+    offer: &Offer,
+    run: &str,
+    channel: &Name,
+    playbook: &Playbook,
+    now: Timestamp,
+) -> bool {
     let customer = &Customer::new(&CustomerId::new("anybody").expect("a valid id"));
-    let request = &outbound_request(Name::clone(channel));
+    let run = Some(Box::new(RunParams { run: run.into(), ..RunParams::default() }));
+    let request = &DecisionRequest { run, ..outbound_request(Name::clone(channel)) };
     let inputs =
         DecisionInputs { customer, playbook, request, basis: Basis::ContextOnly, now, offer: Some(offer) };
     Candidate::from_decision(inputs, Revision::R3).counts_in(cap)
@@ -43,8 +51,7 @@ pub(super) fn requested_offers<'a>(
     let names_offers = matches!(filter, Some(OfferFilter::Offers(_)));
 
     playbook.offers.iter().filter(move |offer| {
-        let use_case = offer.use_case().map(|use_case| &use_case.id);
-        filter.is_none_or(|filter| filter.includes(&offer.id, use_case))
+        filter.is_none_or(|filter| filter.includes(&offer.id, || playbook.use_case_of(offer)))
             && request.purpose.as_ref().is_none_or(|purpose| *purpose == offer.purpose)
             && (names_offers || !offer.is_campaign_only())
     })

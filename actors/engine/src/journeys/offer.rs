@@ -193,7 +193,7 @@ impl JourneysMut<'_> {
             return defer_attempt(instance, Delay::for_paused_step(check_at), holds::CODE, turn);
         }
         if let Some(capped) = step.capped
-            && self.is_capped(offer, turn)
+            && self.is_capped(offer, instance, turn)
         {
             let resume_at = turn.now.plus_ms(capped.after_ms);
             return (NextAttempt::Capped { resume_at }, Some("cap".into()));

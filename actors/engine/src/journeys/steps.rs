@@ -437,7 +437,7 @@ impl JourneysMut<'_> {
         }
         instance.offer = Some(Name::clone(&step.offer));
         instance.next_attempt_at = step.send.is_some().then_some(turn.now);
-        if let Some(capped_branch) = step.capped.filter(|_| self.is_capped(offer, turn)) {
+        if let Some(capped_branch) = step.capped.filter(|_| self.is_capped(offer, instance, turn)) {
             instance.is_capped = true;
             instance.due_at = Some(turn.now.plus_ms(capped_branch.after_ms));
             instance.next_attempt_at = None;
@@ -507,11 +507,12 @@ impl Customer {
     }
 
     /// Whether caps block the offer in every outbound channel.
-    pub(super) fn is_capped(&self, offer: &Offer, turn: Turn<'_>) -> bool {
+    pub(super) fn is_capped(&self, offer: &Offer, instance: &JourneyInstance, turn: Turn<'_>) -> bool {
         let playbook = &turn.active.playbook;
         let env = DecisionEnv { decision_id: String::new(), ..self.decision_env(turn) };
         let is_full = |channel: &Name| {
-            let request = outbound_request(channel);
+            let explicit_origin = Some(Box::new(instance.origin()));
+            let request = DecisionRequest { explicit_origin, ..outbound_request(channel) };
             let cx = DecisionContext::new(self, playbook, &request, &env);
             let exclusion = cx.find_full_cap_or_quiet_hours(offer);
             matches!(exclusion, Some(ExclusionReason::Cap(_) | ExclusionReason::ContactsFull))

@@ -5,13 +5,13 @@
 use crate::effects::Basis;
 use crate::policy::caps::{counts_against, is_capped, is_evaluated_on_reservation};
 use crate::policy::totals::is_quota;
-use crate::profile::context::{ContactInputs, DecisionInputs, request_field};
+use crate::profile::context::{ContactInputs, DecisionInputs, origin_field, request_field};
 use crate::state::policy::contact_history::{EXTERNAL, MESSAGE};
 use crate::state::{Contact, ContactEntry, Customer, Revision};
 use playbook::base::arithmetic::Arithmetic;
 use playbook::base::decision_request::{DecisionRequest, Direction};
 use playbook::contact_rules::Cap;
-use playbook::fields::STORED_CONTACT_FIELDS;
+use playbook::fields::{ORIGIN_CAMPAIGN, STORED_CONTACT_FIELDS, is_origin_path};
 use playbook::offer::Offer;
 use playbook::rules::PastResponse;
 use playbook::{Name, Playbook, Rule, RuleInputs, Scalar, TagNumber, TagValue, Timestamp};
@@ -120,6 +120,23 @@ impl<'a> Candidate<'a> {
             self.playbook.caps.iter().filter(|cap| !is_quota(cap) && is_evaluated_on_reservation(cap));
         stored.filter(|cap| self.is_subject_to(&cap.matches)).map(|cap| Name::clone(&cap.id)).collect()
     }
+
+    /// A field of the origin that a decision's contact will get from `Customer::offer_origin`.
+    fn origin_field(&self, request: &'a DecisionRequest, path: &str) -> Option<&'a str> {
+        if let Some(origin) = &request.explicit_origin {
+            return origin_field(origin, path);
+        }
+        if let Some(params) = &request.run {
+            return (path == ORIGIN_CAMPAIGN).then_some(&*params.run);
+        }
+
+        let instance = self.customer.journeys.offering(&self.offer?.id)?;
+        if path == ORIGIN_CAMPAIGN {
+            instance.entered_by.as_ref().map(|round| &*round.run)
+        } else {
+            Some(&*instance.journey)
+        }
+    }
 }
 
 impl RuleInputs for Candidate<'_> {
@@ -133,8 +150,13 @@ impl RuleInputs for Candidate<'_> {
 
     fn context(&self, path: &str) -> Option<Scalar<'_>> {
         match self.occasion {
+            Occasion::Deciding { request, .. } if is_origin_path(path) => {
+                Some(Scalar::Name(self.origin_field(request, path).unwrap_or_default()))
+            }
             Occasion::Deciding { request, .. } => request_field(request, self.offer, self.playbook, path),
-            Occasion::Sending { request: Some(request), .. } if !STORED_CONTACT_FIELDS.contains(&path) => {
+            Occasion::Sending { request: Some(request), .. }
+                if !STORED_CONTACT_FIELDS.contains(&path) && !is_origin_path(path) =>
+            {
                 request_field(request, None, self.playbook, path)
             }
             Occasion::Sending { contact, .. } => {

@@ -2,10 +2,12 @@
 
 use crate::effects::Basis;
 use crate::inputs::Turn;
-use crate::state::policy::contact_history::EXTERNAL;
+use crate::state::policy::contact_history::{EXTERNAL, MESSAGE, is_journey_subject};
 use crate::state::{Contact, ContactEntry, Customer};
 use playbook::base::arithmetic::Arithmetic;
 use playbook::base::decision_request::DecisionRequest;
+use playbook::base::origin::Origin;
+use playbook::fields::{ORIGIN_CAMPAIGN, ORIGIN_JOURNEY};
 use playbook::offer::Offer;
 use playbook::rules::PastResponse;
 use playbook::{Playbook, Rule, RuleInputs, Scalar, TagNumber, TagValue, Timestamp, Vocabulary};
@@ -142,6 +144,15 @@ pub fn request_field<'a>(
     }
 }
 
+/// The journey or the campaign run of an origin, by its path.
+pub fn origin_field<'a>(origin: &'a Origin, path: &str) -> Option<&'a str> {
+    if path == ORIGIN_JOURNEY {
+        origin.step().map(|(journey, _)| &**journey)
+    } else {
+        origin.run().map(|round| &*round.run)
+    }
+}
+
 /// The data that a rule may read about an earlier contact: its attributes, but not its recipient. If an external tool reported a channel or
 /// purpose that the playbook does not declare, that field is unknown.
 pub struct ContactInputs<'a> {
@@ -188,6 +199,13 @@ impl<'a> ContactInputs<'a> {
             "family" => identifier(&contact.family),
             "group" => identifier(&contact.group),
             "kind" => identifier(&contact.kind),
+            // A message names its journey even if it was resent, or stored without an origin.
+            ORIGIN_JOURNEY if *contact.kind == *MESSAGE && is_journey_subject(&contact.offer) => {
+                identifier(&contact.offer)
+            }
+            ORIGIN_JOURNEY | ORIGIN_CAMPAIGN => identifier(
+                contact.origin.as_ref().and_then(|origin| origin_field(origin, path)).unwrap_or_default(),
+            ),
             _ => None,
         }
     }

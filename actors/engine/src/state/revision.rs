@@ -22,6 +22,7 @@ impl Revision {
     /// Pauses and calendar segments read the offer's fields.
     /// Of overlapping quiet hours, those that drop a contact take precedence.
     /// A presented offer is sent again only within its use case's rollout.
+    /// A request for a use case finds its offers also when it is fully rolled out.
     /// Texts keep the digits of small amounts, such as 0.002.
     /// Stopping an experiment does not hold a journey with the same id.
     /// An offer whose acceptance would be refused is withheld.

@@ -181,12 +181,12 @@ impl DecisionRequest {
 }
 
 impl OfferFilter {
-    /// Whether the filter includes the offer with this id and use case.
+    /// Whether the filter includes the offer with this id. Its use case is looked up only if it matters.
     #[inline]
-    pub fn includes(&self, offer: &Name, use_case: Option<&Name>) -> bool {
+    pub fn includes<'a>(&self, offer: &Name, use_case: impl FnOnce() -> Option<&'a Name>) -> bool {
         match self {
             OfferFilter::Offers(ids) => ids.contains(offer),
-            OfferFilter::UseCase(id) => use_case == Some(id),
+            OfferFilter::UseCase(id) => use_case() == Some(id),
         }
     }
 }

@@ -113,6 +113,32 @@ pub fn check_version(text: &str, version: ClusterVersion) -> Result<(), RuleErro
     Ok(())
 }
 
+/// The first quoted number or version that a rule orders, as in `c.app_version >= '5.9'`.
+pub fn find_ordered_numeric_text(rule: &str) -> Option<String> {
+    // Spares nearly all rules of a large catalogue a second pass of the lexer.
+    if !rule.contains(['<', '>']) || !rule.split(['\'', '"']).skip(1).any(looks_numeric) {
+        return None;
+    }
+
+    for tokens in lex::tokenize(rule).ok()?.windows(2) {
+        if let [Token::Symbol(symbol), Token::Text(text)] | [Token::Text(text), Token::Symbol(symbol)] =
+            tokens
+            && symbol.starts_with(['<', '>'])
+            && looks_numeric(text)
+        {
+            return Some(text.clone());
+        }
+    }
+    None
+}
+
+/// True for `10`, `-2.5` and `v5.9.1-beta`. False for dates and times of day, which sort correctly as texts.
+fn looks_numeric(text: &str) -> bool {
+    let digits = text.trim_start_matches(['v', 'V', '-']);
+    let rest = digits.trim_start_matches(|ch: char| ch.is_ascii_digit());
+    rest.len() < digits.len() && (rest.is_empty() || rest.starts_with('.'))
+}
+
 struct Parser<'a> {
     text: &'a str,
     tokens: std::vec::IntoIter<Token>,

@@ -216,7 +216,7 @@ pub fn channels(playbook: &Playbook) -> Vec<&str> {
 fn named_offers<'a>(body: &'a CampaignBody, playbook: &'a Playbook) -> impl Iterator<Item = &'a Offer> {
     let is_named = |offer: &&Offer| {
         body.offers.as_ref().is_some_and(|ids| ids.contains(&offer.id))
-            || offer.use_case().is_some_and(|use_case| Some(&use_case.id) == body.use_case.as_ref())
+            || body.use_case.as_ref().is_some_and(|id| playbook.use_case_of(offer) == Some(id))
     };
     playbook.offers.iter().filter(is_named)
 }

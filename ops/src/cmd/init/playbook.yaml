@@ -37,7 +37,8 @@ caps:
   - {id: marketing-week, match: "c.purpose == 'marketing' && c.kind != 'retention'", limit: 2, window: {rolling: 7d}}
 
 quiet_hours:
-  - {match: "c.purpose == 'marketing'", local: ["21:00-08:00"]}
+  # Every purpose that needs consent, also a partner's own.
+  - {match: "!(c.purpose in ['service', 'regulatory'])", local: ["21:00-08:00"]}
 
 suppress:
   - {on: rejected, match: "c.kind != 'retention'", scope: offer, then: 90d}

@@ -88,7 +88,12 @@ const FEATURES: &[Feature] = &[
     Feature {
         since: ClusterVersion::V3,
         keyword: "edition 3",
-        request: |client| store_playbook(client, "edition: 3"),
+        request: |client| {
+            let text = "edition: 3\n\
+                caps: [{id: runs, match: \"c.campaign != ''\", limit: 1, window: {rolling: 7d}}]\n\
+                quiet_hours: [{match: \"c.journey != ''\", local: ['21:00-08:00']}]";
+            store_playbook(client, text)
+        },
     },
     Feature {
         since: ClusterVersion::V3,

@@ -288,7 +288,7 @@ fn describe_exclusion(
                 mismatch(format!("one of {}", ids.join(", ")), offer.id.to_string())
             }
             Some(OfferFilter::UseCase(id)) => {
-                let actual_id = offer.use_case().map_or("none", |use_case| &use_case.id);
+                let actual_id = cx.use_case_of(offer).map_or("none", |id| &**id);
                 mismatch(format!("an offer of use case {id}"), format!("its use case is {actual_id}"))
             }
             None => (None, None),

@@ -11,6 +11,7 @@ use crate::effects::CapUse;
 use crate::policy::holds::offer_hold_attributes;
 use crate::policy::quiet_hours::QuietHold;
 use crate::rendering::localiser::Localiser;
+use crate::state::Revision;
 use crate::state::profile::consent::is_service;
 use playbook::Name;
 use playbook::base::decision_request::{Direction, OfferFilter};
@@ -74,7 +75,7 @@ impl<'a> DecisionContext<'a> {
 
     /// Checks that the request includes the offer. Depends on the offer's id and use case, which the index does not group offers by.
     pub fn passes_request_filter(&self, offer: &Offer) -> Result<(), ExclusionReason> {
-        let use_case = offer.use_case().map(|use_case| &use_case.id);
+        let use_case = || self.use_case_of(offer);
         let request = self.inputs.request;
         if request.offer_filter.as_ref().is_some_and(|filter| !filter.includes(&offer.id, use_case)) {
             return Err(ExclusionReason::NotRequested);
@@ -86,6 +87,14 @@ impl<'a> DecisionContext<'a> {
         } else {
             Ok(())
         }
+    }
+
+    /// The use case by which a request can select the offer.
+    pub(crate) fn use_case_of(&self, offer: &Offer) -> Option<&'a Name> {
+        if self.revision < Revision::R3 && offer.use_case().is_none() {
+            return None;
+        }
+        self.inputs.playbook.use_case_of(offer)
     }
 
     /// Checks the eligibility, applicability and suitability rules.

@@ -4,7 +4,7 @@ use super::{Checker, ExprType};
 use crate::base::case_folding::is_same_name;
 use crate::base::nearest::{nearest, suggest};
 use crate::dictionary::{TagKind, TagNumber};
-use crate::fields::TEXT_FIELDS;
+use crate::fields::{ORIGIN_FIELDS, TEXT_FIELDS};
 use crate::rules::expr::Expr;
 
 impl Checker<'_> {
@@ -23,11 +23,11 @@ impl Checker<'_> {
             }
             [root, rest @ ..] if root == "c" && !rest.is_empty() => {
                 let builtin = match rest {
-                    [field] => TEXT_FIELDS.iter().find(|candidate| is_same_name(candidate, field)),
+                    [field] => self.builtin_path(field),
                     _ => None,
                 };
                 Some(match builtin {
-                    Some(name) => (Expr::Context((*name).into()), ExprType::Text),
+                    Some(name) => (Expr::Context(name.into()), ExprType::Text),
                     None => (Expr::Context(rest.join(".").into()), ExprType::Any),
                 })
             }
@@ -65,6 +65,13 @@ impl Checker<'_> {
         }
         let fix = suggest(id, self.scope.audiences.keys().map(|name| &**name), "declare it under audiences");
         self.fail(format!("unknown audience {id}"), fix)
+    }
+
+    fn builtin_path(&self, field: &str) -> Option<&'static str> {
+        match ORIGIN_FIELDS.into_iter().find(|(name, _)| is_same_name(name, field)) {
+            Some((_, path)) if self.scope.has_origin => Some(path),
+            _ => TEXT_FIELDS.into_iter().find(|name| is_same_name(name, field)),
+        }
     }
 
     fn tag(&mut self, id: &str) -> Option<(TagNumber, TagKind)> {

@@ -4,6 +4,7 @@
 //! the top k. The rest are scored exactly; if family and cap limits exhaust them, the search widens.
 
 use super::learned::{affinity_terms, exact_logit};
+use super::screen::remove_by_contact_class;
 use super::sums::{ROW_BATCH_SIZE, sum_rows};
 use super::{Scratch, ties};
 use crate::decision::context::DecisionContext;
@@ -305,11 +306,8 @@ fn drop_blocked(
         }
     }
     if builder.has_full_caps() {
-        for class in index.contact_classes.iter() {
-            if !builder.has_room(cx, &offers[class.representative as usize]) {
-                class.members.remove_from(remaining);
-            }
-        }
+        let lacks_room = |offer: &Offer| (!builder.has_room(cx, offer)).then_some(());
+        remove_by_contact_class(cx, index, remaining, lacks_room, |_, (), _| {});
     }
     silences.into_iter().for_each(|offer| remaining.insert(offer));
 }

@@ -7,7 +7,9 @@ use crate::decision::reasons::reason::ExclusionReason;
 use crate::decision::reasons::withheld::WithheldCounts;
 use playbook::contact_rules::SuppressScope;
 use playbook::index::OfferIndex;
+use playbook::index::bits::Bits;
 use playbook::layers::Layer;
+use playbook::offer::Offer;
 
 /// Fills `survivors` with the offers that pass and `held_out` with those that only a holdout excludes. Records each exclusion in
 /// `withheld`.
@@ -61,15 +63,13 @@ pub fn screen(
     mark_refused(cx, index, scratch);
     check_marked(cx, scratch, withheld, |offer| cx.find_refusal_or_block(offer));
     if cx.has_contact_limits() {
-        for class in index.contact_classes.iter() {
-            let representative = &offers[class.representative as usize];
-            if let Some(reason) = cx.find_full_cap_or_quiet_hours(representative) {
-                let excluded = class.members.remove_from(&mut scratch.survivors);
-                if excluded > 0 {
-                    withheld.record(cx, representative, reason, excluded);
-                }
-            }
-        }
+        remove_by_contact_class(
+            cx,
+            index,
+            &mut scratch.survivors,
+            |offer| cx.find_full_cap_or_quiet_hours(offer),
+            |offer, reason, count| withheld.record(cx, offer, reason, count),
+        );
     }
     if cx.is_in_control() {
         scratch.held_out.copy_from(&scratch.survivors);
@@ -113,12 +113,62 @@ pub fn drop_without_value(
     }
 }
 
+/// Applies a check of caps or quiet hours to one offer of each class, and removes the classes that fail from `remaining`. `on_removed`
+/// gets that offer, the reason and the number of offers removed.
+pub(super) fn remove_by_contact_class<R>(
+    cx: &DecisionContext<'_>,
+    index: &OfferIndex,
+    remaining: &mut Bits,
+    check: impl Fn(&Offer) -> Option<R>,
+    mut on_removed: impl FnMut(&Offer, R, usize),
+) {
+    let playbook = cx.inputs.playbook;
+
+    // The offers of the customer's journeys have an origin of their own, so they are set aside and checked individually.
+    let mut journey_offers = Vec::new();
+    if index.reads_origin {
+        let ids = cx.inputs.customer.journeys.running.iter().filter_map(|instance| instance.offer.as_ref());
+        journey_offers.extend(ids.filter_map(|id| playbook.offer_ix(id)).map(|ix| ix as u32));
+    }
+    let mut set_aside = Vec::new();
+    for &ix in &journey_offers {
+        if remaining.contains(ix) {
+            remaining.remove(ix);
+            set_aside.push(ix);
+        }
+    }
+
+    for class in index.contact_classes.iter() {
+        let mut representative = class.representative;
+        if journey_offers.contains(&representative) {
+            let Some(member) = remaining.iter().find(|ix| class.members.contains(*ix)) else { continue };
+            representative = member;
+        }
+
+        let offer = &playbook.offers[representative as usize];
+        if let Some(reason) = check(offer) {
+            let count = class.members.remove_from(remaining);
+            if count > 0 {
+                on_removed(offer, reason, count);
+            }
+        }
+    }
+
+    for ix in set_aside {
+        let offer = &playbook.offers[ix as usize];
+        match check(offer) {
+            Some(reason) => on_removed(offer, reason, 1),
+            None => remaining.insert(ix),
+        }
+    }
+}
+
 /// Checks each marked survivor individually, and drops those that fail.
 fn check_marked(
     cx: &DecisionContext<'_>,
     scratch: &mut Scratch,
     withheld: &mut WithheldCounts,
-    check: impl Fn(&playbook::offer::Offer) -> Option<ExclusionReason>,
+    check: impl Fn(&Offer) -> Option<ExclusionReason>,
 ) {
     scratch.marked.intersect(&scratch.survivors);
     for ix in scratch.marked.iter() {
