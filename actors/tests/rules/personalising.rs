@@ -92,7 +92,7 @@ fn a_tags_own_consent_and_purposes_still_apply() {
 
 #[test]
 fn a_message_step_says_when_it_lacks_consent_to_profiling() {
-    let only_while = ("purpose: marketing", "purpose: marketing\n          only_while: \"t.town == 'Ulm'\"");
+    let only_while = ("purpose: marketing", "purpose: marketing\n          while: \"t.town == 'Ulm'\"");
     let without_name = ("id: name,", "id: name, basis: consent, consent: location,");
     for (changes, expected) in [
         (vec![("GERMAN", "{{ t.town }}")], "profiling"),
