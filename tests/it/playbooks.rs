@@ -378,6 +378,31 @@ fn files_that_lack_what_drafts_changed_are_refused_until_the_patch_is_applied() 
 }
 
 #[test]
+fn apply_loses_a_protection_only_with_accept_breaks() {
+    let home = Home::new();
+    let node = home.start();
+    let dir = tempfile::tempdir().unwrap();
+    let apply = |list: &str, flags: &[&str]| {
+        let text = format!(
+            "edition: 3\ntags: [{{id: phone, type: string}}]\nchannels: {{sms: {{kind: file, path: sms.ndjson, to: t.phone}}}}\n\
+             blocklists: [{{id: {list}, kind: phone, channels: [sms]}}]\noffers: [{{id: news, kind: info, value: {{clv: 1}}}}]\n"
+        );
+        fs::write(dir.path().join("all.yaml"), text).unwrap();
+        let words =
+            ["playbook", "apply", dir.path().to_str().unwrap(), "--no-preflight", "--server", node.server()];
+        rapport(&[&words[..], flags].concat())
+    };
+    apply("dnd", &[]).assert_success();
+    node.client().json("POST", "/v1/blocklists/dnd", &json!({"add": ["+491705550100"]})).ok();
+
+    let refused = apply("register", &[]);
+    assert!(refused.exit_code == 1 && refused.stderr.contains("blocklist dnd"), "{refused:?}");
+    assert!(refused.stderr.contains("--accept-breaks"), "{refused:?}");
+    let accepted = apply("register", &["--accept-breaks"]).assert_success();
+    assert!(accepted.stderr.contains("loses a protection of blocklist dnd"), "{accepted:?}");
+}
+
+#[test]
 fn validate_lists_what_an_edition_would_change() {
     let dir = tempfile::tempdir().unwrap();
     let text = "tags: [{id: age, type: int}]\noffers: [{id: a, value: {clv: 1}}]\n\

@@ -76,6 +76,11 @@ impl Fences {
         Fences { all, levels }
     }
 
+    /// All fences, sorted by id.
+    pub fn iter(&self) -> impl Iterator<Item = &Fence> {
+        self.all.iter()
+    }
+
     pub fn len(&self) -> usize {
         self.all.len()
     }

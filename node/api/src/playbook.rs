@@ -28,6 +28,9 @@ pub struct PlaybookUpload {
     /// the author has not seen.
     #[schemars(length(min = 1, max = 256))]
     pub began_from: Option<String>,
+    /// Proceed even if a protection is lost, which edition 3 otherwise refuses with `loses_protection`.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub accept_breaks: bool,
 }
 
 /// A playbook's files as their author sent them.
@@ -106,6 +109,9 @@ pub struct UploadQuery {
     /// Also activate a bare playbook object.
     #[serde(default)]
     pub activate: bool,
+    /// Proceed even if a protection is lost, which edition 3 otherwise refuses with `loses_protection`.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub accept_breaks: bool,
 }
 
 /// An accepted playbook.
@@ -130,7 +136,7 @@ pub struct PlaybookAnswer {
     pub tags: usize,
     /// Warnings.
     pub warnings: Vec<MistakeAnswer>,
-    /// The campaigns and journeys that it breaks. They do not prevent its activation.
+    /// What it breaks. Only a lost protection can prevent its activation.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub breaks: Vec<Breakage>,
     /// After an activation: the preflight that checks it in the background. `GET /v1/playbooks/preflight` has its findings.
@@ -147,6 +153,9 @@ pub struct PlaybookAnswer {
 pub struct ActivateQuery {
     /// RFC 3339, or without an offset as local time in the playbook's zone; default: now.
     pub at: Option<String>,
+    /// Proceed even if a protection is lost, which edition 3 otherwise refuses with `loses_protection`.
+    #[serde(default)]
+    pub accept_breaks: bool,
 }
 
 /// Playbooks that are to be activated.

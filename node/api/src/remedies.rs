@@ -168,6 +168,10 @@ pub const OPERATION: Remedies = &[
          For a campaign, submit a draft and have somebody else run `rapport campaign approve ID`.",
     ),
     (
+        "loses_protection",
+        "Keep the ids that `detail` names. If the loss is intended, repeat the request with `accept_breaks`.",
+    ),
+    (
         "draft_conflict",
         "Read the draft again. Remove its conflicting items, or cancel its schedule, as `detail` says.",
     ),

@@ -71,20 +71,23 @@ pub const NEW_PHASE: &str = "new_phase";
 /// The code of an edit that invalidates part of what a model has learned.
 pub const DISTURBS_MODEL: &str = "disturbs_model";
 
-/// A problem that a version causes for a tag, a campaign, a journey, an experiment, a holdout or a model.
+/// A problem that a version causes for an item of the playbook, a campaign or a model.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct Breakage {
-    /// `tag`, `campaign`, `journey`, `experiment`, `holdout`, `offer` or `outcome`.
+    /// `campaign`, or the singular of a section, such as `tag`, `journey` or `blocklist`.
     pub kind: EnumStr,
     /// Its id.
     pub id: Name,
     /// Its title, or else its id.
     pub title: Name,
-    /// `cannot_send`, `offer_unavailable`, `cap_collision`, `values_hidden`, `values_revived`, `price_increase`, `new_phase` or
-    /// `disturbs_model`.
+    /// `cannot_send`, `offer_unavailable`, `cap_collision`, `values_hidden`, `values_revived`, `still_used`, `price_increase`,
+    /// `new_phase` or `disturbs_model`.
     pub code: EnumStr,
     /// The problem, with advice.
     pub text: String,
+    /// Whether customers would lose a protection, such as an opt-out or a refusal. Omitted if not.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub loses_protection: bool,
 }
 
 impl UsesAnswer {
@@ -102,7 +105,14 @@ impl ItemUser {
 
     /// Creates a breakage for this campaign or journey.
     pub fn breakage(self, code: &'static str, text: String) -> Breakage {
-        Breakage { kind: self.kind, id: self.id, title: self.title, code: code.into(), text }
+        Breakage {
+            kind: self.kind,
+            id: self.id,
+            title: self.title,
+            code: code.into(),
+            text,
+            loses_protection: false,
+        }
     }
 }
 

@@ -58,7 +58,10 @@ pub(crate) fn breakage_warnings(breakages: &[Breakage]) -> Markup {
             (ui::notice(Tone::Warn, html! {
                 strong { "This change would break:" }
                 ul { @for breakage in breakages {
-                    li { (capitalize(&breakage.kind)) " " (link(&breakage.kind, &breakage.id, &breakage.title)) ". " (capitalize(&breakage.text)) "." }
+                    li {
+                        @if breakage.loses_protection { (ui::badge("Protection lost", Tone::Bad)) " " }
+                        (capitalize(&humanize(&breakage.kind))) " " (link(&breakage.kind, &breakage.id, &breakage.title)) ". " (capitalize(&breakage.text)) "."
+                    }
                 } }
             }))
         }

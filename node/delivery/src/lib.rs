@@ -42,6 +42,7 @@ pub const FEATURE: Feature = Feature {
         addresses::lists::start_job(core);
         vouchers::jobs::start(core);
     },
+    dependents: Some(|core| Box::pin(addresses::lists::imported_lists(core))),
     describe_metrics: metrics::describe,
     erase: Some(|core, ids| Box::pin(addresses::erase(core, ids))),
     export: Some(("addresses", |core, ids| Box::pin(addresses::export(core, ids)))),

@@ -139,7 +139,7 @@ pub(crate) const ROUTES: &[Route] = &[
         .summary("Compare two playbooks, also as a patch of their files.")
         .errors(&[404, 503]),
     route!(Get, "/v1/playbooks/{id}/breaks", "listPlaybookBreaks", Report, uses::breaks)
-        .summary("List the campaigns and journeys that activating a stored playbook would break.")
+        .summary("List what activating a stored playbook would break.")
         .errors(&[404, 503]),
     route!(Get, "/v1/playbooks/{id}/files", "getPlaybookFiles", SeePlaybooks, playbooks::files)
         .summary(

@@ -2,7 +2,7 @@
 
 use node_api::uses::{ItemUser, ItemUses, UsedSection};
 use node_web::dependents::Dependent;
-use playbook::audiences::referenced_audiences;
+use playbook::audiences::{TAG_PREFIX, referenced_audiences};
 use playbook::channels::PREFERRED;
 use playbook::contents::ANY_CHANNEL;
 use playbook::journeys::{Action, Wait, WaitCondition};
@@ -79,6 +79,37 @@ pub(crate) fn find_uses(
         add(ItemUser::new("offer", &offer.id, Some(&*offer.title)), ids);
     }
     uses.into_values().collect()
+}
+
+/// The items of a section that a journey version looks up in the active playbook while a customer is in it.
+pub(crate) fn names_after_entry(journey: &Journey, section: &str, playbook: &Playbook) -> Vec<Name> {
+    let mut events = Vec::from_iter(journey.exits.iter().filter_map(|exit| exit.on.clone()));
+    let mut tags =
+        Vec::from_iter(journey.exits.iter().flat_map(|exit| &exit.when).flat_map(Rule::reads_tags));
+    let mut orders = Vec::new();
+    for step in &journey.steps {
+        tags.extend(rules_of(&step.action).into_iter().flat_map(Rule::reads_tags));
+        match &step.action {
+            Action::Wait(Wait { condition: WaitCondition::Event { kind, .. }, .. }) => {
+                events.push(kind.clone())
+            }
+            Action::Wait(Wait { condition: WaitCondition::TimeInTag(tag), .. }) => tags.push(*tag),
+            Action::SetTag { tags: values, .. } => tags.extend(values.iter().map(|(tag, _)| *tag)),
+            Action::Order(step) => orders.push(step.order.clone()),
+            _ => {}
+        }
+    }
+
+    let tag_ids = tags.into_iter().filter_map(|tag| playbook.dictionary.id(tag));
+    match section {
+        "events" => events,
+        "tags" => tag_ids.cloned().collect(),
+        "audiences" => tag_ids.filter_map(|id| id.strip_prefix(TAG_PREFIX)).map(Name::from).collect(),
+        "orders" => orders,
+        "offers" => journey_references(journey, UsedSection::Offers, playbook),
+        "channels" => journey_references(journey, UsedSection::Channels, playbook),
+        _ => Vec::new(),
+    }
 }
 
 /// The channel by which a step sends, or `preferred`.

@@ -38,6 +38,7 @@ mod activations;
 mod playbook_failure;
 mod playbook_storage;
 mod archive;
+mod breaks;
 mod orders;
 mod access;
 mod opt_outs;

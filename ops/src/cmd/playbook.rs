@@ -74,6 +74,9 @@ pub enum PlaybookCommand {
         /// The id (or id prefix) of the playbook that your change is based on; fails if another one is active
         #[arg(long, value_name = "ID")]
         began_from: Option<String>,
+        /// Activate it even if customers lose a protection, such as a renamed blocklist; edition 3 refuses that otherwise
+        #[arg(long)]
+        accept_breaks: bool,
         /// Skip the preflight on stored customers
         #[arg(long)]
         no_preflight: bool,
@@ -154,9 +157,21 @@ pub fn run(command: PlaybookCommand) -> Result<(), Failure> {
             let (client, format) = open(&args.call);
             preflight::run(&client, &files::read(&args.dir)?, &args, format)
         }
-        PlaybookCommand::Apply { dir, at, began_from: base_id, no_preflight, preflight: _, call } => {
+        PlaybookCommand::Apply {
+            dir,
+            at,
+            began_from: base_id,
+            accept_breaks,
+            no_preflight,
+            preflight: _,
+            call,
+        } => {
             let preflight_args = (!no_preflight).then(|| quick_preflight(&dir, &call));
-            apply(&dir, at.as_deref(), base_id.as_deref(), preflight_args.as_ref(), &call)
+            // Accept a space between date and time.
+            let at = at.map(|at| at.trim().replacen(' ', "T", 1));
+            let upload =
+                PlaybookUpload { files: Vec::new(), activate: true, at, began_from: base_id, accept_breaks };
+            apply(&dir, upload, preflight_args.as_ref(), &call)
         }
         PlaybookCommand::Pull(args) => pull::run(&args),
         PlaybookCommand::Patch { id, from, call } => patch(id.as_deref(), from.as_deref(), &call),
@@ -298,10 +313,11 @@ fn compile_as_node(
 }
 
 /// Prints the changes to stderr, runs the optional preflight, activates the playbook and prints the outcome to stdout.
+///
+/// `upload` has no files yet, and its `began_from` may be a prefix.
 fn apply(
     dir: &Path,
-    at: Option<&str>,
-    base_id: Option<&str>,
+    mut upload: PlaybookUpload,
     preflight_args: Option<&PreflightArgs>,
     call: &CallArgs,
 ) -> Result<(), Failure> {
@@ -315,13 +331,8 @@ fn apply(
         preflight::print_findings(&finished);
         preflight::check_findings(&finished, preflight_args)?;
     }
-    let upload = PlaybookUpload {
-        files: request_files(&files),
-        activate: true,
-        // Accept a space between date and time.
-        at: at.map(|at| at.trim().replacen(' ', "T", 1)),
-        began_from: base_id.map(|id| find_stored(&client, id)).transpose()?,
-    };
+    upload.files = request_files(&files);
+    upload.began_from = upload.began_from.map(|id| find_stored(&client, &id)).transpose()?;
     let outcome = client.post::<PlaybookAnswer>("/v1/playbooks", &upload).map_err(print_diagnostics)?;
     let condition = if outcome.approvals_missing > 0 { ", if somebody else approves it by then" } else { "" };
     let state = match outcome.scheduled_at {

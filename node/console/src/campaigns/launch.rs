@@ -168,7 +168,7 @@ pub(super) async fn launch(wizard: &Wizard<'_>) -> Result<HttpResponse, ApiError
     let context = wizard.context;
     let plan = &wizard.plan;
     if let Some(message) = wizard.unpublished_message() {
-        let query = PublishQuery { at: None, version: Some(message.version.clone()) };
+        let query = PublishQuery { version: Some(message.version.clone()), ..PublishQuery::default() };
         let publish = with_query(&format!("{}/publish", composer::api_path(&wizard.id)), &query);
         context.api.send(Method::POST, &publish, &()).await?;
     }

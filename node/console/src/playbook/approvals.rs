@@ -199,7 +199,12 @@ pub(super) async fn decide(
     };
     let reason = (calls == ["reject"]).then(|| RefusalBody { reason: form.required("reason").into() });
     for call in calls.iter().take_while(|_| form.is_valid()) {
-        match context.api.send(Method::POST, &format!("/v1/playbooks/{}/{call}", encode(&id)), &reason).await
+        let accepts_breaks = *call == "activate" && form.has(review::ACCEPT_BREAKS);
+        let query = if accepts_breaks { "?accept_breaks=true" } else { "" };
+        match context
+            .api
+            .send(Method::POST, &format!("/v1/playbooks/{}/{call}{query}", encode(&id)), &reason)
+            .await
         {
             Err(error) if error.status.is_client_error() && !error.is_forbidden() => {
                 form.add_api_error(&error, &[("reason", "reason")]);
@@ -271,6 +276,10 @@ async fn page(context: &PageContext, id: &str, form: &Form) -> Result<HttpRespon
         None
     };
     let items = changes.as_ref().map_or(&[][..], |changes| &changes.items);
+    let to_accept = match &breaks {
+        Some(Ok(response)) if state != State::Earlier => &response.breaks[..],
+        _ => &[],
+    };
 
     let (menu_item, list, list_path) = if path.contains("/approvals/") {
         (MenuItem::Drafts, "Drafts", "drafts")
@@ -330,7 +339,7 @@ async fn page(context: &PageContext, id: &str, form: &Form) -> Result<HttpRespon
             Err(error) => { (error_notice("The changes", error)) }
         }
         @if context.may(Right::Publish) && !matches!(state, State::Active | State::Rejected) {
-            (ui::card("Decision", decision(context, &version, form, &review::acknowledgement(items))))
+            (ui::card("Decision", decision(context, &version, form, &review::acknowledgement(items, to_accept))))
         }
     };
     Ok(context.form_page(&version.title(), menu_item, &body, form))

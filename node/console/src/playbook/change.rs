@@ -186,6 +186,7 @@ async fn send(context: &PageContext, form: &Form, change: Change) -> Result<Http
         began_from: base_id,
         summary: Some(summary.clone()),
         activate: action == "publish",
+        accept_breaks: form.has(review::ACCEPT_BREAKS),
     };
     if edit.activate {
         context.api.send(Method::POST, "/v1/playbooks/edits", &edit).await?;
@@ -250,7 +251,7 @@ fn review_page(
             (context.form_fields())
             // The Enter key presses the first button, which must not publish.
             button hidden name="do" value="draft" { "Keep" }
-            (form.hidden(&["do", "checked", "draft_id", "draft_name", BASE]))
+            (form.hidden(&["do", "checked", review::ACCEPT_BREAKS, "draft_id", "draft_name", BASE]))
             (base_field(context, Some(form)))
             (used_by::breakage_warnings(&checked.playbook.breaks))
             (review::warnings(context, &checked.items, html! {
@@ -264,7 +265,7 @@ fn review_page(
             (review::changes(context, &checked.items))
             @if let Some(estimate) = &checked.impact { (impact::section(context, estimate)) }
             (review::patch(&checked.patch))
-            (review::acknowledgement(&checked.items))
+            (review::acknowledgement(&checked.items, &checked.playbook.breaks))
             @if checked.playbook.approvals_missing > 0 {
                 p.quiet { "Somebody else has to approve this change before it is published." }
             }

@@ -73,6 +73,7 @@ pub(super) async fn handle_action(
         let query = PublishQuery {
             at: publish_at.map(str::to_owned),
             version: Some(form.text("version").to_owned()),
+            accept_breaks: form.has(review::ACCEPT_BREAKS),
         };
         (Method::POST, with_query(&api_path(&id, "/publish"), &query))
     };
@@ -267,7 +268,7 @@ fn decision(context: &PageContext, draft: &DraftAnswer, form: &Form, items: &[It
     html! {
         @if draft.conflicts.is_empty() {
             form method="post" action=(path(&draft.id)) {
-                (fields) (review::acknowledgement(items))
+                (fields) (review::acknowledgement(items, &draft.breaks))
                 @if approves { input type="hidden" name="approve" value="true"; }
                 @if !is_last && !approves { p { "Somebody else has to approve it." } }
                 @if is_last && !is_scheduled {

@@ -151,7 +151,7 @@ async fn respond(context: &PageContext, target: &Target, mut form: Form) -> Resu
             (fields)
             @if !publisher_inputs.is_empty() { p.quiet { "The partner does not see these settings." } }
             @for input in &publisher_inputs { (input.render(&form)) }
-            (review::acknowledgement(items))
+            (review::acknowledgement(items, &[]))
             button.primary name="do" value="approve" { (if playbook.approvals > 0 { "Approve" } else { "Approve and publish" }) }
         }
         hr;

@@ -11,6 +11,7 @@ use crate::table::{Cell, Table};
 use crate::ui::{self, Tone};
 use maud::{Markup, html};
 use node_api::playbook_edit::ItemChange;
+use node_api::uses::Breakage;
 use node_api::value::plain_text;
 use serde_json::Value as Json;
 use std::collections::BTreeSet;
@@ -125,12 +126,18 @@ pub(super) fn warnings(context: &PageContext, items: &[ItemChange], fix: impl ma
     }
 }
 
-/// A box that has to be ticked if there are warnings.
-pub(super) fn acknowledgement(items: &[ItemChange]) -> Markup {
+/// The field in which a publisher accepts the loss of protections.
+pub(super) const ACCEPT_BREAKS: &str = "accept_breaks";
+
+/// The boxes that have to be ticked if there are price warnings or lost protections.
+pub(super) fn acknowledgement(items: &[ItemChange], breaks: &[Breakage]) -> Markup {
     let has_warnings = items.iter().any(|item| item.is_large_price_change || !item.old_price_in.is_empty());
     html! {
         @if has_warnings {
             (Form::default().field("checked", "I have checked the price warnings above").required().checkbox())
+        }
+        @if breaks.iter().any(|breakage| breakage.loses_protection) {
+            (Form::default().field(ACCEPT_BREAKS, "I accept that customers lose the protections above").required().checkbox())
         }
     }
 }

@@ -2,14 +2,16 @@
 
 use super::{Addresses, SuppressionLift, VERSIONS_PER_MS};
 use crate::metrics;
+use node_api::uses::{Breakage, ItemUser, UsedSection};
 use node_runtime::jobs::Job;
 use node_runtime::store::kv::Document;
 use node_web::Core;
+use node_web::dependents::{Dependent, Dependents};
 use node_web::error::Problem;
 use parking_lot::Mutex;
 use playbook::addresses::Blocklist;
 use playbook::base::version::ClusterVersion;
-use playbook::{Name, Timestamp};
+use playbook::{Name, Playbook, Timestamp};
 use serde::{Deserialize, Serialize};
 use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
@@ -145,6 +147,29 @@ impl ListStateStore {
         let state = Document::new(&*self.store, RECORD).try_update(change).await?;
         self.read().await?;
         Ok(state)
+    }
+}
+
+/// The lists that were ever imported or changed. Their addresses are stored under their id.
+pub(crate) async fn imported_lists(core: &Core) -> Result<Dependents, Problem> {
+    let states = Addresses::from_core(core).lists.cached().await?;
+    let imported = states.lists.iter().filter(|(_, state)| state.updated_at_ms.is_some());
+    Ok(imported.map(|(id, _)| Box::new(ImportedList(id.clone())) as Box<dyn Dependent>).collect())
+}
+
+struct ImportedList(String);
+
+impl Dependent for ImportedList {
+    fn user(&self) -> ItemUser {
+        ItemUser::new("blocklist", &self.0, None)
+    }
+
+    fn references(&self, _: UsedSection, _: &Playbook) -> Vec<Name> {
+        Vec::new()
+    }
+
+    fn problems(&self, _: &Playbook, _: Timestamp) -> Vec<Breakage> {
+        Vec::new()
     }
 }
 

@@ -2,7 +2,7 @@
 
 use super::playbooks::{active_id, after_activation, approvals, audit_new_addresses, future_activation_time};
 use crate::approvals::{Approvals, Person};
-use crate::breaks::{Candidate, report_breakages};
+use crate::breaks::{Candidate, refuse_lost_protections, report_breakages};
 use crate::catalogue_versions::authored_id;
 use crate::edits::{check_sections, load_files, locate_problem, rebase};
 use crate::named_drafts::Draft;
@@ -294,6 +294,9 @@ pub async fn publish(
     let context = DraftContext::read(&core).await?;
     audit_new_addresses(&request, &core, &playbook);
     let breaks = report_breakages(&core, Candidate::Draft(&draft)).await;
+    if !query.accept_breaks {
+        refuse_lost_protections(&core, &draft.version, &breaks).await?;
+    }
     if let Some(at) = future_activation_time(&core, &playbook, query.at.as_deref())? {
         playbooks.draft_files(&draft, &context.active).await?;
         playbooks.schedule(&draft.version, Some(&draft.id), at, &core.node).await?;

@@ -92,7 +92,7 @@ async fn edit(
     body: PlaybookEdit,
     mode: EditMode,
 ) -> ApiResult<EditAnswer> {
-    let PlaybookEdit { edits, began_from: base_id, summary, activate } = body;
+    let PlaybookEdit { edits, began_from: base_id, summary, activate, accept_breaks } = body;
     if activate && mode == EditMode::Store {
         require(&caller, Right::Publish)?;
     }
@@ -102,7 +102,8 @@ async fn edit(
         let uploaded = UploadedFiles { files: edited.after.clone(), base_id: Some(edited.active.clone()) };
         // A retry finds its change already applied, and must not store the active playbook as a draft of itself.
         let dry_run = mode == EditMode::DryRun || edited.after == edited.before;
-        let upload = Upload { uploaded, summary: summary.clone(), activate, at: None, dry_run };
+        let upload =
+            Upload { uploaded, summary: summary.clone(), activate, at: None, accept_breaks, dry_run };
         match Box::pin(store(&request, &core, &caller, upload)).await {
             Ok(playbook) => break (edited, playbook),
             Err(problem) if problem.code() == "newer_playbook" && attempts < ATTEMPTS_MAX => attempts += 1,

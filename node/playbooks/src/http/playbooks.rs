@@ -2,7 +2,7 @@
 
 use crate::Playbooks;
 use crate::approvals::{Approval, Approvals, Person, Submission};
-use crate::breaks::{Candidate, report_breakages};
+use crate::breaks::{Candidate, refuse_lost_protections, report_breakages};
 use crate::catalogue_versions::authored_id;
 use crate::destinations::new_addresses;
 use crate::lineage::Changes;
@@ -40,7 +40,7 @@ path_parameter!(PlaybookPath, "id", "the playbook's id");
 ///
 /// # Errors
 /// 422 `invalid_playbook` with all diagnostics, 422 `not_built`, `too_many_scheduled`, `stage_skipped`, 409 `newer_playbook`,
-/// `not_approved`, and request, store and cluster errors. The active playbook is unchanged, except after 503 `unconfirmed`, when
+/// `not_approved`, `loses_protection`, and request, store and cluster errors. The active playbook is unchanged, except after 503 `unconfirmed`, when
 /// the outcome is unknown. The new one may have been stored.
 pub async fn post(
     request: HttpRequest,
@@ -60,8 +60,14 @@ pub async fn post(
     }
     let files: PlaybookFiles = upload.files.into_iter().map(|file| (file.name, file.text)).collect();
     let uploaded = UploadedFiles { files, base_id: upload.began_from };
-    let upload =
-        Upload { uploaded, summary: None, activate: upload.activate, at: upload.at, dry_run: query.dry_run };
+    let upload = Upload {
+        uploaded,
+        summary: None,
+        activate: upload.activate,
+        at: upload.at,
+        accept_breaks: upload.accept_breaks,
+        dry_run: query.dry_run,
+    };
     Ok(reply::json(&store(&request, &core, &caller, upload).await?))
 }
 
@@ -73,6 +79,8 @@ pub struct Upload {
     pub activate: bool,
     /// Activate it at this time.
     pub at: Option<String>,
+    /// Activate it even if a protection is lost.
+    pub accept_breaks: bool,
     /// Only validate it.
     pub dry_run: bool,
 }
@@ -108,6 +116,9 @@ pub async fn store(
     audit_new_addresses(request, core, &accepted.playbook);
     audit_change(request, active_id(core).filter(|_| upload.activate), Some(id.to_string()));
     let scheduled_at = future_activation_time(core, &accepted.playbook, upload.at.as_deref())?;
+    if (upload.activate || scheduled_at.is_some()) && !upload.accept_breaks {
+        refuse_lost_protections(core, id, &response.breaks).await?;
+    }
     if let Some(at) = scheduled_at {
         playbooks.schedule(id, None, at, &core.node).await?;
         response.scheduled = others_scheduled(core, id).await;
@@ -171,7 +182,7 @@ fn parse_time(zone: &TimeZone, at: Option<&str>) -> Result<Option<Timestamp>, Pr
 /// `POST /v1/playbooks/{id}/activate`
 ///
 /// # Errors
-/// 404 `unknown_playbook`, 409 `newer_playbook` or `not_approved`, 422 `stage_skipped`, and store and cluster errors as for [`post`].
+/// 404 `unknown_playbook`, 409 `newer_playbook`, `not_approved` or `loses_protection`, 422 `stage_skipped`, and other errors as for [`post`].
 pub async fn activate(
     request: HttpRequest,
     core: web::Data<Core>,
@@ -185,6 +196,9 @@ pub async fn activate(
         Some(at) => future_activation_time(&core, &*core.state::<Playbooks>().by_id(&id).await?, Some(at))?,
     };
     let breaks = report_breakages(&core, Candidate::Stored(&id)).await;
+    if !query.accept_breaks {
+        refuse_lost_protections(&core, authored_id(&id), &breaks).await?;
+    }
     let activated = match scheduled_at {
         Some(at) => {
             core.state::<Playbooks>().schedule(&id, None, at, &core.node).await?;
@@ -459,7 +473,8 @@ fn playbook_response(accepted: &AcceptedPlaybook, stored: bool, active: bool) ->
 fn read_upload(body: &[u8], query: UploadQuery) -> Result<(PlaybookUpload, usize), Problem> {
     // Only one key matters here. The full parse detects duplicates.
     let fields: HashMap<String, IgnoredAny> = request::parse_object(body)?;
-    if ["files", "activate", "at", "began_from"].iter().any(|key| fields.contains_key(*key)) {
+    if ["files", "activate", "at", "began_from", "accept_breaks"].iter().any(|key| fields.contains_key(*key))
+    {
         let upload: PlaybookUpload = request::parse_object(body)?;
         if upload.files.is_empty() {
             return Err(Problem::bad_request("bad_request", "files is empty; a playbook has at least one"));
@@ -470,12 +485,15 @@ fn read_upload(body: &[u8], query: UploadQuery) -> Result<(PlaybookUpload, usize
             return Err(Problem::bad_request("bad_request", detail));
         }
         let bytes = upload.files.iter().map(|file| file.text.len()).sum();
-        return Ok((PlaybookUpload { activate: upload.activate || query.activate, ..upload }, bytes));
+        let activate = upload.activate || query.activate;
+        let accept_breaks = upload.accept_breaks || query.accept_breaks;
+        return Ok((PlaybookUpload { activate, accept_breaks, ..upload }, bytes));
     }
     let text = String::from_utf8_lossy(body).into_owned();
     let file = PlaybookFile { name: "playbook.json".into(), text };
+    let UploadQuery { activate, accept_breaks, .. } = query;
     Ok((
-        PlaybookUpload { files: vec![file], activate: query.activate, at: None, began_from: None },
+        PlaybookUpload { files: vec![file], activate, accept_breaks, at: None, began_from: None },
         body.len(),
     ))
 }

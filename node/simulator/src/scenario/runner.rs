@@ -23,12 +23,17 @@ use std::sync::Arc;
 impl Scenario {
     /// Runs the scenario from an empty state, with the playbook for which it was read.
     pub fn run(&self, playbook: &Arc<Playbook>) -> Report {
+        self.run_with(playbook, &mut |_| {})
+    }
+
+    /// Like [`Self::run`]. Calls `intervene` before the inputs of each time, for example to activate another playbook.
+    pub fn run_with(&self, playbook: &Arc<Playbook>, intervene: &mut dyn FnMut(&mut Simulator)) -> Report {
         let mut simulator = Simulator::new(PlaybookState::new(Arc::clone(playbook), self.start), self.start);
         for minute in playbook.journeys.daily_minutes() {
             simulator.schedule_daily_entries(minute);
         }
         let mut failures = Vec::new();
-        if self.play(&mut simulator, &mut failures).is_ok() {
+        if self.play(&mut simulator, intervene, &mut failures).is_ok() {
             failures.extend(self.check_records(&simulator.timeline));
         } else {
             let offset = format_offset(simulator.now, self.start);
@@ -45,7 +50,12 @@ impl Scenario {
         }
     }
 
-    fn play(&self, simulator: &mut Simulator, failures: &mut Vec<Mismatch>) -> Result<(), TooManyTurns> {
+    fn play(
+        &self,
+        simulator: &mut Simulator,
+        intervene: &mut dyn FnMut(&mut Simulator),
+        failures: &mut Vec<Mismatch>,
+    ) -> Result<(), TooManyTurns> {
         let check_times = self.expectations.iter().filter_map(|expectation| match expectation.kind {
             ExpectationKind::State { at, .. } => Some(at),
             ExpectationKind::Records { .. } => None,
@@ -56,6 +66,7 @@ impl Scenario {
         let mut inputs = self.inputs.iter().peekable();
         for at in times {
             simulator.advance_to(at)?;
+            intervene(simulator);
             while let Some(input) = inputs.next_if(|input| input.at == at) {
                 failures.extend(self.apply_input(simulator, input));
                 simulator.advance_to(at)?;

@@ -65,7 +65,7 @@ const OF_A_CAMPAIGN: &[&str] = &[
     "audience",
     "journey",
 ];
-const OF_AN_EDIT: &[&str] = &["began_from", "summary", "activate"];
+const OF_AN_EDIT: &[&str] = &["began_from", "summary", "activate", "accept_breaks"];
 
 /// How a body is sent.
 pub enum BodyFormat {
@@ -124,7 +124,7 @@ pub fn all(client: &RawClient) -> Vec<Body> {
     let active = client.get("/v1/playbooks/active").json()["id"].clone();
     let item = json!({"match": "t.age < 30"});
     let edits = json!([{"section": "audiences", "id": "young", "action": "create", "item": item}]);
-    let edit = json!({"edits": edits, "began_from": active, "summary": "Young", "activate": false});
+    let edit = json!({"edits": edits, "began_from": active, "summary": "Young", "activate": false, "accept_breaks": false});
     let submitted = client.json("POST", "/v1/playbooks/edits", &edit).json();
     let ask = json!({"channel": "sms", "direction": "outbound", "request_id": "first"});
     let decision = client.json("POST", "/v1/customers/ann/decisions", &ask).json();
@@ -496,8 +496,8 @@ pub fn all(client: &RawClient) -> Vec<Body> {
             "postPlaybook",
             "POST",
             "/v1/playbooks".into(),
-            json!({"files": [file], "activate": true, "at": "2026-01-01T00:00:00Z", "began_from": active}),
-            &["activate", "at", "began_from"],
+            json!({"files": [file], "activate": true, "at": "2026-01-01T00:00:00Z", "began_from": active, "accept_breaks": false}),
+            &["activate", "at", "began_from", "accept_breaks"],
         ),
         object(
             "beginPreflight",

@@ -39,6 +39,7 @@ pub fn warn_of_breakages(breaks: &[Breakage]) {
         let verb = match &*breakage.code {
             NEW_PHASE => "restarts",
             DISTURBS_MODEL => "affects",
+            _ if breakage.loses_protection => "loses a protection of",
             _ => "breaks",
         };
         print_status(&format_args!("warning: this {verb} {}", breakage.to_string().show()));

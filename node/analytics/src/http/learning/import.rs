@@ -61,7 +61,7 @@ pub async fn import(
     }
     let uploaded = UploadedFiles { files, base_id };
     let summary = Some("Import a model".to_owned());
-    let upload = Upload { uploaded, summary, activate: true, at: None, dry_run: false };
+    let upload = Upload { uploaded, summary, activate: true, at: None, accept_breaks: false, dry_run: false };
     let stored = store(&request, &core, &caller, upload).await?;
     (response.playbook, response.active, response.scheduled) = (stored.id.into(), true, stored.scheduled);
     Ok(reply::json(&response))
