@@ -22,7 +22,7 @@ pub struct TagDriftBody {
 /// The columns of a sample that differ from the stored values. It contains no stored value.
 #[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
 pub struct TagDriftAnswer {
-    /// Sorted by tag.
+    /// A finding about the ids, if any, then the others sorted by tag.
     pub drifted: Vec<ColumnDrift>,
     /// Tags that were not compared: fewer than 20 of the customers have a value, or the caller may not see it.
     pub not_compared: Vec<String>,
@@ -31,9 +31,9 @@ pub struct TagDriftAnswer {
 /// A column that looks wrong.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct ColumnDrift {
-    /// The tag's id.
+    /// The tag's id, or `customer` for the column of ids.
     pub tag: String,
-    /// `shifted`, `emptied` or `rejected`.
+    /// `shifted`, `emptied` or `rejected`; for the ids, `emptied` or `unknown`.
     pub code: EnumStr,
     /// A description of the difference.
     pub detail: String,

@@ -51,6 +51,8 @@ fn drift_stops_a_wrong_file_and_passes_ordinary_ones() {
         import(&node, &[&["tags", file.as_str()], flags].concat())
     };
     let ordinary = |night| nightly_file(night, &|charges| charges.to_string());
+    let opt_out = write_file(home.path(), "opt-outs.csv", b"customer\nx1\n");
+    import(&node, &["consents", &opt_out]).assert_success();
     for night in 0..=30 {
         load(&ordinary(night), &["--stop-on-drift", "--max-rejected", "0"]).assert_success();
     }
@@ -66,6 +68,8 @@ fn drift_stops_a_wrong_file_and_passes_ordinary_ones() {
             "plan: most of its values would be rejected",
         ),
         (ordinary(31).replace("gold", "basic"), "plan: many customers have moved"),
+        (ordinary(31).replace("\nc", "\n"), "customer: most ids are unknown"),
+        ("customer,charges\n".to_owned(), "customer: the sample has no readable row"),
     ] {
         let output = load(&file, &["--stop-on-drift"]);
         assert!(output.exit_code == 1 && output.stderr.contains(finding), "{finding}: {output:?}");
@@ -79,7 +83,7 @@ fn drift_stops_a_wrong_file_and_passes_ordinary_ones() {
         "{output:?}"
     );
     let imports = client.get("/v1/imports").ok()["imports"].take();
-    assert_eq!(imports.as_array().map(Vec::len), Some(33));
+    assert_eq!(imports.as_array().map(Vec::len), Some(34));
     assert_eq!(imports[0]["counts"]["older_than_stored"], 100);
     assert!(import(&node, &["list"]).assert_success().stdout.contains("nightly.csv"));
     load(&ordinary(30), &[]).assert_success();

@@ -9,11 +9,13 @@ use engine::profile::tags::parse_tag_value;
 use engine::turn::{Command, Reply};
 use node_api::import::TagLine;
 use node_api::import_checks::{ColumnDrift, SAMPLE_ROWS_MAX, TagDriftAnswer, TagDriftBody};
+use node_api::scan::ScanPage;
 use node_web::Core;
 use node_web::error::Problem;
 use node_web::masks::TagMask;
 use node_web::reply::{self, ApiResult};
 use node_web::request::Body;
+use node_web::scan::scan_page;
 use playbook::affinity::tag_as_f64;
 use playbook::base::customer_id::CustomerId;
 use playbook::base::timestamp::DAY_MS;
@@ -34,6 +36,8 @@ const SIGNIFICANCE: f64 = 4.0;
 const REPLACED_SHARE_MIN: f64 = 0.9;
 /// Views are large, so only this many are held at a time.
 const VIEWS_PER_BATCH: usize = 50;
+/// A store with more rows than this is assumed to have customers.
+const SCANNED_ROWS_MAX: usize = 1_000;
 
 /// The sampled cells of one tag.
 #[derive(Default)]
@@ -66,10 +70,13 @@ pub async fn check(
         rows.into_iter().filter_map(|row| Some((CustomerId::new(&row.customer)?, row))).collect();
     let mut columns = BTreeMap::<&str, Column>::new();
     let mut seen = HashSet::new();
+    let mut known_rows = 0;
     for batch in rows.chunks(VIEWS_PER_BATCH) {
         let calls: Vec<_> = batch.iter().map(|(customer, _)| (customer.clone(), Command::View)).collect();
         for ((_, row), response) in batch.iter().zip(core.router.call_batch(calls).await) {
-            let stored = match response?.reply {
+            let reply = response?.reply;
+            known_rows += usize::from(matches!(&reply, Reply::View(view) if view.is_known));
+            let stored = match reply {
                 Reply::View(view) if seen.insert(view.customer.clone()) => view.tags,
                 _ => Vec::new(),
             };
@@ -86,6 +93,18 @@ pub async fn check(
         }
     }
     let mut response = TagDriftAnswer::default();
+    let id_drift = |code: &'static str, detail: &str| ColumnDrift {
+        tag: "customer".to_owned(),
+        code: code.into(),
+        detail: detail.to_owned(),
+    };
+    if rows.is_empty() {
+        response.drifted.push(id_drift("emptied", "the sample has no readable row"));
+    } else if known_rows * 2 < rows.len() && has_customers(&core).await? {
+        response
+            .drifted
+            .push(id_drift("unknown", "most ids are unknown; check their format, such as leading zeros"));
+    }
     for (tag, column) in columns {
         if let Some((code, detail)) = column.drift() {
             response.drifted.push(ColumnDrift {
@@ -98,6 +117,13 @@ pub async fn check(
         }
     }
     Ok(reply::json(&response))
+}
+
+/// Opt-outs alone do not count, because they may be imported before the first file of customers.
+async fn has_customers(core: &Core) -> Result<bool, Problem> {
+    let page = ScanPage::full_range(None, SCANNED_ROWS_MAX);
+    let (known, _, next) = scan_page(core, page, |customer| customer.is_known().then_some(())).await?;
+    Ok(!known.is_empty() || next.is_some())
 }
 
 /// The row's values by tag; null for an empty one.
