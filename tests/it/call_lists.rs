@@ -127,6 +127,42 @@ fn an_imported_result_orders_once_or_is_rejected_with_the_reason() {
 }
 
 #[test]
+fn a_call_list_comes_back_with_a_column_of_results() {
+    let centre = CallCentre::start();
+    for customer in ["ann", "bob", "cem"] {
+        centre.call(customer).unwrap();
+    }
+    let list = centre.lines("calls.csv");
+    let with_column = |cells: [&str; 4]| {
+        String::from_iter(list.iter().zip(cells).map(|(row, cell)| format!("{row},{cell}\n")))
+    };
+    assert_eq!(centre.import(&with_column(["response", "Accepted", "REJECTED", ""])), json!([2, 0, []]));
+    assert_eq!(centre.lines("orders.ndjson").len(), 1);
+
+    let manual = include_str!("../../docs/how-to/work-with-a-call-centre.md");
+    let mapping = manual.rsplit("```yaml\n").next().and_then(|rest| rest.split("```").next()).unwrap();
+    let [file, mapping_file] = ["results.csv", "results.yaml"]
+        .map(|name| centre.site.dir.path().join(name).to_str().unwrap().to_owned());
+    fs::write(&file, with_column(["result", "", "", "SALE"])).unwrap();
+    fs::write(&mapping_file, mapping).unwrap();
+    let output = rapport(&[
+        "import",
+        "responses",
+        &file,
+        "--mapping",
+        &mapping_file,
+        "--server",
+        centre.client.server(),
+    ]);
+    assert!(
+        output.stdout.contains("1 in = 1 applied") && output.stderr.contains("are skipped (2)"),
+        "{output:?}"
+    );
+    assert_eq!(centre.lines("orders.ndjson").len(), 2);
+    centre.stop();
+}
+
+#[test]
 fn imported_history_suppresses_from_its_own_time_and_places_no_order() {
     let centre = CallCentre::start();
     let history = "customer,offer,response,at\n\

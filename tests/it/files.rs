@@ -225,6 +225,29 @@ fn a_workbook_is_imported_as_a_person_sees_it_and_every_difference_is_named() {
 }
 
 #[test]
+fn a_warehouse_parquet_file_reaches_its_customers() {
+    let desk = ImportSetup::new(PLAYBOOK);
+    let file = format!("{TABLES}/warehouse.parquet");
+    let import = |kind: &str, id: &str, columns: &str| {
+        let mapping = desk.file("mapping.yaml", format!("customer: {id}\ncolumns: {{{columns}}}"));
+        desk.run(&["import", kind, &file, "--mapping", &mapping])
+    };
+    let skip_all = "whole: skip, scaled: skip, short: skip, uuid: skip, mb: skip, sims: skip";
+    for (id, customer) in
+        [("whole", "70011"), ("scaled", "70012"), ("uuid", "00010203-0405-0607-0809-0a0b0c0d0e0f")]
+    {
+        assert_output(&import("consents", id, skip_all), 0, &["1 in = 1 applied"]);
+        assert_eq!(desk.consent(customer)["state"], "withdrawn", "{id}");
+    }
+    assert_output(&import("consents", "short", skip_all), 0, &["1 rejected", "converted to a number"]);
+
+    import("tags", "whole", &skip_all.replace("mb: skip", "mb: {tag: used_mb}")).assert_success();
+    assert_eq!(desk.node.client().value("70011", "used_mb"), 2.125);
+    let with_list = import("tags", "whole", &skip_all.replace("sims: skip", "sims: {tag: city}"));
+    assert_output(&with_list, 2, &["column sims holds a list"]);
+}
+
+#[test]
 fn a_small_workbook_that_unpacks_to_too_much_is_refused() {
     let desk = ImportSetup::new(PLAYBOOK);
     assert_output(

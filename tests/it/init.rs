@@ -2,7 +2,7 @@
 
 use crate::docs::commands::{serve, shell_with};
 use crate::harness::node::free_port;
-use crate::harness::{Client, binary, rapport};
+use crate::harness::{Client, Home, binary, rapport};
 use serde_json::{Value as Json, json};
 use std::fs;
 use std::path::Path;
@@ -22,7 +22,7 @@ Anna;K-2;+491705550101;a@example.com;03.02.1991;10115;9,99;nein;\r
 #[test]
 fn the_printed_commands_lead_from_an_english_export_to_an_offer() {
     let expected = json!({
-        "partner": true, "tenure": 12, "extra_lines": "No phone service", "contract": "Month-to-month",
+        "partner": 1.0, "tenure": 12.0, "extra_lines": "No phone service", "contract": "Month-to-month",
         "balance_2": "low", "total_charges": 240.5, "null": "a",
     });
     follow_printed_commands(ENGLISH, "shop", "e-1", &expected);
@@ -35,6 +35,48 @@ fn the_printed_commands_lead_from_a_german_export_to_an_offer() {
         "plz": "01067", "grundgebuehr": 1029.9, "attribute_5g": true, "notiz_intern": "x",
     });
     follow_printed_commands(GERMAN, ".", "K-1", &expected);
+}
+
+#[test]
+fn the_id_is_found_in_any_column_and_the_next_file_fits_the_types() {
+    let home = Home::new();
+    let [table, dir] =
+        ["table.csv", "playbook"].map(|name| home.path().join(name).to_str().unwrap().to_owned());
+    let header = "Shop,MSISDN,Fee,Faults,Credit,Joined\n";
+    let rows = "east,491705550111,10,0,open,11/30/19\neast,491705550112,25,1,3.50,01/02/20\nwest,491705550113,5,0,1,01/03/20,x\n";
+    fs::write(&table, format!("{header}{rows}")).unwrap();
+    let output = rapport(&["init", &dir, "--from", &table]).assert_success();
+    for choice in [
+        "column MSISDN: the customer's id",
+        "column MSISDN: attribute phone",
+        "attribute credit of type string, because `open` in line 2",
+        "attribute joined of type string, because its years have two digits",
+        "will reject: 1, the first in line 4",
+    ] {
+        assert!(output.stderr.contains(choice), "{choice}: {output:?}");
+    }
+
+    let home = home.with_playbook(Path::new(&dir).to_owned());
+    let node = home.start();
+    fs::write(&table, format!("{header}east,491705550111,12.49,3,0,11/30/19\n")).unwrap();
+    let mapping = format!("{dir}/customers.mapping.yaml");
+    rapport(&["import", "tags", &table, "--mapping", &mapping, "--server", node.server()]).assert_success();
+    let values = ["fee", "faults", "phone"].map(|tag| node.client().value("491705550111", tag));
+    assert_eq!(values, [json!(12.49), json!(3.0), json!("491705550111")]);
+}
+
+#[test]
+fn a_named_id_is_taken_even_if_it_counts_the_rows() {
+    let home = tempfile::tempdir().unwrap();
+    let [table, dir] =
+        ["table.csv", "playbook"].map(|name| home.path().join(name).to_str().unwrap().to_owned());
+    fs::write(&table, "shop,Line\neast,1\neast,2\n").unwrap();
+    let unknown = rapport(&["init", &dir, "--from", &table, "--id", "lane"]);
+    assert!(unknown.exit_code == 2 && unknown.stderr.contains("the file has shop, Line"), "{unknown:?}");
+    let output = rapport(&["init", &dir, "--from", &table, "--id", "line"]).assert_success();
+    assert!(output.stderr.contains("warning: column Line, the customer's id, only counts"), "{output:?}");
+    let mapping = fs::read_to_string(Path::new(&dir).join("customers.mapping.yaml")).unwrap();
+    assert!(mapping.contains("customer: \"Line\""), "{mapping}");
 }
 
 #[test]
@@ -103,6 +145,8 @@ fn nothing_is_written_for_an_unusable_table_or_over_a_playbook() {
         ("{\"customer\": \"c-1\", \"set\": {}}\n", "expected a table"),
         ("c-1,34\nc-2,52\n", "begins with a data row"),
         ("customer,age,age\nc-1,1,2\n", "two columns are called age"),
+        ("shop,age\neast,30\nwest,40\neast,50\n", "column shop has only 2 different values in 3 rows"),
+        ("id,age\n1,30\n2,40\n", "column id only counts the rows"),
         ("customer,age\n", "no row has a customer's id"),
     ] {
         fs::write(&table, text).unwrap();

@@ -36,7 +36,7 @@ use node_api::strict;
 use node_delivery::gateway::holds::HoldRegistry;
 use node_runtime::call_error::{Applied, CallError};
 use node_runtime::random;
-use node_tables::cell_values::{bare_id, was_converted_to_number};
+use node_tables::cell_values::{bare_id, is_corrupt_customer_id};
 use node_tables::column_plan::TableSchema;
 use node_tables::consent_line::{is_opt_out, normalize};
 use node_tables::fields::{FieldKind, FieldList, RowKind};
@@ -515,7 +515,7 @@ fn consent_command(line: ConsentLine, import: &ConsentLines) -> Result<(Customer
 
 fn parse_customer_id(id: &str) -> Result<CustomerId, BadLine> {
     let invalid = |code, detail| BadLine { customer: Some(id.to_owned()), code, detail };
-    if was_converted_to_number(id) {
+    if is_corrupt_customer_id(id) {
         return Err(invalid("id_lost_digits", lost_digits_message(id)));
     }
     let detail = "customer must be 1 to 128 bytes without control characters";

@@ -124,6 +124,19 @@ pub fn was_converted_to_number(id: &str) -> bool {
     }
 }
 
+/// Like [`was_converted_to_number`], and also true for a database's decimals: `30024.000`, `30024.`. An event's id may look like that.
+pub fn is_corrupt_customer_id(id: &str) -> bool {
+    was_converted_to_number(id) || without_zero_fraction(id) != id
+}
+
+/// Returns `30024` for `30024.000`, and anything but such a whole number as it is.
+pub fn without_zero_fraction(text: &str) -> &str {
+    let Some((whole, fraction)) = text.split_once(['.', ',']) else { return text };
+    let digits = whole.strip_prefix('-').unwrap_or(whole);
+    let is_integer = !digits.is_empty() && digits.bytes().all(|byte| byte.is_ascii_digit());
+    if is_integer && fraction.bytes().all(|byte| byte == b'0') { whole } else { text }
+}
+
 /// The accepted spellings of true and false.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct BooleanSpellings {
@@ -216,7 +229,10 @@ mod tests {
             "12,345,67",
             "",
         ] {
-            assert!(!was_converted_to_number(id), "{id}");
+            assert!(!is_corrupt_customer_id(id), "{id}");
+        }
+        for id in ["70011.000000000", "70011.", "70011,00"] {
+            assert!(is_corrupt_customer_id(id) && !was_converted_to_number(id), "{id}");
         }
     }
 

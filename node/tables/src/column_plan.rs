@@ -10,21 +10,18 @@ use crate::cells::Cells;
 use crate::consent_line::{UTC_ASSUMED, is_opt_out, is_plausible};
 use crate::dates::{DateOrder, DateStyle, ParsedTime};
 use crate::fields::{FieldKind, FieldList, RowKind, name_key};
-use crate::first_line::looks_like_value;
+use crate::id_column::IdColumn;
 use crate::mapping::{CellType, Column, Empty, Mapping, ValueColumn};
 use crate::numbers::{Decimal, is_canonical, read_integer, read_number};
 use crate::row::{ReadyRow, Reject, Row, lost_digits_message, validated_row};
 use crate::text_format::truncate_for_display;
 use compiler::text::nearest;
 use jiff::tz::TimeZone;
+use playbook::channels::is_csv_column;
+use playbook::phone::without_decimal_zeros;
 use serde_json::Value;
 use std::borrow::Cow;
-use std::collections::BTreeSet;
-
-/// Other names of the id column in a list of customers, as [`name_key`] writes them, the most reliable first: `id` may just number
-/// the rows.
-const ID_COLUMNS: [&str; 8] =
-    ["customerid", "msisdn", "phone", "phonenumber", "mobile", "email", "emailaddress", "id"];
+use std::collections::{BTreeSet, HashSet};
 
 /// The kind of rows in a table, with their available fields and default values.
 #[derive(Clone, Debug)]
@@ -52,6 +49,13 @@ impl TableSchema {
         })
     }
 
+    /// Whether a column is skipped unless the mapping lists it. Results come back with the columns of their call list.
+    pub(crate) fn ignores(&self, column: &str) -> bool {
+        self.kind == RowKind::Responses
+            && is_csv_column(&column.to_lowercase())
+            && self.field(column).is_none()
+    }
+
     /// The defaults for consent rows, which make a plain list of customers a list of marketing opt-outs.
     pub fn opt_out(source: String, at: Option<String>) -> Vec<(&'static str, String)> {
         let defaults = [("purpose", "marketing"), ("channel", "any"), ("state", "withdrawn")];
@@ -64,8 +68,7 @@ impl TableSchema {
 #[derive(Clone, Debug)]
 pub struct ColumnPlan {
     kind: RowKind,
-    /// The index of the id column.
-    pub customer: usize,
+    pub id_column: IdColumn,
     /// Columns whose cells are values.
     pub columns: Vec<PlannedColumn>,
     /// The indexes of columns without a name, which must be empty.
@@ -137,28 +140,36 @@ impl ColumnPlan {
     /// to fix.
     pub fn new(header: &[String], mapping: &Mapping, subject: &TableSchema) -> Result<Self, String> {
         let header: Vec<String> = header.iter().map(|name| mapping.name_of(name).to_owned()).collect();
-        let customer = id_column_index(&header, mapping, subject)?;
+        check_mapped_names(&header, mapping)?;
+        let id_column = IdColumn::find(&header, mapping, subject)?;
+
         let mut columns = Vec::new();
         let mut nameless = Vec::new();
-        for (index, name) in header.iter().enumerate().filter(|(index, _)| *index != customer) {
-            let rule = match (name.is_empty(), &mapping.columns) {
-                _ if subject.kind == RowKind::Customers => continue,
-                (true, _) => {
+        for (index, name) in header.iter().enumerate() {
+            let is_id = index == id_column.index;
+            let rule = match mapping.rule(name) {
+                Some(Column::Value(rule))
+                    if is_id && subject.kind == RowKind::Tags && rule.target != "customer" =>
+                {
+                    rule.clone()
+                }
+                _ if is_id || subject.kind == RowKind::Customers => continue,
+                _ if name.is_empty() => {
                     nameless.push(index);
                     continue;
                 }
                 _ if subject.kind == RowKind::Addresses => continue,
-                (_, None) => ValueColumn::new(name),
-                (_, Some(mapped_columns)) => match mapped_columns.get(name) {
-                    Some(Column::Skip) => continue,
-                    Some(Column::Value(rule)) => rule.clone(),
-                    None if built_in_field(subject.kind, name).is_some() => ValueColumn::new(name),
-                    None => {
-                        return Err(format!(
-                            "column {name} is not in the mapping; add `{name}: {{tag: ...}}` or `{name}: skip`"
-                        ));
-                    }
-                },
+                Some(Column::Skip) => continue,
+                Some(Column::Value(rule)) => rule.clone(),
+                None if subject.ignores(name) => continue,
+                None if mapping.columns.is_none() || built_in_field(subject.kind, name).is_some() => {
+                    ValueColumn::new(name)
+                }
+                None => {
+                    return Err(format!(
+                        "column {name} is not in the mapping; add `{name}: {{tag: ...}}` or `{name}: skip`"
+                    ));
+                }
             };
             columns.push(PlannedColumn::new(index, name, rule, subject)?);
         }
@@ -192,7 +203,7 @@ impl ColumnPlan {
             subject.defaults.iter().filter(|(field, _)| *field != "state" || !has_state).cloned().collect();
         Ok(ColumnPlan {
             kind: subject.kind,
-            customer,
+            id_column,
             columns,
             nameless,
             defaults,
@@ -204,8 +215,9 @@ impl ColumnPlan {
 
     /// Converts a record to one line of JSON, or to a rejection.
     pub fn row(&self, line: u64, cells: &Cells, raw_record: String) -> Row {
-        let customer =
-            Some(bare_id(cells.get(self.customer))).filter(|id| !is_non_text_null(id)).unwrap_or_default();
+        let id = bare_id(cells.get(self.id_column.index));
+        let id = if self.kind == RowKind::Addresses { without_decimal_zeros(id) } else { id };
+        let customer = if is_non_text_null(id) { "" } else { id };
         if is_totals_label(customer) {
             let detail = format!(
                 "`{customer}` is not a valid {}: it looks like a totals row",
@@ -244,6 +256,21 @@ impl ColumnPlan {
             };
         let state = || self.columns.iter().find(|column| column.rule.target == "state");
         self.kind == RowKind::Consents && state().is_none_or(has_opt_out_state)
+    }
+
+    /// The column with the results, if the table is a call list.
+    pub(crate) fn call_results(&self) -> Option<&PlannedColumn> {
+        if self.kind != RowKind::Responses {
+            return None;
+        }
+        let column = |field: &str| self.columns.iter().find(|column| column.rule.target == field);
+        column("contact_id").and(column("response"))
+    }
+
+    /// Whether a record is a row of a call list that has no result yet.
+    pub(crate) fn lacks_call_result(&self, cells: &Cells) -> bool {
+        let result = self.call_results().map(|column| column.read(cells.get(column.index), &self.booleans));
+        matches!(result, Some(Ok(CellValue::Empty)))
     }
 
     /// Whether a table of consents has the proof of an opt-in, but no state.
@@ -461,7 +488,7 @@ impl PlannedColumn {
         // If the mapping declares the column as text, null markers are ordinary text.
         let is_empty = match (self.kind, self.rule.kind) {
             (_, CellType::Text) => cell.is_empty(),
-            (FieldKind::Text | FieldKind::Id | FieldKind::Consent, _) => is_null(cell),
+            (FieldKind::Text | FieldKind::Keyword | FieldKind::Id | FieldKind::Consent, _) => is_null(cell),
             _ => is_non_text_null(cell),
         };
         if is_empty {
@@ -475,6 +502,7 @@ impl PlannedColumn {
         let literal = |value: Option<Cow<'a, str>>| value.map(CellValue::Literal);
         let value = match self.kind {
             FieldKind::Text => Some(CellValue::Text(cell.into())),
+            FieldKind::Keyword => Some(CellValue::Text(cell.to_lowercase().into())),
             FieldKind::Id if was_converted_to_number(cell) => {
                 return Err(CellError::new("id_lost_digits", lost_digits_message(cell)));
             }
@@ -533,63 +561,17 @@ fn time_text(time: ParsedTime, kind: FieldKind, zone: Option<&TimeZone>) -> Stri
     }
 }
 
-/// The index of the id column: the one that the mapping names, the one with the id field's name, or else the first.
-fn id_column_index(header: &[String], mapping: &Mapping, subject: &TableSchema) -> Result<usize, String> {
-    let index_of = |name: &str| header.iter().position(|column| column == name);
-    let mapped_names = mapping.columns.iter().flat_map(|columns| columns.keys());
-    if let Some(name) = mapped_names.chain(&mapping.customer).find(|name| index_of(name).is_none()) {
-        let columns = header.join(", ");
-        return Err(format!(
-            "the mapping names column {name}, which the file does not have; it has {}",
-            truncate_for_display(&columns)
-        ));
-    }
-    if let Some(customer) = &mapping.customer {
-        return Ok(index_of(customer).unwrap_or_default());
-    }
-    let field = subject.kind.customer_field();
-    let is_id_name = |name: &String| [field, "customer"].contains(&name_key(name).as_str());
-    if let Some(index) = header.iter().position(is_id_name) {
-        return Ok(index);
-    }
-    let first = header.first().map_or("", String::as_str);
-    let digits = first.bytes().filter(u8::is_ascii_digit).count();
-    let is_known = |name: &String| {
-        built_in_field(subject.kind, name).is_some() || subject.declared_fields.find(name).is_some()
+/// Fails if the mapping names a column that the file lacks.
+fn check_mapped_names(header: &[String], mapping: &Mapping) -> Result<(), String> {
+    let present: HashSet<&String> = header.iter().collect();
+    let Some(name) = mapping.listed_columns().chain(&mapping.customer).find(|name| !present.contains(name))
+    else {
+        return Ok(());
     };
-    let is_row =
-        digits >= 5 || first.contains('@') || (looks_like_value(first) && !header.iter().any(is_known));
-    // For a single-column list, the header was already detected from the lines below it.
-    if is_row && mapping.header.is_none() && !(subject.kind.may_be_list() && header.len() == 1) {
-        let detail =
-            "the file begins with a data row instead of a header; add a first line with the column names";
-        return Err(format!(
-            "{detail}, such as `{field}`, or say in a mapping `header: false` and `names: [..]`"
-        ));
-    }
-    let is_customer_list = subject.kind == RowKind::Customers && mapping.columns.is_none();
-    let conventional =
-        ID_COLUMNS.iter().find_map(|key| header.iter().position(|name| name_key(name) == *key));
-    if let Some(index) = conventional.filter(|_| is_customer_list) {
-        return Ok(index);
-    }
-    let has_several = header.iter().filter(|name| !name.is_empty()).count() > 1;
-    if has_several && (is_customer_list || subject.kind == RowKind::Addresses) {
-        return Err(format!(
-            "no column is called {field}; the file has {}. Rename one, or name the one to read (in a mapping: \
-             `customer: NAME`)",
-            truncate_for_display(&header.join(", "))
-        ));
-    }
-    if first.is_empty()
-        || built_in_field(subject.kind, first).is_some()
-        || subject.declared_fields.find(first).is_some()
-    {
-        return Err(format!(
-            "no column is called {field}; rename the one with the customer's id, or name it in a mapping"
-        ));
-    }
-    Ok(0)
+    Err(format!(
+        "the mapping names column {name}, which the file does not have; it has {}",
+        truncate_for_display(&header.join(", "))
+    ))
 }
 
 pub(super) fn built_in_field(kind: RowKind, name: &str) -> Option<(&'static str, FieldKind)> {

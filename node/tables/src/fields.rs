@@ -35,6 +35,8 @@ pub enum RowKind {
 pub enum FieldKind {
     /// Any text.
     Text,
+    /// One of the API's lower-case words, in any case.
+    Keyword,
     /// An id: a text that may look like a number.
     Id,
     /// A whole number.
@@ -66,7 +68,7 @@ impl FieldKind {
     /// The expected value, for error messages.
     pub fn description(self) -> &'static str {
         match self {
-            FieldKind::Text => "a text",
+            FieldKind::Text | FieldKind::Keyword => "a text",
             FieldKind::Id => "an id",
             FieldKind::Int => "a whole number",
             FieldKind::Number => "a number",
@@ -111,7 +113,7 @@ impl RowKind {
 
     /// The fields that every row of this kind can have, apart from the id.
     pub fn built_in_fields(self) -> &'static [(&'static str, FieldKind)] {
-        use FieldKind::{Consent, Day, Id, Number, Text, Time};
+        use FieldKind::{Consent, Day, Id, Keyword, Number, Text, Time};
         match self {
             RowKind::Codes | RowKind::Customers | RowKind::Addresses => &[],
             RowKind::Tags => &[("as_of", Time)],
@@ -129,10 +131,10 @@ impl RowKind {
             RowKind::Responses => &[
                 ("contact_id", Id),
                 ("offer", Text),
-                ("response", Text),
+                ("response", Keyword),
                 ("at", Time),
                 ("reason", Text),
-                ("by", Text),
+                ("by", Keyword),
             ],
             RowKind::Purchases => &[("product", Id), ("at", Time), ("ended_at", Time)],
             RowKind::Consents => &[
@@ -164,6 +166,8 @@ impl RowKind {
 
 /// Normalises a column's name, so that `First Name` and `first_name` compare equal.
 pub fn name_key(name: &str) -> String {
+    #[cfg(test)]
+    NAME_KEY_CALLS.set(NAME_KEY_CALLS.get() + 1);
     fold_name(name).chars().filter(|ch| !matches!(ch, '_' | '-')).collect()
 }
 
@@ -213,4 +217,10 @@ impl FromIterator<(String, FieldKind)> for FieldList {
         }
         list
     }
+}
+
+#[cfg(test)]
+thread_local! {
+    /// Normalising names is most of what a mapping costs.
+    pub(crate) static NAME_KEY_CALLS: std::cell::Cell<usize> = const { std::cell::Cell::new(0) };
 }

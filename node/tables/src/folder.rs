@@ -19,6 +19,10 @@ pub fn parse_source_mapping(
 ) -> Result<(Mapping, TableSchema), String> {
     let mapping =
         Mapping::parse(&serde_json::to_string(&source.mapping).map_err(|error| error.to_string())?)?;
+    // Nodes of release 0.3 cannot read a source without it.
+    if mapping.columns.is_some() && mapping.customer.is_none() {
+        return Err("customer: name the column with the id".to_owned());
+    }
     let kind = mapping.constants.get("type");
     if let Some(kind) = kind.filter(|kind| !playbook.events.contains_key(kind.as_str())) {
         return Err(format!("constants: {kind} is not a declared event type"));

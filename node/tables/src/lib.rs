@@ -5,7 +5,7 @@
 //!
 //! Reading order: bytes to lines ([`text_format`], [`file_lines`]), lines to a table ([`cells`], [`table_layout`], [`first_line`]),
 //! cell formats ([`cell_values`], [`numbers`], [`dates`]) and their inference ([`evidence`]), the [`mapping`], row conversion
-//! ([`fields`], [`column_plan`], [`consent_line`], [`row`]), and the entry point ([`table`]).
+//! ([`fields`], [`id_column`], [`column_plan`], [`consent_line`], [`row`]), and the entry point ([`table`]).
 
 pub mod text_format;
 pub mod file_lines;
@@ -18,6 +18,7 @@ pub mod dates;
 mod evidence;
 pub mod mapping;
 pub mod fields;
+pub mod id_column;
 pub mod column_plan;
 pub mod consent_line;
 pub mod row;

@@ -14,17 +14,17 @@ use playbook::base::typed_text::{BOM, EditorArtifact, find_editor_artifacts};
 use playbook::base::zones::find_zone;
 use saphyr::{LoadableYamlNode, Yaml};
 use serde_json::Value;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, HashMap};
 
 /// A mapping file.
 #[derive(Clone, Debug, Default)]
 pub struct Mapping {
-    /// The customer id column. Defaults to the column with a matching name, or else the first.
+    /// The customer id column. If `None`, it is [found by its name](crate::id_column).
     pub customer: Option<String>,
     /// The source recorded with the imported values.
     pub source: Option<String>,
-    /// The targets of the other columns. If `None`, each column's name is its target.
-    pub columns: Option<BTreeMap<String, Column>>,
+    /// The targets of the columns. If `None`, each column's name is its target.
+    pub columns: Option<MappedColumns>,
     /// Fields or tags that have the same value in every row.
     pub constants: BTreeMap<String, String>,
     pub encoding: Option<&'static Encoding>,
@@ -44,6 +44,14 @@ pub struct Mapping {
     pub names: Vec<String>,
     /// The workbook sheet to read.
     pub sheet: Option<String>,
+}
+
+/// The `columns` of a mapping.
+#[derive(Clone, Debug)]
+pub struct MappedColumns {
+    rules: BTreeMap<String, Column>,
+    /// The first name for each [`name_key`]. Header detection looks up every cell of its sample, so a search would be quadratic.
+    names_by_key: HashMap<String, String>,
 }
 
 /// The mapping of one column.
@@ -158,18 +166,37 @@ impl Mapping {
         if !mapping.names.is_empty() && mapping.header != Some(false) {
             return Err("names: they are for a table without a header; add `header: false`".to_owned());
         }
-        match (&mapping.columns, &mapping.customer) {
-            (Some(_), None) => Err("customer: name the column with the id".to_owned()),
-            _ => Ok(mapping),
-        }
+        Ok(mapping)
     }
 
     /// Returns the mapping's name for a column, which the file may spell differently.
     pub fn name_of<'a>(&'a self, column: &'a str) -> &'a str {
-        let mapped_names = || self.columns.iter().flat_map(|columns| columns.keys()).chain(&self.customer);
-        let find_normalized =
-            || mapped_names().find(|name| !column.is_empty() && name_key(name) == name_key(column));
-        mapped_names().find(|name| *name == column).or_else(find_normalized).map_or(column, String::as_str)
+        let customer = self.customer.as_deref();
+        let columns = self.columns.as_ref();
+        let is_exact =
+            customer == Some(column) || columns.is_some_and(|columns| columns.rules.contains_key(column));
+        if is_exact || column.is_empty() {
+            return column;
+        }
+
+        let key = name_key(column);
+        let mapped_name = columns.and_then(|columns| columns.names_by_key.get(&key)).map(String::as_str);
+        mapped_name.or_else(|| customer.filter(|name| name_key(name) == key)).unwrap_or(column)
+    }
+
+    /// Whether the mapping's `customer` names this column of the file.
+    pub fn is_id_column(&self, column: &str) -> bool {
+        self.customer.as_deref().is_some_and(|customer| self.name_of(column) == customer)
+    }
+
+    /// The entry of `columns` for a column of the file.
+    pub fn rule(&self, column: &str) -> Option<&Column> {
+        self.columns.as_ref()?.rules.get(self.name_of(column))
+    }
+
+    /// The names that `columns` lists.
+    pub fn listed_columns(&self) -> impl Iterator<Item = &String> {
+        self.columns.iter().flat_map(|columns| columns.rules.keys())
     }
 
     /// Whether the format needs no detection, so that rows can be streamed.
@@ -178,14 +205,16 @@ impl Mapping {
     }
 }
 
-fn parse_columns(yaml: &Yaml<'_>) -> Result<BTreeMap<String, Column>, String> {
+fn parse_columns(yaml: &Yaml<'_>) -> Result<MappedColumns, String> {
     let columns = yaml.as_mapping().ok_or("columns: expected `name: {tag: ...}` or `name: skip`")?;
     let parse_entry = |(name, rule): (&Yaml<'_>, &Yaml<'_>)| {
         let name = scalar_string(name).ok_or("columns: expected names of columns")?;
         let column = parse_column(rule).map_err(|error| format!("column {name}: {error}"))?;
         Ok((name, column))
     };
-    columns.iter().map(parse_entry).collect()
+    let rules = columns.iter().map(parse_entry).collect::<Result<BTreeMap<_, _>, String>>()?;
+    let names_by_key = rules.keys().rev().map(|name| (name_key(name), name.clone())).collect();
+    Ok(MappedColumns { rules, names_by_key })
 }
 
 fn parse_constants(yaml: &Yaml<'_>) -> Result<BTreeMap<String, String>, String> {
@@ -294,7 +323,6 @@ mod tests {
             let error = Mapping::parse(text).unwrap_err();
             assert!(error.contains(expected), "{text}: {error}");
         };
-        check("columns: {}", "customer: name the column");
         check("customer: a\nsauce: b", "unknown key sauce");
         check("customer: a\ncolumns: {b: {values: {x: y}}}", "column b: tag: name the tag");
         check("customer: a\ncolumns: {b: {tag: t, empty: drop}}", "column b: empty: expected skip or unset");

@@ -1,6 +1,6 @@
 //! A row of a file: ready to be used, or rejected with its line and a reason.
 
-use crate::cell_values::was_converted_to_number;
+use crate::cell_values::is_corrupt_customer_id;
 use playbook::base::customer_id::CustomerId;
 
 /// The result of parsing one row.
@@ -54,7 +54,7 @@ pub fn validated_row(line: u64, customer: Option<&str>, json: Vec<u8>) -> Row {
         let detail = "no customer id of 1 to 128 bytes without control characters";
         return Row::Rejected(Reject::new(line, "bad_customer", detail));
     };
-    if was_converted_to_number(id.as_str()) {
+    if is_corrupt_customer_id(id.as_str()) {
         Row::Rejected(Reject::new(line, "id_lost_digits", lost_digits_message(id.as_str())))
     } else {
         Row::Ready(ReadyRow { line, customer: id, json, raw: None })

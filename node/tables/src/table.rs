@@ -6,7 +6,8 @@ use crate::column_plan::{ColumnPlan, PlannedColumn, TableSchema};
 use crate::consent_line::is_plausible;
 use crate::dates::{DateOrder, DateStyle};
 use crate::evidence::{Evidence, Verdict};
-use crate::fields::FieldKind;
+use crate::fields::{FieldKind, RowKind};
+use crate::id_column::IdDoubt;
 use crate::mapping::Mapping;
 use crate::numbers::Decimal;
 use crate::parallel::map_batches;
@@ -35,6 +36,9 @@ pub struct Table {
     pub assumes_utc: bool,
     /// The first line with an opt-out whose time can't be read.
     undated_opt_out: Option<u64>,
+    id_doubt: Option<IdDoubt>,
+    /// The rows of a call list without a result; 0 if the mapping lets the table be streamed.
+    skipped_rows: u64,
     threads: usize,
 }
 
@@ -46,6 +50,7 @@ struct Observations {
     has_opt_outs: bool,
     assumes_utc: bool,
     undated_opt_out: Option<u64>,
+    skipped_rows: u64,
 }
 
 impl Table {
@@ -72,13 +77,8 @@ impl Table {
     ) -> Result<Table, TableError> {
         let mapping =
             &Mapping { zone: mapping.zone.clone().or_else(|| subject.zone.clone()), ..mapping.clone() };
-        let is_mapped = |name: &str| {
-            mapping.columns.as_ref().is_some_and(|columns| columns.contains_key(mapping.name_of(name)))
-        };
         let is_known = |name: &str| {
-            is_mapped(name)
-                || mapping.customer.as_deref() == Some(mapping.name_of(name))
-                || subject.field(name).is_some()
+            mapping.rule(name).is_some() || mapping.is_id_column(name) || subject.field(name).is_some()
         };
         let layout =
             TableLayout::detect_with_mapping(text.lines(reopen()?), mapping, subject.kind, &is_known)?;
@@ -87,8 +87,24 @@ impl Table {
                 0 | 1 => TableError::Format(error),
                 line => TableError::Format(format!("line {line}, which was read as the header: {error}")),
             })?;
-        let mut table = Table { text, layout, plan, assumes_utc: false, undated_opt_out: None, threads };
+        let mut table = Table {
+            text,
+            layout,
+            plan,
+            assumes_utc: false,
+            undated_opt_out: None,
+            id_doubt: None,
+            skipped_rows: 0,
+            threads,
+        };
         table.detect_formats(reopen, mapping)?;
+
+        let id_column = table.plan.id_column;
+        if id_column.is_guess {
+            // Other kinds of tables have several rows per customer.
+            let applies = |doubt: &IdDoubt| subject.kind == RowKind::Tags || *doubt == IdDoubt::CountsRows;
+            table.id_doubt = id_column.doubt(table.records(reopen()?)).filter(applies);
+        }
         Ok(table)
     }
 
@@ -98,7 +114,7 @@ impl Table {
         let table = self.clone();
         let rounds = std::iter::from_fn(move || {
             let convert = |batch: Vec<RawRecord>| -> Vec<io::Result<Row>> {
-                batch.into_iter().map(|record| Ok(table.row(record))).collect()
+                batch.into_iter().filter_map(|record| table.row(record)).map(Ok).collect()
             };
             Some(map_batches(&mut records, table.threads, &convert)).filter(|batches| !batches.is_empty())
         });
@@ -115,7 +131,7 @@ impl Table {
     pub fn sample_rows(&self, bytes: Box<dyn Read + Send>, count: usize) -> io::Result<Vec<Row>> {
         let mut reader = self.records(bytes);
         let records = sample(std::iter::from_fn(|| reader.next_raw().transpose()), count)?;
-        Ok(records.into_iter().map(|record| self.row(record)).collect())
+        Ok(records.into_iter().filter_map(|record| self.row(record)).collect())
     }
 
     /// The tags that the table's columns set.
@@ -130,7 +146,7 @@ impl Table {
 
     /// The name of the column with the id.
     pub fn id_column(&self) -> &str {
-        &self.layout.columns[self.plan.customer]
+        &self.layout.columns[self.plan.id_column.index]
     }
 
     /// Whether the file's encoding is not UTF-8.
@@ -138,10 +154,11 @@ impl Table {
         self.text.is_transcoded()
     }
 
-    fn row(&self, record: RawRecord) -> Row {
+    fn row(&self, record: RawRecord) -> Option<Row> {
         match record.parse(&self.layout) {
-            TableRecord::Cells { line, cells, raw } => self.plan.row(line, &cells, raw),
-            TableRecord::Unreadable(reject) => Row::Rejected(reject),
+            TableRecord::Cells { cells, .. } if self.plan.lacks_call_result(&cells) => None,
+            TableRecord::Cells { line, cells, raw } => Some(self.plan.row(line, &cells, raw)),
+            TableRecord::Unreadable(reject) => Some(Row::Rejected(reject)),
         }
     }
 
@@ -159,14 +176,19 @@ impl Table {
         let needs_date_format = |column: &PlannedColumn| mapping.dates.is_none() && column.has_dates();
         let needs_detection =
             |column: &PlannedColumn| needs_number_format(column) || needs_date_format(column);
+        let counts_skipped_rows = self.plan.call_results().is_some() && !mapping.fully_specifies_format();
         if self.plan.nameless.is_empty()
+            && !counts_skipped_rows
             && !self.plan.columns.iter().any(|column| needs_detection(column) || column.has_dates())
         {
             return Ok(());
         }
-        let Observations { evidence, has_opt_outs, assumes_utc, undated_opt_out } =
+        let Observations { evidence, has_opt_outs, assumes_utc, undated_opt_out, skipped_rows } =
             self.observe_all(reopen, mapping)?;
         (self.assumes_utc, self.undated_opt_out) = (assumes_utc, undated_opt_out);
+        if counts_skipped_rows {
+            self.skipped_rows = skipped_rows;
+        }
         let separator = self.layout.separator;
         // In a comma-separated file, a lone point is a decimal point.
         let is_point = |evidence: &Evidence| {
@@ -205,7 +227,9 @@ impl Table {
         let mut merged = Observations { evidence, ..Observations::default() };
         let mut records = self.records(reopen()?);
         loop {
-            let observe = |batch: Vec<RawRecord>| self.observe(batch, mapping, merged.clone());
+            let observe = |batch: Vec<RawRecord>| {
+                self.observe(batch, mapping, Observations { skipped_rows: 0, ..merged.clone() })
+            };
             let batches = map_batches(&mut records, self.threads, &observe);
             if batches.is_empty() {
                 return Ok(merged);
@@ -217,6 +241,7 @@ impl Table {
                     .iter_mut()
                     .zip(observations.evidence)
                     .for_each(|(earlier, later)| earlier.extend(later));
+                merged.skipped_rows += observations.skipped_rows;
                 merged.has_opt_outs |= observations.has_opt_outs;
                 merged.assumes_utc |= observations.assumes_utc;
                 merged.undated_opt_out = merged.undated_opt_out.or(observations.undated_opt_out);
@@ -242,6 +267,7 @@ impl Table {
                 );
                 return Err(TableError::Format(detail));
             }
+            observations.skipped_rows += u64::from(self.plan.lacks_call_result(&cells));
             let is_opt_out = self.plan.is_opt_out(&cells);
             observations.has_opt_outs |= is_opt_out;
             for column in self.plan.columns.iter().filter(|column| column.has_dates()) {
@@ -273,7 +299,7 @@ impl Table {
     }
 }
 
-/// Formats as `text in UTF-8, separated by semicolons, decimal comma`.
+/// Formats as `text in UTF-8, separated by semicolons, decimal comma, ids in column MSISDN`.
 impl fmt::Display for Table {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{}, {}", self.text, self.layout)?;
@@ -283,6 +309,22 @@ impl fmt::Display for Table {
         }
         if columns.iter().any(|column| column.has_dates() && column.dates.order == DateOrder::MonthFirst) {
             f.write_str(", months before days")?;
+        }
+        let id_name = truncate_for_display(self.id_column());
+        if self.layout.columns.len() > 1 {
+            write!(f, ", ids in column {id_name}")?;
+        }
+        if let Some(doubt) = self.id_doubt {
+            write!(
+                f,
+                "; warning: column {id_name} {doubt} (`customer` in a mapping names the column with the id)"
+            )?;
+        }
+        if self.plan.call_results().is_some() {
+            f.write_str("; rows without a response are skipped")?;
+        }
+        if self.skipped_rows > 0 {
+            write!(f, " ({})", self.skipped_rows)?;
         }
         if self.assumes_utc {
             write!(f, "; {UTC_NOTE}")?;
@@ -389,7 +431,7 @@ impl AmbiguousColumn<'_> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::fields::{FieldKind, RowKind};
+    use crate::fields::NAME_KEY_CALLS;
     use std::io::Cursor;
 
     fn tags() -> TableSchema {
@@ -500,12 +542,47 @@ mod tests {
         assert!(error.contains("column 3 has no name, but `x` in line 2"), "{error}");
     }
 
+    fn detect(file: &str, mapping: &Mapping, subject: &TableSchema) -> Table {
+        let reopen = || -> io::Result<Box<dyn Read + Send>> { Ok(Box::new(Cursor::new(file.to_owned()))) };
+        Table::detect(&reopen, TextFormat::plain(), mapping, subject).unwrap()
+    }
+
     #[test]
     fn detected_format_is_summarised_in_one_line() {
-        let file = "Report\ncustomer;bill\nc1;0,5\n";
-        let reopen = || -> io::Result<Box<dyn Read + Send>> { Ok(Box::new(Cursor::new(file))) };
-        let table = Table::detect(&reopen, TextFormat::plain(), &Mapping::default(), &tags()).unwrap();
-        let expected = "text in UTF-8, separated by semicolons, columns named in line 2, decimal comma";
+        let table = detect("Report\ncustomer;bill\nc1;0,5\n", &Mapping::default(), &tags());
+        let expected = "text in UTF-8, separated by semicolons, columns named in line 2, decimal comma, ids in column customer";
         assert_eq!(table.to_string(), expected);
+    }
+
+    #[test]
+    fn a_guessed_id_that_repeats_is_kept_with_a_warning() {
+        let file = "area,age\neast,30\neast,40\n";
+        let summary = |mapping: &Mapping| detect(file, mapping, &tags()).to_string();
+        assert!(
+            summary(&Mapping::default())
+                .contains("warning: column area has only 1 different values in 2 rows")
+        );
+        assert!(summary(&Mapping::parse("customer: area").unwrap()).ends_with("ids in column area"));
+        assert_eq!(read(file, "").unwrap(), [r#"east {"age":30}"#, r#"east {"age":40}"#]);
+    }
+
+    #[test]
+    fn the_cost_of_a_mapping_is_linear_in_its_columns() {
+        let normalised_names = |width: usize| {
+            let joined = |cell: &dyn Fn(usize) -> String| Vec::from_iter((0..width).map(cell)).join(",");
+            let rules = joined(&|index| format!("col_{index}: {{tag: t{index}}}"));
+            let row = format!("c1,{}\n", joined(&|index| index.to_string()));
+            let file = format!("id,{}\n{}", joined(&|index| format!("Col {index}")), row.repeat(5));
+            let declared_fields = (0..width).map(|index| (format!("t{index}"), FieldKind::Int)).collect();
+            NAME_KEY_CALLS.set(0);
+            let mapping = Mapping::parse(&format!("customer: id\ncolumns: {{{rules}}}")).unwrap();
+            assert_eq!(
+                detect(&file, &mapping, &TableSchema { declared_fields, ..tags() }).tags().len(),
+                width
+            );
+            NAME_KEY_CALLS.get()
+        };
+        let [narrow, wide] = [60, 600].map(normalised_names);
+        assert!(wide <= 10 * narrow, "{narrow} for 60 columns, {wide} for 600");
     }
 }

@@ -3,12 +3,14 @@
 //! It connects to no node. The commands grant consent only to a made-up customer.
 
 mod attributes;
+mod customer_table;
 
 use crate::clock;
 use crate::error::{Failure, file_failure};
-use crate::output::{print, print_status, shell_quote};
-use attributes::{Attributes, CustomerTable};
+use crate::output::{Show, print, print_status, shell_quote};
+use attributes::Attributes;
 use clap::Args;
+use customer_table::CustomerTable;
 use node_playbooks::directory::list_directory;
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -24,6 +26,9 @@ pub struct InitArgs {
     /// Derive attributes and an import mapping from this table of customers (.csv, .tsv, .txt, .xlsx, .parquet)
     #[arg(long, value_name = "FILE")]
     pub from: Option<PathBuf>,
+    /// The table's column with the customer's id [default: one with a name such as Customer ID or MSISDN, or else the first]
+    #[arg(long, value_name = "COLUMN", requires = "from")]
+    pub id: Option<String>,
 }
 
 /// Writes nothing unless the table can be read and no file would be replaced.
@@ -36,7 +41,7 @@ pub fn run(args: &InitArgs) -> Result<(), Failure> {
             return Err(Failure::Usage(message));
         }
     }
-    let table = args.from.as_deref().map(CustomerTable::read).transpose()?;
+    let table = args.from.as_deref().map(|path| CustomerTable::read(path, args.id.clone())).transpose()?;
     let attributes = Attributes::derive(table.as_ref());
     let mut files = vec![
         (
@@ -48,6 +53,7 @@ pub fn run(args: &InitArgs) -> Result<(), Failure> {
     let mut warnings = Vec::new();
     if let Some(table) = &table {
         let mapping = attributes.mapping(table);
+        attributes.choices(table).iter().for_each(|choice| print_status(&choice.show()));
         warnings = attributes.check(table, &mapping);
         files.push((MAPPING_FILE, mapping));
     }
@@ -57,7 +63,7 @@ pub fn run(args: &InitArgs) -> Result<(), Failure> {
         fs::write(&path, text).map_err(|error| file_failure("write", &path, &error))?;
         print_status(&format_args!("wrote {}", path.display()));
     }
-    warnings.iter().for_each(|warning| print_status(&format_args!("warning: {warning}")));
+    warnings.iter().for_each(|warning| print_status(&format_args!("warning: {}", warning.show())));
     print(&next_steps(args));
     Ok(())
 }

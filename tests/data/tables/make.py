@@ -1,10 +1,13 @@
-"""Writes the workbooks and the Parquet file that tests import. Needs openpyxl, pandas and pyarrow."""
+"""Writes the workbooks and the Parquet files that tests import. Needs openpyxl, pandas and pyarrow."""
 
 from datetime import date, datetime
+from decimal import Decimal
 from typing import Any
 
 import openpyxl
 import pandas
+import pyarrow
+import pyarrow.parquet
 
 
 def workbook(sheets: dict[str, list[list[Any]]]) -> openpyxl.Workbook:
@@ -49,3 +52,13 @@ book.save("far-cell.xlsx")
 times = pandas.to_datetime(["2026-03-02 10:30:00.123456789"]).as_unit("ns")
 frame = pandas.DataFrame({"customer": ["c1"], "local": times, "zoned": times.tz_localize("Europe/Berlin"), "short": [39.95]})
 frame.astype({"short": "float32"}).to_parquet("nanoseconds.parquet")
+
+columns = {
+    "sims": pyarrow.array([["a", "b"]]),
+    "whole": pyarrow.array([Decimal(70011)], pyarrow.decimal128(15, 0)),
+    "scaled": pyarrow.array([Decimal(70012)], pyarrow.decimal128(38, 10)),
+    "short": pyarrow.array([491705550111.0], pyarrow.float32()),
+    "uuid": pyarrow.array([bytes(range(16))], pyarrow.uuid()),
+    "mb": pyarrow.array([Decimal("2.125")], pyarrow.decimal128(9, 3)),
+}
+pyarrow.parquet.write_table(pyarrow.table(columns), "warehouse.parquet", compression="gzip")

@@ -203,7 +203,7 @@ mod tests {
             ["age_2", "attribute_5g_ready"]
         );
         let mapping = Mapping::parse(&columns.mapping).unwrap();
-        assert_eq!((mapping.customer.as_deref(), mapping.columns.unwrap().len()), (Some("Kunde"), 4));
+        assert_eq!((mapping.customer.as_deref(), mapping.listed_columns().count()), (Some("Kunde"), 4));
 
         let form = Form::from_query("column-0=customer&column-1=customer");
         read(&upload, &subject, &form);

@@ -12,7 +12,7 @@ use node_api::strict;
 use node_customers::recycled_numbers;
 use node_runtime::call_error::CallError;
 use node_runtime::routing::id_normalisation::{is_unknown_id, lookup_command};
-use node_tables::cell_values::was_converted_to_number;
+use node_tables::cell_values::is_corrupt_customer_id;
 use node_tables::row::lost_digits_message;
 use node_web::Core;
 use playbook::Name;
@@ -84,7 +84,7 @@ impl Change for NewAlias {
 
 fn validate(AliasLine { customer, alias, line }: AliasLine) -> Result<(CustomerId, NewAlias), BadLine> {
     let invalid = |code, detail| BadLine { customer: Some(customer.clone()), code, detail };
-    if was_converted_to_number(&alias) {
+    if is_corrupt_customer_id(&alias) {
         return Err(invalid("id_lost_digits", lost_digits_message(&alias)));
     }
     let detail = "alias must be 1 to 128 bytes without control characters";

@@ -76,6 +76,26 @@ fn without_a_mapping_every_column_is_a_tag_of_its_name_in_any_spelling() {
 }
 
 #[test]
+fn the_id_column_sets_a_tag_if_the_mapping_lists_it() {
+    let check = |rule: &str, expected: &str| {
+        let mapping = format!("customer: nr\ncolumns: {{nr: {rule}, v: {{tag: vip}}}}");
+        assert_eq!(row(&plan(RowKind::Tags, &mapping, "nr,v").unwrap(), "0170,no"), expected, "{rule}");
+    };
+    check("{tag: t}", r#"{"customer":"0170","set":{"t":"0170","vip":false}}"#);
+    check("skip", r#"{"customer":"0170","set":{"vip":false}}"#);
+    check("{field: customer}", r#"{"customer":"0170","set":{"vip":false}}"#);
+}
+
+#[test]
+fn decimal_zeros_reject_a_customer_but_neither_an_address_nor_an_event_id() {
+    assert_eq!(row(&plan(RowKind::Tags, "", "customer,t").unwrap(), "70011.000000000,x"), "id_lost_digits");
+    let addresses = plan(RowKind::Addresses, "", "address").unwrap();
+    assert_eq!(row(&addresses, "491705550100.00"), r#"{"address":"491705550100"}"#);
+    let events = plan(RowKind::Events, "", "subject,id").unwrap();
+    assert_eq!(row(&events, "c1,1790000000.000"), r#"{"subject":"c1","id":"1790000000.000"}"#);
+}
+
+#[test]
 fn a_cell_is_read_as_the_mapping_says() {
     let mapping = "customer: id\ncolumns: {n: {tag: tenure_months, as: int}, x: {tag: mb, as: number}, b: {tag: t, as: bool}}";
     let plan = plan(RowKind::Tags, mapping, "id,n,x,b").unwrap();

@@ -4,6 +4,7 @@ use super::workbook::{Sheet, read_sheets};
 use crate::error::{Failure, file_failure};
 use crate::output::bytes_bar;
 use indicatif::ProgressBar;
+use node_tables::mapping::Mapping;
 use std::fs::File;
 use std::io::{self, Cursor, Read};
 use std::path::{Path, PathBuf};
@@ -45,7 +46,7 @@ pub enum Input {
 
 impl Input {
     /// Opens a file or a pipe. A piped table is copied to a temporary file, because format detection reads all of it first.
-    pub fn open(path: &Path, sheet: Option<&str>) -> Result<Input, Failure> {
+    pub fn open(path: &Path, mapping: &Mapping) -> Result<Input, Failure> {
         let failure = |error: io::Error| open_failure(path, &error);
         let mut file = File::open(path).map_err(failure)?;
         let metadata = file.metadata().map_err(failure)?;
@@ -56,8 +57,8 @@ impl Input {
         if metadata.is_file() {
             file.take(ZIP_MAGIC.len() as u64).read_to_end(&mut head).map_err(failure)?;
             return Ok(match &*head {
-                ZIP_MAGIC => Input::Sheets(convert_sheets(path, sheet)?),
-                PARQUET_MAGIC => Input::File(InputFile::from_converted(convert_parquet(path)?)),
+                ZIP_MAGIC => Input::Sheets(convert_sheets(path, mapping.sheet.as_deref())?),
+                PARQUET_MAGIC => Input::File(InputFile::from_converted(convert_parquet(path, mapping)?)),
                 _ => Input::File(InputFile::new(FileLocation::Original(path.to_owned()), metadata.len())),
             });
         }
@@ -118,15 +119,15 @@ fn convert_sheets(path: &Path, sheet_name: Option<&str>) -> Result<Vec<InputFile
 }
 
 #[cfg(feature = "parquet")]
-fn convert_parquet(path: &Path) -> Result<NamedTempFile, Failure> {
+fn convert_parquet(path: &Path, mapping: &Mapping) -> Result<NamedTempFile, Failure> {
     let mut table = io::BufWriter::new(NamedTempFile::new().map_err(|error| open_failure(path, &error))?);
-    super::parquet_table::write_parquet_table(path, &mut table)
+    super::parquet_table::write_parquet_table(path, mapping, &mut table)
         .map_err(|error| Failure::Usage(format!("{}: {error}", path.display())))?;
     table.into_inner().map_err(|error| open_failure(path, error.error()))
 }
 
 #[cfg(not(feature = "parquet"))]
-fn convert_parquet(path: &Path) -> Result<NamedTempFile, Failure> {
+fn convert_parquet(path: &Path, _: &Mapping) -> Result<NamedTempFile, Failure> {
     let what = "this rapport was built without Parquet: build it with `--features parquet`, or save the table as CSV";
     Err(Failure::Usage(format!("{}: {what}", path.display())))
 }

@@ -55,7 +55,7 @@ pub fn read_list(path: &Path, mapping: &Mapping, kind: RowKind) -> Result<Vec<St
 
 /// The first lines of a table, as text for a node to read.
 pub fn read_table_text(path: &Path, lines_max: usize) -> Result<String, Failure> {
-    let file = match Input::open(path, None)? {
+    let file = match Input::open(path, &Mapping::default())? {
         Input::File(file) => file,
         Input::Sheets(mut sheets) if sheets.len() == 1 => sheets.remove(0),
         _ => return Err(Failure::Usage(format!("{}: expected one table; save it as CSV", path.display()))),

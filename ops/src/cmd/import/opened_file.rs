@@ -61,7 +61,7 @@ impl OpenedFile {
         let failure = |error: TableError| table_failure(path, error);
         let path = path.to_owned();
         let read_line = Arc::new(read_line);
-        let file = match Input::open(&path, mapping.sheet.as_deref())? {
+        let file = match Input::open(&path, mapping)? {
             Input::File(file) if !file.is_converted => file,
             Input::File(file) => {
                 return OpenedFile::from_converted(path, vec![file], mapping, &subject()?, read_line);

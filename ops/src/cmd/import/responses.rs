@@ -8,7 +8,8 @@ use std::path::PathBuf;
 
 pub const RESPONSES_HELP: &str = "\
 Columns are customer, response, contact_id, offer, at, reason and by. A mapping can name them and translate their values: \
-`columns: {Result: {field: response, values: {SALE: accepted, NO: rejected}}}`.
+`columns: {Result: {field: response, values: {SALE: accepted, NO: rejected}}}`. The other columns of a call list are skipped, \
+and so are its rows without a response.
 
 A row with the contact_id of a call list is an ordinary response, so an acceptance places its order. A row without one is history: \
 it needs offer and at, counts in the `suppress` rules, and places no order. Repeating an import is harmless.";

@@ -31,7 +31,7 @@ summary and its own rejects: --rejects r.csv writes r.1.csv, r.2.csv and so on.
 
 A mapping says how columns become tags, and how the table is written where the file leaves that open. If it \
 lists columns, one that it does not list is an error:
-    customer: customer_id            # the column with the customer's id
+    customer: customer_id            # the column with the id; list it under columns to set a tag too
     source: churn-table
     columns:
       tenure: {tag: tenure_months}
@@ -48,8 +48,8 @@ lists columns, one that it does not list is an error:
     zone: Europe/Berlin              # of times without an offset; tenant.import_zone when left out
     header: false                    # the first line is a row, and these are the columns:
     names: [customer_id, tenure, contract, postcode, phone, churn]
-Without columns in a mapping the first column (or the one named `customer`) is the customer and every other \
-one a tag of its name.
+Without `customer` the id is in the column with a name such as customer, Subscriber ID or MSISDN, or else in the \
+first. Without `columns` every other column is a tag of its name.
 Lines of JSON look like {\"customer\": \"c-1\", \"source\": \"crm\", \"as_of\": \"2026-03-01T00:00:00Z\", \
 \"set\": {\"age\": 41}, \"unset\": []}.";
 
@@ -65,7 +65,7 @@ pub struct TagsArgs {
     /// When the values were true (RFC 3339), for rows without a time [default: the file's modification time]
     #[arg(long, value_name = "TIME")]
     pub as_of: Option<String>,
-    /// Compare a sample with the stored values, and write nothing if a column has shifted, emptied or is mostly rejected
+    /// Compare a sample with the stored values, and write nothing if most ids are unknown, or a column has shifted, emptied or is mostly rejected
     #[arg(long)]
     pub stop_on_drift: bool,
     #[command(flatten)]

@@ -2,24 +2,18 @@
 //!
 //! A column that matches an attribute of the recipes gets their declaration. Any other gets an id that no recipe uses.
 
-use crate::cmd::import::input_file::{Input, InputFile};
-use crate::cmd::import::opened_file::table_failure;
-use crate::error::Failure;
+use super::customer_table::CustomerTable;
 use node_playbooks::recipes::SHARED;
 use node_tables::TableError;
 use node_tables::column_plan::TableSchema;
 use node_tables::column_types::ColumnType;
 use node_tables::fields::{FieldKind, RowKind, name_key};
-use node_tables::first_line::looks_like_value;
 use node_tables::ids::attribute_id;
 use node_tables::mapping::Mapping;
 use node_tables::table::Table;
-use node_tables::table_layout::TableLayout;
-use node_tables::text_format::TextFormat;
 use playbook::TagKind;
 use serde_json::json;
 use std::collections::HashSet;
-use std::path::Path;
 
 /// The attribute of `languages.tag`, which no recipe declares.
 const LANGUAGE: &str = "  - {id: language, type: string, personalises: true}";
@@ -46,16 +40,6 @@ const SYNONYMS: [(&str, &[&str]); 5] = [
     ("language", &["preferredlanguage", "lang", "locale", "sprache"]),
     ("born_on", &["dateofbirth", "birthdate", "birthday", "geburtsdatum"]),
 ];
-/// Names of the id column, the most reliable first. Without one of them, it is the first column.
-const ID_COLUMNS: [&str; 4] = ["customer", "customerid", "kundennummer", "kundennr"];
-
-/// A table with a row for each customer.
-pub struct CustomerTable {
-    file: InputFile,
-    text: TextFormat,
-    columns: Vec<(String, ColumnType)>,
-    id_column: usize,
-}
 
 /// The attributes of a new playbook.
 pub struct Attributes(Vec<Attribute>);
@@ -66,56 +50,8 @@ struct Attribute {
     /// Its line in the playbook.
     declaration: String,
     column: Option<String>,
-}
-
-impl CustomerTable {
-    /// Reads the whole file. Of a workbook, it reads the first sheet.
-    pub fn read(path: &Path) -> Result<CustomerTable, Failure> {
-        let file = match Input::open(path, None)? {
-            Input::File(file) => Some(file),
-            Input::Sheets(sheets) => sheets.into_iter().next(),
-            Input::Stream(_) => None,
-        };
-        file.map_or_else(|| Err(not_a_table()), CustomerTable::from_file)
-            .map_err(|error| table_failure(path, error))
-    }
-
-    fn from_file(file: InputFile) -> Result<CustomerTable, TableError> {
-        let text = TextFormat::detect(&|| file.read(), None)?;
-        let is_id = |name: &str| ID_COLUMNS.contains(&name_key(name).as_str());
-        let layout = TableLayout::detect(text.lines(file.read()?), file.is_converted.then_some(','), &is_id)?;
-        let names = &layout.columns;
-        if names.len() < 2 || layout.header.starts_with(['{', '[']) {
-            return Err(not_a_table());
-        }
-        let named_id = ID_COLUMNS.iter().find_map(|key| names.iter().position(|name| name_key(name) == *key));
-        let id_column = named_id.or_else(|| names.iter().position(|name| !name.is_empty())).unwrap_or(0);
-        if looks_like_value(&names[id_column]) {
-            let message = "the file begins with a data row; add a first line with the column names, such as `customer,phone`";
-            return Err(TableError::Format(message.to_owned()));
-        }
-        let mut seen = HashSet::new();
-        if let Some(name) = names.iter().find(|name| !name.is_empty() && !seen.insert(*name)) {
-            return Err(TableError::Format(format!("two columns are called {name}; rename one")));
-        }
-        let types = ColumnType::infer(layout.records(text.lines(file.read()?)), names.len())?;
-        if types[id_column].is_empty() {
-            return Err(TableError::Format(format!(
-                "no row has a customer's id in the column {}",
-                names[id_column]
-            )));
-        }
-        Ok(CustomerTable { columns: layout.columns.into_iter().zip(types).collect(), file, text, id_column })
-    }
-
-    /// The columns that become attributes.
-    fn value_columns(&self) -> impl Iterator<Item = &(String, ColumnType)> {
-        let built_in = TableSchema::plain(RowKind::Tags);
-        let others = self.columns.iter().enumerate().filter(|(index, _)| *index != self.id_column);
-        others
-            .map(|(_, column)| column)
-            .filter(move |(name, _)| !name.is_empty() && built_in.field(name).is_none())
-    }
+    /// Why it is a text, if that is surprising.
+    reason: Option<String>,
 }
 
 impl Attributes {
@@ -123,17 +59,38 @@ impl Attributes {
     pub fn derive(table: Option<&CustomerTable>) -> Attributes {
         let mut known = known_attributes();
         let mut taken: HashSet<String> = known.iter().map(|attribute| name_key(&attribute.id)).collect();
+        // In a mapping, this target stands for the id.
+        taken.insert("customer".to_owned());
         let mut attributes = Vec::new();
         for (name, column_type) in table.into_iter().flat_map(CustomerTable::value_columns) {
             let attribute = match known.iter().position(|attribute| attribute.matches(name, column_type)) {
                 Some(index) => known.remove(index),
-                None => Attribute::new(name, column_type.kind(), &mut taken),
+                None => Attribute::new(name, column_type, &mut taken),
             };
             attributes.push(Attribute { column: Some(name.clone()), ..attribute });
         }
-        attributes
-            .extend(known.into_iter().filter(|attribute| ALWAYS_DECLARED.contains(&attribute.id.as_str())));
+
+        // An id such as the MSISDN is an address too, unless another column has that address.
+        let id_column = table.map(CustomerTable::id);
+        for attribute in
+            known.into_iter().filter(|attribute| ALWAYS_DECLARED.contains(&attribute.id.as_str()))
+        {
+            let column = id_column.filter(|(name, column_type)| attribute.matches(name, column_type));
+            attributes.push(Attribute { column: column.map(|(name, _)| name.clone()), ..attribute });
+        }
         Attributes(attributes)
+    }
+
+    /// A line about the id column, and one for each column that becomes an attribute.
+    pub fn choices(&self, table: &CustomerTable) -> Vec<String> {
+        let hint = if table.id_column.is_guess { " (a guess; --id COLUMN names another)" } else { "" };
+        let mut lines = vec![format!("column {}: the customer's id{hint}", table.id().0)];
+        for Attribute { id, kind, column, reason, .. } in &self.0 {
+            let Some(column) = column else { continue };
+            let reason = reason.as_ref().map(|reason| format!(", because {reason}")).unwrap_or_default();
+            lines.push(format!("column {column}: attribute {id} of type {}{reason}", kind.as_str()));
+        }
+        lines
     }
 
     /// The entries of the playbook's `tags`.
@@ -146,7 +103,7 @@ impl Attributes {
         let mut lines = vec![
             "# For `rapport import tags --mapping`. To leave a column out, write `skip` after its name."
                 .to_owned(),
-            format!("customer: {}", json!(table.columns[table.id_column].0)),
+            format!("customer: {}", json!(table.id().0)),
         ];
         lines.extend(table.file.sheet.as_ref().map(|sheet| format!("sheet: {}", json!(sheet))));
         lines.push("columns:".to_owned());
@@ -165,7 +122,8 @@ impl Attributes {
         let detected = Mapping::parse(mapping)
             .map_err(TableError::Format)
             .and_then(|mapping| Table::detect(&|| table.file.read(), table.text.clone(), &mapping, &schema));
-        let mut warnings = Vec::from_iter(detected.err().map(|error| format!("before you import: {error}")));
+        let mut warnings = table.warnings.clone();
+        warnings.extend(detected.err().map(|error| format!("before you import: {error}")));
         if self.0.iter().any(|attribute| attribute.id == "phone" && attribute.column.is_none()) {
             warnings.push(
                 "no column became the attribute phone, which SMS need; if one has it, change the mapping"
@@ -177,20 +135,22 @@ impl Attributes {
 }
 
 impl Attribute {
-    fn new(column: &str, kind: TagKind, taken: &mut HashSet<String>) -> Attribute {
+    fn new(column: &str, column_type: &ColumnType, taken: &mut HashSet<String>) -> Attribute {
+        let kind = column_type.kind();
         let id = attribute_id(column, |id| taken.contains(&name_key(id)));
         taken.insert(name_key(&id));
         // Quotes keep an id such as `null` a text, and the column's name is shown where the id has lost some of it.
         let text = if id == column { String::new() } else { format!(", text: {}", json!(column)) };
         let declaration = format!("  - {{id: {}, type: {}{text}}}", json!(id), kind.as_str());
-        Attribute { id, kind, declaration, column: None }
+        Attribute { id, kind, declaration, column: None, reason: column_type.reason_for_text() }
     }
 
     fn matches(&self, column: &str, column_type: &ColumnType) -> bool {
         let key = name_key(column);
         let is_synonym = SYNONYMS.iter().any(|(id, names)| *id == self.id && names.contains(&key.as_str()));
         // A column `phone` with yes and no holds no numbers.
-        let is_flag = self.kind == TagKind::Text && column_type.kind() == TagKind::Bool;
+        let is_flag =
+            self.kind == TagKind::Text && !column_type.is_empty() && column_type.fits(TagKind::Bool);
         (is_synonym || key == name_key(&self.id)) && column_type.fits(self.kind) && !is_flag
     }
 }
@@ -200,13 +160,7 @@ fn known_attributes() -> Vec<Attribute> {
     let parse = |line: &str| {
         let (id, rest) = line.strip_prefix("  - {id: ")?.split_once(", type: ")?;
         let kind = TagKind::from_name(rest.split([',', '}']).next()?)?;
-        Some(Attribute { id: id.to_owned(), kind, declaration: line.to_owned(), column: None })
+        Some(Attribute { id: id.to_owned(), kind, declaration: line.to_owned(), column: None, reason: None })
     };
     SHARED.lines().chain([LANGUAGE]).filter(|line| !line.contains("type: enum")).filter_map(parse).collect()
-}
-
-fn not_a_table() -> TableError {
-    TableError::Format(
-        "expected a table with a column for the customer's id and one for each attribute".to_owned(),
-    )
 }
