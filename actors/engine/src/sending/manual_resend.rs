@@ -43,9 +43,8 @@ impl SendingMut<'_> {
                 ));
             }
             Some(OutboundContent::Request(request)) => {
-                if let Some((code, detail)) = check_audience(&request, self, &turn.active.playbook, turn.now)
-                {
-                    return Err(CommandError::new(code, detail));
+                if check_audience(&request, self, &turn.active.playbook, turn.now).is_some() {
+                    return Ok(None);
                 }
                 let request = DecisionRequest {
                     request_id: None,

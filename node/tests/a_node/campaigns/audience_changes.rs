@@ -77,7 +77,8 @@ fn a_message_that_waits_for_its_gateway_is_checked_too_and_so_is_its_retry() {
 
     let contact_id = tenant.outbox(1)["unsent"][0]["contact_id"].take();
     let path = format!("/v1/customers/c1/contacts/{}/retry", contact_id.as_str().unwrap());
-    assert_eq!(tenant.client().json("POST", &path, &json!({})).json()["code"], "not_in_audience");
+    assert_eq!(tenant.post(&path, &json!({}))["contact_id"], Json::Null);
+    assert_eq!(tenant.outbox(1)["unsent"][0]["code"], "not_in_audience");
     tenant.stop();
 }
 
