@@ -111,6 +111,39 @@ fn every_event_of_a_topic_counts_once_though_readers_and_brokers_die() {
     until("the deleted records to be counted", || (lost(&node) >= CUSTOMERS as f64).then_some(()));
 }
 
+#[test]
+#[ignore = "needs kafka, --long"]
+fn a_paused_partition_is_read_again_when_it_returns_from_another_node() {
+    let broker = broker_with_topics();
+    let home_of = |home: Home| {
+        let dir = playbook(&broker, home.path());
+        home.with_playbook(dir)
+    };
+    let status = |node: &Node, field: &str| source(node, "plain")[field].as_u64().unwrap_or(0) as usize;
+
+    // Without their dead-letter topic, the invalid records pause all partitions, as a store failure would.
+    let invalid = plain_records(0).replace("\"n\":1", "\"n\":\"many\"");
+    broker.write("plain", &(plain_records(0) + &invalid));
+    let home = home_of(Home::with(&LOGIN));
+    let node = home.start();
+    all_count_once(&[&node], 1);
+    until("all partitions to be paused", || (status(&node, "lag") == CUSTOMERS).then_some(()));
+
+    let second_home = home_of(home.sibling("n2"));
+    let second = second_home.start();
+    until("each node to report the lag of its own partitions", || {
+        let lags = [&node, &second].map(|node| status(node, "lag"));
+        (!lags.contains(&0) && lags[0] + lags[1] == CUSTOMERS).then_some(())
+    });
+    assert!(second.terminate().success());
+    until("the partitions to return", || (status(&node, "partitions") == 4).then_some(()));
+
+    broker.make_topic("unused", &[]);
+    broker.write("plain", &plain_records(1));
+    all_count_once(&[&node], 2);
+    until("the lag to end", || (status(&node, "lag") == 0).then_some(()));
+}
+
 /// The tests' playbook with two sources: CloudEvents without a password, and plain JSON with one.
 pub fn playbook(broker: &Broker, dir: &Path) -> PathBuf {
     let dir = dir.join("playbook");

@@ -1,6 +1,7 @@
 //! Callbacks of the Kafka client between rounds: rebalances, commits and lag.
 //!
-//! They are only recorded, except that the settled offset of a revoked partition is committed before its release.
+//! They are only recorded, except that the settled offset of a revoked partition is committed before its release, and that an assigned
+//! partition is resumed.
 
 use parking_lot::{Mutex, MutexGuard};
 use rdkafka::client::ClientContext;
@@ -26,7 +27,8 @@ pub(super) struct GroupUpdates {
     pub settled: BTreeMap<i32, i64>,
     /// The offsets that the brokers have confirmed.
     pub committed: BTreeMap<i32, i64>,
-    pub lag: u64,
+    /// The lag by partition at the client's last report. It includes partitions that were revoked.
+    pub lags: BTreeMap<i32, u64>,
     /// Whether a broker was reachable at the client's last report.
     pub has_brokers: bool,
     pub last_connection_error: Option<String>,
@@ -48,10 +50,10 @@ impl ClientContext for GroupEvents {
 
     fn stats(&self, statistics: Statistics) {
         let partitions = statistics.topics.values().flat_map(|topic| topic.partitions.values());
-        let lag = partitions.map(|partition| u64::try_from(partition.consumer_lag).unwrap_or(0)).sum();
+        let lags = partitions.map(|stats| (stats.partition, u64::try_from(stats.consumer_lag).unwrap_or(0)));
         let has_brokers = statistics.brokers.values().any(|broker| broker.state == "UP");
         let mut updates = self.updates();
-        (updates.lag, updates.has_brokers) = (lag, has_brokers);
+        (updates.lags, updates.has_brokers) = (lags.collect(), has_brokers);
     }
 
     fn error(&self, error: KafkaError, reason: &str) {
@@ -70,7 +72,13 @@ impl ConsumerContext for GroupEvents {
         let ids =
             |list: &TopicPartitionList| list.elements().iter().map(|element| element.partition()).collect();
         match rebalance {
-            Rebalance::Assign(list) => self.updates().changes.push(GroupChange::Assigned(ids(list))),
+            Rebalance::Assign(list) => {
+                // librdkafka keeps a partition paused from an earlier assignment, whereas the reader starts afresh.
+                if let Err(error) = consumer.resume(list) {
+                    debug!(%error, "could not resume the assigned partitions");
+                }
+                self.updates().changes.push(GroupChange::Assigned(ids(list)));
+            }
             Rebalance::Revoke(list) => {
                 let mut settled = std::mem::take(&mut self.updates().settled);
                 let revoked: Vec<i32> = ids(list);

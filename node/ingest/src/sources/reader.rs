@@ -518,7 +518,10 @@ impl<'a> GroupMember<'a> {
 
     /// Updates the source's health. An error remains until all records are settled and the brokers respond.
     fn report_status(&mut self, errors: Vec<String>) {
-        let lag = self.consumer.context().updates().lag;
+        let lag: u64 = {
+            let updates = self.consumer.context().updates();
+            self.partitions.keys().filter_map(|partition| updates.lags.get(partition)).sum()
+        };
         let waiting = self.partitions.values().map(|state| state.waiting().count()).sum();
         let partitions = self.partitions.len();
         self.context.health.update(&self.source.id, |status| {
