@@ -3,6 +3,8 @@
 //! One story, because a broker takes long to start: each part leaves the node ready for the next.
 
 mod broker;
+mod proxy;
+mod feeds;
 mod sources;
 mod cost;
 

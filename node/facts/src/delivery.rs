@@ -6,7 +6,7 @@ use engine::sending::dispatch_report::DispatchResult;
 use futures_util::future::join_all;
 use node_api::fact::{FactAnswer, FactPosition};
 use node_outbound::file;
-use node_outbound::kafka::Topic;
+use node_outbound::kafka::{Record, Topic};
 use node_outbound::message_headers::{DeliveryAttempt, JSON};
 use node_outbound::transport::Transport;
 use playbook::base::customer_id::CustomerId;
@@ -21,8 +21,6 @@ const NDJSON: &str = "application/x-ndjson";
 const CLOUD_EVENT: &str = "application/cloudevents+json; charset=UTF-8";
 /// The maximum number of notifications in flight, each for a different customer and on a connection of its own.
 const NOTIFICATIONS_IN_FLIGHT_MAX: usize = 16;
-/// The same for Kafka records, which share their connections: 12,800 per second if brokers acknowledge in 10 ms.
-const RECORDS_IN_FLIGHT_MAX: usize = 128;
 
 /// A serialised fact that awaits delivery.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -122,15 +120,41 @@ impl FeedAttempt<'_> {
                 apply_result(transport.post(url, self.timeout(), &attempt).await.0, facts)
             }
             Destination::Kafka { brokers, topic } => {
-                let topic = &Topic { brokers, name: topic, timeout: self.timeout() };
-                let send = |fact: FactLine| async move {
-                    let attempt = self.attempt(CLOUD_EVENT, &fact.position, &fact.json, secret);
-                    transport.publish(topic, &fact.customer, &attempt).await
-                };
-                send_individually(facts, RECORDS_IN_FLIGHT_MAX, &send).await
+                let topic = Topic { brokers, name: topic, timeout: self.timeout() };
+                self.publish(transport, &topic, secret, facts).await
             }
             _ => unreachable!("the compiler allows other destinations only for channels"),
         }
+    }
+
+    /// Sends each unacknowledged fact as a record.
+    async fn publish(
+        &self,
+        transport: &Transport,
+        topic: &Topic<'_>,
+        secret: Option<&[u8]>,
+        facts: &mut [FactLine],
+    ) -> DeliveryOutcome {
+        let mut records = Vec::new();
+        for fact in facts.iter().filter(|fact| !fact.is_acknowledged) {
+            let attempt = self.attempt(CLOUD_EVENT, &fact.position, &fact.json, secret);
+            records.push(Record::new(topic, &fact.customer, &attempt));
+        }
+        let results = match transport.publish_all(topic, secret, records).await {
+            Ok(results) => results,
+            Err(reason) => return DeliveryOutcome::RetryLater { reason, not_before: None },
+        };
+
+        let mut failures = Vec::new();
+        let unacknowledged = facts.iter_mut().enumerate().filter(|(_, fact)| !fact.is_acknowledged);
+        for ((index, fact), result) in unacknowledged.zip(results) {
+            let Some(result) = result else { continue };
+            match apply_result(result, std::slice::from_mut(fact)) {
+                DeliveryOutcome::Acknowledged => {}
+                failure => failures.push((index, failure)),
+            }
+        }
+        overall_outcome(failures)
     }
 
     fn attempt<'a>(
@@ -189,15 +213,16 @@ async fn send_individually<F: Future<Output = DispatchResult>>(
         queues[queue as usize].push((index, fact));
     }
     let failures = join_all(queues.into_iter().map(|queue| send_in_order(queue, send))).await;
+    overall_outcome(failures.into_iter().flatten().collect())
+}
+
+/// The outcome of an attempt in which the facts with these indexes failed.
+fn overall_outcome(failures: Vec<(usize, DeliveryOutcome)>) -> DeliveryOutcome {
     // A rejection stops the feed, so report it only once no retryable failure is left.
     let precedence = |(index, failure): &(usize, DeliveryOutcome)| {
         (matches!(failure, DeliveryOutcome::Refused { .. }), *index)
     };
-    failures
-        .into_iter()
-        .flatten()
-        .min_by_key(precedence)
-        .map_or(DeliveryOutcome::Acknowledged, |(_, failure)| failure)
+    failures.into_iter().min_by_key(precedence).map_or(DeliveryOutcome::Acknowledged, |(_, failure)| failure)
 }
 
 /// Stops at the first failure, and returns it with the index of its fact.

@@ -31,10 +31,12 @@ use tokio::time::{Instant, sleep};
 use tracing::{info, warn};
 
 const TURNS_PER_READ: usize = 250;
-/// The maximum number of facts in a batch.
+/// The maximum number of facts in a read, and so in most batches.
 const FACTS_MAX: usize = 500;
 /// The maximum size of a batch, unless a single fact is larger. Many servers reject bodies of more than a megabyte.
 const BYTES_MAX: usize = 512 << 10;
+/// A batch for Kafka may be this many times as large, because each partition gets only a share of it, in a request of its own.
+const KAFKA_READS_PER_BATCH: usize = 10;
 /// How often a waiting feed checks whether its position was changed.
 const STATE_POLL_INTERVAL: Duration = Duration::from_secs(1);
 /// How often the position is saved while the reader only skips unwanted facts.
@@ -118,7 +120,7 @@ impl FeedSender {
             reader: self.reader(None),
             stored: StoredState { revision, state },
             batch: Vec::new(),
-            facts_max: FACTS_MAX,
+            facts_max: self.reads_per_batch() * FACTS_MAX,
             attempts: 0,
             is_at_end: false,
             replays,
@@ -132,6 +134,10 @@ impl FeedSender {
             Err(Interruption::Stopped(error)) => run.stop_until_replayed(error).await,
             result => result,
         }
+    }
+
+    fn reads_per_batch(&self) -> usize {
+        if matches!(self.feed.destination, Destination::Kafka { .. }) { KAFKA_READS_PER_BATCH } else { 1 }
     }
 
     fn document(&self) -> Document<'_, FeedState> {
@@ -207,7 +213,7 @@ impl FeedRun<'_> {
             self.commit_acknowledged().await?;
             match delivery {
                 DeliveryOutcome::Acknowledged => {
-                    self.facts_max = (self.facts_max * 2).min(FACTS_MAX);
+                    self.facts_max = (self.facts_max * 2).min(self.sender.reads_per_batch() * FACTS_MAX);
                     *backoff = self.sender.new_backoff();
                     // Let facts accumulate, because each batch costs a compare-and-set of the position.
                     if self.batch.is_empty() && self.reader.is_at_end() {
@@ -237,20 +243,34 @@ impl FeedRun<'_> {
 
     /// Reads the next facts that fit into a batch.
     async fn fill_batch(&mut self) -> Result<(), Interruption> {
-        let facts = self.reader.read_next(TURNS_PER_READ, FACTS_MAX).await?;
-        self.is_at_end = self.reader.is_at_end();
         self.attempts = 0;
+        let reads = self.sender.reads_per_batch();
         let mut bytes = 0;
-        for fact in &facts {
-            let line =
-                self.sender.hub.as_ref().map_or_else(|| FactLine::from_fact(fact), |hub| hub.line(fact));
-            let line = line.map_err(|error| Interruption::Stopped(error.to_string()))?;
-            bytes += line.json.len();
-            if let Some(last) = self.batch.last().filter(|_| bytes > BYTES_MAX) {
-                self.reader = self.sender.reader(FactPosition::parse(&last.position).ok());
+        for _ in 0..reads {
+            let facts = match self.reader.read_next(TURNS_PER_READ, FACTS_MAX).await {
+                Ok(facts) => facts,
+                Err(error) if self.batch.is_empty() => return Err(error.into()),
+                // Send the facts before the failure first. The next read meets it again.
+                Err(_) => break,
+            };
+            self.is_at_end = self.reader.is_at_end();
+
+            for fact in &facts {
+                let line =
+                    self.sender.hub.as_ref().map_or_else(|| FactLine::from_fact(fact), |hub| hub.line(fact));
+                let line = line.map_err(|error| Interruption::Stopped(error.to_string()))?;
+                bytes += line.json.len();
+                if bytes > reads * BYTES_MAX
+                    && let Some(last) = self.batch.last()
+                {
+                    self.reader = self.sender.reader(FactPosition::parse(&last.position).ok());
+                    return Ok(());
+                }
+                self.batch.push(line);
+            }
+            if self.is_at_end {
                 break;
             }
-            self.batch.push(line);
         }
         Ok(())
     }

@@ -7,7 +7,7 @@ use std::io;
 use std::sync::LazyLock;
 use tokio::runtime::{Builder, Runtime};
 
-/// Each Kafka record in flight takes a thread. This leaves some for name resolution beside a dozen stalled feeds.
+/// Each message in flight to Kafka takes a thread. This leaves some for name resolution beside many stalled channels.
 const THREADS_MAX: usize = 2_048;
 
 /// Only its blocking pool is used. Threads start on demand and end when idle.

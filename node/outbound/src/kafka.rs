@@ -13,6 +13,7 @@ mod producer;
 #[cfg(feature = "kafka")]
 pub use producer::Kafka;
 
+use crate::message_headers::DeliveryAttempt;
 use playbook::sources::BrokerAccess;
 use std::time::Duration;
 
@@ -35,6 +36,29 @@ pub struct Topic<'a> {
     pub timeout: Duration,
 }
 
+/// A record to produce.
+pub struct Record {
+    /// The customer's id, which selects the partition.
+    pub key: String,
+    pub headers: Vec<(&'static str, String)>,
+    pub body: Vec<u8>,
+    pub timestamp_ms: i64,
+}
+
+impl Record {
+    /// Signs the record, unless the attempt's secret is the password for the topic's brokers.
+    pub fn new(topic: &Topic<'_>, customer: &str, attempt: &DeliveryAttempt<'_>) -> Self {
+        // Any reader of the topic could test guesses of the password against a signature.
+        let secret = if topic.brokers.user.is_some() { None } else { attempt.secret };
+        Record {
+            key: customer.to_owned(),
+            headers: DeliveryAttempt { secret, ..*attempt }.headers().collect(),
+            body: attempt.body.to_vec(),
+            timestamp_ms: attempt.now.ms(),
+        }
+    }
+}
+
 /// A stub for builds without the feature `kafka`.
 #[cfg(not(feature = "kafka"))]
 pub struct Kafka;
@@ -49,12 +73,22 @@ impl Kafka {
         Err(NOT_BUILT_MESSAGE.to_owned())
     }
 
+    pub(crate) fn send_all(
+        &self,
+        _topic: &Topic<'_>,
+        _secret: Option<&[u8]>,
+        _records: &[Record],
+        _is_awaited: &dyn Fn() -> bool,
+    ) -> Result<Vec<Option<engine::sending::dispatch_report::DispatchResult>>, String> {
+        Err(NOT_BUILT_MESSAGE.to_owned())
+    }
+
     /// Always fails. It is reached if a node with Kafka support accepted the playbook.
     pub fn send(
         &self,
         _topic: &Topic<'_>,
         _customer: &str,
-        _attempt: &super::message_headers::DeliveryAttempt<'_>,
+        _attempt: &DeliveryAttempt<'_>,
     ) -> engine::sending::dispatch_report::DispatchResult {
         engine::sending::dispatch_report::DispatchResult::NotSent {
             reason: NOT_BUILT_MESSAGE.to_owned(),

@@ -5,7 +5,7 @@
 
 use crate::GatewayOptions;
 use crate::http_client::{HttpClient, HttpError, HttpResponse, RequestBuilder, RequestLimits};
-use crate::kafka::{Kafka, Topic};
+use crate::kafka::{Kafka, Record, Topic};
 use crate::message_headers::DeliveryAttempt;
 use crate::proxy::Proxies;
 use crate::{blocking, secret, webhook};
@@ -13,7 +13,7 @@ use engine::sending::dispatch_report::DispatchResult;
 use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
-use tokio::sync::Semaphore;
+use tokio::sync::{Semaphore, oneshot};
 use tokio::task::spawn_blocking;
 
 /// The maximum number of threads that read one channel's secrets, however many attempts are in flight.
@@ -155,5 +155,28 @@ impl Transport {
             kafka.send(&Topic { brokers: &brokers, name: &name, timeout }, &customer, &attempt)
         });
         task.await.unwrap_or_else(|error| DispatchResult::Doubtful { reason: error.to_string() })
+    }
+
+    /// Adds records to a topic in batches, in order within each partition. Returns a result for each: `None` if it was held back by the
+    /// failure of an earlier one.
+    pub async fn publish_all(
+        &self,
+        topic: &Topic<'_>,
+        secret: Option<&[u8]>,
+        records: Vec<Record>,
+    ) -> Result<Vec<Option<DispatchResult>>, String> {
+        let kafka = Arc::clone(&self.kafka);
+        let brokers = topic.brokers.clone();
+        let timeout = topic.timeout;
+        let name = topic.name.to_owned();
+        let secret = secret.map(<[u8]>::to_vec);
+
+        // Dropping this future drops the receiver, which ends the sending.
+        let (sender, _receiver) = oneshot::channel::<()>();
+        let task = blocking::run(move || {
+            let topic = Topic { brokers: &brokers, name: &name, timeout };
+            kafka.send_all(&topic, secret.as_deref(), &records, &|| !sender.is_closed())
+        });
+        task.await.map_err(|error| error.to_string())?
     }
 }

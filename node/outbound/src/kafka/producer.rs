@@ -6,10 +6,12 @@
 //! librdkafka must not retry a record that brokers have seen. An error then describes one attempt, and its code distinguishes
 //! "not stored" from "possibly stored". A dropped connection leaves the outcome unknown until a second attempt.
 
-use super::Topic;
+mod batches;
+
 use super::access::client_config;
 use super::partition::partition_of;
 use super::record_failure::RecordFailure;
+use super::{Record, Topic};
 use crate::message_headers::DeliveryAttempt;
 use engine::sending::dispatch_report::DispatchResult;
 use parking_lot::Mutex;
@@ -22,12 +24,12 @@ use rdkafka::producer::{BaseRecord, DeliveryResult, Producer as _, ProducerConte
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::mpsc::{SyncSender, sync_channel};
+use std::sync::mpsc::{Receiver, SyncSender, sync_channel};
 use std::time::Duration;
 use tokio::time::Instant;
 use tracing::debug;
 
-/// The producer's queue capacity: a feed's 128 records in flight, plus as many that were just abandoned.
+/// The queue capacity for single records: a channel's records in flight, and those that were just abandoned.
 const RECORDS_MAX: &str = "256";
 /// librdkafka's highest limit, in bytes, so that only the topic's own limit applies.
 const RECORD_BYTES_MAX: &str = "1000000000";
@@ -36,8 +38,8 @@ const RECONNECT_MS_MAX: &str = "1000";
 /// How long partition leaders are cached. If a leader fails in that time, the outcome of the records sent to it is unknown.
 const LEADER_CACHE_TTL: Duration = Duration::from_secs(1);
 
-/// A channel's connection to its topic. The producer is reused after failures, because a new one needs up to a second before its first
-/// record.
+/// A channel's or feed's connection to its topic. The producer is reused after failures, because a new one needs up to a second before
+/// its first record.
 #[derive(Default)]
 pub struct Kafka {
     authorities: Option<PathBuf>,
@@ -52,32 +54,59 @@ impl Kafka {
 
     /// Produces a record and returns its delivery result.
     pub fn send(&self, topic: &Topic<'_>, customer: &str, attempt: &DeliveryAttempt<'_>) -> DispatchResult {
-        // Never sign with the password: any reader of the topic could test guesses against the signature.
-        let (password, secret) =
-            if topic.brokers.user.is_some() { (attempt.secret, None) } else { (None, attempt.secret) };
-        match self.producer(topic, password) {
-            Ok(producer) => producer.send(customer, &DeliveryAttempt { secret, ..*attempt }),
+        match self.producer(topic, attempt.secret, Batching::Off) {
+            Ok(producer) => producer.send(&Record::new(topic, customer, attempt)),
             Err(reason) => DispatchResult::NotSent { reason, not_before: None },
         }
     }
 
-    pub(crate) fn test(&self, topic: &Topic<'_>, password: Option<&[u8]>) -> Result<(), String> {
-        self.producer(topic, password)?.find_partition("").map(drop)
+    /// Produces records in batches, in order within each partition, while `is_awaited` holds.
+    ///
+    /// Returns a result for each record: `None` if it was held back by the failure of an earlier one. After an error, nothing was sent.
+    pub(crate) fn send_all(
+        &self,
+        topic: &Topic<'_>,
+        secret: Option<&[u8]>,
+        records: &[Record],
+        is_awaited: &dyn Fn() -> bool,
+    ) -> Result<Vec<Option<DispatchResult>>, String> {
+        self.producer(topic, secret, Batching::On)?.send_all(records, is_awaited)
     }
 
-    fn producer(&self, topic: &Topic<'_>, password: Option<&[u8]>) -> Result<Arc<Producer>, String> {
+    pub(crate) fn test(&self, topic: &Topic<'_>, password: Option<&[u8]>) -> Result<(), String> {
+        self.producer(topic, password, Batching::Off)?.find_partition("").map(drop)
+    }
+
+    fn producer(
+        &self,
+        topic: &Topic<'_>,
+        secret: Option<&[u8]>,
+        batching: Batching,
+    ) -> Result<Arc<Producer>, String> {
+        let password = topic.brokers.user.as_ref().and(secret);
         let mut cached = self.producer.lock();
-        if let Some(producer) = cached
-            .as_ref()
-            .filter(|producer| producer.is_usable_for(topic) && producer.password.as_deref() == password)
+        if let Some(producer) = cached.as_ref()
+            && producer.is_usable_for(topic)
+            && producer.password.as_deref() == password
+            && producer.batching == batching
         {
             return Ok(Arc::clone(producer));
         }
-        let producer = Arc::new(Producer::new(topic, self.authorities.as_deref(), password)?);
+        let producer = Arc::new(Producer::new(topic, self.authorities.as_deref(), password, batching)?);
         *cached = Some(Arc::clone(&producer));
         Ok(producer)
     }
 }
+
+/// Whether records share requests. If not, a broker's response concerns only one record.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Batching {
+    Off,
+    On,
+}
+
+/// The delivery report of an enqueued record, or the reason that it could not be enqueued.
+type PendingReport = Result<Receiver<Result<(), RecordFailure>>, RecordFailure>;
 
 struct Producer {
     brokers: BrokerAccess,
@@ -85,30 +114,53 @@ struct Producer {
     topic: String,
     /// Half the timeout of an attempt: one half to reach the topic, one for the acknowledgement.
     phase_timeout: Duration,
+    batching: Batching,
+    /// Locked during a round of batches, because an abandoned call may overlap with the next one.
+    has_last_round_succeeded: Mutex<bool>,
     inner: ThreadedProducer<ProducerEvents>,
 }
 
 impl Producer {
-    fn new(topic: &Topic<'_>, authorities: Option<&Path>, password: Option<&[u8]>) -> Result<Self, String> {
+    fn new(
+        topic: &Topic<'_>,
+        authorities: Option<&Path>,
+        password: Option<&[u8]>,
+        batching: Batching,
+    ) -> Result<Self, String> {
         let phase_timeout = half(topic.timeout);
-        let inner = client_config(topic.brokers, authorities, password)?
+        let mut config = client_config(topic.brokers, authorities, password)?;
+        match batching {
+            Batching::Off => config
+                .set("message.timeout.ms", phase_timeout.as_millis().to_string())
+                .set("queue.buffering.max.messages", RECORDS_MAX)
+                .set("batch.num.messages", "1")
+                .set("linger.ms", "0"),
+            // A round gives up and withdraws its records well before they expire.
+            Batching::On => config
+                .set("message.timeout.ms", (2 * (batches::LINGER + phase_timeout)).as_millis().to_string())
+                .set("batch.num.messages", batches::BATCH_RECORDS_MAX.to_string())
+                .set("batch.size", RECORD_BYTES_MAX)
+                .set("linger.ms", batches::LINGER.as_millis().to_string()),
+        };
+        let inner = config
             .set("acks", "all")
             .set("enable.idempotence", "false")
             .set("message.send.max.retries", "0")
-            .set("message.timeout.ms", phase_timeout.as_millis().to_string())
             .set("message.max.bytes", RECORD_BYTES_MAX)
-            .set("queue.buffering.max.messages", RECORDS_MAX)
-            // One record per batch, so that a broker's response concerns only that record.
-            .set("batch.num.messages", "1")
-            .set("linger.ms", "0")
             // Fail immediately for an unknown topic.
             .set("topic.metadata.propagation.max.ms", "0")
             .set("reconnect.backoff.max.ms", RECONNECT_MS_MAX)
             .create_with_context(ProducerEvents::default())
             .map_err(|error| error.to_string())?;
-        let brokers = topic.brokers.clone();
-        let password = password.map(<[u8]>::to_vec);
-        Ok(Producer { brokers, password, topic: topic.name.to_owned(), phase_timeout, inner })
+        Ok(Producer {
+            brokers: topic.brokers.clone(),
+            password: password.map(<[u8]>::to_vec),
+            topic: topic.name.to_owned(),
+            phase_timeout,
+            batching,
+            has_last_round_succeeded: Mutex::new(false),
+            inner,
+        })
     }
 
     /// Whether the producer can be reused. The playbook may have changed the destination, and librdkafka may have hit a fatal error.
@@ -119,13 +171,13 @@ impl Producer {
             && self.phase_timeout == half(topic.timeout)
     }
 
-    fn send(&self, customer: &str, attempt: &DeliveryAttempt<'_>) -> DispatchResult {
+    fn send(&self, record: &Record) -> DispatchResult {
         let deadline = Instant::now() + self.phase_timeout * 2;
-        let mut result = self.send_once(customer, attempt, deadline);
+        let mut result = self.send_once(record, deadline);
         let has_time = || deadline.saturating_duration_since(Instant::now()) >= self.phase_timeout;
         if matches!(result, Err(RecordFailure::ConnectionLost(_))) && has_time() {
             // Keep the first result unless the retry succeeds, because the first attempt may still have been stored.
-            result = self.send_once(customer, attempt, deadline).or(result);
+            result = self.send_once(record, deadline).or(result);
         }
         match result {
             Ok(()) => DispatchResult::Sent,
@@ -137,22 +189,22 @@ impl Producer {
     }
 
     /// Sends the record to its partition's leader, once.
-    fn send_once(
-        &self,
-        customer: &str,
-        attempt: &DeliveryAttempt<'_>,
-        deadline: Instant,
-    ) -> Result<(), RecordFailure> {
-        let partition = self.find_partition(customer).map_err(RecordFailure::NotStored)?;
+    fn send_once(&self, record: &Record, deadline: Instant) -> Result<(), RecordFailure> {
+        let partition = self.find_partition(&record.key).map_err(RecordFailure::NotStored)?;
+        wait_for_report(self.enqueue(partition, record), deadline)
+    }
+
+    fn enqueue(&self, partition: i32, record: &Record) -> PendingReport {
         let (sender, receiver) = sync_channel(1);
-        let headers = attempt.headers().fold(OwnedHeaders::new(), |headers, (key, value)| {
-            headers.insert(Header { key, value: Some(&value) })
-        });
+        let mut headers = OwnedHeaders::new();
+        for (key, value) in &record.headers {
+            headers = headers.insert(Header { key, value: Some(value) });
+        }
         let record = BaseRecord::with_opaque_to(&self.topic, Box::new(sender))
             .partition(partition)
-            .key(customer)
-            .payload(attempt.body)
-            .timestamp(attempt.now.ms())
+            .key(&record.key)
+            .payload(&record.body)
+            .timestamp(record.timestamp_ms)
             .headers(headers);
         if let Err((error, _)) = self.inner.send(record) {
             return Err(match RecordFailure::from_error(&error) {
@@ -163,9 +215,7 @@ impl Producer {
                 definite => definite,
             });
         }
-        let remaining = deadline.saturating_duration_since(Instant::now());
-        let timed_out = || Err(RecordFailure::MaybeStored("the brokers did not answer in time".to_owned()));
-        receiver.recv_timeout(remaining).unwrap_or_else(|_| timed_out())
+        Ok(receiver)
     }
 
     /// The customer's partition. Fails if the brokers don't respond, the topic is unknown or this partition has no leader; other partitions
@@ -184,9 +234,7 @@ impl Producer {
         let partition = select_partition(&leaders);
         match leaders.get(partition) {
             Some(true) => i32::try_from(partition).map_err(|error| error.to_string()),
-            Some(false) => {
-                Err(format!("partition {partition} of topic {topic} has no leader: start its brokers"))
-            }
+            Some(false) => Err(leaderless_error(topic, partition)),
             None => Err(format!("topic {topic} has no partitions")),
         }
     }
@@ -215,6 +263,16 @@ impl Producer {
         client.context().cache_leaders(&leaders);
         Ok(leaders)
     }
+}
+
+fn wait_for_report(report: PendingReport, deadline: Instant) -> Result<(), RecordFailure> {
+    let remaining = deadline.saturating_duration_since(Instant::now());
+    let timed_out = || Err(RecordFailure::MaybeStored("the brokers did not answer in time".to_owned()));
+    report?.recv_timeout(remaining).unwrap_or_else(|_| timed_out())
+}
+
+fn leaderless_error(topic: &str, partition: usize) -> String {
+    format!("partition {partition} of topic {topic} has no leader: start its brokers")
 }
 
 /// Half the timeout, but never zero, which librdkafka treats as infinite.
