@@ -6,6 +6,7 @@ mod broker;
 mod proxy;
 mod feeds;
 mod sources;
+mod formats;
 mod cost;
 
 use crate::durability::all_facts;

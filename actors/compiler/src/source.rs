@@ -516,6 +516,15 @@ sections! {
         folder: BTreeMap<String, Text>,
         #[serde(default, skip_serializing_if = "Option::is_none")]
         unknown_subjects: Option<Text>,
+        /// Since `ClusterVersion::V3`.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        rows: Option<Text>,
+        /// Since `ClusterVersion::V3`.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        when: Option<Text>,
+        /// Since `ClusterVersion::V3`.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        schema_registry: Option<Text>,
     }
     /// The `mapping` of a source; `data` is a field, or a map of fields
     RecordMapping {

@@ -130,6 +130,7 @@ pub struct Scope<'a> {
     audiences: Arc<BTreeMap<Name, expr::Expr>>,
     zone: TimeZone,
     has_origin: bool,
+    has_record: bool,
 }
 
 impl<'a> Scope<'a> {
@@ -143,6 +144,7 @@ impl<'a> Scope<'a> {
             audiences: Arc::default(),
             zone: TimeZone::UTC,
             has_origin: false,
+            has_record: false,
         }
     }
 
@@ -167,6 +169,12 @@ impl<'a> Scope<'a> {
     #[must_use]
     pub fn with_origin(self) -> Self {
         Scope { has_origin: true, ..self }
+    }
+
+    /// Adds `data.<path>` for any field of a source's record.
+    #[must_use]
+    pub fn with_record(self) -> Self {
+        Scope { has_record: true, ..self }
     }
 
     /// Adds `t.<id>`, if the dictionary has it with this type.

@@ -1,11 +1,18 @@
-//! Event source settings: Kafka topics with their record mappings, and folders. Playbooks never contain passwords.
+//! The settings of sources: Kafka topics and folders, and how their records are read. Playbooks never contain passwords.
+
+mod filter;
+
+pub use filter::RecordFilter;
 
 use crate::Destination;
 use crate::base::value::{Name, Value};
 use std::collections::BTreeMap;
 
-/// A topic whose records are events.
-#[derive(Clone, Debug, PartialEq, Eq)]
+/// In a mapping, the path of a record's key.
+pub const KEY_PATH: &str = "$key";
+
+/// A topic whose records are events or the rows of an import.
+#[derive(Clone, Debug, PartialEq)]
 pub struct EventSource {
     /// Identifies the source in logs, in metrics and in the name of its secret.
     pub id: Name,
@@ -13,14 +20,19 @@ pub struct EventSource {
     pub topic: Name,
     /// The Kafka consumer group.
     pub group: Name,
-    /// The mapping for plain JSON records; `None` if records are CloudEvents.
+    /// `brokers` and `topic` as a destination, for the check against the node's allowed hosts.
+    pub destination: Destination,
+    /// The schema registry, as a [`Destination::Webhook`]. With one, records are Avro.
+    pub schema_registry: Option<Destination>,
+    pub reading: RowReading,
+    /// The mapping's short form. Without it and without `columns`, records are CloudEvents.
     pub mapping: Option<RecordMapping>,
     /// The topic for unusable records. Without one, they are counted and logged.
     pub dead_letter: Option<Name>,
     pub unknown_subjects: UnknownSubjects,
 }
 
-/// A folder whose files are tables of events.
+/// A folder whose files are tables.
 #[derive(Clone, Debug, PartialEq)]
 pub struct FolderSource {
     /// Identifies the source in logs and metrics, and is the `source` of its events.
@@ -31,8 +43,7 @@ pub struct FolderSource {
     pub destination: Destination,
     /// The file name pattern, with the wildcards `*` and `?`.
     pub pattern: Name,
-    /// The import mapping, not yet compiled.
-    pub mapping: Value,
+    pub reading: RowReading,
     /// The node that reads the folder; `None` for any single node.
     pub node: Option<Name>,
     /// How long a file must be unchanged before it is read.
@@ -48,7 +59,29 @@ pub struct FolderSource {
     pub unknown_subjects: UnknownSubjects,
 }
 
-/// How a source handles an event whose subject is neither a customer nor an alias.
+/// How a source reads the records that it has fetched.
+#[derive(Clone, Debug, PartialEq)]
+pub struct RowReading {
+    pub rows: SourceRows,
+    /// `when`
+    pub filter: Option<RecordFilter>,
+    /// The import mapping, not yet compiled.
+    pub mapping: Value,
+}
+
+crate::string_enum! {
+    /// What a source's records are.
+    #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+    pub enum SourceRows {
+        Events = "events",
+        Tags = "tags",
+        Consents = "consents",
+        Aliases = "aliases",
+        Purchases = "purchases",
+    }
+}
+
+/// How a source handles a record whose subject is neither a customer nor an alias.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum UnknownSubjects {
     #[default]
@@ -90,7 +123,7 @@ crate::string_enum! {
     }
 }
 
-/// Maps a record's fields to an event. Nested fields are given by dotted path, such as `usage.mb`.
+/// The short form of a mapping for events, which takes ids and data as they are. Nested fields are given by dotted path, such as `usage.mb`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct RecordMapping {
     pub kind: RecordType,

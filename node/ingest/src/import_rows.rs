@@ -6,12 +6,14 @@ use actix_web::web;
 use bytes::Bytes;
 use node_tables::TableError;
 use node_tables::column_plan::TableSchema;
+use node_tables::column_plan::records::from_json;
 use node_tables::file_lines::FileLines;
 use node_tables::mapping::Mapping;
 use node_tables::row::{Reject, Row};
 use node_tables::table::Table;
 use node_tables::text_format::{TextFormat, check_decompressed_size};
 use node_web::error::Problem;
+use playbook::sources::RecordFilter;
 use std::io::{self, Cursor, Read};
 use std::ops::Range;
 use std::sync::Arc;
@@ -64,11 +66,13 @@ impl ImportRows {
         let text = TextFormat::detect(&reopen, mapping.encoding)?;
         if first_byte(text.lines(body.open()?))? == Some(b'{') {
             let detected_format = Some(format!("{text}, JSON Lines"));
-            return Ok(ImportRows {
-                rows: json_lines(&text, body.open()?, Some(body)),
-                detected_format,
-                lacks_consent_state: false,
-            });
+            let mut rows = json_lines(&text, body.open()?, Some(body));
+            if let Some(filter) = mapping.filter.clone() {
+                rows = Box::new(
+                    rows.map(move |row| row.map(|row| row.and_then(|line| filter_line(line, &filter)))),
+                );
+            }
+            return Ok(ImportRows { rows, detected_format, lacks_consent_state: false });
         }
         let table = Table::detect(&reopen, text, mapping, schema)?;
         let bytes = body.open()?;
@@ -165,6 +169,16 @@ fn json_lines(
             .text()
             .map(|text| Line { index: line.number - 1, text: Ok(Bytes::copy_from_slice(text.as_bytes())) }))
     }))
+}
+
+/// Applies a source's `when`. A line that is not JSON passes, and is rejected when it is parsed.
+fn filter_line(line: Line, filter: &RecordFilter) -> Result<Line, Reject> {
+    let text = line.text.as_deref().unwrap_or_default();
+    let Ok(json) = serde_json::from_slice(text) else { return Ok(line) };
+    match Reject::from_filter(line.index + 1, filter.passes_record(&from_json(json))) {
+        Some(reject) => Err(Reject { raw: String::from_utf8_lossy(text).into_owned(), ..reject }),
+        None => Ok(line),
+    }
 }
 
 fn first_byte(mut lines: FileLines) -> io::Result<Option<u8>> {

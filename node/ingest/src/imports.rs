@@ -7,6 +7,7 @@ mod responses;
 mod purchases;
 pub(crate) mod drift;
 mod tag_lines;
+pub(crate) mod source_lines;
 
 use crate::batches;
 use crate::batches::CommandQueue;
@@ -563,6 +564,8 @@ struct ImportTally<F> {
     failed_count: u64,
     first_failure: Option<CallError>,
     earlier_attempt: Applied,
+    /// How many rejected lines the response lists.
+    listed_max: usize,
 }
 
 impl<F: ImportLines> RowTally for ImportTally<F> {
@@ -571,7 +574,7 @@ impl<F: ImportLines> RowTally for ImportTally<F> {
     }
 
     async fn apply(&mut self, core: &Core, lines: Vec<Line>) -> Result<(), Problem> {
-        let listed_max = REJECTED_LISTED_MAX.saturating_sub(self.response.rejected.len());
+        let listed_max = self.listed_max.saturating_sub(self.response.rejected.len());
         let parsed = lines::parse_lines(core, self.format.clone(), lines, listed_max).await?;
         self.response.rejected_count += parsed.unlisted_count;
         parsed.rejected.into_iter().for_each(|rejected| self.add_rejected(rejected));
@@ -626,6 +629,7 @@ impl<F> ImportTally<F> {
             failed_count: 0,
             first_failure: None,
             earlier_attempt: Applied::No,
+            listed_max: REJECTED_LISTED_MAX,
         }
     }
 
@@ -696,7 +700,7 @@ impl<F> ImportTally<F> {
 
     fn add_rejected(&mut self, rejected: RejectedLine) {
         self.response.rejected_count += 1;
-        if self.response.rejected.len() < REJECTED_LISTED_MAX {
+        if self.response.rejected.len() < self.listed_max {
             self.response.rejected.push(rejected);
         }
     }

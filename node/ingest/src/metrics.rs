@@ -8,7 +8,7 @@ storage::declare_metrics! {
     counter SEGMENT_CALLS = "node_segment_calls_total",
         "Segment calls: applied, passed_over (not in the playbook) or rejected (even partly)";
     counter SOURCE_RECORDS = "node_source_records_total",
-        "records: accepted, duplicate, dead_letter, refused, skipped or lost (deleted unread)";
+        "records: accepted, duplicate, dead_letter, refused, filtered, skipped or lost (deleted unread)";
     counter SOURCE_RESETS = "node_source_resets_total", "partitions whose offsets were rewound or lost";
     counter SOURCE_RECREATED = "node_source_recreated_total",
         "partitions whose topic was recreated, losing unread records";

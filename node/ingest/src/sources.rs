@@ -1,10 +1,10 @@
 //! Consumes the sources that the active playbook declares: folders (`folder`) and Kafka, where each serving node joins the
 //! source's consumer group.
 //!
-//! Events take the same path as over HTTP. An offset is committed once its event is durable, so a crash loses nothing;
+//! Records take the same path as events and imports over HTTP. An offset is committed once its record is durable, so a crash loses nothing;
 //! redelivered events are deduplicated by id.
 //!
-//! Reading order: decoding (`record`), committable offsets (`progress`), high-water marks (`marks`), a group member (`reader`) with its
+//! Reading order: decoding (`record`, `schema_registry`, `decoder`), committable offsets (`progress`), high-water marks (`marks`), a group member (`reader`) with its
 //! partitions (`assigned_partition`), `connection`, `group_events`, `dead_letters` and [`health`].
 
 #[cfg(feature = "kafka")]
@@ -12,9 +12,13 @@ mod progress;
 #[cfg(feature = "kafka")]
 mod record;
 #[cfg(feature = "kafka")]
+mod schema_registry;
+#[cfg(feature = "kafka")]
+mod decoder;
+#[cfg(feature = "kafka")]
 mod marks;
 pub mod health;
-mod subjects;
+pub(crate) mod subjects;
 pub(crate) mod folder;
 #[cfg(feature = "kafka")]
 mod connection;
@@ -28,15 +32,18 @@ mod assigned_partition;
 mod reader;
 
 use actors::serving::options::Clock;
+use bytes::Bytes;
 use engine::inputs::event::Event;
 use futures_util::future::LocalBoxFuture;
 use health::SourceHealth;
 use node_api::limits::FieldError;
+use node_outbound::authorities::CertificateAuthorities;
 use node_runtime::jobs::{Job, JobContext, StopPhase};
 use node_runtime::routing::NodeState;
 use node_web::Core;
 use playbook::base::customer_id::CustomerId;
-use playbook::{EventSource, Name};
+use playbook::base::word::intern;
+use playbook::{EventSource, Name, Playbook};
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -64,17 +71,27 @@ pub enum EventStatus {
     Retry(String),
 }
 
-/// Applies events in per-customer order, and returns the result of each. An event that needs a retry blocks its customer's later
-/// ones.
-pub type ApplyEvents = Arc<
-    dyn Fn(&EventSource, Vec<(CustomerId, Event)>) -> LocalBoxFuture<'static, Vec<EventStatus>> + Send + Sync,
->;
+/// What a source makes of a record. Its `rows` determines the variant.
+#[derive(Clone, Debug)]
+pub enum SourceRow {
+    Event(CustomerId, Event),
+    /// A line of an import.
+    Line(Bytes),
+}
+
+/// Applies rows in per-customer order, and returns the result of each. A row that needs a retry blocks its customer's later ones.
+pub type ApplyRows =
+    Arc<dyn Fn(&EventSource, Vec<SourceRow>) -> LocalBoxFuture<'static, Vec<EventStatus>> + Send + Sync>;
 
 /// The dependencies of a source reader.
 #[derive(Clone)]
 pub struct SourceContext {
-    /// Delivers events to their customers.
-    pub apply: ApplyEvents,
+    /// Delivers rows to their customers.
+    pub apply: ApplyRows,
+    /// The active playbook, which has the types of mapped fields.
+    pub playbook: Arc<dyn Fn() -> Option<Arc<Playbook>> + Send + Sync>,
+    /// The authorities that may sign a schema registry's certificate.
+    pub http_authorities: CertificateAuthorities,
     /// Stores the high-water marks.
     pub store: Arc<dyn Store>,
     pub clock: Clock,
@@ -87,17 +104,26 @@ pub struct SourceContext {
     pub event_bytes_max: usize,
 }
 
+/// The error of a row that a table or an import has rejected with this code.
+pub(crate) fn refusal(code: &str, detail: String) -> FieldError {
+    FieldError { code: intern(code).unwrap_or("bad_value"), detail }
+}
+
 /// Starts the job that reads the playbook's sources. On shutdown it stops reading, waits until consumed records are applied and committed,
 /// and leaves the consumer groups.
 pub(crate) fn start_job(core: &Arc<Core>) {
     let shared_core = Arc::clone(core);
+    let node = Arc::clone(&core.node);
     let context = SourceContext {
-        apply: Arc::new(move |source, events| {
+        apply: Arc::new(move |source, rows| {
             let id = Name::clone(&source.id);
+            let kind = source.reading.rows;
             let policy = source.unknown_subjects;
             let core = Arc::clone(&shared_core);
-            Box::pin(async move { subjects::apply(&core, &id, policy, events).await.0 })
+            Box::pin(async move { subjects::apply(&core, &id, kind, policy, rows).await.0 })
         }),
+        playbook: Arc::new(move || Some(node.playbook()?.playbook)),
+        http_authorities: core.outbound.options().authorities.clone(),
         store: Arc::clone(&core.store),
         clock: Arc::clone(&core.clock),
         health: Arc::clone(core.state::<Arc<SourceHealth>>()),

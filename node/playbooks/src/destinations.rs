@@ -1,4 +1,4 @@
-//! Confines the destinations of a playbook's feeds and channels to what the node's [`Allowlist`] allows.
+//! Confines the destinations of a playbook's feeds, channels and sources to what the node's [`Allowlist`] allows.
 //!
 //! An address that the active playbook or the `--playbook` directory uses stays allowed, with a warning, so that an upgrade or a new option
 //! interrupts nothing. The node's own files are always refused.
@@ -102,14 +102,14 @@ impl Playbooks {
         })
     }
 
-    /// Checks a playbook's destinations and folder mappings, and returns the warnings. `files` is used to find line numbers for
+    /// Checks a playbook's destinations and its sources' mappings, and returns the warnings. `files` is used to find line numbers for
     /// diagnostics.
     pub(crate) async fn check_destinations(
         &self,
         next: &Arc<Playbook>,
         files: Arc<PlaybookFiles>,
     ) -> Result<Vec<Diagnostic>, PlaybookError> {
-        let mapping_errors = node_tables::folder::check_mappings(next, &files);
+        let mapping_errors = node_tables::source::check_mappings(next, &files);
         if !mapping_errors.is_empty() {
             return Err(PlaybookError::Invalid(mapping_errors));
         }
@@ -138,7 +138,11 @@ pub(crate) fn destinations(playbook: &Playbook) -> impl Iterator<Item = (String,
     let channel = |(name, adapter): (&str, _)| Some((format!("channel {name}"), adapter?));
     let folders =
         playbook.folders.iter().map(|folder| (format!("source {}", folder.id), &folder.destination));
-    folders.chain(feeds).chain(
+    let topics = playbook.sources.iter().flat_map(|source| {
+        let addresses = std::iter::once(&source.destination).chain(&source.schema_registry);
+        addresses.map(move |destination| (format!("source {}", source.id), destination))
+    });
+    folders.chain(topics).chain(feeds).chain(
         playbook.adapters().map(|(name, adapter)| (name, adapter.destination.as_ref())).filter_map(channel),
     )
 }

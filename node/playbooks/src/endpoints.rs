@@ -44,6 +44,11 @@ impl Overrides {
         for source in &mut playbook.sources {
             let source_override = override_for(sources.get(&*source.id));
             source_override.redirect_kafka(&mut source.brokers, &mut source.topic);
+            source.destination =
+                Destination::Kafka { brokers: source.brokers.clone(), topic: Name::clone(&source.topic) };
+            if let Some(registry) = &mut source.schema_registry {
+                source_override.redirect(registry);
+            }
             set_if_some(&mut source.group, &source_override.endpoint.group);
             // Disable the dead-letter topic in staging, which may share production's brokers.
             source.dead_letter = source_override

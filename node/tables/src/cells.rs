@@ -7,6 +7,8 @@ use serde_json::Value;
 pub struct Cells {
     text: String,
     ends: Vec<usize>,
+    /// The indexes of fields that a nested record lacks, ascending. Unlike empty cells, they unset nothing.
+    absent: Vec<usize>,
 }
 
 impl Cells {
@@ -16,9 +18,9 @@ impl Cells {
         if separator.is_ascii() && !record.contains('"') {
             let separators = record.bytes().enumerate().filter(|(_, byte)| *byte == separator as u8);
             let ends = separators.map(|(end, _)| end).chain([record.len()]).collect();
-            return Some(Cells { text: record.to_owned(), ends });
+            return Some(Cells { text: record.to_owned(), ends, absent: Vec::new() });
         }
-        let mut cells = Cells { text: String::with_capacity(record.len()), ends: Vec::new() };
+        let mut cells = Cells { text: String::with_capacity(record.len()), ..Cells::default() };
         let mut rest = Some(record);
         while let Some(record) = rest {
             rest = cells.take_cell(record, separator)?;
@@ -46,9 +48,7 @@ impl Cells {
             rest = self.take_quoted(quoted)?;
         }
         let end = rest.find(separator);
-        self.text.push_str(&rest[..end.unwrap_or(rest.len())]);
-        self.ends.push(self.text.len());
-        self.text.push(',');
+        self.push(&rest[..end.unwrap_or(rest.len())]);
         Some(end.map(|end| &rest[end + separator.len_utf8()..]))
     }
 
@@ -64,6 +64,22 @@ impl Cells {
             }
             self.text.push('"');
         }
+    }
+
+    /// Ends the current cell with this text.
+    pub(crate) fn push(&mut self, text: &str) {
+        self.text.push_str(text);
+        self.ends.push(self.text.len());
+        self.text.push(',');
+    }
+
+    pub(crate) fn push_absent(&mut self) {
+        self.absent.push(self.count());
+        self.push("");
+    }
+
+    pub(crate) fn is_absent(&self, index: usize) -> bool {
+        self.absent.binary_search(&index).is_ok()
     }
 
     pub fn count(&self) -> usize {

@@ -1,6 +1,7 @@
 //! Maps a table's columns to API fields, and converts each record to a line of JSON.
 
 mod by_position;
+pub mod records;
 
 use crate::cell_values::{
     BooleanSpellings, bare_id, clean_cell, consent_state, is_non_text_null, is_null, is_totals_label,
@@ -8,7 +9,7 @@ use crate::cell_values::{
 };
 use crate::cells::Cells;
 use crate::consent_line::{UTC_ASSUMED, is_opt_out, is_plausible};
-use crate::dates::{DateOrder, DateStyle, ParsedTime};
+use crate::dates::{DateOrder, DateStyle, EpochUnit, ParsedTime};
 use crate::fields::{FieldKind, FieldList, RowKind, name_key};
 use crate::id_column::IdColumn;
 use crate::mapping::{CellType, Column, Empty, Mapping, ValueColumn};
@@ -78,6 +79,7 @@ pub struct ColumnPlan {
     zone: Option<TimeZone>,
     /// Rows are lists of values below a header, instead of objects.
     is_by_position: bool,
+    is_source: bool,
 }
 
 /// A column whose cells are values.
@@ -99,6 +101,8 @@ pub struct PlannedColumn {
     pub is_date_order_unknown: bool,
     /// Set if this is a constant of the mapping rather than a column of the table.
     constant: Option<Value>,
+    /// The index of the column with the time of day.
+    clock_index: Option<usize>,
 }
 
 /// The section of a row's JSON that a value is written to.
@@ -171,7 +175,12 @@ impl ColumnPlan {
                     ));
                 }
             };
-            columns.push(PlannedColumn::new(index, name, rule, subject)?);
+            let find_clock = |clock: &String| {
+                let index = header.iter().position(|other| other == clock);
+                index.ok_or_else(|| format!("column {name}: with: list the column as `{clock}: skip`"))
+            };
+            let clock_index = rule.clock.as_ref().map(find_clock).transpose()?;
+            columns.push(PlannedColumn { clock_index, ..PlannedColumn::new(index, name, rule, subject)? });
         }
         for (field, literal) in &mapping.constants {
             let constant = PlannedColumn::constant(field, literal, mapping, subject);
@@ -210,6 +219,7 @@ impl ColumnPlan {
             booleans: mapping.booleans.clone(),
             zone: mapping.zone.clone(),
             is_by_position: false,
+            is_source: mapping.is_source,
         })
     }
 
@@ -302,8 +312,9 @@ impl ColumnPlan {
         let mut unset = Vec::new();
         let mut overridden_defaults = 0_u32;
         let mut is_grant = false;
-        for column in &self.columns {
-            let value = column.read(cells.get(column.index), &self.booleans);
+        for column in self.columns.iter().filter(|column| !cells.is_absent(column.index)) {
+            let cell = column.cell(cells);
+            let value = column.read(&cell, &self.booleans);
             let is_usable = match &value {
                 Ok(CellValue::Time(time)) => is_plausible(time.as_utc),
                 value => value.is_ok(),
@@ -395,7 +406,7 @@ impl PlannedColumn {
             (None, None) => return Err(unknown_column(name, &rule.target, subject)),
         };
         let kind = match rule.kind {
-            CellType::FromTarget => kind,
+            CellType::FromTarget | CellType::Verbatim => kind,
             CellType::Text => FieldKind::Text,
             CellType::Int => FieldKind::Int,
             CellType::Number => FieldKind::Number,
@@ -414,6 +425,7 @@ impl PlannedColumn {
             dates,
             is_date_order_unknown: false,
             constant: None,
+            clock_index: None,
         })
     }
 
@@ -455,7 +467,29 @@ impl PlannedColumn {
     }
 
     pub fn time(&self, cell: &str) -> Option<ParsedTime> {
-        if self.is_date_order_unknown { DateStyle::parse_unambiguous(cell) } else { self.dates.parse(cell) }
+        if let Some(time) = self.rule.unit.and_then(|unit| unit.parse(cell)) {
+            return Some(time);
+        }
+        let date = if self.is_date_order_unknown {
+            DateStyle::parse_unambiguous(cell)
+        } else {
+            self.dates.parse(cell)
+        };
+        date.or_else(|| match self.rule.kind {
+            CellType::Verbatim => EpochUnit::parse_by_size(cell),
+            _ => EpochUnit::parse_recent(cell),
+        })
+    }
+
+    /// The column's cell, joined with its time of day.
+    fn cell<'a>(&self, cells: &'a Cells) -> Cow<'a, str> {
+        let cell = cells.get(self.index);
+        match self.clock_index.map(|index| clean_cell(cells.get(index))) {
+            Some(clock) if !is_non_text_null(clock) && !is_non_text_null(clean_cell(cell)) => {
+                format!("{} {clock}", clean_cell(cell)).into()
+            }
+            _ => cell.into(),
+        }
     }
 
     /// Whether a cell is a number of the column's type that needs no conversion apart from the decimal separator. This is the common case.
@@ -472,6 +506,11 @@ impl PlannedColumn {
         if let Some(value) = &self.constant {
             return Ok(CellValue::Json(value));
         }
+        if self.rule.kind == CellType::Verbatim && self.kind != FieldKind::Time {
+            let listed = self.rule.values.as_ref().and_then(|values| values.get(cell));
+            return Ok(listed.map_or(CellValue::Text(cell.into()), CellValue::Json));
+        }
+
         let trimmed = cell.trim();
         let cell = if self.kind == FieldKind::Id { bare_id(cell) } else { clean_cell(cell) };
         if let Some(values) = &self.rule.values
@@ -522,6 +561,9 @@ impl PlannedColumn {
 
     fn parse_error(&self, cell: &str) -> CellError {
         let hint = match (self.kind, self.decimal, self.dates.order) {
+            (FieldKind::Time, ..) if cell.len() < 8 && cell.parse::<i64>().is_ok() => {
+                "; write it like 2026-03-31T09:00:00Z, or add `unit: days` to the column for days since 1970"
+            }
             (FieldKind::Time, ..) if self.is_date_order_unknown => {
                 "; specify the date format in the mapping: `dates: DD/MM/YYYY` or `dates: MM/DD/YYYY`"
             }

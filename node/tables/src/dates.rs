@@ -32,6 +32,54 @@ pub enum DateOrder {
     DayFirst,
     /// `12/31/2026`
     MonthFirst,
+    /// `261231`, with a year of this century.
+    ShortYearFirst,
+}
+
+playbook::string_enum! {
+    /// The unit of a time that is counted from 1970.
+    #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+    pub enum EpochUnit {
+        Days = "days",
+        Seconds = "seconds",
+        Milliseconds = "milliseconds",
+        Microseconds = "microseconds",
+        Nanoseconds = "nanoseconds",
+    }
+}
+
+impl EpochUnit {
+    /// Parses a number in the first unit, from seconds down, in which it is before the year 5138.
+    pub fn parse_by_size(cell: &str) -> Option<ParsedTime> {
+        let unit = match cell.parse::<f64>().ok()?.abs() {
+            ..1e11 => EpochUnit::Seconds,
+            1e11..1e14 => EpochUnit::Milliseconds,
+            1e14..1e17 => EpochUnit::Microseconds,
+            _ => EpochUnit::Nanoseconds,
+        };
+        unit.parse(cell)
+    }
+
+    /// Like [`EpochUnit::parse_by_size`], but only from September 2001 to 2099. Other numbers may be days, or no times at all.
+    pub fn parse_recent(cell: &str) -> Option<ParsedTime> {
+        EpochUnit::parse_by_size(cell)
+            .filter(|time| (1_000_000_000_000..4_102_444_800_000).contains(&time.as_utc.ms()))
+    }
+
+    pub fn parse(self, cell: &str) -> Option<ParsedTime> {
+        let number = cell.parse::<f64>().ok().filter(|number| number.is_finite())?;
+        let ms = match self {
+            EpochUnit::Days => number * DAY_MS as f64,
+            EpochUnit::Seconds => number * 1e3,
+            EpochUnit::Milliseconds => number,
+            EpochUnit::Microseconds => number / 1e3,
+            EpochUnit::Nanoseconds => number / 1e6,
+        };
+        Some(ParsedTime {
+            as_utc: Timestamp::from_ms(ms.round() as i64),
+            has_offset: self != EpochUnit::Days,
+        })
+    }
 }
 
 /// A date format.
@@ -56,6 +104,7 @@ impl DateStyle {
             ["MM" | "M", "DD" | "D", year @ ("YYYY" | "YY")] => style(DateOrder::MonthFirst, year),
             ["YYYY", "MM" | "M", "DD" | "D"] => style(DateOrder::DayFirst, "YYYY"),
             [compact] if compact.starts_with("YYYYMMDD") => style(DateOrder::DayFirst, "YYYY"),
+            [compact] if compact.starts_with("YYMMDD") => style(DateOrder::ShortYearFirst, "YY"),
             _ => None,
         }
     }
@@ -77,6 +126,11 @@ impl DateStyle {
 
     /// Parses a time with or without an offset. `None` if the cell does not match this format.
     pub fn parse(self, cell: &str) -> Option<ParsedTime> {
+        if self.order == DateOrder::ShortYearFirst {
+            let style = DateStyle::default();
+            return style.parse(&format!("20{cell}")).or_else(|| style.parse(cell));
+        }
+
         let expanded = expand_compact(cell);
         let cell = expanded.as_deref().unwrap_or(cell);
         if let Some(as_utc) = Timestamp::parse(cell) {

@@ -4,7 +4,7 @@
 //! unwanted tag. Omitted settings are detected from the file. For cell conversion, see [`super::column_plan`].
 
 use crate::cell_values::BooleanSpellings;
-use crate::dates::DateStyle;
+use crate::dates::{DateStyle, EpochUnit};
 use crate::fields::name_key;
 use crate::numbers::Decimal;
 use crate::text_format::encoding_by_name;
@@ -12,6 +12,7 @@ use encoding_rs::Encoding;
 use jiff::tz::TimeZone;
 use playbook::base::typed_text::{BOM, EditorArtifact, find_editor_artifacts};
 use playbook::base::zones::find_zone;
+use playbook::sources::RecordFilter;
 use saphyr::{LoadableYamlNode, Yaml};
 use serde_json::Value;
 use std::collections::{BTreeMap, HashMap};
@@ -44,6 +45,10 @@ pub struct Mapping {
     pub names: Vec<String>,
     /// The workbook sheet to read.
     pub sheet: Option<String>,
+    /// Whether it belongs to a source, whose rows must each be a complete line.
+    pub is_source: bool,
+    /// The source's `when`.
+    pub filter: Option<RecordFilter>,
 }
 
 /// The `columns` of a mapping.
@@ -72,6 +77,10 @@ pub struct ValueColumn {
     pub values: Option<BTreeMap<String, Value>>,
     pub empty: Empty,
     pub kind: CellType,
+    /// The unit of a time that is a number.
+    pub unit: Option<EpochUnit>,
+    /// `with`: the column with the time of day of this column's date.
+    pub clock: Option<String>,
 }
 
 /// The handling of empty cells.
@@ -88,8 +97,10 @@ pub enum Empty {
 pub enum CellType {
     /// The type of the target tag or field.
     FromTarget,
-    /// Verbatim text.
+    /// Text, also if it is a null marker.
     Text,
+    /// Not even trimmed, and kept if `values` does not list it. Only the short form of a topic's mapping has this.
+    Verbatim,
     Int,
     Number,
     Bool,
@@ -103,6 +114,8 @@ impl ValueColumn {
             values: None,
             empty: Empty::Skip,
             kind: CellType::FromTarget,
+            unit: None,
+            clock: None,
         }
     }
 }
@@ -143,7 +156,7 @@ impl Mapping {
                 }
                 "dates" => {
                     let style = DateStyle::from_pattern(&require_scalar("a pattern such as DD.MM.YYYY")?);
-                    let expected = "dates: expected DD.MM.YYYY, MM/DD/YYYY, YYYY-MM-DD, one of them with YY, or YYYYMMDDHHMMSS";
+                    let expected = "dates: expected DD.MM.YYYY, MM/DD/YYYY, YYYY-MM-DD, one of them with YY, YYYYMMDDHHMMSS or YYMMDDHHMMSS";
                     mapping.dates = Some(style.ok_or(expected)?);
                 }
                 "zone" => {
@@ -241,9 +254,16 @@ fn parse_column(rule: &Yaml<'_>) -> Result<Column, String> {
             ("as", Some("int")) => column.kind = CellType::Int,
             ("as", Some("number")) => column.kind = CellType::Number,
             ("as", Some("bool")) => column.kind = CellType::Bool,
+            ("with", Some(name)) => column.clock = Some(name.to_owned()),
+            ("unit", name) => {
+                let expected = "unit: expected days, seconds, milliseconds, microseconds or nanoseconds";
+                column.unit = Some(name.and_then(EpochUnit::from_name).ok_or(expected)?);
+            }
             ("empty", _) => return Err("empty: expected skip or unset".to_owned()),
             ("as", _) => return Err("as: expected text, int, number or bool".to_owned()),
-            (key, _) => return Err(format!("{key}: expected tag or field, values, empty and as")),
+            (key, _) => {
+                return Err(format!("{key}: expected tag or field, values, empty, as, unit and with"));
+            }
         }
     }
     if column.target.is_empty() {

@@ -40,6 +40,18 @@ pub struct Reject {
 }
 
 impl Reject {
+    /// The code of a row that a source's `when` skips. It is no error, but counts towards the file's trailer and checkpoint.
+    pub const FILTERED: &str = "filtered";
+
+    /// The outcome of a row that does not pass a source's `when`.
+    pub fn from_filter(line: u64, passes: Result<bool, String>) -> Option<Reject> {
+        match passes {
+            Ok(true) => None,
+            Ok(false) => Some(Reject::new(line, Reject::FILTERED, String::new())),
+            Err(detail) => Some(Reject::new(line, "bad_value", detail)),
+        }
+    }
+
     /// Creates a rejection without a customer, original text or tag.
     pub fn new(line: u64, code: &str, detail: impl Into<String>) -> Self {
         let code = code.to_owned();

@@ -2,19 +2,23 @@
 
 use crate::TableError;
 use crate::cell_values::{clean_cell, is_non_text_null};
+use crate::cells::Cells;
 use crate::column_plan::{ColumnPlan, PlannedColumn, TableSchema};
 use crate::consent_line::is_plausible;
 use crate::dates::{DateOrder, DateStyle};
 use crate::evidence::{Evidence, Verdict};
-use crate::fields::{FieldKind, RowKind};
+use crate::fields::{FieldKind, RowKind, name_key};
 use crate::id_column::IdDoubt;
 use crate::mapping::Mapping;
 use crate::numbers::Decimal;
 use crate::parallel::map_batches;
-use crate::row::Row;
+use crate::row::{Reject, Row};
 use crate::sample::sample;
 use crate::table_layout::{RawRecord, TableLayout, TableReader, TableRecord};
 use crate::text_format::{Reopen, TextFormat, truncate_for_display};
+use playbook::Name;
+use playbook::rules::Scalar;
+use playbook::sources::RecordFilter;
 use std::fmt;
 use std::io::{self, Read};
 
@@ -39,6 +43,8 @@ pub struct Table {
     id_doubt: Option<IdDoubt>,
     /// The rows of a call list without a result; 0 if the mapping lets the table be streamed.
     skipped_rows: u64,
+    /// A source's `when`, with the index of each column that it reads.
+    filter: Option<(RecordFilter, Vec<(Name, usize)>)>,
     threads: usize,
 }
 
@@ -87,7 +93,10 @@ impl Table {
                 0 | 1 => TableError::Format(error),
                 line => TableError::Format(format!("line {line}, which was read as the header: {error}")),
             })?;
+        let filter =
+            mapping.filter.as_ref().map(|filter| bind_filter(filter, &layout.columns)).transpose()?;
         let mut table = Table {
+            filter,
             text,
             layout,
             plan,
@@ -157,9 +166,21 @@ impl Table {
     fn row(&self, record: RawRecord) -> Option<Row> {
         match record.parse(&self.layout) {
             TableRecord::Cells { cells, .. } if self.plan.lacks_call_result(&cells) => None,
-            TableRecord::Cells { line, cells, raw } => Some(self.plan.row(line, &cells, raw)),
+            TableRecord::Cells { line, cells, raw } => Some(match self.apply_filter(line, &cells) {
+                Some(reject) => Row::Rejected(Reject { raw, ..reject }),
+                None => self.plan.row(line, &cells, raw),
+            }),
             TableRecord::Unreadable(reject) => Some(Row::Rejected(reject)),
         }
+    }
+
+    fn apply_filter(&self, line: u64, cells: &Cells) -> Option<Reject> {
+        let (filter, columns) = self.filter.as_ref()?;
+        let passes = filter.passes(&|field| {
+            let (_, index) = columns.iter().find(|(name, _)| &**name == field)?;
+            Some(clean_cell(cells.get(*index))).filter(|cell| !cell.is_empty()).map(Scalar::Text)
+        });
+        Reject::from_filter(line, passes)
     }
 
     fn records(&self, bytes: Box<dyn Read + Send>) -> TableReader {
@@ -257,6 +278,9 @@ impl Table {
     ) -> Result<Observations, TableError> {
         for record in batch {
             let TableRecord::Cells { line, cells, .. } = record.parse(&self.layout) else { continue };
+            if self.apply_filter(line, &cells).is_some() {
+                continue;
+            }
             if let Some(index) = self.plan.nameless.iter().find(|index| !cells.get(**index).trim().is_empty())
             {
                 let column = index + 1;
@@ -340,6 +364,22 @@ impl fmt::Display for Table {
         }
         Ok(())
     }
+}
+
+fn bind_filter(
+    filter: &RecordFilter,
+    header: &[String],
+) -> Result<(RecordFilter, Vec<(Name, usize)>), TableError> {
+    let mut columns = Vec::new();
+    for field in filter.fields() {
+        let Some(index) = header.iter().position(|name| name_key(name) == name_key(&field)) else {
+            return Err(TableError::Format(format!(
+                "`when` reads column {field}, which the file does not have"
+            )));
+        };
+        columns.push((field, index));
+    }
+    Ok((filter.clone(), columns))
 }
 
 fn observe_number(column: &PlannedColumn, line: u64, cell: &str, evidence: &mut Evidence) {

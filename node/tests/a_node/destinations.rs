@@ -25,6 +25,31 @@ fn audit(client: &RawClient) -> String {
 }
 
 #[test]
+fn a_source_needs_the_right_to_import_its_rows_and_allowed_hosts() {
+    let dir = tempfile::tempdir().unwrap();
+    let (_node, client) =
+        start_with_auth(dir.path(), PLAYBOOK, |options| options.allowed_hosts = "127.0.0.1".into());
+    let (_, publisher) = token(&client, &json!({"name": "pub", "role": "publisher"}));
+    let folder =
+        |rows: &str| format!("{PLAYBOOK}sources: [{{id: crm, kind: folder, path: in, rows: {rows}}}]\n");
+    assert_eq!(publish(&client, &publisher, &folder("consents")).status, 200);
+    assert_eq!(publish(&client, &publisher, &folder("tags")).status, 403);
+    assert_eq!(publish(&client, ADMIN, &folder("tags")).status, 200);
+    assert_eq!(publish(&client, &publisher, &folder("tags").replace("240", "250")).status, 200);
+
+    if node_outbound::kafka::BUILT {
+        for hosts in
+            ["brokers: '127.0.0.2:9'", "brokers: '127.0.0.1:9', schema_registry: 'http://127.0.0.2:9'"]
+        {
+            let source =
+                format!("{{id: a, kind: kafka, topic: a, group: a, {hosts}, mapping: {{type: kind}}}}");
+            let refused = publish(&client, ADMIN, &format!("{PLAYBOOK}sources: [{source}]\n")).json();
+            assert!(refused["mistakes"][0].to_string().contains("allowed_hosts"), "{refused}");
+        }
+    }
+}
+
+#[test]
 fn a_playbook_names_only_allowed_paths_and_hosts() {
     let dir = tempfile::tempdir().unwrap();
     let lake = dir.path().join("lake");

@@ -1,6 +1,7 @@
 //! Imports, list audiences and folder sources, on whole nodes under a test clock.
 
 mod columns;
+mod folder_rows;
 
 use super::jobs::wait_until;
 use super::{Json, RawClient, json};
@@ -49,7 +50,7 @@ fn start(count: usize, more: &str) -> Setup {
     for made in [&playbook_dir, &folder] {
         fs::create_dir(made).unwrap();
     }
-    let playbook = PLAYBOOK.replace("FOLDER", folder.to_str().unwrap()) + more;
+    let playbook = format!("{PLAYBOOK}{more}").replace("FOLDER", folder.to_str().unwrap());
     fs::write(playbook_dir.join("all.yaml"), &playbook).unwrap();
     let options = NodeOptions {
         playbook_dir: Some(playbook_dir),

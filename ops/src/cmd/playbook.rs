@@ -193,7 +193,7 @@ fn open(call: &CallArgs) -> (Client, OutputFormat) {
 fn validate(dir: &Path, edition: Option<Edition>, format: OutputFormat) -> Result<(), Failure> {
     let Directory { files, ignored, .. } = files::read_all(dir)?;
     let (playbook, diagnostics) = match compile::compile(&files, &Dictionary::default()) {
-        Ok(compiled) => match node_tables::folder::check_mappings(&compiled.playbook, &files) {
+        Ok(compiled) => match node_tables::source::check_mappings(&compiled.playbook, &files) {
             errors if errors.is_empty() => (Some(compiled.playbook), compiled.warnings),
             errors => (None, errors),
         },

@@ -8,6 +8,9 @@ use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 use std::sync::atomic::{AtomicU32, Ordering};
 
+/// A key, and a value or a tombstone.
+pub type RawRecord = (String, Option<Vec<u8>>);
+
 /// A broker, ended when dropped.
 pub struct Broker {
     pub address: String,
@@ -62,6 +65,27 @@ impl Broker {
         writing.stdin.take().expect("a pipe").write_all(lines.as_bytes()).expect("written");
         let written = writing.wait_with_output().expect("the writer ends");
         assert!(written.status.success(), "{topic}: {}", String::from_utf8_lossy(&written.stderr));
+    }
+
+    /// Makes topics of one partition, and writes binary records to them.
+    pub fn write_bytes(&self, topics: &[(&str, Vec<RawRecord>)]) {
+        let mut java = Command::new("java");
+        java.args(["-Xmx128m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-cp"])
+            .arg(libraries().join("*"));
+        java.arg(workspace().join("tests/servers/kafka/WriteBytes.java")).arg(&self.address);
+        let mut writing =
+            java.stdin(Stdio::piped()).stderr(Stdio::piped()).spawn().expect("the writer starts");
+        let mut input = writing.stdin.take().expect("a pipe");
+        for (topic, records) in topics {
+            for (key, value) in records {
+                let value = value.as_ref().map_or_else(|| "-".to_owned(), hex::encode);
+                writeln!(input, "{topic}\t{key}\t{value}").expect("written");
+            }
+        }
+        drop(input);
+
+        let written = writing.wait_with_output().expect("the writer ends");
+        assert!(written.status.success(), "{}", String::from_utf8_lossy(&written.stderr));
     }
 
     /// Rewinds a group to the start of a topic. None of its members may be running.

@@ -4,7 +4,8 @@ use super::context::CompileContext;
 use crate::source::{EventSource as Raw, Source};
 use playbook::Destination;
 use playbook::base::timestamp::HOUR_MS;
-use playbook::base::value::{Name, Value};
+use playbook::base::value::Name;
+use playbook::base::version::ClusterVersion;
 use playbook::sources::FolderSource;
 
 /// The `kind` of these sources.
@@ -34,15 +35,22 @@ fn folder(raw: &Raw, cx: &mut CompileContext<'_>) -> Option<FolderSource> {
     let kafka_keys = [&raw.brokers, &raw.topic, &raw.group, &raw.dead_letter, &raw.user, &raw.mechanism];
     let kafka_key_positions =
         kafka_keys.into_iter().flatten().map(|text| text.at).chain(raw.tls.as_ref().map(|flag| flag.at));
-    for at in kafka_key_positions {
+    for at in kafka_key_positions.chain(raw.schema_registry.as_ref().map(|text| text.at)) {
         cx.error(at, format!("{label} is a folder, and has a key of Kafka sources"), "remove it");
     }
     let key = |key: &str| raw.folder.get(key);
     for (name, text) in &raw.folder {
-        let is_file_name = ["pattern", "marker"].contains(&name.as_str());
-        if text.value.is_empty() || text.value.contains('\0') || (is_file_name && text.value.contains('/')) {
-            let fix = "give a text that is not empty; only path may name folders";
+        let has_bad_folder = match name.as_str() {
+            "marker" => text.value.contains('/'),
+            "pattern" => text.value.split('/').any(|part| matches!(part, "" | "." | "..")),
+            _ => false,
+        };
+        if text.value.is_empty() || text.value.contains('\0') || has_bad_folder {
+            let fix = "give a text that is not empty; only path may name folders, and pattern subfolders";
             cx.error(text.at, format!("{label} has an unusable {name}"), fix);
+        }
+        if name == "pattern" && text.value.contains('/') {
+            cx.require_version(text.at, "a pattern with subfolders", ClusterVersion::V3);
         }
     }
     let name = |name: &str| key(name).map(|text| Name::from(text.value.as_str()));
@@ -62,7 +70,8 @@ fn folder(raw: &Raw, cx: &mut CompileContext<'_>) -> Option<FolderSource> {
             0
         })
     });
-    let mapping = import_mapping(raw, &label, cx);
+    refuse_short_form(raw, &label, cx);
+    let reading = super::sources::row_reading(raw, &label, cx);
     let Some(path) = key("path").map(|path| super::channels::local_path(path, &label, cx)) else {
         return cx.fail(
             raw.id.at,
@@ -75,7 +84,7 @@ fn folder(raw: &Raw, cx: &mut CompileContext<'_>) -> Option<FolderSource> {
         destination: Destination::File { path: Name::clone(&path) },
         path,
         pattern: name("pattern").unwrap_or_else(|| "*".into()),
-        mapping,
+        reading,
         node: name("node"),
         settle_ms,
         marker: name("marker"),
@@ -86,19 +95,10 @@ fn folder(raw: &Raw, cx: &mut CompileContext<'_>) -> Option<FolderSource> {
     })
 }
 
-fn import_mapping(raw: &Raw, label: &str, cx: &mut CompileContext<'_>) -> Value {
-    let mut entries = Vec::new();
-    if let Some(mapping) = &raw.mapping {
-        let kafka_keys =
-            [&mapping.kind, &mapping.id, &mapping.time].into_iter().flatten().chain(mapping.types.values());
-        for at in kafka_keys.map(|text| text.at).chain(mapping.data.as_ref().map(|data| data.at)) {
-            let fix = "write columns: {COLUMN: {field: time}} for a column, or constants: {type: TYPE} for all rows";
-            cx.error(at, format!("{label} is a folder, and its mapping has a key of Kafka sources"), fix);
-        }
-        for (key, text) in [("customer", &mapping.customer), ("source", &mapping.source)] {
-            entries.extend(text.as_ref().map(|text| (key.to_owned(), Value::Text(text.value.clone()))));
-        }
-        entries.extend(mapping.table.iter().map(|(key, value)| (key.clone(), value.value.clone())));
+fn refuse_short_form(raw: &Raw, label: &str, cx: &mut CompileContext<'_>) {
+    for at in raw.mapping.iter().flat_map(super::sources::short_form_keys) {
+        let fix =
+            "write columns: {COLUMN: {field: time}} for a column, or constants: {type: TYPE} for all rows";
+        cx.error(at, format!("{label} is a folder, and its mapping has a key of Kafka sources"), fix);
     }
-    Value::Map(entries.into_iter().collect())
 }

@@ -1,13 +1,16 @@
-//! Compiles Kafka event sources.
+//! Compiles Kafka sources, and the keys that they share with folders.
 
 use super::channels::{brokers, topic};
 use super::context::CompileContext;
 use crate::source::{EventSource as Raw, RecordMapping as RawMapping, Source, Text};
 use crate::text::{FilePosition, nearest};
+use playbook::Destination;
 use playbook::base::nearest::suggest;
 use playbook::base::value::{Name, Value};
+use playbook::base::version::ClusterVersion;
 use playbook::sources::{
-    BrokerAccess, BrokerUser, EventSource, Mechanism, RecordData, RecordMapping, RecordType, UnknownSubjects,
+    BrokerAccess, BrokerUser, EventSource, KEY_PATH, Mechanism, RecordData, RecordFilter, RecordMapping,
+    RecordType, RowReading, SourceRows, UnknownSubjects,
 };
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -15,6 +18,8 @@ use std::collections::{BTreeMap, BTreeSet};
 const GROUP_BYTES_MAX: usize = 128;
 /// Maximum length of a source's topic. An event without an id gets one made of topic, partition and offset, which must fit the id limit.
 const TOPIC_CHARS_MAX: usize = 200;
+/// The keys of a mapping that describe the text of a file.
+const FILE_FORMAT_KEYS: [&str; 5] = ["header", "names", "separator", "encoding", "decimal"];
 
 pub fn sources(source: &Source, cx: &mut CompileContext<'_>) -> Vec<EventSource> {
     cx.check_unique(source.sources.iter().map(|raw| &raw.id), "source");
@@ -42,6 +47,7 @@ fn event_source(raw: &Raw, events: &BTreeSet<&str>, cx: &mut CompileContext<'_>)
     let kind = cx.keyword(&raw.kind, &label, &[("kafka", ()), (super::folders::KIND, ())]);
     let table_keys =
         raw.mapping.iter().flat_map(|mapping| &mapping.table).map(|(key, value)| (key, value.at));
+    let table_keys = table_keys.filter(|(key, _)| FILE_FORMAT_KEYS.contains(&key.as_str()));
     for (key, at) in raw.folder.iter().map(|(key, text)| (key, text.at)).chain(table_keys) {
         cx.error(at, format!("{label}: only a folder has {key}"), "remove it, or write kind: folder");
     }
@@ -63,13 +69,13 @@ fn event_source(raw: &Raw, events: &BTreeSet<&str>, cx: &mut CompileContext<'_>)
         None => None,
     };
     let user = user(raw.user.as_ref(), raw.mechanism.as_ref(), &label, cx);
+    let reading = row_reading(raw, &label, cx);
+    check_mapping_form(raw, reading.rows, &label, cx);
     let mapping = match &raw.mapping {
-        Some(RawMapping { kind: None, .. }) => {
-            return cx.fail(at, format!("mapping of {label} lacks type"), "add type");
-        }
-        Some(mapping) => Some(record_mapping(mapping, &label, events, cx)?),
-        None => None,
+        Some(mapping) if mapping.kind.is_some() => Some(record_mapping(mapping, &label, events, cx)?),
+        _ => None,
     };
+    let schema_registry = raw.schema_registry.as_ref().and_then(|url| schema_registry(url, &label, cx));
     let unknown_subjects = unknown_subjects(raw, &label, cx);
     kind?;
     let tls = raw.tls.as_ref().is_some_and(|flag| flag.value);
@@ -77,6 +83,9 @@ fn event_source(raw: &Raw, events: &BTreeSet<&str>, cx: &mut CompileContext<'_>)
     let id = raw.id.value.as_str().into();
     Some(EventSource {
         id,
+        destination: Destination::Kafka { brokers: brokers.clone(), topic: input_topic.clone()? },
+        schema_registry,
+        reading,
         brokers,
         topic: input_topic?,
         group: group?,
@@ -84,6 +93,84 @@ fn event_source(raw: &Raw, events: &BTreeSet<&str>, cx: &mut CompileContext<'_>)
         dead_letter,
         unknown_subjects,
     })
+}
+
+/// `rows`, `when` and the import mapping, which the node checks with the code that reads it.
+pub(super) fn row_reading(raw: &Raw, label: &str, cx: &mut CompileContext<'_>) -> RowReading {
+    let rows = raw.rows.as_ref().and_then(|text| cx.keyword(text, label, &SourceRows::NAMES));
+    let filter = raw.when.as_ref().and_then(|text| {
+        let compiled = RecordFilter::compile(&text.value, cx.dictionary());
+        cx.ok_or_report(compiled, text, format!("{label}: when"))
+    });
+
+    let mut entries = Vec::new();
+    if let Some(mapping) = &raw.mapping {
+        for (key, text) in [("customer", &mapping.customer), ("source", &mapping.source)] {
+            entries.extend(text.as_ref().map(|text| (key.to_owned(), Value::Text(text.value.clone()))));
+        }
+        for (key, value) in &mapping.table {
+            if raw.kind.value != super::folders::KIND || has_new_time_format(key, &value.value) {
+                cx.require_version(value.at, &format!("{key} as in {label}"), ClusterVersion::V3);
+            }
+            entries.push((key.clone(), value.value.clone()));
+        }
+    }
+    RowReading {
+        rows: rows.unwrap_or(SourceRows::Events),
+        filter,
+        mapping: Value::Map(entries.into_iter().collect()),
+    }
+}
+
+/// Whether a key of a mapping describes times in a way that release 0.3 does not know.
+fn has_new_time_format(key: &str, value: &Value) -> bool {
+    match (key, value) {
+        ("dates", Value::Text(pattern)) => pattern.to_ascii_uppercase().starts_with("YYMM"),
+        ("columns", Value::Map(columns)) => {
+            columns.values().any(|column| column.at("unit").is_some() || column.at("with").is_some())
+        }
+        _ => false,
+    }
+}
+
+/// The positions of a mapping's keys that only its short form has.
+pub(super) fn short_form_keys(mapping: &RawMapping) -> Vec<FilePosition> {
+    let texts =
+        [&mapping.kind, &mapping.id, &mapping.time].into_iter().flatten().chain(mapping.types.values());
+    texts.map(|text| text.at).chain(mapping.data.as_ref().map(|data| data.at)).collect()
+}
+
+/// A topic has CloudEvents, a mapping with `columns`, or the short form with `type`.
+fn check_mapping_form(raw: &Raw, rows: SourceRows, label: &str, cx: &mut CompileContext<'_>) {
+    let has_key = |key: &str| raw.mapping.as_ref().is_some_and(|mapping| mapping.table.contains_key(key));
+    let has_type = raw.mapping.as_ref().is_some_and(|mapping| mapping.kind.is_some());
+    let at = raw.id.at;
+    if !has_key("columns") {
+        if rows != SourceRows::Events {
+            cx.error(at, format!("mapping of {label} lacks columns"), "add columns: {FIELD: {field: NAME}}");
+        } else if !has_type && (raw.mapping.is_some() || raw.schema_registry.is_some()) {
+            cx.error(at, format!("mapping of {label} lacks type"), "add type, or columns");
+        }
+    }
+    if has_key("columns") || has_key("constants") {
+        for at in raw.mapping.iter().flat_map(short_form_keys) {
+            let fix = "write columns: {FIELD: {field: time}} for a field, or constants: {type: TYPE} for all records";
+            cx.error(
+                at,
+                format!("{label}: columns and constants exclude type, types, id, time and data"),
+                fix,
+            );
+        }
+    }
+}
+
+fn schema_registry(url: &Text, label: &str, cx: &mut CompileContext<'_>) -> Option<Destination> {
+    let address = url.value.strip_prefix("https://").or_else(|| url.value.strip_prefix("http://"));
+    if address.is_none_or(|address| address.is_empty() || address.contains(['@', '?', '#', ' '])) {
+        let fix = "write it like https://registry.example; credentials are a secret of the node";
+        return cx.fail(url.at, format!("{label} has an unusable schema_registry"), fix);
+    }
+    Some(Destination::Webhook { url: url.value.as_str().into() })
 }
 
 pub(super) fn unknown_subjects(raw: &Raw, label: &str, cx: &mut CompileContext<'_>) -> UnknownSubjects {
@@ -189,6 +276,9 @@ fn field_path(path: &str, at: FilePosition, label: &str, cx: &mut CompileContext
     if path.split('.').any(str::is_empty) {
         return cx.fail(at, format!("{label} names no field"), "name one, such as usage.mb");
     }
+    if path.starts_with(KEY_PATH) {
+        cx.require_version(at, KEY_PATH, ClusterVersion::V3);
+    }
     Some(path.into())
 }
 
@@ -280,6 +370,11 @@ offers: [{id: a, kind: info, channels: [app], value: {clv: \"1\"}}]
         check(&source_with("mechanism: PLAIN"), "a mechanism and no user");
         check(&source_with("user: u, mechanism: SCRAM"), "SCRAM is not known");
         check(&source_with("mapping: {customer: msisdn}"), "lacks type");
+        check(&source_with("rows: tags"), "lacks columns");
+        check(&source_with("mapping: {type: kind, columns: {}}"), "columns and constants exclude type");
+        check(&source_with("mapping: {header: false, columns: {}}"), "only a folder has header");
+        check(&source_with("when: \"c.channel == 'sms'\""), "it can read only the record");
+        check(&source_with("schema_registry: \"https://ann:pw@r\""), "unusable schema_registry");
         check(&source_with("mapping: {type: kind, types: {U: telco.usag}}"), "did you mean telco.usage?");
         check(&source_with("mapping: {type: kind, time: a..b}"), "time of its mapping names no field");
         check(&source_with("mapping: {type: kind, data: 7}"), "data of its mapping names no field");

@@ -175,7 +175,9 @@ pub(super) fn event_source(fields: &mut Fields<'_>) -> Option<EventSource> {
         ["brokers", "topic", "group", "dead_letter", "user", "mechanism"].map(|key| fields.text(key));
     let tls = fields.flag("tls");
     let mapping = fields.inner("mapping").map(record_mapping);
-    let unknown_subjects = fields.text("unknown_subjects");
+    let [unknown_subjects, rows, schema_registry] =
+        ["unknown_subjects", "rows", "schema_registry"].map(|key| fields.text(key));
+    let when = fields.expression("when");
     let skip_lines =
         fields.int("skip_lines").map(|count| Text { value: count.value.to_string(), at: count.at });
     let folder = ["path", "pattern", "node", "settle", "marker", "trailer", "alert_after"]
@@ -199,6 +201,9 @@ pub(super) fn event_source(fields: &mut Fields<'_>) -> Option<EventSource> {
         tls,
         folder,
         unknown_subjects,
+        rows,
+        when,
+        schema_registry,
     })
 }
 

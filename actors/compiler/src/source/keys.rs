@@ -298,9 +298,15 @@ keys! {
         "topic": Text;
         /// Required with `kafka`: the consumer group. No other system may use it.
         "group": Text;
-        /// What the fields of plain JSON or the columns of a file mean. Default: records are CloudEvents, and columns are named like their fields.
+        /// With `kafka`: the URL of a schema registry. Records are then Avro.
+        "schema_registry": Text, since(ClusterVersion::V3);
+        /// What the records are.
+        "rows": OneOf(&["events", "tags", "consents", "aliases", "purchases"]), since(ClusterVersion::V3) => "events";
+        /// Which records apply, by their fields: `data.kind == 'U'`. Others are skipped, and an unknown result rejects the record.
+        "when": Expression, title("rule"), since(ClusterVersion::V3);
+        /// What the fields of a record or the columns of a file mean. Default: records are CloudEvents, and columns are named like their fields.
         "mapping": Object(&RECORD_MAPPING);
-        /// Whether an event for an unknown id creates a customer.
+        /// Whether a record for an unknown id creates a customer. An opt-out always does.
         "unknown_subjects": OneOf(&["create", "reject"]) => "create";
         /// The dead-letter topic for invalid records. Default: they are counted and logged.
         "dead_letter": Text;
@@ -312,7 +318,7 @@ keys! {
         "tls": Flag => false;
         /// Required with `folder`: the folder, below the data directory or in `allowed_paths`.
         "path": Text;
-        /// With `folder`: which file names are read, with the wildcards `*` and `?`.
+        /// With `folder`: which files are read, with the wildcards `*` and `?`. It can name subfolders: `2*/*.csv`.
         "pattern": Text => "*";
         /// With `folder`: the node that reads it. Default: any node, so all have to mount it.
         "node": Text;
@@ -329,29 +335,29 @@ keys! {
     }
 
     RECORD_MAPPING {
-        /// Required with `kafka`: a declared event type, if all records are of it; else the field that says the type.
+        /// With `kafka`, instead of `columns`: a declared event type, if all records are of it; else the field that says the type.
         "type": Text, title("event type or field");
-        /// With `kafka`: maps values of that field to event types.
+        /// With `type`: maps values of that field to event types.
         "types": Map(&Text), title("map of event types");
         /// The field or column with the customer's id. Default: the record's key, or the column `subject`.
         "customer": Text, title("field");
-        /// With `kafka`: the field with the event's id. Default: topic, partition and offset.
+        /// With `type`: the field with the event's id. Default: topic, partition and offset.
         "id": Text, title("field");
-        /// With `kafka`: the field with the time, RFC 3339 or seconds or milliseconds since 1970. Default: the record's time.
+        /// With `type`: the field with the time. Default: the record's time.
         "time": Text, title("field");
-        /// The event's source, a name. Default: the topic, or a folder source's id.
+        /// The name of the sending system. Default: the source's id, or the topic for its events.
         "source": Text;
-        /// With `kafka`: the field with the data, or each field of the data and where it is. Default: the whole record.
+        /// With `type`: the field with the data, or each field of the data and where it is. Default: the whole record.
         "data": Either(&Text, &Map(&Any)), title("field, or map of fields");
-        /// With `folder`: what each column becomes, `{field: NAME}` or `skip`.
+        /// What each column or field becomes: `{field: NAME}`, `{tag: NAME}` or `skip`.
         "columns": Map(&Any), title("map");
-        /// With `folder`: fields that have the same value in every row, such as `type`.
+        /// Fields that have the same value in every row, such as `type`.
         "constants": Map(&Expression), title("map");
         /// With `folder`: `false` for files whose first line is a row.
         "header": Flag;
         /// With `header: false`: the names of the columns, in their order.
         "names": List(&Expression), title("list of texts");
-        /// With `folder`: the IANA zone of times without an offset. Without it, `tenant.import_zone` applies.
+        /// The IANA zone of times without an offset. Without it, `tenant.import_zone` applies, except with `type`.
         "zone": Text => "UTC";
         /// With `folder`: the character between cells. Default: detected.
         "separator": Text;
@@ -359,11 +365,11 @@ keys! {
         "encoding": Text;
         /// With `folder`: `.` or `,`. Default: detected.
         "decimal": Text;
-        /// With `folder`: such as `DD.MM.YYYY`. Default: detected.
+        /// Such as `DD.MM.YYYY`. Default: detected in a file.
         "dates": Text;
-        /// With `folder`: further words for true.
+        /// Further words for true.
         "yes": List(&Expression), title("list of texts");
-        /// With `folder`: further words for false.
+        /// Further words for false.
         "no": List(&Expression), title("list of texts");
     }
 

@@ -35,7 +35,7 @@ pub fn deserialize_interned_option<'de, D: Deserializer<'de>>(
     .transpose()
 }
 
-fn intern(text: &str) -> Option<&'static str> {
+pub fn intern(text: &str) -> Option<&'static str> {
     let mut interned = INTERNED.lock();
     if let Some(existing) = interned.get(text) {
         return Some(existing);

@@ -1,4 +1,4 @@
-//! Events from files that another system drops into a folder.
+//! Events and other rows from files that another system drops into a folder.
 //!
 //! One node reads a folder. It waits until a file is complete, applies it ([`mod@file`]), and leaves it in place. Files are identified by
 //! content, so a restart, a rename or compression does not apply one again ([`history`]).
@@ -178,29 +178,55 @@ fn last_file<'a>(core: &'a Core, source: &FolderSource) -> Document<'a, Option<i
     Document::new(&*core.store, &format!("folder source {}", source.id))
 }
 
-/// The files that the source reads. Symbolic links are not followed: they could lead out of the allowed paths. Blocks.
+/// The files that the source reads, by their paths below its folder. Symbolic links are not followed: they could lead out of the
+/// allowed paths. Blocks.
 fn list(folder: &Path, source: &FolderSource) -> io::Result<BTreeMap<OsString, FileStamp>> {
+    let (subfolder_patterns, pattern) = source.pattern.rsplit_once('/').unwrap_or(("", &*source.pattern));
+    let mut subfolders = vec![PathBuf::new()];
+    for subfolder_pattern in subfolder_patterns.split_terminator('/') {
+        let entries = list_entries(folder, &subfolders, subfolder_pattern)?.into_iter();
+        let entries = entries.filter(|(path, metadata)| metadata.is_dir() && !path.ends_with(file::REJECTS));
+        subfolders = entries.map(|(path, _)| path).collect();
+    }
+
     let mut files = BTreeMap::new();
-    for entry in std::fs::read_dir(folder)? {
-        let entry = entry?;
-        let name = entry.file_name();
-        let text = name.to_string_lossy();
-        let is_temporary = |suffix: &&str| text.ends_with(suffix) && !source.pattern.ends_with(suffix);
-        if text.starts_with('.')
-            || TEMPORARY_SUFFIXES.iter().any(is_temporary)
-            || !matches(&source.pattern, &text)
-        {
-            continue;
-        }
+    for (path, metadata) in list_entries(folder, &subfolders, pattern)? {
+        let text = path.to_string_lossy();
         let is_marked =
             |marker: &Name| !text.ends_with(&**marker) && folder.join(format!("{text}{marker}")).exists();
-        // A file that was just renamed is found later under its new name.
-        let metadata = entry.metadata().ok().filter(|metadata| metadata.is_file() && metadata.len() > 0);
-        if let Some(metadata) = metadata.filter(|_| source.marker.as_ref().is_none_or(is_marked)) {
-            files.insert(name, FileStamp::from_metadata(&metadata));
+        if metadata.is_file() && metadata.len() > 0 && source.marker.as_ref().is_none_or(is_marked) {
+            files.insert(path.as_os_str().to_owned(), FileStamp::from_metadata(&metadata));
         }
     }
     Ok(files)
+}
+
+/// The entries of these subfolders that match a pattern, and are neither hidden nor temporary. Blocks.
+fn list_entries(
+    folder: &Path,
+    subfolders: &[PathBuf],
+    pattern: &str,
+) -> io::Result<Vec<(PathBuf, Metadata)>> {
+    let mut entries = Vec::new();
+    for subfolder in subfolders {
+        for entry in std::fs::read_dir(folder.join(subfolder))? {
+            let entry = entry?;
+            let name = entry.file_name();
+            let text = name.to_string_lossy();
+            let is_temporary = |suffix: &&str| text.ends_with(suffix) && !pattern.ends_with(suffix);
+            if text.starts_with('.')
+                || TEMPORARY_SUFFIXES.iter().any(is_temporary)
+                || !matches(pattern, &text)
+            {
+                continue;
+            }
+            // A file that was just renamed is found later under its new name.
+            if let Ok(metadata) = entry.metadata() {
+                entries.push((subfolder.join(&name), metadata));
+            }
+        }
+    }
+    Ok(entries)
 }
 
 /// Whether a text matches a pattern with the wildcards `*` and `?`.

@@ -7,6 +7,7 @@
 use super::assigned_partition::AssignedPartition;
 use super::connection::client_config;
 use super::dead_letters::{DeadLetter, DeadLetterProducer};
+use super::decoder::RecordDecoder;
 use super::group_events::{GroupChange, GroupEvents, commit_offsets};
 use super::marks::{PartitionMarks, SourceMarks};
 use super::progress::{PartitionProgress, ReadMark};
@@ -19,6 +20,7 @@ use rdkafka::consumer::{BaseConsumer, CommitMode, Consumer};
 use rdkafka::error::{KafkaError, KafkaResult, RDKafkaErrorCode};
 use rdkafka::message::{BorrowedMessage, Headers, Message};
 use rdkafka::topic_partition_list::TopicPartitionList;
+use std::cell::RefCell;
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
@@ -77,6 +79,7 @@ struct GroupMember<'a> {
     context: &'a SourceContext,
     runtime: Runtime,
     consumer: BaseConsumer<GroupEvents>,
+    decoder: RefCell<RecordDecoder<'a>>,
     marks: Option<SourceMarks>,
     dead_letters: Option<DeadLetterProducer>,
     partitions: BTreeMap<i32, AssignedPartition>,
@@ -105,7 +108,7 @@ enum RecordStatus {
 impl<'a> GroupMember<'a> {
     fn join(source: &'a EventSource, context: &'a SourceContext) -> Result<Self, String> {
         let describe = |error: KafkaError| error.to_string();
-        let runtime = tokio::runtime::Builder::new_current_thread().enable_time().build();
+        let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
         let runtime = runtime.map_err(|error| format!("no runtime: {error}"))?;
         let mut config = client_config(source, context)?;
         let dead_letters = match &source.dead_letter {
@@ -135,6 +138,7 @@ impl<'a> GroupMember<'a> {
             context,
             runtime,
             consumer,
+            decoder: RefCell::new(RecordDecoder::new(source, context)),
             marks: None,
             dead_letters,
             partitions,
@@ -382,33 +386,33 @@ impl<'a> GroupMember<'a> {
         Ok(())
     }
 
-    /// Sends the events of these records to their customers.
+    /// Sends the rows of these records to their customers.
     fn apply(&self, records: &[&SourceRecord]) -> Vec<RecordStatus> {
-        let now = (self.context.clock)();
-        let topic = &self.source.topic;
-        let mapping = self.source.mapping.as_ref();
-        let mut events = Vec::new();
+        if records.is_empty() {
+            return Vec::new();
+        }
+        let decoded = match self.runtime.block_on(self.decoder.borrow_mut().decode_all(records)) {
+            Ok(decoded) => decoded,
+            Err(reason) => return records.iter().map(|_| RecordStatus::Retry(reason.clone())).collect(),
+        };
+
+        let mut rows = Vec::new();
         let mut statuses = Vec::with_capacity(records.len());
-        for record in records {
-            let size = record.value.as_ref().map_or(0, Vec::len);
-            let parsed = if size <= self.context.event_bytes_max {
-                record.decode(topic, mapping, now)
-            } else {
-                let bytes_max = self.context.event_bytes_max;
-                Err(FieldError::new("line_too_long", format!("the record has more than {bytes_max} bytes")))
-            };
-            statuses.push(match parsed {
-                Ok(event) => {
-                    events.push(event);
+        for record in decoded {
+            statuses.push(match record {
+                Ok(Some(row)) => {
+                    rows.push(row);
                     None
                 }
+                Ok(None) => Some(RecordStatus::Settled("filtered")),
                 Err(error) => Some(RecordStatus::Unusable(error)),
             });
         }
-        if events.is_empty() {
+        if rows.is_empty() {
             return statuses.into_iter().flatten().collect();
         }
-        let mut applied = self.runtime.block_on((self.context.apply)(self.source, events)).into_iter();
+
+        let mut applied = self.runtime.block_on((self.context.apply)(self.source, rows)).into_iter();
         let resolve = |parse_failure: Option<RecordStatus>| match parse_failure {
             Some(failure) => failure,
             None => match applied.next() {

@@ -1,8 +1,9 @@
-//! Applies a source's events according to its `unknown_subjects`, and counts the customers that they create.
+//! Applies a source's rows according to its `unknown_subjects`, and counts the customers that they create.
 
-use super::EventStatus;
+use super::{EventStatus, SourceRow};
 use crate::batches::{CommandQueue, run_queues};
 use crate::events::apply_each;
+use crate::imports::source_lines;
 use crate::metrics;
 use crate::recent_events::RecentEvents;
 use crate::retirements::RETIRED_EVENT;
@@ -14,20 +15,44 @@ use node_runtime::routing::id_normalisation::lookup_command;
 use node_web::Core;
 use playbook::base::customer_id::CustomerId;
 use playbook::base::identity::IdentityReply;
-use playbook::sources::UnknownSubjects;
+use playbook::sources::{SourceRows, UnknownSubjects};
 use std::collections::{HashMap, HashSet};
 
-/// Returns the result of each event, and the number of customers created.
+/// Returns the result of each row, and the number of customers created.
 pub(super) async fn apply(
     core: &Core,
     source: &str,
+    kind: SourceRows,
+    policy: UnknownSubjects,
+    rows: Vec<SourceRow>,
+) -> (Vec<EventStatus>, u64) {
+    let mut events = Vec::new();
+    let mut lines = Vec::new();
+    for row in rows {
+        match row {
+            SourceRow::Event(customer, event) => events.push((customer, event)),
+            SourceRow::Line(line) => lines.push(line),
+        }
+    }
+
+    let (statuses, created) = if kind == SourceRows::Events {
+        apply_events(core, policy, events).await
+    } else {
+        Box::pin(source_lines::apply(core, kind, policy, lines)).await
+    };
+    metrics::count_created_customers(source, created);
+    (statuses, created)
+}
+
+async fn apply_events(
+    core: &Core,
     policy: UnknownSubjects,
     events: Vec<(CustomerId, Event)>,
 ) -> (Vec<EventStatus>, u64) {
-    let failures = match policy {
-        UnknownSubjects::Create => HashMap::new(),
-        UnknownSubjects::Reject => check_subjects(core, &events).await,
-    };
+    // A retirement creates no customer, and its subject is unknown when it is repeated.
+    let subjects = events.iter().filter(|(_, event)| event.kind != RETIRED_EVENT).map(|(subject, _)| subject);
+    let failures = check_subjects(core, policy, subjects).await;
+
     let mut statuses = Vec::new();
     let mut admitted = Vec::new();
     for (customer, event) in events {
@@ -49,16 +74,21 @@ pub(super) async fn apply(
         statuses.push(failure);
     }
     let (applied, created) = apply_each(core, admitted).await;
-    metrics::count_created_customers(source, created);
     let mut applied = applied.into_iter();
     (statuses.into_iter().filter_map(|status| status.or_else(|| applied.next())).collect(), created)
 }
 
-/// The subjects that are unknown or could not be checked, each with the result for its events.
-async fn check_subjects(core: &Core, events: &[(CustomerId, Event)]) -> HashMap<CustomerId, EventStatus> {
-    // A retirement creates no customer, and its subject is unknown when it is repeated.
-    let events = events.iter().filter(|(_, event)| event.kind != RETIRED_EVENT);
-    let subjects: HashSet<&CustomerId> = events.map(|(subject, _)| subject).collect();
+/// The subjects that the policy rejects or that could not be checked, each with the result for its rows.
+pub(crate) async fn check_subjects<'a>(
+    core: &Core,
+    policy: UnknownSubjects,
+    subjects: impl Iterator<Item = &'a CustomerId>,
+) -> HashMap<CustomerId, EventStatus> {
+    if policy == UnknownSubjects::Create {
+        return HashMap::new();
+    }
+
+    let subjects: HashSet<&CustomerId> = subjects.collect();
     let checks =
         subjects.into_iter().map(|subject| SubjectCheck { subject: subject.clone(), reply: None }).collect();
     let mut failures = HashMap::new();

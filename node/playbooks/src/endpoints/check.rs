@@ -12,15 +12,8 @@ use serde_json::{Value as Json, json};
 pub fn warnings(options: &NodeOptions, playbook: &Playbook) -> Vec<String> {
     let allowlist = node_web::allowlist(options);
     let mut unused = named_endpoints(&options.endpoints);
-    let topics = playbook.sources.iter().map(|source| {
-        let brokers = source.brokers.clone();
-        let topic = source.topic.clone();
-        (format!("source {}", source.id), Destination::Kafka { brokers, topic })
-    });
     let mut warnings = Vec::new();
-    for (owner, destination) in
-        destinations(playbook).map(|(owner, destination)| (owner, destination.clone())).chain(topics)
-    {
+    for (owner, destination) in destinations(playbook) {
         let owner =
             if owner == "channel billing" && playbook.billing.is_some() { "billing" } else { owner.as_str() };
         let keys: &[&str] = match destination {
@@ -34,10 +27,10 @@ pub fn warnings(options: &NodeOptions, playbook: &Playbook) -> Vec<String> {
         unused.retain(|(name, endpoint)| {
             name != owner || keys.iter().all(|key| json!(endpoint)[key].is_null())
         });
-        let targets = match &destination {
+        let targets = match destination {
             // The path is not resolved, because accessing a mount may hang.
             Destination::File { path } => vec![OutboundTarget::File((&**path).into())],
-            _ => allowlist.targets(&destination),
+            _ => allowlist.targets(destination),
         };
         // The targets that staging disconnects are in the same order as `keys`.
         for (target, key) in targets.iter().zip(keys) {

@@ -98,7 +98,7 @@ endpoints:
     assert_eq!(warnings, [""; 0]);
     assert_eq!(
         addresses(&playbook).join(", "),
-        "in, http://test/facts, lake, http://test:1/send, http://test/, test:3, test:4/b, test:2 or test2:2, spool, http://test/billing"
+        "in, test:5/a, http://test/facts, lake, http://test:1/send, http://test/, test:3, test:4/b, test:2 or test2:2, spool, http://test/billing"
     );
     let source = &playbook.sources[0];
     assert_eq!(

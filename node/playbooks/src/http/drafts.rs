@@ -1,6 +1,9 @@
 //! Named drafts over HTTP.
 
-use super::playbooks::{active_id, after_activation, approvals, audit_new_addresses, future_activation_time};
+use super::playbooks::{
+    active_id, after_activation, approvals, audit_new_addresses, future_activation_time,
+    require_import_rights,
+};
 use crate::approvals::{Approvals, Person};
 use crate::breaks::{Candidate, refuse_lost_protections, report_breakages};
 use crate::catalogue_versions::authored_id;
@@ -282,6 +285,7 @@ pub async fn publish(
     request: HttpRequest,
     core: web::Data<Core>,
     query: web::Query<PublishQuery>,
+    caller: Caller,
     DraftPath(id): DraftPath,
 ) -> ApiResult<DraftAnswer> {
     let draft = core.state::<Playbooks>().draft(&id).await?;
@@ -293,6 +297,7 @@ pub async fn publish(
     let playbook = playbooks.by_id(&draft.version).await?;
     let context = DraftContext::read(&core).await?;
     audit_new_addresses(&request, &core, &playbook);
+    require_import_rights(&caller, &core, &playbook)?;
     let breaks = report_breakages(&core, Candidate::Draft(&draft)).await;
     if !query.accept_breaks {
         refuse_lost_protections(&core, &draft.version, &breaks).await?;

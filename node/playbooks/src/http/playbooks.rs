@@ -29,6 +29,7 @@ use node_web::reply::{self, ApiResult};
 use node_web::request::{self, Body};
 use node_web::{Core, path_parameter};
 use playbook::base::day::TimeZone;
+use playbook::sources::SourceRows;
 use playbook::{Playbook, Timestamp};
 use serde::de::IgnoredAny;
 use std::collections::{HashMap, HashSet};
@@ -119,6 +120,9 @@ pub async fn store(
     if (upload.activate || scheduled_at.is_some()) && !upload.accept_breaks {
         refuse_lost_protections(core, id, &response.breaks).await?;
     }
+    if upload.activate || scheduled_at.is_some() {
+        require_import_rights(caller, core, &accepted.playbook)?;
+    }
     if let Some(at) = scheduled_at {
         playbooks.schedule(id, None, at, &core.node).await?;
         response.scheduled = others_scheduled(core, id).await;
@@ -136,6 +140,25 @@ pub(super) fn audit_new_addresses(request: &HttpRequest, core: &Core, playbook: 
     if let Some(addresses) = new_addresses(playbook, active.as_deref()) {
         audit_subject(request, addresses);
     }
+}
+
+/// Refuses a caller who adds or changes a source, but may not import its rows. Any publisher may add a source of events.
+pub(super) fn require_import_rights(caller: &Caller, core: &Core, next: &Playbook) -> Result<(), Problem> {
+    let active = core.node.playbook().map(|active| active.playbook);
+    let active = active.as_deref();
+    let topics =
+        next.sources.iter().filter(|source| !active.is_some_and(|active| active.sources.contains(source)));
+    let folders =
+        next.folders.iter().filter(|source| !active.is_some_and(|active| active.folders.contains(source)));
+
+    for reading in topics.map(|source| &source.reading).chain(folders.map(|source| &source.reading)) {
+        match reading.rows {
+            SourceRows::Events => {}
+            SourceRows::Consents => require(caller, Right::LoadConsents)?,
+            SourceRows::Tags | SourceRows::Aliases | SourceRows::Purchases => require(caller, Right::Ingest)?,
+        }
+    }
+    Ok(())
 }
 
 async fn audit_version_summary(request: &HttpRequest, core: &Core, id: &str) -> Result<(), PlaybookError> {
@@ -187,9 +210,12 @@ pub async fn activate(
     request: HttpRequest,
     core: web::Data<Core>,
     query: web::Query<ActivateQuery>,
+    caller: Caller,
     PlaybookPath(id): PlaybookPath,
 ) -> ApiResult<PlaybookSummary> {
-    audit_new_addresses(&request, &core, &*core.state::<Playbooks>().by_id(&id).await?);
+    let playbook = core.state::<Playbooks>().by_id(&id).await?;
+    audit_new_addresses(&request, &core, &playbook);
+    require_import_rights(&caller, &core, &playbook)?;
     audit_version_summary(&request, &core, &id).await?;
     let scheduled_at = match &query.at {
         None => None,

@@ -11,7 +11,10 @@ use serde_json::json;
 impl ColumnPlan {
     /// See [`Table::write_by_position`](crate::table::Table::write_by_position).
     pub(crate) fn write_by_position(&mut self, header_bytes_max: usize) -> Option<String> {
-        let source = self.default_value("source").filter(|_| self.kind == RowKind::Tags)?;
+        if self.kind != RowKind::Tags || self.is_source {
+            return None;
+        }
+        let source = self.default_value("source")?;
         let tags = self.columns.iter().filter(|column| column.section == RowSection::Set);
         let ids: Vec<&String> = tags.map(|column| &column.rule.target).collect();
         let header = json!({ "columns": ids, "source": source }).to_string();
@@ -24,12 +27,12 @@ impl ColumnPlan {
         let mut as_of = Vec::new();
         let mut values = Vec::with_capacity(8 * self.columns.len());
         for column in &self.columns {
-            let cell = cells.get(column.index);
+            let cell = column.cell(cells);
             if column.section == RowSection::TopLevel {
-                self.write_value(column, cell, &mut as_of)?;
+                self.write_value(column, &cell, &mut as_of)?;
             } else {
                 values.push(b',');
-                self.write_value(column, cell, &mut values)?;
+                self.write_value(column, &cell, &mut values)?;
             }
         }
         if matches!(&as_of[..], b"" | b"[]" | b"null") {

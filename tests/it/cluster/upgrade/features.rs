@@ -115,6 +115,23 @@ const FEATURES: &[Feature] = &[
     },
     Feature {
         since: ClusterVersion::V3,
+        keyword: "rows",
+        request: |client| {
+            store_playbook(client, "sources: [{id: crm, kind: folder, path: crm, rows: consents}]")
+        },
+    },
+    Feature {
+        since: ClusterVersion::V3,
+        keyword: "when",
+        request: |client| {
+            store_playbook(
+                client,
+                "sources: [{id: crm, kind: folder, path: crm, when: \"data.kind == 'U'\"}]",
+            )
+        },
+    },
+    Feature {
+        since: ClusterVersion::V3,
         keyword: "footer",
         request: |client| {
             store_playbook(client, "channels: {post: {kind: file, path: post.ndjson, footer: Reply STOP}}")

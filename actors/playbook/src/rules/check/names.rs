@@ -34,6 +34,9 @@ impl Checker<'_> {
             [root, field] if root == "event" && field == "time" && self.scope.data.is_some() => {
                 Some((Expr::EventTime, ExprType::Time))
             }
+            [root, rest @ ..] if root == "data" && self.scope.has_record && !rest.is_empty() => {
+                Some((Expr::Data(rest.join(".").into()), ExprType::Any))
+            }
             [root, field] if root == "data" => {
                 let found = self.field(field)?;
                 Some((Expr::Data(field.as_str().into()), found))
@@ -42,6 +45,7 @@ impl Checker<'_> {
                 let message = format!("{} is not known", path.join("."));
                 let fix = match self.scope.data {
                     Some(_) => "write t.<tag>, c.<path>, data.<field> or event.time, and text in quotes",
+                    None if self.scope.has_record => "write data.<field>, and text in quotes",
                     None => "write t.<tag> or c.<path>, and text in quotes",
                 };
                 self.fail(message, fix)

@@ -11,18 +11,17 @@ use crate::import_body::{BufferedBody, DISK_BYTES_MAX};
 use crate::import_rows::ImportRows;
 use crate::lines::Line;
 use crate::metrics;
-use crate::sources::{EventStatus, subjects};
+use crate::sources::{EventStatus, SourceRow, subjects};
 use actix_web::web;
-use engine::inputs::event::Event;
 use node_tables::TableError;
 use node_tables::column_plan::TableSchema;
-use node_tables::folder::{NO_ID, parse_source_mapping};
 use node_tables::mapping::Mapping;
 use node_tables::row::Reject;
+use node_tables::source::{NO_ID, folder_mapping};
 use node_tables::text_format::{TextFormat, check_decompressed_size, truncate_for_display};
 use node_web::Core;
-use playbook::base::customer_id::CustomerId;
-use playbook::sources::FolderSource;
+use playbook::Timestamp;
+use playbook::sources::{FolderSource, SourceRows};
 use ring::digest::{Context, SHA256};
 use serde_json::json;
 use std::fs::{self, File};
@@ -35,7 +34,7 @@ use storage::StoreError;
 use tracing::info;
 
 /// The subfolder for rejected rows.
-const REJECTS: &str = "rejects";
+pub const REJECTS: &str = "rejects";
 /// Attempts for events that fail transiently (no owner, overload), before the file is deferred to the next pass.
 const ATTEMPTS_MAX: u32 = 5;
 const RETRY_PAUSE: Duration = Duration::from_secs(1);
@@ -69,10 +68,12 @@ pub async fn apply(
     stamp: FileStamp,
     needs_line_end: bool,
 ) -> Result<FileOutcome, Failure> {
+    let folder = core.options.data_dir.join(&*source.path);
+    let name = path.strip_prefix(&folder).unwrap_or(path).to_string_lossy().into_owned();
     let allowlist = &core.outbound.options().allowlist;
-    allowlist.usable_path(&format!("{}/{}", source.path, file_name(path))).map_err(Failure::Refused)?;
+    allowlist.usable_path(&format!("{}/{name}", source.path)).map_err(Failure::Refused)?;
     let playbook = core.node.require_playbook().map_err(transient)?.playbook;
-    let (mapping, schema) = parse_source_mapping(source, &playbook).map_err(Failure::Refused)?;
+    let (mapping, mut schema) = folder_mapping(source, &playbook).map_err(Failure::Refused)?;
 
     let owned_path = path.to_owned();
     let (body, created_ms) =
@@ -80,7 +81,12 @@ pub async fn apply(
     let body = Arc::new(body);
     let modified_ms = stamp.modified.0.saturating_mul(1_000);
     let created_ms = created_ms.unwrap_or(modified_ms);
-    let file = IncomingFile { core, source, name: file_name(path), modified_ms, created_ms, body };
+    let file = IncomingFile { core, source, name, modified_ms, created_ms, body };
+    let kind = source.reading.rows;
+    // A file that arrives late must not replace newer values.
+    if kind == SourceRows::Tags {
+        schema.defaults.push(("as_of", Timestamp::from_ms(modified_ms).min((core.clock)()).to_string()));
+    }
 
     let open_rows = async || -> Result<ImportRows, Failure> {
         let body = Arc::clone(&file.body);
@@ -104,7 +110,8 @@ pub async fn apply(
 
     let mut rows = open_rows().await?;
     progress = file.register(&id, &progress).await?;
-    let rejects = path.with_file_name(REJECTS).join(format!("{}.{}.ndjson", progress.name, &id[..8]));
+    let rejects =
+        folder.join(REJECTS).join(format!("{}.{}.ndjson", progress.name.replace('/', "_"), &id[..8]));
     let mut chain = Context::new(&SHA256);
     let mut rows_read = 0;
     chain.update(progress.name.as_bytes());
@@ -122,16 +129,16 @@ pub async fn apply(
         let bytes_max = core.options.line_bytes_max;
         rows_read += batch.len() as u64;
         let salt = progress.salt.clone();
-        let events;
-        (events, chain) =
-            web::block(move || (rows_to_events(batch, settled, bytes_max, &salt, &mut chain), chain))
+        let parsed;
+        (parsed, chain) =
+            web::block(move || (parse_rows(kind, batch, settled, bytes_max, &salt, &mut chain), chain))
                 .await
                 .map_err(transient)?;
         if rows_read <= progress.rows && !row_batch.is_last {
             continue;
         }
 
-        let (rejected, created) = apply_events(core, source, events).await?;
+        let (rejected, created) = apply_rows(core, source, parsed).await?;
         progress.created += created;
         progress.rejected += rejected.len() as u64;
         if !rejected.is_empty() {
@@ -231,18 +238,19 @@ fn parse_trailer_count(line: &str, prefix: &str, suffix: &str) -> Option<u64> {
     })
 }
 
-/// A row's line, and its event.
-type RowEvent = Result<(Line, (CustomerId, Event)), Reject>;
+/// A row with its line.
+type ParsedRow = Result<(Line, SourceRow), Reject>;
 
-/// Converts rows to events, skipping the first `settled`. `chain` is the running hash of all earlier rows.
-fn rows_to_events(
+/// Parses rows, skipping the first `settled`. `chain` is the running hash of all earlier rows.
+fn parse_rows(
+    kind: SourceRows,
     rows: Vec<Result<Line, Reject>>,
     settled: u64,
     bytes_max: usize,
     salt: &str,
     chain: &mut Context,
-) -> Vec<RowEvent> {
-    let mut events = Vec::new();
+) -> Vec<ParsedRow> {
+    let mut parsed = Vec::new();
     for (ix, row) in (0..).zip(rows) {
         let text = row.as_ref().ok().and_then(|line| line.text.as_deref().ok()).unwrap_or_default();
         chain.update(text);
@@ -250,13 +258,17 @@ fn rows_to_events(
         if ix < settled {
             continue;
         }
-        events.push(row.and_then(|line| {
+        parsed.push(row.and_then(|line| {
             if is_too_long {
                 return Err(reject(
                     &line,
                     "line_too_long",
-                    format!("the event is longer than {bytes_max} bytes"),
+                    format!("the row is longer than {bytes_max} bytes"),
                 ));
+            }
+            if kind != SourceRows::Events {
+                let text = line.text.clone().unwrap_or_default();
+                return Ok((line, SourceRow::Line(text)));
             }
             let (customer, mut event) =
                 read_line(line.clone()).map_err(|error| reject(&line, error.code, error.detail))?;
@@ -267,28 +279,33 @@ fn rows_to_events(
                 }
                 event.id = hex::encode(&hash.finish().as_ref()[..12]).as_str().into();
             }
-            Ok((line, (customer, event)))
+            Ok((line, SourceRow::Event(customer, event)))
         }));
     }
-    events
+    parsed
 }
 
-/// Applies events durably. Returns the permanently rejected rows and the number of customers created.
-async fn apply_events(
+/// Applies rows durably. Returns the permanently rejected rows and the number of customers created.
+async fn apply_rows(
     core: &Core,
     source: &FolderSource,
-    rows: Vec<RowEvent>,
+    rows: Vec<ParsedRow>,
 ) -> Result<(Vec<Reject>, u64), Failure> {
     let mut waiting = Vec::new();
     let mut rejected = Vec::new();
     let mut created = 0;
+    let mut filtered = 0;
     for row in rows {
-        row.map_or_else(|reject| rejected.push(reject), |ready| waiting.push(ready));
+        match row {
+            Ok(ready) => waiting.push(ready),
+            Err(reject) if reject.code == Reject::FILTERED => filtered += 1,
+            Err(reject) => rejected.push(reject),
+        }
     }
     for attempt in 1..=ATTEMPTS_MAX {
-        let events = waiting.iter().map(|(_, event)| event.clone()).collect();
+        let rows = waiting.iter().map(|(_, row)| row.clone()).collect();
         let (statuses, newly_created) =
-            subjects::apply(core, &source.id, source.unknown_subjects, events).await;
+            subjects::apply(core, &source.id, source.reading.rows, source.unknown_subjects, rows).await;
         created += newly_created;
         let mut accepted = 0;
         let mut duplicate = 0;
@@ -313,6 +330,7 @@ async fn apply_events(
         }
     }
     metrics::count_source_records(&source.id, "refused", rejected.len() as u64);
+    metrics::count_source_records(&source.id, "filtered", filtered);
     rejected.sort_by_key(|reject| reject.line);
     Ok((rejected, created))
 }
@@ -340,10 +358,6 @@ fn write_rejects(path: &Path, offset: u64, rejected: &[Reject]) -> io::Result<u6
 fn reject(line: &Line, code: &str, detail: String) -> Reject {
     let raw = String::from_utf8_lossy(line.text.as_deref().unwrap_or_default()).into_owned();
     Reject { raw, ..Reject::new(line.index + 1, code, detail) }
-}
-
-fn file_name(path: &Path) -> String {
-    path.file_name().unwrap_or_default().to_string_lossy().into_owned()
 }
 
 pub fn refused(reason: impl std::fmt::Display) -> Failure {

@@ -12,7 +12,7 @@ use node_tables::TableError;
 use node_tables::text_format::{check_decompressed_size, open_decompressed};
 use node_web::Core;
 use playbook::base::timestamp::HOUR_MS;
-use playbook::sources::FolderSource;
+use playbook::sources::{FolderSource, SourceRows};
 use serde::{Deserialize, Serialize};
 use std::io::{self, BufReader, Read};
 use std::sync::Arc;
@@ -77,8 +77,15 @@ impl IncomingFile<'_> {
         has_undated_rows: impl AsyncFn() -> Result<bool, Failure>,
     ) -> Result<(String, Progress), Failure> {
         let mut id = self.hash(u64::MAX).await?;
+        // Rows other than events do no harm when repeated, and the same content may restore what a file in between has changed.
+        if self.source.reading.rows != SourceRows::Events {
+            id = format!("{id} {}", self.modified_ms);
+        }
         let mut existing = self.record(&id).get().await?;
-        if existing.is_none() && id != self.body.content_hash {
+        if existing.is_none()
+            && self.source.reading.rows == SourceRows::Events
+            && id != self.body.content_hash
+        {
             // Earlier releases identified a compressed file by its compressed bytes.
             existing = self.record(&self.body.content_hash).get().await?;
         }

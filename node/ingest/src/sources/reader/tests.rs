@@ -1,6 +1,7 @@
 //! Against the brokers that librdkafka brings along for tests; `tests/it/kafka/sources.rs` has a real one.
 
 use super::*;
+use crate::sources::SourceRow;
 use crate::sources::health::SourceHealth;
 use node_runtime::clock;
 use playbook::sources::BrokerAccess;
@@ -19,25 +20,27 @@ struct Customers {
 
 fn context(customers: &Arc<Customers>, store: &Arc<Memory>) -> SourceContext {
     let customers = Arc::clone(customers);
-    let apply =
-        move |_: &EventSource,
-              events: Vec<(playbook::base::customer_id::CustomerId, engine::inputs::event::Event)>| {
-            let is_away = customers
-                .away_for
-                .fetch_update(Ordering::AcqRel, Ordering::Acquire, |left| left.checked_sub(1));
-            let outcome = |(_, event): &(_, engine::inputs::event::Event)| match event.data.at("n") {
+    let apply = move |_: &EventSource, rows: Vec<SourceRow>| {
+        let is_away =
+            customers.away_for.fetch_update(Ordering::AcqRel, Ordering::Acquire, |left| left.checked_sub(1));
+        let outcome = |row: &SourceRow| {
+            let SourceRow::Event(_, event) = row else { panic!("{row:?}") };
+            match event.data.at("n") {
                 _ if is_away.is_ok() => EventStatus::Retry("nobody is there".to_owned()),
                 Some(playbook::Value::Int(n)) => {
                     customers.applied.lock().expect("a list").push(*n);
                     EventStatus::Accepted
                 }
                 _ => EventStatus::Refused(FieldError::new("bad_event_data", "n is missing")),
-            };
-            let fates: Vec<EventStatus> = events.iter().map(outcome).collect();
-            Box::pin(std::future::ready(fates)) as futures_util::future::LocalBoxFuture<'static, _>
+            }
         };
+        let fates: Vec<EventStatus> = rows.iter().map(outcome).collect();
+        Box::pin(std::future::ready(fates)) as futures_util::future::LocalBoxFuture<'static, _>
+    };
     SourceContext {
         apply: Arc::new(apply),
+        playbook: Arc::new(|| None),
+        http_authorities: node_outbound::authorities::CertificateAuthorities::default(),
         store: Arc::clone(store) as _,
         clock: clock::wall(),
         health: Arc::new(SourceHealth::default()),
@@ -74,8 +77,10 @@ fn reader_resumes_where_the_previous_one_stopped() {
         config.set("bootstrap.servers", &addresses).create().expect("a producer");
     let write = |numbers: std::ops::Range<i64>| {
         for n in numbers {
-            let value = format!("{{\"n\":{n}}}");
             let key = format!("c{}", n % 7);
+            let value =
+                serde_json::json!({"specversion": "1.0", "type": "t", "subject": key, "data": {"n": n}})
+                    .to_string();
             producer
                 .send(BaseRecord::to("usage").key(&key).payload(&value))
                 .map_err(|(error, _)| error)
@@ -83,20 +88,19 @@ fn reader_resumes_where_the_previous_one_stopped() {
         }
         producer.flush(Duration::from_secs(20)).expect("written");
     };
-    let mapping = playbook::sources::RecordMapping {
-        kind: playbook::sources::RecordType::Fixed("t".into()),
-        customer: None,
-        id: None,
-        time: None,
-        source: None,
-        data: playbook::sources::RecordData::Whole,
-    };
     let source = EventSource {
         id: "usage".into(),
         brokers: BrokerAccess { addresses: addresses.as_str().into(), tls: false, user: None },
         topic: "usage".into(),
         group: "rapport".into(),
-        mapping: Some(mapping),
+        destination: playbook::Destination::File { path: "".into() },
+        schema_registry: None,
+        reading: playbook::sources::RowReading {
+            rows: playbook::sources::SourceRows::Events,
+            filter: None,
+            mapping: playbook::Value::Null,
+        },
+        mapping: None,
         dead_letter: None,
         unknown_subjects: playbook::sources::UnknownSubjects::Create,
     };

@@ -1,0 +1,149 @@
+//! Parses and validates the mappings of a playbook's sources. Does not access their folders or topics.
+
+use crate::column_plan::records::RecordPlan;
+use crate::column_plan::{ColumnPlan, TableSchema};
+use crate::fields::{FieldKind, FieldList, RowKind, name_key};
+use crate::mapping::{Column, Mapping};
+use playbook::sources::{FolderSource, RowReading, SourceRows};
+use playbook::{Diagnostic, EventSource, Playbook, Severity};
+
+/// Placeholder event id for a row without one, until the folder reader assigns an id.
+pub const NO_ID: &str = "row-without-id";
+
+/// Parses a folder's mapping, and returns it with the fields that its rows may have.
+///
+/// # Errors
+/// Any mapping error that can be detected without a file.
+pub fn folder_mapping(source: &FolderSource, playbook: &Playbook) -> Result<(Mapping, TableSchema), String> {
+    let mapping = parse_mapping(&source.reading)?;
+    // Nodes of release 0.3 cannot read a source without it.
+    if mapping.columns.is_some() && mapping.customer.is_none() {
+        return Err("customer: name the column with the id".to_owned());
+    }
+
+    let mut schema = schema(source.reading.rows, &mapping, &source.id, playbook)?;
+    if schema.kind == RowKind::Events {
+        schema.defaults.push(("id", NO_ID.to_owned()));
+    }
+    if !mapping.names.is_empty() {
+        ColumnPlan::new(&mapping.names, &mapping, &schema)?;
+    }
+    Ok((mapping, schema))
+}
+
+/// The plan for a topic's records, or `None` if they are CloudEvents.
+pub fn record_plan(source: &EventSource, playbook: &Playbook) -> Result<Option<RecordPlan>, String> {
+    let mapping = parse_mapping(&source.reading)?;
+    if let Some(short_form) = &source.mapping {
+        return RecordPlan::from_short_form(short_form, &mapping).map(Some);
+    }
+    if mapping.columns.is_none() {
+        return Ok(None);
+    }
+
+    let rows = source.reading.rows;
+    let default_name = if rows == SourceRows::Events { &source.topic } else { &source.id };
+    let schema = schema(rows, &mapping, default_name, playbook)?;
+    if rows == SourceRows::Events && !has_field(&mapping, "type") {
+        return Err("events need a type; map a field to it, or add `constants: {type: TYPE}`".to_owned());
+    }
+    RecordPlan::new(&mapping, &schema).map(Some)
+}
+
+/// Validates the mappings of a playbook's sources. `files` are used to find the line of each error.
+pub fn check_mappings(playbook: &Playbook, files: &[(String, String)]) -> Vec<Diagnostic> {
+    let folders = playbook
+        .folders
+        .iter()
+        .map(|source| (&source.id, &source.path, folder_mapping(source, playbook).err()));
+    let topics = playbook
+        .sources
+        .iter()
+        .map(|source| (&source.id, &source.topic, record_plan(source, playbook).err()));
+
+    let mut diagnostics = Vec::new();
+    for (id, address, error) in folders.chain(topics) {
+        let Some(error) = error else { continue };
+        let find_line = |text: &str| text.lines().position(|line| line.contains(&**address));
+        let location = files.iter().find_map(|(name, text)| Some((name.clone(), find_line(text)? + 1)));
+        let (file, line) = location.unwrap_or_else(|| ("playbook".to_owned(), 1));
+        diagnostics.push(Diagnostic {
+            severity: Severity::Error,
+            file,
+            line,
+            message: format!("mapping of source {id}: {error}"),
+            fix: "correct the mapping".to_owned(),
+            tag: None,
+        });
+    }
+    diagnostics
+}
+
+fn parse_mapping(reading: &RowReading) -> Result<Mapping, String> {
+    let mapping =
+        Mapping::parse(&serde_json::to_string(&reading.mapping).map_err(|error| error.to_string())?)?;
+    Ok(Mapping { is_source: true, filter: reading.filter.clone(), ..mapping })
+}
+
+fn schema(
+    rows: SourceRows,
+    mapping: &Mapping,
+    default_name: &str,
+    playbook: &Playbook,
+) -> Result<TableSchema, String> {
+    let source = ("source", mapping.source.clone().unwrap_or_else(|| default_name.to_owned()));
+    let (kind, declared_fields, defaults) = match rows {
+        SourceRows::Events => {
+            let fields = event_fields(mapping, playbook)?;
+            (RowKind::Events, fields, vec![("specversion", "1.0".to_owned()), source])
+        }
+        SourceRows::Tags => {
+            let tags = playbook.tags.values();
+            let fields = tags.map(|tag| (tag.id.to_string(), FieldKind::from_tag_kind(tag.kind))).collect();
+            (RowKind::Tags, fields, vec![source])
+        }
+        SourceRows::Consents => {
+            check_consents(mapping)?;
+            let defaults = vec![("purpose", "marketing".to_owned()), ("channel", "any".to_owned()), source];
+            (RowKind::Consents, FieldList::default(), defaults)
+        }
+        SourceRows::Aliases => (RowKind::Aliases, FieldList::default(), Vec::new()),
+        SourceRows::Purchases => (RowKind::Purchases, FieldList::default(), Vec::new()),
+    };
+    Ok(TableSchema { kind, declared_fields, defaults, zone: playbook.tenant.import_zone.clone() })
+}
+
+fn event_fields(mapping: &Mapping, playbook: &Playbook) -> Result<FieldList, String> {
+    let kind = mapping.constants.get("type");
+    if let Some(kind) = kind.filter(|kind| !playbook.events.contains_key(kind.as_str())) {
+        return Err(format!("constants: {kind} is not a declared event type"));
+    }
+
+    let events = playbook.events.iter().filter(|(id, _)| kind.is_none_or(|kind| ***id == **kind));
+    let data = events.flat_map(|(_, event)| &event.data);
+    Ok(FieldList::from_event_fields(
+        data.map(|(name, field)| (name.to_string(), FieldKind::from_tag_kind(field.kind))),
+    ))
+}
+
+/// Nobody looks at a source's rows before they apply, so neither their state nor their time has a default.
+fn check_consents(mapping: &Mapping) -> Result<(), String> {
+    if mapping.constants.keys().any(|field| name_key(field) == "at") {
+        return Err("constants: one `at` for all rows could undo opt-outs; map a field to it".to_owned());
+    }
+    let lists_columns = mapping.columns.is_some() || !mapping.names.is_empty();
+    if lists_columns && !has_field(mapping, "state") {
+        return Err(
+            "consents need a state; map a field to it, or add `constants: {state: withdrawn}`".to_owned()
+        );
+    }
+    Ok(())
+}
+
+fn has_field(mapping: &Mapping, field: &str) -> bool {
+    let targets = mapping.listed_columns().filter_map(|name| match mapping.rule(name)? {
+        Column::Value(rule) => Some(&rule.target),
+        Column::Skip => None,
+    });
+    targets.chain(mapping.constants.keys()).chain(&mapping.names).any(|target| name_key(target) == field)
+}

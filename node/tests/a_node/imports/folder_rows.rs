@@ -1,0 +1,75 @@
+//! Folders whose files are not events, or not only wanted ones.
+
+use super::{Setup, json, start};
+use std::fs;
+
+/// A node with a second source, which reads `crm.csv` in each dated subfolder.
+fn start_with(keys: &str) -> Setup {
+    start(1, &format!("  - {{id: crm, kind: folder, path: FOLDER, pattern: '2*/crm.csv', {keys}}}\n"))
+}
+
+impl Setup {
+    fn deliver_for_day(&self, day: u64, text: &str) {
+        let subfolder = format!("2031-03-0{day}");
+        fs::create_dir(self.folder.join(&subfolder)).unwrap();
+        self.clock.advance(std::time::Duration::from_hours(24));
+        self.deliver(&format!("{subfolder}/crm.csv"), text.as_bytes(), day);
+    }
+
+    fn rejected_rows(&self) -> String {
+        let files = fs::read_dir(self.folder.join("rejects")).into_iter().flatten();
+        files.map(|file| fs::read_to_string(file.unwrap().path()).unwrap()).collect()
+    }
+}
+
+#[test]
+fn a_folder_of_consents_undoes_no_opt_out_and_rejects_none() {
+    let setup = start_with("rows: consents, unknown_subjects: reject");
+    let state = |customer: &str| setup.view(customer)["consents"][0]["state"].clone();
+    let tags = json!({"source": "crm", "set": {"age": 30}});
+    assert_eq!(setup.clients[0].json("PATCH", "/v1/customers/ann/tags", &tags).status, 200);
+
+    let grant = "customer,state,at\nann,granted,2031-01-01\n";
+    setup.deliver_for_day(1, &format!("{grant}bob,granted,2031-01-01\ncat,withdrawn,\n"));
+    assert_eq!(
+        [state("ann"), state("bob"), state("cat")],
+        [json!("granted"), json!(null), json!("withdrawn")]
+    );
+    assert!(setup.rejected_rows().contains("unknown_subject"));
+
+    setup.deliver_for_day(2, "customer,state\nann,denied\n");
+    setup.deliver_for_day(3, &format!("{grant}ann,granted,\n"));
+    assert_eq!(state("ann"), "denied");
+    assert!(setup.rejected_rows().contains("map a field to `at`"));
+}
+
+#[test]
+fn a_folder_of_tags_skips_other_rows_and_can_return_to_an_earlier_value() {
+    let columns = "{kind: skip, age: {tag: age}, day: {tag: last, with: clock}, clock: skip}";
+    let setup = start_with(&format!(
+        "rows: tags, when: 'data.kind == 1', trailer: 'T{{count}}', \
+         mapping: {{customer: id, dates: YYMMDD, columns: {columns}}}"
+    ));
+    let file =
+        |age: u32| format!("id,kind,age,day,clock\nann,1,{age},310102,093000\nbob,2,old,,\ncat,,1,,\nT3\n");
+    for (day, age) in [(1, 30), (2, 31), (3, 30)] {
+        setup.deliver_for_day(day, &file(age));
+        assert_eq!(setup.view("ann")["tags"]["age"]["value"], age, "{}", setup.source_error());
+    }
+
+    assert_eq!(setup.view("ann")["tags"]["last"]["value"], "2031-01-02T09:30:00Z");
+    assert_eq!(setup.view("bob")["revision"], 0);
+    let rejected = setup.rejected_rows();
+    assert!(rejected.contains("`when` is unknown") && !rejected.contains("bob"), "{rejected}");
+}
+
+#[test]
+fn folders_deliver_aliases_and_purchases() {
+    let setup = start_with("rows: aliases");
+    setup.deliver_for_day(1, "customer,alias\nann,+491701111111\n");
+    assert_eq!(setup.view("%2B491701111111")["customer"], "ann");
+
+    let setup = start_with("rows: purchases");
+    setup.deliver_for_day(1, "customer,product,at\nann,router,1900000000\n");
+    assert!(setup.view("ann").to_string().contains("2030-03-17"), "{}", setup.view("ann"));
+}
