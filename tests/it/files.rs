@@ -227,7 +227,7 @@ fn a_workbook_is_imported_as_a_person_sees_it_and_every_difference_is_named() {
 #[test]
 fn a_warehouse_parquet_file_reaches_its_customers() {
     let desk = ImportSetup::new(PLAYBOOK);
-    let file = format!("{TABLES}/warehouse.parquet");
+    let file = desk.file("warehouse.parquet", fs::read(format!("{TABLES}/warehouse.parquet")).unwrap());
     let import = |kind: &str, id: &str, columns: &str| {
         let mapping = desk.file("mapping.yaml", format!("customer: {id}\ncolumns: {{{columns}}}"));
         desk.run(&["import", kind, &file, "--mapping", &mapping])
