@@ -519,3 +519,26 @@ journeys:
     check("paid", Some("z"), &["b", "c"]);
     check("paid", None, &[]);
 }
+
+#[test]
+fn a_merge_keeps_a_journey_that_the_absorbed_customer_has_entered_again() {
+    const REPEATED: &str = "
+tags: [{id: age, type: int}]
+events: [{type: begin}]
+offers: [{id: pass, purpose: service, value: {clv: '1'}}]
+journeys:
+  - {id: remind, purpose: service, entry: {on: begin, reentry: 2d}, steps: [{id: pause, wait: {for: 1d}, then: end}]}
+";
+
+    let mut bob = Subject::named("bob", playbook_of(REPEATED));
+    bob.consent_all();
+    bob.event("begin", &[]);
+    advance_time(&mut bob, 3 * DAY_MS);
+    bob.event("begin", &[]);
+    assert_eq!((positions(&bob).len(), ended(&bob).len()), (1, 1));
+
+    let mut ann = consenting(REPEATED);
+    ann.now = bob.now;
+    ann.absorb(&bob);
+    assert_eq!(positions(&ann), positions(&bob));
+}
