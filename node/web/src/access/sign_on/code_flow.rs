@@ -28,6 +28,8 @@ const REFRESHES_MAX: usize = 1_000;
 pub(super) type Refreshes = HashMap<SecretHash, (Instant, Arc<OnceCell<Session>>)>;
 
 /// The tokens that a signed-in browser stores. The default is signed out.
+///
+/// Since `ClusterVersion::V3`, long ones are stored.
 #[derive(Clone, Default, Serialize, Deserialize)]
 pub struct Session {
     /// The token that authenticates requests.
