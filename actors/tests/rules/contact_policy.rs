@@ -262,6 +262,29 @@ fn before_edition_3_a_cap_reads_the_campaign_from_the_context() {
 }
 
 #[test]
+fn before_edition_3_a_cap_on_a_journey_applies_to_the_messages_of_all() {
+    for (edition, expected) in [(2, 0), (3, 1)] {
+        let text = format!(
+            "edition: {edition}
+tags: [{{id: age, type: int}}]
+events: [{{type: begin}}]
+channels: {{sms: {{kind: file, path: sms.jsonl}}}}
+offers: [{{id: pass, purpose: service, kind: info, title: Pass, value: {{clv: '1'}}}}]
+caps: [{{id: none, match: \"c.journey == 'survey'\", limit: 0, window: {{rolling: 7d}}}}]
+journeys:
+  - {{id: survey, purpose: service, entry: {{on: begin, when: 'false'}}, steps: [{{id: pause, wait: {{for: 1d}}, then: end}}]}}
+  - id: receipt
+    purpose: service
+    entry: {{on: begin}}
+    steps: [{{id: say, message: {{channel: sms, purpose: service, content: {{text: Thanks.}}}}, then: end}}]"
+        );
+        let mut ann = Subject::consenting(playbook_of(&text));
+        ann.event("begin", &[]);
+        assert_eq!(ann.customer().contacts.iter().count(), expected, "edition {edition}");
+    }
+}
+
+#[test]
 fn a_request_for_a_use_case_finds_its_offers_at_scale() {
     let text = text_with("use_cases: [{id: travel, stage: scale}]");
     let mut ann = Subject::consenting(playbook_of(&text.replace("family: travel", "use_case: travel")));

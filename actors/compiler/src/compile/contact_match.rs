@@ -59,8 +59,8 @@ fn warn_of_unknown_origin(
     for (name, _) in ORIGIN_FIELDS {
         if rule.reads_context().iter().any(|path| is_same_name(path, name)) {
             let message = format!(
-                "{label}: before edition 3, c.{name} is only a field of the request's context, so the rule misses \
-                 the {name}'s messages and can withhold others{consequence}"
+                "{label}: before edition 3, c.{name} is only a field of the request's context, so the rule can \
+                 withhold the messages of every journey{consequence}"
             );
             cx.warning(at, message, "set edition: 3, or select the messages by c.offer");
         }

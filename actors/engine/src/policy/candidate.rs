@@ -11,7 +11,7 @@ use crate::state::{Contact, ContactEntry, Customer, Revision};
 use playbook::base::arithmetic::Arithmetic;
 use playbook::base::decision_request::{DecisionRequest, Direction};
 use playbook::contact_rules::Cap;
-use playbook::fields::{ORIGIN_CAMPAIGN, STORED_CONTACT_FIELDS, is_origin_path};
+use playbook::fields::{ORIGIN_CAMPAIGN, ORIGIN_FIELDS, STORED_CONTACT_FIELDS, is_origin_path};
 use playbook::offer::Offer;
 use playbook::rules::PastResponse;
 use playbook::{Name, Playbook, Rule, RuleInputs, Scalar, TagNumber, TagValue, Timestamp};
@@ -98,8 +98,10 @@ impl<'a> Candidate<'a> {
         }
 
         let Occasion::Sending { contact, request } = self.occasion else { return false };
-        // A journey's message has no request, so nothing about it is unknown.
-        let lacks_request = request.is_none() && *contact.kind != *MESSAGE;
+        // A journey's message has no request, so only its origin is unknown, and only to rules before edition 3.
+        let is_origin_name = |path: &str| ORIGIN_FIELDS.iter().any(|(name, _)| *name == path);
+        let lacks_origin = rule.reads_context().iter().any(|path| is_origin_name(path));
+        let lacks_request = request.is_none() && (*contact.kind != *MESSAGE || lacks_origin);
         (lacks_request && rule.reads_request())
             || ContactInputs::new(contact, &self.playbook.vocabulary).has_unknown_fields()
     }
