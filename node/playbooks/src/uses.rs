@@ -96,6 +96,10 @@ pub(crate) fn names_after_entry(journey: &Journey, section: &str, playbook: &Pla
             Action::Wait(Wait { condition: WaitCondition::TimeInTag(tag), .. }) => tags.push(*tag),
             Action::SetTag { tags: values, .. } => tags.extend(values.iter().map(|(tag, _)| *tag)),
             Action::Order(step) => orders.push(step.order.clone()),
+            Action::Offer(step) => {
+                let offer = playbook.offer(&step.offer);
+                orders.extend(offer.and_then(|offer| offer.extras.as_ref()?.order.clone()));
+            }
             _ => {}
         }
     }

@@ -84,11 +84,11 @@ fn removing_or_reusing_an_item_of_any_section_is_invalid_changes_nothing_or_name
 
 #[test]
 #[ignore = "needs --long"]
-fn any_edit_of_any_item_is_invalid_changes_nothing_or_names_it() {
+fn removing_or_renaming_any_item_is_invalid_changes_nothing_or_names_it() {
     let recipes = Recipes::new();
     for (section, ids) in &recipes.ids {
         for id in ids {
-            for edit in [Edit::Remove, Edit::Rename, Edit::Reuse] {
+            for edit in [Edit::Remove, Edit::Rename] {
                 recipes.check(section, id, edit);
             }
         }
