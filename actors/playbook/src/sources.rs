@@ -70,7 +70,7 @@ pub struct RowReading {
 }
 
 crate::string_enum! {
-    /// What a source's records are.
+    /// Since `ClusterVersion::V3`: what a source's records are.
     #[derive(Clone, Copy, Debug, PartialEq, Eq)]
     pub enum SourceRows {
         Events = "events",

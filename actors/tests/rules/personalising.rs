@@ -65,7 +65,7 @@ fn texts(changes: &[(&str, &str)], purposes: &[&str]) -> Vec<String> {
     ann.decide_with(to_deliver("sms"));
     ann.event("joined", &[]);
 
-    let text = |content: &Value| content.at("text").and_then(Value::as_text).unwrap().to_owned();
+    let text = |content: &Value| content.at("text").and_then(Value::as_text).expect("a text").to_owned();
     ann.customer().outbox.waiting().map(|message| text(&message.content)).collect()
 }
 

@@ -2,10 +2,10 @@
 
 use actix_web::web;
 use bytes::Bytes;
+use engine::decision::Revision;
 use engine::profile::tags::{PatchOutcome, TagPatch};
 use engine::state::policy::overrides::OVERRIDE_TEXT_BYTES_MAX;
 use engine::state::profile::consent::{ConsentRules, PROFILING};
-use engine::decision::Revision;
 use engine::turn::{Command, Reply};
 use node_api::consent::{ConsentAnswer, ConsentBody, ConsentsAnswer, PutConsentsAnswer, StandingNoAnswer};
 use node_api::customer::{CustomerAnswer, TagsAnswer, TagsPatch};

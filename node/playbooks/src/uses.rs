@@ -91,7 +91,7 @@ pub(crate) fn names_after_entry(journey: &Journey, section: &str, playbook: &Pla
         tags.extend(rules_of(&step.action).into_iter().flat_map(Rule::reads_tags));
         match &step.action {
             Action::Wait(Wait { condition: WaitCondition::Event { kind, .. }, .. }) => {
-                events.push(kind.clone())
+                events.push(kind.clone());
             }
             Action::Wait(Wait { condition: WaitCondition::TimeInTag(tag), .. }) => tags.push(*tag),
             Action::SetTag { tags: values, .. } => tags.extend(values.iter().map(|(tag, _)| *tag)),

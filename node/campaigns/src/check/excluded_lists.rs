@@ -66,7 +66,7 @@ fn excluded_by_run(spec: &RunSpec, segment: Option<&Rule>, playbook: &Playbook) 
             Expr::InListAudience(list) if is_negated => _ = excluded.insert(*list),
             Expr::Not(inner) => conditions.push((&**inner, !is_negated)),
             Expr::All(parts) | Expr::Any(parts) => {
-                conditions.extend(parts.iter().map(|part| (part, is_negated)))
+                conditions.extend(parts.iter().map(|part| (part, is_negated)));
             }
             _ => {}
         }

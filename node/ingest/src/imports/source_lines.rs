@@ -85,7 +85,7 @@ async fn apply_as<F: ImportLines>(
         customers.insert(index, customer.clone());
         match (admit(&change), failures.get(&customer)) {
             (Admission::Never(reason), _) => {
-                statuses[index] = EventStatus::Refused(refusal("bad_time", reason.into()))
+                statuses[index] = EventStatus::Refused(refusal("bad_time", reason.into()));
             }
             (Admission::BySubject, Some(failure)) => statuses[index] = failure.clone(),
             _ => admitted.push((customer, (index as u64, change))),

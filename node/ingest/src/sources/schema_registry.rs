@@ -29,6 +29,7 @@ pub struct SchemaRegistry {
     schemas: HashMap<u32, Result<AvroSchema, String>>,
 }
 
+/// Since `ClusterVersion::V3`: the body of a schema or of an error.
 #[derive(Default, Deserialize)]
 #[serde(default)]
 struct RegistryResponse {

@@ -197,7 +197,7 @@ impl RecordPlan {
                     cells.push(&number.to_string());
                 }
                 Some(Value::Bool(flag)) if index > 0 && (!is_short_form || is_time()) => {
-                    cells.push(&flag.to_string())
+                    cells.push(&flag.to_string());
                 }
                 Some(other) => {
                     let detail = format!("{path} is {}, not a text or a whole number", other.kind());
