@@ -225,8 +225,11 @@ fn check_origins(world: &World, runs: &[Json], books: &Sums) {
         let queued = count(&messages["waiting"]) + count(&messages["sent"]) + sum(&messages["not_sent"]);
         // A message step has no decision, and a request that quiet hours defer has no offer yet.
         let offered_min = if origin.starts_with("campaign:") { count(&messages["sent"]) } else { 0 };
+        // The desk can show a journey's offer too.
+        let is_gift = |shown: &&Message| origin == "journey:renewal/gift" && shown.offer == "gift";
+        let offered_max = queued + world.books.app_impressions.iter().filter(is_gift).count() as u64;
         found.require(
-            (offered_min..=queued).contains(&count(&messages["offered"])),
+            (offered_min..=offered_max).contains(&count(&messages["offered"])),
             format_args!("{origin} must count each offer once: {messages}"),
         );
         sum(&messages["withheld"]) + queued

@@ -159,8 +159,8 @@ pub fn accept_first_offers(world: &mut World) {
             let offer = text(&first["offer"]);
             world.books.app_impressions.push(Message::new(number, "inbound", channel, offer, world.hour));
 
-            // Accepting the gift would move its journey, which only `report` books.
-            if offer != "gift" {
+            // Accepting the gift would move its journey, which only `report` books. The bill is no purchase.
+            if !matches!(offer, "gift" | "bill") {
                 accept_shown(world, number, &decision, offer);
             }
         }
