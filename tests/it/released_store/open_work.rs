@@ -5,6 +5,7 @@
 use super::frozen_clock::assert_same;
 use super::responses::RecordedResponse;
 use super::{released, replay_all};
+use crate::harness::wait::Deadline;
 use crate::harness::{Client, until};
 use serde_json::{Value as Json, json};
 use std::collections::BTreeSet;
@@ -129,6 +130,12 @@ impl OpenWork {
         let name = self.name("held");
         assert!(self.messages(&name).is_empty());
         client.send("DELETE", &format!("/v1/holds/journey:{name}"), &[], b"").ok();
+
+        // After a long pause, sending takes up to six minutes to resume.
+        let deadline = Deadline::after_s(480);
+        while self.messages(&name).is_empty() {
+            deadline.pause("the released message");
+        }
         assert_eq!(self.wait_for_text(&name), "Released");
     }
 
