@@ -26,7 +26,7 @@ const SESSION_COOKIE: &str = "rapport_session";
 /// The cookie that holds the refresh token.
 const REFRESH_COOKIE: &str = "rapport_refresh";
 /// Keeps a value within browsers' cookie size limit.
-const COOKIE_BYTES_MAX: usize = 3_800;
+pub(crate) const COOKIE_BYTES_MAX: usize = 3_800;
 /// Marks a session cookie that holds the secret of a stored session.
 const STORED_PREFIX: &str = "stored.";
 
