@@ -197,7 +197,7 @@
 # Default false.
 #channel_system_authorities: false
 
-# The client certificate for HTTP, SMTP and SMPP gateways that ask for one, a PEM file with its chain. It
+# The client certificate for gateways and Kafka brokers that ask for one, a PEM file with its chain. It
 # is read at startup. Default none.
 #channel_tls_certificate: null
 

@@ -505,6 +505,9 @@ sections! {
         /// Since `ClusterVersion::V3`.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         question_gap: Option<Text>,
+        /// The login to Kafka. That of the kind `http` is in `http`. Since `ClusterVersion::V3`.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        auth: Option<http_channel::TextMap>,
     }
     /// One of `sources`
     EventSource {
@@ -525,6 +528,9 @@ sections! {
         /// Since `ClusterVersion::V3`.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         schema_registry: Option<Text>,
+        /// Since `ClusterVersion::V3`.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        auth: Option<http_channel::TextMap>,
     }
     /// The `mapping` of a source; `data` is a field, or a map of fields
     RecordMapping {

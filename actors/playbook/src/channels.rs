@@ -96,7 +96,7 @@ pub enum Destination {
     },
     /// One record per message.
     Kafka {
-        /// If a user is set, the secret of the channel or feed is the password.
+        /// With a login, the secret of the channel or feed is its credential.
         brokers: crate::sources::BrokerAccess,
         topic: Name,
     },

@@ -60,7 +60,7 @@ impl HttpChannel {
     /// The URLs that the channel calls.
     pub fn addresses(&self) -> impl Iterator<Item = &Name> {
         let token_url = match &self.auth {
-            Some(Auth::OAuth2 { token_url, .. }) => Some(token_url),
+            Some(Auth::OAuth2(client)) => Some(&client.token_url),
             _ => None,
         };
         [&self.address].into_iter().chain(token_url)
@@ -89,7 +89,16 @@ pub enum Auth {
     /// RFC 6750.
     Bearer,
     /// An access token of RFC 6749.
-    OAuth2 { token_url: Name, client_id: Name, scope: Option<Name>, grant: Grant },
+    OAuth2(OAuthClient),
+}
+
+/// A client of an OAuth 2.0 authorization server. Its secret is one of the node's.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct OAuthClient {
+    pub token_url: Name,
+    pub id: Name,
+    pub scope: Option<Name>,
+    pub grant: Grant,
 }
 
 /// How an OAuth 2.0 client gets its access token.

@@ -6,6 +6,7 @@ pub use filter::RecordFilter;
 
 use crate::Destination;
 use crate::base::value::{Name, Value};
+use crate::http_channel::OAuthClient;
 use std::collections::BTreeMap;
 
 /// In a mapping, the path of a record's key.
@@ -95,15 +96,33 @@ pub struct BrokerAccess {
     /// Bootstrap servers: comma-separated `host:port`.
     pub addresses: Name,
     pub tls: bool,
-    /// The SASL user; `None` for no authentication.
-    pub user: Option<BrokerUser>,
+    /// `None`: the node is anonymous, or identified by its client certificate.
+    pub login: Option<BrokerLogin>,
 }
 
 impl BrokerAccess {
-    /// Whether the client needs OpenSSL: for TLS, or for SCRAM.
+    /// Whether the client needs OpenSSL: for TLS, SCRAM or OAuth.
     pub fn needs_openssl(&self) -> bool {
-        self.tls || self.user.as_ref().is_some_and(|user| user.mechanism != Mechanism::Plain)
+        match &self.login {
+            None | Some(BrokerLogin::Password(BrokerUser { mechanism: Mechanism::Plain, .. })) => self.tls,
+            Some(_) => true,
+        }
     }
+
+    pub fn oauth_client(&self) -> Option<&OAuthClient> {
+        match &self.login {
+            Some(BrokerLogin::OAuth(client)) => Some(client),
+            _ => None,
+        }
+    }
+}
+
+/// A SASL login, with the secret of its channel, feed or source.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum BrokerLogin {
+    Password(BrokerUser),
+    /// The mechanism `OAUTHBEARER`.
+    OAuth(OAuthClient),
 }
 
 /// A SASL user. The password is one of the node's secrets.

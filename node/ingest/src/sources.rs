@@ -4,13 +4,15 @@
 //! Records take the same path as events and imports over HTTP. An offset is committed once its record is durable, so a crash loses nothing;
 //! redelivered events are deduplicated by id.
 //!
-//! Reading order: decoding (`record`, `schema_registry`, `decoder`), committable offsets (`progress`), high-water marks (`marks`), a group member (`reader`) with its
-//! partitions (`assigned_partition`), `connection`, `group_events`, `dead_letters` and [`health`].
+//! Reading order: decoding (`record`, `avro`, `schema_registry`, `decoder`), committable offsets (`progress`), high-water marks (`marks`),
+//! a group member (`reader`) with its partitions (`assigned_partition`), `connection`, `group_events`, `dead_letters` and [`health`].
 
 #[cfg(feature = "kafka")]
 mod progress;
 #[cfg(feature = "kafka")]
 mod record;
+#[cfg(feature = "kafka")]
+mod avro;
 #[cfg(feature = "kafka")]
 mod schema_registry;
 #[cfg(feature = "kafka")]
@@ -37,7 +39,7 @@ use engine::inputs::event::Event;
 use futures_util::future::LocalBoxFuture;
 use health::SourceHealth;
 use node_api::limits::FieldError;
-use node_outbound::authorities::CertificateAuthorities;
+use node_outbound::kafka::ClientSettings;
 use node_runtime::jobs::{Job, JobContext, StopPhase};
 use node_runtime::routing::NodeState;
 use node_web::Core;
@@ -90,16 +92,13 @@ pub struct SourceContext {
     pub apply: ApplyRows,
     /// The active playbook, which has the types of mapped fields.
     pub playbook: Arc<dyn Fn() -> Option<Arc<Playbook>> + Send + Sync>,
-    /// The authorities that may sign a schema registry's certificate.
-    pub http_authorities: CertificateAuthorities,
     /// Stores the high-water marks.
     pub store: Arc<dyn Store>,
     pub clock: Clock,
     pub health: Arc<SourceHealth>,
     /// The directory of passwords, with one file per source.
     pub secrets_dir: Option<PathBuf>,
-    /// The authorities that may sign brokers' certificates; `None`: those of the system.
-    pub authorities: Option<PathBuf>,
+    pub kafka: ClientSettings,
     /// A larger event is refused, as it is over HTTP.
     pub event_bytes_max: usize,
 }
@@ -123,12 +122,11 @@ pub(crate) fn start_job(core: &Arc<Core>) {
             Box::pin(async move { subjects::apply(&core, &id, kind, policy, rows).await.0 })
         }),
         playbook: Arc::new(move || Some(node.playbook()?.playbook)),
-        http_authorities: core.outbound.options().authorities.clone(),
         store: Arc::clone(&core.store),
         clock: Arc::clone(&core.clock),
         health: Arc::clone(core.state::<Arc<SourceHealth>>()),
         secrets_dir: core.options.channel_secrets_dir.clone(),
-        authorities: core.options.channel_authorities.clone(),
+        kafka: core.outbound.kafka(),
         event_bytes_max: core.options.line_bytes_max,
     };
     let job = Job::continuous("sources").stops(StopPhase::BeforeHandover).draining();
@@ -200,7 +198,8 @@ impl Reader {
         let context = context.clone();
         let stop = Arc::clone(&stop_requested);
         let health = Arc::clone(&context.health);
-        let thread = std::thread::Builder::new().name(format!("source {}", source.id));
+        let thread =
+            std::thread::Builder::new().name(format!("source {}", source.id)).stack_size(avro::STACK_BYTES);
         let thread = thread.spawn(move || reader::read_source(&owned_source, &context, &stop));
         let thread = thread.map_err(|error| health.set_error(&source.id, Some(error.to_string()))).ok();
         Reader { source: source.clone(), stop_requested, thread }

@@ -90,8 +90,11 @@ impl Allowlist {
                 http.addresses().map(to_target).collect()
             }
             Destination::Kafka { brokers, .. } => {
-                let brokers = entries(&brokers.addresses).map(host_and_port);
-                brokers.map(|(host, port)| OutboundTarget::Host(host, port.unwrap_or_default())).collect()
+                let token_host =
+                    brokers.oauth_client().map(|client| OutboundTarget::from_url(&client.token_url));
+                let hosts = entries(&brokers.addresses).map(host_and_port);
+                let hosts = hosts.map(|(host, port)| OutboundTarget::Host(host, port.unwrap_or_default()));
+                token_host.into_iter().chain(hosts).collect()
             }
         }
     }

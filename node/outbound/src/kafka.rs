@@ -9,23 +9,40 @@ mod partition;
 mod record_failure;
 #[cfg(feature = "kafka")]
 mod producer;
+#[cfg(feature = "kafka")]
+pub mod tokens;
 
 #[cfg(feature = "kafka")]
 pub use producer::Kafka;
 
+use crate::authorities::CertificateAuthorities;
 use crate::message_headers::DeliveryAttempt;
+use crate::proxy::Proxies;
 use playbook::sources::BrokerAccess;
+use std::path::PathBuf;
 use std::time::Duration;
 
 /// Whether this build can send to Kafka.
 pub const BUILT: bool = cfg!(feature = "kafka");
-/// Whether this build supports TLS to Kafka, and logins that do not reveal the password.
+/// Whether this build supports TLS to Kafka, and the logins SCRAM and OAuth.
 pub const TLS_BUILT: bool = cfg!(feature = "kafka-tls");
 /// The error message of a build without TLS support.
 pub const TLS_NOT_BUILT_MESSAGE: &str =
     "this rapport was built without TLS to Kafka: build it with `--features kafka-tls`";
 /// The error message of a build without Kafka support.
 pub const NOT_BUILT_MESSAGE: &str = "this rapport was built without Kafka: build it with `--features kafka`";
+
+/// The node's settings for all its Kafka clients.
+#[derive(Clone, Debug, Default)]
+pub struct ClientSettings {
+    /// The authorities that may sign brokers' certificates; `None`: those of the system.
+    pub authorities_file: Option<PathBuf>,
+    /// The certificate for brokers that ask for one, and its key.
+    pub certificate_files: Option<(PathBuf, PathBuf)>,
+    /// For token endpoints and schema registries, as are the `proxies`.
+    pub http_authorities: CertificateAuthorities,
+    pub proxies: Proxies,
+}
 
 /// A topic to produce to.
 pub struct Topic<'a> {
@@ -46,10 +63,10 @@ pub struct Record {
 }
 
 impl Record {
-    /// Signs the record, unless the attempt's secret is the password for the topic's brokers.
+    /// Signs the record, unless the attempt's secret is a credential for the topic's brokers.
     pub fn new(topic: &Topic<'_>, customer: &str, attempt: &DeliveryAttempt<'_>) -> Self {
         // Any reader of the topic could test guesses of the password against a signature.
-        let secret = if topic.brokers.user.is_some() { None } else { attempt.secret };
+        let secret = if topic.brokers.login.is_some() { None } else { attempt.secret };
         Record {
             key: customer.to_owned(),
             headers: DeliveryAttempt { secret, ..*attempt }.headers().collect(),
@@ -65,7 +82,7 @@ pub struct Kafka;
 
 #[cfg(not(feature = "kafka"))]
 impl Kafka {
-    pub fn new(_: Option<&std::path::Path>) -> Kafka {
+    pub fn new(_: ClientSettings) -> Kafka {
         Kafka
     }
 

@@ -12,6 +12,7 @@ pub mod kafka;
 pub mod message_headers;
 pub mod http_client;
 mod blocking;
+pub mod oauth;
 pub mod parquet;
 pub mod proxy;
 pub mod secret;
@@ -33,4 +34,6 @@ pub struct GatewayOptions {
     pub authorities: CertificateAuthorities,
     /// The file that the authorities were read from, for the Kafka client. `None` if they are the system's.
     pub authorities_file: Option<PathBuf>,
+    /// The files of the client certificate and of its key, for the Kafka client.
+    pub certificate_files: Option<(PathBuf, PathBuf)>,
 }

@@ -5,11 +5,14 @@
 
 use crate::GatewayOptions;
 use crate::http_client::{HttpClient, HttpError, HttpResponse, RequestBuilder, RequestLimits};
-use crate::kafka::{Kafka, Record, Topic};
+use crate::kafka::{ClientSettings, Kafka, Record, Topic};
 use crate::message_headers::DeliveryAttempt;
+use crate::oauth::{self, AccessToken};
 use crate::proxy::Proxies;
 use crate::{blocking, secret, webhook};
 use engine::sending::dispatch_report::DispatchResult;
+use playbook::Timestamp;
+use playbook::http_channel::OAuthClient;
 use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
@@ -35,6 +38,15 @@ impl TransportSettings {
     pub fn options(&self) -> &GatewayOptions {
         &self.options
     }
+
+    pub fn kafka(&self) -> ClientSettings {
+        ClientSettings {
+            authorities_file: self.options.authorities_file.clone(),
+            certificate_files: self.options.certificate_files.clone(),
+            http_authorities: self.options.authorities.clone(),
+            proxies: self.proxies.clone(),
+        }
+    }
 }
 
 /// Sends to webhooks, files and Kafka topics, and keeps its connections between attempts.
@@ -49,7 +61,7 @@ impl Transport {
     /// Connections are opened lazily, by the first attempt.
     pub fn new(settings: Arc<TransportSettings>) -> Self {
         let http = HttpClient::new(&settings.options.authorities, settings.proxies.clone());
-        let kafka = Arc::new(Kafka::new(settings.options.authorities_file.as_deref()));
+        let kafka = Arc::new(Kafka::new(settings.kafka()));
         Transport { settings, http, kafka, secret_reads: Semaphore::new(SECRET_READS_MAX) }
     }
 
@@ -105,6 +117,17 @@ impl Transport {
             .await
     }
 
+    /// Requests an access token once.
+    pub async fn fetch_token(
+        &self,
+        client: &OAuthClient,
+        secret: &str,
+        now: Timestamp,
+        timeout: Duration,
+    ) -> Result<AccessToken, String> {
+        oauth::fetch_token(&self.http, client, secret, now, timeout).await
+    }
+
     /// Connects to the host of a URL or its template, and sends no request.
     pub async fn test_url(&self, url: &str, timeout: Duration) -> Result<(), HttpError> {
         let origin_end = url.match_indices(['/', '?']).nth(2).map_or(url.len(), |(index, _)| index);
@@ -117,9 +140,7 @@ impl Transport {
         let brokers = topic.brokers.clone();
         let timeout = topic.timeout;
         let name = topic.name.to_owned();
-        let password = secret.filter(|_| brokers.user.is_some());
-        let test =
-            move || kafka.test(&Topic { brokers: &brokers, name: &name, timeout }, password.as_deref());
+        let test = move || kafka.test(&Topic { brokers: &brokers, name: &name, timeout }, secret.as_deref());
         blocking::run(test).await.map_err(|error| error.to_string())?
     }
 

@@ -49,7 +49,7 @@ fn missing_source_feature(source: &EventSource) -> Option<String> {
     match (kafka::BUILT, kafka::TLS_BUILT || !source.brokers.needs_openssl()) {
         (false, _) => Some(format!("source {id} reads from Kafka; {}", kafka::NOT_BUILT_MESSAGE)),
         (true, false) => {
-            Some(format!("source {id} has tls or a SCRAM mechanism; {}", kafka::TLS_NOT_BUILT_MESSAGE))
+            Some(format!("source {id} has tls, auth or a SCRAM mechanism; {}", kafka::TLS_NOT_BUILT_MESSAGE))
         }
         (true, true) => None,
     }
@@ -64,7 +64,7 @@ fn missing_destination_feature(playbook: &Playbook) -> Option<String> {
     let lacks_tls = |destination: &Destination| matches!(destination, Destination::Kafka { brokers, .. } if brokers.needs_openssl() && !kafka::TLS_BUILT);
     let (name, _) =
         crate::destinations::destinations(playbook).find(|(_, destination)| lacks_tls(destination))?;
-    Some(format!("{name} has tls or a SCRAM mechanism; {}", kafka::TLS_NOT_BUILT_MESSAGE))
+    Some(format!("{name} has tls, auth or a SCRAM mechanism; {}", kafka::TLS_NOT_BUILT_MESSAGE))
 }
 
 /// The channels, including billing, and the feeds that send to Kafka.

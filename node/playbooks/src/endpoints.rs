@@ -7,9 +7,9 @@ pub(crate) mod check;
 
 use node_outbound::allowlist::{NO_HOST, NO_PATH};
 use node_runtime::options::endpoints::{Endpoint, Endpoints};
-use playbook::http_channel::{Auth, HttpChannel, Segment, Syntax, Template};
+use playbook::http_channel::{Auth, HttpChannel, OAuthClient, Segment, Syntax, Template};
 use playbook::protocols::{SmppAccount, Smtp, SmtpTls};
-use playbook::sources::BrokerAccess;
+use playbook::sources::{BrokerAccess, BrokerLogin};
 use playbook::{Destination, Name, Playbook};
 use std::sync::Arc;
 
@@ -96,10 +96,7 @@ impl Override {
             http.headers.retain(|(name, _)| &**name != "host");
         }
         match &mut http.auth {
-            Some(Auth::OAuth2 { token_url, client_id, .. }) => {
-                self.set_address(token_url, &self.endpoint.token_url, &disconnected_url());
-                set_if_some(client_id, &self.endpoint.user);
-            }
+            Some(Auth::OAuth2(client)) => self.redirect_oauth(client),
             Some(Auth::Basic { user }) => set_if_some(user, &self.endpoint.user),
             Some(Auth::Bearer) | None => {}
         }
@@ -109,9 +106,16 @@ impl Override {
         self.set_address(&mut brokers.addresses, &self.endpoint.brokers, NO_HOST);
         set_if_some(topic, &self.endpoint.topic);
         set_if_some(&mut brokers.tls, &self.endpoint.tls);
-        if let Some(user) = &mut brokers.user {
-            set_if_some(&mut user.name, &self.endpoint.user);
+        match &mut brokers.login {
+            Some(BrokerLogin::Password(user)) => set_if_some(&mut user.name, &self.endpoint.user),
+            Some(BrokerLogin::OAuth(client)) => self.redirect_oauth(client),
+            None => {}
         }
+    }
+
+    fn redirect_oauth(&self, client: &mut OAuthClient) {
+        self.set_address(&mut client.token_url, &self.endpoint.token_url, &disconnected_url());
+        set_if_some(&mut client.id, &self.endpoint.user);
     }
 
     fn redirect_smpp(&self, account: &mut SmppAccount) {

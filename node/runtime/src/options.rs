@@ -165,7 +165,7 @@ pub struct NodeOptions {
     /// Whether the system's authorities are trusted in addition to `channel_authorities`, except for Kafka.
     /// Default false.
     pub channel_system_authorities: bool,
-    /// The client certificate for HTTP, SMTP and SMPP gateways that ask for one, a PEM file with its chain. It
+    /// The client certificate for gateways and Kafka brokers that ask for one, a PEM file with its chain. It
     /// is read at startup. Default none.
     pub channel_tls_certificate: Option<PathBuf>,
     /// The private key of `channel_tls_certificate`, a PEM file. Default none.

@@ -26,7 +26,6 @@ mod parallel;
 pub mod table;
 pub mod sample;
 pub mod source;
-pub mod avro;
 pub mod list;
 pub mod ids;
 pub mod column_types;

@@ -5,7 +5,10 @@ use crate::client::{RawClient, Reply};
 use crate::{PLAYBOOK, start};
 use node::harness::TestCluster;
 use node::{AccessMode, Environment, NodeOptions, TestClock};
+use node_outbound::allowlist::{Allowlist, OutboundTarget};
+use playbook::Dictionary;
 use serde_json::{Value as Json, json};
+use std::path::Path;
 use std::sync::Arc;
 use storage::{Memory, Store};
 
@@ -50,6 +53,26 @@ fn a_source_needs_the_right_to_import_its_rows_and_allowed_hosts() {
 }
 
 #[test]
+fn a_login_to_kafka_by_oauth_needs_a_build_with_tls_and_an_allowed_token_url() {
+    let dir = tempfile::tempdir().unwrap();
+    let (node, client) =
+        start_with_auth(dir.path(), PLAYBOOK, |options| options.allowed_hosts = "127.0.0.1".into());
+    let auth = "auth: {kind: oauth2, token_url: 'http://127.0.0.2:9/token', client_id: a}";
+    let keys = format!("kind: kafka, brokers: '127.0.0.1:9', topic: a, {auth}");
+    let expected = if node_outbound::kafka::TLS_BUILT { "allowed_hosts" } else { "--features kafka" };
+    for section in [
+        format!("channels: {{app: {{kind: inbound}}, desk: {{{keys}}}}}"),
+        format!("billing: {{{keys}}}"),
+        format!("feeds: [{{id: dwh, {keys}}}]"),
+        format!("sources: [{{id: crm, group: a, {keys}}}]"),
+    ] {
+        let refused = publish(&client, ADMIN, &format!("{PLAYBOOK}{section}\n")).json();
+        assert!(refused.to_string().contains(expected), "{section}: {refused}");
+    }
+    node.stop().unwrap();
+}
+
+#[test]
 fn a_playbook_names_only_allowed_paths_and_hosts() {
     let dir = tempfile::tempdir().unwrap();
     let lake = dir.path().join("lake");
@@ -90,6 +113,19 @@ fn a_playbook_names_only_allowed_paths_and_hosts() {
     let audit = audit(&client);
     assert!(audit.contains("feed dwh to http://127.0.0.1:9/facts") && !audit.contains("s3cret"), "{audit}");
     node.stop().unwrap();
+}
+
+#[test]
+fn the_allowlist_covers_the_token_url_of_brokers() {
+    let auth = "auth: {kind: oauth2, token_url: 'https://login.example/token', client_id: a}";
+    let text = with_feed(&format!("kind: kafka, brokers: 'kafka.example:9093', topic: a, {auth}"));
+    let compiled =
+        compiler::compile::compile(&[("all.yaml".to_owned(), text)], &Dictionary::default()).unwrap();
+
+    let allowlist = Allowlist::new(Path::new("data"), "", "kafka.example");
+    let mut refused = allowlist.targets(&compiled.playbook.feeds[0].destination);
+    refused.retain(|target| allowlist.check(target).is_err());
+    assert_eq!(refused, [OutboundTarget::Host("login.example".to_owned(), 443)]);
 }
 
 #[test]

@@ -159,6 +159,7 @@ impl Core {
             allowlist: allowlist(&options),
             secrets_dir: options.channel_secrets_dir.clone(),
             authorities_file: options.channel_authorities.clone(),
+            certificate_files: options.channel_tls_certificate.clone().zip(options.channel_tls_key.clone()),
             authorities: gateway_tls(&options).map_err(NodeError::Options)?,
         };
         let (audit, audit_writer) = AuditLog::new(&store, &options.node_id, options.audit_days);

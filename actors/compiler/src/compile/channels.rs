@@ -11,6 +11,7 @@ use playbook::base::case_folding::is_same_name;
 use playbook::base::limits::CONTACT_TTL_MS;
 use playbook::base::timestamp::{HOUR_MS, MINUTE_MS};
 use playbook::base::value::Name;
+use playbook::base::version::ClusterVersion;
 use playbook::channels::{
     Adapter, BILLING, Channel, DeliveryGuarantee, Destination, PREFERRED, PreferredChannel,
 };
@@ -97,10 +98,13 @@ pub fn channels(source: &Source, cx: &mut CompileContext<'_>) -> BTreeMap<Name, 
             let message = format!("{label} has keys that belong to kind http");
             cx.error(raw.kind.at, message, "write kind: http, or remove them");
         }
+        if let Some(auth) = &raw.auth {
+            cx.require_version(auth.at, "auth with kind kafka", ClusterVersion::V3);
+        }
         // A channel can transmit its secret, and these names would resolve to the secrets of billing, feeds or sources.
         let first_word = name.split(|ch: char| !ch.is_ascii_alphanumeric()).next();
         let begins_with = |word: &str| first_word.is_some_and(|first| first.eq_ignore_ascii_case(word));
-        if matches!(kind, Kind::Http | Kind::Smpp | Kind::Smtp)
+        if (matches!(kind, Kind::Http | Kind::Smpp | Kind::Smtp) || raw.auth.is_some())
             && (name.eq_ignore_ascii_case(BILLING) || begins_with("feed") || begins_with("source"))
         {
             let fix = "choose a name that is not billing, and whose first word is not feed or source";
@@ -242,6 +246,12 @@ fn compile_destination(
     label: &str,
     cx: &mut CompileContext<'_>,
 ) -> Option<Destination> {
+    if kind != Kind::Kafka
+        && let Some(auth) = &raw.auth
+    {
+        cx.error(auth.at, format!("{label} has auth, which belongs to kind kafka"), "remove it");
+    }
+
     match kind {
         Kind::Inbound => None,
         Kind::Webhook => url(raw, label, cx).map(|url| Destination::Webhook { url }),
@@ -260,9 +270,15 @@ fn compile_destination(
                 .tls
                 .as_ref()
                 .map_or(Some(false), |tls| cx.keyword(tls, label, &[("true", true), ("false", false)]));
-            let user = super::sources::user(raw.user.as_ref(), raw.mechanism.as_ref(), label, cx);
+            let login = super::sources::login(
+                raw.user.as_ref(),
+                raw.mechanism.as_ref(),
+                raw.auth.as_ref(),
+                label,
+                cx,
+            );
             Some(Destination::Kafka {
-                brokers: BrokerAccess { addresses: brokers?, tls: tls?, user },
+                brokers: BrokerAccess { addresses: brokers?, tls: tls?, login },
                 topic: topic?,
             })
         }

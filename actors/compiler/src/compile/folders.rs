@@ -35,7 +35,8 @@ fn folder(raw: &Raw, cx: &mut CompileContext<'_>) -> Option<FolderSource> {
     let kafka_keys = [&raw.brokers, &raw.topic, &raw.group, &raw.dead_letter, &raw.user, &raw.mechanism];
     let kafka_key_positions =
         kafka_keys.into_iter().flatten().map(|text| text.at).chain(raw.tls.as_ref().map(|flag| flag.at));
-    for at in kafka_key_positions.chain(raw.schema_registry.as_ref().map(|text| text.at)) {
+    let registry_at = raw.schema_registry.as_ref().map(|text| text.at);
+    for at in kafka_key_positions.chain(registry_at).chain(raw.auth.as_ref().map(|auth| auth.at)) {
         cx.error(at, format!("{label} is a folder, and has a key of Kafka sources"), "remove it");
     }
     let key = |key: &str| raw.folder.get(key);

@@ -7,7 +7,8 @@ use crate::text::{FilePosition, nearest};
 use playbook::base::value::Name;
 use playbook::base::version::ClusterVersion;
 use playbook::http_channel::{
-    Auth, Grant, HttpChannel, IdSource, ReceiptMapping, ReplyMapping, ResponseRule, Segment, Syntax, Template,
+    Auth, Grant, HttpChannel, IdSource, OAuthClient, ReceiptMapping, ReplyMapping, ResponseRule, Segment,
+    Syntax, Template,
 };
 use playbook::placeholder::{Filter, placeholders};
 
@@ -84,6 +85,11 @@ pub fn compile(address: Name, raw: &Raw, label: &str, cx: &mut CompileContext<'_
         });
     }
     channel
+}
+
+/// Compiles the key `auth` of something other than an HTTP channel.
+pub fn auth(raw: &TextMap, label: &str, cx: &mut CompileContext<'_>) -> Option<Auth> {
+    Compiler { label, has_address: false, cx }.auth(raw)
 }
 
 fn get(map: &TextMap, key: &str) -> Option<Name> {
@@ -227,7 +233,7 @@ impl Compiler<'_, '_> {
                         self.cx,
                     );
                 }
-                Some(Auth::OAuth2 { token_url, client_id, scope: get(auth, "scope"), grant })
+                Some(Auth::OAuth2(OAuthClient { token_url, id: client_id, scope: get(auth, "scope"), grant }))
             }
         }
     }

@@ -2,15 +2,17 @@
 
 use super::channels::{brokers, topic};
 use super::context::CompileContext;
+use crate::source::http_channel::TextMap;
 use crate::source::{EventSource as Raw, RecordMapping as RawMapping, Source, Text};
 use crate::text::{FilePosition, nearest};
 use playbook::Destination;
 use playbook::base::nearest::suggest;
 use playbook::base::value::{Name, Value};
 use playbook::base::version::ClusterVersion;
+use playbook::http_channel::Auth;
 use playbook::sources::{
-    BrokerAccess, BrokerUser, EventSource, KEY_PATH, Mechanism, RecordData, RecordFilter, RecordMapping,
-    RecordType, RowReading, SourceRows, UnknownSubjects,
+    BrokerAccess, BrokerLogin, BrokerUser, EventSource, KEY_PATH, Mechanism, RecordData, RecordFilter,
+    RecordMapping, RecordType, RowReading, SourceRows, UnknownSubjects,
 };
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -68,7 +70,7 @@ fn event_source(raw: &Raw, events: &BTreeSet<&str>, cx: &mut CompileContext<'_>)
         }
         None => None,
     };
-    let user = user(raw.user.as_ref(), raw.mechanism.as_ref(), &label, cx);
+    let login = login(raw.user.as_ref(), raw.mechanism.as_ref(), raw.auth.as_ref(), &label, cx);
     let reading = row_reading(raw, &label, cx);
     check_mapping_form(raw, reading.rows, &label, cx);
     let mapping = match &raw.mapping {
@@ -79,7 +81,7 @@ fn event_source(raw: &Raw, events: &BTreeSet<&str>, cx: &mut CompileContext<'_>)
     let unknown_subjects = unknown_subjects(raw, &label, cx);
     kind?;
     let tls = raw.tls.as_ref().is_some_and(|flag| flag.value);
-    let brokers = BrokerAccess { addresses: addresses?, tls, user };
+    let brokers = BrokerAccess { addresses: addresses?, tls, login };
     let id = raw.id.value.as_str().into();
     Some(EventSource {
         id,
@@ -191,8 +193,30 @@ fn group(raw: &Raw, label: &str, cx: &mut CompileContext<'_>) -> Option<Name> {
     Some(name.into())
 }
 
-/// The user with which a source, channel or feed authenticates to its brokers.
-pub fn user(
+/// How a source, channel or feed logs in to its brokers.
+pub fn login(
+    user_name: Option<&Text>,
+    mechanism_name: Option<&Text>,
+    auth: Option<&TextMap>,
+    label: &str,
+    cx: &mut CompileContext<'_>,
+) -> Option<BrokerLogin> {
+    let Some(auth) = auth else {
+        return user(user_name, mechanism_name, label, cx).map(BrokerLogin::Password);
+    };
+    if let Some(text) = user_name.or(mechanism_name) {
+        let fix = "keep auth for OAuth, or user and mechanism for a password";
+        return cx.fail(text.at, format!("{label} has two logins"), fix);
+    }
+
+    let Auth::OAuth2(client) = super::http_channel::auth(auth, label, cx)? else {
+        let fix = "write kind: oauth2 or oauth2_jwt, or use user and mechanism for a password";
+        return cx.fail(auth.at, format!("{label}: Kafka takes auth only for OAuth"), fix);
+    };
+    Some(BrokerLogin::OAuth(client))
+}
+
+fn user(
     name: Option<&Text>,
     mechanism_name: Option<&Text>,
     label: &str,
@@ -369,6 +393,10 @@ offers: [{id: a, kind: info, channels: [app], value: {clv: \"1\"}}]
         check(&source_with("dead_letter: \"a b\""), "is not a valid topic name");
         check(&source_with("mechanism: PLAIN"), "a mechanism and no user");
         check(&source_with("user: u, mechanism: SCRAM"), "SCRAM is not known");
+        check(&source_with("auth: {kind: bearer}"), "auth only for OAuth");
+        check(&source_with("auth: {kind: oauth2, client_id: a}"), "lacks token_url");
+        check(&source_with("user: u, auth: {kind: oauth2}"), "has two logins");
+        check("- {id: a, kind: folder, path: a, auth: {kind: oauth2}}", "has a key of Kafka sources");
         check(&source_with("mapping: {customer: msisdn}"), "lacks type");
         check(&source_with("rows: tags"), "lacks columns");
         check(&source_with("mapping: {type: kind, columns: {}}"), "columns and constants exclude type");

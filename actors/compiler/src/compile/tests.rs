@@ -424,6 +424,8 @@ fn a_feed_has_the_keys_of_a_channel_of_its_kind_and_only_known_kinds_of_facts() 
     check("kind: file, path: f, every: 1m", "only with kind parquet");
     check("kind: kafka, brokers: \"k1:1\", topic: facts, tls: maybe", "maybe is not known");
     check("kind: kafka, brokers: \"k1:1\", topic: facts, mechanism: PLAIN", "add user");
+    check("kind: kafka, brokers: \"k1:1\", topic: facts, auth: {kind: bearer}", "auth only for OAuth");
+    check("kind: file, path: f, auth: {kind: bearer}", "has auth, which belongs to kind kafka");
 }
 
 #[test]

@@ -1,9 +1,9 @@
 //! Reads `channels`, the other delivery sections, and `sources`.
 
 use super::fields::Fields;
-use super::keys;
 use super::{BestHour, Channel, EventSource, Feed, OffLimits, PreferredChannel, RecordMapping, Replies};
 use super::{Blocklist, Text};
+use super::{http_channel, keys};
 use crate::text::{DiagnosticSink, Node, NodeKind};
 use std::cell::RefCell;
 use std::collections::BTreeMap;
@@ -21,7 +21,10 @@ pub(super) fn channels(node: &Node, diagnostics: &RefCell<DiagnosticSink>) -> BT
         let mut fields = Fields::open(node, &format!("channel {name}"), &keys::CHANNEL, diagnostics)?;
         let (to, to_alias) = address_source(node, &mut fields);
         let delivery = fields.text("delivery");
-        let http = super::http_channel::read(&mut fields);
+        let found_before = fields.found_count();
+        let http = http_channel::read(&mut fields);
+        let has_only_auth =
+            fields.found_count() == found_before + 1 && http.as_ref().is_some_and(|keys| keys.auth.is_some());
         let connections = fields.int("connections");
         let bounces_max = fields.number("bounces_max");
         let server = server(&mut fields);
@@ -30,24 +33,26 @@ pub(super) fn channels(node: &Node, diagnostics: &RefCell<DiagnosticSink>) -> BT
         let sms = fields.flag("sms");
         let footer = fields.text_or_map("footer");
         let question_gap = fields.text("question_gap");
-        Some((
-            name.clone(),
-            Channel {
-                to,
-                to_alias,
-                delivery,
-                connections,
-                bounces_max,
-                http,
-                server,
-                tlvs,
-                sms,
-                columns,
-                footer,
-                question_gap,
-                ..channel(fields)?
-            },
-        ))
+        let mut channel = Channel {
+            to,
+            to_alias,
+            delivery,
+            connections,
+            bounces_max,
+            http,
+            server,
+            tlvs,
+            sms,
+            columns,
+            footer,
+            question_gap,
+            ..channel(fields)?
+        };
+
+        if has_only_auth && channel.kind.value == "kafka" {
+            channel.auth = channel.http.take().and_then(|keys| keys.auth);
+        }
+        Some((name.clone(), channel))
     };
     entries.iter().filter_map(read_entry).collect()
 }
@@ -117,8 +122,13 @@ pub(super) fn default_bases(node: &Node, diagnostics: &RefCell<DiagnosticSink>) 
     entries.iter().filter_map(basis).collect()
 }
 
-/// Reads one of `channels`, or `billing`, which supports the same transports.
-pub(super) fn channel(mut fields: Fields<'_>) -> Option<Channel> {
+pub(super) fn billing(mut fields: Fields<'_>) -> Option<Channel> {
+    let auth = http_channel::auth(&mut fields);
+    Some(Channel { auth, ..channel(fields)? })
+}
+
+/// Reads the keys that `channels` and `billing` share.
+fn channel(mut fields: Fields<'_>) -> Option<Channel> {
     let transport = read_transport(&mut fields);
     let provider = fields.text("provider");
     let in_flight = fields.int("in_flight");
@@ -136,7 +146,8 @@ pub(super) fn feed(fields: &mut Fields<'_>) -> Option<Feed> {
     let transport = read_transport(fields);
     let parallel = fields.flag("parallel");
     let every = fields.text("every");
-    Some(Feed { id: id?, types, way: transport?, parallel, every })
+    let auth = http_channel::auth(fields);
+    Some(Feed { id: id?, types, way: Channel { auth, ..transport? }, parallel, every })
 }
 
 /// Reads the destination, timeout and retry keys that channels and feeds share.
@@ -174,6 +185,7 @@ pub(super) fn event_source(fields: &mut Fields<'_>) -> Option<EventSource> {
     let [brokers, topic, group, dead_letter, user, mechanism] =
         ["brokers", "topic", "group", "dead_letter", "user", "mechanism"].map(|key| fields.text(key));
     let tls = fields.flag("tls");
+    let auth = http_channel::auth(fields);
     let mapping = fields.inner("mapping").map(record_mapping);
     let [unknown_subjects, rows, schema_registry] =
         ["unknown_subjects", "rows", "schema_registry"].map(|key| fields.text(key));
@@ -204,6 +216,7 @@ pub(super) fn event_source(fields: &mut Fields<'_>) -> Option<EventSource> {
         rows,
         when,
         schema_registry,
+        auth,
     })
 }
 

@@ -34,10 +34,7 @@ pub(super) fn read(fields: &mut Fields<'_>) -> Option<HttpKeys> {
         method: fields.text("method"),
         headers: fields.expressions("headers"),
         body: fields.text("body"),
-        auth: texts(
-            fields.inner("auth"),
-            &["kind", "user", "token_url", "client_id", "client_auth", "scope"],
-        ),
+        auth: auth(fields),
         success: fields.inner("success").map(rule),
         retry: fields.inner("retry").map(rule),
         bounce: fields.inner("bounce").map(rule),
@@ -48,6 +45,11 @@ pub(super) fn read(fields: &mut Fields<'_>) -> Option<HttpKeys> {
         replies: texts(fields.inner("replies"), &["each", "address", "text", "id", "response"]),
     };
     (fields.found_count() > found_before).then_some(keys)
+}
+
+/// The key `auth`, which Kafka's channels, feeds and sources have too.
+pub(super) fn auth(fields: &mut Fields<'_>) -> Option<TextMap> {
+    texts(fields.inner("auth"), &["kind", "user", "token_url", "client_id", "client_auth", "scope"])
 }
 
 fn texts(fields: Option<Fields<'_>>, keys: &[&'static str]) -> Option<TextMap> {

@@ -314,6 +314,8 @@ keys! {
         "user": Text;
         /// The SASL mechanism.
         "mechanism": OneOf(&["PLAIN", "SCRAM-SHA-256", "SCRAM-SHA-512"]) => "PLAIN";
+        /// With `kafka`: [login by OAuth](../../how-to/read-from-kafka.md#sasl-and-tls), with the keys of a channel's `auth`.
+        "auth": Object(&HTTP_AUTH), since(ClusterVersion::V3);
         /// Whether the brokers use TLS.
         "tls": Flag => false;
         /// Required with `folder`: the folder, below the data directory or in `allowed_paths`.
@@ -1169,7 +1171,7 @@ keys! {
         "headers": Map(&Expression), title("map of templates");
         /// With `http`: the request's body. Default: the JSON that a webhook gets, or nothing for `GET` and `DELETE`.
         "body": Text, title("template");
-        /// With `http`: authentication with the channel's secret.
+        /// With `http`: authentication with the channel's secret. With `kafka`: [login by OAuth](../../how-to/read-from-kafka.md#sasl-and-tls).
         "auth": Object(&HTTP_AUTH);
         /// With `http`: the responses that mean "sent". Default: any 2xx.
         "success": Object(&HTTP_RULE);
@@ -1282,7 +1284,7 @@ keys! {
     }
 
     HTTP_AUTH {
-        /// The channel's secret is the password, the token, the client secret, or the private key.
+        /// The secret is the password, the token, the client secret, or the private key. Kafka takes only `oauth2` and `oauth2_jwt`.
         "kind": OneOf(&["basic", "bearer", "oauth2", "oauth2_jwt"]), required;
         /// With `basic`: the user name.
         "user": Text;
@@ -1388,6 +1390,8 @@ keys! {
         "user": Text;
         /// With `kafka` and `user`: the SASL mechanism.
         "mechanism": OneOf(&["PLAIN", "SCRAM-SHA-256", "SCRAM-SHA-512"]) => "PLAIN";
+        /// With `kafka`: [login by OAuth](../../how-to/read-from-kafka.md#sasl-and-tls), with the keys of a channel's `auth`.
+        "auth": Object(&HTTP_AUTH), since(ClusterVersion::V3);
         /// How long one attempt may take, 60s at most.
         "timeout": Text, title("duration") => "10s";
         /// Concurrent attempts on each node. With `file` and `kafka` at most 64.
@@ -1425,6 +1429,8 @@ keys! {
         "user": Text;
         /// With `kafka` and `user`: the SASL mechanism.
         "mechanism": OneOf(&["PLAIN", "SCRAM-SHA-256", "SCRAM-SHA-512"]) => "PLAIN";
+        /// With `kafka`: [login by OAuth](../../how-to/read-from-kafka.md#sasl-and-tls), with the keys of a channel's `auth`.
+        "auth": Object(&HTTP_AUTH), since(ClusterVersion::V3);
         /// How long one attempt may take, 60s at most.
         "timeout": Text, title("duration") => "10s";
         /// From a failed attempt to the next. Doubles with each further failure.

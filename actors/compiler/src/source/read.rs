@@ -112,7 +112,7 @@ fn section(name: &str, node: &Node, source: &mut Source, diagnostics: &RefCell<D
         "purposes" => source.default_bases = channels::default_bases(node, diagnostics),
         "best_hour" => source.best_hour = channels::best_hour(node, diagnostics),
         "replies" => source.replies = channels::replies(node, diagnostics),
-        "billing" => source.billing = Fields::section(node, name, diagnostics).and_then(channels::channel),
+        "billing" => source.billing = Fields::section(node, name, diagnostics).and_then(channels::billing),
         "feeds" => source.feeds.extend(list("feed").read(channels::feed)),
         "off_limits" => source.off_limits = channels::off_limits(node, diagnostics),
         "preferred_channel" => {

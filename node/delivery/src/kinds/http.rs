@@ -145,7 +145,7 @@ impl Http {
     ) -> Result<Option<(&'static str, String)>, SendOutcome> {
         let Some(auth) = &self.channel.auth else { return Ok(None) };
         let secret = match auth {
-            Auth::OAuth2 { grant: Grant::Jwt, .. } => {
+            Auth::OAuth2(client) if client.grant == Grant::Jwt => {
                 read_secret_text(outgoing, &outgoing.message.channel).await?
             }
             _ => read_secret(outgoing, "secret").await?,
@@ -154,15 +154,8 @@ impl Http {
         Ok(Some(match auth {
             Auth::Basic { user } => ("Basic", BASE64_STANDARD.encode(format!("{user}:{secret}"))),
             Auth::Bearer => ("Bearer", secret.clone()),
-            Auth::OAuth2 { token_url, client_id, scope, grant } => {
-                let client = oauth::Client {
-                    token_url,
-                    id: client_id,
-                    secret,
-                    scope: scope.as_deref(),
-                    grant: *grant,
-                };
-                ("Bearer", self.tokens.get(&client, outgoing).await.map_err(SendOutcome::not_sent)?)
+            Auth::OAuth2(client) => {
+                ("Bearer", self.tokens.get(client, secret, outgoing).await.map_err(SendOutcome::not_sent)?)
             }
         }))
     }

@@ -4,11 +4,13 @@
 
 use crate::sources::record::SourceRecord;
 use node_api::limits::FieldError;
-use rdkafka::client::ClientContext;
+use node_outbound::kafka::tokens::TokenSource;
+use rdkafka::client::{ClientContext, OAuthToken};
 use rdkafka::config::{ClientConfig, RDKafkaLogLevel};
 use rdkafka::error::{KafkaError, KafkaResult, RDKafkaErrorCode};
 use rdkafka::message::{Header, OwnedHeaders};
 use rdkafka::producer::{BaseRecord, DeliveryResult, ProducerContext, ThreadedProducer};
+use std::error::Error;
 use std::sync::mpsc::{Receiver, SyncSender, sync_channel};
 use std::time::Duration;
 use tracing::debug;
@@ -37,7 +39,13 @@ pub struct DeadLetterProducer {
 
 impl DeadLetterProducer {
     /// `source_topic` is the topic that the records came from.
-    pub fn new(config: &ClientConfig, source: &str, source_topic: &str, topic: &str) -> KafkaResult<Self> {
+    pub fn new(
+        config: &ClientConfig,
+        tokens: TokenSource,
+        source: &str,
+        source_topic: &str,
+        topic: &str,
+    ) -> KafkaResult<Self> {
         let mut config = config.clone();
         config
             .set("acks", "all")
@@ -45,7 +53,7 @@ impl DeadLetterProducer {
             .set("message.max.bytes", RECORD_BYTES_MAX)
             .set("topic.metadata.propagation.max.ms", "1000")
             .set("linger.ms", "5");
-        let producer = config.create_with_context(DeadLetterContext)?;
+        let producer = config.create_with_context(DeadLetterContext { tokens })?;
         let [source, source_topic, topic] = [source, source_topic, topic].map(str::to_owned);
         Ok(DeadLetterProducer { producer, source, source_topic, topic })
     }
@@ -108,9 +116,17 @@ fn is_too_large(error: &KafkaError) -> bool {
 }
 
 /// Forwards delivery reports to the waiting writer.
-struct DeadLetterContext;
+struct DeadLetterContext {
+    tokens: TokenSource,
+}
 
 impl ClientContext for DeadLetterContext {
+    const ENABLE_REFRESH_OAUTH_TOKEN: bool = true;
+
+    fn generate_oauth_token(&self, _config: Option<&str>) -> Result<OAuthToken, Box<dyn Error>> {
+        self.tokens.generate()
+    }
+
     fn log(&self, _level: RDKafkaLogLevel, facility: &str, text: &str) {
         debug!(about = facility, text, "librdkafka");
     }

@@ -3,14 +3,16 @@
 //! They are only recorded, except that the settled offset of a revoked partition is committed before its release, and that an assigned
 //! partition is resumed.
 
+use node_outbound::kafka::tokens::TokenSource;
 use parking_lot::{Mutex, MutexGuard};
-use rdkafka::client::ClientContext;
+use rdkafka::client::{ClientContext, OAuthToken};
 use rdkafka::config::RDKafkaLogLevel;
 use rdkafka::consumer::{BaseConsumer, CommitMode, Consumer, ConsumerContext, Rebalance};
 use rdkafka::error::{KafkaError, KafkaResult, RDKafkaErrorCode};
 use rdkafka::statistics::Statistics;
 use rdkafka::topic_partition_list::{Offset, TopicPartitionList};
 use std::collections::BTreeMap;
+use std::error::Error;
 use tracing::debug;
 
 /// Partitions assigned or revoked in a rebalance.
@@ -34,16 +36,28 @@ pub(super) struct GroupUpdates {
     pub last_connection_error: Option<String>,
 }
 
-#[derive(Default)]
-pub(super) struct GroupEvents(Mutex<GroupUpdates>);
+pub(super) struct GroupEvents {
+    updates: Mutex<GroupUpdates>,
+    tokens: TokenSource,
+}
 
 impl GroupEvents {
+    pub fn new(tokens: TokenSource) -> GroupEvents {
+        GroupEvents { updates: Mutex::default(), tokens }
+    }
+
     pub fn updates(&self) -> MutexGuard<'_, GroupUpdates> {
-        self.0.lock()
+        self.updates.lock()
     }
 }
 
 impl ClientContext for GroupEvents {
+    const ENABLE_REFRESH_OAUTH_TOKEN: bool = true;
+
+    fn generate_oauth_token(&self, _config: Option<&str>) -> Result<OAuthToken, Box<dyn Error>> {
+        self.tokens.generate()
+    }
+
     fn log(&self, _level: RDKafkaLogLevel, facility: &str, text: &str) {
         debug!(about = facility, text, "librdkafka");
     }

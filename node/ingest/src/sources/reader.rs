@@ -110,11 +110,12 @@ impl<'a> GroupMember<'a> {
         let describe = |error: KafkaError| error.to_string();
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
         let runtime = runtime.map_err(|error| format!("no runtime: {error}"))?;
-        let mut config = client_config(source, context)?;
+        let (mut config, tokens) = client_config(source, context)?;
         let dead_letters = match &source.dead_letter {
-            Some(topic) => {
-                Some(DeadLetterProducer::new(&config, &source.id, &source.topic, topic).map_err(describe)?)
-            }
+            Some(topic) => Some(
+                DeadLetterProducer::new(&config, tokens.clone(), &source.id, &source.topic, topic)
+                    .map_err(describe)?,
+            ),
             None => None,
         };
         config
@@ -129,7 +130,7 @@ impl<'a> GroupMember<'a> {
             .set("statistics.interval.ms", STATISTICS_MS)
             .set("topic.metadata.refresh.interval.ms", METADATA_MS);
         let consumer: BaseConsumer<GroupEvents> =
-            config.create_with_context(GroupEvents::default()).map_err(describe)?;
+            config.create_with_context(GroupEvents::new(tokens)).map_err(describe)?;
         consumer.subscribe(&[&source.topic]).map_err(describe)?;
         let partitions = BTreeMap::new();
         let commit_at = Instant::now() + COMMIT_INTERVAL;

@@ -4,6 +4,7 @@
 //! record therefore yields the same event. Independent of the Kafka client.
 
 use crate::sources::progress::PartitionRecord;
+use crate::sources::schema_registry::split_prefix;
 use engine::inputs::event::Event;
 use node_api::event::{CloudEvent, EventData, is_json};
 use node_api::limits::FieldError;
@@ -11,9 +12,6 @@ use node_api::strict;
 use node_api::strict::JsonError;
 use playbook::base::customer_id::CustomerId;
 use playbook::{Timestamp, Value};
-
-/// The prefix that Confluent's serialisers write before JSON: a zero byte and a four-byte schema id.
-const SCHEMA_PREFIX_BYTES: usize = 5;
 
 /// An owned copy of a Kafka record.
 #[derive(Clone, Debug, Default)]
@@ -101,12 +99,11 @@ impl SourceRecord {
         })
     }
 
-    /// The value, which has to be JSON.
+    /// The value, which has to be JSON. Confluent's serialisers write a schema's id before it.
     fn json(&self) -> Result<&[u8], FieldError> {
         match self.value.as_deref() {
             None | Some([]) => Err(bad_event("the record has no value".to_owned())),
-            Some([0, rest @ ..]) if rest.len() >= SCHEMA_PREFIX_BYTES => Ok(&rest[SCHEMA_PREFIX_BYTES - 1..]),
-            Some(value) => Ok(value),
+            Some(value) => Ok(split_prefix(value).map_or(value, |(_, json)| json)),
         }
     }
 

@@ -1,10 +1,9 @@
 //! Fetches and caches the writers' schemas of Avro records, by the API and the record prefix of Confluent's schema registry.
 
 use super::SourceContext;
+use super::avro::AvroSchema;
 use node_outbound::http_client::{HttpClient, Request, RequestLimits, StatusCode};
-use node_outbound::proxy::Proxies;
 use node_outbound::secret;
-use node_tables::avro::AvroSchema;
 use playbook::Value;
 use serde::Deserialize;
 use std::collections::HashMap;
@@ -43,7 +42,7 @@ impl SchemaRegistry {
     pub fn new(url: &str, source: &str, context: &SourceContext) -> SchemaRegistry {
         SchemaRegistry {
             url: url.trim_end_matches('/').to_owned(),
-            client: HttpClient::new(&context.http_authorities, Proxies::from_env()),
+            client: HttpClient::new(&context.kafka.http_authorities, context.kafka.proxies.clone()),
             secret_name: format!("registry-{source}"),
             secrets_dir: context.secrets_dir.clone(),
             schemas: HashMap::new(),

@@ -11,17 +11,18 @@ mod batches;
 use super::access::client_config;
 use super::partition::partition_of;
 use super::record_failure::RecordFailure;
-use super::{Record, Topic};
+use super::tokens::TokenSource;
+use super::{ClientSettings, Record, Topic};
 use crate::message_headers::DeliveryAttempt;
 use engine::sending::dispatch_report::DispatchResult;
 use parking_lot::Mutex;
 use playbook::sources::BrokerAccess;
-use rdkafka::client::ClientContext;
+use rdkafka::client::{ClientContext, OAuthToken};
 use rdkafka::config::RDKafkaLogLevel;
 use rdkafka::error::{KafkaError, RDKafkaErrorCode};
 use rdkafka::message::{Header, OwnedHeaders};
 use rdkafka::producer::{BaseRecord, DeliveryResult, Producer as _, ProducerContext, ThreadedProducer};
-use std::path::{Path, PathBuf};
+use std::error::Error;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::mpsc::{Receiver, SyncSender, sync_channel};
@@ -42,14 +43,13 @@ const LEADER_CACHE_TTL: Duration = Duration::from_secs(1);
 /// its first record.
 #[derive(Default)]
 pub struct Kafka {
-    authorities: Option<PathBuf>,
+    settings: ClientSettings,
     producer: Mutex<Option<Arc<Producer>>>,
 }
 
 impl Kafka {
-    /// Trusts the authorities of this file, else those of the system.
-    pub fn new(authorities: Option<&Path>) -> Kafka {
-        Kafka { authorities: authorities.map(Path::to_owned), producer: Mutex::default() }
+    pub fn new(settings: ClientSettings) -> Kafka {
+        Kafka { settings, producer: Mutex::default() }
     }
 
     /// Produces a record and returns its delivery result.
@@ -83,7 +83,7 @@ impl Kafka {
         secret: Option<&[u8]>,
         batching: Batching,
     ) -> Result<Arc<Producer>, String> {
-        let password = topic.brokers.user.as_ref().and(secret);
+        let password = topic.brokers.login.as_ref().and(secret);
         let mut cached = self.producer.lock();
         if let Some(producer) = cached.as_ref()
             && producer.is_usable_for(topic)
@@ -92,7 +92,7 @@ impl Kafka {
         {
             return Ok(Arc::clone(producer));
         }
-        let producer = Arc::new(Producer::new(topic, self.authorities.as_deref(), password, batching)?);
+        let producer = Arc::new(Producer::new(topic, &self.settings, password, batching)?);
         *cached = Some(Arc::clone(&producer));
         Ok(producer)
     }
@@ -123,12 +123,12 @@ struct Producer {
 impl Producer {
     fn new(
         topic: &Topic<'_>,
-        authorities: Option<&Path>,
+        settings: &ClientSettings,
         password: Option<&[u8]>,
         batching: Batching,
     ) -> Result<Self, String> {
         let phase_timeout = half(topic.timeout);
-        let mut config = client_config(topic.brokers, authorities, password)?;
+        let (mut config, tokens) = client_config(topic.brokers, settings, password)?;
         match batching {
             Batching::Off => config
                 .set("message.timeout.ms", phase_timeout.as_millis().to_string())
@@ -150,7 +150,7 @@ impl Producer {
             // Fail immediately for an unknown topic.
             .set("topic.metadata.propagation.max.ms", "0")
             .set("reconnect.backoff.max.ms", RECONNECT_MS_MAX)
-            .create_with_context(ProducerEvents::default())
+            .create_with_context(ProducerEvents { tokens, ..ProducerEvents::default() })
             .map_err(|error| error.to_string())?;
         Ok(Producer {
             brokers: topic.brokers.clone(),
@@ -165,7 +165,14 @@ impl Producer {
 
     /// Whether the producer can be reused. The playbook may have changed the destination, and librdkafka may have hit a fatal error.
     fn is_usable_for(&self, topic: &Topic<'_>) -> bool {
+        let events = self.inner.client().context();
+        // librdkafka would present a token that the brokers have rejected until its renewal is due.
+        let is_token_rejected = self.brokers.oauth_client().is_some()
+            && events.has_auth_failed.load(Ordering::Relaxed)
+            && events.tokens.last_error().is_none();
+
         self.inner.client().fatal_error().is_none()
+            && !is_token_rejected
             && self.brokers == *topic.brokers
             && self.topic == topic.name
             && self.phase_timeout == half(topic.timeout)
@@ -246,7 +253,7 @@ impl Producer {
             format!(
                 "no broker of {} answers: {error}{}",
                 self.brokers.addresses,
-                client.context().auth_failure_hint()
+                client.context().auth_failure_hint(&self.brokers)
             )
         })?;
         let topic = metadata.topics().iter().find(|topic| topic.name() == self.topic);
@@ -286,14 +293,23 @@ struct ProducerEvents {
     leaders: Mutex<Option<(Instant, Arc<[bool]>)>>,
     /// Whether a TLS handshake or a login has failed since the brokers last answered.
     has_auth_failed: AtomicBool,
+    tokens: TokenSource,
 }
 
 impl ProducerEvents {
-    fn auth_failure_hint(&self) -> &'static str {
-        if self.has_auth_failed.load(Ordering::Relaxed) {
-            "; the TLS handshake or the login failed: check channel_authorities, user, mechanism and the secret"
-        } else {
-            ""
+    fn auth_failure_hint(&self, brokers: &BrokerAccess) -> String {
+        match self.tokens.last_error() {
+            Some(reason) => format!("; {reason}"),
+            None if self.has_auth_failed.load(Ordering::Relaxed) => {
+                let keys =
+                    "channel_authorities, channel_tls_certificate, user, mechanism, auth and the secret";
+                format!("; the TLS handshake or the login failed: check {keys}")
+            }
+            // In TLS 1.3, a broker that rejects the certificate disconnects after the handshake.
+            None if brokers.tls && brokers.login.is_none() => {
+                "; if they require a client certificate, check channel_tls_certificate".to_owned()
+            }
+            None => String::new(),
         }
     }
 
@@ -317,6 +333,12 @@ impl ProducerEvents {
 }
 
 impl ClientContext for ProducerEvents {
+    const ENABLE_REFRESH_OAUTH_TOKEN: bool = true;
+
+    fn generate_oauth_token(&self, _config: Option<&str>) -> Result<OAuthToken, Box<dyn Error>> {
+        self.tokens.generate()
+    }
+
     fn log(&self, _level: RDKafkaLogLevel, facility: &str, text: &str) {
         debug!(about = facility, text, "librdkafka");
     }
@@ -363,7 +385,7 @@ mod tests {
     }
 
     fn plaintext_access(addresses: &str) -> BrokerAccess {
-        BrokerAccess { addresses: addresses.into(), tls: false, user: None }
+        BrokerAccess { addresses: addresses.into(), tls: false, login: None }
     }
 
     fn send(kafka: &Kafka, brokers: &str, name: &str) -> DispatchResult {

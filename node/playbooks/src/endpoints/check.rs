@@ -20,6 +20,9 @@ pub fn warnings(options: &NodeOptions, playbook: &Playbook) -> Vec<String> {
             Destination::File { .. } => &["path", "node"],
             Destination::Webhook { .. } => &["url"],
             Destination::Http(_) => &["url", "token_url", "user"],
+            Destination::Kafka { brokers, .. } if brokers.oauth_client().is_some() => {
+                &["token_url", "brokers", "topic", "group", "dead_letter", "tls", "user"]
+            }
             Destination::Kafka { .. } => &["brokers", "topic", "group", "dead_letter", "tls", "user"],
             Destination::Smpp(_) => &["host", "port", "failover_host", "failover_port", "tls", "user"],
             Destination::Smtp(_) => &["host", "port", "tls", "user"],

@@ -26,7 +26,13 @@ feeds:
   - {id: dwh, kind: webhook, url: "http://real.example/facts"}
   - {id: lake, kind: parquet, path: real}
 sources:
-  - {id: usage, kind: kafka, brokers: "real.example:9092", topic: a, group: a, dead_letter: real}
+  - id: usage
+    kind: kafka
+    brokers: "real.example:9092"
+    topic: a
+    group: a
+    dead_letter: real
+    auth: {kind: oauth2, token_url: "https://real.example/token", client_id: a}
   - {id: files, kind: folder, path: real-in, mapping: {constants: {type: recharge}}}
 "#;
 
@@ -56,17 +62,17 @@ fn addresses(playbook: &Playbook) -> Vec<String> {
 #[test]
 fn no_address_of_production_is_left_in_a_staging_playbook() {
     let partial = "endpoints: {channels: {api: {url: 'http://test'}, sms: {host: test}, mail: {port: 1}, queue: {topic: b}}}";
-    for (endpoints, disconnected) in [("", 12), (partial, 10)] {
+    for (endpoints, disconnected) in [("", 13), (partial, 11)] {
         let (playbook, warnings) = apply(&format!("staging: true\n{endpoints}"));
         let all = format!("{playbook:#?}");
         assert_eq!(all.lines().find(|line| line.contains("real")), None);
         assert_eq!(playbook.id, apply("").0.id);
         assert_eq!(warnings.len(), disconnected, "{warnings:#?}");
-        assert!(
-            warnings
-                .iter()
-                .any(|warning| warning.contains("channel api") && warning.contains("its token_url"))
-        );
+        for owner in ["channel api", "source usage"] {
+            assert!(
+                warnings.iter().any(|warning| warning.contains(owner) && warning.contains("its token_url"))
+            );
+        }
     }
 }
 
@@ -92,7 +98,7 @@ endpoints:
     queue: {brokers: 'test:4', topic: b}
   billing: {url: 'http://test/billing'}
   feeds: {dwh: {url: 'http://test'}, lake: {path: lake}}
-  sources: {usage: {brokers: 'test:5', group: b}, files: {path: in}}
+  sources: {usage: {brokers: 'test:5', group: b, token_url: 'http://test/token'}, files: {path: in}}
 ",
     );
     assert_eq!(warnings, [""; 0]);

@@ -6,6 +6,10 @@ use crate::playbooks::active;
 use playbook::base::version::ClusterVersion;
 use serde_json::{Value as Json, json};
 
+/// For playbooks that are never activated.
+const KAFKA: &str = "kind: kafka, brokers: '127.0.0.1:9', topic: a";
+const OAUTH: &str = "auth: {kind: oauth2, token_url: 'http://127.0.0.1:9/token', client_id: a}";
+
 /// Add a row for each new feature, and delete it once its release is the previous one. After finalising they are used in this order, and
 /// their changes accumulate.
 const FEATURES: &[Feature] = &[
@@ -132,6 +136,37 @@ const FEATURES: &[Feature] = &[
     },
     Feature {
         since: ClusterVersion::V3,
+        keyword: "schema_registry",
+        request: |client| {
+            let keys = "schema_registry: 'http://127.0.0.1:9', mapping: {type: kind}";
+            store_playbook(client, &format!("sources: [{{id: crm, group: a, {KAFKA}, {keys}}}]"))
+        },
+    },
+    Feature {
+        since: ClusterVersion::V3,
+        keyword: "auth",
+        request: |client| {
+            store_playbook(client, &format!("sources: [{{id: crm, group: a, {KAFKA}, {OAUTH}}}]"))
+        },
+    },
+    Feature {
+        since: ClusterVersion::V3,
+        keyword: "auth",
+        request: |client| store_playbook(client, &format!("feeds: [{{id: dwh, {KAFKA}, {OAUTH}}}]")),
+    },
+    Feature {
+        since: ClusterVersion::V3,
+        keyword: "auth",
+        request: |client| store_playbook(client, &format!("billing: {{{KAFKA}, {OAUTH}}}")),
+    },
+    Feature {
+        since: ClusterVersion::V3,
+        // Release 0.3 knows a channel's `auth`, and says only that it belongs to another kind.
+        keyword: "kind",
+        request: |client| store_playbook(client, &format!("channels: {{queue: {{{KAFKA}, {OAUTH}}}}}")),
+    },
+    Feature {
+        since: ClusterVersion::V3,
         keyword: "footer",
         request: |client| {
             store_playbook(client, "channels: {post: {kind: file, path: post.ndjson, footer: Reply STOP}}")
@@ -210,7 +245,9 @@ pub fn assert_refused_by_new_node(client: &Client, version: ClusterVersion) {
 pub fn assert_accepted(client: &Client, version: ClusterVersion) {
     for feature in added_in(version) {
         let reply = (feature.request)(client);
-        assert!(reply.status < 300, "{}: {reply}", feature.keyword);
+        // A missing build feature is reported only for a playbook that has compiled.
+        let is_not_built = reply.to_string().contains("not_built");
+        assert!(reply.status < 300 || is_not_built, "{}: {reply}", feature.keyword);
     }
 }
 

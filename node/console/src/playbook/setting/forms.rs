@@ -357,6 +357,12 @@ pub(super) const CHANNEL_KINDS: &[(&str, &str, &[Group])] = &[
             ("user", "User", Text, ""),
             ("mechanism", "SASL mechanism", Text, "PLAIN, SCRAM-SHA-256 or SCRAM-SHA-512."),
         ]),
+        ("OAuth, instead of a user", &[
+            ("auth.kind", "Scheme", Optional(Fixed(&[("oauth2", "OAuth 2.0"), ("oauth2_jwt", "OAuth 2.0 with a JWT")])), ""),
+            ("auth.token_url", "OAuth token endpoint", Text, ""),
+            ("auth.client_id", "OAuth client ID", Text, ""),
+            ("auth.scope", "OAuth scopes", Text, ""),
+        ]),
         SENDING,
     ]),
     ("file", "File", &[

@@ -2,7 +2,7 @@
 
 use engine::effects::outbound::OutboundMessage;
 use node_api::value::{at_path, plain_text};
-use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
+use node_outbound::oauth::percent_encoded;
 use playbook::Timestamp;
 use playbook::base::customer_id::CustomerId;
 use playbook::http_channel::{Escape, Segment, Template};
@@ -11,8 +11,6 @@ use playbook::text_message::{TextMessageLength, text_message};
 use serde_json::Value as Json;
 use std::collections::BTreeMap;
 
-/// Everything but the unreserved characters of RFC 3986.
-const RESERVED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_').remove(b'~');
 /// Four weeks, the most that Firebase Cloud Messaging accepts.
 const TTL_SECONDS_MAX: i64 = 28 * 86_400;
 
@@ -74,10 +72,6 @@ impl PlaceholderValues {
         }
         Ok(text)
     }
-}
-
-pub(super) fn percent_encoded(text: &str) -> String {
-    utf8_percent_encode(text, RESERVED).to_string()
 }
 
 /// Returns `None` if no escaping makes the value safe in this context.

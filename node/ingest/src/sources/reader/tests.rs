@@ -40,12 +40,11 @@ fn context(customers: &Arc<Customers>, store: &Arc<Memory>) -> SourceContext {
     SourceContext {
         apply: Arc::new(apply),
         playbook: Arc::new(|| None),
-        http_authorities: node_outbound::authorities::CertificateAuthorities::default(),
         store: Arc::clone(store) as _,
         clock: clock::wall(),
         health: Arc::new(SourceHealth::default()),
         secrets_dir: None,
-        authorities: None,
+        kafka: node_outbound::kafka::ClientSettings::default(),
         event_bytes_max: 1 << 20,
     }
 }
@@ -90,7 +89,7 @@ fn reader_resumes_where_the_previous_one_stopped() {
     };
     let source = EventSource {
         id: "usage".into(),
-        brokers: BrokerAccess { addresses: addresses.as_str().into(), tls: false, user: None },
+        brokers: BrokerAccess { addresses: addresses.as_str().into(), tls: false, login: None },
         topic: "usage".into(),
         group: "rapport".into(),
         destination: playbook::Destination::File { path: "".into() },
