@@ -17,7 +17,7 @@ use node_api::url::encode;
 use playbook::base::version::ClusterVersion;
 use ring::hmac;
 use storage::StoreError;
-use tracing::info;
+use tracing::{info, warn};
 
 /// The console's path prefix.
 pub const CONSOLE_PREFIX: &str = "/console";
@@ -48,7 +48,9 @@ pub async fn current(core: &Core, request: &HttpRequest) -> Option<Session> {
     }
 
     let token = cookie(request.headers(), SESSION_COOKIE)?;
-    if let Some(secret) = token.strip_prefix(STORED_PREFIX) {
+    if core.sign_on.is_some()
+        && let Some(secret) = token.strip_prefix(STORED_PREFIX)
+    {
         return stored_session(core, secret).read().await.unwrap_or_else(|error| {
             record_outage(request, store_outage(&error));
             None
@@ -71,7 +73,8 @@ pub async fn replace(core: &Core, request: &HttpRequest, session: Session) -> Re
             let reason = "the token is too long for a cookie; omit claims, or finalise the cluster's upgrade";
             return Err(TokenError::Refused(reason.to_owned()));
         }
-        // The session ends with its token.
+
+        warn!("the provider's refresh token is too long for a cookie, so the session ends with its token");
         cookies.refresh.clear();
     } else if is_long {
         let secret = new_secret().map_err(TokenError::Unavailable)?;

@@ -15,6 +15,7 @@ pub const RETENTION_MS: i64 = 12 * 3_600_000;
 /// How long the console waits for the store.
 pub const STORE_TIMEOUT: Duration = Duration::from_secs(5);
 const ROW_KEY: &str = "response";
+const TIMED_OUT: &str = "the store did not answer in time";
 
 /// An encrypted row. Each key encrypts one value, so the nonce can be constant.
 pub struct SealedRow<'a> {
@@ -46,13 +47,14 @@ impl<'a> SealedRow<'a> {
             expires_at_ms: Some(now_ms + RETENTION_MS),
         };
         let written = timeout(STORE_TIMEOUT, self.core.store.write_rows(vec![row], now_ms)).await;
-        written.map_err(|_| StoreError::MaybeApplied("the store did not answer in time".to_owned()))?
+        written.map_err(|_| StoreError::MaybeApplied(TIMED_OUT.to_owned()))?
     }
 
     /// Returns `None` if the row has expired, or was written with another key.
     pub async fn read<T: DeserializeOwned>(self) -> Result<Option<T>, StoreError> {
         let range = RowRange::single(&self.partition, ROW_KEY);
-        let mut rows = self.core.store.rows(range, (self.core.clock)().ms()).await?;
+        let read = timeout(STORE_TIMEOUT, self.core.store.rows(range, (self.core.clock)().ms())).await;
+        let mut rows = read.map_err(|_| StoreError::Unavailable(TIMED_OUT.to_owned()))??;
         let Some(row) = rows.first_mut() else { return Ok(None) };
 
         let text = self.key.open_in_place(nonce(), Aad::empty(), &mut row.value).ok();
