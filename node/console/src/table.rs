@@ -47,6 +47,7 @@ struct Grid<'a> {
     key: Option<RowFn<'a, String>>,
     title: Option<String>,
     empty: Option<Markup>,
+    hides_download: bool,
 }
 
 impl<'a, T> Table<'a, T> {
@@ -112,10 +113,26 @@ impl<'a, T> Table<'a, T> {
         self
     }
 
+    /// Leaves out the link to the CSV file, for a table that shows only a present state.
+    pub fn without_download(mut self) -> Self {
+        self.grid.hides_download = true;
+        self
+    }
+
     /// Renders the table as a card.
     pub fn render(self, context: &PageContext) -> Markup {
         self.grid.render(context)
     }
+}
+
+/// Wraps the tables with these ids in a collapsed section, which stays open while one is sorted or paged.
+pub fn collapsible(context: &PageContext, ids: &[&str], label: &str, table: &Markup) -> Markup {
+    let is_in_use = context
+        .query()
+        .pairs()
+        .iter()
+        .any(|(name, _)| name.split('.').next().is_some_and(|id| ids.contains(&id)));
+    html! { details.folded open[is_in_use] { summary { (label) } (table) } }
 }
 
 /// The search, filter, sort order and page that the query selects for one table.
@@ -291,7 +308,7 @@ impl Grid<'_> {
                             }
                         }
                     }
-                    @if !path.starts_with("/console/settings/") {
+                    @if !self.hides_download && !path.starts_with("/console/settings/") {
                         a.button.quiet.small.download href=[view.link("csv", &self.id)] download { "Download CSV" }
                     }
                 }

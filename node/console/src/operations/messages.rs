@@ -37,6 +37,7 @@ pub async fn show(context: PageContext) -> Result<HttpResponse, ApiError> {
     let counts: Vec<((&str, &str), u64)> = counts.into_iter().collect();
     let reasons = Table::new("reasons", &counts)
         .title("Why messages are queued")
+        .without_download()
         .column("Reason", |((reason, _), _)| Cell::text(capitalize(&waiting(reason))))
         .column("Channel", |((_, channel_id), _)| Cell::text(capitalize(&channel(channel_id))))
         .column("Messages", |(_, count)| Cell::count(*count))
@@ -69,6 +70,7 @@ pub async fn show(context: PageContext) -> Result<HttpResponse, ApiError> {
 pub fn campaigns(context: &PageContext, campaigns: &CampaignsAnswer) -> Markup {
     let active: Vec<_> = campaigns.campaigns.iter().filter(|run| run.state != "ended").collect();
     Table::new("campaigns", &active)
+        .without_download()
         .title("Active campaigns")
         .column("Campaign", |run| {
             let failure = run.trouble.as_ref().map(|failure| capitalize(&failure.why));

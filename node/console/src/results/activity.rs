@@ -2,7 +2,7 @@
 
 use super::counted::{self, Figures};
 use super::period::format_day;
-use super::{label, rate, report_path};
+use super::{label, rate};
 use crate::chart::{self, Point};
 use crate::formatting::{capitalize, channel, format_decimal, format_number, percent};
 use crate::page_context::PageContext;
@@ -38,10 +38,6 @@ pub(super) fn trend(days: &[KpiAnswer], span: [&str; 2]) -> Markup {
     let points =
         Vec::from_iter(buckets(days, span, 1, |day| [day.accepted, day.offered]).into_iter().map(point));
     ui::card(TITLE, chart::columns(TITLE, &points, &format_number))
-}
-
-pub(super) fn offer_cell(context: &PageContext, offer: &KpiAnswer, query: &str) -> Cell {
-    Cell::link(context.formatter.offer(&offer.id), report_path("offer", &offer.id) + query)
 }
 
 /// The acceptance rate with its interval.

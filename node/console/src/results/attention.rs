@@ -20,6 +20,7 @@ pub(super) async fn section(context: &PageContext) -> Markup {
     };
     Table::new("attention", &items)
         .title("Needs attention")
+        .without_download()
         .column("Programme", |item| subject_cell(context, item))
         .column("In the last 7 days", |item| Cell::text(capitalize(&item.problem(format_count))))
         .render(context)

@@ -9,7 +9,7 @@ use crate::formatting::{format_count, format_decimal, format_number, pluralize};
 use crate::layout::{MenuItem, error_notice};
 use crate::page_context::PageContext;
 use crate::settings::first_run;
-use crate::table::{Cell, Table};
+use crate::table::{Cell, Table, collapsible};
 use crate::ui::{self, Header, Tone};
 use actix_web::HttpResponse;
 use maud::{Markup, html};
@@ -19,13 +19,9 @@ use node_api::report::{
 };
 use node_web::access::rights::Right;
 use node_web::page_session::CONSOLE_PREFIX;
-use playbook::offer::OfferKind;
 
 /// Up to this day of the month, Home defaults to the previous month.
 const LAST_MONTH_DEFAULT_UNTIL_DAY: i8 = 7;
-/// The length of the lists of best and worst offers.
-const RANKED_OFFERS_MAX: usize = 5;
-const RANKING_IMPRESSIONS_MIN: u64 = 20;
 
 /// `GET /console/home`
 pub(super) async fn show(context: PageContext) -> Result<HttpResponse, ApiError> {
@@ -111,9 +107,8 @@ fn dashboard(context: &PageContext, overview: &OverviewAnswer, period_key: &str)
         (tiles(context, overview))
         (ui::card("", headline(context, overview)))
         div.halves { (activity::trend(&overview.days, [&current.from, &current.to])) (recommendations(overview)) }
-        (best_and_worst(context, &overview.offers, period_key))
         @if !overview.months.is_empty() {
-            (lift::collapsible(context, &["months"], "Months, with intervals", &months(context, &overview.months)))
+            (collapsible(context, &["months"], "Months, with intervals", &months(context, &overview.months)))
         }
         p.quiet.small {
             @if overview.counted_until.is_some() { "Counted until " (context.formatter.timestamp(overview.counted_until)) ". " }
@@ -264,44 +259,6 @@ fn recommendations(overview: &OverviewAnswer) -> Markup {
         }
     };
     ui::card("Top recommendations", body)
-}
-
-/// Offers for sale or retention by acceptance rate. No offer is in both lists.
-fn best_and_worst(context: &PageContext, offers: &[KpiAnswer], period_key: &str) -> Markup {
-    let is_for_sale = |id: &str| {
-        let offer = context.formatter.playbook().and_then(|playbook| playbook.offer(id));
-        offer.is_some_and(|offer| matches!(offer.kind, OfferKind::Offer | OfferKind::Retention))
-    };
-    let mut ranked = Vec::from_iter(
-        offers
-            .iter()
-            .filter(|offer| offer.funnel.impressions >= RANKING_IMPRESSIONS_MIN && is_for_sale(&offer.id)),
-    );
-    ranked.sort_by(|a, b| {
-        b.acceptance_rate
-            .rate
-            .total_cmp(&a.acceptance_rate.rate)
-            .then(a.funnel.impressions.cmp(&b.funnel.impressions))
-    });
-    let best = RANKED_OFFERS_MAX.min(ranked.len().div_ceil(2));
-    let worst = Vec::from_iter(ranked[best..].iter().rev().take(RANKED_OFFERS_MAX).copied());
-    let query = format!("?period={period_key}");
-    let table = |id: &str, title: &str, rows: &[&KpiAnswer]| {
-        let text = format!("An offer is ranked from {RANKING_IMPRESSIONS_MIN} impressions on.");
-        Table::new(id, rows)
-            .title(title)
-            .column("Offer", |offer| activity::offer_cell(context, offer, &query))
-            .column("Impressions", |offer| Cell::count(offer.funnel.impressions))
-            .column("Acceptance rate", |offer| activity::rate_cell(offer))
-            .empty(ui::empty("Too few offers to rank", &text, ""))
-            .render(context)
-    };
-    html! {
-        div.halves {
-            (table("best-offers", "Best offers", &ranked[..best]))
-            (table("worst-offers", "Worst offers", &worst))
-        }
-    }
 }
 
 /// The headline figures as one table, which "Export CSV" downloads.

@@ -4,7 +4,7 @@ use super::{label, money, rate, signed};
 use crate::chart;
 use crate::formatting::format_decimal;
 use crate::page_context::PageContext;
-use crate::table::{Cell, Table};
+use crate::table::{Cell, Table, collapsible};
 use crate::ui::{self, Tone};
 use engine::state::measurement::results::OPTIMISED;
 use maud::{Markup, html};
@@ -321,14 +321,4 @@ pub(super) fn table(context: &PageContext, lifts: &[Lift<'_>], baseline: Option<
         @if baseline.is_none() && !confirmed_list.0.is_empty() { (ui::card("Confirmed differences", confirmed_list)) }
         (collapsible(context, &["lift"], "Lift by metric, with intervals", &table))
     }
-}
-
-/// Wraps the tables with these ids in a collapsed section, which stays open while one is sorted or paged.
-pub(super) fn collapsible(context: &PageContext, ids: &[&str], label: &str, table: &Markup) -> Markup {
-    let is_in_use = context
-        .query()
-        .pairs()
-        .iter()
-        .any(|(name, _)| name.split('.').next().is_some_and(|id| ids.contains(&id)));
-    html! { details.folded open[is_in_use] { summary { (label) } (table) } }
 }

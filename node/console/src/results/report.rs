@@ -10,7 +10,7 @@ use crate::audience;
 use crate::formatting::{format_number, humanize, pluralize};
 use crate::layout::{MenuItem, error_notice};
 use crate::page_context::PageContext;
-use crate::table::{Cell, Table};
+use crate::table::{Cell, Table, collapsible};
 use crate::ui::{self, Header, Tone};
 use actix_web::{HttpResponse, web};
 use engine::state::measurement::results::OPTIMISED;
@@ -184,7 +184,7 @@ fn comparisons(context: &PageContext, uplift: &Uplift) -> Markup {
         (lift::metrics(context, &Lift::all(report, &report.groups), None))
         (by_segment(context, report))
     };
-    lift::collapsible(context, &["lift", "segments"], "Compared with a shared control group", &shared)
+    collapsible(context, &["lift", "segments"], "Compared with a shared control group", &shared)
 }
 
 /// Warnings that apply to the whole report.
@@ -232,5 +232,5 @@ fn by_segment(context: &PageContext, report: &ResultsAnswer) -> Markup {
         .column("Customers", |(_, group)| Cell::count(group.customers))
         .column("Bought", |(_, group)| Cell::count(group.accepted));
     let table = lift::net_columns(table, context, |(_, group)| group.net_value.as_ref()).render(context);
-    lift::collapsible(context, &["segments"], "Segments and audiences, with intervals", &table)
+    collapsible(context, &["segments"], "Segments and audiences, with intervals", &table)
 }
