@@ -1,4 +1,4 @@
-//! The learning report: the acceptance rate over time, the models, and the learned rate of each offer.
+//! The learning report: the acceptance rate over time, the models in use, and the examples of each offer.
 
 use super::activity::buckets;
 use super::period::Period;
@@ -37,20 +37,20 @@ const MODELS: [(&str, &str, &str); 6] = [
 pub(super) async fn show(context: PageContext) -> Result<HttpResponse, ApiError> {
     let learning: LearningAnswer = context.api.get("/v1/learning").await?;
     let mut models: ModelsAnswer = context.api.get("/v1/learning/models").await?;
+    models.models.retain(|card| card.decides || card.imported);
     models.models.sort_by_key(|card| !card.decides);
     let mut items: Vec<&LearnedPriorAnswer> = learning.items.iter().collect();
     items.sort_by_key(|row| std::cmp::Reverse(row.shown));
     let days =
         load_kpis(&context, &Period::from_key("last-91-days", context.formatter.now().date()), "day").await?;
     let priors = Table::new("learned", &items)
-        .title("Learned rates by offer and channel")
+        .title("Examples by offer and channel")
         .search("Search offers")
         .column("Offer", |row| Cell::text(context.formatter.offer(&row.offer)))
         .column("Channel", |row| Cell::text(capitalize(&channel(&row.channel))))
         .column("Examples", |row| Cell::count(row.shown))
         .column("Accepted", |row| Cell::count(row.accepted))
         .column("Expected at first", |row| Cell::percent(row.prior))
-        .column("Learned", |row| Cell::percent(row.learned))
         .empty(ui::empty("Nothing learned yet", "Rates are learned from impressions and responses.", ""))
         .render(&context);
     let body = html! {
@@ -134,11 +134,7 @@ fn model_card(context: &PageContext, card: &ModelCard) -> Markup {
     // Without a fixed description, use the API's, which describes the model's current state.
     let description =
         built_in.map(|model| model.2).filter(|description| !description.is_empty()).unwrap_or(&card.does);
-    let (status, tone) = match (card.decides, built_in) {
-        (true, _) => ("In use", Tone::Good),
-        (_, Some(("bayes", ..))) => ("Underlies the others", Tone::Info),
-        _ => ("Not in use", Tone::Neutral),
-    };
+    let (status, tone) = if card.decides { ("In use", Tone::Good) } else { ("Not in use", Tone::Neutral) };
     html! {
         details.card.model open[card.decides] {
             summary { h2 { bdi { (title) } } " " (ui::badge(status, tone)) }
