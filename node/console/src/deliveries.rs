@@ -8,6 +8,7 @@ use crate::table::{Cell, Table};
 use crate::ui;
 use maud::{Markup, html};
 use node_api::delivery::{JourneyMessages, RunExplanation};
+use node_api::identity::MatchesAnswer;
 use node_api::origin::MessageTotals;
 use node_api::url::{customer_path, encode};
 use node_web::access::rights::Right;
@@ -26,8 +27,7 @@ pub async fn customer_lookup(context: &PageContext, run: &str) -> Markup {
         return html! {};
     }
     let id = context.query().text("customer").to_owned();
-    let path = customer_path(&id, &format!("/campaigns/{}", encode(run)));
-    let explanation = if id.is_empty() { None } else { Some(context.api.get::<RunExplanation>(&path).await) };
+    let explanation = if id.is_empty() { None } else { Some(explain(context, &id, run).await) };
     html! {
         section.card #why-not {
             h2 { "Why did a customer not get it?" }
@@ -38,12 +38,27 @@ pub async fn customer_lookup(context: &PageContext, run: &str) -> Markup {
             @if let Some(Err(error)) = &explanation { (error_notice("The explanation", error)) }
             @if let Some(Ok(explanation)) = &explanation {
                 p role="status" {
-                    (capitalize(&explanation.summary())) ". "
+                    @match explanation {
+                        Some(explanation) => { (capitalize(&explanation.summary())) ". " }
+                        None => { "Several customers match. Enter the customer's ID. " }
+                    }
                     a href={ (CONSOLE_PREFIX) "/customers/" (encode(&id)) "#history" } { "Contact history" }
                 }
             }
         }
     }
+}
+
+/// Finds the customer as the search does. `None` if several match.
+async fn explain(context: &PageContext, search: &str, run: &str) -> Result<Option<RunExplanation>, ApiError> {
+    let MatchesAnswer { customers } = context.api.get(&customer_path(search, "/matches")).await?;
+    let id = match &customers[..] {
+        [] => search,
+        [id] => id.as_str(),
+        _ => return Ok(None),
+    };
+
+    context.api.get(&customer_path(id, &format!("/campaigns/{}", encode(run)))).await.map(Some)
 }
 
 /// The counts of a journey's steps; `None` for a role that may not read reports.

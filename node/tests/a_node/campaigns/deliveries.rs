@@ -144,6 +144,32 @@ fn a_journey_message_without_an_address_or_consent_leaves_a_trace() {
 }
 
 #[test]
+fn the_page_of_a_run_finds_a_customer_by_a_national_number() {
+    let tenant = Tenant::start(1, DAY, "aliases: [{kind: phone, country: DE}]\n");
+    tenant.publish_with(&[
+        ("tags: [", "tags: [{id: phone, type: string}, "),
+        ("retry_first", "to: t.phone, retry_first"),
+    ]);
+    tenant.populate([1.0]);
+    let tags = json!({"source": "crm", "set": {"phone": "+491705550111"}});
+    ok(&tenant.client().json("PATCH", "/v1/customers/c0/tags", &tags));
+    tenant.begin("spring", &json!({}));
+    tenant.ended("spring");
+    tenant.settle(1);
+    tenant.catch_up();
+
+    let explanation = |search: &str| {
+        let page = tenant.client().get(&format!("/console/campaigns/id/spring?customer={search}")).body;
+        let page = String::from_utf8(page).unwrap();
+        let (_, lookup) = page.split_once(r#"Explain</button></div></form><p role="status">"#).unwrap();
+        lookup.split_once("<a ").unwrap().0.to_owned()
+    };
+    assert_eq!(explanation("0170%205550111"), explanation("c0"));
+    assert_ne!(explanation("0170%205550112"), explanation("c0"));
+    tenant.stop();
+}
+
+#[test]
 fn a_missed_entry_is_counted_and_a_removal_cancels_the_waiting_message() {
     let tenant = with_customers(NIGHT, 1);
     let message = json!({"channel": "sms", "purpose": "marketing", "content": {"text": "Hello"}});
