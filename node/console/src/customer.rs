@@ -4,6 +4,7 @@
 
 mod search;
 mod offers;
+mod ranking;
 mod why_not;
 mod history;
 mod status;
@@ -75,6 +76,7 @@ async fn render(
     // Unless one offer is named, the API explains all of them.
     let offer =
         context.formatter.playbook().and_then(|playbook| Some(Name::clone(&playbook.offers.first()?.id)));
+    let offer = if ranking::is_open(context) { None } else { offer };
     let request = LookQuestion { channel: DESK.into(), offer, ..LookQuestion::default() };
     let newest = PageQuery { limit: Some(20), ..PageQuery::default() };
     let (preview, decisions, consents, data) = join4(
@@ -94,6 +96,9 @@ async fn render(
             (ui::notice(Tone::Bad, html! { strong { "This was not done. " } (capitalize(error.detail())) }))
         }
         (profile::summary(context, customer))
+        @if let Ok(preview) = &preview {
+            @if ranking::is_open(context) { (ranking::section(context, preview)) }
+        }
         div.columns {
             div {
                 @match &preview {
@@ -151,6 +156,8 @@ fn header(context: &PageContext, customer: &CustomerAnswer, title: &str) -> Head
     if is_framed(context) {
         header
     } else {
-        header.back("Find another customer", &format!("{CONSOLE_PREFIX}/customers"))
+        header
+            .back("Find another customer", &format!("{CONSOLE_PREFIX}/customers"))
+            .actions(ranking::link(context))
     }
 }

@@ -11,6 +11,7 @@ mod interruptions;
 mod segment;
 mod segment_identity;
 mod web_tokens;
+mod whole_decision;
 mod cloud_events;
 mod fallback;
 mod dry_runs;

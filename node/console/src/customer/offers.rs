@@ -11,7 +11,8 @@ use node_api::decision::ItemAnswer;
 use node_api::explanation::ExplanationAnswer;
 use node_web::access::rights::Right;
 
-const ALTERNATIVES_MAX: usize = 5;
+/// Further alternatives are collapsed.
+const VISIBLE_ALTERNATIVES: usize = 5;
 
 /// Renders the best offer and its alternatives.
 pub(super) fn section(
@@ -20,6 +21,17 @@ pub(super) fn section(
     customer: &CustomerAnswer,
 ) -> Markup {
     let items = &preview.decision.items;
+    let alternatives = items.get(1..).unwrap_or_default();
+    let (first, further) = alternatives.split_at(VISIBLE_ALTERNATIVES.min(alternatives.len()));
+    let alternative = |item: &ItemAnswer| {
+        html! {
+            details.alternative {
+                summary { bdi { (context.formatter.offer_title(&item.offer, item.title.as_deref())) } (price(context, item)) }
+                (offer(context, preview, customer, item, false))
+            }
+        }
+    };
+
     html! {
         section.card.best-offer {
             h2 { "Best offer" }
@@ -28,13 +40,14 @@ pub(super) fn section(
                 Some(item) => (offer(context, preview, customer, item, true)),
             }
         }
-        @if items.len() > 1 {
+        @if !alternatives.is_empty() {
             section.card {
                 h2 { "Alternatives" }
-                @for item in items.iter().skip(1).take(ALTERNATIVES_MAX) {
+                @for item in first { (alternative(item)) }
+                @if !further.is_empty() {
                     details.alternative {
-                        summary { bdi { (context.formatter.offer_title(&item.offer, item.title.as_deref())) } (price(context, item)) }
-                        (offer(context, preview, customer, item, false))
+                        summary { (further.len()) " more" }
+                        @for item in further { (alternative(item)) }
                     }
                 }
             }

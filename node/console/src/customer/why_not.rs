@@ -90,6 +90,7 @@ fn render_candidate(
     html! {
         div role="status" {
             p { strong { bdi { (candidate.title) } } ": " (reason(if lacks_profiling { "profiling" } else { &candidate.code })) "." }
+            @if let Some(rank) = candidate.rank { p { "It is in place " (rank) " of " (preview.decision.items.len()) "." } }
             @if let Some(cap) = &candidate.cap {
                 p { (cap.used) " of " (cap.limit) " contacts are used." }
             }
