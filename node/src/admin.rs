@@ -41,21 +41,26 @@ pub async fn readyz(core: web::Data<Core>) -> ApiResult<StatusAnswer> {
 
 /// `GET /metrics`, in the text format of Prometheus.
 pub async fn metrics(core: web::Data<Core>) -> HttpResponse {
+    let text = node_metrics(&core) + &node_campaigns::metrics::render(&core);
+    HttpResponse::Ok().content_type("text/plain; version=0.0.4; charset=utf-8").body(text)
+}
+
+/// All metrics except those of campaign runs, whose labels are names that users chose.
+pub(crate) fn node_metrics(core: &Core) -> String {
     let node = &core.node;
     metrics::set_node_gauges(node.residency(), core.router.calls_in_flight(), node.check_ready().is_ok());
     if core.router.peers().is_some() {
         metrics::set_member_gauges(node.ownership(), &core.options.data_dir);
     }
     metrics::set_playbook_failing(node.playbook_failure().is_some());
-    Gateway::update_metrics(&core);
-    node_analytics::metrics::update_model_age(&core);
+    Gateway::update_metrics(core);
+    node_analytics::metrics::update_model_age(core);
     core.jobs.update_metrics();
     node_web::metrics::set_access_open(core.access.auth_mode() == AuthMode::Open);
     node_web::metrics::set_tokens_expiring(core.access.expiry_warnings().len());
     let recorder = core.state::<PrometheusHandle>();
     recorder.run_upkeep();
-    let text = recorder.render() + &node_campaigns::metrics::render(&core);
-    HttpResponse::Ok().content_type("text/plain; version=0.0.4; charset=utf-8").body(text)
+    recorder.render()
 }
 
 fn gateway_response((channel, status): (Name, GatewayStatus)) -> GatewayAnswer {
@@ -88,10 +93,19 @@ pub async fn openapi(core: web::Data<Core>) -> JsonResponse<JsonObject> {
 
 /// `GET /v1/cluster`: the cluster as this node sees it.
 pub async fn cluster(core: web::Data<Core>) -> JsonResponse<ClusterAnswer> {
-    let (consumers, configuration_warnings) = tokio::join!(
+    let (consumers, playbooks, journals, erasures) = tokio::join!(
         lag::consumers(&core.jobs, &*core.store, &core.router, (core.clock)()),
-        configuration_warnings(&core)
+        crate::playbook_failure::warnings(&core),
+        crate::journal_check::warnings(&core),
+        node_web::file_erasure::pending::warnings(&core)
     );
+    let status = local_status(&core);
+    let configuration_warnings = [playbooks, journals, erasures, status.configuration_warnings].concat();
+    reply::json(&ClusterAnswer { consumers, configuration_warnings, ..status })
+}
+
+/// The part of the status that needs no store. It lists no consumers.
+pub(crate) fn local_status(core: &Core) -> ClusterAnswer {
     let node = &core.node;
     let ownership = node.ownership();
     let residency = node.residency();
@@ -102,9 +116,9 @@ pub async fn cluster(core: web::Data<Core>) -> JsonResponse<ClusterAnswer> {
     let playbook = node.playbook().map(|active| active.playbook);
     let misspelt = playbook.iter().flat_map(|playbook| &playbook.unknown_name_warnings);
     let can_send = |name: &Name| playbook.as_ref().is_some_and(|playbook| playbook.adapter(name).is_some());
-    let gateways = Gateway::statuses(&core).into_iter().filter(|(name, _)| can_send(name));
+    let gateways = Gateway::statuses(core).into_iter().filter(|(name, _)| can_send(name));
     let gateways = gateways.map(gateway_response).collect();
-    reply::json(&ClusterAnswer {
+    ClusterAnswer {
         node: ownership.node().to_string(),
         version: env!("CARGO_PKG_VERSION").into(),
         commit: crate::COMMIT.get().map(|commit| (*commit).to_owned()),
@@ -124,10 +138,10 @@ pub async fn cluster(core: web::Data<Core>) -> JsonResponse<ClusterAnswer> {
         holds: HoldsAnswer::from_holds(&node.holds()).holds,
         gateways,
         sources: core.state::<Arc<SourceHealth>>().statuses().into_iter().map(source_response).collect(),
-        consumers,
+        consumers: Vec::new(),
         ready: readiness.is_ok(),
         not_ready: readiness.err().map(|reason| reason.to_string()),
-        configuration_warnings,
+        configuration_warnings: configuration_warnings(core),
         token_warnings: [core.access.exposure_warnings(), core.access.expiry_warnings()].concat(),
         time_zones: active_tzdb_version().to_owned(),
         access: core.access.auth_mode().as_str().into(),
@@ -135,21 +149,14 @@ pub async fn cluster(core: web::Data<Core>) -> JsonResponse<ClusterAnswer> {
             .access
             .warning()
             .map(Into::into)
-            .or_else(|| plaintext_peers::warning(&core).map(Into::into)),
+            .or_else(|| plaintext_peers::warning(core).map(Into::into)),
         certificate: core.router.peers().and_then(|peers| certificate(peers, clocks.now)),
-        agreed: consensus_state(&core, clocks),
-    })
+        agreed: consensus_state(core, clocks),
+    }
 }
 
-/// The problems of any node that the store knows of, followed by this node's own.
-async fn configuration_warnings(core: &Core) -> Vec<String> {
-    let (playbooks, journals, erasures) = tokio::join!(
-        crate::playbook_failure::warnings(core),
-        crate::journal_check::warnings(core),
-        node_web::file_erasure::pending::warnings(core)
-    );
-    let mut warnings = [playbooks, journals, erasures].concat();
-    warnings.extend_from_slice(crate::configuration::misspelt_variables());
+fn configuration_warnings(core: &Core) -> Vec<String> {
+    let mut warnings = crate::configuration::misspelt_variables().to_vec();
     warnings.extend(crate::configuration::warnings(core));
     warnings.extend(node_recovery::lost_datacenters::warning(core));
     warnings

@@ -26,7 +26,7 @@ pub(crate) fn start_job(core: &Arc<Core>) {
             .borrow()
             .iter()
             .filter(|warning| !previous.contains(warning))
-            .for_each(|warning| tracing::warn!("{warning}"));
+            .for_each(|warning| tracing::warn!(message = warning));
         Ok(())
     });
 }

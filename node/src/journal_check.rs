@@ -10,7 +10,7 @@ use playbook::feeds::has_subscriber;
 use playbook::{Destination, Name};
 use std::collections::BTreeMap;
 use std::sync::Arc;
-use tokio::sync::Mutex;
+use tokio::sync::watch;
 use tracing::warn;
 
 /// Each value is a path with its error.
@@ -23,7 +23,7 @@ pub(crate) const REQUIRED_KINDS: [&str; 2] = ["consent", "erasure"];
 
 /// This node's latest failure.
 #[derive(Default)]
-pub(crate) struct JournalFailure(Mutex<Option<String>>);
+pub(crate) struct JournalFailure(watch::Sender<Option<String>>);
 
 pub(crate) fn start_job(core: &Arc<Core>) {
     core.on_every_node(Job::periodic("journal_check", SHARE_EVERY), async |core, _| {
@@ -34,20 +34,24 @@ pub(crate) fn start_job(core: &Arc<Core>) {
             check_permission(&file).map_err(|error| format!("{}: {error}", file.display()))
         };
         let failure = web::block(move || files.iter().find_map(|path| check(path).err())).await?;
-        let previous =
-            std::mem::replace(&mut *core.state::<JournalFailure>().0.lock().await, failure.clone());
+        let previous = core.state::<JournalFailure>().0.send_replace(failure.clone());
         let Some(failure) = failure else { return Ok(()) };
         if previous.as_ref() != Some(&failure) {
-            warn!("{}", describe(&core.options.node_id, &failure));
+            warn!(message = describe(&core.options.node_id, &failure));
         }
         Ok(ROWS.share(&*core.store, &core.router, failure.into_bytes(), (core.clock)()).await?)
     });
 }
 
+/// This node's failure, with its remedy.
+pub(crate) fn own_warning(core: &Core) -> Option<String> {
+    core.state::<JournalFailure>().0.borrow().as_ref().map(|failure| describe("this node", failure))
+}
+
 /// One warning for each distinct failure, with the nodes that have it.
 pub(crate) async fn warnings(core: &Core) -> Vec<String> {
     let mut nodes = BTreeMap::<String, Vec<String>>::new();
-    let own = core.state::<JournalFailure>().0.lock().await.clone();
+    let own = core.state::<JournalFailure>().0.borrow().clone();
     nodes.extend(own.map(|failure| (failure, vec![core.options.node_id.clone()])));
     for row in ROWS.read_others(&*core.store, &core.router, (core.clock)()).await {
         nodes.entry(String::from_utf8_lossy(&row.value).into_owned()).or_default().push(row.key);

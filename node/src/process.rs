@@ -13,7 +13,7 @@ mod staging;
 pub mod background;
 
 use crate::journal_check::{self, JournalFailure};
-use crate::{FEATURES, ROUTES, configuration};
+use crate::{FEATURES, ROUTES, bundle, configuration, health_check};
 use futures_util::future::OptionFuture;
 use metrics_exporter_prometheus::PrometheusHandle;
 use node_delivery::addresses::Addresses;
@@ -40,6 +40,7 @@ use node_delivery::gateway::holds::{HoldError, HoldRegistry};
 use node_playbooks::Playbooks;
 use node_runtime::peer::renewal::start_reload_job;
 use node_runtime::routing::node_state::{NodeState, StartRegion};
+use node_runtime::routing::relay::WorkKind;
 use node_runtime::store::claim::ClaimedShards;
 use node_runtime::store::staging::{check as check_staging, mark as mark_staging};
 use node_runtime::store::{NodeStore, retention};
@@ -90,7 +91,7 @@ impl Node {
 
         let describe = || FEATURES.iter().for_each(|feature| (feature.describe_metrics)());
         let recorder = telemetry::start(&options, &describe)?;
-        configuration::misspelt_variables().iter().for_each(|warning| warn!("{warning}"));
+        configuration::misspelt_variables().iter().for_each(|warning| warn!(message = warning));
         let authorities = || node_web::authorities(&options).map(|trusted| trusted.certificates().to_vec());
         telemetry::start_traces(&options.node_id, &authorities);
         time_zones::choose_newest();
@@ -163,6 +164,8 @@ impl Node {
         let (core, audit_writer) =
             Core::new(CoreDependencies { options, node, store, clock, jobs, routes, states, is_loopback })?;
         let core = Arc::new(core);
+        core.serve_reports(WorkKind::Health, health_check::report);
+        core.serve_reports(WorkKind::Diagnostics, bundle::diagnostics);
         start_authentication(&core).await?;
         gate.open(&core);
 
@@ -355,10 +358,10 @@ async fn start_authentication(core: &Core) -> Result<(), NodeError> {
         print_admin_token(&token);
     }
     if let Some(warning) = plaintext_peers::warning(core) {
-        warn!("{warning}");
+        warn!(message = warning);
     }
     match (access.auth_mode(), access.warning()) {
-        (_, Some(warning)) => warn!("{warning}"),
+        (_, Some(warning)) => warn!(message = warning),
         (AuthMode::Loopback, None) => {
             info!(
                 "programs on this machine may do everything without a token; requests that come through a proxy need one"

@@ -1,12 +1,18 @@
 //! The routes of this crate.
 
-use crate::admin;
+use crate::{admin, bundle, health_check};
 use node_web::route;
 use node_web::routes::Route;
 
 pub(crate) const ROUTES: &[Route] = &[
     route!(Get, "/v1/cluster", "showCluster", Operate, admin::cluster)
         .summary("Get the cluster's status as this node sees it."),
+    route!(Get, "/v1/cluster/health", "checkCluster", Operate, health_check::check).summary(
+        "Ask every member for its health, and name each problem with its remedy. The status is 200 with problems too.",
+    ),
+    route!(Get, "/v1/cluster/bundle", "collectSupportBundle", Operate, bundle::collect).summary(
+        "Collect the status, options, metrics and recent warnings of all members, without secrets or customer data.",
+    ),
     route!(Get, "/healthz", "health", Health, admin::healthz)
         .summary("Liveness probe: the process responds."),
     route!(Get, "/readyz", "ready", Health, admin::readyz)

@@ -107,7 +107,7 @@ pub enum Command {
     Report(report::ReportCommand),
     /// Estimate the results of another playbook or policy from logged decisions
     Backtest(backtest::BacktestArgs),
-    /// Show cluster status, freeze rebalancing, finalise an upgrade, or recover a cluster
+    /// Check the cluster's health, freeze rebalancing, finalise an upgrade, or recover a cluster
     #[command(subcommand)]
     Cluster(cluster::ClusterCommand),
     /// List shards, and move or pause one

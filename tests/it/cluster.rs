@@ -13,6 +13,7 @@ mod owners;
 mod timeline;
 mod together;
 mod outage;
+mod health_check;
 mod stops;
 mod five;
 mod operators;

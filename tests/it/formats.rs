@@ -34,6 +34,7 @@ fn stored_formats_change_only_behind_a_cluster_version() {
 #[test]
 fn relayed_work_keeps_its_numbers() {
     assert_eq!([WorkKind::Import as u8, WorkKind::TestMessage as u8], [0, 1]);
+    assert_eq!([WorkKind::Health as u8, WorkKind::Diagnostics as u8, WorkKind::ShardLoad as u8], [2, 3, 4]);
 }
 
 /// Takes the name of a constant of [`ClusterVersion`].

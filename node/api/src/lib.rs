@@ -13,7 +13,7 @@
 //! [`text_reply`]), decisions ([`decision`], [`explanation`]), sending ([`outbound`], [`order`], [`hold`], [`voucher`]), one customer
 //! ([`customer`], [`consent`], [`identity`], [`plan`], [`overrides`], [`history`]), all customers ([`scan`], [`fact`], [`feed`],
 //! [`waiting`], [`journey`], [`learning`], [`experiment`]), one message ([`trace`]), playbooks ([`playbook`], [`preflight`], [`schema`]),
-//! nodes ([`node_status`], [`cluster`]), access control ([`access`], [`audit`]), and errors ([`problem`]).
+//! nodes ([`node_status`], [`cluster`], [`health`]), access control ([`access`], [`audit`]), and errors ([`problem`]).
 
 // Doc comments of this crate become user documentation.
 #![warn(missing_docs)]
@@ -94,6 +94,7 @@ pub mod campaign_check;
 pub mod schema;
 pub mod node_status;
 pub mod cluster;
+pub mod health;
 pub mod access;
 pub mod audit;
 pub mod export_text;

@@ -199,7 +199,7 @@ pub(crate) fn start_jobs(core: &Arc<Core>) {
         let authorities = &core.outbound.options().authorities;
         let warning = core.node.playbook().and_then(|active| authorities.warning(&active.playbook));
         if let Some(new) = warning.as_ref().filter(|_| warning != *last_warning.borrow()) {
-            warn!("{new}");
+            warn!(message = new);
         }
         last_warning.replace(warning);
         Ok(())

@@ -56,7 +56,7 @@ pub fn start_job(core: &Arc<Core>, store: Arc<Scylla>) {
             let previous = std::mem::replace(&mut *core.state::<LastCheck>().0.lock(), current.clone());
             match (previous, current) {
                 (None, None) => return Ok(()),
-                (None, Some(pending)) => warn!("{pending}"),
+                (None, Some(pending)) => warn!(message = pending.to_string()),
                 (Some(_), None) => info!("the keyspace no longer replicates to a lost data centre"),
                 (Some(_), Some(_)) => {}
             }

@@ -205,17 +205,17 @@ impl Peers {
         self.exchange(address, to, count, deadline, |id| Frame::Request { id, timeout_ms, calls }).await
     }
 
-    /// Relays work to the node `to` and waits for the result. After `None`, the work may or may not have been done.
+    /// Relays work to the node `to` and waits for the result, which is `None` if the node refused the work or did not finish it.
     pub async fn relay(
         &self,
         address: &str,
         to: &NodeId,
         work: Vec<u8>,
         deadline: Instant,
-    ) -> Option<Vec<u8>> {
-        match self.exchange(address, to, 1, deadline, |id| Frame::Relay { id, work }).await.ok()?.pop()? {
-            CallOutcome::Relayed(result) => Some(result),
-            _ => None,
+    ) -> Result<Option<Vec<u8>>, PeerError> {
+        match self.exchange(address, to, 1, deadline, |id| Frame::Relay { id, work }).await?.pop() {
+            Some(CallOutcome::Relayed(result)) => Ok(Some(result)),
+            _ => Ok(None),
         }
     }
 

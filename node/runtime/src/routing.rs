@@ -11,6 +11,7 @@ pub mod router;
 pub mod id_normalisation;
 mod batch;
 pub mod relay;
+pub mod survey;
 mod local;
 pub mod calls_from_peers;
 pub(crate) mod admission;

@@ -3,6 +3,8 @@
 //! Telemetry is process-wide: the first node to start sets it up, and other nodes in the process (tests, the demo) share it. It contains no
 //! customer identifiers.
 
+pub mod recent_warnings;
+
 #[cfg(feature = "otlp")]
 mod otlp;
 
@@ -19,9 +21,12 @@ use crate::error::NodeError;
 use crate::options::{LogFormat, NodeOptions};
 use metrics_exporter_prometheus::{Matcher, PrometheusBuilder, PrometheusHandle};
 use parking_lot::Mutex;
+use recent_warnings::RecordWarnings;
 use tokio_rustls::rustls::pki_types::CertificateDer;
 use tracing_subscriber::EnvFilter;
 use tracing_subscriber::filter::LevelFilter;
+use tracing_subscriber::layer::SubscriberExt;
+use tracing_subscriber::util::SubscriberInitExt;
 
 /// Upper bounds of the buckets of every `_seconds` histogram: from a tenth of a millisecond, a turn in
 /// memory, to ten seconds, twice the default deadline.
@@ -135,9 +140,10 @@ fn log_to_stderr(options: &NodeOptions) -> Result<(), NodeError> {
     // An error means that the process already has a subscriber, which is fine.
     let _ = match options.log_format {
         LogFormat::Text => {
-            subscriber.with_ansi(std::io::IsTerminal::is_terminal(&std::io::stderr())).try_init()
+            let is_terminal = std::io::IsTerminal::is_terminal(&std::io::stderr());
+            subscriber.with_ansi(is_terminal).finish().with(RecordWarnings).try_init()
         }
-        LogFormat::Json => subscriber.json().flatten_event(true).try_init(),
+        LogFormat::Json => subscriber.json().flatten_event(true).finish().with(RecordWarnings).try_init(),
     };
     Ok(())
 }

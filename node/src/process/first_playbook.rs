@@ -73,7 +73,7 @@ async fn compare_directory(store: &dyn Store, dir: &Path, active_id: &str) {
             warn!(
                 %directory, in_force = active_id,
                 "the directory of --playbook counts only at the first start, and its playbook was never active; \
-                 `rapport playbook diff {directory}` compares it with the active one"
+                 `rapport playbook diff DIR` compares it with the active one"
             );
         }
     }
@@ -82,7 +82,7 @@ async fn compare_directory(store: &dyn Store, dir: &Path, active_id: &str) {
 async fn store_directory(core: &Core, dir: &Path) -> Result<String, NodeError> {
     let contents = directory::read_directory(dir)?;
     if let Some(note) = contents.ignored_note() {
-        warn!(directory = %dir.display(), "{note}");
+        warn!(message = note, directory = %dir.display());
     }
     let files = contents.files;
     let compiled = core.state::<Playbooks>().accept(files.into()).await.map_err(playbook_error)?;

@@ -127,6 +127,8 @@ fn roles_have_the_expected_rights() {
     check("clearContact", &["gateway", "admin"]);
     check("listPlans", &["billing", "admin"]);
     check("showCustomer", &["agent", "reader", "admin"]);
+    check("checkCluster", &["operator", "admin"]);
+    check("collectSupportBundle", &["operator", "admin"]);
     check("activatePlaybook", &["publisher", "admin"]);
     check("holdSending", &["agent", "marketer", "publisher", "operator", "admin"]);
     check("releaseSending", &["publisher", "operator", "admin"]);

@@ -21,16 +21,16 @@ pub struct Setup {
 
 /// Ready nodes, at noon of 10 March 2031.
 pub fn start(count: usize) -> Setup {
+    start_with_options(count, NodeOptions::default())
+}
+
+pub fn start_with_options(count: usize, options: NodeOptions) -> Setup {
     let dir = tempfile::tempdir().unwrap();
     let playbook = dir.path().join("playbook");
     std::fs::create_dir(&playbook).unwrap();
     std::fs::write(playbook.join("all.yaml"), PLAYBOOK).unwrap();
-    let options = NodeOptions {
-        playbook_dir: Some(playbook),
-        shard_count: 16,
-        log: "warn".into(),
-        ..NodeOptions::default()
-    };
+    let options =
+        NodeOptions { playbook_dir: Some(playbook), shard_count: 16, log: "warn".into(), ..options };
     let clock = TestClock::at(Timestamp::parse("2031-03-10T12:00:00Z").unwrap());
     let store: Arc<dyn Store> = Arc::new(Memory::default());
     let cluster = TestCluster::start(count, dir.path(), &options, &store, &clock).unwrap();

@@ -36,6 +36,8 @@ mod learning_history;
 mod learning_bias;
 mod incremental;
 mod activations;
+mod health_check;
+mod bundle;
 mod playbook_failure;
 mod playbook_storage;
 mod archive;

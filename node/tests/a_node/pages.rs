@@ -6,7 +6,7 @@ mod errors;
 mod metrics;
 mod openapi;
 mod rights;
-mod sources;
+pub mod sources;
 mod variants;
 
 use std::collections::BTreeMap;

@@ -21,6 +21,7 @@ fn a_running_node_reports_the_failure_and_accepts_a_rollback() {
     });
     assert!(!reports_failure(other, "n0"));
     assert_eq!(other.get("/readyz").status, 200);
+    super::health_check::wait_for_problem(publisher, "playbook", "n1", "is_minor()");
 
     roll_back(other, &first);
     wait_until("the report expires", || {

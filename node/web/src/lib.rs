@@ -72,6 +72,7 @@ use node_runtime::call_error::CallError;
 use node_runtime::error::NodeError;
 use node_runtime::jobs::{Job, JobContext, JobResult, Jobs};
 use node_runtime::options::NodeOptions;
+use node_runtime::routing::relay::WorkKind;
 use node_runtime::routing::router::CallLimits;
 use node_runtime::routing::{NodeState, Router};
 use std::any::Any;
@@ -215,6 +216,26 @@ impl Core {
     ) {
         let core = Arc::clone(self);
         self.jobs.on_every_node(job, async move |job| run(&core, job).await);
+    }
+
+    /// Serves this node's report of one kind to [`Router::survey`], with this core.
+    pub fn serve_reports<T: serde::Serialize>(
+        self: &Arc<Self>,
+        kind: WorkKind,
+        report: impl Fn(&Core) -> T + Send + Sync + 'static,
+    ) {
+        let core = Arc::downgrade(self);
+        self.router.serve_reports(kind, move || core.upgrade().map(|core| report(&core)));
+    }
+
+    /// Runs a job on every node whose clock is trusted, with this core.
+    pub fn on_trusted_nodes(
+        self: &Arc<Self>,
+        job: Job,
+        run: impl AsyncFn(&Core, &JobContext) -> JobResult + 'static,
+    ) {
+        let core = Arc::clone(self);
+        self.jobs.on_trusted_nodes(job, &self.node, async move |job| run(&core, job).await);
     }
 
     /// Notifies the jobs that watch a key, on all nodes. Writing that record does this automatically.

@@ -1,5 +1,6 @@
 //! `rapport cluster`: members, shard ownership and rebalancing, as seen by the queried node.
 
+mod health;
 mod rollout;
 
 use crate::client::{CallError, Client, TypedResponse};
@@ -16,12 +17,25 @@ use node_api::cluster::{
 use node_api::job::ConsumerAnswer;
 use node_api::node_status::{CertificateAnswer, ClusterAnswer, GatewayAnswer, SourceAnswer};
 use serde_json::json;
+use std::path::PathBuf;
 
 /// `rapport cluster`.
 #[derive(Debug, Subcommand)]
 pub enum ClusterCommand {
-    /// Show node health, quorum and recommended actions
+    /// Show node health, quorum and recommended actions, as one node sees them
     Status {
+        #[command(flatten)]
+        call: CallArgs,
+    },
+    /// Ask every member for its health, and name each problem with its remedy; exits with 1 if there is one
+    Check {
+        #[command(flatten)]
+        call: CallArgs,
+    },
+    /// Write a support bundle: all members' status, options, metrics and recent warnings, without secrets or customer data
+    Bundle {
+        /// The JSON file to write
+        file: PathBuf,
         #[command(flatten)]
         call: CallArgs,
     },
@@ -84,6 +98,8 @@ pub fn run(command: &ClusterCommand) -> Result<(), Failure> {
             let cluster = client.get::<ClusterAnswer>("/v1/cluster")?;
             cluster.print(format, &render(&cluster, client.server()));
         }
+        ClusterCommand::Check { call } => health::check(call)?,
+        ClusterCommand::Bundle { file, call } => health::write_bundle(file, call)?,
         ClusterCommand::Plan { call } => {
             let (client, format) = call.client_and_format();
             let plan = client.get::<MovePlanAnswer>("/v1/cluster/plan")?;
@@ -202,9 +218,14 @@ pub fn members_table(state: &AgreedAnswer) -> Table {
         // Without a quorum, the committed phase may be stale.
         let phase = if member.down && member.phase != "lost" { "down" } else { &member.phase };
         let voter_label = if state.leader.as_ref() == Some(&member.node) { "leads" } else { "yes" };
+        let health = match &member.health {
+            Some(health) if health.evicted => ", evicted",
+            Some(_) => ", unhealthy",
+            None => "",
+        };
         table.push(&[
             &member.node,
-            &format!("{phase}{}", if member.cordoned { ", cordoned" } else { "" }),
+            &format!("{phase}{health}{}", if member.cordoned { ", cordoned" } else { "" }),
             &if member.votes { voter_label } else { "no" },
             &member.owned_count,
             &member.incoming_count,
@@ -296,6 +317,7 @@ fn describe_consensus(cluster: &ClusterAnswer) -> String {
     lines.extend(
         state.members.iter().filter(|member| member.down).map(|member| describe_down_member(cluster, member)),
     );
+    lines.extend(state.members.iter().filter_map(|member| Some(member.health.as_ref()?.warning.show())));
     lines.extend(state.members.iter().filter_map(|member| {
         Some(format!("{} has no connection to {}: {}", cluster.node, member.node, member.unreached.as_ref()?))
     }));
@@ -535,6 +557,21 @@ mod tests {
                 "n2    down",
             ],
         );
+    }
+
+    #[test]
+    fn status_shows_the_replicated_health() {
+        let mut cluster = cluster();
+        cluster["agreed"] = json!({"members": [
+            {"node": "n1", "phase": "active", "health": {"evicted": true, "warning": "n1 was evicted"}},
+            {"node": "n2", "phase": "active", "health": {"evicted": false, "warning": "n2 keeps its shards"}},
+        ]});
+        let text = status(&cluster);
+        for expected in
+            ["n1 was evicted\nn2 keeps its shards", "n1    active, evicted", "n2    active, unhealthy"]
+        {
+            assert!(text.contains(expected), "{expected:?} in\n{text}");
+        }
     }
 
     #[test]

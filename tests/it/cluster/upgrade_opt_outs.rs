@@ -38,7 +38,7 @@ fn an_undated_opt_out_takes_effect_through_a_node_from_the_previous_release() {
 }
 
 /// Starts one node of each release, with these offsets of their clocks.
-fn start_mixed_cluster(old_offset: &str, new_offset: &str) -> Fleet {
+pub fn start_mixed_cluster(old_offset: &str, new_offset: &str) -> Fleet {
     let old = std::env::var("RAPPORT_TEST_OLDER_BIN").expect("the previous release's binary");
     let new = binary::path().display().to_string();
     let (server, keyspace) = no_keyspace_yet();

@@ -25,6 +25,8 @@ fn stored_api_types() -> Vec<String> {
         type_path::<node_api::audit::AuditEntry>(),
         type_path::<node_api::count::CountBody>(),
         type_path::<node_api::event::EventsAnswer>(),
+        type_path::<node_api::health::HealthReport>(),
+        type_path::<node_api::health::MemberDiagnostics>(),
         type_path::<node_api::identity::ErasureRequest>(),
         type_path::<node_api::import::ImportAnswer>(),
         type_path::<node_api::import_history::ImportSummary>(),

@@ -149,9 +149,9 @@ impl<T: Renewable> CertificateReloader<T> {
         let file = self.tls.certificate_path().display();
         let expires_at = expires_at.to_string();
         if days_left < URGENT_DAYS {
-            error!(%file, expires_at, "{warning}");
+            error!(message = warning, %file, expires_at);
         } else {
-            warn!(%file, expires_at, "{warning}");
+            warn!(message = warning, %file, expires_at);
         }
     }
 }

@@ -49,8 +49,8 @@ impl PeerHandler for PeerCalls {
     }
 
     fn serve_relayed(&self, work: Vec<u8>) -> BoxFuture<'static, Option<Vec<u8>>> {
-        let result = self.router.get().and_then(|router| router.queue_relayed(work));
-        Box::pin(async move { result?.await.ok() })
+        let result = self.router.get().and_then(|router| router.accept_relayed(work));
+        Box::pin(async move { result?.await })
     }
 
     fn receive_cluster_message(&self, message: Vec<u8>) {

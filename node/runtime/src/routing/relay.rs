@@ -5,6 +5,7 @@
 use super::router::Router;
 use crate::effects;
 use cluster::NodeId;
+use futures_util::future::BoxFuture;
 use std::time::Duration;
 use tokio::sync::{mpsc, oneshot};
 use tokio::time::Instant;
@@ -22,6 +23,10 @@ pub type RelayedWork = (Vec<u8>, oneshot::Sender<Vec<u8>>);
 pub enum WorkKind {
     Import,
     TestMessage,
+    /// A report for a [survey](super::survey), like the next two.
+    Health,
+    Diagnostics,
+    ShardLoad,
 }
 
 impl Router {
@@ -36,7 +41,8 @@ impl Router {
         work.push(kind as u8);
         let address = self.node.ownership().address(to)?;
         effects::record();
-        self.peers()?.relay(&address, to, work, Instant::now() + self.deadline * TIMEOUT_FACTOR + extra).await
+        let deadline = Instant::now() + self.deadline * TIMEOUT_FACTOR + extra;
+        self.peers()?.relay(&address, to, work, deadline).await.ok()?
     }
 
     /// Subscribes to relayed work of one kind. Work is rejected while there is no receiver.
@@ -46,11 +52,16 @@ impl Router {
         receiver
     }
 
-    pub(super) fn queue_relayed(&self, mut work: Vec<u8>) -> Option<oneshot::Receiver<Vec<u8>>> {
+    /// Returns `None` if the work is refused.
+    pub(super) fn accept_relayed(&self, mut work: Vec<u8>) -> Option<BoxFuture<'static, Option<Vec<u8>>>> {
+        let kind = work.pop()?;
+        if let Some(report) = self.reports.build(kind) {
+            return Some(report);
+        }
+
         self.node.check_ready().ok()?;
         let (sender, result) = oneshot::channel();
-        let kind = work.pop()?;
         self.relay_queues.lock().get(&kind)?.try_send((work, sender)).ok()?;
-        Some(result)
+        Some(Box::pin(async move { result.await.ok() }))
     }
 }

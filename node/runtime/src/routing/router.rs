@@ -11,6 +11,7 @@ use super::local::LocalRegion;
 use super::node_state::NodeState;
 use super::relay::RelayedWork;
 use super::shedding::{IN_FLIGHT_MIN_PER_THREAD, LoadShedder};
+use super::survey::Reports;
 use crate::call_error::{Applied, CallError};
 use crate::peer::frame::{CallOutcome, OwnerHint, PeerCall, RoutedCall};
 use crate::peer::{PeerError, Peers};
@@ -61,6 +62,7 @@ pub struct Router {
     pub(super) node: Arc<NodeState>,
     pub(super) peers: OnceLock<Arc<Peers>>,
     pub(super) relay_queues: Mutex<BTreeMap<u8, mpsc::Sender<RelayedWork>>>,
+    pub(super) reports: Reports,
     /// How long a call may take.
     pub(super) deadline: Duration,
     pub(super) admission: Admission,
@@ -75,6 +77,7 @@ impl Router {
             node,
             peers: OnceLock::new(),
             relay_queues: Mutex::default(),
+            reports: Reports::new(),
             deadline: limits.deadline,
             admission: Admission::new(limits.in_flight_max),
             shedder: LoadShedder::new(IN_FLIGHT_MIN_PER_THREAD * limits.thread_count.max(2)),

@@ -114,7 +114,7 @@ fn number(name: &str) -> u16 {
 }
 
 /// The files below a folder with what they say, without tests.
-fn sources(folder: &str) -> Vec<(PathBuf, String)> {
+pub fn sources(folder: &str) -> Vec<(PathBuf, String)> {
     let mut folders = vec![workspace().join(folder)];
     let mut sources = Vec::new();
     while let Some(folder) = folders.pop() {

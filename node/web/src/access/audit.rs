@@ -181,7 +181,8 @@ fn log_lost(entry: &AuditEntry, reason: &str) {
         who = &*entry.who,
         what = &*entry.what,
         about = entry.about,
-        "an audit log entry was lost: {reason}"
+        reason,
+        "an audit log entry was lost"
     );
 }
 

@@ -146,7 +146,7 @@ pub(crate) async fn end_for_member(core: &Core, node: &str) -> Option<String> {
         "erasures no longer reach the files of {node}{state}. Delete those that only it had, a journal once it is older than your \
          oldest backup: {files}"
     );
-    warn!("{warning}");
+    warn!(message = warning);
     Some(warning)
 }
 
