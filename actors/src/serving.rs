@@ -9,6 +9,8 @@ pub mod address_book;
 pub mod options;
 pub mod backlog;
 pub mod metrics;
+pub mod load;
+pub mod slow_calls;
 pub mod span;
 pub mod identity;
 pub mod region;

@@ -17,6 +17,7 @@ mod health_check;
 mod stops;
 mod five;
 mod operators;
+mod hot_shard;
 mod scaling;
 mod refusals;
 mod copies;

@@ -12,10 +12,12 @@ use crate::serving::call::{CallPriority, CallResponse, CustomerCall};
 use crate::serving::error::{TurnError, overloaded};
 pub(crate) use crate::serving::in_flight::CallPermit;
 use crate::serving::leases::Leases;
+use crate::serving::load::{LoadCounter, NodeLoad};
 use crate::serving::options::{Clock, RegionOptions};
 use crate::serving::refused_values::RefusedValues;
 use crate::serving::shard::{QueuedCall, ReplyTo, Shard, ShardActor};
 use crate::serving::shared::SharedState;
+use crate::serving::slow_calls::SlowCalls;
 use crate::serving::timers::Timers;
 use actix::{Actor, Addr, Arbiter, ArbiterHandle};
 use cluster::{Epoch, ShardId};
@@ -86,6 +88,7 @@ impl Region {
 
         let timers = Timers::new(ownership.shard_count().get());
         let slots = (0..ownership.shard_count().get()).map(|_| ShardSlot::default()).collect();
+        let load = LoadCounter::new(ownership.shard_count().get());
         let activation_limit = ActivationLimit::new(options.activations_per_second_max);
         let bulk_store = store.for_bulk().unwrap_or_else(|| Arc::clone(&store));
         let leases = Leases::new(Arc::clone(&store), ownership.clone(), options.uptime.clone());
@@ -102,6 +105,8 @@ impl Region {
             resident_customers: AtomicU64::new(0),
             resident_bytes: AtomicU64::new(0),
             in_flight: AtomicU64::new(0),
+            load,
+            slow_calls: SlowCalls::default(),
             refused_values: RefusedValues::default(),
             bulk_turns,
             timers,
@@ -168,8 +173,9 @@ impl Region {
         call: CustomerCall,
         routed_epoch: Epoch,
     ) -> Result<oneshot::Receiver<Result<CallResponse, TurnError>>, TurnError> {
+        let received_at = Instant::now();
         if let ShardAccess::Served(running, permit) = self.find_shard(shard, routed_epoch)? {
-            return Ok(self.enqueue(&running, permit, call).await);
+            return Ok(self.enqueue(&running, permit, call, received_at).await);
         }
 
         let _parked = self.slot(shard).park(self.shared.options.waiting_per_shard_max)?;
@@ -193,6 +199,7 @@ impl Region {
         running: &RunningShard,
         permit: CallPermit,
         call: CustomerCall,
+        received_at: Instant,
     ) -> oneshot::Receiver<Result<CallResponse, TurnError>> {
         let (reply, receiver) = ReplyTo::single();
         let bulk_permit = match call.priority {
@@ -201,7 +208,7 @@ impl Region {
             CallPriority::Bulk => Box::pin(self.shared.bulk_permit(Instant::now(), call.deadline)).await,
         };
 
-        let queued_call = QueuedCall { call, reply, _permit: permit, _bulk_permit: bulk_permit };
+        let queued_call = QueuedCall { call, received_at, reply, _permit: permit, _bulk_permit: bulk_permit };
         if self.arbiters.is_empty() || RUNS_TURNS.get() {
             running.shard.enqueue(queued_call);
         } else {
@@ -256,6 +263,11 @@ impl Region {
             bytes: self.shared.resident_bytes.load(Ordering::Relaxed),
             calls: self.shared.in_flight.load(Ordering::Relaxed),
         }
+    }
+
+    /// The recent calls and turn time of each shard on this node.
+    pub fn load(&self) -> NodeLoad {
+        self.shared.load.recent()
     }
 
     /// Counts of tag values rejected since startup.

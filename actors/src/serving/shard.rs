@@ -35,10 +35,12 @@ use std::sync::atomic::Ordering;
 use std::sync::{Arc, mpsc};
 use storage::{OwnerCheck, TimerRow};
 use tokio::sync::oneshot;
+use tokio::time::Instant;
 
 /// A call and its reply channel.
 pub(crate) struct QueuedCall {
     pub call: CustomerCall,
+    pub received_at: Instant,
     pub reply: ReplyTo,
     /// Counts the call as in flight until its turn ends, even if the caller has gone.
     pub _permit: CallPermit,
@@ -168,7 +170,7 @@ impl Shard {
         let mut next = Some(first);
         while let Some(queued) = next {
             let priority = queued.call.priority;
-            let (result, finished_timers) = self.run_turn(queued.call).await;
+            let (result, finished_timers) = self.run_turn(queued.call, queued.received_at, 1).await;
             let failure = result.as_ref().err().cloned();
             queued.reply.send(result);
             self.end_turn(&customer, finished_timers, priority, failure).await;

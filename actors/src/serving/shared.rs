@@ -4,8 +4,10 @@ use crate::serving::activation_limit::ActivationLimit;
 use crate::serving::bulk_turns::{BulkTurnLimiter, BulkTurnPermit};
 use crate::serving::call::CallPriority;
 use crate::serving::leases::Leases;
+use crate::serving::load::LoadCounter;
 use crate::serving::options::{Clock, RegionOptions};
 use crate::serving::refused_values::RefusedValues;
+use crate::serving::slow_calls::SlowCalls;
 use crate::serving::timers::Timers;
 use learning::active::ActivePlaybook;
 use playbook::base::send_slots::SendSlots;
@@ -26,6 +28,8 @@ pub(crate) struct SharedState {
     pub resident_customers: AtomicU64,
     pub resident_bytes: AtomicU64,
     pub in_flight: AtomicU64,
+    pub load: LoadCounter,
+    pub slow_calls: SlowCalls,
     pub refused_values: RefusedValues,
     pub bulk_turns: Arc<BulkTurnLimiter>,
     pub timers: Timers,

@@ -145,4 +145,5 @@ mod words;
 mod retention;
 mod batches;
 mod shared_turns;
+mod load;
 mod many_contacts;

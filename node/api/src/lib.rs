@@ -94,6 +94,7 @@ pub mod campaign_check;
 pub mod schema;
 pub mod node_status;
 pub mod cluster;
+pub mod load;
 pub mod health;
 pub mod access;
 pub mod audit;

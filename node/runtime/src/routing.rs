@@ -13,6 +13,7 @@ mod batch;
 pub mod relay;
 pub mod survey;
 mod local;
+mod route_timer;
 pub mod calls_from_peers;
 pub(crate) mod admission;
 mod shedding;

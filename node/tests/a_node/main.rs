@@ -26,6 +26,7 @@ mod schedules;
 mod campaigns;
 mod recipes;
 mod jobs;
+mod load;
 mod scans;
 mod tasks;
 mod consumers;

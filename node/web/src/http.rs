@@ -4,6 +4,7 @@ pub mod access;
 pub mod audit;
 pub mod cluster;
 pub mod jobs;
+pub mod load;
 
 use crate::route;
 use crate::routes::Route;
@@ -14,6 +15,9 @@ pub(crate) const ROUTES: &[Route] = &[
         .errors(&[400, 409, 503]),
     route!(Get, "/v1/cluster/shards", "listShards", Operate, cluster::shards)
         .summary("List shard owners, as this node sees them.")
+        .errors(&[400]),
+    route!(Get, "/v1/cluster/load", "showClusterLoad", Operate, load::show)
+        .summary("Get the last minute's calls and turn time of each node and shard. Asks every member.")
         .errors(&[400]),
     route!(Get, "/v1/cluster/version", "showClusterVersion", Operate, cluster::show_version)
         .summary("Get the cluster version and each member's release."),

@@ -4,8 +4,10 @@ use crate::Core;
 use crate::access::audit::AuditWriter;
 use crate::access::sign_on::SignOn;
 use crate::error::Problem;
+use crate::http::load::LoadReport;
 use crate::personal_rows::RowMigration;
 use node_runtime::jobs::{Job, StopPhase};
+use node_runtime::routing::relay::WorkKind;
 use node_runtime::store::ACCESS_KEY;
 use std::sync::Arc;
 use std::time::Duration;
@@ -21,6 +23,7 @@ pub fn start(core: &Arc<Core>, audit_writer: AuditWriter) {
     if core.sign_on.is_some() {
         SignOn::start_jobs(core);
     }
+    core.serve_reports(WorkKind::ShardLoad, LoadReport::new);
     crate::scan::start_job(core);
     crate::file_erasure::pending::start_jobs(core);
     let audit_writer = Mutex::new(audit_writer);

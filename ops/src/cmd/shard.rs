@@ -7,6 +7,7 @@ use crate::error::Failure;
 use crate::output::{OutputFormat, Table, print, print_json, print_status};
 use clap::{Args, Subcommand};
 use node_api::cluster::{ClusterChangeQuery, ShardsAnswer, ShardsQuery};
+use node_api::load::ClusterLoadAnswer;
 use serde_json::json;
 use std::time::Duration;
 
@@ -18,6 +19,9 @@ pub enum ShardCommand {
         /// Only shards of this node
         #[arg(long, value_name = "NAME")]
         node: Option<String>,
+        /// Show the last minute's calls and time, with the busiest shards first; asks every member
+        #[arg(long)]
+        by_load: bool,
     },
     /// Move a shard to another node; waits until the move completes
     Move {
@@ -43,11 +47,22 @@ pub struct ShardChangeArgs {
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
 /// Polls before the command stops waiting for a move (one minute). The cluster cancels a stuck move long before.
 const POLLS_MAX: u32 = 600;
+/// `--by-load` prints this many shards with the most calls, and as many with the most time.
+const BUSIEST_COUNT: usize = 20;
 
 pub fn run(command: &ShardCommand, call: &CallArgs) -> Result<(), Failure> {
     let (client, format) = call.client_and_format();
     match command {
-        ShardCommand::List { node } => {
+        ShardCommand::List { node, by_load: true } => {
+            let load =
+                client.query::<ClusterLoadAnswer>("/v1/cluster/load", &ShardsQuery { node: node.clone() })?;
+            if format == OutputFormat::Text {
+                print_status(&cluster::view_header(&load.node, load.state_version, client.server()));
+            }
+            load.print(format, &render_load(&load));
+            Ok(())
+        }
+        ShardCommand::List { node, by_load: false } => {
             let shards =
                 client.query::<ShardsAnswer>("/v1/cluster/shards", &ShardsQuery { node: node.clone() })?;
             if format == OutputFormat::Text {
@@ -113,6 +128,42 @@ fn render(shards: &ShardsAnswer) -> Table {
     table
 }
 
+fn render_load(load: &ClusterLoadAnswer) -> String {
+    let mut nodes = Table::new(&["node", "calls>", "time ms>", "in the last>"]);
+    for node in &load.nodes {
+        nodes.push(&[&node.node, &node.calls, &node.turn_ms, &format!("{} s", node.window_ms / 1_000)]);
+    }
+
+    let mut text = format!("{}\n\n{nodes}", render_busiest_shards(load));
+    for member in &load.missing {
+        text += &format!("\nwarning: the calls of {} are missing: {}", member.node, member.reason);
+    }
+    text
+}
+
+fn render_busiest_shards(load: &ClusterLoadAnswer) -> String {
+    let mut times_ms = Vec::from_iter(load.shards.iter().map(|shard| shard.turn_ms));
+    times_ms.sort_by(|left, right| right.total_cmp(left));
+    let ordinary_ms = times_ms.get(BUSIEST_COUNT).copied().unwrap_or_default();
+
+    let mut table = Table::new(&["shard>", "node", "calls>", "time ms>", "ms per call>", "paused"]);
+    let mut omitted = 0;
+    for (rank, shard) in load.shards.iter().enumerate() {
+        if rank >= BUSIEST_COUNT && shard.turn_ms <= ordinary_ms {
+            omitted += 1;
+            continue;
+        }
+        let mean_ms = shard.turn_ms / shard.calls as f64;
+        let paused = if shard.paused { "yes" } else { "no" };
+        table.push(&[&shard.shard, &shard.node, &shard.calls, &shard.turn_ms, &mean_ms, &paused]);
+    }
+
+    if omitted > 0 {
+        return format!("{table}\nand {omitted} with less load; --json lists all");
+    }
+    table.or_if_empty("No calls in the last minute.")
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -127,5 +178,19 @@ mod tests {
         let expected =
             "shard  node  epoch  to  paused\n    7  n1        3  n2  no\n    8  n1        1  -   yes";
         assert_eq!(render(&fixture(shards)).to_string(), expected);
+    }
+
+    #[test]
+    fn a_shard_with_few_but_slow_calls_is_among_the_busiest() {
+        let turn_ms = |shard| if shard == 29 { 900.0 } else { 1.0 };
+        let shards =
+            (0..30).map(|shard| json!({"shard": shard, "calls": 30 - shard, "turn_ms": turn_ms(shard)}));
+        let missing = json!([{"node": "n2", "reason": "it does not answer"}]);
+        let text = render_load(&fixture(json!({"shards": Vec::from_iter(shards), "missing": missing})));
+
+        let listed = text.lines().filter_map(|line| line.split_whitespace().next()?.parse::<u32>().ok());
+        assert!(listed.eq((0..20).chain([29])), "{text}");
+        assert!(text.contains("and 9 with less load"), "{text}");
+        assert!(text.ends_with("the calls of n2 are missing: it does not answer"), "{text}");
     }
 }

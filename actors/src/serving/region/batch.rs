@@ -37,6 +37,7 @@ async fn send_thread_batch(shared: Arc<SharedState>, thread_batch: ThreadBatch) 
 impl Region {
     /// The batch form of [`Region::call_with_epoch`]. Calls for the same customer may run in any order.
     pub async fn call_batch(&self, batch: CallBatch) -> Vec<Result<CallResponse, TurnError>> {
+        let received_at = Instant::now();
         let count = batch.len();
         let Some(deadline) = batch.iter().map(|(call, _)| call.deadline).max() else { return Vec::new() };
         let deadline = deadline + Duration::from_millis(DEADLINE_GRACE_MS);
@@ -52,7 +53,8 @@ impl Region {
                 Ok(ShardAccess::Served(running, permit)) => {
                     let shard = self.shared.ownership.shard_count().shard_of(call.customer.hash64());
                     let reply = ReplyTo::in_batch(ix, Arc::clone(&replies));
-                    let queued_call = QueuedCall { call, reply, _permit: permit, _bulk_permit: None };
+                    let queued_call =
+                        QueuedCall { call, received_at, reply, _permit: permit, _bulk_permit: None };
                     let thread_ix = shard.0 as usize % thread_batches.len();
                     thread_batches[thread_ix].push((running, queued_call));
                 }

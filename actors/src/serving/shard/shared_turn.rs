@@ -20,7 +20,7 @@ impl Shard {
             let following =
                 self.activations().queued_calls(&customer).map_while(SharedCall::from_call).collect();
             let Some((call, counts)) = join_calls(&first.call, following) else { return Some(first) };
-            let (result, finished_timers) = self.run_turn(call).await;
+            let (result, finished_timers) = self.run_turn(call, first.received_at, counts.len() as u64).await;
             let failure = result.as_ref().err().cloned();
             // Nothing was applied, but the calls may succeed separately, for example if only their sum makes the customer too large.
             let Some(results) = split_response(result, &counts) else { return Some(first) };

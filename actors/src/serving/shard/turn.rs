@@ -7,6 +7,7 @@ use crate::serving::call::{CallPriority, CallResponse, CustomerCall};
 use crate::serving::error::TurnError;
 use crate::serving::metrics;
 use crate::serving::shard::Shard;
+use crate::serving::slow_calls::{Stage, StageTimer};
 use crate::serving::span::{SpanKind, TraceSpan};
 use crate::serving::timers::queue::Row;
 use engine::effects::outbound::OutboundMessage;
@@ -53,20 +54,30 @@ impl ActiveCustomer {
 }
 
 impl Shard {
-    /// Runs the turn and records its metrics. Also returns the timer rows that can be deleted.
+    /// Runs the turn, which serves `call_count` calls, and records its metrics. Also returns the timer rows that can be deleted.
     pub(super) async fn run_turn(
         &self,
         mut call: CustomerCall,
+        received_at: Instant,
+        call_count: u64,
     ) -> (Result<CallResponse, TurnError>, Vec<TimerRow>) {
-        let started_at = Instant::now();
+        let mut stages = StageTimer::start(received_at);
         let turn_metrics = metrics::turn_metrics(&call.command);
         let span = TraceSpan::child("turn", SpanKind::Internal, &mut call.traceparent);
         span.record("rapport.command", turn_metrics.command);
         span.record("rapport.shard", i64::from(self.id.0));
 
         let mut timers = TimerChanges::default();
-        let result = self.apply_and_save(&call, &mut timers).await;
-        span.end(turn_metrics.record(result.as_ref().err(), started_at.elapsed()));
+        let result = self.apply_and_save(&call, &mut timers, &mut stages).await;
+        let finished_at = stages.finish();
+
+        let error_code = turn_metrics.record(result.as_ref().err(), stages.turn_time());
+        span.end(error_code);
+        // The new owner counts a call that is refused here.
+        if !matches!(result, Err(TurnError::NotOwner { .. })) {
+            self.shared.load.record(self.id, call_count, stages.turn_time(), finished_at);
+        }
+        self.shared.slow_calls.log_turn(&stages, self.id, turn_metrics.command, call.priority, error_code);
 
         if let Err(error) = &result {
             let command = turn_metrics.command;
@@ -80,6 +91,7 @@ impl Shard {
         &self,
         call: &CustomerCall,
         timers: &mut TimerChanges,
+        stages: &mut StageTimer,
     ) -> Result<CallResponse, TurnError> {
         if Instant::now() >= call.deadline {
             return Err(TurnError::DeadlinePassed);
@@ -88,17 +100,21 @@ impl Shard {
 
         let customer = self.activate(call).await?;
         if customer.snapshot.is_err() && *call.command == Command::Erase {
+            stages.enter(Stage::Save);
             return self.erase(call, &customer).await;
         }
 
+        stages.enter(Stage::Apply);
         let (mut outcome, update, addresses) = self.apply_within_quotas(call, &customer).await?;
         *timers = TimerChanges { to_remove: std::mem::take(&mut outcome.timers.to_remove), ..outcome.timers };
         let is_new_customer = customer.stored.is_none() && matches!(update, EntryUpdate::Save(_));
 
+        stages.enter(Stage::Index);
         let indexed = self.write_indexes(call, &customer, &outcome, &update, &addresses).await;
         let former_list_rows =
             indexed.inspect_err(|error| self.settle_failed_units(&outcome.effects.units, error))?;
 
+        stages.enter(Stage::Save);
         let committed = match update {
             EntryUpdate::Save(snapshot) => self.save(call, customer, snapshot, &outcome).await,
             EntryUpdate::Unchanged => self.finalize(call, &customer).await,
@@ -107,6 +123,7 @@ impl Shard {
         let revision =
             committed.inspect_err(|error| self.settle_failed_units(&outcome.effects.units, error))?;
 
+        stages.enter(Stage::Effects);
         self.run_effects(call, &mut outcome, former_list_rows).await;
         Ok(CallResponse { is_new_customer, ..self.build_response(call, outcome.reply, revision) })
     }

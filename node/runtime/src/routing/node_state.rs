@@ -3,6 +3,7 @@
 use super::local::LocalRegion;
 use super::readiness::NotReady;
 use crate::call_error::CallError;
+use actors::serving::load::NodeLoad;
 use actors::serving::options::Uptime;
 use actors::serving::region::{Region, ResidentCounts};
 use cluster::Placement;
@@ -244,6 +245,11 @@ impl NodeState {
     /// Statistics on the customers in memory.
     pub fn residency(&self) -> ResidentCounts {
         self.region().map(|local| local.region.residency()).unwrap_or_default()
+    }
+
+    /// The recent calls and turn time of each shard on this node.
+    pub fn load(&self) -> NodeLoad {
+        self.region().map(|local| local.region.load()).unwrap_or_default()
     }
 
     /// See [`Region::timers_fired_until`].

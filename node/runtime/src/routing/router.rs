@@ -10,6 +10,7 @@ use super::batch::missing_response;
 use super::local::LocalRegion;
 use super::node_state::NodeState;
 use super::relay::RelayedWork;
+use super::route_timer::RouteTimer;
 use super::shedding::{IN_FLIGHT_MIN_PER_THREAD, LoadShedder};
 use super::survey::Reports;
 use crate::call_error::{Applied, CallError};
@@ -20,6 +21,7 @@ use actors::serving::call::{CallPriority, CallResponse, CustomerCall};
 use actors::serving::error::TurnError;
 use actors::serving::identity::{EntryRequest, EntryRouter};
 use actors::serving::region::timers::TIMER_TIMEOUT;
+use actors::serving::slow_calls::SlowCalls;
 use actors::serving::span::{SpanKind, TraceSpan};
 use cluster::{Epoch, Route};
 use engine::turn::{Command, Reply};
@@ -67,6 +69,7 @@ pub struct Router {
     pub(super) deadline: Duration,
     pub(super) admission: Admission,
     pub(super) shedder: LoadShedder,
+    slow_calls: SlowCalls,
     retry_after_ms: u64,
 }
 
@@ -81,6 +84,7 @@ impl Router {
             deadline: limits.deadline,
             admission: Admission::new(limits.in_flight_max),
             shedder: LoadShedder::new(IN_FLIGHT_MIN_PER_THREAD * limits.thread_count.max(2)),
+            slow_calls: SlowCalls::default(),
             retry_after_ms: limits.retry_after_ms,
         }
     }
@@ -286,8 +290,10 @@ impl AdmittedCall<'_> {
             let call = PeerCall { customer, via, traceparent, command };
             let mut owner = self.router.find_owner(&call, None);
             let mut delay = RETRY_DELAY_MIN;
+            let mut timer = RouteTimer::start(&self.router.slow_calls, self.priority);
 
             loop {
+                timer.start_attempt(&owner, self.router.node.ownership().node());
                 let attempt = if owner.node == *self.router.node.ownership().node() {
                     self.call_local(call.clone(), owner.epoch).await
                 } else {

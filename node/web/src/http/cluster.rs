@@ -43,15 +43,10 @@ pub async fn shards(core: web::Data<Core>, query: web::Query<ShardsQuery>) -> Ap
     let ownership = core.node.ownership();
     let state = &ownership.view().state;
     let owner = query.node.as_deref();
-    let response = ShardsAnswer::new(ownership.node(), state.version, &state.placement, owner);
-    if let Some(name) = owner.filter(|_| response.shards.is_empty()) {
-        let is_member = ownership.status().members.iter().any(|member| member.node.as_str() == name);
-        if !is_member && name != ownership.node().as_str() {
-            let detail = format!("{name} is not a node of this cluster; `rapport node list` shows them");
-            return Err(Problem::bad_request("bad_node", detail));
-        }
+    if let Some(name) = owner {
+        require_member(ownership, name)?;
     }
-    Ok(reply::json(&response))
+    Ok(reply::json(&ShardsAnswer::new(ownership.node(), state.version, &state.placement, owner)))
 }
 
 /// `GET /v1/cluster/version`
@@ -159,6 +154,16 @@ async fn apply_change(
 ) -> ApiResult<ClusterChangeAnswer> {
     let committed = change_cluster(core.node.ownership(), command, query.seen).await?;
     Ok(reply::json(&ClusterChangeAnswer { state_version: committed.version, warning: None }))
+}
+
+pub(super) fn require_member(ownership: &cluster::Handle, name: &str) -> Result<(), Problem> {
+    let is_member = ownership.status().members.iter().any(|member| member.node.as_str() == name);
+    if is_member || name == ownership.node().as_str() {
+        return Ok(());
+    }
+
+    let detail = format!("{name} is not a node of this cluster; `rapport node list` shows them");
+    Err(Problem::bad_request("bad_node", detail))
 }
 
 fn node_id(text: &str) -> Result<NodeId, Problem> {
