@@ -19,6 +19,11 @@ tests:
       - {series: 'storage_free_bytes{job="rapport"}', values: '2e9x200'}
       - {series: 'node_data_dir_free_bytes{job="rapport"}', values: '9e8x200'}
       - {series: 'node_cluster_members{job="rapport",instance="n1"}', values: '2x200'}
+      - {series: 'node_cluster_unhealthy_members{job="rapport",instance="n1"}', values: '0x59 1 0x140'}
+      - {series: 'node_evicted{job="rapport",instance="n1"}', values: '0x200'}
+      - {series: 'node_clock_wrong{job="rapport",instance="n1"}', values: '0x200'}
+      - {series: 'node_clock_skew_seconds{job="rapport",instance="n1"}', values: '-0.3x60 8x2 0.3x137'}
+      - {series: 'node_stored_data_ahead_seconds{job="rapport",instance="n1"}', values: '0x200'}
       - {series: 'node_gateway_up{job="rapport",channel="sms"}', values: '1x60 0x8 1x140'}
       - {series: 'node_blocklist_stale{job="rapport",list="dnd"}', values: '0x60 1x8 0x140'}
       - {series: 'node_source_up{job="rapport",source="orders"}', values: '1x200'}
@@ -49,6 +54,46 @@ tests:
         eval_time: 4m
         exp_samples:
           - {labels: 'ALERTS{alertname="RapportDown",alertstate="firing",namespace="a",severity="page"}', value: 1}
+
+  - name: a node that gave up its shards is reported, however briefly; an unhealthy one that keeps them pages
+    interval: 1m
+    input_series:
+      - {series: 'node_evicted{job="rapport",namespace="evicted",instance="n1"}', values: '0x30'}
+      - {series: 'node_evicted{job="rapport",namespace="evicted",instance="n2"}', values: '1x30'}
+      - {series: 'node_cluster_unhealthy_members{job="rapport",namespace="evicted",instance="n1"}', values: '1x30'}
+      - {series: 'node_cluster_unhealthy_members{job="rapport",namespace="evicted",instance="n2"}', values: '1x30'}
+      - {series: 'node_evicted{job="rapport",namespace="brief",instance="n1"}', values: '0 1 0x28'}
+      - {series: 'node_evicted{job="rapport",namespace="frozen",instance="n1"}', values: '0x30'}
+      - {series: 'node_cluster_unhealthy_members{job="rapport",namespace="frozen",instance="n1"}', values: '1x10 0x19'}
+    promql_expr_test:
+      - expr: count by (alertname, severity, namespace, instance) (ALERTS{alertstate="firing",namespace!=""})
+        eval_time: 5m
+        exp_samples:
+          - {labels: '{alertname="RapportNodeEvicted",namespace="evicted",instance="n2",severity="ticket"}', value: 1}
+          - {labels: '{alertname="RapportNodeEvicted",namespace="brief",instance="n1",severity="ticket"}', value: 1}
+          - {labels: '{alertname="RapportUnhealthyNodeKeepsShards",namespace="frozen",severity="page"}', value: 1}
+      - expr: count by (namespace) (ALERTS{alertstate="firing",namespace!=""})
+        eval_time: 20m
+        exp_samples: [{labels: '{namespace="evicted"}', value: 1}]
+
+  - name: a wrong clock, a skew in either direction and data from the future each raise one alert
+    interval: 1m
+    input_series:
+      - {series: 'node_clock_wrong{job="rapport",instance="wrong"}', values: '1x10'}
+      - {series: 'node_clock_skew_seconds{job="rapport",instance="wrong"}', values: '172800x10'}
+      - {series: 'node_clock_wrong{job="rapport",instance="ahead"}', values: '0x10'}
+      - {series: 'node_clock_skew_seconds{job="rapport",instance="ahead"}', values: '8x10'}
+      - {series: 'node_clock_wrong{job="rapport",instance="behind"}', values: '0x10'}
+      - {series: 'node_clock_skew_seconds{job="rapport",instance="behind"}', values: '-8x10'}
+      - {series: 'node_stored_data_ahead_seconds{job="rapport",instance="corrected"}', values: '2592000x10'}
+    promql_expr_test:
+      - expr: count by (alertname, severity, instance) (ALERTS{alertstate="firing",instance!=""})
+        eval_time: 8m
+        exp_samples:
+          - {labels: '{alertname="RapportClockWrong",instance="wrong",severity="page"}', value: 1}
+          - {labels: '{alertname="RapportClockSkewed",instance="ahead",severity="ticket"}', value: 1}
+          - {labels: '{alertname="RapportClockSkewed",instance="behind",severity="ticket"}', value: 1}
+          - {labels: '{alertname="RapportStoredDataAhead",instance="corrected",severity="ticket"}', value: 1}
 
   - name: a folder without new files or without a reader is noticed, one that has moved or was removed is not
     interval: 1m

@@ -72,6 +72,59 @@ groups:
             A pod cannot be scheduled, or a node was shut down without `rapport node remove`. `rapport node list` shows which.
           runbook_url: docs/how-to/run-a-cluster.md#troubleshooting
 
+      - alert: RapportNodeEvicted
+        # Also fires for a node that got its shards back within minutes.
+        expr: max_over_time(node_evicted{job="rapport"}[15m]) > 0
+        labels: {severity: ticket}
+        annotations:
+          summary: "Node {{ $labels.instance }} gave up its shards"
+          description: >-
+            It could not reach the store or a peer, or its clock was wrong. Other nodes serve its customers until it has been healthy
+            for a while. `rapport cluster check` names the cause.
+          runbook_url: docs/how-to/run-a-cluster.md#unhealthy-nodes
+
+      - alert: RapportUnhealthyNodeKeepsShards
+        expr: max by (namespace) (node_cluster_unhealthy_members{job="rapport"}) - sum by (namespace) (node_evicted{job="rapport"}) > 0
+        for: 2m
+        labels: {severity: page}
+        annotations:
+          summary: "{{ $value }} nodes cannot serve their customers, but keep their shards"
+          description: >-
+            The cluster is frozen, its upgrade is not finalised, or too many nodes are unhealthy. `rapport cluster check` names the
+            nodes and the cause. Fix it, or drain them.
+          runbook_url: docs/how-to/run-a-cluster.md#unhealthy-nodes
+
+      - alert: RapportClockWrong
+        expr: node_clock_wrong{job="rapport"} == 1
+        for: 1m
+        labels: {severity: page}
+        annotations:
+          summary: "The clock of {{ $labels.instance }} disagrees with the majority's"
+          description: >-
+            The node runs no turns, timers or jobs. Fix its time synchronisation before other nodes drift too; it then recovers
+            automatically.
+          runbook_url: docs/how-to/run-a-cluster.md#a-wrong-clock
+
+      - alert: RapportClockSkewed
+        expr: abs(node_clock_skew_seconds{job="rapport"}) > 5 unless node_clock_wrong{job="rapport"} == 1
+        for: 5m
+        labels: {severity: ticket}
+        annotations:
+          summary: "The clock of {{ $labels.instance }} differs from its peers' by {{ $value | humanizeDuration }}"
+          description: >-
+            The node still serves, so caps, quiet hours and timers may be off by as much. Check time synchronisation on all nodes.
+          runbook_url: docs/how-to/run-a-cluster.md#a-wrong-clock
+
+      - alert: RapportStoredDataAhead
+        expr: node_stored_data_ahead_seconds{job="rapport"} > 0
+        for: 5m
+        labels: {severity: ticket}
+        annotations:
+          summary: "{{ $labels.instance }} found stored data dated {{ $value | humanizeDuration }} after its clock"
+          description: >-
+            Either its clock is behind, or a node once ran with a clock that was ahead. Check the clock first.
+          runbook_url: docs/how-to/run-a-node.md#after-a-wrong-clock
+
       - alert: RapportCallsFail
         expr: |
           sum by (namespace) (rate(node_http_requests_total{job="rapport",route!~"/readyz|/healthz|/metrics",status="5xx"}[5m]))

@@ -99,6 +99,8 @@ fn health(cluster: &ClusterAnswer) -> Markup {
     }
     let down = cluster.agreed.members.iter().filter(|member| member.down);
     problems.extend(down.map(|member| format!("Node {} is down", member.node)));
+    let unhealthy = cluster.agreed.members.iter().filter_map(|member| member.health.as_ref());
+    problems.extend(unhealthy.map(|health| format!("Node {}", health.warning)));
     let gateways = cluster.gateways.iter().filter(|gateway| !gateway.up);
     problems.extend(gateways.map(|gateway| format!("The gateway of {} does not respond", gateway.channel)));
     problems.extend(cluster.token_warnings.iter().cloned());

@@ -5,12 +5,14 @@ use crate::page_context::PageContext;
 use crate::table::{Cell, Table};
 use crate::ui::{self, Tone};
 use maud::{Markup, html};
+use node_api::cluster::{MemberAnswer, MemberHealthAnswer};
 use node_api::node_status::ClusterAnswer;
 
 pub fn show(context: &PageContext, cluster: &ClusterAnswer) -> Markup {
     let members = &cluster.agreed.members;
     let gateways = &cluster.gateways;
-    let nodes_up = format!("{} of {}", members.iter().filter(|member| !member.down).count(), members.len());
+    let serving = members.iter().filter(|member| !member.down && member.health.is_none());
+    let nodes_up = format!("{} of {}", serving.count(), members.len());
     let gateways_up =
         format!("{} of {}", gateways.iter().filter(|gateway| gateway.up).count(), gateways.len());
     let queued = format_count(gateways.iter().map(|gateway| gateway.waiting as u64).sum());
@@ -36,11 +38,8 @@ pub fn show(context: &PageContext, cluster: &ClusterAnswer) -> Markup {
             let is_leader = cluster.agreed.leader.as_ref() == Some(&member.node);
             Cell::text(&member.node).note(if is_leader { "Leader" } else { "" })
         })
-        .status("Status", |member| match (member.down, member.cordoned) {
-            (true, _) => ("Down", Tone::Bad),
-            (false, true) => ("Cordoned", Tone::Warn),
-            (false, false) => ("Up", Tone::Good),
-        })
+        .status("Status", status)
+        .column("Cause", |member| Cell::text(member.health.as_ref().map(cause).unwrap_or_default()))
         .column("Phase", |member| Cell::text(capitalize(&humanize(&member.phase))))
         .column("Down since", |member| Cell::time(&context.formatter, member.down_since))
         .column("Shards", |member| Cell::count(member.owned_count as u64))
@@ -54,5 +53,25 @@ pub fn show(context: &PageContext, cluster: &ClusterAnswer) -> Markup {
         }
         (gateway_table.render(context))
         (node_table.render(context))
+    }
+}
+
+fn status(member: &MemberAnswer) -> (&'static str, Tone) {
+    match &member.health {
+        _ if member.down => ("Down", Tone::Bad),
+        Some(health) if health.recovering => ("Recovering", Tone::Warn),
+        Some(health) if health.evicted => ("Evicted", Tone::Bad),
+        Some(_) => ("Unhealthy", Tone::Bad),
+        None if member.cordoned => ("Cordoned", Tone::Warn),
+        None => ("Up", Tone::Good),
+    }
+}
+
+fn cause(health: &MemberHealthAnswer) -> String {
+    match (&*health.reason, &health.peer) {
+        ("store", _) => "No connection to the store".to_owned(),
+        ("clock", _) => "Wrong clock".to_owned(),
+        ("link", Some(peer)) => format!("No connection to {peer}"),
+        (other, _) => capitalize(&humanize(other)),
     }
 }
